@@ -27,25 +27,7 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settled := func() bool { // all replicas have all, and the cursor tells so
-		sums, all := w.events.(*watch.Watcher).Checksums()
-		for id, sum := range sums {
-			for _, n := range []*Node{a, b, c} {
-				all = all && sum == watch.ChecksumOf(n.replica.Disk.Fingerprint(id))
-			}
-		}
-		return all
-	}
-	for end := time.Now().Add(2 * time.Minute); !settled(); { // the cursor moves as the watch is read
-		if time.Now().After(end) {
-			t.Fatal("replicas differ, or the cursor does not have the checksums of all shards")
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		if _, err := w.Next(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatal(err)
-		}
-		cancel()
-	}
+	awaitChecksums(t, w, a, b, c)
 	cursor := w.Cursor()
 	if _, err := b.Put(t.Context(), "k/0", []byte("new")); err != nil { // nobody has read of it
 		t.Fatal(err)
@@ -72,5 +54,56 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 	}
 	if events > keys/2 {
 		t.Errorf("%d events for 2 changes", events)
+	}
+}
+
+// Shards that a watch begins to follow later get their checksums into the cursor, too, although no key changes.
+func TestWatchSumsLaterShards(t *testing.T) {
+	t.Parallel()
+	a := joinTest(t, nil, Config{})
+	w, err := a.Watch(t.Context(), client.WatchSpec{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	before := awaitChecksums(t, w, a)
+	if _, err := a.ChangeNamespace(t.Context(), Namespace{Name: "own", Replicas: 1}, "n"); err != nil {
+		t.Fatal(err)
+	}
+	readUntil(t, w, "the cursor has the checksums of the namespace's shards", func() bool {
+		sums, all := w.events.(*watch.Watcher).Checksums()
+		return all && len(sums) > before
+	})
+}
+
+// awaitChecksums reads a watch until its cursor has the checksum of each shard, and all nodes hold just that. It returns the
+// number of shards.
+func awaitChecksums(t *testing.T, w *Watch, nodes ...*Node) (shards int) {
+	t.Helper()
+	readUntil(t, w, "the replicas are alike, and the cursor has their checksums", func() bool {
+		sums, all := w.events.(*watch.Watcher).Checksums()
+		for id, sum := range sums {
+			for _, n := range nodes {
+				all = all && sum == watch.ChecksumOf(n.replica.Disk.Fingerprint(id))
+			}
+		}
+		shards = len(sums)
+		return all
+	})
+	return shards
+}
+
+// readUntil reads a watch, which moves its cursor, until a condition holds.
+func readUntil(t *testing.T, w *Watch, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !holds(); {
+		if time.Now().After(end) {
+			t.Fatal("waited in vain until ", what)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		if _, err := w.Next(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatal(err)
+		}
+		cancel()
 	}
 }

@@ -35,7 +35,7 @@ type follower struct {
 	// when is a time: each write that was acknowledged before it, by whichever voters, lies before the position.
 	when time.Time
 
-	changed  bool      // keys have changed since the voter was asked for checksums
+	changed  bool      // keys have changed, or shards were added, since the voter was asked for checksums
 	summedAt time.Time // when that was
 
 	mu      sync.Mutex
@@ -51,7 +51,7 @@ type follower struct {
 // newFollower returns a follower, which run has yet to start. It goes on from a position if that is not
 // nil.
 func newFollower(w *Watcher, v store.Voter, from *position) *follower {
-	f := &follower{w: w, voter: v, wake: make(chan struct{}, 1), changed: true}
+	f := &follower{w: w, voter: v, wake: make(chan struct{}, 1)}
 	if from != nil {
 		f.known, f.logRun, f.at, f.when = true, from.run, from.at, from.when
 	}
@@ -129,6 +129,7 @@ func (f *follower) begin(added []shard) bool {
 			f.when = s.since // the voter may have missed changes since then, which it will tell of later
 		}
 	}
+	f.changed = true // the cursor lacks the checksums of these shards, or has old ones
 	same := f.unchanged(added)
 	for i, s := range added {
 		if s.scan && !same.Has(s.id) {
