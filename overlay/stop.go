@@ -31,6 +31,7 @@ func (n *Node) shut() error {
 	if n.job.Scheduler != nil {
 		n.job.Drain()
 	}
+	n.ordered.Resign()
 	n.mesh.Up.Store(false)
 	n.mesh.Cancel()
 	if n.control.Socket != nil {

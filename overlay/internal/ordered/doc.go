@@ -18,6 +18,7 @@
 //	saving.go                  writes on their way to the disk
 //	leading.go                 what a leader does besides
 //	callers.go                 moving the lead to the member by which most requests come
+//	resign.go                  handing the lead over before this peer stops, or is replaced
 //	compact.go                 which past revisions stay
 //	shelf.go                   what lies on disk
 //	ask.go                     calls of any peer: finding the leader, trying again
@@ -64,6 +65,9 @@
 //
 // A leader applies only what its own disk has. When that takes half a second, and a majority without this disk has long had
 // the same entries, the leader hands over to one of them. Without such a majority the next leader could commit nothing either.
+//
+// A leader hands over before its peer stops, and when the shard moves to voters of which it is none. If that fails, or
+// the move is completed first, the others hold an election.
 //
 // The lead also moves to the member by which most requests come. So a program that alone uses a namespace has the leader
 // beside it, and its requests cross the network once. The leader stays if a lease may have lost its owner, since the next one

@@ -102,7 +102,7 @@ func (g *group) turn(suspect uint64) time.Duration {
 		if v == g.n.mesh.Self {
 			break
 		}
-		if v.Incarnation != suspect && g.n.mesh.Present(v) && !g.n.mesh.View().Suspect(v.Peer) {
+		if v.Incarnation != suspect && g.isWell(v) {
 			before++
 		}
 	}

@@ -110,6 +110,7 @@ type group struct {
 	ticked   time.Time     // when it last sent heartbeats
 	ticks    int           // how many more to send even if no member lags
 	marker   uint64        // the epoch of the last marker that it proposed
+	resigned uint64        // the epoch of the last move in which it tried to hand over
 	looked   time.Time     // when it last compared its disk with those of others,
 	late     *pending      // and the write that others had finished before it then; nil: none
 	handing  time.Time     // since when it hands over to another member; zero: it does not

@@ -70,7 +70,7 @@ func (g *group) overtaken() (*pending, store.Voter) {
 			continue
 		}
 		for _, v := range g.log.Holds(p.saves[0].Entries[len(p.saves[0].Entries)-1].Index) {
-			if g.n.mesh.Present(v) && !g.n.mesh.View().Suspect(v.Peer) {
+			if g.isWell(v) {
 				return p, v
 			}
 		}
@@ -101,12 +101,16 @@ func (g *group) mostPending() int {
 }
 
 // lead does what a leader does as soon as it leads, or has worked: it proposes the marker of a configuration that needs one,
-// and begins reads.
+// hands over if the shard moves away from it, and begins reads.
 func (g *group) lead() error {
 	if !g.log.Leads() {
 		return nil
 	}
-	if c := g.log.Config(); g.wantsMarker(c) && g.marker < c.Epoch {
+	c := g.log.Config()
+	if err := g.resignIfReplaced(c); err != nil {
+		return err
+	}
+	if g.wantsMarker(c) && g.marker < c.Epoch {
 		switch err := g.proposeOwn(mvcc.Command{Marker: c.Epoch}); {
 		case err == nil:
 			g.marker = c.Epoch
