@@ -11,7 +11,6 @@ import (
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
-	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -115,7 +114,7 @@ func (s *Steps) newPart(engine, text string) (*sql.Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sql.Part{SQL: text, Engine: engine, Folder: folder, Memory: max(machine.Memory()/8, 256<<20), Tables: make(map[string][]string), Functions: make(map[string]sql.Function)}, nil
+	return &sql.Part{SQL: text, Engine: engine, Folder: folder, Memory: max(peerMemory()/8, 256<<20), Tables: make(map[string][]string), Functions: make(map[string]sql.Function)}, nil
 }
 
 // emitFile emits a file in chunks. keyOf returns the key of a chunk.

@@ -48,10 +48,12 @@ type Bounds struct {
 // no room within a quarter of the memory of the machine, or of what Go's runtime is limited to, wait for others, which wait for nobody.
 const memoryOfTask = 128 << 20
 
+// peerMemory returns how many bytes this peer may use: what the machine has, unless the program has set a lower limit for Go's runtime.
+func peerMemory() int64 { return min(machine.Memory(), debug.SetMemoryLimit(-1)) }
+
 // New returns what runs jobs of steps at a peer.
 func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
-	memory := min(machine.Memory(), debug.SetMemoryLimit(-1)) // which has no bound unless the program sets one
-	tasks := min(max(memory/4/memoryOfTask, 1), 1024)
+	tasks := min(max(peerMemory()/4/memoryOfTask, 1), 1024)
 	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
 	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, blocks: blocks}
 }
