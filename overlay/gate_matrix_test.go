@@ -38,7 +38,7 @@ var (
 		"blocks.read": rpc.RoleMember, "blocks.runs": rpc.RoleMember, "blocks.ended": rpc.RoleMember, "blocks.taken": rpc.RoleMember,
 		"store.write": rpc.RoleMember, "store.writes": rpc.RoleMember, "store.read": rpc.RoleMember, "store.scan": rpc.RoleMember,
 		"store.sync": rpc.RoleMember, "store.fetch": rpc.RoleMember, "store.nodes": rpc.RoleMember, "store.horizon": rpc.RoleMember,
-		"store.forget": rpc.RoleMember, "store.hint": rpc.RoleMember, "store.fence": rpc.RoleMember, "store.fences": rpc.RoleMember, "store.room": rpc.RoleMember, "store.mark": rpc.RoleMember, "store.prepare": rpc.RoleMember, "store.accept": rpc.RoleMember, "store.cas": rpc.RoleMember,
+		"store.forget": rpc.RoleMember, "store.hint": rpc.RoleMember, "store.fence": rpc.RoleMember, "store.fences": rpc.RoleMember, "store.scans": rpc.RoleMember, "store.room": rpc.RoleMember, "store.mark": rpc.RoleMember, "store.prepare": rpc.RoleMember, "store.accept": rpc.RoleMember, "store.cas": rpc.RoleMember,
 		"store.watch": rpc.RoleMember, "store.config": rpc.RoleMember, "store.learn": rpc.RoleMember, "store.fingerprint": rpc.RoleMember,
 		"store.export": rpc.RoleMember, "store.sample": rpc.RoleMember,
 		"log.raft": rpc.RoleMember, "log.ask": rpc.RoleMember, "log.follow": rpc.RoleMember, "log.copy": rpc.RoleMember,

@@ -81,6 +81,8 @@ func kvCodecs() []kvCodec {
 			"090700000000000000121f"+kvConfigHex+"1a036e732f22046e732f612809", AppendScanRequest, ParseScanRequest),
 		kvMessage("scan reply", store.ScanReply{Status: store.StatusReferral, Entries: entries, More: true, Config: kvConfig},
 			"0802121e0a046e732f6b1212090500000000000000110600000000000000180820011801221f"+kvConfigHex, AppendScanReply, ParseScanReply),
+		kvMessage("bank page", BankPage{Shards: []ShardKeys{{Shard: 65535, Epoch: 3, Entries: entries}}, Next: 4},
+			"0a2608ffff0310031a1e0a046e732f6b1212090500000000000000110600000000000000180820011004", AppendBankPage, ParseBankPage),
 		kvMessage("sync request", store.SyncRequest{Target: target, After: "ns/a", Limit: 9},
 			"090700000000000000121f"+kvConfigHex+"1a046e732f612009", AppendSyncRequest, ParseSyncRequest),
 		kvMessage("sync reply", store.SyncReply{

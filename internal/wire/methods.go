@@ -51,7 +51,8 @@ const (
 	MethodRunEnded rpc.Method = 37 // cast: remove the blocks of a run
 	MethodRunTaken rpc.Method = 47 // the caller owns some runs from now on; the answer has those of which the peer has blocks
 
-	MethodFences rpc.Method = 50 // like MethodFence, for several shards and namespaces
+	MethodFences   rpc.Method = 50 // like MethodFence, for several shards and namespaces
+	MethodScanBank rpc.Method = 52 // like MethodScan, for all shards of a bank that the peer keeps
 
 	MethodExport rpc.Method = 49 // a page of a shard's live records, for a backup
 

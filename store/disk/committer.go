@@ -242,6 +242,9 @@ func (c *committer) plan() {
 				}
 			}
 		case barrier:
+			if r.until != nil {
+				<-r.until
+			}
 		}
 	}
 }

@@ -43,6 +43,8 @@ type request struct {
 	batch []op // for putBatch
 	must  bool // take the batch although the disk is nearly full
 
+	until <-chan struct{} // for a barrier: the committer waits until it is closed, see Store.Stall
+
 	cas   *store.CASRequest // for stepRegister
 	reply *store.CASReply   // the committer writes the answer to cas here
 

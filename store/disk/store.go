@@ -405,6 +405,16 @@ func (s *Store) Flush(ctx context.Context) error {
 	return s.read(func(e engine) error { return e.Sync(ctx, ds.NewKey("/")) })
 }
 
+// Stall has the disk stand still, for simulations. Further writes are taken, but neither synced nor answered until resume
+// is called. Reads go on. Call resume before Close; it may be called repeatedly.
+func (s *Store) Stall() (resume func(), err error) {
+	r := newRequest(barrier, 0, "", nil)
+	resumed := make(chan struct{})
+	r.until = resumed
+	_, err = s.enqueue(r)
+	return sync.OnceFunc(func() { close(resumed) }), err
+}
+
 // waitCommitted returns when everything that was queued before it is committed.
 func (s *Store) waitCommitted(ctx context.Context) error {
 	t, err := s.enqueue(newRequest(barrier, 0, "", nil))

@@ -2329,6 +2329,121 @@ func (x *ShardInfos) GetInfos() []*ShardInfo {
 	return nil
 }
 
+// BankPage answers a ScanRequest about all shards of a bank, from the shard in the envelope on.
+type BankPage struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Shards []*ShardKeys           `protobuf:"bytes,1,rep,name=shards,proto3" json:"shards,omitempty"`
+	// Next is the shard with which the next request goes on; 0 if there is none.
+	Next          uint32 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BankPage) Reset() {
+	*x = BankPage{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BankPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BankPage) ProtoMessage() {}
+
+func (x *BankPage) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BankPage.ProtoReflect.Descriptor instead.
+func (*BankPage) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *BankPage) GetShards() []*ShardKeys {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *BankPage) GetNext() uint32 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+// ShardKeys has all keys with the prefix that a member holds of a shard, under the configuration of an epoch.
+type ShardKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Entries       []*Entry               `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardKeys) Reset() {
+	*x = ShardKeys{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardKeys) ProtoMessage() {}
+
+func (x *ShardKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardKeys.ProtoReflect.Descriptor instead.
+func (*ShardKeys) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *ShardKeys) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ShardKeys) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ShardKeys) GetEntries() []*Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 var File_chorus_v1_kv_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_kv_proto_rawDesc = "" +
@@ -2504,7 +2619,14 @@ const file_chorus_v1_kv_proto_rawDesc = "" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\"8\n" +
 	"\n" +
 	"ShardInfos\x12*\n" +
-	"\x05infos\x18\x01 \x03(\v2\x14.chorus.v1.ShardInfoR\x05infosB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
+	"\x05infos\x18\x01 \x03(\v2\x14.chorus.v1.ShardInfoR\x05infos\"L\n" +
+	"\bBankPage\x12,\n" +
+	"\x06shards\x18\x01 \x03(\v2\x14.chorus.v1.ShardKeysR\x06shards\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\rR\x04next\"c\n" +
+	"\tShardKeys\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12*\n" +
+	"\aentries\x18\x03 \x03(\v2\x10.chorus.v1.EntryR\aentriesB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
 
 var (
 	file_chorus_v1_kv_proto_rawDescOnce sync.Once
@@ -2518,7 +2640,7 @@ func file_chorus_v1_kv_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_kv_proto_rawDescData
 }
 
-var file_chorus_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_chorus_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_chorus_v1_kv_proto_goTypes = []any{
 	(*Version)(nil),        // 0: chorus.v1.Version
 	(*WriteRequest)(nil),   // 1: chorus.v1.WriteRequest
@@ -2554,7 +2676,9 @@ var file_chorus_v1_kv_proto_goTypes = []any{
 	(*Force)(nil),          // 31: chorus.v1.Force
 	(*ShardInfo)(nil),      // 32: chorus.v1.ShardInfo
 	(*ShardInfos)(nil),     // 33: chorus.v1.ShardInfos
-	(*Failure)(nil),        // 34: chorus.v1.Failure
+	(*BankPage)(nil),       // 34: chorus.v1.BankPage
+	(*ShardKeys)(nil),      // 35: chorus.v1.ShardKeys
+	(*Failure)(nil),        // 36: chorus.v1.Failure
 }
 var file_chorus_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: chorus.v1.WriteReply.version:type_name -> chorus.v1.Version
@@ -2562,7 +2686,7 @@ var file_chorus_v1_kv_proto_depIdxs = []int32{
 	1,  // 2: chorus.v1.WriteItem.request:type_name -> chorus.v1.WriteRequest
 	6,  // 3: chorus.v1.WriteResults.results:type_name -> chorus.v1.WriteResult
 	2,  // 4: chorus.v1.WriteResult.reply:type_name -> chorus.v1.WriteReply
-	34, // 5: chorus.v1.WriteResult.failure:type_name -> chorus.v1.Failure
+	36, // 5: chorus.v1.WriteResult.failure:type_name -> chorus.v1.Failure
 	0,  // 6: chorus.v1.ReadReply.version:type_name -> chorus.v1.Version
 	0,  // 7: chorus.v1.Entry.version:type_name -> chorus.v1.Version
 	10, // 8: chorus.v1.Page.entries:type_name -> chorus.v1.Entry
@@ -2582,11 +2706,13 @@ var file_chorus_v1_kv_proto_depIdxs = []int32{
 	27, // 22: chorus.v1.Force.voter:type_name -> chorus.v1.Voter
 	27, // 23: chorus.v1.ShardInfo.synced:type_name -> chorus.v1.Voter
 	32, // 24: chorus.v1.ShardInfos.infos:type_name -> chorus.v1.ShardInfo
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	35, // 25: chorus.v1.BankPage.shards:type_name -> chorus.v1.ShardKeys
+	10, // 26: chorus.v1.ShardKeys.entries:type_name -> chorus.v1.Entry
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_kv_proto_init() }
@@ -2601,7 +2727,7 @@ func file_chorus_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_kv_proto_rawDesc), len(file_chorus_v1_kv_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

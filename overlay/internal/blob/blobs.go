@@ -19,6 +19,8 @@ type Blobs struct {
 	kv      *kv.Store
 
 	ChunkTimes ChunkTimes
+
+	inventories inventories
 }
 
 // New returns the blobs of a peer. If times is zero, it uses defaultChunkTimes.

@@ -1,10 +1,10 @@
 // Package blob stores values of any size as chunks, and collects the chunks that nothing needs any
 // more.
 //
-// It owns the upload (upload.go), the search for a chunk (download.go), the garbage collector (gc.go),
-// and the check whether there is room for a value (room.go). How a value is cut, and the manifest, are
-// package internal/chunk's. Chunks are records like others, so replication and repair need not know
-// about them.
+// It owns the upload (upload.go), the question which chunks are there already (held.go, inventory.go), the
+// search for a chunk (download.go), the garbage collector (gc.go), and the check whether there is room for
+// a value (room.go). How a value is cut, and the manifest, are package internal/chunk's. Chunks are records
+// like others, so replication and repair need not know about them.
 //
 // # Layout
 //
@@ -22,7 +22,8 @@
 //
 //  1. Write the note, so that the collector looks after whatever follows.
 //  2. Store each chunk, unless a quorum holds it already in a version younger than 12 hours. Where
-//     there was no note before, there are no chunks, and nobody is asked for any.
+//     there was no note before, there are no chunks, and nobody is asked for any. Otherwise members
+//     are asked for the first few chunks one by one, and then each for a list of all that it holds of KEY.
 //  3. Commit: write the manifest, if the oldest chunk is at most 18 hours old. Look at the clock
 //     again when a quorum has it, and fail if the chunk is older now.
 //

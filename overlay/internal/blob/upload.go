@@ -101,6 +101,7 @@ func (n *Blobs) Begin(ctx context.Context, key string, opts []client.PutOption) 
 		// the manifest into another shard than the collector expects.
 		level = store.LevelQuorum
 	}
+	n.inventories.drop(key)
 	if _, err := n.kv.LookUp(ctx, replica.LargeNamespace, key, store.LevelQuorum); errors.Is(err, client.ErrNotFound) {
 		begun.New = true
 	}
@@ -133,7 +134,7 @@ func (n *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.K
 	}
 	name := ChunkName(key, c.Hash)
 	if !c.New {
-		if v := n.chunkHeld(ctx, key, name, level); !v.IsZero() {
+		if v := n.chunkHeld(ctx, key, c.Hash, level); !v.IsZero() {
 			return client.Kept{Version: v.String(), Reused: true}, nil
 		}
 	}
@@ -153,47 +154,13 @@ func (n *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.K
 	}
 }
 
-// chunkHeld returns the version of a chunk that an upload may rely on: as many voters hold it as a
-// write of the level takes, and it is not older than ChunkTimes.Reuse. Otherwise it returns the zero
-// version. A voter that does not answer counts as one that has no chunk.
-func (n *Blobs) chunkHeld(ctx context.Context, key, name string, level store.Level) store.Version {
-	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
-	defer cancel()
-	p, err := n.locateChunk(ctx, "put", key, name)
-	if err != nil {
-		return store.Version{}
-	}
-	shard, c := p.Shard, p.Config
-	members, by := c.Members(), replica.CallOptions{Config: c, Until: time.Now().Add(mesh.OpTimeout)}
-	full := store.JoinKey(replica.ChunkNamespace, name)
-	versions := make([]store.Version, len(members))
-	_ = n.mesh.Each(ctx, len(members), func(ctx context.Context, i int) error {
-		r, err := n.replica.AskScan(ctx, members[i], shard, by, store.ScanRequest{Prefix: full, Limit: 1})
-		if err == nil && r.Status == store.StatusOK && len(r.Entries) == 1 && r.Entries[0].Key == full && !r.Entries[0].Deleted {
-			versions[i] = r.Entries[0].Version
-		}
-		return nil
-	})
-	// Only holders of the newest version count: the collector judges each version by itself.
-	newest := slices.MaxFunc(versions, store.Version.Compare)
-	var holders store.Set
-	for i, v := range versions {
-		if v == newest {
-			holders |= 1 << i
-		}
-	}
-	if newest.IsZero() || !store.NewTally(c, level).Reached(holders) || time.Since(newest.Time()) > n.ChunkTimes.Reuse {
-		return store.Version{}
-	}
-	return newest
-}
-
 // Commit makes the chunks of an upload visible as the value of its key, by writing the manifest.
 //
 // It fails if the oldest chunk is older than ChunkTimes.Commit, before or after a quorum has the
 // manifest. The collector drops no chunk that is younger than ChunkTimes.Keep. So whenever it judges a
 // chunk of this upload, it finds the manifest.
 func (n *Blobs) Commit(ctx context.Context, up *client.Upload, opts []client.PutOption) (client.Receipt, error) {
+	n.inventories.drop(up.Key)
 	oldest, err := store.ParseVersion(up.Oldest)
 	if err != nil || len(up.Manifest.Hashes) == 0 {
 		return client.Receipt{}, mesh.Usage("put %q: commit of an upload without chunks", up.Key)

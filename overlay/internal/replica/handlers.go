@@ -40,6 +40,7 @@ func (n *Local) Register(add rpc.Add) {
 	add(wire.MethodWrites, rpc.Spec{Name: "store.writes", MaxBytes: MaxRecordCall}, OnRecords((*Server).Writes, n))
 	add(wire.MethodRead, rpc.Spec{Name: "store.read", Inline: true}, n.serveRead())
 	add(wire.MethodScan, rpc.Spec{Name: "store.scan"}, OnShard(n, wire.ParseScanRequest, (*Server).Scan, wire.AppendScanReply))
+	add(wire.MethodScanBank, rpc.Spec{Name: "store.scans"}, OnDisk(n, wire.ParseScanRequest, (*Server).ScanBank, wire.AppendBankPage))
 	add(wire.MethodSync, rpc.Spec{Name: "store.sync"}, OnDisk(n, wire.ParseSyncRequest, (*Server).Sync, wire.AppendSyncReply))
 	add(wire.MethodFetch, rpc.Spec{Name: "store.fetch", MaxBytes: 1 << 20}, OnDisk(n, wire.ParseFetchRequest, (*Server).Fetch, wire.AppendFetchReply))
 	add(wire.MethodNodes, rpc.Spec{Name: "store.nodes"}, OnDisk(n, wire.ParseNodesRequest, (*Server).Nodes, wire.AppendNodesReply))
