@@ -49,6 +49,11 @@ func TestBehindNAT(t *testing.T) {
 	}
 	runsEverywhere(t, fourth, 4)
 
+	// They serve an ordered namespace, too. Once bob is stopped below, each majority of its replicas has one of them.
+	third.ok("ns", "set", "tickets", "--class", "ordered")
+	third.ok("wait", "--timeout", "5m")
+	fourth.ok("txn", "if", "tickets/front", "missing", "put", "tickets/front", "dot")
+
 	// Each has two relays, so that one may go.
 	waitReach(t, third, client.CheckWarn, "by relay, through 2 peers")
 	waitReach(t, fourth, client.CheckWarn, "by relay, through 2 peers")
@@ -58,6 +63,10 @@ func TestBehindNAT(t *testing.T) {
 	}
 	waitPath(t, third, "dot", client.ViaRelay)
 	waitPath(t, fourth, "cyd", client.ViaRelay)
+	third.ok("txn", "if", "tickets/front", "=", "dot", "put", "tickets/front", "cyd")
+	if got := fourth.ok("get", "tickets/front"); got != "cyd" {
+		t.Errorf("dot got %q", got)
+	}
 	second = bob.start("--name", "bob")
 	agreed(t, []*process{first, second, third, fourth})
 
