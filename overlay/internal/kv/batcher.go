@@ -50,6 +50,7 @@ type batcher struct {
 	n      *Store
 	method rpc.Method                                             // of the calls
 	serve  func(context.Context, []wire.Write) []wire.WriteResult // what such a call does at this peer
+	alone  backlogs                                               // of the writes that are sent alone
 
 	mu     sync.Mutex
 	queues map[chord.PeerID]*peerQueue
@@ -104,9 +105,7 @@ func newFenceBatcher(n *Store) *batcher {
 // configuration that the voter lacks goes alone, since the configuration travels along.
 func (b *batcher) send(to store.Voter, id store.ShardID, by replica.CallOptions, record []byte, s replySlot[store.WriteReply]) error {
 	if by.Push || len(record) > maxBatched {
-		return async(b.n, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.WriteReply, error) {
-			return b.n.replica.AskWrite(ctx, to, id, by, record, false)
-		})(to, by, s)
+		return b.sendAlone(to, id, by, record, s)
 	}
 	w := wire.Write{Shard: id, Epoch: by.Config.Epoch, Request: store.WriteRequest{Target: by.Target(to), Record: record}}
 	b.mu.Lock()
@@ -130,6 +129,22 @@ func (b *batcher) send(to store.Voter, id store.ShardID, by replica.CallOptions,
 	q.waiting.add(w, s, now)
 	b.added++
 	return nil
+}
+
+// sendAlone is send by a call of its own.
+func (b *batcher) sendAlone(to store.Voter, id store.ShardID, by replica.CallOptions, record []byte, s replySlot[store.WriteReply]) error {
+	answered, err := b.alone.add(to.Peer, len(record), &s.exec.over)
+	if err != nil {
+		return err
+	}
+	err = async(b.n, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.WriteReply, error) {
+		defer answered()
+		return b.n.replica.AskWrite(ctx, to, id, by, record, false)
+	})(to, by, s)
+	if err != nil {
+		answered()
+	}
+	return err
 }
 
 // patience returns how long a call to a peer may take before another one starts beside it.

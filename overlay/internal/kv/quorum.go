@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
@@ -66,6 +67,7 @@ type execution[R any] struct {
 	send  sendFunc[R]
 	until time.Time
 	ended chan struct{} // closed when the operation has an outcome
+	over  atomic.Bool   // it has an outcome, or its caller has given up
 
 	mu      sync.Mutex
 	missing []replySlot[R] // requests without an answer to replicas that are missing from the ring
@@ -159,6 +161,7 @@ func (r *execution[R]) expire() {
 // finish ends the operation: later answers find no op and are dropped. The caller holds the lock.
 func (r *execution[R]) finish() {
 	r.op, r.missing = nil, nil
+	r.over.Store(true)
 	if r.expiry != nil {
 		r.expiry.Stop()
 	}
