@@ -28,7 +28,7 @@
 //	go run . --rounds 1 --only chorus-idle --namespaces 10000        a ring that rests, without and with ordered namespaces
 //	go run . --rounds 1 --only etcd-room,chorus-room --written 4096  room on disk after the same keys were written again
 //
-// Those that end in -etcd use etcd's own client at a peer that does not lead.
+// Those that end in -etcd use etcd's own client at a peer that does not lead at first. As it gets all calls, it soon takes the lead.
 //
 // With --draws it spreads tasks of uneven length instead: over goroutines that share a channel,
 // over a work queue and a queue group of NATS, and over two peers of Chorus, in turns.

@@ -28,6 +28,7 @@ var contestants = []struct {
 	{"nats", []int{1, 16, 64}, 100, startNATS},
 	{"chorus", []int{1, 16, 64}, 100, startChorus(3)},
 	{"chorus-ordered", []int{1, 16, 64}, 100, startOrdered},
+	{"chorus-etcd", []int{1, 16, 64}, 100, startServing},
 	{"chorus-socket", []int{64}, 100, startOverSocket},
 	{"chorus-http", []int{64}, 100, startOverHTTP},
 	{"etcd-http", []int{64}, 100, startGateway},
