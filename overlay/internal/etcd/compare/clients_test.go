@@ -40,6 +40,13 @@ func TestClients(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ring.Close()
+	t.Run("make-mirror", func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+		defer cancel()
+		theirs := startEtcd(t).others[0]
+		mirror(ctx, t, etcdctl, "here/", theirs, ring.Peers[1].Addr)
+		mirror(ctx, t, etcdctl, "back/", ring.Peers[2].Addr, theirs)
+	})
 	for i := range 3 {
 		t.Run(fmt.Sprint("peer", i), func(t *testing.T) {
 			at := ring.Peers[i]

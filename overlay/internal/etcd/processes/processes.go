@@ -161,6 +161,9 @@ func (p *Peer) Kill() error {
 	return err
 }
 
+// Signal sends a signal to the peer, which has to be running.
+func (p *Peer) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
+
 // Log returns what the peer wrote since its last start.
 func (p *Peer) Log() string { return p.log.String() }
 
