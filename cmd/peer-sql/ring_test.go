@@ -20,6 +20,13 @@ func ring(t *testing.T, size int, flags ...string) (home string, kill func()) {
 // ringOf is ring, and returns the homes of all.
 func ringOf(t *testing.T, size int, flags ...string) (homes []string, kill func()) {
 	t.Helper()
+	homes, processes := startRing(t, size, flags...)
+	return homes, func() { _ = processes[size-1].Kill() }
+}
+
+// startRing starts a ring, and returns the homes and processes of its peers.
+func startRing(t *testing.T, size int, flags ...string) (homes []string, processes []*os.Process) {
+	t.Helper()
 	programs, err := peers()
 	if err != nil {
 		t.Fatal(err)
@@ -29,10 +36,9 @@ func ringOf(t *testing.T, size int, flags ...string) (homes []string, kill func(
 		cmd.Env = append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(t.TempDir(), "cache"))
 		return cmd
 	}
-	var last *exec.Cmd
 	for i := range size {
 		folder := filepath.Join(t.TempDir(), fmt.Sprint(i))
-		args := append([]string{"run", "--home", folder, "--listen", "/ip4/127.0.0.1/tcp/0"}, flags...)
+		args := append([]string{"run", "--home", folder, "--name", fmt.Sprint("peer", i), "--listen", "/ip4/127.0.0.1/tcp/0"}, flags...)
 		homes = append(homes, folder)
 		if i == 0 {
 			if out, err := run("init", "--home", folder).Output(); err != nil {
@@ -45,7 +51,7 @@ func ringOf(t *testing.T, size int, flags ...string) (homes []string, kill func(
 			}
 			args = append(args, "--join", strings.TrimSpace(string(token)))
 		}
-		last = run(args...)
+		last := run(args...)
 		out, err := last.StderrPipe()
 		if err != nil {
 			t.Fatal(err)
@@ -54,6 +60,7 @@ func ringOf(t *testing.T, size int, flags ...string) (homes []string, kill func(
 			t.Fatal(err)
 		}
 		process := last.Process
+		processes = append(processes, process)
 		t.Cleanup(func() {
 			_ = process.Kill()
 			_, _ = process.Wait()
@@ -67,7 +74,7 @@ func ringOf(t *testing.T, size int, flags ...string) (homes []string, kill func(
 			}
 		}()
 	}
-	return homes, func() { _ = last.Process.Kill() }
+	return homes, processes
 }
 
 // The peer that was asked a durable question is killed. Another one goes on, and any has the answer.
