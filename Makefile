@@ -12,7 +12,8 @@
 #   make page                 test `peer page` in Chromium with axe-core, from npm, and take the README's picture of it
 #   make build                bin/peer            make demo                     five peers in one process
 #   make peer-sql             bin/peer-sql, the engine of `peer sql`: needs a C++ compiler      make sql      its tests
-#   make bench-data           SQL beside DuckDB, MapReduce beside plain Go, sorting beside GNU sort
+#   make bench-data           MapReduce, sorting and SQL beside plain Go, DuckDB, GNU sort and Beam
+#   make bench-failover       how long puts fail when a leader is lost, beside etcd
 
 GO        ?= go
 PKG       ?= ./...
@@ -35,7 +36,7 @@ PARALLEL  ?= $(ATONCE)
 # The packages that take longest begin first.
 LONGEST   ?= ./cmd/peer ./overlay ./netsim/cluster ./store/disk
 # Modules of their own, so that the product does not carry what they need.
-MODULES   ?= store/disk/powerloss internal/packages internal/benchpeers overlay/internal/etcd/compare overlay/internal/etcd/robustness cmd/peer-sql
+MODULES   ?= store/disk/powerloss internal/packages internal/benchpeers internal/benchdata overlay/internal/etcd/compare overlay/internal/etcd/robustness cmd/peer-sql
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/archtest sees to.
 RACEPKG   ?= ./overlay ./store/disk/... ./store/mvcc/mvcctest ./overlay/... ./compute/wasm/... ./compute/worker/... ./internal/... ./bootstrap/... ./netsim/ahead/... ./netsim/cluster/...
 
@@ -43,7 +44,7 @@ GOLANGCI   = $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
 
-.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz soak upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-data fmt fmt-check vet vet-modules lint tidy-check proto demo clean
+.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz soak upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules lint tidy-check proto demo clean
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
@@ -159,12 +160,16 @@ bench-zookeeper:
 sql:
 	cd cmd/peer-sql && $(GO) test -count=1 -timeout 15m .
 
-# In turns, for a quiet machine. SPEED is the size of the tables in thousandths of the smallest of TPC-H.
+# Three processes of etcd and of Chorus in turns, of which the leader is killed, paused, shut down, or leaves.
+bench-failover:
+	cd overlay/internal/etcd/compare && $(GO) test -run TestFailover -count=1 -timeout 0 -v . -failover 5
+
+# In turns, for a quiet machine; needs a C++ compiler. DATAFLAGS: --rounds 5 --only words --scale 0.1
+# SPEED is the size of the tables for SQL, in thousandths: with 1000 those of TPC-H have its smallest size.
 SPEED ?= 1000
 bench-data:
+	cd internal/benchdata && $(GO) run -tags beam,duckdb . $(DATAFLAGS)
 	cd cmd/peer-sql && $(GO) test -run TestSpeed -count=1 -timeout 0 -v . -speed $(SPEED)
-	$(GO) test ./overlay -run '^$$' -bench 'Words|PageRank' -benchtime 3x
-	$(GO) test ./compute/shuffle -run '^$$' -bench Sort -benchtime 1x
 
 fmt:
 	$(GOLANGCI) fmt
