@@ -44,7 +44,7 @@ GOLANGCI   = $(GO) tool -modfile=internal/tools/go.mod golangci-lint
 
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
 
-.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz soak upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules lint tidy-check proto demo clean
+.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz soak upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint tidy-check proto demo clean
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
@@ -184,6 +184,10 @@ vet:
 # Those of their own alone: `make lint` vets the rest, too.
 vet-modules:
 	@for m in $(MODULES); do echo "vet $$m"; (cd $$m && $(GO) vet ./...) || exit 1; done
+
+# Downloads what those modules and their tests import.
+fetch-modules:
+	@for m in $(MODULES); do (cd $$m && $(GO) list -deps -test ./... >/dev/null) || exit 1; done
 
 lint:
 	$(GOLANGCI) run $(PKG)
