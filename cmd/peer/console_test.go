@@ -78,6 +78,7 @@ func TestFixNamesTheHome(t *testing.T) {
 		"peer status where a guest was let in":                                                                        "",
 		"restore it from another peer":                                                                                "",
 		"peer invite (at an inviter of the ring), for a new token":                                                    "",
+		"start the peer: peer run (on its machine, with the home that it had)":                                        "",
 		"peer leave (on its host), or stop it first":                                                                  "",
 		"peer put --help":                                  "",
 		"peer run --home /other":                           "",

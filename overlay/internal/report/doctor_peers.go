@@ -143,7 +143,7 @@ type silence struct{ detail, fix string }
 var (
 	notRunning = silence{
 		"not running: the machine answers, and refuses connections to the peer's port",
-		"start the peer on its machine: peer run, with the home that it had. If it is gone for good: peer forget NAME",
+		"start the peer: peer run (on its machine, with the home that it had). If it is gone for good: peer forget NAME",
 	}
 	halted = silence{
 		"the process is halted or hangs: its machine accepts connections for it, and the process does not answer",
