@@ -98,7 +98,8 @@ func (h *Home) Close() error {
 		return nil
 	}
 	// The file is not removed. Otherwise two processes could each lock a file of this name.
-	err := errors.Join(h.lock.Truncate(0), h.lock.Close())
+	// It is unlocked first: a child process has a copy of the descriptor until its exec, and would keep the lock.
+	err := errors.Join(h.lock.Truncate(0), syscall.Flock(int(h.lock.Fd()), syscall.LOCK_UN), h.lock.Close())
 	h.lock = nil
 	return err
 }

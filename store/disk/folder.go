@@ -114,7 +114,7 @@ func (d *folder) close() error {
 	if d.committed != nil {
 		err = d.committed.Close()
 	}
-	return errors.Join(err, d.lock.Close())
+	return errors.Join(err, unlockAndClose(d.lock))
 }
 
 // loadFormat completes o with the engine and the number of shards in FORMAT, and returns an error if o asks
