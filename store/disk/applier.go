@@ -8,7 +8,7 @@ import (
 )
 
 // applier brings commits from the journal to the engine, in the background. It puts many of them into one
-// transaction, with only the last value of each key, and does not sync it. Until the engine has a value,
+// batch, with only the last value of each key, and does not sync it. Until the engine has a value,
 // readers find it here.
 //
 // One goroutine calls commit, and close at the end. Any may call get, list and drain.
@@ -18,20 +18,20 @@ type applier struct {
 
 	pendingKeys atomic.Int64 // how many keys queued and applying have; read without mu
 
-	mu             sync.RWMutex
-	changed        *sync.Cond // uses mu; signalled when a field below has changed
-	queued         pending    // what is to be applied next
-	bytes          int        // size of queued, but for large plain values
-	large          int        // size of those
-	last           uint64     // number of the last commit in queued
-	applying       pending    // what is being applied now
-	applied        uint64     // number of the last commit that the engine has
-	version        uint64     // version of the engine's last transaction
-	durable        uint64     // number of the last commit that the engine has on disk
-	durableVersion uint64     // version of the engine's last transaction that is on disk
-	unsynced       int        // bytes that were applied since then
-	journalFull    bool       // the journal is full until the engine has synced more
-	err            error      // why applying failed; it does not start again
+	syncBytes int64 // how many bytes may be applied that the engine does not have on disk, before it has to sync
+
+	mu       sync.RWMutex
+	changed  *sync.Cond // uses mu; signalled when a field below has changed
+	queued   pending    // what is to be applied next
+	bytes    int        // size of queued, but for large plain values
+	large    int        // size of those
+	last     uint64     // number of the last commit in queued
+	applying pending    // what is being applied now
+	points   checkpoints
+	needed   uint64 // the journal is full until the engine has the commits up to this number on disk
+	err      error  // why applying failed; it does not start again
+
+	ops []op // memory for the batch; belongs to the goroutine
 
 	wake  chan struct{} // holds a token when queued has something
 	hurry chan struct{} // holds a token when it should be applied without delay
@@ -42,6 +42,8 @@ type applier struct {
 type applied interface {
 	// apply commits changes, without a sync, and returns the version of the last transaction.
 	apply(ops []op) (version uint64, err error)
+	// tabled returns the version up to which transactions are on disk without a sync.
+	tabled() (version uint64, err error)
 	// sync returns when all transactions are on disk.
 	sync() error
 	// backlog reports whether there is housekeeping that can wait until there is nothing to apply.
@@ -59,16 +61,15 @@ const (
 	// maxApplied is from how many changes on a transaction takes no more commits. Badger refuses one of more than
 	// 13,000, and a commit adds up to maxGroupOps.
 	maxApplied = 2 * maxGroupOps
-	// syncBytes is how many bytes are applied before the engine syncs them.
-	syncBytes = journalSize / 4
 )
 
 // newApplier starts the goroutine, and returns when the engine has the missing frames. last is the last
 // frame of the journal: the engine has the commits up to last.durable on disk.
 func newApplier(j *journal, missing []frame, last frame, to applied) (*applier, error) {
+	on := checkpoint{number: last.durable, version: last.version}
 	b := &applier{
-		journal: j, to: to, queued: newPending(0),
-		last: last.durable, applied: last.durable, durable: last.durable, version: last.version, durableVersion: last.version,
+		journal: j, to: to, queued: newPending(0), syncBytes: j.size / 8 * 7,
+		last: last.durable, points: checkpoints{applied: on, durable: on},
 		wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	b.start()
@@ -154,12 +155,10 @@ func (b *applier) waitForRoom(ops []op, before uint64) (durable, version uint64,
 	full := func() bool {
 		return b.queued.len() > 0 && (b.bytes+bytes > maxGroupBytes || b.large+large > maxGroupLarge || b.queued.len() >= maxApplied)
 	}
-	for b.err == nil && (b.durable < before || full()) {
-		b.journalFull = b.durable < before
+	for b.needed = before; b.err == nil && (b.points.durable.number < before || full()); {
 		b.waitForChange()
 	}
-	b.journalFull = false
-	return b.durable, b.durableVersion, b.err
+	return b.points.durable.number, b.points.durable.version, b.err
 }
 
 // waitForChange lets the goroutine apply what there is without delay, and returns when something has changed. The
@@ -177,7 +176,7 @@ func (b *applier) drain() error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for last := b.last; b.err == nil && b.applied < last; {
+	for last := b.last; b.err == nil && b.points.applied.number < last; {
 		b.waitForChange()
 	}
 	return b.err
@@ -243,58 +242,42 @@ func (b *applier) tidy() bool {
 	version, err := b.to.tidy()
 	b.mu.Lock()
 	if b.err = err; err == nil {
-		b.version = max(b.version, version)
+		b.points.add(b.points.applied.number, version, 0)
 	}
-	last := b.applied
 	b.changed.Broadcast()
 	b.mu.Unlock()
-	return err == nil && b.syncUpTo(last)
+	return err == nil && b.sync()
 }
 
-// applyQueued applies everything in queued as one transaction. It also syncs the engine if enough was applied
-// since the last time, or if the journal is full. It reports whether all went well.
+// applyQueued applies everything in queued as one batch, and reports whether all went well.
 func (b *applier) applyQueued() (ok bool) {
 	b.mu.Lock()
 	b.applying, b.queued = b.queued, newPending(b.queued.len())
-	b.unsynced, b.bytes, b.large = b.unsynced+b.bytes+b.large, 0, 0
-	last := b.last
+	last, bytes := b.last, b.bytes+b.large
+	b.bytes, b.large = 0, 0
 	b.changed.Broadcast() // there is room
 	b.mu.Unlock()
 
 	var version uint64
 	var err error
 	if b.applying.len() > 0 {
-		ops := make([]op, 0, b.applying.len())
 		for key, value := range b.applying.values {
-			ops = append(ops, op{key: key, value: value})
+			b.ops = append(b.ops, op{key: key, value: value})
 		}
-		version, err = b.to.apply(ops)
+		version, err = b.to.apply(b.ops)
+		clear(b.ops)
+		b.ops = b.ops[:0]
 	}
 
 	b.mu.Lock()
 	if b.err = err; err == nil {
-		b.applied, b.version, b.applying = last, max(b.version, version), pending{}
+		b.points.add(last, version, bytes)
+		b.applying = pending{}
 		b.pendingKeys.Store(int64(b.queued.len()))
 	}
-	due := err == nil && (b.journalFull || b.unsynced >= syncBytes)
 	b.changed.Broadcast()
 	b.mu.Unlock()
-	return err == nil && (!due || b.syncUpTo(last))
-}
-
-// syncUpTo syncs the engine, which has the commits up to number last. It reports whether that went well.
-func (b *applier) syncUpTo(last uint64) bool {
-	b.mu.RLock()
-	version := b.version
-	b.mu.RUnlock()
-	err := b.to.sync()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.err = err; err == nil {
-		b.durable, b.durableVersion, b.unsynced = last, version, 0
-	}
-	b.changed.Broadcast()
-	return err == nil
+	return err == nil && b.advance()
 }
 
 // close waits until the engine has everything, or has failed, and ends the goroutine.
@@ -310,5 +293,5 @@ func (b *applier) close() error {
 // closed before.
 func (b *applier) markClosed() error {
 	frame, _ := newFrame(nil)
-	return b.journal.append(frame, b.journal.last+1, b.version, nil)
+	return b.journal.append(frame, b.journal.last+1, b.points.applied.version, nil)
 }

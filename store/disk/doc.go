@@ -58,9 +58,10 @@
 // files for each commit: a value log that is empty, and a log whose blocks are new. Callers would
 // also wait for its write path.
 //
-// Badger's logs are synced by the megabyte, and Open gives Badger again what came after the last of
-// these syncs. So whatever a loss of power leaves of its logs is made good. Reads look at what
-// Badger does not have yet.
+// What Badger has made tables of is on disk, and Open gives Badger again what came after that: up to
+// 16 MiB or so. So whatever a loss of power leaves of its logs is made good, and they are synced only if
+// tables do not come in time (checkpoint.go). Badger gets each batch sorted, in small transactions
+// (pieces.go). Reads look at what Badger does not have yet.
 //
 // On other systems Badger syncs for itself, two files for each commit. On macOS a sync may leave
 // data in the disk's cache, and this package completes it.

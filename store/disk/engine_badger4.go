@@ -31,6 +31,7 @@ type badger4Engine struct {
 	logSyncer  *logSyncer
 	snaps      snapshots[*badger.Txn]
 	version    uint64 // of Badger's last transaction; belongs to whoever commits to it
+	inTables   uint64 // version up to which the tables, and their names, are known to be on disk
 	compacting bool   // Badger was opened with its compactors
 	written    int    // bytes written since the tables were last counted
 }
@@ -275,21 +276,29 @@ func (e *badger4Engine) commitWith(ops []op, flush func() error) error {
 }
 
 // apply implements applied. Without a journal it returns when everything is on disk.
-//
-// The committer keeps its groups below the size that Badger takes. Should one be larger, it is split where there is a
-// journal, which has the whole group until Badger does. Otherwise the store would fail at this group each time that it is
-// opened.
 func (e *badger4Engine) apply(ops []op) (version uint64, err error) {
-	err = e.plain.write(ops, 0)
-	if half := len(ops) / 2; errors.Is(err, badger.ErrTxnTooBig) && half > 0 && e.plain.lazy {
-		if _, err = e.apply(ops[:half]); err == nil {
-			_, err = e.apply(ops[half:])
-		}
-	}
-	if err != nil {
+	if err := e.plain.write(ops, 0); err != nil {
 		return 0, err
 	}
 	return e.version, nil
+}
+
+// tabled implements applied. Badger has synced a table and its manifest before it lists the table. It makes tables of
+// whole transactions, in their order. The large plain values that these point to are synced here.
+func (e *badger4Engine) tabled() (version uint64, err error) {
+	if err := e.plain.annex.flush(); err != nil {
+		return 0, err
+	}
+	for _, t := range e.DB.Tables() {
+		version = max(version, t.MaxVersion)
+	}
+	if version > e.inTables && e.plain.annex.sync {
+		if err := syncFolder(e.DB.Opts().Dir); err != nil {
+			return 0, err
+		}
+	}
+	e.inTables = max(e.inTables, version)
+	return e.inTables, nil
 }
 
 // sync implements applied.
@@ -336,9 +345,18 @@ func (e *badger4Engine) view(key string, fn func([]byte) error) (bool, error) {
 // tables4 is Badger 4 alone, without what the journal and the annex have.
 type tables4 struct{ *badger4Engine }
 
-// commit implements engine.commit, but where there is a journal it syncs nothing.
-func (e tables4) commit(ops []op) error {
-	err := commitTxn(e.Datastore, ops)
+// commit implements engine.commit. Where there is a journal it syncs nothing, reorders ops, and makes several
+// transactions of them. Until it has returned, readers find these keys in the applier.
+func (e tables4) commit(ops []op) (err error) {
+	if !e.plain.lazy {
+		err = commitTxn(e.Datastore, ops)
+	} else {
+		for piece := range pieces(ops) {
+			if err = commitTxn(e.Datastore, piece); err != nil {
+				break
+			}
+		}
+	}
 	if err == nil && e.logSyncer != nil {
 		err = e.logSyncer.sync()
 	}

@@ -227,3 +227,40 @@ func fill(t *testing.T, path string) {
 		}
 	}
 }
+
+// The short journal of an earlier release stays short while the disk is nearly full, and grows when there is room.
+func TestJournalGrowsWithRoom(t *testing.T) {
+	dir := smallDisk(t)
+	h := &home{t: t, dir: filepath.Join(dir, "store"), o: Options{Engine: Badger4, Shards: testShards}}
+	s := h.open()
+	shard, b := record("first", 1, "value")
+	h.apply(s, shard, b)
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	files, err := filesIn(filepath.Join(h.dir, journalDir), "")
+	if err != nil || len(files) != 2 {
+		t.Fatal(files, err)
+	}
+	if err := errors.Join(os.Truncate(files[0], shortJournal), os.Truncate(files[1], shortJournal)); err != nil {
+		t.Fatal(err)
+	}
+	opensWith := func(size int64) {
+		t.Helper()
+		s := h.open()
+		h.want(s, "first", "value")
+		if info, err := os.Stat(files[0]); err != nil || info.Size() != size {
+			t.Errorf("journal: %+v, %v; want %d bytes", info, err, size)
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	free, _ := freeBytes(dir)
+	if err := os.WriteFile(filepath.Join(dir, "ballast"), make([]byte, free-openReserve-1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	opensWith(shortJournal)
+	enlarge(t, dir)
+	opensWith(journalSize)
+}

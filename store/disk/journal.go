@@ -46,14 +46,33 @@ type journal struct {
 type journalFile struct {
 	*os.File
 	last uint64 // number of its last frame, 0 if there is none
+	used int64  // offset up to which it is known to have been written
 }
 
 const (
-	journalDir  = "journal"
-	journalSize = 8 << 20 // of each file, in bytes
-	frameHead   = 40      // length of a frame before its changes
-	frameAlign  = 8       // frames begin at multiples of this
+	journalDir = "journal"
+	frameHead  = 40 // length of a frame before its changes
+	frameAlign = 8  // frames begin at multiples of this
 )
+
+const (
+	// journalSize is the size of each file, in bytes. One takes about two memtables. So when it is full, the engine has
+	// made tables of all frames in the other one, see type checkpoints.
+	journalSize = 2 * memtable
+	// shortJournal is the size on a nearly full disk. The engine has to sync its logs then.
+	shortJournal = memtable
+)
+
+// journalSizeIn returns the size for the files of the journal of the store in the folder dir. They do not
+// grow beyond shortJournal if the engine would lack room to open then.
+func journalSizeIn(dir string) int64 {
+	free, known := freeBytes(dir)
+	has, _ := allocated(filepath.Join(dir, journalDir)) // an error shows when the files are opened
+	if known && has < 2*journalSize && free+has < 2*journalSize+openReserve {
+		return shortJournal
+	}
+	return journalSize
+}
 
 // frame is a frame that was read from a journal. See journal for number, durable, version and changes.
 type frame struct {
@@ -73,7 +92,7 @@ func openJournal(dir string, size int64) (j *journal, missing []frame, last fram
 	for i, f := range j.files {
 		err := readFrames(f.File, j.salt, func(f frame) {
 			f.file = i
-			j.files[i].last = max(j.files[i].last, f.number)
+			j.files[i].last, j.files[i].used = max(j.files[i].last, f.number), f.end
 			if f.number > last.number {
 				last = f
 			}
@@ -278,6 +297,9 @@ func (j *journal) write(b []byte, file int, at int64, durable, version uint64, f
 	completeFrame(b, j.salt, j.last+1, durable, version)
 	f, at := &j.files[file], int64(aligned(int(at)))
 	_, err := f.WriteAt(b, at)
+	if err == nil && !j.noSync {
+		err = f.zeroAhead(at+int64(len(b)), j.size)
+	}
 	if err == nil {
 		err = j.sync(f.File, flush)
 	}
@@ -287,6 +309,32 @@ func (j *journal) write(b []byte, file int, at int64, durable, version uint64, f
 	}
 	j.last++
 	f.last, j.current, j.at, j.lastDurable = j.last, file, at+int64(len(b)), durable
+	return nil
+}
+
+// zeros is what zeroAhead writes at a time.
+var zeros [32 << 10]byte
+
+// maxAhead is how many bytes zeroAhead writes at most.
+const maxAhead = 512 << 10
+
+// zeroAhead writes zeros after a frame that ends at an offset, if the file was never written there. size is that of the file.
+//
+// The first write to a reserved block changes the file system's own records, and a sync has to wait for these, too. With
+// the zeros that happens once for many frames. They are as many as were written before, so that a store with few
+// writes pays little.
+func (f *journalFile) zeroAhead(end, size int64) error {
+	if end <= f.used {
+		return nil
+	}
+	f.used = end
+	for until := min(end+min(end, maxAhead), size); f.used < until; {
+		n, err := f.WriteAt(zeros[:min(int64(len(zeros)), until-f.used)], f.used)
+		if err != nil {
+			return err
+		}
+		f.used += int64(n)
+	}
 	return nil
 }
 
@@ -305,11 +353,11 @@ func (j *journal) sync(f *os.File, flush func() error) error {
 	return errors.Join(flush(), <-done)
 }
 
-// close closes the files, which unlocks them.
+// close unlocks and closes the files.
 func (j *journal) close() (err error) {
 	for _, f := range j.files {
 		if f.File != nil {
-			err = errors.Join(err, f.Close())
+			err = errors.Join(err, unlockAndClose(f.File))
 		}
 	}
 	return err

@@ -216,6 +216,7 @@ func TestHoleInLogs(t *testing.T) {
 type unsyncable struct{ version uint64 }
 
 func (e *unsyncable) apply([]op) (uint64, error) { e.version++; return e.version, nil }
+func (e *unsyncable) tabled() (uint64, error)    { return 0, nil }
 func (e *unsyncable) sync() error                { return syscall.EIO }
 func (e *unsyncable) backlog() bool              { return false }
 func (e *unsyncable) tidy() (uint64, error)      { return e.version, nil }
@@ -239,7 +240,7 @@ func TestFailedSync(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 * syncBytes >> 19 {
+	for range 2 * journalSize >> 19 {
 		if err := b.commit([]op{{key: "/k", value: make([]byte, 512<<10)}}, nil); err != nil {
 			break
 		}

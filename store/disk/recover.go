@@ -35,8 +35,8 @@ type parallelSyncer interface {
 // recoverJournal opens the journal of the store in the folder dir, and removes its last frame if a large value
 // of it is missing. It returns what openJournal returns.
 func recoverJournal(dir string) (*journal, []frame, frame, error) {
-	path := filepath.Join(dir, journalDir)
-	j, missing, last, err := openJournal(path, journalSize)
+	path, size := filepath.Join(dir, journalDir), journalSizeIn(dir)
+	j, missing, last, err := openJournal(path, size)
 	if err != nil {
 		return nil, nil, last, err
 	}
@@ -50,7 +50,7 @@ func recoverJournal(dir string) (*journal, []frame, frame, error) {
 	if err = errors.Join(err, j.close()); err != nil {
 		return nil, nil, last, fmt.Errorf("settle the last commit: %w", err)
 	}
-	return openJournal(path, journalSize) // this time the last frame is one that was answered
+	return openJournal(path, size) // this time the last frame is one that was answered
 }
 
 // recoverValues reports whether the large values of the last frame are in the annex. It does not look at

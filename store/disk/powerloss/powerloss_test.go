@@ -26,7 +26,7 @@ var (
 )
 
 // childEnv makes the test binary the process that writes: its value is
-// "<engine> <synced or unsynced> <folder>".
+// "<engine> <synced, unsynced or fill> <folder>".
 const childEnv = "CHORUS_POWERLOSS_CHILD"
 
 func TestMain(m *testing.M) {
@@ -61,6 +61,10 @@ func child(arg []string) {
 		fmt.Println(words...)
 	}
 	for w := range writers {
+		if arg[1] == fillMode {
+			go fill(s, w, say)
+			continue
+		}
 		go func() {
 			for i := 0; ; i++ {
 				key := fmt.Sprintf("%d/%d/%d", os.Getpid(), w, i)
@@ -90,6 +94,9 @@ func child(arg []string) {
 // value returns the value of a key: some are long, so that logs and tables come
 // and go.
 func value(key string) []byte {
+	if strings.HasPrefix(key, fillMode) {
+		return fillValue(key)
+	}
 	n := 100
 	for _, c := range key {
 		n = (n*31 + int(c)) % 60_000
@@ -170,6 +177,7 @@ type rig struct {
 	syncs   int
 	deaf    func(name string) bool
 	long    bool // all have up to 4 s, where most have one
+	cutAt   int  // the power goes when so many records were acknowledged; 0: it goes by the clock
 }
 
 func newRig(t *testing.T, engine disk.Engine, sync string) *rig {
@@ -189,6 +197,9 @@ func (r *rig) lose() {
 	}
 	d.Deafen(r.deaf)
 	late := [...]string{"none", "none", ".seg", "-0"}[r.rng.IntN(4)] // the annex, or the journal
+	if r.cutAt > 0 {
+		late = "none" // or it would take minutes
+	}
 	d.Slow(func(name string) time.Duration {
 		if strings.HasSuffix(name, late) {
 			return 100 * time.Millisecond
@@ -219,12 +230,16 @@ func (r *rig) lose() {
 	if r.long || r.rng.IntN(4) == 0 {
 		most = 4000
 	}
-	cut := time.AfterFunc(time.Duration(50+r.rng.IntN(most))*time.Millisecond, func() {
+	after := time.Duration(50+r.rng.IntN(most)) * time.Millisecond
+	if r.cutAt > 0 {
+		after = 5 * time.Minute
+	}
+	cut := time.AfterFunc(after, func() {
 		d.Cut()
 		cmd.Process.Kill()
 	})
 	defer cut.Stop()
-	r.listen(out)
+	r.listen(out, cut)
 	cmd.Wait()
 	r.syncs += d.Syncs()
 	if err := os.RemoveAll(r.folder); err != nil { // or many losses fill the disk of this machine
@@ -240,13 +255,15 @@ func (r *rig) lose() {
 	}
 }
 
-// listen notes what a child says until it has ended.
-func (r *rig) listen(out interface{ Read([]byte) (int, error) }) {
+// listen notes what a child says until it has ended. cut takes the power away.
+func (r *rig) listen(out interface{ Read([]byte) (int, error) }, cut *time.Timer) {
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		words := strings.Fields(lines.Text())
 		switch {
 		case len(words) == 2 && words[0] == "put":
-			r.records[words[1]] = true
+			if r.records[words[1]] = true; len(r.records) == r.cutAt {
+				cut.Reset(0)
+			}
 		case len(words) == 3 && words[0] == "hot":
 			r.hot[words[1]], _ = strconv.ParseUint(words[2], 10, 64)
 		case len(words) == 3 && words[0] == "state":
