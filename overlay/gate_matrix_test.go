@@ -36,7 +36,7 @@ var (
 		"task": rpc.RoleMember, "task.load": rpc.RoleMember, "task.runs": rpc.RoleMember, "ring.times": rpc.RoleMember, "ring.findings": rpc.RoleMember, "task.owns": rpc.RoleMember, "task.hear": rpc.RoleMember, "task.live": rpc.RoleMember,
 		// Members alone write blocks and read them. Of a guest's run its member is the owner.
 		"blocks.read": rpc.RoleMember, "blocks.runs": rpc.RoleMember, "blocks.ended": rpc.RoleMember, "blocks.taken": rpc.RoleMember,
-		"store.write": rpc.RoleMember, "store.writes": rpc.RoleMember, "store.read": rpc.RoleMember, "store.scan": rpc.RoleMember,
+		"store.write": rpc.RoleMember, "store.writes": rpc.RoleMember, "store.read": rpc.RoleMember, "store.reads": rpc.RoleMember, "store.scan": rpc.RoleMember,
 		"store.sync": rpc.RoleMember, "store.fetch": rpc.RoleMember, "store.nodes": rpc.RoleMember, "store.horizon": rpc.RoleMember,
 		"store.forget": rpc.RoleMember, "store.hint": rpc.RoleMember, "store.fence": rpc.RoleMember, "store.fences": rpc.RoleMember, "store.scans": rpc.RoleMember, "store.room": rpc.RoleMember, "store.mark": rpc.RoleMember, "store.prepare": rpc.RoleMember, "store.accept": rpc.RoleMember, "store.cas": rpc.RoleMember,
 		"store.watch": rpc.RoleMember, "store.config": rpc.RoleMember, "store.learn": rpc.RoleMember, "store.fingerprint": rpc.RoleMember,

@@ -122,6 +122,11 @@ func ParseReadRequest(b []byte) (store.ReadRequest, error) {
 	if err := m.UnmarshalVTUnsafe(bytes.Clone(b)); err != nil {
 		return store.ReadRequest{}, malformed("read request", err)
 	}
+	return readReadRequest(&m)
+}
+
+// readReadRequest checks and converts the message of a ReadRequest.
+func readReadRequest(m *pb.ReadRequest) (store.ReadRequest, error) {
 	if err := store.CheckKey(m.Namespace, m.Key); err != nil {
 		return store.ReadRequest{}, malformed("read request", err)
 	}
@@ -142,6 +147,11 @@ func ParseReadReply(b []byte) (store.ReadReply, error) {
 	if err := parseMessage(b, &m, "read reply"); err != nil {
 		return store.ReadReply{}, err
 	}
+	return readReadReply(&m)
+}
+
+// readReadReply checks and converts the message of a ReadReply.
+func readReadReply(m *pb.ReadReply) (store.ReadReply, error) {
 	status, c, err := parseStatus(m.Status, m.Config)
 	return store.ReadReply{Status: status, Version: decodeVersion(m.Version), Record: m.Record, Config: c}, err
 }

@@ -53,6 +53,7 @@ const (
 
 	MethodFences   rpc.Method = 50 // like MethodFence, for several shards and namespaces
 	MethodScanBank rpc.Method = 52 // like MethodScan, for all shards of a bank that the peer keeps
+	MethodReads    rpc.Method = 53 // like MethodRead, for keys of any shards
 
 	MethodExport rpc.Method = 49 // a page of a shard's live records, for a backup
 

@@ -82,9 +82,9 @@ func eachField(b []byte, fn func(field int, value []byte, x uint64) error) error
 	return nil
 }
 
-// parseItems calls parse with each item of a message that has nothing but items, of which there may be MaxWrites. what
+// parseItems calls parse with each item of a message that has nothing but items, of which there may be most. what
 // names the message for the error.
-func parseItems[T any](b []byte, what string, parse func(item []byte, to *T) error) ([]T, error) {
+func parseItems[T any](b []byte, most int, what string, parse func(item []byte, to *T) error) ([]T, error) {
 	n := 0
 	count := func(field int, _ []byte, _ uint64) error {
 		if field == items {
@@ -95,7 +95,7 @@ func parseItems[T any](b []byte, what string, parse func(item []byte, to *T) err
 	if err := eachField(b, count); err != nil {
 		return nil, malformed(what, err)
 	}
-	if n > MaxWrites {
+	if n > most {
 		return nil, malformed(what, errors.New("too many"))
 	}
 	list := make([]T, 0, n)
@@ -115,31 +115,41 @@ func parseItems[T any](b []byte, what string, parse func(item []byte, to *T) err
 // ParseWrites reads writes. Their records refer to b.
 func ParseWrites(b []byte) ([]Write, error) {
 	var m pb.WriteRequest
-	return parseItems(b, "writes", func(item []byte, w *Write) error {
-		found := false
-		err := eachField(item, func(field int, value []byte, x uint64) (err error) {
-			switch field {
-			case 1:
-				if x >= store.MaxShards {
-					return errors.New("no such shard")
-				}
-				w.Shard = store.ShardID(x)
-			case 2:
-				w.Epoch = x
-			case 3:
-				found = true
-				m.Reset()
-				if err = m.UnmarshalVTUnsafe(value); err == nil {
-					w.Request, err = readWriteRequest(&m)
-				}
-			}
+	return parseItems(b, MaxWrites, "writes", func(item []byte, w *Write) error {
+		var request []byte
+		var err error
+		if w.Shard, w.Epoch, request, err = parseShardItem(item); err != nil {
 			return err
-		})
-		if err == nil && !found {
-			err = errors.New("no request")
+		}
+		m.Reset()
+		if err = m.UnmarshalVTUnsafe(request); err == nil {
+			w.Request, err = readWriteRequest(&m)
 		}
 		return err
 	})
+}
+
+// parseShardItem takes a pb.WriteItem or a pb.ReadItem apart. The request refers to item.
+func parseShardItem(item []byte) (shard store.ShardID, epoch uint64, request []byte, err error) {
+	found := false
+	err = eachField(item, func(field int, value []byte, x uint64) error {
+		switch field {
+		case 1:
+			if x >= store.MaxShards {
+				return errors.New("no such shard")
+			}
+			shard = store.ShardID(x)
+		case 2:
+			epoch = x
+		case 3:
+			request, found = value, true
+		}
+		return nil
+	})
+	if err == nil && !found {
+		err = errors.New("no request")
+	}
+	return shard, epoch, request, err
 }
 
 // AppendWriteResults appends the encoding of results.
@@ -148,8 +158,7 @@ func AppendWriteResults(b []byte, results []WriteResult) []byte {
 	var m pb.WriteResult
 	for i := range results {
 		if r := &results[i]; r.Err != nil {
-			e := rpc.Travelling(r.Err)
-			m.Reply, m.Failure = nil, &pb.Failure{Code: e.Code, Message: e.Message, Detail: e.Detail}
+			m.Reply, m.Failure = nil, failureOf(r.Err)
 		} else {
 			fillWriteReply(&reply, &r.Reply)
 			m.Reply, m.Failure = &reply, nil
@@ -162,28 +171,43 @@ func AppendWriteResults(b []byte, results []WriteResult) []byte {
 // ParseWriteResults reads the results of writes. The caller must check their number.
 func ParseWriteResults(b []byte) ([]WriteResult, error) {
 	var m pb.WriteReply
-	return parseItems(b, "write results", func(item []byte, r *WriteResult) error {
-		found := false
-		err := eachField(item, func(field int, value []byte, _ uint64) (err error) {
-			switch field {
-			case 1:
-				found = true
-				m.Reset()
-				if err = m.UnmarshalVTUnsafe(value); err == nil {
-					r.Reply, err = readWriteReply(&m)
-				}
-			case 2:
-				found = true
-				var f pb.Failure
-				if err = f.UnmarshalVTUnsafe(value); err == nil {
-					r.Err = &rpc.Error{Code: f.Code, Message: f.Message, Detail: f.Detail}
-				}
-			}
+	return parseItems(b, MaxWrites, "write results", func(item []byte, r *WriteResult) error {
+		reply, failure, err := parseResult(item)
+		switch {
+		case err != nil:
 			return err
-		})
-		if err == nil && !found {
-			err = errors.New("neither a reply nor a failure")
+		case failure != nil:
+			r.Err = failure
+			return nil
+		case reply == nil:
+			return errors.New("neither a reply nor a failure")
+		}
+		m.Reset()
+		if err = m.UnmarshalVTUnsafe(reply); err == nil {
+			r.Reply, err = readWriteReply(&m)
 		}
 		return err
 	})
+}
+
+// failureOf returns an error as it travels in a result.
+func failureOf(err error) *pb.Failure {
+	e := rpc.Travelling(err)
+	return &pb.Failure{Code: e.Code, Message: e.Message, Detail: e.Detail}
+}
+
+// parseResult takes a pb.WriteResult or a pb.ReadResult apart. What it does not have is nil. Both refer to item.
+func parseResult(item []byte) (reply []byte, failure *rpc.Error, err error) {
+	err = eachField(item, func(field int, value []byte, _ uint64) (err error) {
+		switch field {
+		case 1:
+			reply = value
+		case 2:
+			var f pb.Failure
+			err = f.UnmarshalVTUnsafe(value)
+			failure = &rpc.Error{Code: f.Code, Message: f.Message, Detail: f.Detail}
+		}
+		return err
+	})
+	return reply, failure, err
 }

@@ -563,6 +563,211 @@ func (x *ReadReply) GetConfig() []byte {
 	return nil
 }
 
+// Reads asks for several records at once, of any shards.
+type Reads struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*ReadItem            `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reads) Reset() {
+	*x = Reads{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reads) ProtoMessage() {}
+
+func (x *Reads) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reads.ProtoReflect.Descriptor instead.
+func (*Reads) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Reads) GetItems() []*ReadItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+// ReadItem is a ReadRequest and what else would stand in its envelope.
+type ReadItem struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Request       *ReadRequest           `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadItem) Reset() {
+	*x = ReadItem{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadItem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadItem) ProtoMessage() {}
+
+func (x *ReadItem) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadItem.ProtoReflect.Descriptor instead.
+func (*ReadItem) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReadItem) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ReadItem) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ReadItem) GetRequest() *ReadRequest {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+// ReadResults answers Reads, in their order.
+type ReadResults struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Results       []*ReadResult          `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadResults) Reset() {
+	*x = ReadResults{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadResults) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadResults) ProtoMessage() {}
+
+func (x *ReadResults) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadResults.ProtoReflect.Descriptor instead.
+func (*ReadResults) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReadResults) GetResults() []*ReadResult {
+	if x != nil {
+		return x.Results
+	}
+	return nil
+}
+
+// ReadResult is what became of one of Reads: a reply, or why there is none.
+// Without either, the read was put off, and needs a call of its own.
+type ReadResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reply         *ReadReply             `protobuf:"bytes,1,opt,name=reply,proto3" json:"reply,omitempty"`
+	Failure       *Failure               `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadResult) Reset() {
+	*x = ReadResult{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadResult) ProtoMessage() {}
+
+func (x *ReadResult) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadResult.ProtoReflect.Descriptor instead.
+func (*ReadResult) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ReadResult) GetReply() *ReadReply {
+	if x != nil {
+		return x.Reply
+	}
+	return nil
+}
+
+func (x *ReadResult) GetFailure() *Failure {
+	if x != nil {
+		return x.Failure
+	}
+	return nil
+}
+
 type ScanRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Incarnation   uint64                 `protobuf:"fixed64,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
@@ -576,7 +781,7 @@ type ScanRequest struct {
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[9]
+	mi := &file_chorus_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +793,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[9]
+	mi := &file_chorus_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +806,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{9}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ScanRequest) GetIncarnation() uint64 {
@@ -653,7 +858,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[10]
+	mi := &file_chorus_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +870,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[10]
+	mi := &file_chorus_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +883,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Entry) GetKey() string {
@@ -724,7 +929,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[11]
+	mi := &file_chorus_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +941,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[11]
+	mi := &file_chorus_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +954,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Page) GetStatus() uint32 {
@@ -802,7 +1007,7 @@ type SyncRequest struct {
 
 func (x *SyncRequest) Reset() {
 	*x = SyncRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[12]
+	mi := &file_chorus_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -814,7 +1019,7 @@ func (x *SyncRequest) String() string {
 func (*SyncRequest) ProtoMessage() {}
 
 func (x *SyncRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[12]
+	mi := &file_chorus_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -827,7 +1032,7 @@ func (x *SyncRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncRequest.ProtoReflect.Descriptor instead.
 func (*SyncRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SyncRequest) GetIncarnation() uint64 {
@@ -877,7 +1082,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[13]
+	mi := &file_chorus_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1094,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[13]
+	mi := &file_chorus_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1107,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NodesRequest) GetIncarnation() uint64 {
@@ -938,7 +1143,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[14]
+	mi := &file_chorus_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1155,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[14]
+	mi := &file_chorus_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1168,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Node) GetItems() []byte {
@@ -992,7 +1197,7 @@ type NodesReply struct {
 
 func (x *NodesReply) Reset() {
 	*x = NodesReply{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[15]
+	mi := &file_chorus_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1209,7 @@ func (x *NodesReply) String() string {
 func (*NodesReply) ProtoMessage() {}
 
 func (x *NodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[15]
+	mi := &file_chorus_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1222,7 @@ func (x *NodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesReply.ProtoReflect.Descriptor instead.
 func (*NodesReply) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NodesReply) GetStatus() uint32 {
@@ -1060,7 +1265,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[16]
+	mi := &file_chorus_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1277,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[16]
+	mi := &file_chorus_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1290,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchRequest) GetIncarnation() uint64 {
@@ -1166,7 +1371,7 @@ type WatchReply struct {
 
 func (x *WatchReply) Reset() {
 	*x = WatchReply{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[17]
+	mi := &file_chorus_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1383,7 @@ func (x *WatchReply) String() string {
 func (*WatchReply) ProtoMessage() {}
 
 func (x *WatchReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[17]
+	mi := &file_chorus_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1396,7 @@ func (x *WatchReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchReply.ProtoReflect.Descriptor instead.
 func (*WatchReply) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchReply) GetRun() uint64 {
@@ -1268,7 +1473,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[18]
+	mi := &file_chorus_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1485,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[18]
+	mi := &file_chorus_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1498,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FetchRequest) GetIncarnation() uint64 {
@@ -1330,7 +1535,7 @@ type FetchReply struct {
 
 func (x *FetchReply) Reset() {
 	*x = FetchReply{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[19]
+	mi := &file_chorus_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1547,7 @@ func (x *FetchReply) String() string {
 func (*FetchReply) ProtoMessage() {}
 
 func (x *FetchReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[19]
+	mi := &file_chorus_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1560,7 @@ func (x *FetchReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchReply.ProtoReflect.Descriptor instead.
 func (*FetchReply) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FetchReply) GetStatus() uint32 {
@@ -1397,7 +1602,7 @@ type Ballot struct {
 
 func (x *Ballot) Reset() {
 	*x = Ballot{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[20]
+	mi := &file_chorus_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1614,7 @@ func (x *Ballot) String() string {
 func (*Ballot) ProtoMessage() {}
 
 func (x *Ballot) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[20]
+	mi := &file_chorus_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1627,7 @@ func (x *Ballot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ballot.ProtoReflect.Descriptor instead.
 func (*Ballot) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Ballot) GetCounter() uint64 {
@@ -1451,7 +1656,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[21]
+	mi := &file_chorus_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +1668,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[21]
+	mi := &file_chorus_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +1681,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Proposal) GetBase() []byte {
@@ -1513,7 +1718,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[22]
+	mi := &file_chorus_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1730,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[22]
+	mi := &file_chorus_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1743,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Vote) GetStatus() uint32 {
@@ -1588,7 +1793,7 @@ type CASBallot struct {
 
 func (x *CASBallot) Reset() {
 	*x = CASBallot{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[23]
+	mi := &file_chorus_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1805,7 @@ func (x *CASBallot) String() string {
 func (*CASBallot) ProtoMessage() {}
 
 func (x *CASBallot) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[23]
+	mi := &file_chorus_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1818,7 @@ func (x *CASBallot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CASBallot.ProtoReflect.Descriptor instead.
 func (*CASBallot) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CASBallot) GetEpoch() uint64 {
@@ -1652,7 +1857,7 @@ type CASState struct {
 
 func (x *CASState) Reset() {
 	*x = CASState{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[24]
+	mi := &file_chorus_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1869,7 @@ func (x *CASState) String() string {
 func (*CASState) ProtoMessage() {}
 
 func (x *CASState) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[24]
+	mi := &file_chorus_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1882,7 @@ func (x *CASState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CASState.ProtoReflect.Descriptor instead.
 func (*CASState) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CASState) GetVersion() uint64 {
@@ -1732,7 +1937,7 @@ type CASRequest struct {
 
 func (x *CASRequest) Reset() {
 	*x = CASRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[25]
+	mi := &file_chorus_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1744,7 +1949,7 @@ func (x *CASRequest) String() string {
 func (*CASRequest) ProtoMessage() {}
 
 func (x *CASRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[25]
+	mi := &file_chorus_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1757,7 +1962,7 @@ func (x *CASRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CASRequest.ProtoReflect.Descriptor instead.
 func (*CASRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CASRequest) GetIncarnation() uint64 {
@@ -1824,7 +2029,7 @@ type CASReply struct {
 
 func (x *CASReply) Reset() {
 	*x = CASReply{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[26]
+	mi := &file_chorus_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +2041,7 @@ func (x *CASReply) String() string {
 func (*CASReply) ProtoMessage() {}
 
 func (x *CASReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[26]
+	mi := &file_chorus_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +2054,7 @@ func (x *CASReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CASReply.ProtoReflect.Descriptor instead.
 func (*CASReply) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CASReply) GetStatus() uint32 {
@@ -1911,7 +2116,7 @@ type Voter struct {
 
 func (x *Voter) Reset() {
 	*x = Voter{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[27]
+	mi := &file_chorus_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2128,7 @@ func (x *Voter) String() string {
 func (*Voter) ProtoMessage() {}
 
 func (x *Voter) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[27]
+	mi := &file_chorus_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2141,7 @@ func (x *Voter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Voter.ProtoReflect.Descriptor instead.
 func (*Voter) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Voter) GetPeer() []byte {
@@ -1968,7 +2173,7 @@ type HorizonRequest struct {
 
 func (x *HorizonRequest) Reset() {
 	*x = HorizonRequest{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[28]
+	mi := &file_chorus_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2185,7 @@ func (x *HorizonRequest) String() string {
 func (*HorizonRequest) ProtoMessage() {}
 
 func (x *HorizonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[28]
+	mi := &file_chorus_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2198,7 @@ func (x *HorizonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HorizonRequest.ProtoReflect.Descriptor instead.
 func (*HorizonRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *HorizonRequest) GetIncarnation() uint64 {
@@ -2041,7 +2246,7 @@ type HorizonReply struct {
 
 func (x *HorizonReply) Reset() {
 	*x = HorizonReply{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[29]
+	mi := &file_chorus_v1_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2258,7 @@ func (x *HorizonReply) String() string {
 func (*HorizonReply) ProtoMessage() {}
 
 func (x *HorizonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[29]
+	mi := &file_chorus_v1_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2271,7 @@ func (x *HorizonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HorizonReply.ProtoReflect.Descriptor instead.
 func (*HorizonReply) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{29}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HorizonReply) GetStatus() uint32 {
@@ -2095,7 +2300,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[30]
+	mi := &file_chorus_v1_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2312,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[30]
+	mi := &file_chorus_v1_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2325,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{30}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Forgotten) GetVoters() []*Voter {
@@ -2151,7 +2356,7 @@ type Force struct {
 
 func (x *Force) Reset() {
 	*x = Force{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[31]
+	mi := &file_chorus_v1_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2368,7 @@ func (x *Force) String() string {
 func (*Force) ProtoMessage() {}
 
 func (x *Force) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[31]
+	mi := &file_chorus_v1_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2381,7 @@ func (x *Force) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Force.ProtoReflect.Descriptor instead.
 func (*Force) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{31}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Force) GetVoter() *Voter {
@@ -2222,7 +2427,7 @@ type ShardInfo struct {
 
 func (x *ShardInfo) Reset() {
 	*x = ShardInfo{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[32]
+	mi := &file_chorus_v1_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2234,7 +2439,7 @@ func (x *ShardInfo) String() string {
 func (*ShardInfo) ProtoMessage() {}
 
 func (x *ShardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[32]
+	mi := &file_chorus_v1_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2247,7 +2452,7 @@ func (x *ShardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardInfo.ProtoReflect.Descriptor instead.
 func (*ShardInfo) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{32}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ShardInfo) GetShard() uint32 {
@@ -2294,7 +2499,7 @@ type ShardInfos struct {
 
 func (x *ShardInfos) Reset() {
 	*x = ShardInfos{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[33]
+	mi := &file_chorus_v1_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2511,7 @@ func (x *ShardInfos) String() string {
 func (*ShardInfos) ProtoMessage() {}
 
 func (x *ShardInfos) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[33]
+	mi := &file_chorus_v1_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2524,7 @@ func (x *ShardInfos) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardInfos.ProtoReflect.Descriptor instead.
 func (*ShardInfos) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{33}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ShardInfos) GetInfos() []*ShardInfo {
@@ -2341,7 +2546,7 @@ type BankPage struct {
 
 func (x *BankPage) Reset() {
 	*x = BankPage{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[34]
+	mi := &file_chorus_v1_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2558,7 @@ func (x *BankPage) String() string {
 func (*BankPage) ProtoMessage() {}
 
 func (x *BankPage) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[34]
+	mi := &file_chorus_v1_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2571,7 @@ func (x *BankPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BankPage.ProtoReflect.Descriptor instead.
 func (*BankPage) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{34}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BankPage) GetShards() []*ShardKeys {
@@ -2395,7 +2600,7 @@ type ShardKeys struct {
 
 func (x *ShardKeys) Reset() {
 	*x = ShardKeys{}
-	mi := &file_chorus_v1_kv_proto_msgTypes[35]
+	mi := &file_chorus_v1_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2612,7 @@ func (x *ShardKeys) String() string {
 func (*ShardKeys) ProtoMessage() {}
 
 func (x *ShardKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_kv_proto_msgTypes[35]
+	mi := &file_chorus_v1_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2625,7 @@ func (x *ShardKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardKeys.ProtoReflect.Descriptor instead.
 func (*ShardKeys) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{35}
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ShardKeys) GetShard() uint32 {
@@ -2484,7 +2689,19 @@ const file_chorus_v1_kv_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.chorus.v1.VersionR\aversion\x12\x16\n" +
 	"\x06record\x18\x03 \x01(\fR\x06record\x12\x16\n" +
-	"\x06config\x18\x04 \x01(\fR\x06config\"\x87\x01\n" +
+	"\x06config\x18\x04 \x01(\fR\x06config\"2\n" +
+	"\x05Reads\x12)\n" +
+	"\x05items\x18\x01 \x03(\v2\x13.chorus.v1.ReadItemR\x05items\"h\n" +
+	"\bReadItem\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x120\n" +
+	"\arequest\x18\x03 \x01(\v2\x16.chorus.v1.ReadRequestR\arequest\">\n" +
+	"\vReadResults\x12/\n" +
+	"\aresults\x18\x01 \x03(\v2\x15.chorus.v1.ReadResultR\aresults\"f\n" +
+	"\n" +
+	"ReadResult\x12*\n" +
+	"\x05reply\x18\x01 \x01(\v2\x14.chorus.v1.ReadReplyR\x05reply\x12,\n" +
+	"\afailure\x18\x02 \x01(\v2\x12.chorus.v1.FailureR\afailure\"\x87\x01\n" +
 	"\vScanRequest\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04push\x18\x02 \x01(\fR\x04push\x12\x16\n" +
@@ -2640,7 +2857,7 @@ func file_chorus_v1_kv_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_kv_proto_rawDescData
 }
 
-var file_chorus_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_chorus_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_chorus_v1_kv_proto_goTypes = []any{
 	(*Version)(nil),        // 0: chorus.v1.Version
 	(*WriteRequest)(nil),   // 1: chorus.v1.WriteRequest
@@ -2651,34 +2868,38 @@ var file_chorus_v1_kv_proto_goTypes = []any{
 	(*WriteResult)(nil),    // 6: chorus.v1.WriteResult
 	(*ReadRequest)(nil),    // 7: chorus.v1.ReadRequest
 	(*ReadReply)(nil),      // 8: chorus.v1.ReadReply
-	(*ScanRequest)(nil),    // 9: chorus.v1.ScanRequest
-	(*Entry)(nil),          // 10: chorus.v1.Entry
-	(*Page)(nil),           // 11: chorus.v1.Page
-	(*SyncRequest)(nil),    // 12: chorus.v1.SyncRequest
-	(*NodesRequest)(nil),   // 13: chorus.v1.NodesRequest
-	(*Node)(nil),           // 14: chorus.v1.Node
-	(*NodesReply)(nil),     // 15: chorus.v1.NodesReply
-	(*WatchRequest)(nil),   // 16: chorus.v1.WatchRequest
-	(*WatchReply)(nil),     // 17: chorus.v1.WatchReply
-	(*FetchRequest)(nil),   // 18: chorus.v1.FetchRequest
-	(*FetchReply)(nil),     // 19: chorus.v1.FetchReply
-	(*Ballot)(nil),         // 20: chorus.v1.Ballot
-	(*Proposal)(nil),       // 21: chorus.v1.Proposal
-	(*Vote)(nil),           // 22: chorus.v1.Vote
-	(*CASBallot)(nil),      // 23: chorus.v1.CASBallot
-	(*CASState)(nil),       // 24: chorus.v1.CASState
-	(*CASRequest)(nil),     // 25: chorus.v1.CASRequest
-	(*CASReply)(nil),       // 26: chorus.v1.CASReply
-	(*Voter)(nil),          // 27: chorus.v1.Voter
-	(*HorizonRequest)(nil), // 28: chorus.v1.HorizonRequest
-	(*HorizonReply)(nil),   // 29: chorus.v1.HorizonReply
-	(*Forgotten)(nil),      // 30: chorus.v1.Forgotten
-	(*Force)(nil),          // 31: chorus.v1.Force
-	(*ShardInfo)(nil),      // 32: chorus.v1.ShardInfo
-	(*ShardInfos)(nil),     // 33: chorus.v1.ShardInfos
-	(*BankPage)(nil),       // 34: chorus.v1.BankPage
-	(*ShardKeys)(nil),      // 35: chorus.v1.ShardKeys
-	(*Failure)(nil),        // 36: chorus.v1.Failure
+	(*Reads)(nil),          // 9: chorus.v1.Reads
+	(*ReadItem)(nil),       // 10: chorus.v1.ReadItem
+	(*ReadResults)(nil),    // 11: chorus.v1.ReadResults
+	(*ReadResult)(nil),     // 12: chorus.v1.ReadResult
+	(*ScanRequest)(nil),    // 13: chorus.v1.ScanRequest
+	(*Entry)(nil),          // 14: chorus.v1.Entry
+	(*Page)(nil),           // 15: chorus.v1.Page
+	(*SyncRequest)(nil),    // 16: chorus.v1.SyncRequest
+	(*NodesRequest)(nil),   // 17: chorus.v1.NodesRequest
+	(*Node)(nil),           // 18: chorus.v1.Node
+	(*NodesReply)(nil),     // 19: chorus.v1.NodesReply
+	(*WatchRequest)(nil),   // 20: chorus.v1.WatchRequest
+	(*WatchReply)(nil),     // 21: chorus.v1.WatchReply
+	(*FetchRequest)(nil),   // 22: chorus.v1.FetchRequest
+	(*FetchReply)(nil),     // 23: chorus.v1.FetchReply
+	(*Ballot)(nil),         // 24: chorus.v1.Ballot
+	(*Proposal)(nil),       // 25: chorus.v1.Proposal
+	(*Vote)(nil),           // 26: chorus.v1.Vote
+	(*CASBallot)(nil),      // 27: chorus.v1.CASBallot
+	(*CASState)(nil),       // 28: chorus.v1.CASState
+	(*CASRequest)(nil),     // 29: chorus.v1.CASRequest
+	(*CASReply)(nil),       // 30: chorus.v1.CASReply
+	(*Voter)(nil),          // 31: chorus.v1.Voter
+	(*HorizonRequest)(nil), // 32: chorus.v1.HorizonRequest
+	(*HorizonReply)(nil),   // 33: chorus.v1.HorizonReply
+	(*Forgotten)(nil),      // 34: chorus.v1.Forgotten
+	(*Force)(nil),          // 35: chorus.v1.Force
+	(*ShardInfo)(nil),      // 36: chorus.v1.ShardInfo
+	(*ShardInfos)(nil),     // 37: chorus.v1.ShardInfos
+	(*BankPage)(nil),       // 38: chorus.v1.BankPage
+	(*ShardKeys)(nil),      // 39: chorus.v1.ShardKeys
+	(*Failure)(nil),        // 40: chorus.v1.Failure
 }
 var file_chorus_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: chorus.v1.WriteReply.version:type_name -> chorus.v1.Version
@@ -2686,33 +2907,38 @@ var file_chorus_v1_kv_proto_depIdxs = []int32{
 	1,  // 2: chorus.v1.WriteItem.request:type_name -> chorus.v1.WriteRequest
 	6,  // 3: chorus.v1.WriteResults.results:type_name -> chorus.v1.WriteResult
 	2,  // 4: chorus.v1.WriteResult.reply:type_name -> chorus.v1.WriteReply
-	36, // 5: chorus.v1.WriteResult.failure:type_name -> chorus.v1.Failure
+	40, // 5: chorus.v1.WriteResult.failure:type_name -> chorus.v1.Failure
 	0,  // 6: chorus.v1.ReadReply.version:type_name -> chorus.v1.Version
-	0,  // 7: chorus.v1.Entry.version:type_name -> chorus.v1.Version
-	10, // 8: chorus.v1.Page.entries:type_name -> chorus.v1.Entry
-	14, // 9: chorus.v1.NodesReply.nodes:type_name -> chorus.v1.Node
-	10, // 10: chorus.v1.WatchReply.entries:type_name -> chorus.v1.Entry
-	20, // 11: chorus.v1.Proposal.ballot:type_name -> chorus.v1.Ballot
-	20, // 12: chorus.v1.Vote.promised:type_name -> chorus.v1.Ballot
-	20, // 13: chorus.v1.Vote.accepted:type_name -> chorus.v1.Ballot
-	23, // 14: chorus.v1.CASRequest.ballot:type_name -> chorus.v1.CASBallot
-	24, // 15: chorus.v1.CASRequest.state:type_name -> chorus.v1.CASState
-	23, // 16: chorus.v1.CASReply.promised:type_name -> chorus.v1.CASBallot
-	23, // 17: chorus.v1.CASReply.accepted:type_name -> chorus.v1.CASBallot
-	24, // 18: chorus.v1.CASReply.state:type_name -> chorus.v1.CASState
-	27, // 19: chorus.v1.HorizonRequest.from:type_name -> chorus.v1.Voter
-	27, // 20: chorus.v1.Forgotten.voters:type_name -> chorus.v1.Voter
-	31, // 21: chorus.v1.Forgotten.forces:type_name -> chorus.v1.Force
-	27, // 22: chorus.v1.Force.voter:type_name -> chorus.v1.Voter
-	27, // 23: chorus.v1.ShardInfo.synced:type_name -> chorus.v1.Voter
-	32, // 24: chorus.v1.ShardInfos.infos:type_name -> chorus.v1.ShardInfo
-	35, // 25: chorus.v1.BankPage.shards:type_name -> chorus.v1.ShardKeys
-	10, // 26: chorus.v1.ShardKeys.entries:type_name -> chorus.v1.Entry
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	10, // 7: chorus.v1.Reads.items:type_name -> chorus.v1.ReadItem
+	7,  // 8: chorus.v1.ReadItem.request:type_name -> chorus.v1.ReadRequest
+	12, // 9: chorus.v1.ReadResults.results:type_name -> chorus.v1.ReadResult
+	8,  // 10: chorus.v1.ReadResult.reply:type_name -> chorus.v1.ReadReply
+	40, // 11: chorus.v1.ReadResult.failure:type_name -> chorus.v1.Failure
+	0,  // 12: chorus.v1.Entry.version:type_name -> chorus.v1.Version
+	14, // 13: chorus.v1.Page.entries:type_name -> chorus.v1.Entry
+	18, // 14: chorus.v1.NodesReply.nodes:type_name -> chorus.v1.Node
+	14, // 15: chorus.v1.WatchReply.entries:type_name -> chorus.v1.Entry
+	24, // 16: chorus.v1.Proposal.ballot:type_name -> chorus.v1.Ballot
+	24, // 17: chorus.v1.Vote.promised:type_name -> chorus.v1.Ballot
+	24, // 18: chorus.v1.Vote.accepted:type_name -> chorus.v1.Ballot
+	27, // 19: chorus.v1.CASRequest.ballot:type_name -> chorus.v1.CASBallot
+	28, // 20: chorus.v1.CASRequest.state:type_name -> chorus.v1.CASState
+	27, // 21: chorus.v1.CASReply.promised:type_name -> chorus.v1.CASBallot
+	27, // 22: chorus.v1.CASReply.accepted:type_name -> chorus.v1.CASBallot
+	28, // 23: chorus.v1.CASReply.state:type_name -> chorus.v1.CASState
+	31, // 24: chorus.v1.HorizonRequest.from:type_name -> chorus.v1.Voter
+	31, // 25: chorus.v1.Forgotten.voters:type_name -> chorus.v1.Voter
+	35, // 26: chorus.v1.Forgotten.forces:type_name -> chorus.v1.Force
+	31, // 27: chorus.v1.Force.voter:type_name -> chorus.v1.Voter
+	31, // 28: chorus.v1.ShardInfo.synced:type_name -> chorus.v1.Voter
+	36, // 29: chorus.v1.ShardInfos.infos:type_name -> chorus.v1.ShardInfo
+	39, // 30: chorus.v1.BankPage.shards:type_name -> chorus.v1.ShardKeys
+	14, // 31: chorus.v1.ShardKeys.entries:type_name -> chorus.v1.Entry
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_kv_proto_init() }
@@ -2727,7 +2953,7 @@ func file_chorus_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_kv_proto_rawDesc), len(file_chorus_v1_kv_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,6 +10,7 @@
 //	locate.go, configs.go       find the shard of a key, and the peers that keep it
 //	quorum.go                   runs a machine of package store: sends, waits, hedges, and keeps the reason of a failure
 //	batcher.go                  has writes to one peer share a call
+//	read_batcher.go             has reads that begin together share one
 //	backlog.go                  bounds the large writes that a slow replica has not answered
 //	write.go, read.go, list.go  the operations on plain keys
 //	write_at.go                 writes a record at the version that it has

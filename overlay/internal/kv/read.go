@@ -52,14 +52,9 @@ func (n *Store) LookUp(ctx context.Context, ns, name string, level store.Level) 
 	r.Believe(replica.MaxClock())
 	for {
 		shard := p.Shard
-		send := async(n, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.ReadReply, error) {
-			by.Brief = by.Brief && !store.IsOwned(ns) // a signature covers the value, so the value is needed to check it
-			reply, err := n.replica.AskRead(ctx, to, shard, by, ns, name)
-			if err == nil {
-				err = n.replica.Verifier.CheckReply(ns, reply)
-			}
-			return reply, err
-		})
+		send := func(to store.Voter, by replica.CallOptions, s replySlot[store.ReadReply]) error {
+			return n.reads.send(keyRead{to: to, shard: shard, by: by, ns: ns, key: name, answer: s})
+		}
 		st := r.Start(p.Config, level, ns, name, n.mesh.RankByRTT)
 		end, why := runQuorum(ctx, n, r, st, send, n.mesh.HedgeAfter(p.Config), r.Hedge)
 		n.LearnConfig(shard, p.Config, r.Config())

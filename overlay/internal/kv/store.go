@@ -17,6 +17,7 @@ type Store struct {
 
 	batches  *batcher
 	fences   *batcher
+	reads    *readBatcher
 	Hints    *hints
 	updates  keyQueues
 	Settings *settingsCache
@@ -35,6 +36,7 @@ func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer) *Stor
 func (n *Store) Open() (err error) {
 	n.Owned, n.Settings = newOwned(n), newSettingsCache(n)
 	n.batches, n.fences = newBatcher(n), newFenceBatcher(n)
+	n.reads = newReadBatcher(n)
 	n.Hints, err = loadHints(n)
 	return mesh.DiskError(err)
 }

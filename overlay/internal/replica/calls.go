@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -67,6 +68,24 @@ func (n *Local) AskRead(ctx context.Context, to store.Voter, id store.ShardID, b
 		n.mesh.Times.Since(times.Read, sent, 1)
 	}
 	return reply, err
+}
+
+// AskReads asks a replica for its records of several keys (Server.Reads), and returns a result for each.
+func (n *Local) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error) {
+	if to == n.mesh.Self.Peer {
+		return n.Server.Reads(ctx, reads), nil
+	}
+	sent := time.Now()
+	h := rpc.Header{Method: wire.MethodReads, Deadline: sent.Add(mesh.OpTimeout)}
+	results, err := mesh.Call(ctx, n.mesh, to, h, wire.AppendReads(nil, reads), wire.ParseReadResults)
+	if err != nil {
+		return nil, err
+	}
+	if len(results) != len(reads) {
+		return nil, fmt.Errorf("%d results of %d reads: %w", len(results), len(reads), store.ErrBadPeer)
+	}
+	n.mesh.Times.Since(times.Read, sent, len(reads))
+	return results, nil
 }
 
 // AskScan asks a replica for a page of keys.

@@ -39,6 +39,7 @@ func (n *Local) Register(add rpc.Add) {
 	add(wire.MethodWrite, rpc.Spec{Name: "store.write", MaxBytes: MaxRecordCall}, OnDisk(n, wire.ParseWriteRequest, (*Server).Write, wire.AppendWriteReply))
 	add(wire.MethodWrites, rpc.Spec{Name: "store.writes", MaxBytes: MaxRecordCall}, OnRecords((*Server).Writes, n))
 	add(wire.MethodRead, rpc.Spec{Name: "store.read", Inline: true}, n.serveRead())
+	add(wire.MethodReads, rpc.Spec{Name: "store.reads", MaxBytes: wire.MaxReads * 2 * store.MaxKey, Inline: true}, n.serveReads)
 	add(wire.MethodScan, rpc.Spec{Name: "store.scan"}, OnShard(n, wire.ParseScanRequest, (*Server).Scan, wire.AppendScanReply))
 	add(wire.MethodScanBank, rpc.Spec{Name: "store.scans"}, OnDisk(n, wire.ParseScanRequest, (*Server).ScanBank, wire.AppendBankPage))
 	add(wire.MethodSync, rpc.Spec{Name: "store.sync"}, OnDisk(n, wire.ParseSyncRequest, (*Server).Sync, wire.AppendSyncReply))
@@ -67,6 +68,15 @@ func (n *Local) serveRead() rpc.Handler {
 		}
 		return later(ctx, req)
 	}
+}
+
+// serveReads answers several reads, on the goroutine that reads the connection.
+func (n *Local) serveReads(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	reads, err := wire.ParseReads(req.Payload)
+	if err != nil {
+		return nil, err
+	}
+	return wire.AppendReadResults(nil, n.Server.Reads(ctx, reads)), nil
 }
 
 // ServePing answers with what it was sent.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
 )
@@ -33,6 +34,30 @@ func (r *Server) ReadNow(_ context.Context, shard store.ShardID, epoch uint64, r
 		return store.ReadReply{}, rpc.ErrWouldBlock
 	}
 	return r.read(shard, req, status, c, r.disk.TryView)
+}
+
+// maxReadsBytes is from how many bytes of records on an answer takes no more. One record more still fits into a frame.
+const maxReadsBytes = 128 << 10
+
+// Reads is ReadNow for keys of any shards. It puts off the reads that would have to wait, so that they do not hold up the
+// others, and those for which the answer has no room.
+func (r *Server) Reads(ctx context.Context, reads []wire.Read) []wire.ReadResult {
+	results, size := make([]wire.ReadResult, len(reads)), 0
+	for i := range reads {
+		switch read, result := &reads[i], &results[i]; {
+		case size >= maxReadsBytes:
+			result.PutOff = true
+		case !r.shards.Valid(read.Shard):
+			result.Err = ErrNoShard
+		default:
+			result.Reply, result.Err = r.ReadNow(ctx, read.Shard, read.Epoch, read.Request)
+			size += len(result.Reply.Record)
+			if errors.Is(result.Err, rpc.ErrWouldBlock) {
+				*result = wire.ReadResult{PutOff: true}
+			}
+		}
+	}
+	return results
 }
 
 // viewRecord is disk.Store.View or TryView.
