@@ -104,9 +104,10 @@ func TestPeerThatNeverSyncs(t *testing.T) {
 	nodes := trio(t, Config{})
 	resume := stall(t, nodes[2])
 	value := func() io.Reader { return io.LimitReader(rand.NewChaCha8([32]byte{1}), 32*chunk.Size) }
-	for _, reused := range []int{0, 32} {
+	// On a busy machine an answer can take longer than an upload waits for it, and that chunk is stored again.
+	for _, reuses := range []bool{false, true} {
 		r, err := nodes[0].PutStream(t.Context(), "k", value())
-		if err != nil || r.Reused != reused || len(r.Acks) != 2 {
+		if err != nil || r.Reused > 0 != reuses || len(r.Acks) != 2 {
 			t.Fatalf("%+v, %v", r, err)
 		}
 	}

@@ -13,11 +13,7 @@ import (
 func TestTimes(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	nodes := []*Node{joinTest(t, nil, Config{})}
-	for range 2 {
-		nodes = append(nodes, joinTest(t, nodes[0], Config{}))
-	}
-	soon(t, "three peers", func() error { return sees(3, nodes...) })
+	nodes := trio(t, Config{})
 	const each = 50
 	for i := range each {
 		key := fmt.Sprintf("t/%d", i)
