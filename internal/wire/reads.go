@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/chorus-net/chorus/internal/wire/pb"
 	"github.com/chorus-net/chorus/store"
@@ -9,6 +10,9 @@ import (
 
 // MaxReads bounds the reads in one call. They are answered on the goroutine that reads the connection.
 const MaxReads = 64
+
+// itemRoom is how many bytes a read or its result usually takes beside its key or record.
+const itemRoom = 32
 
 // Read is one of several reads that travel in one call, like a Write.
 type Read struct {
@@ -26,6 +30,11 @@ type ReadResult struct {
 
 // AppendReads appends the encoding of reads.
 func AppendReads(b []byte, reads []Read) []byte {
+	size := 0
+	for i := range reads {
+		size += len(reads[i].Request.Namespace) + len(reads[i].Request.Key) + itemRoom
+	}
+	b = slices.Grow(b, size)
 	var m pb.ReadRequest
 	item := pb.ReadItem{Request: &m}
 	for i := range reads {
@@ -55,6 +64,11 @@ func ParseReads(b []byte) ([]Read, error) {
 
 // AppendReadResults appends the encoding of results.
 func AppendReadResults(b []byte, results []ReadResult) []byte {
+	size := 0
+	for i := range results {
+		size += len(results[i].Reply.Record) + itemRoom
+	}
+	b = slices.Grow(b, size)
 	var reply pb.ReadReply
 	var m pb.ReadResult
 	for i := range results {

@@ -103,9 +103,10 @@ func signal(to chan struct{}) {
 	}
 }
 
-// commit returns when ops are synced in the journal, and flush has returned, unless that is nil.
+// commit returns when ops are synced in the journal, and flush has returned, unless that is nil. It replaces
+// the values of ops by copies.
 func (b *applier) commit(ops []op, flush func() error) error {
-	frame, own := newFrame(ops)
+	frame := newFrame(ops)
 	durable, version, err := b.waitForRoom(ops, b.journal.needsDurable(frame))
 	if err != nil {
 		return err
@@ -113,7 +114,7 @@ func (b *applier) commit(ops []op, flush func() error) error {
 	if err := b.journal.append(frame, durable, version, flush); err != nil {
 		return err
 	}
-	b.add(own, b.journal.last)
+	b.add(ops, b.journal.last)
 	return nil
 }
 
@@ -292,6 +293,6 @@ func (b *applier) close() error {
 // markClosed appends an empty frame that says that the engine has everything on disk. The engine must have been
 // closed before.
 func (b *applier) markClosed() error {
-	frame, _ := newFrame(nil)
+	frame := newFrame(nil)
 	return b.journal.append(frame, b.journal.last+1, b.points.applied.version, nil)
 }

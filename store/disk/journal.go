@@ -192,27 +192,26 @@ func readFrame(b []byte) (f frame, ok bool) {
 // aligned returns n, rounded up to the next place where a frame can begin.
 func aligned(n int) int { return (n + frameAlign - 1) / frameAlign * frameAlign }
 
-// newFrame returns a frame with these changes, and an empty header that append fills in. It also returns
-// the changes with values that refer to the frame, so that the caller may reuse those in ops.
-func newFrame(ops []op) ([]byte, []op) {
+// newFrame returns a frame with these changes, and an empty header that append fills in. It lets the
+// values of ops refer to the frame, so that the caller may reuse their former memory.
+func newFrame(ops []op) []byte {
 	size := frameHead + frameAlign
 	for _, o := range ops {
 		size += len(o.key) + len(o.value) + 2*binary.MaxVarintLen32
 	}
-	b, own := make([]byte, frameHead, size), make([]op, len(ops))
+	b := make([]byte, frameHead, size)
 	for i, o := range ops {
 		b = binary.AppendUvarint(b, uint64(len(o.key)))
 		b = append(b, o.key...)
-		own[i].key = o.key
 		if o.value == nil {
 			b = append(b, 0)
 			continue
 		}
 		b = binary.AppendUvarint(b, uint64(len(o.value))+1)
 		b = append(b, o.value...)
-		own[i].value = b[len(b)-len(o.value) : len(b) : len(b)]
+		ops[i].value = b[len(b)-len(o.value) : len(b) : len(b)]
 	}
-	return b, own
+	return b
 }
 
 // ops returns the changes of a frame. Their values refer to its memory.

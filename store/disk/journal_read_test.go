@@ -42,7 +42,7 @@ func checkFrames(t *testing.T, b []byte, salt uint64) int {
 }
 
 func FuzzReadFrames(f *testing.F) {
-	b, _ := newFrame([]op{{key: "/k", value: []byte("v")}, {key: "/gone"}})
+	b := newFrame([]op{{key: "/k", value: []byte("v")}, {key: "/gone"}})
 	f.Add(b, uint64(0))
 	f.Fuzz(func(t *testing.T, b []byte, salt uint64) {
 		checkFrames(t, b, salt)
@@ -61,7 +61,7 @@ func TestScanFrames(t *testing.T) {
 			if rng.IntN(200) == 0 {
 				size = journalBuffer - 200 + rng.IntN(journalBuffer)
 			}
-			b, _ := newFrame([]op{{key: "/k", value: bytes.Repeat([]byte{byte(size)}, size)}})
+			b := newFrame([]op{{key: "/k", value: bytes.Repeat([]byte{byte(size)}, size)}})
 			completeFrame(b, salt, rng.Uint64N(1000), 0, 0)
 			if rng.IntN(10) == 0 {
 				b[rng.IntN(len(b))]++ // torn
@@ -87,7 +87,7 @@ func TestJournalOpensInLittleMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer j.close()
-	b, _ := newFrame([]op{{key: "/k", value: []byte("v")}})
+	b := newFrame([]op{{key: "/k", value: []byte("v")}})
 	if err := j.append(b, 0, 0, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func TestJournalGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	j.salt = 0x0102030405060708
-	b, _ := newFrame([]op{{key: "/k", value: []byte("v")}, {key: "/gone"}, {key: "/e", value: []byte{}}})
+	b := newFrame([]op{{key: "/k", value: []byte("v")}, {key: "/gone"}, {key: "/e", value: []byte{}}})
 	if err := errors.Join(j.append(b, 5, 7, nil), j.close()); err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestJournalTorn(t *testing.T) {
 			}
 			ops = append(ops, o)
 		}
-		b, _ := newFrame(ops)
+		b := newFrame(ops)
 		if kept = max(kept, j.needsDurable(b)); rng.IntN(40) == 0 {
 			kept += uint64(rng.Int64N(int64(j.last - kept + 1)))
 		}

@@ -167,7 +167,7 @@ func TestFailedAbreast(t *testing.T) {
 	}
 	if journaled {
 		j := s.committer.engine.(*annexed).engine.(*badger4Engine).applier.journal
-		frame, _ := newFrame(nil)
+		frame := newFrame(nil)
 		if err := j.append(frame, 0, 0, nil); !errors.Is(err, errJournal) {
 			t.Errorf("the journal goes on: %v", err)
 		}

@@ -119,7 +119,7 @@ func (b *batcher) send(to store.Voter, id store.ShardID, by replica.CallOptions,
 		return errQueueFull
 	}
 	now := time.Now()
-	if q.senders == 0 || q.senders < maxSenders && now.Sub(q.lastSent) > b.patience(q) {
+	if q.senders == 0 || q.senders < maxSenders && b.overdue(q, now) {
 		q.lastSent = now
 		if !b.n.mesh.Group.Start(func() { b.sendAll(q) }) {
 			return client.ErrClosed
@@ -147,12 +147,10 @@ func (b *batcher) sendAlone(to store.Voter, id store.ShardID, by replica.CallOpt
 	return err
 }
 
-// patience returns how long a call to a peer may take before another one starts beside it.
-func (b *batcher) patience(q *peerQueue) time.Duration {
-	if b.n.mesh.Host.BestRTT(q.peer) >= farPatience {
-		return farPatience
-	}
-	return nearPatience
+// overdue reports whether the last call to a peer has taken so long that another one starts beside it.
+func (b *batcher) overdue(q *peerQueue, now time.Time) bool {
+	taken := now.Sub(q.lastSent)
+	return taken > nearPatience || taken > farPatience && b.n.mesh.Host.BestRTT(q.peer) >= farPatience
 }
 
 // sendAll sends what waits in a queue, one batch after the other, until the queue is empty.

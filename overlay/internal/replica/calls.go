@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,6 +42,9 @@ func callMeta[R any](ctx context.Context, n *Local, to chord.PeerID, h rpc.Heade
 	})
 }
 
+// writePayloads is memory for the requests of AskWrite, most of which have large records.
+var writePayloads = sync.Pool{New: func() any { return new([]byte) }}
+
 // AskWrite has a replica store a record. repair tells that the record is not new, but passed on
 // between replicas: it does not count as a request that people wait for.
 func (n *Local) AskWrite(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, record []byte, repair bool) (store.WriteReply, error) {
@@ -48,8 +52,11 @@ func (n *Local) AskWrite(ctx context.Context, to store.Voter, id store.ShardID, 
 	if to.Peer == n.mesh.Self.Peer {
 		return n.Server.Write(ctx, id, by.Config.Epoch, req)
 	}
+	payload := writePayloads.Get().(*[]byte)
+	defer writePayloads.Put(payload)
+	*payload = wire.AppendWriteRequest((*payload)[:0], &req)
 	sent := time.Now()
-	reply, err := mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodWrite, id, by), wire.AppendWriteRequest(nil, &req), wire.ParseWriteReply)
+	reply, err := mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodWrite, id, by), *payload, wire.ParseWriteReply)
 	if err == nil {
 		n.mesh.Times.Answered(string(to.Peer), sent, 1)
 	}
