@@ -46,7 +46,7 @@ func newParts(cfg Config) *Node {
 	n.watch = watch.New(n.mesh, n.replica, n.repair, n.kv, cfg.watchStall)
 	n.job = job.New(n.mesh, n.replica, n.kv)
 	n.blocks = blocks.New(n.mesh)
-	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.blocks)
+	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.job.Durable, n.blocks)
 	n.access = access.New(n.mesh, n.replica, cfg.access())
 	n.twin = twin.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
@@ -16,7 +15,7 @@ import (
 type Blobs struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	kv      *kv.Store
+	kv      Store
 
 	ChunkTimes ChunkTimes
 
@@ -24,7 +23,7 @@ type Blobs struct {
 }
 
 // New returns the blobs of a peer. If times is zero, it uses defaultChunkTimes.
-func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, times ChunkTimes) *Blobs {
+func New(mesh *mesh.Peer, replica *replica.Local, kv Store, times ChunkTimes) *Blobs {
 	if times == (ChunkTimes{}) {
 		times = defaultChunkTimes
 	}

@@ -68,7 +68,7 @@ func (n *Blobs) Open(ctx context.Context, key string, opts []client.GetOption) (
 // replica could correct a wrong guess.
 func (n *Blobs) locateChunk(ctx context.Context, verb, key, name string) (*kv.Location, error) {
 	ns, _ := store.SplitKey(key)
-	if _, err := n.kv.Settings.Get(ctx, ns); err != nil {
+	if _, err := n.kv.CachedSettings(ctx, ns); err != nil {
 		return nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
 	return n.kv.Locate(ctx, verb, ns, key, store.Route(replica.ChunkNamespace, name))
@@ -77,7 +77,7 @@ func (n *Blobs) locateChunk(ctx context.Context, verb, key, name string) (*kv.Lo
 // GetChunk returns a chunk of the value under key. It takes the chunk from any replica whose bytes
 // match the hash.
 func (n *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size int) (_ []byte, err error) {
-	defer n.kv.Metrics.End("get", n.kv.Metrics.Begin(), &err)
+	defer n.kv.EndOp("get", n.kv.BeginOp(), &err)
 	name := ChunkName(key, h)
 	p, err := n.locateChunk(ctx, "get", key, name)
 	if err != nil {

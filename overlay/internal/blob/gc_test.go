@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 )
@@ -67,7 +68,7 @@ func TestChunksOfADeletedValueStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if _, err := n.kv.Delete(t.Context(), large); err != nil {
+	if _, err := n.kv.(*kv.Store).Delete(t.Context(), large); err != nil {
 		t.Fatal(err)
 	}
 	sweep := func() {

@@ -9,29 +9,22 @@ import (
 	"strings"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/blob"
 	"github.com/chorus-net/chorus/overlay/internal/control"
-	"github.com/chorus-net/chorus/overlay/internal/job"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
-	"github.com/chorus-net/chorus/overlay/internal/ordered"
-	"github.com/chorus-net/chorus/overlay/internal/placement"
-	"github.com/chorus-net/chorus/overlay/internal/report"
-	"github.com/chorus-net/chorus/overlay/internal/steps"
-	"github.com/chorus-net/chorus/overlay/internal/watch"
 	"github.com/chorus-net/chorus/store"
 )
 
 // Member carries out calls at a member of the ring, by the peer's own parts. It has keys of ordered namespaces served by their
 // logs, and all others by quorums.
 type Member struct {
-	Ordered *ordered.Logs
-	*kv.Store
-	*blob.Blobs
-	*job.Driver
-	*placement.Placement
-	*report.Reporter
-	Watches *watch.Watches
-	Steps   *steps.Steps
+	Ordered Ordered
+	Store
+	Blobs
+	Driver
+	Placement
+	Reporter
+	Watches Watches
+	Steps   Steps
 }
 
 var _ control.Calls = Member{}

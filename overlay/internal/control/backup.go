@@ -104,7 +104,7 @@ func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err erro
 			return doc, fmt.Errorf("backup: %w", err)
 		}
 	}
-	if n.access.Door != nil && !n.access.Door.HasRingKey() {
+	if n.access.IsClosed() && !n.access.HasRingKey() {
 		delete(doc.Files, bootstrap.RingKeyFile) // a rotation elsewhere has replaced it
 	}
 	info := client.BackupInfo{

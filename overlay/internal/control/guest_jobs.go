@@ -93,14 +93,14 @@ func (g *GuestServer) CheckRoom(ctx context.Context, guest chord.PeerID) error {
 	// go on.
 	durable := make(map[compute.ID]int) // tasks without a result of the durable jobs that this member owns
 	for _, id := range known {
-		if left := g.n.job.Durable.Left(id); left > 0 {
+		if left := g.n.job.DurableLeft(id); left > 0 {
 			durable[id] = left
 		}
 	}
 	var open int
 	var gone []compute.ID
 	var ended []compute.JobStatus
-	err := g.n.job.Scheduler.Look(ctx, func(core *compute.Scheduler) {
+	err := g.n.job.Look(ctx, func(core *compute.Scheduler) {
 		for _, id := range known {
 			switch st, ok := core.Job(id); {
 			case !ok && durable[id] == 0:

@@ -60,7 +60,7 @@ func NewGuestServer(n *Server) *GuestServer {
 
 // Register adds the calls of other peers that this part serves: those of guests, which only a closed ring has.
 func (n *Server) Register(add rpc.Add) {
-	if n.access.Door != nil {
+	if n.access.IsClosed() {
 		NewGuestServer(n).Register(add)
 	}
 }

@@ -51,7 +51,7 @@ func newPeer(t *testing.T, id, other chord.PeerID) *mesh.Peer {
 // there were no such job, and neither can write.
 func TestGuestsSeeTheirJobs(t *testing.T) {
 	f := &fakeCalls{results: bytes.Repeat([]byte("chorus"), wire.MaxParcel/2)}
-	server := NewGuestServer(&Server{calls: f, mesh: newPeer(t, "ada", "gil")})
+	server := NewGuestServer(newServer(f, newPeer(t, "ada", "gil")))
 	network := fakeNetwork{role: rpc.RoleSubmit, member: make(map[rpc.Method]method)}
 	server.Register(func(id rpc.Method, spec rpc.Spec, h rpc.Handler) { network.member[id] = method{id, spec, h} })
 	id := compute.ID{1}

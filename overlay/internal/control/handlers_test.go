@@ -88,12 +88,17 @@ func (w *fakeWatch) Close() error {
 
 func (w *fakeWatch) Ended() <-chan struct{} { return nil }
 
+// newServer returns a server that has calls alone. The handlers bind methods of two more parts, which no test calls.
+func newServer(calls Calls, peer *mesh.Peer) *Server {
+	return &Server{calls: calls, mesh: peer, report: struct{ Reporter }{}, access: struct{ Access }{}}
+}
+
 // startFake returns handlers that serve fake calls, and a client of them.
 func startFake(t *testing.T, f *fakeCalls) (*Handlers, *client.Client) {
 	t.Helper()
 	peer := mesh.New("ada", time.Now, nil)
 	peer.Current.Store(chord.NewView("", nil))
-	d := NewHandlers(t.Context(), &Server{calls: f, mesh: peer})
+	d := NewHandlers(t.Context(), newServer(f, peer))
 	return d, client.New(newInProcess(t.Context(), d.methods()))
 }
 

@@ -11,14 +11,6 @@ import (
 // maxLockRequest bounds a request about a lock, in bytes: the value of a candidate, and its keys.
 const maxLockRequest = 64 << 10
 
-// Locks carries out the calls about locks of ordered namespaces. It is package ordered.
-type Locks interface {
-	Lock(ctx context.Context, in wire.ControlLock, value []byte) (now wire.ControlLocked, holder []byte, err error)
-	Leader(ctx context.Context, in wire.ControlLeader) (now wire.ControlLed, value []byte, err error)
-	Guard(ctx context.Context, in wire.ControlGuard) error
-	GuardList(ctx context.Context, ns string) ([]wire.ControlGuard, error)
-}
-
 // lockMethods returns the calls about locks. The program that takes a lock renews its lease. So when the
 // program dies, the lock passes on, whatever happens to this peer. A call that waits for a lock occupies no
 // worker.

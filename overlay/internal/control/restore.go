@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/chorus-net/chorus/internal/backup"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/durable"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
-	"github.com/chorus-net/chorus/overlay/internal/snapshot"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -56,10 +53,6 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 
 // RestoreBlock stores a block of a backup: a chunk of a large value, or records of a shard. The
 // answer counts what was restored and what was left out.
-//
-// Most records are written as they are, with the version that they had. Registers and the settings of
-// namespaces go through the protocol that all writes of theirs take. Durable jobs are counted and not
-// restored: another ring does not go on with them.
 func (d *Handlers) RestoreBlock(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (any, []byte, error) {
 	if backup.Kind(in.Kind) == backup.KindChunk {
 		c, err := backup.ParseChunk(body)
@@ -68,46 +61,8 @@ func (d *Handlers) RestoreBlock(ctx context.Context, in wire.ControlRestoreBlock
 		}
 		return client.Restored{}, nil, err
 	}
-	_, items, err := backup.ShardNumber(body)
-	if err != nil {
-		return nil, nil, err
-	}
-	r := snapshot.Restoring{N: d.server.snapshot}
-	var apart []store.View // registers and settings
-	for raw, err := range backup.Items(items) {
-		var v store.View
-		if err == nil {
-			v, err = store.OpenRecord(raw)
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		ns, key := string(v.Namespace()), string(v.Key())
-		switch {
-		case in.Settings: // the block has nothing but settings of namespaces
-			apart = append(apart, v)
-		case ns == store.RegisterNamespace && strings.HasPrefix(key, durable.Namespace+"/"):
-			r.Done.Jobs++ // a durable job
-		case ns == store.RegisterNamespace && !strings.HasPrefix(key, "_") && strings.HasPrefix(key, string(in.Prefix)):
-			apart = append(apart, v)
-		case strings.HasPrefix(ns, "_"), !strings.HasPrefix(store.JoinKey(ns, key), string(in.Prefix)):
-			// The ring makes its own records of the system. Other keys were not asked for.
-		case !v.Live(time.Now()):
-			r.Done.Expired++
-		default:
-			r.Records = append(r.Records, v)
-		}
-	}
-	if err := r.WriteAll(ctx); err != nil {
-		return nil, nil, err
-	}
-	err = d.server.mesh.Each(ctx, len(apart), func(ctx context.Context, i int) error {
-		if in.Settings {
-			return r.Settings(ctx, apart[i])
-		}
-		return r.Register(ctx, apart[i])
-	})
-	return r.Done, nil, err
+	done, err := d.server.snapshot.RestoreRecords(ctx, in, body)
+	return done, nil, err
 }
 
 // restoreOrdered stores a block of an ordered namespace.

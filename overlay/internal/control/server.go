@@ -4,15 +4,8 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/access"
-	"github.com/chorus-net/chorus/overlay/internal/blob"
-	"github.com/chorus-net/chorus/overlay/internal/guest"
-	"github.com/chorus-net/chorus/overlay/internal/job"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
-	"github.com/chorus-net/chorus/overlay/internal/report"
-	"github.com/chorus-net/chorus/overlay/internal/snapshot"
 )
 
 // Server carries out the calls of the peer's owner and of guests, with the parts of the peer.
@@ -20,13 +13,13 @@ type Server struct {
 	calls    Calls
 	mesh     *mesh.Peer
 	replica  *replica.Local
-	kv       *kv.Store
-	blob     *blob.Blobs
-	job      *job.Driver
-	access   *access.Access
-	report   *report.Reporter
-	guest    *guest.Guest
-	snapshot *snapshot.Snapshots
+	kv       Store
+	blob     Blobs
+	job      Jobs
+	access   Access
+	report   Reporter
+	guest    Relay
+	snapshot Snapshots
 
 	Socket *SocketServer // serves the control socket; nil without a home
 	Locks  Locks         // of ordered namespaces
@@ -35,6 +28,6 @@ type Server struct {
 }
 
 // New returns a Server that makes calls through calls. The other parts do what only a member does.
-func New(calls Calls, mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, blob *blob.Blobs, job *job.Driver, access *access.Access, report *report.Reporter, guest *guest.Guest, snapshot *snapshot.Snapshots) *Server {
+func New(calls Calls, mesh *mesh.Peer, replica *replica.Local, kv Store, blob Blobs, job Jobs, access Access, report Reporter, guest Relay, snapshot Snapshots) *Server {
 	return &Server{calls: calls, mesh: mesh, replica: replica, kv: kv, blob: blob, job: job, access: access, report: report, guest: guest, snapshot: snapshot}
 }

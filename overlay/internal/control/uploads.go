@@ -82,7 +82,7 @@ func (d *Handlers) inputs(_ context.Context, in wire.ControlInputs, body []byte)
 	begins := in.Upload == ""
 	if begins {
 		up = &upload{}
-		up.file, err = d.server.job.Inputs.Create()
+		up.file, err = d.server.job.CreateInputs()
 		in.Upload = rand.Text()
 	} else {
 		up, err = d.uploads.take(in.Upload)

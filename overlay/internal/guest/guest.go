@@ -14,7 +14,6 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/access"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/report"
 )
 
 // Guest is the part of a peer whose pass has a role below member. It is in no ring: it has no
@@ -23,8 +22,8 @@ import (
 type Guest struct {
 	*client.Client // makes calls at any member
 	mesh           *mesh.Peer
-	access         *access.Access
-	report         *report.Reporter
+	access         Pass
+	report         Doctor
 	// Caller makes calls to members. It is the peer's host; tests may set another one.
 	Caller interface {
 		Call(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error)
@@ -44,7 +43,7 @@ type Guest struct {
 }
 
 // New returns a guest, for which Connect has yet to be called.
-func New(mesh *mesh.Peer, access *access.Access, report *report.Reporter) *Guest {
+func New(mesh *mesh.Peer, access Pass, report Doctor) *Guest {
 	g := &Guest{mesh: mesh, access: access, report: report, wake: make(chan struct{}, 1), changed: make(chan struct{}), Holders: make(map[compute.ID]chord.PeerID)}
 	g.Client = client.New(anyMember{g})
 	return g
@@ -53,7 +52,7 @@ func New(mesh *mesh.Peer, access *access.Access, report *report.Reporter) *Guest
 // Connect finds members to make calls at, and returns when one answers. The contacts are peers of
 // the ring with their addresses.
 func (g *Guest) Connect(ctx context.Context, contacts []bootstrap.Contact) error {
-	g.Caller, g.role, g.initial = g.mesh.Host, g.access.Door.Role(), g.mesh.IntroduceContacts(contacts)
+	g.Caller, g.role, g.initial = g.mesh.Host, g.access.Role(), g.mesh.IntroduceContacts(contacts)
 	g.mesh.Up.Store(true)
 	seek, cancel := access.WithSearchTimeout(ctx)
 	defer cancel()

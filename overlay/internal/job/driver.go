@@ -4,10 +4,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/compute/wasm"
+	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/durable"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 )
@@ -18,7 +20,7 @@ type Driver struct {
 	// keys of the ring.
 	mesh    *mesh.Peer
 	replica *replica.Local
-	kv      *kv.Store
+	kv      Store
 
 	// Durable has the jobs that go on when their owner is gone.
 	Durable *durable.Jobs
@@ -36,7 +38,7 @@ type Driver struct {
 const maxMessage = 1<<20 - 4<<10
 
 // New returns a driver, for which OpenTasks and Start have yet to be called.
-func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store) *Driver {
+func New(mesh *mesh.Peer, replica *replica.Local, kv Store) *Driver {
 	return &Driver{mesh: mesh, replica: replica, kv: kv, Durable: durable.New(mesh, replica, kv), Ready: make(chan struct{})}
 }
 
@@ -69,4 +71,37 @@ func (n *Driver) IsReady() bool {
 	default:
 		return false
 	}
+}
+
+// Look lets a function read the state of the scheduler. It runs on the scheduler's loop, and must not block.
+func (n *Driver) Look(ctx context.Context, read func(*compute.Scheduler)) error {
+	return n.Scheduler.Look(ctx, read)
+}
+
+// CreateInputs makes a file for the inputs of a job that is about to be submitted.
+func (n *Driver) CreateInputs() (*InputFile, error) { return n.Inputs.Create() }
+
+// DurableLeft returns how many tasks of a durable job have no result yet. It is 0 if this peer does not own the job.
+func (n *Driver) DurableLeft(id compute.ID) int { return n.Durable.Left(id) }
+
+// Functions returns what can run here: the names of functions, and compute.CapWASM for modules.
+func (n *Driver) Functions() []string { return n.Workers.Names() }
+
+// Slots returns how many tasks run here at once.
+func (n *Driver) Slots() int { return n.Workers.Slots }
+
+// Stats are counters since the start of the peer.
+type Stats struct {
+	Funcs   worker.Stats
+	Modules wasm.Stats // zero without a sandbox
+	Refused uint64     // messages that were lost since the scheduler's inbox was full
+}
+
+// Stats returns the counters.
+func (n *Driver) Stats() Stats {
+	s := Stats{Funcs: n.Workers.Pool.Stats(), Refused: n.Scheduler.Loop.Stats().Refused}
+	if n.Workers.Sandbox != nil {
+		s.Modules = n.Workers.Sandbox.Stats()
+	}
+	return s
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -40,7 +39,7 @@ const (
 
 // modules stores WebAssembly modules in the ring, and fetches them.
 type modules struct {
-	kv    *kv.Store
+	kv    Records
 	log   *slog.Logger
 	dir   string // has the modules that were fetched, by their hashes
 	limit int64  // of the bytes in dir
@@ -64,7 +63,7 @@ type fetch struct {
 }
 
 // newModules returns the modules of a peer, with dir as the folder for those that it fetches.
-func newModules(kv *kv.Store, log *slog.Logger, dir string) *modules {
+func newModules(kv Records, log *slog.Logger, dir string) *modules {
 	return &modules{kv: kv, log: log, dir: dir, limit: folderBytes, fetching: make(map[[32]byte]*fetch)}
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/chorus-net/chorus/internal/times"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 )
 
@@ -13,7 +12,7 @@ import (
 type Store struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  *repair.Repairer
+	repair  Learner
 
 	batches  *batcher
 	fences   *batcher
@@ -28,7 +27,7 @@ type Store struct {
 }
 
 // New returns a Store, which has to be opened.
-func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer) *Store {
+func New(mesh *mesh.Peer, replica *replica.Local, repair Learner) *Store {
 	return &Store{mesh: mesh, replica: replica, repair: repair, Metrics: unobserved{}, sampling: make(chan struct{}, 1)}
 }
 

@@ -9,13 +9,8 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/guest"
-	"github.com/chorus-net/chorus/overlay/internal/job"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/placement"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -30,15 +25,15 @@ const (
 type Leaver struct {
 	mesh      *mesh.Peer
 	replica   *replica.Local
-	ring      *ring.Membership
-	kv        *kv.Store
-	placement *placement.Placement
-	job       *job.Driver
-	guest     *guest.Guest
+	ring      Ring
+	kv        Hints
+	placement Placement
+	job       Jobs
+	guest     Guest
 }
 
 // New returns what takes the peer with these parts out of its ring.
-func New(mesh *mesh.Peer, replica *replica.Local, ring *ring.Membership, kv *kv.Store, placement *placement.Placement, job *job.Driver, guest *guest.Guest) *Leaver {
+func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints, placement Placement, job Jobs, guest Guest) *Leaver {
 	return &Leaver{mesh: mesh, replica: replica, ring: ring, kv: kv, placement: placement, job: job, guest: guest}
 }
 
@@ -96,13 +91,13 @@ func (l *Leaver) HandOver(ctx context.Context, force bool) (left client.Left, er
 	if err := l.announce(ctx, 0); err != nil {
 		return left, fmt.Errorf("leave: %w", err)
 	}
-	l.kv.Hints.SetLeaving(true)
+	l.kv.RefuseHints(true)
 	if left, err = l.unburden(ctx, force); err != nil {
-		l.kv.Hints.SetLeaving(false)
-		return client.Left{}, errors.Join(err, l.announce(l.mesh.Ctx, l.ring.Record.Weight))
+		l.kv.RefuseHints(false)
+		return client.Left{}, errors.Join(err, l.announce(l.mesh.Ctx, l.ring.Weight()))
 	}
 	l.job.Drain()
-	err = l.ring.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Leave(now) })
+	err = l.ring.Leave(ctx)
 	if err != nil {
 		return left, fmt.Errorf("leave: %w", err)
 	}
@@ -142,9 +137,9 @@ func (l *Leaver) unburden(ctx context.Context, force bool) (left client.Left, er
 			return left, l.stillSeated(seats, ctx.Err())
 		}
 	}
-	if left.Hints = l.kv.Hints.Drain(ctx, force); left.Hints > 0 {
+	if left.Hints = l.kv.DrainHints(ctx, force); left.Hints > 0 {
 		if !force {
-			return left, l.kv.Hints.NotDrained(left.Hints)
+			return left, l.kv.HintsNotDrained(left.Hints)
 		}
 		l.mesh.Log.Warn("leaving with writes that no other peer has", "hints", left.Hints)
 	}

@@ -102,7 +102,7 @@ func (n *Logs) putOptions(ctx context.Context, ns string, o client.PutOptions, s
 	if o.TTL < 0 {
 		return o, mesh.Usage("a time to live of %v is negative", o.TTL)
 	}
-	settings, err := n.kv.Settings.Get(ctx, ns)
+	settings, err := n.kv.CachedSettings(ctx, ns)
 	if err != nil {
 		return o, err
 	}
@@ -121,7 +121,7 @@ func noLevels(level string) error {
 // receipt carries out a write, and says who keeps the key. A majority has synced it, but the log tells of none but the leader
 // which member that was. So the receipt names the leader alone.
 func (n *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (client.Receipt, error) {
-	defer n.kv.Metrics.End(verb, n.kv.Metrics.Begin(), nil)
+	defer n.kv.EndOp(verb, n.kv.BeginOp(), nil)
 	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
 	if err = clientError(verb, key, errors.Join(err, r.Err)); err != nil {
 		return client.Receipt{}, err

@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 )
@@ -19,8 +17,8 @@ import (
 type Placement struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  *repair.Repairer
-	kv      *kv.Store
+	repair  Repairer
+	kv      Store
 
 	Forgotten  *Forgotten
 	gcBlockers *gcBlockers
@@ -59,7 +57,7 @@ type Placement struct {
 }
 
 // New returns the part. It starts nothing.
-func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.Store) *Placement {
+func New(mesh *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Placement {
 	n := &Placement{
 		mesh: mesh, replica: local, repair: repair, kv: kv,
 		IsMarked:   func(store.ShardID, store.Config) bool { return true },

@@ -68,6 +68,11 @@ func (l *Lags) Lacking(id store.ShardID, c store.Config, counts func(store.Voter
 	return len(slices.Compact(paths)), true
 }
 
+// Lacking is Lags.Lacking for the voters that are in the ring.
+func (n *Repairer) Lacking(id store.ShardID, c store.Config) (keys int, all bool) {
+	return n.Lags.Lacking(id, c, n.mesh.Present)
+}
+
 // Returned takes in that peers are back, so that they and this one may have missed writes of each other. Voters of
 // this peer's shards count as lacking anything until they have been compared, which happens soon. With other peers
 // there is nothing to compare. In a large ring somebody comes all the time, so they must not cause a round.

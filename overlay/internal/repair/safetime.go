@@ -102,3 +102,8 @@ func (a *SafeTimes) IsBehind(id store.ShardID, c store.Config, self store.Voter,
 	}
 	return left > 0 && compared <= len(c.Voters)-1-store.Majority(len(c.Voters))
 }
+
+// IsBehind is SafeTimes.IsBehind for this peer, and the voters that are in the ring.
+func (n *Repairer) IsBehind(id store.ShardID, c store.Config) bool {
+	return n.SafeTimes.IsBehind(id, c, n.mesh.Self, n.mesh.Present)
+}

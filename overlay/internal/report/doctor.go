@@ -234,10 +234,11 @@ func checkAgreement(s client.Status) client.Check {
 // CheckDoor says whether this peer's pass is accepted in a closed ring. In an open ring it warns that
 // everybody may join.
 func (n *Reporter) CheckDoor(visits []Visit) client.Check {
-	if n.access.Door == nil {
+	if !n.access.IsClosed() {
 		return Odd("pass", "run open rings only where every host that reaches them is trusted", "the ring is open: whoever reaches a peer can join")
 	}
-	if err := n.access.Door.CheckSelf(); err != nil {
+	standing := n.access.Standing()
+	if err := standing.Invalid; err != nil {
 		var e *bootstrap.Error
 		fix := ""
 		if errors.As(err, &e) {
@@ -245,7 +246,7 @@ func (n *Reporter) CheckDoor(visits []Visit) client.Check {
 		}
 		return Broken("pass", fix, "%v", err)
 	}
-	if e := n.access.Door.Refusal.Load(); e != nil {
+	if e := standing.Refusal; e != nil {
 		return Broken("pass", e.Fix, "the others do not let this peer in: %s", e.Message)
 	}
 	differ := 0
@@ -254,15 +255,14 @@ func (n *Reporter) CheckDoor(visits []Visit) client.Check {
 			differ++
 		}
 	}
-	right, end := n.access.Door.Right()
-	decrees, _ := n.access.Door.Decrees()
+	right, end := n.access.Right()
 	switch {
 	case differ > 0:
 		return Odd("pass", "wait a minute: they spread by themselves", "%d of %d peers know of other revocations or keys of the ring than this one", differ, len(visits))
-	case !end.IsZero() && end.Sub(n.access.Door.Now()) < passWarns:
+	case !end.IsZero() && end.Sub(standing.At) < passWarns:
 		return Odd("pass", "peer invite (at an inviter), then peer run --join TOKEN in a new home", "it ends at %s", end.Format(time.RFC3339))
 	default:
-		return Fine("pass", "role %s, inviter %v; all peers know the same %d revocations and keys of the ring", right.Role, right.Invite, len(decrees))
+		return Fine("pass", "role %s, inviter %v; all peers know the same %d revocations and keys of the ring", right.Role, right.Invite, standing.Decrees)
 	}
 }
 

@@ -102,13 +102,13 @@ func (n *Reporter) knockLate(answered, ctx context.Context, id chord.PeerID) p2p
 // away returns the peers that the ring has dropped lately because they did not answer. Those that left, were forgotten or were
 // revoked are not among them.
 func (n *Reporter) away() []mesh.SeenPeer {
-	forgotten := n.placement.Forgotten.List().Voters
+	forgotten := n.placement.ForgottenVoters()
 	all := slices.DeleteFunc(n.mesh.Seen.Away(n.mesh.View()), func(p mesh.SeenPeer) bool {
 		if p.Weight == 0 || time.Since(p.Gone) > awayCounts || slices.ContainsFunc(forgotten, func(v store.Voter) bool { return v.Peer == p.ID }) {
 			return true
 		}
 		key, err := passes.KeyOf(p.ID)
-		return err == nil && n.access.Door != nil && n.access.Door.Revoked(key)
+		return err == nil && n.access.Revoked(key)
 	})
 	return all[:min(len(all), maxVisited)]
 }
@@ -118,13 +118,8 @@ func (n *Reporter) away() []mesh.SeenPeer {
 func (n *Reporter) VisitPeer(ctx context.Context, id chord.PeerID) Visit {
 	v := Visit{id: id, Name: n.mesh.DisplayName(id), digest: true}
 	var asked sync.WaitGroup
-	if n.access.Gossip != nil {
-		digest := n.access.Door.Digest()
-		asked.Go(func() {
-			// The position is behind all decrees, so the answer has the digest only.
-			reply, err := n.access.Gossip.Exchange(ctx, id, 1<<16, nil)
-			v.digest = err != nil || reply.Digest == digest
-		})
+	if n.access.IsClosed() {
+		asked.Go(func() { v.digest = !n.access.DecreesDiffer(ctx, id) })
 	}
 	start := time.Now()
 	var at time.Time

@@ -216,7 +216,7 @@ func (n *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
 	var found Survey
 	var wg sync.WaitGroup
 	wg.Go(func() { found = n.Survey(ctx) })
-	agree, of, _, err := n.ring.Driver.Agreement(ctx)
+	agree, of, _, err := n.ring.Agreement(ctx)
 	wg.Wait()
 	if err != nil {
 		return client.Health{}, found, err

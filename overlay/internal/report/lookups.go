@@ -107,7 +107,7 @@ func (n *Reporter) expected(way client.Way, target chord.ID) string {
 
 // ways returns the kinds of lookup that this peer supports.
 func (n *Reporter) ways() []client.Way {
-	return slices.DeleteFunc(client.Ways(), func(way client.Way) bool { return way == client.WayChord && n.ring.Plain == nil })
+	return slices.DeleteFunc(client.Ways(), func(way client.Way) bool { return way == client.WayChord && !n.ring.HasPlain() })
 }
 
 // quantile returns the smallest value that is at least as large as the given share of all values. sorted

@@ -119,28 +119,26 @@ func (n *Reporter) figures(ctx context.Context) (figures, error) {
 	if n.mesh.AsGuest {
 		return figures{peers: n.mesh.View().Len(), calls: n.mesh.Host.Stats()}, nil // a guest has no other parts
 	}
-	f := figures{peers: n.mesh.View().Len(), held: n.replica.Disk.Totals(), calls: n.mesh.Host.Stats(), back: n.ring.Healer.Stats()}
+	f := figures{peers: n.mesh.View().Len(), held: n.replica.Disk.Totals(), calls: n.mesh.Host.Stats()}
 	if kad := n.mesh.Host.Kad(); kad != nil {
 		f.table = kad.RoutingTable().Size()
 	}
 	f.keys, f.underReplicated = n.CountKeys()
 	waiting, blockers := n.placement.GCBlockers()
-	f.hints, f.waiting, f.blockers = n.kv.Hints.Count(), waiting, len(blockers)
+	f.hints, f.waiting, f.blockers = n.kv.CountHints(), waiting, len(blockers)
 	f.repaired, f.repairMeta = n.replica.Repairs.Records.Load(), n.replica.Repairs.Meta.Load()
 	f.reclaimed, f.forged = n.replica.Repairs.Reclaimed.Load(), n.replica.Verifier.Refused.Load()
-	f.ringFull, f.tasksFull = n.ring.Driver.Loop.Stats().Refused, n.job.Scheduler.Loop.Stats().Refused
-	f.funcs = n.job.Workers.Pool.Stats()
-	if n.job.Workers.Sandbox != nil {
-		f.modules = n.job.Workers.Sandbox.Stats()
-	}
-	err := n.ring.Driver.Loop.Do(ctx, func(core *chord.Ring) {
+	membership, tasks := n.ring.Stats(), n.job.Stats()
+	f.back, f.ringFull = membership.Found, membership.Refused
+	f.funcs, f.modules, f.tasksFull = tasks.Funcs, tasks.Modules, tasks.Refused
+	err := n.ring.Look(ctx, func(core *chord.Ring) {
 		f.agree, f.of, _ = core.Agreement()
 		f.ring = core.Stats()
 	})
 	if err != nil {
-		return f, n.mesh.OrClosed(err)
+		return f, err
 	}
-	return f, n.job.Scheduler.Look(ctx, func(core *compute.Scheduler) { f.tasks = core.Stats() })
+	return f, n.job.Look(ctx, func(core *compute.Scheduler) { f.tasks = core.Stats() })
 }
 
 // metric describes one of the figures for Prometheus.

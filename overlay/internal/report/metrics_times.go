@@ -64,8 +64,8 @@ func (c timeCollector) Collect(ch chan<- prometheus.Metric) {
 	if quota := n.replica.Policy.Quota; quota > 0 {
 		gauge(quotaDesc, float64(quota))
 	}
-	if n.access.Door != nil {
-		if _, end := n.access.Door.Right(); !end.IsZero() {
+	if n.access.IsClosed() {
+		if _, end := n.access.Right(); !end.IsZero() {
 			gauge(passDesc, float64(end.Unix()))
 		}
 	}

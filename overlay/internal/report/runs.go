@@ -62,7 +62,7 @@ func (n *Reporter) askRuns(ctx context.Context, peer chord.PeerID, ask wire.Runs
 // ownRuns returns what this peer ran lately.
 func (n *Reporter) ownRuns(ctx context.Context, ask wire.RunsRequest) (p wire.PeerRuns, err error) {
 	var runs []compute.Run
-	err = n.job.Scheduler.Look(ctx, func(core *compute.Scheduler) { runs, p.Last = core.Runs(ask.After, ask.Limit) })
+	err = n.job.Look(ctx, func(core *compute.Scheduler) { runs, p.Last = core.Runs(ask.After, ask.Limit) })
 	for _, r := range runs {
 		p.Runs = append(p.Runs, wire.PeerRun{
 			Job: r.Job, Task: r.Index, Part: r.Part, Code: r.Code.String(), From: r.From, Waited: r.Waited, Ago: time.Since(r.Started), Took: r.Elapsed,

@@ -23,7 +23,7 @@ func (n *Reporter) shardHealth(id store.ShardID, c store.Config, fences int) wir
 	s := n.shardHere(id, c, fences)
 	s.Moving = !n.placement.AtRest(id)
 	// A log brings its members up to date by itself.
-	s.Behind = !id.HasLog(n.mesh.Ring.Shards) && c.Stable() && c.IsVoter(n.mesh.Self) && n.repair.SafeTimes.IsBehind(id, c, n.mesh.Self, n.mesh.Present)
+	s.Behind = !id.HasLog(n.mesh.Ring.Shards) && c.Stable() && c.IsVoter(n.mesh.Self) && n.repair.IsBehind(id, c)
 	s.Lacking = n.lacking(id, c, s.Keys)
 	return s
 }
@@ -38,7 +38,7 @@ func (n *Reporter) lacking(id store.ShardID, c store.Config, held int) int {
 		}
 	}
 	copies := n.kv.Replicas(id)
-	keys, all := n.repair.Lags.Lacking(id, c, n.mesh.Present)
+	keys, all := n.repair.Lacking(id, c)
 	// The other voters cannot tell which keys are missing, or there are too few of them. Then all keys
 	// count.
 	if !all || n.repair.IsDamaged(id) || live < max(min(copies, n.mesh.View().Len()), min(len(c.Voters), copies)) {

@@ -37,18 +37,16 @@ func Version() string {
 
 // Status implements Node.Status.
 func (n *Reporter) Status(ctx context.Context) (client.Status, error) {
-	agree, of, _, err := n.ring.Driver.Agreement(ctx)
+	agree, of, _, err := n.ring.Agreement(ctx)
 	s := client.Status{
 		ID: n.mesh.ID(), Name: n.mesh.Name(), Ring: n.mesh.Ring.Name, Open: n.mesh.Ring.Open, Role: passes.Member.String(), Version: Version(), Addrs: n.mesh.Addrs(),
 		UptimeS: time.Since(n.mesh.Started).Seconds(), Peers: n.mesh.View().Len(), Agree: agree + 1, Of: of + 1,
-		Functions: n.job.Workers.Names(), Calls: n.mesh.Host.Stats().Calls,
+		Functions: n.job.Functions(), Calls: n.mesh.Host.Stats().Calls,
 	}
-	if n.access.Door != nil {
-		s.Inviter, s.Guests = n.access.Door.CanInvite(), n.access.Door.Guests()
-	}
+	s.Inviter, s.Guests = n.access.CanInvite(), n.access.Guests()
 	s.Keys, s.UnderReplicated = n.CountKeys()
 	s.Deleted, s.Blockers = n.placement.GCBlockers()
-	s.Hints = n.kv.Hints.Count()
+	s.Hints = n.kv.CountHints()
 	s.Bytes, s.Quota = n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota
 	if free, known := n.replica.Disk.Free(); known {
 		s.Free = max(free, 1)
@@ -63,7 +61,7 @@ func (n *Reporter) Status(ctx context.Context) (client.Status, error) {
 
 // taskCounts returns how many tasks this peer has, and has run.
 func (n *Reporter) taskCounts(ctx context.Context) (c client.TaskCounts, err error) {
-	err = n.job.Scheduler.Look(ctx, func(core *compute.Scheduler) {
+	err = n.job.Look(ctx, func(core *compute.Scheduler) {
 		st := core.Stats()
 		c = client.TaskCounts{
 			Queued: st.Queued, Running: st.Running, Done: int(st.Done), StolenIn: int(st.StolenIn), StolenOut: int(st.StolenOut),
@@ -93,7 +91,7 @@ func (n *Reporter) CountKeys() (keys, under int) {
 
 // Ring implements Node.Ring.
 func (n *Reporter) Ring(ctx context.Context) (client.Ring, error) {
-	agree, of, differ, err := n.ring.Driver.Agreement(ctx)
+	agree, of, differ, err := n.ring.Agreement(ctx)
 	if err != nil {
 		return client.Ring{}, err
 	}

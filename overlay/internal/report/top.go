@@ -55,7 +55,7 @@ func (n *Reporter) askLoad(ctx context.Context, peer chord.PeerID) (wire.TaskCou
 func (n *Reporter) ownLoad(ctx context.Context) (wire.TaskCounts, error) {
 	c, err := n.taskCounts(ctx)
 	return wire.TaskCounts{
-		Slots: n.job.Workers.Slots, Queued: c.Queued, Running: c.Running, Done: uint64(c.Done),
+		Slots: n.job.Slots(), Queued: c.Queued, Running: c.Running, Done: uint64(c.Done),
 		StolenIn: uint64(c.StolenIn), StolenOut: uint64(c.StolenOut), Steals: c.Steals, StealSent: c.StealMessages,
 	}, err
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
 )
 
 const walkTimeout = 2 * time.Second // for one request
@@ -22,9 +21,9 @@ func (n *Reporter) walk(ctx context.Context, way client.Way, preimage []byte) cl
 	var err error
 	switch way {
 	case client.WayTable:
-		err = n.walkRing(ctx, n.ring.Driver, chord.HashID(preimage), &w)
+		err = n.walkRing(ctx, n.ring.Lookup, chord.HashID(preimage), &w)
 	case client.WayChord:
-		err = n.walkRing(ctx, n.ring.Plain, chord.HashID(preimage), &w)
+		err = n.walkRing(ctx, n.ring.LookupPlain, chord.HashID(preimage), &w)
 	case client.WayKademlia:
 		err = n.walkKademlia(ctx, preimage, &w)
 	default:
@@ -48,8 +47,8 @@ func (n *Reporter) walk(ctx context.Context, way client.Way, preimage []byte) cl
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }
 
 // walkRing looks up a position by the Chord ring.
-func (n *Reporter) walkRing(ctx context.Context, r *ring.Driver, target chord.ID, w *client.Walk) error {
-	res, err := r.Lookup(ctx, target)
+func (n *Reporter) walkRing(ctx context.Context, lookup func(context.Context, chord.ID) (chord.LookupResult, error), target chord.ID, w *client.Walk) error {
+	res, err := lookup(ctx, target)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package ring
 
 import (
 	"context"
+	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
@@ -71,3 +72,48 @@ func (n *Membership) Register(add rpc.Add) {
 // Start begins the work in the background: to announce new addresses, and to look for peers that
 // are out of sight.
 func (n *Membership) Start() { n.mesh.Loop(n.announceAddrs, n.Healer.retryFormer, n.Healer.run) }
+
+// Self returns the newest record of this peer.
+func (n *Membership) Self() chord.Peer { return n.Record.Get() }
+
+// Weight returns the weight that this peer has while it does not leave.
+func (n *Membership) Weight() uint32 { return n.Record.Weight }
+
+// Leave tells the neighbours that this peer leaves for good. After an error it has told nobody.
+func (n *Membership) Leave(ctx context.Context) error {
+	return n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Leave(now) })
+}
+
+// Agreement is that of the Driver.
+func (n *Membership) Agreement(ctx context.Context) (agree, of int, differ []chord.PeerID, err error) {
+	return n.Driver.Agreement(ctx)
+}
+
+// Look lets a function read the state of the core. It runs on the core's loop, and must not block.
+func (n *Membership) Look(ctx context.Context, read func(*chord.Ring)) error {
+	return n.mesh.OrClosed(n.Driver.Loop.Do(ctx, read))
+}
+
+// Lookup looks up a position in the ring.
+func (n *Membership) Lookup(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
+	return n.Driver.Lookup(ctx, target)
+}
+
+// HasPlain reports whether this peer takes part in a ring of textbook Chord, too.
+func (n *Membership) HasPlain() bool { return n.Plain != nil }
+
+// LookupPlain looks up a position by textbook Chord. It requires HasPlain.
+func (n *Membership) LookupPlain(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
+	return n.Plain.Lookup(ctx, target)
+}
+
+// Stats are counters since the start of the peer.
+type Stats struct {
+	Found   [FoundByCount]uint64 // see Healer.Stats
+	Refused uint64               // messages that were lost since the core's inbox was full
+}
+
+// Stats returns the counters.
+func (n *Membership) Stats() Stats {
+	return Stats{Found: n.Healer.Stats(), Refused: n.Driver.Loop.Stats().Refused}
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
@@ -38,12 +37,12 @@ var ErrOutdated = errors.New("the data of this peer are older than what it has c
 type Guard struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	kv      *kv.Store
+	kv      Records
 	every   time.Duration // between two records
 }
 
 // New returns the guard of a peer.
-func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, every time.Duration) *Guard {
+func New(mesh *mesh.Peer, replica *replica.Local, kv Records, every time.Duration) *Guard {
 	return &Guard{mesh: mesh, replica: replica, kv: kv, every: every}
 }
 

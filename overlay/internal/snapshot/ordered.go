@@ -13,15 +13,6 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// Logs reads and restores ordered namespaces. It is package ordered.
-type Logs interface {
-	Export(ctx context.Context, ns string, from []byte, revision int64) (mvcc.RangeResult, error)
-	Guards(ctx context.Context, ns string, after []byte) (list []mvcc.Guard, more bool, err error)
-	GoAbove(ctx context.Context, ns string, revision int64) error
-	Restore(ctx context.Context, ns string, entries []backup.Entry) (client.Restored, error)
-	RestoreGuards(ctx context.Context, ns string, entries []backup.Entry) error
-}
-
 // Ordered returns the ordered namespaces, and the configurations of the shards that can have some.
 func (n *Snapshots) Ordered(ctx context.Context) (names []string, logs map[int][]byte, err error) {
 	banks, err := n.kv.BankMapOf(ctx, "")

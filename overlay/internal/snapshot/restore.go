@@ -5,16 +5,67 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/blob"
+	"github.com/chorus-net/chorus/overlay/internal/durable"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 )
+
+// RestoreRecords stores a block with records of a shard. It counts what was restored and what was left out.
+//
+// Most records are written as they are, with the version that they had. Registers and the settings of
+// namespaces go through the protocol that all writes of theirs take. Durable jobs are counted and not
+// restored: another ring does not go on with them.
+func (n *Snapshots) RestoreRecords(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (client.Restored, error) {
+	_, items, err := backup.ShardNumber(body)
+	if err != nil {
+		return client.Restored{}, err
+	}
+	r := Restoring{N: n}
+	var apart []store.View // registers and settings
+	for raw, err := range backup.Items(items) {
+		var v store.View
+		if err == nil {
+			v, err = store.OpenRecord(raw)
+		}
+		if err != nil {
+			return client.Restored{}, err
+		}
+		ns, key := string(v.Namespace()), string(v.Key())
+		switch {
+		case in.Settings: // the block has nothing but settings of namespaces
+			apart = append(apart, v)
+		case ns == store.RegisterNamespace && strings.HasPrefix(key, durable.Namespace+"/"):
+			r.Done.Jobs++ // a durable job
+		case ns == store.RegisterNamespace && !strings.HasPrefix(key, "_") && strings.HasPrefix(key, string(in.Prefix)):
+			apart = append(apart, v)
+		case strings.HasPrefix(ns, "_"), !strings.HasPrefix(store.JoinKey(ns, key), string(in.Prefix)):
+			// The ring makes its own records of the system. Other keys were not asked for.
+		case !v.Live(time.Now()):
+			r.Done.Expired++
+		default:
+			r.Records = append(r.Records, v)
+		}
+	}
+	if err := r.WriteAll(ctx); err != nil {
+		return client.Restored{}, err
+	}
+	err = n.mesh.Each(ctx, len(apart), func(ctx context.Context, i int) error {
+		if in.Settings {
+			return r.Settings(ctx, apart[i])
+		}
+		return r.Register(ctx, apart[i])
+	})
+	return r.Done, err
+}
 
 // Restoring restores one block of a backup into a running ring.
 type Restoring struct {

@@ -207,12 +207,13 @@ func TestCheckExport(t *testing.T) {
 // A restored record comes back after a delete, and never replaces what was written since the backup.
 func TestRestoreRecords(t *testing.T) {
 	n, ctx := openSnapshots(t), t.Context()
+	keys := n.kv.(*kv.Store)
 	old := map[string]store.Record{"new": record("new", "old"), "deleted": record("deleted", "old"), "changed": record("changed", "old")}
 	apply(t, n, old["deleted"], old["changed"])
-	if _, err := n.kv.Delete(ctx, "deleted"); err != nil {
+	if _, err := keys.Delete(ctx, "deleted"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.kv.Put(ctx, "changed", []byte("since")); err != nil {
+	if _, err := keys.Put(ctx, "changed", []byte("since")); err != nil {
 		t.Fatal(err)
 	}
 	r := Restoring{N: n}
@@ -226,11 +227,11 @@ func TestRestoreRecords(t *testing.T) {
 		t.Errorf("restored %+v, want %+v", r.Done, want)
 	}
 	for k, want := range map[string]string{"new": "old", "deleted": "old", "changed": "since"} {
-		if rec, err := n.kv.Get(ctx, k); err != nil || string(rec.Value) != want {
+		if rec, err := keys.Get(ctx, k); err != nil || string(rec.Value) != want {
 			t.Errorf("%s is %q, %v; want %q", k, rec.Value, err, want)
 		}
 	}
-	if rec, _ := n.kv.Get(ctx, "new"); rec.Version != old["new"].Version.String() {
+	if rec, _ := keys.Get(ctx, "new"); rec.Version != old["new"].Version.String() {
 		t.Errorf("a record that the ring lacked has version %s, not the one of the backup", rec.Version)
 	}
 }

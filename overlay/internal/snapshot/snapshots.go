@@ -1,10 +1,7 @@
 package snapshot
 
 import (
-	"github.com/chorus-net/chorus/overlay/internal/blob"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 )
 
@@ -12,15 +9,15 @@ import (
 type Snapshots struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  *repair.Repairer
-	kv      *kv.Store
-	blob    *blob.Blobs
+	repair  Repairer
+	kv      Store
+	blob    Chunks
 
 	Exports exports
 	Logs    Logs
 }
 
 // New returns the part of a peer for backups.
-func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer, kv *kv.Store, blob *blob.Blobs) *Snapshots {
+func New(mesh *mesh.Peer, replica *replica.Local, repair Repairer, kv Store, blob Chunks) *Snapshots {
 	return &Snapshots{mesh: mesh, replica: replica, repair: repair, kv: kv, blob: blob, Exports: exports{Turn: make(chan struct{}, 1)}}
 }

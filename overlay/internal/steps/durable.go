@@ -118,7 +118,7 @@ func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compu
 			Fix: "put small files together, or read them in several runs",
 		}
 	}
-	size, err := s.job.Durable.WriteFile(ctx, id, specName, bytes.NewReader(b), expires)
+	size, err := s.durable.WriteFile(ctx, id, specName, bytes.NewReader(b), expires)
 	if err != nil {
 		return id, err
 	}
@@ -130,7 +130,7 @@ func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compu
 	if err != nil {
 		return id, err
 	}
-	return id, s.job.Durable.SubmitLed(ctx, id, DurableFunc, input, run.By)
+	return id, s.durable.SubmitLed(ctx, id, DurableFunc, input, run.By)
 }
 
 // BeginDurable starts a durable run, or finds the one that the spec names, and returns when its rows can be read.
@@ -170,7 +170,7 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires
 		in := &run.Inputs[files[i]]
 		reader := newRemote(ctx, s.mesh, in.Size, in.Source.ReadRange)
 		defer reader.Close()
-		if _, err := s.job.Durable.WriteFile(ctx, id, copyName(files[i]), io.NewSectionReader(reader, 0, in.Size), expires); err != nil {
+		if _, err := s.durable.WriteFile(ctx, id, copyName(files[i]), io.NewSectionReader(reader, 0, in.Size), expires); err != nil {
 			return err
 		}
 		in.Copied = true
@@ -185,7 +185,7 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires
 
 // copied reads the copy of a file that a durable run has in the ring.
 type copied struct {
-	jobs *durable.Jobs
+	jobs DurableFiles
 	id   compute.ID
 	name string
 }
@@ -230,7 +230,7 @@ func (l *Leader) Lead(ctx context.Context, j durable.Led) ([]byte, error) {
 	r.shown = false // rows of an earlier attempt do not count
 	rows := newRowReader(r.Rows(ctx))
 	defer rows.close()
-	size, err := l.steps.job.Durable.WriteFile(ctx, j.ID, rowsName(j.Epoch), rows, j.Expires)
+	size, err := l.steps.durable.WriteFile(ctx, j.ID, rowsName(j.Epoch), rows, j.Expires)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
 		return nil, mesh.Usage("this function does the work of durable runs, and cannot be submitted alone: peer mapreduce --durable")
 	}
 	b := make([]byte, in.Size)
-	if err := s.job.Durable.ReadFile(ctx, j.ID, specName, b, 0); err != nil {
+	if err := s.durable.ReadFile(ctx, j.ID, specName, b, 0); err != nil {
 		return nil, err
 	}
 	var spec durableSpec
@@ -255,7 +255,7 @@ func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
 	}
 	for i := range spec.Spec.Inputs {
 		if input := &spec.Spec.Inputs[i]; input.Copied {
-			input.Source = &copied{s.job.Durable, j.ID, copyName(i)}
+			input.Source = &copied{s.durable, j.ID, copyName(i)}
 		}
 	}
 	spec.Spec.By = j.By
@@ -362,7 +362,7 @@ func (s *Steps) cleanAll(ctx context.Context, id compute.ID, except string) erro
 				names = append(names, name)
 			}
 		}
-		err := s.mesh.Each(ctx, len(names), func(ctx context.Context, i int) error { return s.job.Durable.Remove(ctx, id, names[i]) })
+		err := s.mesh.Each(ctx, len(names), func(ctx context.Context, i int) error { return s.durable.Remove(ctx, id, names[i]) })
 		if err != nil {
 			return err
 		}

@@ -94,8 +94,8 @@ func (j *journal) step(id compute.ID) (ended func()) {
 	if j == nil {
 		return func() {}
 	}
-	j.steps.job.Durable.AddStep(j.job.ID, id)
-	return func() { j.steps.job.Durable.RemoveStep(id) }
+	j.steps.durable.AddStep(j.job.ID, id)
+	return func() { j.steps.durable.RemoveStep(id) }
 }
 
 // holds notes that a peer has a block for the first time. It may have earlier ones, and take another peer for the owner.
@@ -139,7 +139,7 @@ func (j *journal) save(ctx context.Context) error {
 
 // write writes entries, and then a head that names them.
 func (j *journal) write(ctx context.Context, entries []entry, head *journalHead) error {
-	jobs := j.steps.job.Durable
+	jobs := j.steps.durable
 	if len(entries) > 0 {
 		b, err := json.Marshal(entries)
 		if err != nil {
@@ -162,7 +162,7 @@ func (j *journal) write(ctx context.Context, entries []entry, head *journalHead)
 // readHead returns the latest head that an owner up to an epoch has saved. Its Run is nil if there is none.
 func (s *Steps) readHead(ctx context.Context, id compute.ID, epoch uint64) (head journalHead, err error) {
 	for ; epoch > 0; epoch-- {
-		b, err := s.job.Durable.Get(ctx, id, headName(epoch))
+		b, err := s.durable.Get(ctx, id, headName(epoch))
 		if errors.Is(err, client.ErrNotFound) {
 			continue // that owner was lost before it saved anything
 		}

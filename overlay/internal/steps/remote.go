@@ -37,7 +37,7 @@ type window struct {
 // openFile returns a reader of a file that a durable job has in the ring.
 func (s *Steps) openFile(ctx context.Context, id compute.ID, name string, size int64) *remote {
 	r := newRemote(ctx, s.mesh, size, func(ctx context.Context, p []byte, at int64) error {
-		return s.job.Durable.ReadFile(ctx, id, name, p, at)
+		return s.durable.ReadFile(ctx, id, name, p, at)
 	})
 	r.window = 4 * durable.PieceBytes
 	return r

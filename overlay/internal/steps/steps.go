@@ -13,10 +13,7 @@ import (
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/blob"
 	"github.com/chorus-net/chorus/overlay/internal/blocks"
-	"github.com/chorus-net/chorus/overlay/internal/job"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
@@ -25,13 +22,14 @@ type Steps struct {
 	Sizes  Sizes  // of runs that this peer owns
 	Bounds Bounds // of tasks that run here
 
-	room   chan struct{} // has a token for each task that has memory, see memoryOfTask
-	copies copies        // of shared inputs that are being fetched
-	mesh   *mesh.Peer
-	kv     *kv.Store
-	blob   *blob.Blobs
-	job    *job.Driver
-	blocks *blocks.Blocks
+	room    chan struct{} // has a token for each task that has memory, see memoryOfTask
+	copies  copies        // of shared inputs that are being fetched
+	mesh    *mesh.Peer
+	kv      Keys
+	blob    Values
+	job     Jobs
+	durable Durable
+	blocks  Blocks
 
 	answerFunctions func(*worker.Registry) error // registers FunctionsFunc; nil if this peer has no engine
 }
@@ -52,10 +50,10 @@ const memoryOfTask = 128 << 20
 func peerMemory() int64 { return min(machine.Memory(), debug.SetMemoryLimit(-1)) }
 
 // New returns what runs jobs of steps at a peer.
-func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
+func New(mesh *mesh.Peer, kv Keys, blob Values, job Jobs, durable Durable, blocks Blocks) *Steps {
 	tasks := min(max(peerMemory()/4/memoryOfTask, 1), 1024)
 	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
-	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, blocks: blocks}
+	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: durable, blocks: blocks}
 }
 
 // Functions are what a run does with records.

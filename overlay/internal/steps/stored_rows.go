@@ -66,7 +66,7 @@ type StoredRows struct {
 
 // Follow waits for a durable run, and returns when its rows can be read. Those of a guest are for that guest alone.
 func (s *Steps) Follow(ctx context.Context, id compute.ID, progress func(client.MapReduceStats)) (*StoredRows, error) {
-	spec, err := s.job.Durable.Spec(ctx, id)
+	spec, err := s.durable.Spec(ctx, id)
 	by := mesh.CallerOf(ctx).ID
 	switch {
 	case errors.Is(err, client.ErrNotFound), err == nil && by != "" && by != spec.Submitter:
@@ -111,7 +111,7 @@ func (s *Steps) waitBriefly(ctx context.Context, id compute.ID) (part client.Job
 	if ctx.Err() != nil || brief.Err() == nil {
 		return part, false, err
 	}
-	summary, err := s.job.Durable.Read(ctx, id)
+	summary, err := s.durable.Read(ctx, id)
 	switch {
 	case errors.Is(err, client.ErrQuorum) || errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
 		return part, false, nil // the run goes on all the same
@@ -140,7 +140,7 @@ func (s *Steps) stored(ctx context.Context, id compute.ID, j *client.Job) (*Stor
 	if err := json.Unmarshal(j.Results[0].Output, &r.out); err != nil {
 		return nil, fmt.Errorf("read what job %s has put out: %w", id, err)
 	}
-	_, inputs, err := s.job.Durable.SpecAndInputs(ctx, id)
+	_, inputs, err := s.durable.SpecAndInputs(ctx, id)
 	if err != nil {
 		return nil, err
 	}

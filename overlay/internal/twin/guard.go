@@ -10,10 +10,8 @@ import (
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
 )
 
 const (
@@ -30,8 +28,8 @@ const (
 type Guard struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	ring    *ring.Membership
-	kv      *kv.Store
+	ring    Ring
+	kv      Hints
 
 	sightings sightings
 	yielding  atomic.Bool                  // this peer refuses writes, since it is about to stop for its twin
@@ -39,7 +37,7 @@ type Guard struct {
 }
 
 // New returns the guard of a peer.
-func New(mesh *mesh.Peer, replica *replica.Local, ring *ring.Membership, kv *kv.Store) *Guard {
+func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints) *Guard {
 	return &Guard{mesh: mesh, replica: replica, ring: ring, kv: kv}
 }
 
@@ -64,7 +62,7 @@ func (n *Guard) watch(ctx context.Context) {
 func (n *Guard) witnesses() []chord.PeerID {
 	const count = 2
 	var ids []chord.PeerID
-	self := n.ring.Record.Get()
+	self := n.ring.Self()
 	at := chord.Position(self.ID, self.Indexes[rand.N(len(self.Indexes))])
 	for _, p := range n.mesh.View().Successors(at, 2*count) {
 		if p.ID != n.mesh.Self.Peer {

@@ -5,9 +5,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 )
@@ -16,8 +14,8 @@ import (
 type Watches struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  *repair.Repairer
-	kv      *kv.Store
+	repair  SafeTimes
+	kv      Store
 	read    func(ctx context.Context, register string) (store.CASState, error)
 
 	// Stall is how long a watch may go unread while its buffer is full. New watches take it.
@@ -25,7 +23,7 @@ type Watches struct {
 }
 
 // New returns the watches of a peer. If stall is 0, it is a minute.
-func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer, kv *kv.Store, stall time.Duration) *Watches {
+func New(mesh *mesh.Peer, replica *replica.Local, repair SafeTimes, kv Store, stall time.Duration) *Watches {
 	if stall == 0 {
 		stall = time.Minute
 	}

@@ -1,0 +1,14 @@
+package rollback
+
+import (
+	"context"
+
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/store"
+)
+
+// Records reads and writes the marks of disks by quorum. Package kv implements it.
+type Records interface {
+	Write(ctx context.Context, placedBy string, rec store.Record, level store.Level) (client.Receipt, error)
+	LookUp(ctx context.Context, ns, name string, level store.Level) (client.Record, error)
+}
