@@ -2,6 +2,7 @@
 // to other peers.
 //
 // The peer first announces the weight 0, so that it is nobody's choice for new shards, and package placement moves away those that
-// it has. It may go when no shard's configuration counts on it, its hints are delivered, and tasks of other peers went back to
-// them. If one of these steps cannot end, the peer announces its old weight and stays.
+// it has. It may go when no shard's configuration counts on it, and its hints are delivered. If one of these steps cannot end, or
+// the caller gives up meanwhile, the peer announces its old weight and stays. Otherwise it gives tasks of other peers back to them,
+// which cannot be undone, and tells its neighbours.
 package leave

@@ -81,6 +81,7 @@ func (l *Leaver) refuseOpenJobs() error {
 
 // HandOver gives all that others count on to other peers, and tells the neighbours that this peer leaves. Where nobody takes a
 // hint, it fails, or by force goes without it, and returns how many were lost. After an error the peer is a member as before.
+// Once tasks go back to their owners, the end of the context no longer stops it; the rest takes less than 3 seconds.
 func (l *Leaver) HandOver(ctx context.Context, force bool) (left client.Left, err error) {
 	if l.mesh.AsGuest {
 		return left, l.guest.Refusal("leave", "stop it, and remove its home: it keeps nothing for others")
@@ -88,26 +89,39 @@ func (l *Leaver) HandOver(ctx context.Context, force bool) (left client.Left, er
 	if l.mesh.View().Len() < 2 {
 		return left, ErrLastPeer
 	}
-	if err := l.announce(ctx, 0); err != nil {
-		return left, fmt.Errorf("leave: %w", err)
+	if left, err = l.prepare(ctx, force); err != nil {
+		return client.Left{}, errors.Join(err, l.stay())
 	}
-	l.kv.RefuseHints(true)
-	if left, err = l.unburden(ctx, force); err != nil {
-		l.kv.RefuseHints(false)
-		return client.Left{}, errors.Join(err, l.announce(l.mesh.Ctx, l.ring.Weight()))
-	}
+	// A scheduler that was drained takes no tasks again. So from here on the peer leaves, even if the caller gives up.
 	l.job.Drain()
-	err = l.ring.Leave(ctx)
-	if err != nil {
-		return left, fmt.Errorf("leave: %w", err)
+	if err := l.ring.Leave(l.mesh.Ctx); err != nil {
+		return client.Left{}, errors.Join(fmt.Errorf("leave: %w; this peer takes no tasks until it is started again", err), l.stay())
 	}
 	if l.mesh.Home != nil {
 		if err := l.mesh.Home.Leave(); err != nil {
 			l.mesh.Log.Warn("the next start in this home joins the ring again", "err", err)
 		}
 	}
-	mesh.Sleep(ctx, farewell)
+	mesh.Sleep(l.mesh.Ctx, farewell)
 	return left, nil
+}
+
+// prepare takes the steps of a leave that stay can undo. It fails if the caller has given up by their end.
+func (l *Leaver) prepare(ctx context.Context, force bool) (left client.Left, err error) {
+	if err := l.announce(ctx, 0); err != nil {
+		return left, fmt.Errorf("leave: %w", err)
+	}
+	l.kv.RefuseHints(true)
+	if left, err = l.unburden(ctx, force); err == nil && ctx.Err() != nil {
+		err = fmt.Errorf("leave: %w", ctx.Err())
+	}
+	return left, err
+}
+
+// stay undoes prepare, also one that failed: an announcement that did not go out has changed the record all the same.
+func (l *Leaver) stay() error {
+	l.kv.RefuseHints(false)
+	return l.announce(l.mesh.Ctx, l.ring.Weight())
 }
 
 // announce publishes the share of keys that this peer wants, as its record's weight. With 0 it wants none.
