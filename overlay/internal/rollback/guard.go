@@ -38,12 +38,13 @@ type Guard struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
 	kv      Records
+	host    func() host   // the peer has none yet when the guard is made
 	every   time.Duration // between two records
 }
 
 // New returns the guard of a peer.
 func New(mesh *mesh.Peer, replica *replica.Local, kv Records, every time.Duration) *Guard {
-	return &Guard{mesh: mesh, replica: replica, kv: kv, every: every}
+	return &Guard{mesh: mesh, replica: replica, kv: kv, host: func() host { return mesh.Host }, every: every}
 }
 
 // Start tells the ring now and then how far the disk has come, until the peer stops.
@@ -60,7 +61,7 @@ func (g *Guard) tell(ctx context.Context) {
 		if now < told+leastNews && time.Since(at) < keepFor/2 {
 			continue
 		}
-		value, err := mark{g.mesh.Self.Incarnation, now}.encode(g.mesh.Host.Sign)
+		value, err := mark{g.mesh.Self.Incarnation, now}.encode(g.host().Sign)
 		if err == nil {
 			key := p2p.FormatPeerID(g.mesh.Self.Peer)
 			rec := store.Record{Namespace: marks, Key: key, Position: store.Route(marks, key), Value: value, Expires: time.Now().Add(keepFor).UnixMilli()}
@@ -77,7 +78,7 @@ func (g *Guard) tell(ctx context.Context) {
 // Check returns ErrOutdated if one of the given peers knows that this peer's disk had come further. Without an answer it
 // returns nil: a ring has to start although most of its peers are down.
 func (g *Guard) Check(ctx context.Context, ids []chord.PeerID) error {
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id chord.PeerID) bool { return !g.mesh.Host.Connected(id) })
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id chord.PeerID) bool { return !g.host().Connected(id) })
 	if !g.replica.InFolder() || !g.mesh.Returning || len(ids) == 0 {
 		return nil
 	}
@@ -91,7 +92,7 @@ func (g *Guard) Check(ctx context.Context, ids []chord.PeerID) error {
 	answers := make(chan answer, len(ids))
 	for _, id := range ids {
 		g.mesh.Group.Start(func() {
-			value, err := g.mesh.Host.Call(ctx, id, rpc.Header{Method: wire.MethodMark}, nil)
+			value, err := g.host().Call(ctx, id, rpc.Header{Method: wire.MethodMark}, nil)
 			answers <- answer{value, err}
 		})
 	}

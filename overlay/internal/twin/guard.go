@@ -30,6 +30,7 @@ type Guard struct {
 	replica *replica.Local
 	ring    Ring
 	kv      Hints
+	others  others
 
 	sightings sightings
 	yielding  atomic.Bool                  // this peer refuses writes, since it is about to stop for its twin
@@ -38,7 +39,7 @@ type Guard struct {
 
 // New returns the guard of a peer.
 func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints) *Guard {
-	return &Guard{mesh: mesh, replica: replica, ring: ring, kv: kv}
+	return &Guard{mesh: mesh, replica: replica, ring: ring, kv: kv, others: network{mesh, replica}}
 }
 
 // Start looks for a twin in the background, until the peer stops.
@@ -86,7 +87,7 @@ func (n *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
 	defer cancel()
 	for _, id := range ids {
 		n.mesh.Group.Start(func() {
-			twin, err := n.mesh.Host.FindTwin(ctx, id)
+			twin, err := n.others.FindTwin(ctx, id)
 			answers <- answer{twin, err}
 		})
 	}

@@ -95,7 +95,7 @@ func (n *Guard) handOverRecord(ctx context.Context, id store.ShardID, c store.Co
 		if v.Peer == n.mesh.Self.Peer {
 			continue
 		}
-		if r, err := n.replica.AskWrite(ctx, v, id, replica.CallOptions{Config: c, Push: true}, record, true); err == nil && r.Status == store.StatusOK {
+		if r, err := n.others.AskWrite(ctx, v, id, replica.CallOptions{Config: c, Push: true}, record, true); err == nil && r.Status == store.StatusOK {
 			stored++
 		}
 	}
