@@ -54,8 +54,7 @@ func withHelp(root *cobra.Command, args []string, err error) error {
 // and mostly one with a fix; with -o json it is one object.
 func (c *console) report(ctx context.Context, err error) int {
 	e := asError(err)
-	// The peer did not answer for another reason, which is more useful than "interrupted".
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) && e.Code != client.CodeNoAnswer {
+	if interrupted(ctx, err) {
 		e = &client.Error{Code: client.CodeInterrupted, Message: "interrupted"}
 	}
 	if c.json {
@@ -75,6 +74,12 @@ func (c *console) report(ctx context.Context, err error) int {
 		fmt.Fprintf(c.err, "fix: %s\n", fix)
 	}
 	return e.Code.Exit()
+}
+
+// interrupted reports whether err says no more than that a signal has ended the command. If the peer did not answer for
+// another reason, that is more useful to know.
+func interrupted(ctx context.Context, err error) bool {
+	return ctx.Err() != nil && errors.Is(err, context.Canceled) && asError(err).Code != client.CodeNoAnswer
 }
 
 // asError returns err as a client.Error, with the code and the fix that it carries in either package.

@@ -17,7 +17,7 @@ import (
 // lockTokenEnv is the variable by which a command that runs under a lock gets the lock's token.
 const lockTokenEnv = "PEER_LOCK_TOKEN"
 
-// exitStatus is the exit status of a command that was run, and is passed on without a word.
+// exitStatus ends the program without a message, for instance with the status of a command that it has run.
 type exitStatus int
 
 // Error implements error.

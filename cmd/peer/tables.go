@@ -185,7 +185,11 @@ json adds their positions. To resume later, pass the last position plus 1 to
 			if counted && (spec.From != 0 || last < 0) {
 				return usage("peer table read", "--last takes a number of events, and goes without --from")
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			withClient := c.withPatientClient
+			if spec.Follow {
+				withClient = c.whileReadClient
+			}
+			return withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				if counted {
 					info, err := cl.TableInfo(ctx, spec.Table)
 					if err != nil {
@@ -216,17 +220,12 @@ func (c *console) printTableEvents(ctx context.Context, cl *client.Client, spec 
 			return err
 		}
 		present = info.Next - 1
-		reading, cancel := c.whileRead(ctx)
-		defer cancel(nil)
-		ctx = reading
 	}
 	out := bufio.NewWriterSize(c.out, 64<<10)
 	defer func() { err = errors.Join(err, out.Flush()) }()
 	lines := json.NewEncoder(out)
 	for e, err := range cl.ReadTable(ctx, spec) {
 		switch {
-		case errors.Is(context.Cause(ctx), errUnread):
-			return nil
 		case err != nil:
 			return err
 		case c.json:

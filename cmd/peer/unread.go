@@ -39,13 +39,16 @@ func (c *console) whileRead(ctx context.Context) (context.Context, context.Cance
 }
 
 // whileReadClient is withPatientClient for a command that follows something. It ends without an error once nobody reads what the
-// command prints.
+// command prints. A signal is its usual end, so that gives the exit status and no message.
 func (c *console) whileReadClient(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	ctx, cancel := c.whileRead(ctx)
 	defer cancel(nil)
 	err := c.withPatientClient(ctx, f)
-	if errors.Is(context.Cause(ctx), errUnread) {
+	switch {
+	case errors.Is(context.Cause(ctx), errUnread):
 		return nil
+	case interrupted(ctx, err):
+		return exitStatus(client.CodeInterrupted.Exit())
 	}
 	return err
 }
