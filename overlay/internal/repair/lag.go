@@ -69,8 +69,8 @@ func (l *Lags) Lacking(id store.ShardID, c store.Config, counts func(store.Voter
 }
 
 // Lacking is Lags.Lacking for the voters that are in the ring.
-func (n *Repairer) Lacking(id store.ShardID, c store.Config) (keys int, all bool) {
-	return n.Lags.Lacking(id, c, n.mesh.Present)
+func (p *Repairer) Lacking(id store.ShardID, c store.Config) (keys int, all bool) {
+	return p.Lags.Lacking(id, c, p.mesh.Present)
 }
 
 // Returned takes in that peers are back, so that they and this one may have missed writes of each other. Voters of

@@ -104,6 +104,6 @@ func (a *SafeTimes) IsBehind(id store.ShardID, c store.Config, self store.Voter,
 }
 
 // IsBehind is SafeTimes.IsBehind for this peer, and the voters that are in the ring.
-func (n *Repairer) IsBehind(id store.ShardID, c store.Config) bool {
-	return n.SafeTimes.IsBehind(id, c, n.mesh.Self, n.mesh.Present)
+func (p *Repairer) IsBehind(id store.ShardID, c store.Config) bool {
+	return p.SafeTimes.IsBehind(id, c, p.mesh.Self, p.mesh.Present)
 }

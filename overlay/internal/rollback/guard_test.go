@@ -122,7 +122,7 @@ func (f *fakes) LookUp(_ context.Context, ns, name string, _ store.Level) (clien
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	found, err := client.Record{}, error(client.ErrNotFound)
+	found, err := client.Record{}, client.ErrNotFound
 	for _, r := range f.records {
 		if r.Namespace == ns && r.Key == name && r.Expires > time.Now().UnixMilli() {
 			found, err = client.Record{Value: r.Value}, nil
