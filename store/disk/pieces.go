@@ -8,7 +8,7 @@ import (
 
 const (
 	// pieceOps is how many changes a piece usually has.
-	pieceOps = 128
+	pieceOps = 256
 	// maxPieceBytes and maxPieceOps bound a piece by what Badger takes in one transaction: 15% of a memtable, and about
 	// 13,000 changes. A batch of the applier stays below both.
 	maxPieceBytes = maxGroupBytes + 2*maxMoveOver

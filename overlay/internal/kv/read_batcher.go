@@ -52,6 +52,10 @@ type readBatch struct {
 // spareReads are kept for reuse.
 var spareReads = sync.Pool{New: func() any { return new(readBatch) }}
 
+// readsPerCall bounds a batch, below wire.MaxReads. One goroutine answers a batch. So with larger ones, processors are idle
+// while all callers wait for the same call.
+const readsPerCall = 32
+
 // askOlderAfter is for how long a peer of an earlier release is asked key by key, before it gets a batch again.
 const askOlderAfter = time.Minute
 
@@ -77,7 +81,7 @@ func (b *readBatcher) send(r keyRead) error {
 		return b.sendAlone(r)
 	}
 	p := b.open[to]
-	if p == nil || len(p.reads) >= wire.MaxReads {
+	if p == nil || len(p.reads) >= readsPerCall {
 		next := spareReads.Get().(*readBatch)
 		if !b.start(func(ctx context.Context) { b.exchange(ctx, to, next) }) {
 			return client.ErrClosed

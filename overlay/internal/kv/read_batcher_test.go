@@ -74,7 +74,7 @@ func TestReadsShareCalls(t *testing.T) {
 		alone, batches int // calls for two rounds of reads
 	}{
 		{name: "one", count: 1, size: 10, alone: 2},
-		{name: "many", count: wire.MaxReads + 2, size: 10, batches: 4},
+		{name: "many", count: readsPerCall + 2, size: 10, batches: 4},
 		{name: "large values", count: 5, size: 100 << 10, alone: 6, batches: 2},
 		{name: "earlier release", count: 5, size: 10, err: &rpc.Error{Code: rpc.CodeUnknownMethod}, alone: 10, batches: 1},
 	} {
