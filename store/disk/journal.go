@@ -46,7 +46,7 @@ type journal struct {
 type journalFile struct {
 	*os.File
 	last uint64 // number of its last frame, 0 if there is none
-	used int64  // offset up to which it is known to have been written
+	used int64  // offset up to which it was written since it was opened
 }
 
 const (
@@ -92,7 +92,7 @@ func openJournal(dir string, size int64) (j *journal, missing []frame, last fram
 	for i, f := range j.files {
 		err := readFrames(f.File, j.salt, func(f frame) {
 			f.file = i
-			j.files[i].last, j.files[i].used = max(j.files[i].last, f.number), f.end
+			j.files[i].last = max(j.files[i].last, f.number)
 			if f.number > last.number {
 				last = f
 			}
@@ -117,6 +117,9 @@ func openJournal(dir string, size int64) (j *journal, missing []frame, last fram
 	}
 	if err != nil {
 		return nil, nil, last, errors.Join(err, j.close())
+	}
+	for _, f := range j.files {
+		uncache(f.File)
 	}
 	return j, missing, last, nil
 }
@@ -317,11 +320,12 @@ var zeros [32 << 10]byte
 // maxAhead is how many bytes zeroAhead writes at most.
 const maxAhead = 512 << 10
 
-// zeroAhead writes zeros after a frame that ends at an offset, if the file was never written there. size is that of the file.
+// zeroAhead writes zeros after a frame that ends at an offset, unless the file was written there since it was opened. size
+// is that of the file. The frames that lie there are from an earlier turn, and the engine needs none of them.
 //
-// The first write to a reserved block changes the file system's own records, and a sync has to wait for these, too. With
-// the zeros that happens once for many frames. They are as many as were written before, so that a store with few
-// writes pays little.
+// The first write to a reserved block changes the file system's own records, and a sync has to wait for these, too. A write
+// to part of a block that is not cached has to read the block first. With the zeros both happen once for many frames.
+// There are no more zeros than bytes before them, so that a store with few writes pays little.
 func (f *journalFile) zeroAhead(end, size int64) error {
 	if end <= f.used {
 		return nil

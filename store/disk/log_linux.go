@@ -61,3 +61,7 @@ func reserve(f *os.File, n int64) error {
 func reserveAfter(f *os.File, from, n int64) bool {
 	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, n) == nil
 }
+
+// uncache drops what was read of f from the system's cache. A file that is read from start to end is cached in pieces of up
+// to 2 MiB, and a small write to such a piece, with its sync, takes work in proportion to the whole piece.
+func uncache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) } // it is only advice

@@ -24,3 +24,6 @@ func reserve(*os.File, int64) error { return nil }
 
 // reserveAfter is an optimisation for Linux.
 func reserveAfter(*os.File, int64, int64) bool { return false }
+
+// uncache is an optimisation for Linux.
+func uncache(*os.File) {}
