@@ -7,11 +7,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+	"unicode/utf8"
 )
 
 // A line is read as JSON exactly if encoding/json takes it for an object, and with the same values.
 func FuzzJSON(f *testing.F) {
-	for _, line := range []string{`{"a":1.5e3,"b":"x\u00e9\"","c":null,"d":[1,{"e":"}"}],"f":true}`, `{}`, ` { "a" : -0 } `, `{"a":01}`, `{"a":"\x"}`, "{\"a\":\"\xff\"}"} {
+	for _, line := range []string{`{"a":1.5e3,"b":"x\u00e9\"","c":null,"d":[1,{"e":"}"}],"f":true}`, `{}`, ` { "a" : -0 } `, `{"a":01}`, `{"a":"\x"}`, "{\"a\":\"\xff\"}", "{\"\xfe\":1,\"\xff\":2}"} {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
@@ -30,7 +31,8 @@ func FuzzJSON(f *testing.F) {
 		if len(bytes.TrimSpace(line)) == 0 {
 			return
 		}
-		if err != nil || len(want) != len(members) {
+		// encoding/json replaces bytes that are not UTF-8, so that different names may become the same.
+		if err != nil || len(want) != len(members) && utf8.Valid(line) {
 			t.Fatalf("%q is taken: %d members, %v", line, len(members), err)
 		}
 		for _, m := range members {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/chorus-net/chorus/chord"
@@ -123,7 +124,8 @@ func FuzzParseTask(f *testing.F) {
 		if err != nil {
 			t.Fatalf("parse what was parsed: %v", err)
 		}
-		if diff := cmp.Diff(m, again); diff != "" {
+		// A field of no bytes is not written, and means the same as none.
+		if diff := cmp.Diff(m, again, cmpopts.EquateEmpty()); diff != "" {
 			t.Fatalf("came back different (-first +second):\n%s", diff)
 		}
 	})
