@@ -58,7 +58,7 @@ const (
 	batchBytes = maxGroupBytes / 2
 	// batchDelay is how long fewer bytes wait for more.
 	batchDelay = 50 * time.Millisecond
-	// maxApplied is from how many changes on a transaction takes no more commits. Badger refuses one of more than
+	// maxApplied is from how many changes on a batch takes no more commits. Badger refuses a transaction of more than
 	// 13,000, and a commit adds up to maxGroupOps.
 	maxApplied = 2 * maxGroupOps
 )
@@ -146,7 +146,7 @@ func sizes(ops []op) (bytes, large int) {
 	return bytes, large
 }
 
-// waitForRoom waits until there is room for a commit: in the next transaction, and in the journal.
+// waitForRoom waits until there is room for a commit: in the next batch, and in the journal.
 // For the latter the engine needs to have the commits up to number before on disk. It returns what the next
 // frame has to say: the number of the last commit that the engine has on disk, and the version of that.
 func (b *applier) waitForRoom(ops []op, before uint64) (durable, version uint64, err error) {

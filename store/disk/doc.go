@@ -58,10 +58,10 @@
 // files for each commit: a value log that is empty, and a log whose blocks are new. Callers would
 // also wait for its write path.
 //
-// What Badger has made tables of is on disk, and Open gives Badger again what came after that: up to
-// 16 MiB or so. So whatever a loss of power leaves of its logs is made good, and they are synced only if
-// tables do not come in time (checkpoint.go). Badger gets each batch sorted, in small transactions
-// (pieces.go). Reads look at what Badger does not have yet.
+// What Badger has in tables is on disk. Open gives Badger again what came after that, which is up to
+// about 16 MiB. So whatever a loss of power leaves of its logs is made good. The logs are synced only if
+// tables do not come in time, or before a file of large plain values is removed (checkpoint.go). Badger
+// gets each batch sorted, in small transactions (pieces.go). Reads look at what Badger does not have yet.
 //
 // On other systems Badger syncs for itself, two files for each commit. On macOS a sync may leave
 // data in the disk's cache, and this package completes it.

@@ -6,8 +6,8 @@ import "strings"
 // twice, as an entry and as what that did, and drops the entry soon after. Badger would write both to its log
 // and to its tables, and merge those, faster than a disk that others use as well can take it.
 //
-// The journal has a value first, whole. The applier appends it to the annex when it brings a commit to Badger, and
-// syncs both before the journal forgets the commit. So after a loss of power Badger may have a pointer without
+// The journal has a value first, whole. The applier appends it to the annex when it brings a commit to Badger. Both
+// are on disk before the journal forgets the commit. So after a loss of power Badger may have a pointer without
 // its value, but then the journal still has the commit, which writes both again. Two things follow:
 //
 //   - A value that is moved within the annex is in no commit. It is synced before its new pointer is written.
