@@ -1,11 +1,13 @@
 package overlay
 
 import (
+	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -44,6 +46,47 @@ func families(values map[string]string, prefix string) (n int) {
 	return n
 }
 
+// operations returns the counts of calls on keys, by their labels.
+func operations(values map[string]string) map[string]string {
+	counts := make(map[string]string)
+	for name, v := range values {
+		if rest, ok := strings.CutPrefix(name, "chorus_store_operation_seconds_count"); ok {
+			counts[rest] = v
+		}
+	}
+	return counts
+}
+
+// Calls on an ordered namespace count like those on plain keys, each once and with its result.
+func TestMetricsCountOrderedCalls(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	n := joinTest(t, nil, Config{Metrics: true})
+	if _, err := n.ChangeNamespace(ctx, Namespace{Name: "app", Class: "ordered"}, "class"); err != nil {
+		t.Fatal(err)
+	}
+	_, before := scrape(t, n)
+	_, put := n.Put(ctx, "app/k", []byte("v"))
+	_, get := n.Get(ctx, "app/k")
+	_, txn := n.Txn(ctx, Txn{Then: []Step{{Do: "put", Key: "app/l"}}})
+	_, del := n.Delete(ctx, "app/k")
+	if err := errors.Join(put, get, txn, del); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Get(ctx, "app/k"); !errors.Is(err, ErrNotFound) {
+		t.Fatalf("get of a deleted key: %v", err)
+	}
+	_, after := scrape(t, n)
+	for _, labels := range []string{
+		`{op="put",result="ok"}`, `{op="get",result="ok"}`, `{op="txn",result="ok"}`, `{op="delete",result="ok"}`, `{op="get",result="not_found"}`,
+	} {
+		was, _ := strconv.Atoi(operations(before)[labels])
+		if got := operations(after)[labels]; got != strconv.Itoa(was+1) {
+			t.Errorf("%s: %q calls, %d before", labels, got, was)
+		}
+	}
+}
+
 // Two nodes of one program have metrics of their own, beside those that
 // libp2p and Kademlia count by process.
 func TestMetrics(t *testing.T) {
@@ -71,15 +114,6 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	operations := func(values map[string]string) map[string]string {
-		counts := make(map[string]string)
-		for name, v := range values {
-			if rest, ok := strings.CutPrefix(name, "chorus_store_operation_seconds_count"); ok {
-				counts[rest] = v
-			}
-		}
-		return counts
-	}
 	for _, tt := range []struct {
 		node       *Node
 		operations map[string]string

@@ -120,8 +120,8 @@ func noLevels(level string) error {
 
 // receipt carries out a write, and says who keeps the key. A majority has synced it, but the log tells of none but the leader
 // which member that was. So the receipt names the leader alone.
-func (n *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (client.Receipt, error) {
-	defer n.kv.EndOp(verb, n.kv.BeginOp(), nil)
+func (n *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (_ client.Receipt, err error) {
+	defer n.kv.EndOp(verb, n.kv.BeginOp(), &err)
 	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
 	if err = clientError(verb, key, errors.Join(err, r.Err)); err != nil {
 		return client.Receipt{}, err
@@ -148,7 +148,8 @@ func (n *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (c
 
 // Get does the work of Node.Get for a key of an ordered namespace. Level one reads any replica, which may be
 // behind.
-func (n *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (client.Record, error) {
+func (n *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (_ client.Record, err error) {
+	defer n.kv.EndOp("get", n.kv.BeginOp(), &err)
 	ns, name, err := split(key)
 	if err != nil {
 		return client.Record{}, err
@@ -215,7 +216,8 @@ func prefixEnd(prefix string) []byte {
 }
 
 // Txn does the work of Node.Txn, where it is documented.
-func (n *Logs) Txn(ctx context.Context, t client.Txn) (client.TxnResult, error) {
+func (n *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err error) {
+	defer n.kv.EndOp("txn", n.kv.BeginOp(), &err)
 	var ns string
 	name := func(key string) ([]byte, error) {
 		of, name, err := split(key)
