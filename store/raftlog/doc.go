@@ -50,6 +50,11 @@
 // The tests play thousands of schedules with lost and repeated messages, restarts and moves, and show
 // what goes wrong without each of these rules.
 //
+// # Reads
+//
+// A leader begins a linearizable read only when it has applied an entry of its own term. Then a majority confirms, by its
+// answers to a heartbeat, that no other replica has taken the lead.
+//
 // # Elections
 //
 // Raft's own timeouts never end here. Whoever finds that the leader does not answer calls Campaign. So

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -43,8 +42,8 @@ type Group struct {
 	node     *raft.RawNode     // the library's side; nil while this peer is no member, and after ErrBroken
 	applied  uint64            // index of the last entry that Done has confirmed
 	applying []*raftpb.Message // what the library gets back when Done is called
-	reads    uint64            // counts the calls of Read
-	fetch    *Fetch            // for the next Work; nil: nothing to copy
+	reads    reads
+	fetch    *Fetch // for the next Work; nil: nothing to copy
 }
 
 // New returns a group that goes on from what is on disk. applied is the index of the last entry whose
@@ -60,7 +59,7 @@ func New(self store.Voter, c store.Config, saved Saved, applied uint64) (*Group,
 
 // restart makes the node anew, as a follower, from what the log has on disk. That is always safe: it is what a crash does.
 func (g *Group) restart() (err error) {
-	g.node, g.fetch, g.applying = nil, nil, nil
+	g.node, g.fetch, g.applying, g.reads = nil, nil, nil, reads{last: g.reads.last}
 	if !g.config.IsMember(g.self) {
 		return nil
 	}
@@ -169,19 +168,6 @@ func (g *Group) ProposeAll(list [][]byte) (taken int, err error) {
 		taken += len(m.Entries)
 	}
 	return taken, nil
-}
-
-// Read begins a linearizable read at the leader. A later Work has its number in Reads, with the index
-// up to which entries have to be applied before it may look.
-func (g *Group) Read() (number uint64, err error) {
-	if !g.Leads() {
-		return 0, ErrNotLeader
-	}
-	g.reads++
-	return g.reads, g.try(func() error {
-		g.node.ReadIndex(binary.BigEndian.AppendUint64(nil, g.reads))
-		return nil
-	})
 }
 
 // Campaign has this replica stand for election, unless it leads. Leads says later whether it has won. It may be called again.

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,9 +24,6 @@ type Message struct {
 	Epoch uint64
 	Data  []byte
 }
-
-// ReadyRead is a read that may look once the entry of an index is applied.
-type ReadyRead struct{ Number, Index uint64 }
 
 // Fetch says that this replica lacks entries that the leader has dropped from its log. It has to copy
 // the leader's state, and then to call Install.
@@ -107,9 +103,7 @@ func (g *Group) Work() (w Work, err error) {
 	} else {
 		w.Messages = append(w.Messages, wait...)
 	}
-	for _, r := range rd.ReadStates {
-		w.Reads = append(w.Reads, ReadyRead{binary.BigEndian.Uint64(r.RequestCtx), r.Index})
-	}
+	w.Reads = g.reads.confirm(rd.ReadStates)
 	return w, nil
 }
 
@@ -192,7 +186,7 @@ func (g *Group) Done() error {
 		}
 	}
 	g.applying = nil
-	return nil
+	return g.askReads()
 }
 
 func entries(list []*raftpb.Entry) []Entry {

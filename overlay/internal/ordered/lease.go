@@ -115,12 +115,11 @@ func (l *leases) next() time.Duration {
 // loadLeases begins the clocks of all leases, once this leader has applied an entry of its own term and
 // so knows all that were granted.
 func (g *group) loadLeases() {
-	g.state.RLock()
-	defer g.state.RUnlock()
-	term, err := g.log.TermOf(g.machine.Applied())
-	if err != nil || term != g.log.Term() {
+	if !g.log.IsCurrent() {
 		return
 	}
+	g.state.RLock()
+	defer g.state.RUnlock()
 	g.machine.Leases(func(ns string, l mvcc.Lease) bool {
 		g.leases.start(ns, l)
 		g.leases.clocks[leaseKey{ns, l.ID}].unheard = true
