@@ -53,7 +53,8 @@
 // # Reads
 //
 // A leader begins a linearizable read only when it has applied an entry of its own term. Then a majority confirms, by its
-// answers to a heartbeat, that no other replica has taken the lead.
+// answers to a heartbeat, that no other replica has taken the lead. When the shard settles on new voters, the
+// leader asks again for the reads that are still open.
 //
 // # Elections
 //

@@ -115,7 +115,12 @@ func (g *Group) Learn(c store.Config) error {
 	case old.Stable() && !c.Stable() && same:
 		return g.try(func() error { g.node.ApplyConfChange(enter(c)); return nil })
 	case !old.Stable() && c.Stable() && slices.Equal(old.Next, c.Voters):
-		return g.try(func() error { g.node.ApplyConfChange(&raftpb.ConfChangeV2{}); return nil })
+		if err := g.try(func() error { g.node.ApplyConfChange(&raftpb.ConfChangeV2{}); return nil }); err != nil {
+			return err
+		}
+		// The library confirms a read only when another voter answers, and there may be none left.
+		g.reads.asked = 0
+		return g.askReads()
 	default: // given up, or forced
 		return g.restart()
 	}

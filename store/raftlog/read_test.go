@@ -57,3 +57,34 @@ func TestLoneVoterReadsAfterRestart(t *testing.T) {
 		t.Errorf("read %d has to wait for entry 2, and is confirmed as %+v", number, list)
 	}
 }
+
+// A read is under way when the last other voter leaves. No heartbeat is answered from then on, and the read needs none.
+func TestReadWhileLastOtherVoterLeaves(t *testing.T) {
+	a, b := store.Voter{Peer: "a", Incarnation: 1}, store.Voter{Peer: "b", Incarnation: 2}
+	joint := store.Config{Epoch: 2, Voters: []store.Voter{a, b}, Next: []store.Voter{a}}
+	all := make(members)
+	for _, v := range joint.Voters {
+		var err error
+		if all[v], err = New(v, joint, Saved{}, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g := all[a]
+	if err := g.Campaign(); err != nil {
+		t.Fatal(err)
+	}
+	all.work(t, func(_, _ store.Voter) bool { return true })
+	number, err := g.Read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if list, _ := readsOf(t, g, true); len(list) > 0 {
+		t.Fatal("one of two voters has confirmed a read")
+	}
+	if err := g.Learn(store.Config{Epoch: 3, Voters: joint.Next}); err != nil {
+		t.Fatal(err)
+	}
+	if list, _ := readsOf(t, g, true); len(list) != 1 || list[0].Number != number {
+		t.Errorf("read %d is confirmed as %+v", number, list)
+	}
+}

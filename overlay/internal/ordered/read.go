@@ -6,6 +6,9 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
+// maxFresh bounds the reads that wait for the next round. They pile up at a leader that no majority answers.
+const maxFresh = 64 << 10
+
 // reads are the linearizable reads of a leader. It may answer one when a majority has confirmed that it still leads, and when
 // it has applied all that was committed before. Each read goes through three stages:
 //
@@ -84,6 +87,10 @@ func (r *reads) fail(err error) {
 func (g *group) read(to chan<- error) {
 	if g.log == nil || !g.log.Leads() {
 		to <- errMoved
+		return
+	}
+	if len(g.reads.fresh) >= maxFresh {
+		to <- raftlog.ErrBusy
 		return
 	}
 	g.reads.fresh = append(g.reads.fresh, to)
