@@ -14,6 +14,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/control"
@@ -64,12 +65,12 @@ func wantValues(t *testing.T, n *Node, want map[string]string) {
 func TestExportAndGather(t *testing.T) {
 	first := joinTest(t, nil, Config{Shards: 4})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
-	soon(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	for i := range 50 {
 		mustPut(t, first, fmt.Sprintf("key/%02d", i), "value")
 	}
 	mustPut(t, first, "short", "lived", WithTTL(time.Millisecond))
-	soon(t, "it has expired", func() error {
+	wait.Strict.Until(t, "it has expired", func() error {
 		if _, err := first.Get(t.Context(), "short"); !errors.Is(err, ErrNotFound) {
 			return fmt.Errorf("get: %w", err)
 		}
@@ -152,7 +153,7 @@ func TestRestoreMerge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "the deleted keys are forgotten", func() error { // and versions as old as theirs are refused
+	wait.Strict.Until(t, "the deleted keys are forgotten", func() error { // and versions as old as theirs are refused
 		if _, tombstones := records(n); tombstones != 0 {
 			return fmt.Errorf("%d tombstones", tombstones)
 		}
@@ -183,7 +184,7 @@ func TestRestoreMerge(t *testing.T) {
 func TestRestoreHalfWritten(t *testing.T) {
 	first := joinTest(t, nil, Config{Shards: 4})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
-	soon(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	rec := store.Record{Key: "k", Position: store.Route("", "k"), Version: store.Version{Clock: store.ClockAt(time.Now()), Writer: 1}}
 	shard := store.Shard(rec.Position, 4)
 	if _, err := first.replica.Disk.Apply(t.Context(), shard, rec.AppendTo(nil)); err != nil {
@@ -352,7 +353,7 @@ func TestReturningPeerHandsBack(t *testing.T) {
 	n.mesh.Host.AddPeer(old.mesh.Self.Peer, old.mesh.Host.Addrs())
 	n.ring.Healer.Try(t.Context(), []chord.PeerID{old.mesh.Self.Peer}, ring.ByMemory)
 	for _, at := range []*Node{n, old} {
-		soon(t, "all that was written after the backup", func() error {
+		wait.Strict.Until(t, "all that was written after the backup", func() error {
 			for key, value := range want {
 				if rec, err := at.Get(t.Context(), key); string(rec.Value) != value || err != nil && !errors.Is(err, ErrNotFound) {
 					return fmt.Errorf("%s is %q, %w", key, rec.Value, err)
@@ -423,7 +424,7 @@ func TestRestoredJobGoesOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "half of the results", func() error {
+	wait.Until(t, "half of the results", func() error {
 		if job, err := n.Job(t.Context(), id); err != nil || job.Done < tasks/2 {
 			return fmt.Errorf("%d done, %w", job.Done, err)
 		}

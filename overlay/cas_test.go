@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -44,7 +45,7 @@ func TestCompareAndSwap(t *testing.T) {
 	}
 
 	nodes = append(nodes, joinTest(t, nodes[0], cfg), joinTest(t, nodes[1], cfg))
-	soon(t, "four peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "four peers", func() error { return alike(nodes, 3) })
 	for _, n := range nodes {
 		if reg, err := n.ReadRegister(ctx, "ns/leader"); err != nil || !is(reg, 2, "") {
 			t.Errorf("read at %s: %+v, %v", n.Name(), reg, err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/store"
 )
@@ -18,7 +19,7 @@ func TestCatchUpResumes(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 
 	// Some pages of versions, for their keys are long, and beyond two thirds of them a
 	// record that nobody takes.
@@ -78,7 +79,7 @@ func TestCatchUpAfterClean(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Minute}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Put(t.Context(), "k/0", []byte("v"), WithW(All)); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +102,7 @@ func TestCatchUpAfterClean(t *testing.T) {
 	}
 	learned := make(chan error, 1)
 	go func() { learned <- second.replica.Server.Learn(t.Context(), id, back) }()
-	soon(t, "the seat is back", func() error {
+	wait.Until(t, "the seat is back", func() error {
 		if e := second.replica.Shards.Config(id).Epoch; e != back.Epoch {
 			return fmt.Errorf("epoch %d", e)
 		}
@@ -113,7 +114,7 @@ func TestCatchUpAfterClean(t *testing.T) {
 	if err := <-learned; err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "synchronised", func() error {
+	wait.Strict.Until(t, "synchronised", func() error {
 		if !slices.Contains(second.repair.Synced(id, back), first.mesh.Self) {
 			return errors.New("not yet")
 		}

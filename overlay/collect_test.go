@@ -7,6 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -31,7 +32,7 @@ func raiseAll(t *testing.T, n *Node) {
 			below[id] = v.Clock
 		}
 	}
-	soon(t, "all horizons raised", func() error {
+	wait.Until(t, "all horizons raised", func() error {
 		for id, clock := range below {
 			if n.replica.Shards.Config(id).Horizon < clock {
 				return fmt.Errorf("not that of shard %d", id)
@@ -79,7 +80,7 @@ func TestChunksThatComeBackAreCollected(t *testing.T) {
 	away.Home = t.TempDir()
 	third := joinTest(t, first, away)
 	nodes := []*Node{first, second, third}
-	soon(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	upload(t, first, "large", noise(7, 6*chunk.Size))
 	raiseAll(t, first)
 	// As if it were a voter of the chunks' shards only: with the note it would lead there itself.
@@ -95,7 +96,7 @@ func TestChunksThatComeBackAreCollected(t *testing.T) {
 	if _, err := first.Delete(t.Context(), "large"); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "no trace of chunks", func() error {
+	wait.Strict.Until(t, "no trace of chunks", func() error {
 		for _, n := range nodes[:2] {
 			for id := range n.replica.Shards.All() {
 				page, err := n.replica.Disk.Scan(id, disk.Query{Prefix: replica.ChunkNamespace + "/"})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/control"
 )
@@ -185,7 +186,7 @@ func TestControlLeaveAnswersThenCloses(t *testing.T) {
 	if err := second.Close(); err != nil {
 		t.Error(err)
 	}
-	soon(t, "the ring after a leave", func() error { return sees(1, first) })
+	wait.Until(t, "the ring after a leave", func() error { return sees(1, first) })
 
 	// It stays away until it is told whom to join.
 	cfg := Config{Home: home, Engine: "memory", Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
@@ -197,7 +198,7 @@ func TestControlLeaveAnswersThenCloses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		soon(t, "the ring after a return", func() error { return sees(2, first) })
+		wait.Until(t, "the ring after a return", func() error { return sees(2, first) })
 		if err := again.Close(); err != nil {
 			t.Error(err)
 		}

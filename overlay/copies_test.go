@@ -12,6 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/store"
@@ -29,7 +30,7 @@ func five(t *testing.T, cfg Config) (nodes []*Node, again func() *Node) {
 	cfg.Home, cfg.Weight = t.TempDir(), 4*chord.DefaultWeight
 	again = func() *Node { return joinTest(t, first, cfg) }
 	nodes = append(nodes, again())
-	soon(t, "five peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
 	return nodes, again
 }
 
@@ -114,7 +115,7 @@ func TestCopies(t *testing.T) {
 		}
 		return alike(nodes, 3)
 	}
-	soon(t, "all is there", func() error { return whole(nodes) })
+	wait.Strict.Until(t, "all is there", func() error { return whole(nodes) })
 
 	if testing.Short() {
 		return
@@ -125,25 +126,25 @@ func TestCopies(t *testing.T) {
 	for _, ns := range []string{"three", "five"} {
 		for i := range nodes {
 			key := fmt.Sprintf("%s/%d", ns, i)
-			soon(t, key, func() error { _, err := nodes[0].Get(ctx, key); return err })
+			wait.Strict.Until(t, key, func() error { _, err := nodes[0].Get(ctx, key); return err })
 		}
 	}
 	if _, err := nodes[0].Get(ctx, "one/"+alone); !errors.Is(err, ErrQuorum) {
 		t.Errorf("a key whose one replica is dead: %v", err)
 	}
 	nodes[4] = again()
-	soon(t, "all is back", func() error { return whole(nodes) })
+	wait.Strict.Until(t, "all is back", func() error { return whole(nodes) })
 
 	// Movement.
 	nodes = append(nodes, joinTest(t, nodes[0], Config{ReplaceAfter: 5 * time.Second, RepairEvery: 500 * time.Millisecond}))
-	soon(t, "a sixth has its share", func() error { return whole(nodes) })
+	wait.Strict.Until(t, "a sixth has its share", func() error { return whole(nodes) })
 	leave, cancel := context.WithTimeout(ctx, giveUp)
 	defer cancel()
 	if err := nodes[4].Leave(leave); err != nil {
 		t.Fatal(err)
 	}
 	nodes = slices.Delete(nodes, 4, 5)
-	soon(t, "the share of one who left is with the others", func() error { return whole(nodes) })
+	wait.Strict.Until(t, "the share of one who left is with the others", func() error { return whole(nodes) })
 }
 
 // under returns the keys that begin with a prefix.
@@ -364,7 +365,7 @@ func TestCopiesRefused(t *testing.T) {
 		want := 1
 		if finish {
 			// A replica that no fence has reached yet would keep what the put below leaves there.
-			soon(t, "all replicas fence it off", func() error {
+			wait.Strict.Until(t, "all replicas fence it off", func() error {
 				for _, r := range nodes {
 					if !r.replica.Fences.IsFenced(store.Shard(store.Route(name, "k"), n.mesh.Ring.Shards), name, "k") {
 						return fmt.Errorf("%s does not", r.Name())
@@ -372,7 +373,7 @@ func TestCopiesRefused(t *testing.T) {
 				}
 				return nil
 			})
-			soon(t, "a put says that nobody goes on", func() error {
+			wait.Until(t, "a put says that nobody goes on", func() error {
 				short, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
 				_, err := nodes[2].Put(short, name+"/k", nil)

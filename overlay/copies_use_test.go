@@ -10,6 +10,7 @@ import (
 	"github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -72,14 +73,14 @@ func TestCopiesInUse(t *testing.T) {
 			insist(t, func() error { _, err := nodes[4].Delete(ctx, fmt.Sprintf("%s/%d", ns, i)); return err })
 		}
 	}
-	soon(t, "what was deleted is gone from all disks", func() error {
+	wait.Strict.Until(t, "what was deleted is gone from all disks", func() error {
 		if _, tombstones := records(nodes...); tombstones != 0 {
 			return fmt.Errorf("%d tombstones", tombstones)
 		}
 		return nil
 	})
 	for ns := range of {
-		soon(t, "the others are there", func() error {
+		wait.Strict.Until(t, "the others are there", func() error {
 			got, err := nodes[0].List(ctx, ns+"/", "", 0)
 			if err == nil && len(got) != keys-keys/4 {
 				err = fmt.Errorf("%d keys of %s", len(got), ns)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/store"
@@ -36,7 +37,7 @@ func newDamageTrial(t *testing.T, cfg Config) (d *damageTest, k int, id store.Sh
 // right what a test does to it.
 func (d *damageTest) rest(id store.ShardID, since time.Time) {
 	d.t.Helper()
-	soon(d.t, "all have compared, and are quiet", func() error {
+	wait.Until(d.t, "all have compared, and are quiet", func() error {
 		for _, n := range d.nodes {
 			last := n.repair.SafeTimes.Since(id, n.replica.Shards.Config(id), n.mesh.Self, time.Now())
 			if !last.After(since) || time.Since(last) < 5*repair.SettleFor {
@@ -141,7 +142,7 @@ func TestDamageHalfRestored(t *testing.T) {
 	if r, err := last.Get(t.Context(), damageKey(k)); err != nil || string(r.Value) != string(damageValue(k)) {
 		t.Errorf("read %q, %v", r.Value, err)
 	}
-	soon(t, "the shard is restored", func() error {
+	wait.Strict.Until(t, "the shard is restored", func() error {
 		if last.repair.IsDamaged(id) {
 			return errors.New("not yet")
 		}
@@ -201,14 +202,14 @@ func TestDamagedDelete(t *testing.T) {
 	if h := leader.replica.Shards.Config(id).Horizon; h != 0 {
 		t.Errorf("the horizon is at %d", h)
 	}
-	soon(t, "the record is whole again", func() error {
+	wait.Strict.Until(t, "the record is whole again", func() error {
 		r, _, err := leader.replica.Disk.Get(id, ns, name)
 		if err == nil && r.Version != dead.Version {
 			err = errors.New("it is another")
 		}
 		return err
 	})
-	soon(t, "the horizon is raised", func() error {
+	wait.Until(t, "the horizon is raised", func() error {
 		c := leader.replica.Shards.Config(id)
 		if c.Horizon > 0 {
 			return nil

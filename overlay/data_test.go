@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
@@ -48,7 +49,7 @@ func (d *damageTest) last() *Node { return d.nodes[2] }
 
 func (d *damageTest) alike(what string) {
 	d.t.Helper()
-	soon(d.t, what, func() error { return alike(d.nodes, 3) })
+	wait.Strict.Until(d.t, what, func() error { return alike(d.nodes, 3) })
 }
 
 // restart closes the last peer, has something done to its data, and starts it
@@ -142,7 +143,7 @@ func TestFlippedWhileUp(t *testing.T) {
 	if err != nil || !bytes.Equal(r.Value, damageValue(7)) {
 		t.Errorf("get at the damaged replica: %q, %v", r.Value, err)
 	}
-	soon(t, "put right", d.held)
+	wait.Strict.Until(t, "put right", d.held)
 }
 
 // A damaged record that nobody can be asked for is put right later, and counts as one that lacks
@@ -161,7 +162,7 @@ func TestFlippedWhileAlone(t *testing.T) {
 		_, under := d.last().report.CountKeys()
 		return under
 	}
-	soon(t, "all have their copies", func() error {
+	wait.Strict.Until(t, "all have their copies", func() error {
 		if n := lacking(); n > 0 {
 			return fmt.Errorf("%d lack one", n)
 		}
@@ -179,7 +180,7 @@ func TestFlippedWhileAlone(t *testing.T) {
 	}
 	others(true)
 	p.Kick()
-	soon(t, "put right", func() error {
+	wait.Strict.Until(t, "put right", func() error {
 		if err := d.held(); err != nil || p.IsDamaged(shard) || lacking() > 0 {
 			return fmt.Errorf("%w; known as damaged: %t, %d keys lack a copy", err, p.IsDamaged(shard), lacking())
 		}

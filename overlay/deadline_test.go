@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/control"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -89,7 +90,7 @@ func TestJoinDeadContact(t *testing.T) {
 		_, err := Join(ctx, Config{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Peers: []string{addr(refuses)}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		joined <- err
 	}()
-	eventually(t, "the log tells", func() bool { return strings.Contains(log.String(), "connection refused") })
+	wait.For(t, "the log tells", func() bool { return strings.Contains(log.String(), "connection refused") })
 	cancel(nil)
 	if err := <-joined; !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "connection refused") {
 		t.Errorf("cancelled: %v", err)
@@ -121,7 +122,7 @@ func TestWatchPlacesOfTheDead(t *testing.T) {
 		t.Errorf("one watch too many: %v", err)
 	}
 	dead.Close()
-	eventually(t, "the places are free", func() bool {
+	wait.Strict.For(t, "the places are free", func() bool {
 		return n.control.Socket.Handlers.Watches() == 0
 	})
 	w, err := cl.Watch(t.Context(), client.WatchSpec{Existing: true})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/times"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -60,7 +61,7 @@ func TestDoctor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all is well", func() bool {
+	wait.For(t, "all is well", func() bool {
 		d = diagnose()
 		return checkNamed(t, d, "peers").State == client.CheckOK && checkNamed(t, d, "ring").State == client.CheckOK && d.Failed() == 0
 	})
@@ -88,7 +89,7 @@ func TestDoctorOfOthers(t *testing.T) {
 	for _, name := range []string{"bert", "cora"} {
 		nodes = append(nodes, joinTest(t, nodes[0], Config{Name: name}))
 	}
-	soon(t, "three peers", func() error { return sees(3, nodes...) })
+	wait.Until(t, "three peers", func() error { return sees(3, nodes...) })
 	now := time.Now()
 	for _, n := range nodes {
 		took := time.Millisecond
@@ -101,7 +102,7 @@ func TestDoctorOfOthers(t *testing.T) {
 		n.mesh.Times.Between(times.DiskSync, now.Add(-took), now, 10_000)
 	}
 	var d client.Diagnosis
-	soon(t, "all have told", func() (err error) {
+	wait.Until(t, "all have told", func() (err error) {
 		d, err = nodes[0].Doctor(t.Context())
 		for _, name := range []string{"sync", "hotkey"} {
 			if !slices.ContainsFunc(d.Checks, func(c client.Check) bool { return c.Name == name }) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -93,17 +94,17 @@ func TestRotateOnFullDisk(t *testing.T) {
 	if _, err := ada.RotateKey(t.Context(), time.Hour); err == nil {
 		t.Fatal("a rotation was kept on a disk that is full")
 	}
-	eventually(t, "the other peer learns of the rotation", func() bool { return root(bob) != old })
+	wait.For(t, "the other peer learns of the rotation", func() bool { return root(bob) != old })
 	if err := ada.Close(); err != nil {
 		t.Fatal(err)
 	}
 	free() // and what the disk knows of decrees is gone
 	ada = start(nil, at)
-	eventually(t, "the peer learns of its own rotation", func() bool { return root(ada) == root(bob) })
+	wait.For(t, "the peer learns of its own rotation", func() bool { return root(ada) == root(bob) })
 	if _, err := ada.RotateKey(t.Context(), time.Hour); err != nil {
 		t.Fatalf("rotate again: %v", err)
 	}
-	eventually(t, "all have the newest key", func() bool { return root(ada) == root(bob) })
+	wait.For(t, "all have the newest key", func() bool { return root(ada) == root(bob) })
 	if err := ada.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +164,7 @@ func TestRevokedWhileItStalls(t *testing.T) {
 	if _, err := ada.Revoke(t.Context(), p2p.FormatPeerID(eve.ID())); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "who was put out is cut off", func() bool { return !bob.mesh.Host.Connected(eve.ID()) })
+	wait.Strict.For(t, "who was put out is cut off", func() bool { return !bob.mesh.Host.Connected(eve.ID()) })
 }
 
 // The files of the first home, without its data, are a backup: who starts from them is in the ring, and rules it.
@@ -183,7 +184,7 @@ func TestRestoredHome(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "three replicas", func() error { return alike(append(others, first), 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike(append(others, first), 3) })
 	if _, err := first.RotateKey(t.Context(), time.Hour); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/durable"
 	"github.com/chorus-net/chorus/store"
 )
@@ -22,7 +23,7 @@ func TestDurableOwnerIsTold(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "five peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
 	a, b := nodes[4], nodes[0] // the first of a ring may have a seat in all shards
 	claimed, cancelled := submitAway(t, a, b), submitAway(t, a, b)
 
@@ -40,7 +41,7 @@ func TestDurableOwnerIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []compute.ID{claimed, cancelled} {
-		soon(t, "the owner stops", func() error {
+		wait.Strict.Until(t, "the owner stops", func() error {
 			if j := a.job.Durable.Owned(id); j != nil {
 				return errors.New("it goes on")
 			}
@@ -70,7 +71,7 @@ func TestDurableStopsWhenThereIsRoom(t *testing.T) {
 		j.DropRun()
 		close(stopped)
 	}()
-	soon(t, "the stop is refused", func() error {
+	wait.Strict.Until(t, "the stop is refused", func() error {
 		if n.job.Scheduler.Loop.Stats().Refused == refused {
 			return errors.New("not yet")
 		}
@@ -78,7 +79,7 @@ func TestDurableStopsWhenThereIsRoom(t *testing.T) {
 	})
 	release()
 	<-stopped
-	soon(t, "its tasks are gone", func() (err error) {
+	wait.Strict.Until(t, "its tasks are gone", func() (err error) {
 		looked := n.job.Scheduler.Look(ctx, func(core *compute.Scheduler) {
 			if st := core.Stats(); st.Jobs+st.Running > 0 {
 				err = fmt.Errorf("%+v", st)

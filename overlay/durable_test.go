@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/durable"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -71,7 +72,7 @@ func TestDurableOutlives(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "five peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
 	ctx := t.Context()
 	id, err := nodes[0].Submit(ctx, JobSpec{Code: Code{Func: "answer"}, Inputs: numbered(tasks), Durable: true})
 	if err != nil {
@@ -81,7 +82,7 @@ func TestDurableOutlives(t *testing.T) {
 	for done := int64(10); done < 30; done += 10 {
 		bound.Store(done)
 		var job Job
-		soon(t, fmt.Sprintf("%d results", done), func() error {
+		wait.Until(t, fmt.Sprintf("%d results", done), func() error {
 			var err error
 			if job, err = live[len(live)-1].Job(t.Context(), id); err == nil && int64(job.Done) < done {
 				err = fmt.Errorf("%d done at %s, epoch %d", job.Done, job.Owner, job.Epoch)
@@ -94,7 +95,7 @@ func TestDurableOutlives(t *testing.T) {
 		}
 		live[at].Kill()
 		live = slices.Delete(slices.Clone(live), at, at+1)
-		soon(t, "the others have its seats", func() error { return alike(live, 3) })
+		wait.Strict.Until(t, "the others have its seats", func() error { return alike(live, 3) })
 	}
 	bound.Store(tasks)
 	for _, n := range live {
@@ -127,7 +128,7 @@ func TestDurableDeposed(t *testing.T) {
 	}
 	old := a.job.Durable.Owned(id)
 	b.job.Durable.TakeOver(id)
-	soon(t, "another owner", func() error {
+	wait.Until(t, "another owner", func() error {
 		if j := b.job.Durable.Owned(id); j == nil {
 			return errors.New("not yet")
 		}
@@ -143,7 +144,7 @@ func TestDurableDeposed(t *testing.T) {
 			t.Errorf("at %s: %v, owner %s of epoch %d", n.Name(), err, job.Owner, job.Epoch)
 		}
 	}
-	soon(t, "the first owner stops", func() error {
+	wait.Strict.Until(t, "the first owner stops", func() error {
 		if j := a.job.Durable.Owned(id); j == old {
 			return errors.New("it goes on")
 		}
@@ -173,7 +174,7 @@ func TestDurableEnds(t *testing.T) {
 	if job, err := a.Wait(ctx, cancelled); err != nil || job.State != "cancelled" || job.Results[0].State != "cancelled" {
 		t.Errorf("cancelled at another peer: %+v, %v", job, err)
 	}
-	soon(t, "its tasks stop", func() error {
+	wait.Strict.Until(t, "its tasks stop", func() error {
 		if s, err := a.Jobs(t.Context()); err == nil && len(s) > 0 && s[0].State == "running" {
 			return fmt.Errorf("%+v", s)
 		}
@@ -208,7 +209,7 @@ func TestDurableWaitOutlastsSilence(t *testing.T) {
 	cfg := Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}}
 	a := joinTest(t, nil, cfg)
 	b := joinTest(t, a, cfg)
-	soon(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
 	id, err := a.Submit(t.Context(), JobSpec{Code: Code{Func: "answer"}, Inputs: numbered(2), Durable: true})
 	if err != nil {
 		t.Fatal(err)
@@ -247,7 +248,7 @@ func crowd(t *testing.T, n *Node) (release func()) {
 	<-held
 	brief, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	soon(t, "no room for calls", func() error {
+	wait.Until(t, "no room for calls", func() error {
 		for range 1 << 10 {
 			go n.job.Scheduler.Look(brief, func(*compute.Scheduler) {})
 		}
@@ -285,14 +286,14 @@ func TestDurableLooksAgain(t *testing.T) {
 	if err := n.job.Durable.Own(j); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the owner is refused", func() error {
+	wait.Strict.Until(t, "the owner is refused", func() error {
 		if n.job.Scheduler.Loop.Stats().Refused == refused {
 			return errors.New("not yet")
 		}
 		return nil
 	})
 	release()
-	soon(t, "there is room again", func() error { return n.job.Scheduler.Look(ctx, func(*compute.Scheduler) {}) })
+	wait.Until(t, "there is room again", func() error { return n.job.Scheduler.Look(ctx, func(*compute.Scheduler) {}) })
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	job, err := n.Wait(ctx, j.ID.String())
@@ -332,18 +333,18 @@ func TestDurableStaysListed(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "five peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
 	a, b := nodes[4], nodes[0] // the first of a ring may have a seat in all shards
 	own, taken := submitAway(t, a, b), submitAway(t, a, b)
 	b.job.Durable.TakeOver(taken)
-	soon(t, "another owner", func() error {
+	wait.Until(t, "another owner", func() error {
 		if j := b.job.Durable.Owned(taken); j == nil {
 			return errors.New("not yet")
 		}
 		return nil
 	})
 	bound.Store(1) // both have a result, and want to commit it
-	soon(t, "the first owner stops", func() error {
+	wait.Strict.Until(t, "the first owner stops", func() error {
 		if j := a.job.Durable.Owned(taken); j != nil {
 			return errors.New("it goes on")
 		}
@@ -351,7 +352,7 @@ func TestDurableStaysListed(t *testing.T) {
 	})
 	bound.Store(2)
 	for _, id := range []compute.ID{own, taken} {
-		soon(t, "it is listed as done", func() error {
+		wait.Strict.Until(t, "it is listed as done", func() error {
 			jobs, err := a.Jobs(t.Context())
 			for _, j := range jobs {
 				if j.ID == id.String() && j.State == "done" && j.Done == 2 {
@@ -370,13 +371,13 @@ func TestDurableStateElsewhere(t *testing.T) {
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{holding(&running)}}
 	a := joinTest(t, nil, cfg)
 	b := joinTest(t, a, cfg)
-	soon(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
 	for name, want := range map[string]string{"nowhere": "waiting", "hold": "running"} {
 		id, err := a.Submit(t.Context(), JobSpec{Code: Code{Func: name}, Inputs: make([][]byte, 2), Durable: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		soon(t, "both tell the same", func() error {
+		wait.Strict.Until(t, "both tell the same", func() error {
 			here, err := a.Job(t.Context(), id)
 			if err != nil {
 				return err
@@ -412,7 +413,7 @@ func TestDurableOpenUnheard(t *testing.T) {
 	for range 2 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "three peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three peers", func() error { return alike(nodes, 3) })
 	ctx := t.Context()
 	for _, claimed := range []bool{false, true} {
 		spec := compute.Spec{Code: compute.Code{Func: "answer/v1"}, Inputs: numbered(tasks), MaxErrors: 1}
@@ -437,7 +438,7 @@ func TestDurableOpenUnheard(t *testing.T) {
 		if err := j.Open(ctx, step); err != nil {
 			t.Fatalf("claimed by another peer %v: %v", claimed, err)
 		}
-		soon(t, "the job's end", func() error {
+		wait.Strict.Until(t, "the job's end", func() error {
 			job, err := nodes[2].Job(t.Context(), j.ID.String())
 			if err != nil {
 				return err

@@ -11,6 +11,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 func serveEtcd(t *testing.T, n *Node, namespace string) string {
@@ -79,9 +81,9 @@ func TestEtcdClients(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "a quarter of the puts", func() bool { return done.Load() >= each })
+	wait.For(t, "a quarter of the puts", func() bool { return done.Load() >= each })
 	nodes[1].Kill()
-	eventually(t, "half of the puts", func() bool { return done.Load() >= 2*each })
+	wait.For(t, "half of the puts", func() bool { return done.Load() >= 2*each })
 	joinTest(t, nodes[0], Config{Home: t.TempDir()})
 	callers.Wait()
 

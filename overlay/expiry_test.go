@@ -6,6 +6,7 @@ import (
 	"time"
 
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // A pass that comes to its end ends the connections that it opened, at the next recheck.
@@ -32,7 +33,7 @@ func TestPassExpires(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it remembers peers", func() bool { return brief.mesh.View().Len() == 3 })
+	wait.For(t, "it remembers peers", func() bool { return brief.mesh.View().Len() == 3 })
 	if err := brief.mesh.Home.SavePass(chain); err != nil {
 		t.Fatal(err)
 	}
@@ -44,11 +45,11 @@ func TestPassExpires(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
-		eventually(t, "it is in the ring", func() bool { return reaches(t, brief, n) && reaches(t, n, brief) })
+		wait.For(t, "it is in the ring", func() bool { return reaches(t, brief, n) && reaches(t, n, brief) })
 	}
 	ahead.Store(int64(2 * time.Hour))
 	for _, n := range nodes {
-		eventually(t, "its connections end", func() bool {
+		wait.Strict.For(t, "its connections end", func() bool {
 			return !n.mesh.Host.Connected(brief.mesh.Self.Peer) && !reaches(t, brief, n) && !reaches(t, n, brief)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/control"
 	"github.com/chorus-net/chorus/overlay/internal/job"
@@ -175,7 +176,7 @@ func TestGuestDurable(t *testing.T) {
 	}
 	t.Parallel()
 	nodes := closedRing(t, 4, gossiping)
-	soon(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	ctx := t.Context()
 	g, other := asGuest(t, nodes[0], "submit", nil), asGuest(t, nodes[0], "submit", nil)
 	id, err := g.Submit(ctx, JobSpec{Code: Code{Func: "sleep"}, Inputs: [][]byte{[]byte("1s"), []byte("1ms")}, Durable: true})
@@ -194,7 +195,7 @@ func TestGuestDurable(t *testing.T) {
 		}
 		waited <- err
 	}()
-	eventually(t, "the first task is done", func() bool { j, err := g.Job(ctx, id); return err == nil && j.Done == 1 })
+	wait.For(t, "the first task is done", func() bool { j, err := g.Job(ctx, id); return err == nil && j.Done == 1 })
 	for _, n := range nodes {
 		if n.mesh.Self.Peer == holder {
 			n.Kill()

@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-datastore"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -258,9 +259,9 @@ func TestGuestSubmit(t *testing.T) {
 func TestGuestWatchWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	nodes := closedRing(t, 3, gossiping)
-	soon(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	g := asGuest(t, nodes[0], "read", nil)
-	eventually(t, "it knows all members", func() bool { return len(g.guest.Contacts()) == len(nodes) })
+	wait.For(t, "it knows all members", func() bool { return len(g.guest.Contacts()) == len(nodes) })
 	at := g.guest.Contacts()[0]
 	w, err := g.Watch(t.Context(), client.WatchSpec{Prefix: "k/"})
 	if err != nil {
@@ -291,7 +292,7 @@ func TestGuestWatchWithoutQuorum(t *testing.T) {
 func TestGuestOutlivesContacts(t *testing.T) {
 	t.Parallel()
 	nodes := closedRing(t, 6, func(c *Config) { gossiping(c); c.Replicas = 5 })
-	soon(t, "five voters each, of whom two may die", func() error { return alike(nodes, 5) })
+	wait.Strict.Until(t, "five voters each, of whom two may die", func() error { return alike(nodes, 5) })
 	ctx := t.Context()
 	home := t.TempDir()
 	g := asGuest(t, nodes[0], "read", func(c *Config) { c.Home = home })
@@ -300,8 +301,8 @@ func TestGuestOutlivesContacts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	eventually(t, "it knows all members", func() bool { return g.mesh.View().Len() == len(nodes) })
-	eventually(t, "it keeps several contacts", func() bool { return len(g.guest.Contacts()) == guest.MaxContacts })
+	wait.For(t, "it knows all members", func() bool { return g.mesh.View().Len() == len(nodes) })
+	wait.For(t, "it keeps several contacts", func() bool { return len(g.guest.Contacts()) == guest.MaxContacts })
 
 	left := slices.Clone(nodes)
 	kill := func(id chord.PeerID) {
@@ -313,10 +314,10 @@ func TestGuestOutlivesContacts(t *testing.T) {
 		first := g.guest.Contacts()[0]
 		kill(first)
 		key := fmt.Sprintf("k/%d", round)
-		eventually(t, "a member writes", func() bool { _, err := left[0].Put(ctx, key, []byte("v")); return err == nil })
-		eventually(t, "the guest reads", func() bool { rec, err := g.Get(ctx, key); return err == nil && string(rec.Value) == "v" })
-		waitFor(t, w, key)
-		eventually(t, "its contacts are of those who live", func() bool {
+		wait.For(t, "a member writes", func() bool { _, err := left[0].Put(ctx, key, []byte("v")); return err == nil })
+		wait.Strict.For(t, "the guest reads", func() bool { rec, err := g.Get(ctx, key); return err == nil && string(rec.Value) == "v" })
+		watchFor(t, w, key)
+		wait.For(t, "its contacts are of those who live", func() bool {
 			ids := g.guest.Contacts()
 			return len(ids) == guest.MaxContacts && !slices.Contains(ids, first)
 		})
@@ -338,8 +339,8 @@ func TestGuestOutlivesContacts(t *testing.T) {
 	}
 }
 
-// waitFor reads a watch until a key shows.
-func waitFor(t *testing.T, w *Watch, key string) {
+// watchFor reads a watch until a key shows.
+func watchFor(t *testing.T, w *Watch, key string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
 	defer cancel()
@@ -360,7 +361,7 @@ func TestGuestSpeaksOfItself(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
 	home := t.TempDir()
 	g := asGuest(t, nodes[0], "submit", func(c *Config) { c.Home = home })
-	eventually(t, "both members are its contacts", func() bool { return len(g.guest.Contacts()) == 2 })
+	wait.For(t, "both members are its contacts", func() bool { return len(g.guest.Contacts()) == 2 })
 	cl, err := client.Dial(t.Context(), home)
 	if err != nil {
 		t.Fatal(err)
@@ -390,7 +391,7 @@ func TestGuestSpeaksOfItself(t *testing.T) {
 	if _, err := nodes[0].Revoke(t.Context(), g.ID()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "who was revoked reads no more", func() bool {
+	wait.Strict.For(t, "who was revoked reads no more", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := g.Get(ctx, "k")
@@ -399,7 +400,7 @@ func TestGuestSpeaksOfItself(t *testing.T) {
 	if testing.Short() {
 		return // the doctor asks for some seconds
 	}
-	eventually(t, "its doctor knows", func() bool {
+	wait.For(t, "its doctor knows", func() bool {
 		d, err := cl.Doctor(t.Context())
 		return err == nil && checkNamed(t, d, "pass").State == client.CheckFail
 	})

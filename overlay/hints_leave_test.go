@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
@@ -22,13 +23,13 @@ func leaverWithHint(t *testing.T, peers int) (leaver *Node, dead []Config, voter
 		nodes[i] = joinTest(t, nodes[0], cfg)
 		homes[nodes[i]] = cfg
 	}
-	soon(t, "seats", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "seats", func() error { return alike(nodes, 3) })
 	leaver = nodes[peers-1]
 	if err := leaver.ring.Publish(t.Context(), func(p *chord.Peer) { p.Weight = 0 }); err != nil {
 		t.Fatal(err)
 	}
 	// While a shard counts on it, it could not leave without those that are killed.
-	soon(t, "no seats", func() error {
+	wait.Strict.Until(t, "no seats", func() error {
 		if seats := leaver.leave.Seats(); len(seats) > 0 {
 			return fmt.Errorf("%d are left", len(seats))
 		}
@@ -46,7 +47,7 @@ func leaverWithHint(t *testing.T, peers int) (leaver *Node, dead []Config, voter
 	if err := voters[0].kv.Stamp(t.Context(), &rec); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "a hint", func() error { // within a second, for which a disk may be busy
+	wait.Until(t, "a hint", func() error { // within a second, for which a disk may be busy
 		_, err := voters[0].kv.SendHint(t.Context(), leaver.mesh.Self.Peer, store.Shard(rec.Position, leaver.mesh.Ring.Shards), rec.AppendTo(nil))
 		return err
 	})
@@ -72,7 +73,7 @@ func TestLeavePassesHintsOn(t *testing.T) {
 	for _, cfg := range dead {
 		joinTest(t, voters[0], cfg)
 	}
-	soon(t, "the write", func() error {
+	wait.Strict.Until(t, "the write", func() error {
 		rec, err := voters[0].Get(t.Context(), "k")
 		if err == nil && string(rec.Value) != "hinted" {
 			t.Fatalf("read %q", rec.Value)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -24,7 +25,7 @@ func TestInventedPeers(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "all are in place", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "all are in place", func() error { return alike(nodes, 3) })
 	liar := nodes[4]
 	lies := chord.Message{Kind: chord.KindAsk, Req: 1 << 20, Member: true}
 	for i := range 30 {
@@ -47,7 +48,7 @@ func TestInventedPeers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "they are believed", func() error {
+	wait.Until(t, "they are believed", func() error {
 		if n := nodes[0].mesh.View().Len(); n < 20 {
 			return fmt.Errorf("%d peers", n)
 		}
@@ -80,7 +81,7 @@ func TestAcceptedMoveOfSilentPeer(t *testing.T) {
 	for range 2 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "all are in place", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "all are in place", func() error { return alike(nodes, 3) })
 	_, silent, err := newPeerKey()
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +107,7 @@ func TestAcceptedMoveOfSilentPeer(t *testing.T) {
 	for _, n := range nodes {
 		n.placement.Touch(shard)
 	}
-	soon(t, "the move is finished, and undone", func() error {
+	wait.Until(t, "the move is finished, and undone", func() error {
 		for _, n := range nodes {
 			if c := n.replica.Shards.Config(shard); c.Epoch < base.Epoch+2 || !c.Stable() || !slices.Equal(c.Voters, base.Voters) {
 				return fmt.Errorf("%s has %+v", n.Name(), c)
@@ -121,7 +122,7 @@ func TestInventedAddresses(t *testing.T) {
 	t.Parallel()
 	a := joinTest(t, nil, Config{core: chord.Config{TableSize: 64}})
 	b := joinTest(t, a, Config{})
-	soon(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Strict.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
 	const messages, each = 40, 256
 	var invented []chord.PeerID
 	for i := range messages {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -53,7 +54,7 @@ func TestDeadlineStopsTasksEverywhere(t *testing.T) {
 		if e := job.Results[5].Error; !strings.Contains(e, "deadline") {
 			t.Errorf("durable %t: the error of a task: %q", durable, e)
 		}
-		soon(t, "its tasks stop", func() error {
+		wait.Strict.Until(t, "its tasks stop", func() error {
 			if n := running.Load(); n > 0 {
 				return fmt.Errorf("%d tasks run on", n)
 			}
@@ -78,7 +79,7 @@ func TestWaitForCancelledJob(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the tasks run", func() error {
+	wait.Until(t, "the tasks run", func() error {
 		if j, err := a.Job(t.Context(), job.ID()); err != nil || j.Done != 1 || running.Load() != 2 {
 			return fmt.Errorf("%+v, %w", j, err)
 		}
@@ -196,7 +197,7 @@ func TestVerifiedJobNamesLiars(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "it says that it waits for a fourth peer", func() error {
+	wait.Until(t, "it says that it waits for a fourth peer", func() error {
 		if job, err := a.Job(t.Context(), id); err != nil || job.State != "waiting" || job.Able != 3 || !strings.Contains(job.Why, "4 different peers") {
 			return fmt.Errorf("%+v, %w", job, err)
 		}
@@ -269,7 +270,7 @@ func stragglerIsOvertaken(t *testing.T, durable bool) {
 	if err := complete(job, 100); err != nil || job.Backups == 0 || job.Overtook == 0 || job.ByPeer[slow.ID()] > 0 {
 		t.Errorf("%v; %d backups, %d first, %v", err, job.Backups, job.Overtook, job.ByPeer)
 	}
-	soon(t, "the task that hangs is stopped", func() error {
+	wait.Strict.Until(t, "the task that hangs is stopped", func() error {
 		if n := running.Load(); n > 0 {
 			return fmt.Errorf("%d run on", n)
 		}
@@ -290,7 +291,7 @@ func TestEachKeyAtItsReplicas(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, a, cfg))
 	}
-	soon(t, "five peers", func() error { return alike(nodes, 3) }) // where keys are is to be the same before and after
+	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) }) // where keys are is to be the same before and after
 	const keys = 60
 	for i := range keys {
 		if _, err := a.Put(t.Context(), fmt.Sprintf("photos/%03d", i), []byte("x")); err != nil {
@@ -333,7 +334,7 @@ func TestEachKeyAtItsReplicas(t *testing.T) {
 		if slices.Contains(replicas, n.mesh.Self.Peer) {
 			continue
 		}
-		soon(t, "a task of a key runs at a replica", func() error {
+		wait.Until(t, "a task of a key runs at a replica", func() error {
 			id, err := n.Submit(t.Context(), JobSpec{Code: Code{Func: "say"}, Inputs: [][]byte{key}, Keys: true})
 			if err != nil {
 				return err
@@ -440,7 +441,7 @@ func retries(t *testing.T, durable bool) {
 	// A run may be lost with what it said, and a peer that is slow leaves the task to the
 	// one it failed at: then another job shows it.
 	n := 0
-	soon(t, "a task fails at one peer and ends at another", func() error {
+	wait.Until(t, "a task fails at one peer and ends at another", func() error {
 		n++
 		input := fmt.Sprintf("walk %d", n)
 		r := run(input, 1)
@@ -497,7 +498,7 @@ func TestJobsOfThousands(t *testing.T) {
 	for range callers {
 		go func() { errs <- n.job.Scheduler.Look(t.Context(), func(*compute.Scheduler) {}) }()
 	}
-	soon(t, "there is no room", func() error {
+	wait.Until(t, "there is no room", func() error {
 		if s := n.job.Scheduler.Loop.Stats(); s.Refused == 0 {
 			return fmt.Errorf("%+v", s)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // A voter that is in the ring and behind is no copy of what it lacks, and of nothing while
@@ -17,7 +18,7 @@ func TestLags(t *testing.T) {
 	n, late := nodes[0], nodes[2]
 	lack := func(what string, want int) {
 		t.Helper()
-		soon(t, what, func() error {
+		wait.Strict.Until(t, what, func() error {
 			if held, under := n.report.CountKeys(); held != keys || under != want {
 				return fmt.Errorf("%d keys of %d are under-replicated, want %d of %d", under, held, want, keys)
 			}
@@ -28,7 +29,7 @@ func TestLags(t *testing.T) {
 	fill(t, nodes, 0, keys, clock)
 	lack("all have all", 0)
 
-	soon(t, "a voter may have been away", func() error { // a comparison under way may say at once that it was not
+	wait.Until(t, "a voter may have been away", func() error { // a comparison under way may say at once that it was not
 		n.repair.Returned([]chord.PeerID{late.mesh.Self.Peer})
 		if _, under := n.report.CountKeys(); under != keys {
 			return fmt.Errorf("%d of %d keys are under-replicated", under, keys)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 )
@@ -112,7 +113,7 @@ func TestListWhileTheRingMoves(t *testing.T) {
 		t.Error(err)
 	}
 	nodes[2].Kill()
-	soon(t, "others have taken over", func() error { return alike([]*Node{nodes[0], fourth, fifth}, 3) })
+	wait.Strict.Until(t, "others have taken over", func() error { return alike([]*Node{nodes[0], fourth, fifth}, 3) })
 	close(stop)
 	if n := <-done; n < 3 {
 		t.Errorf("%d listings while the ring moved", n)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -77,7 +78,7 @@ func durableRing(t *testing.T, size int, f AnyFunc) []*Node {
 	for _, n := range nodes {
 		makeSmall(n)
 	}
-	soon(t, "all peers", func() error { return alike(nodes, min(size, 3)) })
+	wait.Strict.Until(t, "all peers", func() error { return alike(nodes, min(size, 3)) })
 	return nodes
 }
 
@@ -111,7 +112,7 @@ func killOwner(t *testing.T, nodes []*Node, job string) []*Node {
 	}
 	nodes[at].Kill()
 	rest := slices.Delete(slices.Clone(nodes), at, at+1)
-	soon(t, "the others have its seats", func() error { return alike(rest, 3) })
+	wait.Strict.Until(t, "the others have its seats", func() error { return alike(rest, 3) })
 	return rest
 }
 
@@ -171,7 +172,7 @@ func TestDurableMapReduceOwnerDies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			soon(t, "enough of the work is done", func() error {
+			wait.Until(t, "enough of the work is done", func() error {
 				if done := reduces.calls.Load(); done < int64(calls) {
 					return fmt.Errorf("%d calls", done)
 				}
@@ -205,7 +206,7 @@ func TestDurableMapReduceDeposed(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes[1].job.Durable.TakeOver(id)
-	soon(t, "another owner", func() error {
+	wait.Until(t, "another owner", func() error {
 		if nodes[1].job.Durable.Owned(id) == nil {
 			return errors.New("not yet")
 		}
@@ -218,7 +219,7 @@ func TestDurableMapReduceDeposed(t *testing.T) {
 			t.Errorf("at %s: %s", n.Name(), d)
 		}
 	}
-	soon(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
+	wait.Strict.Until(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
 }
 
 // onlyLeft returns an error if there is more of a durable run than the records of its job and those that are named.
@@ -261,7 +262,7 @@ func TestDurableMapReduceLeavesNothing(t *testing.T) {
 	if err := nodes[1].CancelJob(t.Context(), job); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "a cancelled run is gone", func() error { return onlyLeft(t, nodes, job) })
+	wait.Strict.Until(t, "a cancelled run is gone", func() error { return onlyLeft(t, nodes, job) })
 	for _, err := range words.Result(t.Context(), nodes[1], job) {
 		if err == nil || !strings.Contains(err.Error(), "was cancelled") {
 			t.Errorf("its rows: %v", err)
@@ -273,7 +274,7 @@ func TestDurableMapReduceLeavesNothing(t *testing.T) {
 	if d := cmp.Diff(want, rowsOf(t, words.Run(t.Context(), nodes[0], in))); d != "" {
 		t.Error(d)
 	}
-	soon(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
+	wait.Strict.Until(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
 	if d := cmp.Diff(want, rowsOf(t, words.Result(t.Context(), nodes[1], job))); d != "" {
 		t.Error(d)
 	}

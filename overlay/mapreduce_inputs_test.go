@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/steps"
 )
@@ -228,7 +229,7 @@ func TestMapReduceLeavesNothing(t *testing.T) {
 		}
 		break // who has enough of the rows ends the run as well
 	}
-	soon(t, "all blocks are gone", func() error {
+	wait.Strict.Until(t, "all blocks are gone", func() error {
 		for _, n := range []*Node{a, b} {
 			if runs, size := n.blocks.Size(); runs+int(size) != 0 {
 				return fmt.Errorf("%s has %d bytes of %d runs", n.Name(), size, runs)

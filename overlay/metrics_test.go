@@ -13,6 +13,7 @@ import (
 
 	"github.com/ipfs/go-cid"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/report"
 )
 
@@ -94,7 +95,7 @@ func TestMetrics(t *testing.T) {
 	a := joinTest(t, nil, Config{Metrics: true})
 	b := joinTest(t, a, Config{Metrics: true})
 	off := joinTest(t, a, Config{})
-	soon(t, "three peers", func() error { return sees(3, a, b, off) })
+	wait.Until(t, "three peers", func() error { return sees(3, a, b, off) })
 	for range 3 {
 		if _, err := a.Put(ctx, "m/key", []byte("v")); err != nil {
 			t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -59,8 +60,8 @@ func TestAllPortsChange(t *testing.T) {
 		}
 		return nil
 	}
-	soon(t, "a ring of three", whole)
-	soon(t, "all remember all", func() error {
+	wait.Until(t, "a ring of three", whole)
+	wait.Until(t, "all remember all", func() error {
 		for _, n := range nodes {
 			if known := n.mesh.Home.Book().Contacts(); len(known) != len(nodes)-1 {
 				return fmt.Errorf("%s remembers %d peers", n.Name(), len(known))
@@ -77,7 +78,7 @@ func TestAllPortsChange(t *testing.T) {
 	for i := range nodes {
 		nodes[i] = start(i, port, nil)
 	}
-	soon(t, "the ring is whole again", whole)
+	wait.Until(t, "the ring is whole again", whole)
 }
 
 // A peer that is told to join by itself says so, and one that is among others on a list leaves itself out.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // A newcomer without room for its copies does not get in the way of those who can do without it:
@@ -35,7 +37,7 @@ func TestFullNewcomer(t *testing.T) {
 			for i := range 40 {
 				put([]*Node{first, large}[i%2], fmt.Sprintf("after/%d", i))
 			}
-			soon(t, "the newcomer with room has all copies, the other none", func() error {
+			wait.Strict.Until(t, "the newcomer with room has all copies, the other none", func() error {
 				for id := range first.replica.Shards.All() {
 					c := first.replica.Shards.Config(id)
 					if c.IsMember(small.mesh.Self) || !c.IsMember(large.mesh.Self) || !first.placement.AtRest(id) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -22,7 +23,7 @@ func joinOld(t *testing.T, founders int, cfg Config) []*Node {
 	for _, n := range nodes {
 		remember(n, nodes)
 	}
-	soon(t, "all founders vote", func() error { return alike(nodes, founders) })
+	wait.Strict.Until(t, "all founders vote", func() error { return alike(nodes, founders) })
 	return nodes
 }
 
@@ -63,7 +64,7 @@ func TestNewcomersAreWell(t *testing.T) {
 			}
 			for i, n := range nodes {
 				var last client.Health
-				soon(t, n.Name()+" waited", func() (err error) {
+				wait.Until(t, n.Name()+" waited", func() (err error) {
 					last, err = n.Health(t.Context())
 					if err == nil && (!last.Well || !last.MayStop && !last.NeedsPeers) {
 						err = fmt.Errorf("%+v", last)
@@ -98,7 +99,7 @@ func TestBankAmongNewcomers(t *testing.T) {
 					remember(n, nil)
 					nodes = append(nodes, n)
 				}
-				soon(t, "all see all", func() error {
+				wait.Until(t, "all see all", func() error {
 					for _, n := range nodes {
 						if n.mesh.View().Len() != len(nodes) {
 							return fmt.Errorf("%s sees %d peers", n.Name(), n.mesh.View().Len())

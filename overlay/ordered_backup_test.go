@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -213,7 +214,7 @@ func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
-	soon(t, "the old peer has a seat, and all is well", func() error {
+	wait.Strict.Until(t, "the old peer has a seat, and all is well", func() error {
 		h, err := old.Health(ctx)
 		if err == nil && (!h.Well || h.Peers != 2) {
 			err = fmt.Errorf("%+v", h)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store/disk"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -31,9 +32,9 @@ func TestOrderedDamageHeals(t *testing.T) {
 		}
 		return err
 	}
-	soon(t, "the replica has all keys", own)
+	wait.Strict.Until(t, "the replica has all keys", own)
 	var writes []disk.Write
-	soon(t, "its state is on disk", func() error {
+	wait.Strict.Until(t, "its state is on disk", func() error {
 		writes = nil
 		err := hurt.replica.Disk.WalkKeys(id, []byte("s"), nil, func(key []byte) bool {
 			writes = append(writes, disk.Write{Key: key, Value: []byte("damaged")})
@@ -67,7 +68,7 @@ func TestOrderedDamageHeals(t *testing.T) {
 		}
 		return err
 	}
-	soon(t, "the replica has copied the others' state", sane)
+	wait.Strict.Until(t, "the replica has copied the others' state", sane)
 	nodes[1].Kill()
 	if _, err := nodes[0].Put(ctx, "bank/0", []byte("again")); err != nil {
 		t.Errorf("the replica does not count again: %v", err)
@@ -87,7 +88,7 @@ func TestOrderedDamageAtTwo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, hurt := range nodes[1:] {
-		soon(t, "the value is damaged", func() error {
+		wait.Until(t, "the value is damaged", func() error {
 			var writes []disk.Write
 			err := hurt.replica.Disk.WalkKeys(id, []byte("s"), nil, func(key []byte) bool {
 				if key[2] == 'c' && bytes.HasSuffix(key, []byte("ada")) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -50,11 +51,11 @@ func TestLeaseWithoutCaller(t *testing.T) {
 	if _, err := n.ordered.ServeLog(leftCaller{ctx}, &rpc.Request{Header: h, Payload: wire.AppendLogRequest(nil, &req)}); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the key is there", func() error {
+	wait.Strict.Until(t, "the key is there", func() error {
 		_, err := n.Get(ctx, "bank/door")
 		return err
 	})
-	soon(t, "the key ends with its lease", func() error {
+	wait.Strict.Until(t, "the key ends with its lease", func() error {
 		if rec, err := n.Get(ctx, "bank/door"); err == nil {
 			return fmt.Errorf("%+v", rec)
 		}

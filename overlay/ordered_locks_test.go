@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -79,7 +80,7 @@ func TestLockInTurn(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		soon(t, "the waiter is in the queue", func() error { return queued(ctx, nodes[0], 2+i) })
+		wait.Until(t, "the waiter is in the queue", func() error { return queued(ctx, nodes[0], 2+i) })
 	}
 	if err := first.Unlock(ctx); err != nil {
 		t.Fatal(err)
@@ -128,8 +129,8 @@ func TestLockOfDeadPeer(t *testing.T) {
 		}
 		next <- time.Now()
 	}()
-	soon(t, "the other waits", func() error { return queued(ctx, nodes[0], 2) })
-	soon(t, "the lock is renewed", func() error {
+	wait.Until(t, "the other waits", func() error { return queued(ctx, nodes[0], 2) })
+	wait.Until(t, "the lock is renewed", func() error {
 		if more := dead.Until().Sub(until); more <= ttl/3 {
 			return fmt.Errorf("it ends %v later than at first", more)
 		}
@@ -270,7 +271,7 @@ func TestElection(t *testing.T) {
 		}
 		next <- l
 	}()
-	soon(t, "the second candidate waits", func() error {
+	wait.Strict.Until(t, "the second candidate waits", func() error {
 		keys, err := nodes[0].List(ctx, "bank/head/", "", 0)
 		if err == nil && len(keys) != 2 {
 			err = fmt.Errorf("candidates: %q", keys)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -29,7 +30,7 @@ func TestOrderedReports(t *testing.T) {
 		mustPut(t, first, fmt.Sprint("bank/", i), "x")
 	}
 	for _, n := range nodes {
-		soon(t, "all keys are counted", func() error {
+		wait.Strict.Until(t, "all keys are counted", func() error {
 			s, err := n.Status(ctx)
 			if err == nil && (s.Keys < before.Keys+keys || s.Unavailable != nil) {
 				err = fmt.Errorf("%d keys, and %d before; %+v", s.Keys, before.Keys, s.Unavailable)
@@ -48,7 +49,7 @@ func TestOrderedReports(t *testing.T) {
 	}
 	nodes[1].Kill()
 	nodes[2].Kill()
-	soon(t, "the namespace is named", func() error {
+	wait.Until(t, "the namespace is named", func() error {
 		s, err := first.Status(ctx)
 		if err == nil && (s.Unavailable == nil || !slices.Equal(s.Unavailable.Ordered, []string{"bank"}) || s.Unavailable.Keys < keys) {
 			err = fmt.Errorf("%+v", s.Unavailable)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -59,7 +60,7 @@ func TestOrderedLeaderResigns(t *testing.T) {
 				t.Error("the leader went without handing over")
 			}
 			others := slices.Delete(nodes, leader, leader+1)
-			soon(t, "another member leads, although nobody calls", func() error {
+			wait.Until(t, "another member leads, although nobody calls", func() error {
 				if !slices.ContainsFunc(others, func(n *Node) bool { return n.ordered.Leading() > 0 }) {
 					return errors.New("none does")
 				}

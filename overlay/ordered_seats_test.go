@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -35,7 +36,7 @@ func TestOrderedPlacesComeBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		newcomer := joinTest(t, first, cfg())
-		soon(t, "the newcomer has places", func() error {
+		wait.Until(t, "the newcomer has places", func() error {
 			for id := range newcomer.replica.Shards.All() {
 				if c := newcomer.replica.Shards.Config(id); id.HasLog(8) && c.Stable() && c.IsVoter(newcomer.mesh.Self) {
 					return nil

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -129,7 +130,7 @@ func TestOrderedThroughMoves(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		soon(t, what, func() error {
+		wait.Strict.Until(t, what, func() error {
 			now, err := first.Get(ctx, "bank/sum")
 			if err == nil && now.Version == rec.Version {
 				err = fmt.Errorf("no change since %s", now.Version)
@@ -196,7 +197,7 @@ func TestOrderedRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "little is left", func() error {
+	wait.Strict.Until(t, "little is left", func() error {
 		left := 0
 		for id := range n.replica.Shards.All() {
 			if !id.HasLog(n.mesh.Ring.Shards) {
@@ -252,7 +253,7 @@ func TestOrderedForce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var after Receipt
-	soon(t, "the survivor goes on", func() (err error) {
+	wait.Strict.Until(t, "the survivor goes on", func() (err error) {
 		after, err = first.Put(ctx, "bank/sum", []byte("2")) // it may be in the log already, since the put above
 		return err
 	})
@@ -265,7 +266,7 @@ func TestOrderedForce(t *testing.T) {
 	}
 	home.Create, home.Peers = false, first.Addrs()
 	third = joinTest(t, first, home)
-	soon(t, "a peer that is back reads what counts", func() error {
+	wait.Strict.Until(t, "a peer that is back reads what counts", func() error {
 		rec, err := third.Get(ctx, "bank/sum")
 		if err == nil && string(rec.Value) != "3" {
 			err = fmt.Errorf("%q", rec.Value)

@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Writes that are made at the same time share calls.
 func TestOutboxGathers(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	second := joinTest(t, first, Config{})
-	soon(t, "two replicas", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two replicas", func() error { return alike([]*Node{first, second}, 2) })
 	const callers, each = 64, 8
 	before := first.mesh.Host.Stats().Calls
 	var wg sync.WaitGroup

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -97,7 +98,7 @@ func TestOwned(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := "by bob"
-	eventually(t, "the grant expires", func() bool {
+	wait.Strict.For(t, "the grant expires", func() bool {
 		value := fmt.Sprint("at ", time.Now())
 		err = put(bob, value)
 		if err == nil {
@@ -192,7 +193,7 @@ func ownedPut(t *testing.T, n *Node, key string) (full string, rec store.Record)
 	if _, err := n.Put(t.Context(), full, []byte("true")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "its own replica has it", func() bool { // a quorum may do without
+	wait.Strict.For(t, "its own replica has it", func() bool { // a quorum may do without
 		rec = heldBy(t, n, ns, key)
 		return rec.Key == key
 	})
@@ -218,7 +219,7 @@ func TestForgedIsRefused(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	ctx := t.Context()
 	ada, mallory, voter := nodes[0], nodes[1], nodes[2]
-	soon(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	full, good := ownedPut(t, ada, "k")
 	for _, f := range forgeries(t, mallory, good) {
 		what, r := f.what, f.record
@@ -268,7 +269,7 @@ func TestForgedByAllVoters(t *testing.T) {
 	t.Parallel()
 	nodes := closedRing(t, 4, gossiping)
 	ctx := t.Context()
-	soon(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	ada, mallory := nodes[0], nodes[1]
 	full, good := ownedPut(t, ada, keptKey(nodes, ada))
 	shard := store.Shard(good.Position, mallory.mesh.Ring.Shards)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Five peers that have shared a job, and have nothing more to do, say nothing of tasks
@@ -56,7 +57,7 @@ func TestIdlePeersSendNoSteals(t *testing.T) {
 	const quiet = 4 * time.Second // many times what a thief, a victim or a sleeper waits for
 	// What the job left to say takes a while, so one window of many must be quiet: peers that
 	// ask for work all the time have none.
-	soon(t, "a while without a word of tasks", func() error {
+	wait.Until(t, "a while without a word of tasks", func() error {
 		before := sent()
 		time.Sleep(quiet)
 		for k, n := range sent() {

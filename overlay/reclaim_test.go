@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/placement"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
@@ -26,7 +27,7 @@ func records(nodes ...*Node) (live, tombstones int64) {
 // gone waits until peers hold so many live records and no tombstone.
 func gone(t *testing.T, what string, want int64, nodes ...*Node) {
 	t.Helper()
-	soon(t, what, func() error {
+	wait.Strict.Until(t, what, func() error {
 		if live, tombstones := records(nodes...); live != want || tombstones != 0 {
 			return fmt.Errorf("%d records and %d tombstones", live, tombstones)
 		}
@@ -69,7 +70,7 @@ func TestReclaim(t *testing.T) {
 	put(keys, keys+10, WithTTL(100*time.Millisecond))
 	del(0, keys/4)
 	gone(t, "deleted and expired keys", 3*(keys-keys/4), nodes...)
-	soon(t, "all alike", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "all alike", func() error { return alike(nodes, 3) })
 
 	third.Kill()
 	del(keys/4, keys/2)
@@ -85,7 +86,7 @@ func TestReclaim(t *testing.T) {
 	if err := fourth.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "seats taken again", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Strict.Until(t, "seats taken again", func() error { return alike([]*Node{first, second, third}, 3) })
 	for i := range keys {
 		_, err := third.Get(t.Context(), key(i), WithR(One))
 		if there := err == nil; there != (i >= keys/2) || !there && !errors.Is(err, ErrNotFound) {
@@ -120,14 +121,14 @@ func TestForget(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "the status names who is missing", func() error {
+	wait.Strict.Until(t, "the status names who is missing", func() error {
 		s, err := second.Status(t.Context())
 		if err != nil || s.Deleted != keys/2 || len(s.Blockers) != 1 || s.Blockers[0].Peer != third.ID() || s.Blockers[0].Keys != keys/2 {
 			return fmt.Errorf("%d deleted, waiting for %v, %w", s.Deleted, s.Blockers, err)
 		}
 		return nil
 	})
-	soon(t, "forgotten", func() error { // not before the ring has missed it
+	wait.Strict.Until(t, "forgotten", func() error { // not before the ring has missed it
 		f, err := first.Forget(t.Context(), client.ForgetSpec{Peer: third.ID()[len(third.ID())-8:]})
 		if err == nil && (f.ID != third.ID() || f.Shards != first.mesh.Ring.Shards || f.Told != 2 || f.Of != 2) {
 			t.Errorf("forgotten: %+v", f)
@@ -135,7 +136,7 @@ func TestForget(t *testing.T) {
 		return err
 	})
 	gone(t, "without the peer that was forgotten", keys, first, second)
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Forget(t.Context(), client.ForgetSpec{Peer: third.ID()}); err == nil {
 		t.Error("forgot a peer that no shard counts on")
 	}
@@ -144,7 +145,7 @@ func TestForget(t *testing.T) {
 	}
 
 	third = joinTest(t, second, away)
-	soon(t, "three voters again", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Strict.Until(t, "three voters again", func() error { return alike([]*Node{first, second, third}, 3) })
 	gone(t, "in the end", 3*keys/2, first, second, third)
 }
 
@@ -165,7 +166,7 @@ func TestStatusNamesWhoRefuses(t *testing.T) {
 	}
 	third := joinTest(t, first, cfg)
 	nodes := []*Node{first, second, third}
-	soon(t, "three voters", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters", func() error { return alike(nodes, 3) })
 	in1970.Store(true)
 	for i := range deleted + expired {
 		var opts []PutOption
@@ -181,7 +182,7 @@ func TestStatusNamesWhoRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "the status names who refuses", func() error {
+	wait.Strict.Until(t, "the status names who refuses", func() error {
 		keys := 0 // each of which one peer leads
 		for _, n := range nodes {
 			s, err := n.Status(t.Context())
@@ -202,7 +203,7 @@ func TestStatusNamesWhoRefuses(t *testing.T) {
 	})
 	in1970.Store(false)
 	gone(t, "with its clock right", 0, nodes...)
-	soon(t, "nothing waits", func() error {
+	wait.Until(t, "nothing waits", func() error {
 		for _, n := range nodes {
 			if s, err := n.Status(t.Context()); err != nil || s.Deleted != 0 || len(s.Blockers) != 0 {
 				return fmt.Errorf("%d wait for %+v, %w", s.Deleted, s.Blockers, err)
@@ -218,9 +219,9 @@ func TestForgetNotAMajority(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Minute}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	second.Kill()
-	soon(t, "the peer is missed", func() error {
+	wait.Until(t, "the peer is missed", func() error {
 		_, err := first.Forget(t.Context(), client.ForgetSpec{Peer: second.ID()})
 		var e *client.Error
 		if !errors.As(err, &e) || e.Code != client.CodeQuorumLost {
@@ -237,7 +238,7 @@ func TestReclaimOvertaken(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Minute, ReclaimAfter: time.Hour}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	rec := store.Record{Namespace: "k", Tombstone: true, Version: store.Version{Clock: store.ClockAt(time.Now().Add(-2 * time.Hour)), Writer: 7}}
 	var id store.ShardID
 	for i := 0; ; i++ {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
@@ -128,7 +129,7 @@ func TestCountWhilePeersDie(t *testing.T) {
 		mu.Lock()
 		before := len(told)
 		mu.Unlock()
-		soon(t, "they count on", func() error {
+		wait.Until(t, "they count on", func() error {
 			mu.Lock()
 			defer mu.Unlock()
 			if len(told) < before+30 {
@@ -142,7 +143,7 @@ func TestCountWhilePeersDie(t *testing.T) {
 		victim.Kill()
 		more()
 		nodes[2+i] = joinTest(t, nodes[0], cfg)
-		soon(t, "its seats are taken", func() error { return seated(nodes, 3) })
+		wait.Until(t, "its seats are taken", func() error { return seated(nodes, 3) })
 	}
 	more()
 	stop()
@@ -195,7 +196,7 @@ func TestRegisterDeletedAndExpired(t *testing.T) {
 	if second.Version <= first.Version+1 || time.Until(second.Expires) > time.Minute || second.Expires.IsZero() {
 		t.Errorf("made again, it is %+v", second)
 	}
-	soon(t, "the register expires", func() error {
+	wait.Strict.Until(t, "the register expires", func() error {
 		reg, err := nodes[1].ReadRegister(ctx, "ns/lock")
 		if err == nil && reg.Version != 0 {
 			err = fmt.Errorf("it is %+v", reg)
@@ -224,7 +225,7 @@ func TestExpiredRegistersMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := store.Shard(store.Route(store.RegisterNamespace, "k"), 16)
-	soon(t, "its value is dropped", func() error {
+	wait.Strict.Until(t, "its value is dropped", func() error {
 		rec, _, err := nodes[0].replica.Disk.Get(id, store.RegisterNamespace, "k")
 		if err == nil && len(rec.Value) > 1<<10 {
 			err = fmt.Errorf("%d bytes are kept", len(rec.Value))

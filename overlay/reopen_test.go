@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -22,7 +23,7 @@ func TestReopenLost(t *testing.T) {
 	first := joinTest(t, nil, cfg)
 	second, lost := joinTest(t, first, cfg), joinTest(t, first, home)
 	nodes := []*Node{first, second, lost}
-	soon(t, "three voters", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters", func() error { return alike(nodes, 3) })
 	ctx := t.Context()
 	if _, err := second.SetNamespace(ctx, Namespace{Name: "solo", Replicas: 1}); err != nil {
 		t.Fatal(err)
@@ -49,7 +50,7 @@ func TestReopenLost(t *testing.T) {
 	}
 	lost.Kill()
 	nodes = nodes[:2]
-	soon(t, "it is missed", func() error {
+	wait.Until(t, "it is missed", func() error {
 		for _, n := range nodes {
 			if v := n.mesh.View(); v.Len() != 2 {
 				return fmt.Errorf("%d peers", v.Len())
@@ -68,7 +69,7 @@ func TestReopenLost(t *testing.T) {
 	if err != nil || len(f.Lost) == 0 || !slices.Equal(f.Lost, f.Forced) || len(f.Waits) != 0 || f.Told != 2 {
 		t.Errorf("forget by force: %+v, %v", f, err)
 	}
-	soon(t, "its keys are gone", func() error {
+	wait.Strict.Until(t, "its keys are gone", func() error {
 		for _, key := range theirs {
 			for _, n := range nodes {
 				if _, err := n.Get(ctx, key); !errors.Is(err, ErrNotFound) {
@@ -100,7 +101,7 @@ func TestReopenLost(t *testing.T) {
 
 	nodes = append(nodes, joinTest(t, first, home))
 	want := map[string]string{theirs[0]: "new", theirs[1]: "old"}
-	soon(t, "what it held is back, and no older than what was written since", func() error {
+	wait.Strict.Until(t, "what it held is back, and no older than what was written since", func() error {
 		for key, value := range want {
 			for _, n := range nodes {
 				if rec, err := n.Get(ctx, key); err != nil || string(rec.Value) != value {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/repair"
 	"github.com/chorus-net/chorus/store"
 )
@@ -55,7 +56,7 @@ func TestRepairCost(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour}
 	first := joinTest(t, nil, cfg)
 	nodes := []*Node{first, joinTest(t, first, cfg), joinTest(t, first, cfg)}
-	soon(t, "three voters", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters", func() error { return alike(nodes, 3) })
 
 	release := holdPulls(nodes[2])
 	clock := uint64(time.Now().UnixMilli()) << 16
@@ -70,8 +71,8 @@ func TestRepairCost(t *testing.T) {
 	before, pulled := meta(), nodes[2].replica.Repairs.Records.Load()
 	release()
 	nodes[2].repair.Kick()
-	soon(t, "repaired", func() error { return alike(nodes, 3) })
-	soon(t, "counted", func() error { // a moment after they are there
+	wait.Strict.Until(t, "repaired", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "counted", func() error { // a moment after they are there
 		if n := nodes[2].replica.Repairs.Records.Load() - pulled; n < differ {
 			return fmt.Errorf("%d records", n)
 		}

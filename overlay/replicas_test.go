@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -35,21 +36,6 @@ func joinTest(t testing.TB, contact *Node, cfg Config) *Node {
 
 // giveUp is how long tests wait for what has to happen. It is far more than that takes, as machines may be slow and busy.
 const giveUp = 5 * time.Minute
-
-// soon waits until check has nothing to complain about.
-func soon(t *testing.T, what string, check func() error) {
-	t.Helper()
-	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		err := check()
-		if err == nil {
-			t.Logf("%s: after %v", what, time.Since(began).Round(time.Millisecond))
-			return
-		}
-		if time.Since(began) > giveUp {
-			t.Fatalf("%s: %v", what, err)
-		}
-	}
-}
 
 // newestConfig returns the configuration of a shard of the highest epoch that a node
 // holds: who has no seat may hold an old one.
@@ -134,7 +120,7 @@ func TestReplicasBecomeAlike(t *testing.T) {
 		}
 	}
 	write(0, 100, All)
-	soon(t, "three replicas", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike([]*Node{first, second, third}, 3) })
 
 	third.Kill()
 	write(50, 150, Quorum)
@@ -144,13 +130,13 @@ func TestReplicasBecomeAlike(t *testing.T) {
 		}
 	}
 	third = joinTest(t, second, Config{Home: home, ReplaceAfter: cfg.ReplaceAfter, RepairEvery: cfg.RepairEvery})
-	soon(t, "caught up after a restart", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Strict.Until(t, "caught up after a restart", func() error { return alike([]*Node{first, second, third}, 3) })
 
 	nodes := []*Node{first, second, third}
 	for range 2 {
 		nodes = append(nodes, joinTest(t, second, cfg))
 		write(100, 200, All)
-		soon(t, fmt.Sprintf("%d peers", len(nodes)), func() error { return alike(nodes, 3) })
+		wait.Strict.Until(t, fmt.Sprintf("%d peers", len(nodes)), func() error { return alike(nodes, 3) })
 	}
 	for _, n := range nodes {
 		for i := range 200 {
@@ -170,7 +156,7 @@ func TestReadRepairs(t *testing.T) {
 	for range 2 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	rec := store.Record{Namespace: "", Key: "lonely", Position: store.Route("", "lonely"), Value: []byte("v")}
 	if err := nodes[0].kv.Stamp(t.Context(), &rec); err != nil {
 		t.Fatal(err)
@@ -182,7 +168,7 @@ func TestReadRepairs(t *testing.T) {
 	if got, err := nodes[1].Get(t.Context(), "lonely", WithR(All)); err != nil || string(got.Value) != "v" {
 		t.Fatalf("get: %q, %v", got.Value, err)
 	}
-	soon(t, "repaired by a read", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "repaired by a read", func() error { return alike(nodes, 3) })
 }
 
 // A program that does not lend itself gets advice instead of a WebAssembly job.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -151,7 +152,7 @@ func TestNobodyHasFunction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the log tells", func() bool { return strings.Contains(log.String(), "waits for a peer that has its function") })
+	wait.For(t, "the log tells", func() bool { return strings.Contains(log.String(), "waits for a peer that has its function") })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, err := n.Wait(ctx, id); !errors.Is(err, ErrNoFunction) || !errors.Is(err, context.DeadlineExceeded) {

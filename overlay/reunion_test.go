@@ -13,6 +13,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
 )
 
@@ -82,16 +83,16 @@ func TestReunionByKademlia(t *testing.T) {
 	}
 	right := joinHome(t, filepath.Join(dir, "right"), nil)
 	left2, right2 := joinTest(t, left, Config{}), joinTest(t, right, Config{})
-	soon(t, "two parts of two", func() error { return sees(2, left, left2, right, right2) })
+	wait.Until(t, "two parts of two", func() error { return sees(2, left, left2, right, right2) })
 
 	connect(t, left2, right2)
-	soon(t, "one ring", func() error {
+	wait.Until(t, "one ring", func() error {
 		for _, n := range []*Node{left, left2, right, right2} {
 			n.ring.Healer.Search(t.Context())
 		}
 		return sees(4, left, left2, right, right2)
 	})
-	soon(t, "somebody came back by Kademlia", func() error { // which is counted after it shows
+	wait.Until(t, "somebody came back by Kademlia", func() error { // which is counted after it shows
 		for _, n := range []*Node{left, left2, right, right2} {
 			if n.ring.Healer.Stats()[ring.ByKademlia] > 0 {
 				return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap"
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -37,16 +38,6 @@ func closedRing(t *testing.T, peers int, edit func(*Config)) []*Node {
 		nodes = append(nodes, n)
 	}
 	return nodes
-}
-
-// eventually waits until cond holds.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(giveUp); !cond(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", giveUp, what)
-		}
-	}
 }
 
 // reaches reports whether a peer answers another one.
@@ -76,16 +67,16 @@ func TestRevoke(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	for i, n := range nodes[:3] {
-		eventually(t, fmt.Sprintf("peer %d keeps it out", i), func() bool {
+		wait.Strict.For(t, fmt.Sprintf("peer %d keeps it out", i), func() bool {
 			return !n.mesh.Host.Connected(out.mesh.Self.Peer) && !reaches(t, out, n) && !reaches(t, n, out)
 		})
-		eventually(t, fmt.Sprintf("peer %d has it out of its view", i), func() bool { return !inView(n, out.mesh.Self.Peer) })
+		wait.For(t, fmt.Sprintf("peer %d has it out of its view", i), func() bool { return !inView(n, out.mesh.Self.Peer) })
 	}
-	eventually(t, "the key is read", func() bool {
+	wait.Strict.For(t, "the key is read", func() bool {
 		got, err := nodes[1].Get(t.Context(), "k")
 		return err == nil && string(got.Value) == "v"
 	})
-	eventually(t, "the one that is out can say so", func() bool {
+	wait.For(t, "the one that is out can say so", func() bool {
 		d, err := out.Doctor(t.Context())
 		return err == nil && checkNamed(t, d, "pass").State == client.CheckFail
 	})
@@ -110,7 +101,7 @@ func TestRedeemHearsNews(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the first peer sees the inviter, which it is to ask", func() error {
+	wait.Until(t, "the first peer sees the inviter, which it is to ask", func() error {
 		if _, ok := nodes[0].mesh.View().Peer(inviter.mesh.Self.Peer); !ok {
 			return errors.New("not yet")
 		}
@@ -154,7 +145,7 @@ func TestRevokeRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all know the inviter", func() bool {
+	wait.For(t, "all know the inviter", func() bool {
 		for _, n := range append(nodes, inviter) {
 			if n.access.Door.Digest() != nodes[0].access.Door.Digest() || !n.access.Door.IsInviter(inviter.access.Door.Key, nil) {
 				return false
@@ -193,7 +184,7 @@ func TestPeerNamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "all are in the view", func() bool { return nodes[0].mesh.View().Len() == 4 })
+	wait.For(t, "all are in the view", func() bool { return nodes[0].mesh.View().Len() == 4 })
 	id := other.ID()
 	for _, name := range []string{"other", id, id[len(id)-8:], id[:len(id)-3]} {
 		if got, err := nodes[0].mesh.FindPeer(name); err != nil || got != other.mesh.Self.Peer {
@@ -212,7 +203,7 @@ func TestRevokeStrands(t *testing.T) {
 	for peers, want := range map[int][]int{2: {16}, 3: {0, 16}} {
 		t.Run(fmt.Sprint(peers), func(t *testing.T) {
 			nodes := closedRing(t, peers, gossiping)
-			eventually(t, "all peers vote in all shards", func() bool {
+			wait.For(t, "all peers vote in all shards", func() bool {
 				for id := range nodes[0].replica.Shards.All() {
 					if c := nodes[0].replica.Shards.Config(id); len(c.Voters) != peers || !c.Stable() {
 						return false
@@ -264,11 +255,11 @@ func TestRotateLosesNoCall(t *testing.T) {
 	}
 	more := func() { // calls go on
 		have := count.Load()
-		eventually(t, "calls go on", func() bool { return count.Load() > have+100 || t.Failed() })
+		wait.For(t, "calls go on", func() bool { return count.Load() > have+100 || t.Failed() })
 	}
 	all := func(what string, cond func(*Node) bool) {
 		for i, n := range nodes {
-			eventually(t, fmt.Sprintf("peer %d: %s", i, what), func() bool {
+			wait.For(t, fmt.Sprintf("peer %d: %s", i, what), func() bool {
 				n.access.Door.Mu.RLock()
 				defer n.access.Door.Mu.RUnlock()
 				return cond(n)
@@ -292,7 +283,7 @@ func TestRotateLosesNoCall(t *testing.T) {
 		t.Fatalf("a newcomer after the overlap: %v", err)
 	}
 	for i, n := range nodes {
-		eventually(t, fmt.Sprintf("the newcomer and peer %d know each other", i), func() bool { return reaches(t, late, n) && reaches(t, n, late) })
+		wait.For(t, fmt.Sprintf("the newcomer and peer %d know each other", i), func() bool { return reaches(t, late, n) && reaches(t, n, late) })
 	}
 	for _, n := range nodes {
 		n.mesh.Host.Recheck()
@@ -317,7 +308,7 @@ func TestRotateWhileAway(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it remembers peers", func() bool { return away.mesh.View().Len() == 3 })
+	wait.For(t, "it remembers peers", func() bool { return away.mesh.View().Len() == 3 })
 	if err := away.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -325,14 +316,14 @@ func TestRotateWhileAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	ahead.Store(int64(2 * time.Hour))
-	eventually(t, "the others are under the new key", func() bool {
+	wait.For(t, "the others are under the new key", func() bool {
 		return nodes[0].access.Door.Renewed() && nodes[1].access.Door.Renewed()
 	})
 	back, err := inClosed(t, nodes[0], func(c *Config) { clocked(c); c.Home, c.Engine, c.Peers = home, "memory", nil })
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is back", func() bool {
+	wait.For(t, "it is back", func() bool {
 		return reaches(t, back, nodes[1]) && reaches(t, nodes[0], back) && back.access.Door.Renewed()
 	})
 }

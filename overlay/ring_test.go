@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 )
@@ -52,7 +53,7 @@ func TestUnreadableRingMessages(t *testing.T) {
 		send([]byte("no ring message"))
 		send(wire.AppendRing(nil, &chord.Message{Kind: chord.KindAsk, Req: 1, Peers: []*chord.Record{{Peer: chord.Peer{Record: forged}}}}))
 	}
-	soon(t, "all are counted", func() error {
+	wait.Strict.Until(t, "all are counted", func() error {
 		_, values := scrape(t, a)
 		for _, reason := range []chord.Reason{chord.ReasonMessage, chord.ReasonPeer} {
 			name := fmt.Sprintf("chorus_ring_refused_total{reason=%q}", reason)
@@ -78,7 +79,7 @@ func TestSuccessors(t *testing.T) {
 	for range 3 {
 		nodes = append(nodes, joinTest(t, first, Config{})) // who joins goes by what the ring says
 	}
-	soon(t, "lists of two peers", func() error {
+	wait.Until(t, "lists of two peers", func() error {
 		for _, n := range nodes {
 			var lists []chord.Neighbours
 			if err := n.ring.Driver.Loop.Do(t.Context(), func(core *chord.Ring) { lists = core.Neighbours() }); err != nil {
@@ -104,7 +105,7 @@ func TestLostIsNotUnreachable(t *testing.T) {
 	t.Parallel()
 	a := joinTest(t, nil, Config{})
 	b := joinTest(t, a, Config{})
-	soon(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Strict.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
 	suspected := func() (n uint64) {
 		if err := a.ring.Driver.Loop.Do(t.Context(), func(core *chord.Ring) { n = core.Stats().Suspected }); err != nil {
 			t.Fatal(err)

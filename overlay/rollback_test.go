@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
@@ -41,7 +42,7 @@ func TestOldCopyOfHome(t *testing.T) {
 	third = joinTest(t, nil, home)
 	was, copied := third.replica.Disk.Incarnation(), third.replica.Disk.Commits()
 	count := 0
-	soon(t, "the ring knows more than the copy has", func() error {
+	wait.Until(t, "the ring knows more than the copy has", func() error {
 		for range 10 {
 			if _, err := first.Put(ctx, "late/"+strconv.Itoa(count), []byte("x")); err != nil {
 				return err

@@ -7,6 +7,8 @@ import (
 	"github.com/ipfs/go-cid"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/routing"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // In a small ring Kademlia's table comes to hold every other peer, also those
@@ -28,13 +30,13 @@ func TestKadTableFills(t *testing.T) {
 			return nil
 		}
 	}
-	soon(t, "full tables", full(4))
+	wait.Until(t, "full tables", full(4))
 	gone := nodes[4]
 	nodes = nodes[:4]
 	if err := gone.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "tables without the peer that left", full(3))
+	wait.Until(t, "tables without the peer that left", full(3))
 	if err := nodes[1].Routing().Bootstrap(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
@@ -56,7 +57,7 @@ func TestWatchIsNoFurtherThanItsVoter(t *testing.T) {
 		gather(t, w, map[string]string{"w/" + rec.Key: client.EventPut})
 		i++
 	}
-	soon(t, "the watch gets on", func() error {
+	wait.Until(t, "the watch gets on", func() error {
 		change()
 		if at := followedUntil(t, w); !at.After(began) {
 			return fmt.Errorf("followed until %v before it began", began.Sub(at))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // A peer that joins while another is away has what seats it can have: it does not wait
@@ -15,16 +17,16 @@ func TestSeatedWhileOneIsAway(t *testing.T) {
 	for range 3 {
 		nodes = append(nodes, joinTest(t, nodes[0], cfg))
 	}
-	soon(t, "four peers", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "four peers", func() error { return alike(nodes, 3) })
 	nodes[3].Kill()
-	soon(t, "three peers", func() error {
+	wait.Until(t, "three peers", func() error {
 		if n := nodes[0].mesh.View().Len(); n != 3 {
 			return fmt.Errorf("%d peers", n)
 		}
 		return nil
 	})
 	fifth := joinTest(t, nodes[0], cfg)
-	soon(t, "seated", func() error {
+	wait.Until(t, "seated", func() error {
 		if fifth.mesh.View().Len() != 4 || fifth.placement.Unseated() {
 			return fmt.Errorf("%d peers, unseated %t", fifth.mesh.View().Len(), fifth.placement.Unseated())
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/store"
@@ -44,11 +45,11 @@ func TestSloppy(t *testing.T) {
 		n := joinTest(t, contact, c)
 		nodes, homes[n.mesh.Self.Peer] = append(nodes, n), c
 	}
-	soon(t, "seats", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "seats", func() error { return alike(nodes, 3) })
 	voters, others := seatsOfKey(nodes, "k")
 	by := others[0]
 	// Whoever takes too long to answer is out of reach for a sloppy put.
-	soon(t, "while all are there", func() error {
+	wait.Until(t, "while all are there", func() error {
 		r, err := by.Put(t.Context(), "k", []byte("before"), WithW(Sloppy))
 		if err != nil || len(r.Hints) != 0 || len(r.Acks) < 2 {
 			return fmt.Errorf("%+v, %w", r, err)
@@ -61,7 +62,7 @@ func TestSloppy(t *testing.T) {
 		t.Errorf("a strict put without a quorum: %v", err)
 	}
 	var r Receipt
-	soon(t, "a sloppy put", func() (err error) { // once it is known who is there
+	wait.Until(t, "a sloppy put", func() (err error) { // once it is known who is there
 		r, err = by.Put(t.Context(), "k", []byte("sloppy"), WithW(Sloppy))
 		return err
 	})
@@ -101,13 +102,13 @@ func TestSloppy(t *testing.T) {
 	for _, v := range voters[1:] {
 		joinTest(t, by, homes[v.mesh.Self.Peer])
 	}
-	soon(t, "handed over", func() error {
+	wait.Strict.Until(t, "handed over", func() error {
 		if n := kept(); n > 0 {
 			return fmt.Errorf("%d are kept", n)
 		}
 		return nil
 	})
-	soon(t, "all are back", func() error {
+	wait.Strict.Until(t, "all are back", func() error {
 		rec, err := by.Get(t.Context(), "k")
 		if err == nil && string(rec.Value) != "sloppy" {
 			t.Fatalf("read %q", rec.Value)
@@ -144,7 +145,7 @@ func TestHintsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.kv.Hints.Kick()
-	soon(t, "refused or too old", func() error {
+	wait.Strict.Until(t, "refused or too old", func() error {
 		if n.kv.Hints.Count() > 0 || n.kv.Hints.Refused.Load()+n.kv.Hints.Expired.Load() != 1 {
 			return fmt.Errorf("%d kept, %d refused, %d too old", n.kv.Hints.Count(), n.kv.Hints.Refused.Load(), n.kv.Hints.Expired.Load())
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
@@ -90,7 +91,7 @@ func TestDisksThatStall(t *testing.T) {
 	}
 	resumeOne()
 	resumeTwo()
-	soon(t, "all have everything", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "all have everything", func() error { return alike(nodes, 3) })
 	for i := range 50 {
 		if _, err := nodes[1].Get(t.Context(), fmt.Sprint("k", i), WithR(One)); err != nil {
 			t.Error(err)
@@ -112,7 +113,7 @@ func TestPeerThatNeverSyncs(t *testing.T) {
 		}
 	}
 	resume()
-	soon(t, "all have everything", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "all have everything", func() error { return alike(nodes, 3) })
 	nodes[0].Kill()
 	want, _ := io.ReadAll(value())
 	if got, err := getAll(t, nodes[2], "k"); err != nil || !bytes.Equal(got, want) {

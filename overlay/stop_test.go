@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -17,7 +18,7 @@ func TestLeaveLeftAlone(t *testing.T) {
 	}
 	t.Parallel()
 	nodes := closedRing(t, 2, gossiping)
-	soon(t, "two voters each", func() error { return alike(nodes, 2) })
+	wait.Strict.Until(t, "two voters each", func() error { return alike(nodes, 2) })
 	if _, err := nodes[0].Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func TestLeaveHeldUp(t *testing.T) {
 		gossiping(c)
 		c.ReplaceAfter = time.Second // the leave waits for ten seconds more
 	})
-	soon(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	gone := nodes[2].ID()
 	nodes[2].Kill()
 	err := nodes[1].Leave(context.WithoutCancel(t.Context()))

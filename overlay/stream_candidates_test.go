@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -60,9 +61,9 @@ func TestStreamCandidates(t *testing.T) {
 		t.Fatal(err)
 	}
 	runStreams(t, n)
-	soon(t, "a driver runs the stream", func() error { _, err := runnerOf(ctx, []*Node{n}); return err })
+	wait.Until(t, "a driver runs the stream", func() error { _, err := runnerOf(ctx, []*Node{n}); return err })
 	idle := runStreams(t, n)
-	soon(t, "another one has looked ten times", func() error {
+	wait.Until(t, "another one has looked ten times", func() error {
 		key := client.StreamKey(pageCounts.Into, "run") + "/gone" // whose end lets it hope
 		if _, err := n.Put(ctx, key, nil); err != nil {
 			return err
@@ -101,7 +102,7 @@ func TestStreamReplacedUnseen(t *testing.T) {
 	o := runStreams(t, n)
 	counted := func(page string) {
 		t.Helper()
-		soon(t, page+" are counted", func() error {
+		wait.Strict.Until(t, page+" are counted", func() error {
 			counts, err := answers(ctx, n, spec.Into)
 			for key := range counts {
 				var start, got string
@@ -121,7 +122,7 @@ func TestStreamReplacedUnseen(t *testing.T) {
 	if _, err := n.StartStream(ctx, spec); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "its watch has ended", func() error {
+	wait.Strict.Until(t, "its watch has ended", func() error {
 		if o.refused.Load() == 0 {
 			return errors.New("it waits")
 		}

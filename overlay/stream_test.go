@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/blob"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
@@ -50,7 +51,7 @@ func trio(t *testing.T, cfg Config) []*Node {
 	t.Helper()
 	first := joinTest(t, nil, cfg)
 	nodes := []*Node{first, joinTest(t, first, cfg), joinTest(t, first, cfg)}
-	soon(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	return nodes
 }
 
@@ -266,7 +267,7 @@ var quickChunks = blob.ChunkTimes{Reuse: time.Nanosecond, Commit: 5 * time.Secon
 // kept for certain it begins anew.
 func upload(t *testing.T, n *Node, key string, value []byte) (r Receipt) {
 	t.Helper()
-	soon(t, "upload of "+key, func() (err error) {
+	wait.Until(t, "upload of "+key, func() (err error) {
 		r, err = n.PutStream(t.Context(), key, bytes.NewReader(value), WithW(All))
 		return err
 	})
@@ -313,7 +314,7 @@ func TestChunksAreCollected(t *testing.T) {
 	if n := chunks(nodes[0]); n < 20 && time.Since(began) < quickChunks.Keep {
 		t.Fatalf("%d chunks before anything is old", n)
 	}
-	soon(t, "garbage is gone", func() error {
+	wait.Strict.Until(t, "garbage is gone", func() error {
 		for _, n := range nodes {
 			if have := chunks(n); have != 6 {
 				return fmt.Errorf("%d chunks, not 6", have)
@@ -353,7 +354,7 @@ func TestChunksAreCollectedBelowAHorizon(t *testing.T) {
 			}
 		}
 	}
-	soon(t, "all horizons raised", func() error {
+	wait.Until(t, "all horizons raised", func() error {
 		for id := range below {
 			if nodes[1].replica.Shards.Config(id).Horizon < v.Clock {
 				return fmt.Errorf("not that of shard %d", id)

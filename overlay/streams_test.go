@@ -17,6 +17,7 @@ import (
 	livesql "github.com/chorus-net/chorus/compute/live"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/window"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -112,7 +113,7 @@ func startCounts(t *testing.T, nodes []*Node) (stop func()) {
 	if _, err := nodes[0].StartStream(ctx, pageCounts); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "a peer runs the stream", func() error { _, err := runnerOf(ctx, nodes); return err })
+	wait.Until(t, "a peer runs the stream", func() error { _, err := runnerOf(ctx, nodes); return err })
 	end, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -157,7 +158,7 @@ func checkCounts(t *testing.T, n *Node) {
 	t.Helper()
 	ctx, apart := t.Context(), 0
 	var want map[string]int
-	soon(t, "the answers are those of the whole table", func() error {
+	wait.Strict.Until(t, "the answers are those of the whole table", func() error {
 		late := map[string]int{}
 		apart = 0
 		for e, err := range n.ReadTable(ctx, ReadTableSpec{Table: pageCounts.LateTable()}) {
@@ -230,7 +231,7 @@ func TestStreamThroughDeaths(t *testing.T) {
 	stop := startCounts(t, nodes)
 	for range 3 {
 		var victim *Node
-		soon(t, "windows are complete", func() (err error) {
+		wait.Until(t, "windows are complete", func() (err error) {
 			if victim, err = runnerOf(ctx, nodes); err != nil {
 				return err
 			}
@@ -238,7 +239,7 @@ func TestStreamThroughDeaths(t *testing.T) {
 		})
 		victim.Kill()
 		killed := time.Now()
-		soon(t, "another peer goes on", func() error { return completeSince(ctx, nodes[0], killed) })
+		wait.Until(t, "another peer goes on", func() error { return completeSince(ctx, nodes[0], killed) })
 		at := slices.Index(nodes, victim)
 		nodes[at] = joinTest(t, nodes[0], configs[victim.Name()])
 	}
@@ -298,7 +299,7 @@ func TestStreamDeposed(t *testing.T) {
 	}
 	// Both get their turn, however often they were deposed. Chance decides who is next, so it may take several tries.
 	ran, turn := map[string]bool{}, time.Second
-	soon(t, "the stream has run at both peers", func() error {
+	wait.Until(t, "the stream has run at both peers", func() error {
 		now := time.Now()
 		turn += time.Second // a busy machine takes long to go on after each
 		for time.Since(now) < turn {
@@ -326,7 +327,7 @@ func TestStreamWrongClock(t *testing.T) {
 	nodes = append(nodes, joinTest(t, nodes[0], Config{engine: bystander{}}))
 	nodes = append(nodes, joinTest(t, nodes[0], Config{engine: counter{}, now: func() time.Time { return time.Now().Add(20 * time.Second) }}))
 	stop := startCounts(t, nodes)
-	soon(t, "windows are complete", func() error { return completeSince(t.Context(), nodes[0], time.Now().Add(-2*time.Second)) })
+	wait.Until(t, "windows are complete", func() error { return completeSince(t.Context(), nodes[0], time.Now().Add(-2*time.Second)) })
 	stop()
 	checkCounts(t, nodes[0])
 	late, all := 0, 0
@@ -356,7 +357,7 @@ func TestStreamProblem(t *testing.T) {
 		if _, err := n.StartStream(ctx, StreamSpec{Question: c.question, Into: "counts"}); err != nil {
 			t.Fatal(err)
 		}
-		soon(t, c.want, func() error {
+		wait.Strict.Until(t, c.want, func() error {
 			list, err := n.Streams(ctx)
 			if err == nil && (len(list) != 1 || !strings.Contains(list[0].Note.Problem, c.want) || list[0].Note.Fix == "") {
 				err = fmt.Errorf("%+v", list)
@@ -375,7 +376,7 @@ func TestStreamProblem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	soon(t, "the stream goes on", func() error {
+	wait.Until(t, "the stream goes on", func() error {
 		counts, err := answers(ctx, n, "counts")
 		if err == nil && len(counts) != 2 {
 			err = fmt.Errorf("%v", counts)

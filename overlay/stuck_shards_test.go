@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -25,7 +26,7 @@ func TestStuckShardsHoldUpNoOthers(t *testing.T) {
 			nodes[len(nodes)-1] = joinTest(t, nodes[0], cfg)
 		}
 	}
-	soon(t, "seats", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "seats", func() error { return alike(nodes, 3) })
 	third := nodes[2]
 	weigh := func(weight uint32) {
 		t.Helper()
@@ -34,7 +35,7 @@ func TestStuckShardsHoldUpNoOthers(t *testing.T) {
 		}
 	}
 	weigh(0)
-	soon(t, "no seats", func() error {
+	wait.Strict.Until(t, "no seats", func() error {
 		if seats := third.leave.Seats(); len(seats) > 0 {
 			return fmt.Errorf("%d are left", len(seats))
 		}
@@ -52,7 +53,7 @@ func TestStuckShardsHoldUpNoOthers(t *testing.T) {
 		}
 		return n
 	}
-	soon(t, "seats where it answers", func() error {
+	wait.Until(t, "seats where it answers", func() error {
 		if n := lack(stuck, shards); n > 0 {
 			return fmt.Errorf("%d lack it", n)
 		}
@@ -64,5 +65,5 @@ func TestStuckShardsHoldUpNoOthers(t *testing.T) {
 	for id := range store.ShardID(stuck) {
 		<-third.replica.Shards.At(id).Change
 	}
-	soon(t, "all seats", func() error { return alike(nodes, 3) })
+	wait.Strict.Until(t, "all seats", func() error { return alike(nodes, 3) })
 }

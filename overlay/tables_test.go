@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -169,7 +170,7 @@ func tableThroughKill(t *testing.T, victim int) {
 	progress := func(what string) {
 		t.Helper()
 		from := acked[1].Load()
-		soon(t, what, func() error {
+		wait.Strict.Until(t, what, func() error {
 			if now := acked[1].Load(); now < from+10*size {
 				return fmt.Errorf("%d events since", now-from)
 			}
@@ -185,7 +186,7 @@ func tableThroughKill(t *testing.T, victim int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "the reader has seen all", func() error {
+	wait.Strict.Until(t, "the reader has seen all", func() error {
 		if now := last.Load(); now != info.Next-1 {
 			return fmt.Errorf("%d of %+v", now, info)
 		}
@@ -329,7 +330,7 @@ func TestTableKeeps(t *testing.T) {
 		}
 	}
 	var now TableInfo
-	soon(t, "appends delete the oldest", func() (err error) {
+	wait.Strict.Until(t, "appends delete the oldest", func() (err error) {
 		if _, err = n.Append(ctx, AppendSpec{Table: "clicks", Events: noise(0)}); err == nil {
 			now, err = n.TableInfo(ctx, "clicks")
 		}
@@ -354,7 +355,7 @@ func TestTableKeeps(t *testing.T) {
 	if _, err := n.KeepTable(ctx, "clicks", TableKeep{Age: time.Second}); err != nil {
 		t.Fatal(err)
 	}
-	soon(t, "all is too old", func() error {
+	wait.Strict.Until(t, "all is too old", func() error {
 		info, err := n.KeepTable(ctx, "clicks", TableKeep{Age: time.Second})
 		if err == nil && (info.First != info.Next || info.Bytes != 0) {
 			err = fmt.Errorf("%+v", info)
@@ -408,7 +409,7 @@ func TestTableManySenders(t *testing.T) {
 	}
 	home.Create = false
 	joinTest(t, nil, home)
-	soon(t, "there is a majority again", func() error {
+	wait.Until(t, "there is a majority again", func() error {
 		_, err := first.Append(ctx, spec(senders))
 		return err
 	})

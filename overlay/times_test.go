@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -35,7 +36,7 @@ func TestTimes(t *testing.T) {
 		t.Fatal(err)
 	}
 	var all []client.PeerTimes
-	soon(t, "all have told", func() (err error) {
+	wait.Until(t, "all have told", func() (err error) {
 		all, err = nodes[1].Times(ctx)
 		for _, p := range all {
 			if p.Error != "" {

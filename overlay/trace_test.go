@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/report"
 	"github.com/chorus-net/chorus/store"
@@ -17,7 +18,7 @@ func TestTrace(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, first, Config{PlainChord: true}))
 	}
-	soon(t, "five peers in the ring of each", func() error {
+	wait.Until(t, "five peers in the ring of each", func() error {
 		for _, n := range nodes {
 			ring, err := n.Ring(t.Context())
 			if err != nil {
@@ -33,7 +34,7 @@ func TestTrace(t *testing.T) {
 		t.Fatal(err)
 	}
 	var trace client.Trace
-	soon(t, "three voters and a walk of Kademlia", func() (err error) {
+	wait.Until(t, "three voters and a walk of Kademlia", func() (err error) {
 		if trace, err = nodes[4].Trace(t.Context(), "songs/aria"); err != nil {
 			return err
 		}
@@ -67,7 +68,7 @@ func TestTrace(t *testing.T) {
 	}
 	closest := first.mesh.FormatID(report.ClosestByXOR(first.mesh.View(), store.Route("songs", "aria")))
 	for _, n := range nodes {
-		soon(t, "Kademlia finds the closest of all peers", func() error {
+		wait.Until(t, "Kademlia finds the closest of all peers", func() error {
 			trace, err := n.Trace(t.Context(), "songs/aria")
 			if err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -68,14 +69,14 @@ func TestCopiedHomeIsRefused(t *testing.T) {
 	if codeOf(err) != string(client.CodeTwin) {
 		t.Fatalf("a copy of a home that is in use starts: %v", err)
 	}
-	soon(t, "a neighbour tells of it", func() error {
+	wait.Until(t, "a neighbour tells of it", func() error {
 		seen := append(first.twin.Sightings()[original.mesh.Self.Peer].Addrs, second.twin.Sightings()[original.mesh.Self.Peer].Addrs...)
 		if len(seen) < 2 {
 			return fmt.Errorf("seen at %q", seen)
 		}
 		return nil
 	})
-	soon(t, "the original goes on", func() error {
+	wait.Strict.Until(t, "the original goes on", func() error {
 		if _, err := first.Ping(t.Context(), original.ID()); err != nil {
 			return err
 		}
@@ -121,7 +122,7 @@ func TestCopyHandsOverWhatItTook(t *testing.T) {
 	}
 	n = joinTest(t, first, Config{Home: original})
 	for _, key := range keys {
-		soon(t, key, func() error {
+		wait.Strict.Until(t, key, func() error {
 			_, err := n.Get(t.Context(), key)
 			return err
 		})

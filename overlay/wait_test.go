@@ -12,6 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/blob"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -33,7 +34,7 @@ func mute(t *testing.T, n *Node) (speak func()) {
 	for id := range n.replica.Shards.All() {
 		all = append(all, n.replica.Shards.At(id))
 	}
-	soon(t, "no shard changes", func() error { return takeAll(all) })
+	wait.Until(t, "no shard changes", func() error { return takeAll(all) })
 	for _, sh := range all {
 		sh.Mu.Lock()
 		saved := sh.SavedEpoch
@@ -72,7 +73,7 @@ func TestWaitNamesReplicas(t *testing.T) {
 	home := t.TempDir()
 	first := joinTest(t, nil, Config{Home: home})
 	second := joinTest(t, first, Config{})
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -103,11 +104,11 @@ func TestWaitNamesReplicas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// On its way back the answer may be late by more than what is left for it.
-			soon(t, "short of patience", func() error { return named(within(time.Second, op)) })
+			wait.Strict.Until(t, "short of patience", func() error { return named(within(time.Second, op)) })
 			if testing.Short() {
 				return
 			}
-			soon(t, "without a limit of its caller's", func() error { return named(op(t.Context())) })
+			wait.Strict.Until(t, "without a limit of its caller's", func() error { return named(op(t.Context())) })
 		})
 	}
 }
@@ -118,7 +119,7 @@ func TestDeadReplicaIsNamedAlone(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada"})
 	second := joinTest(t, first, Config{Name: "bob"})
 	third := joinTest(t, first, Config{Name: "cyd"})
-	soon(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
 	mute(t, second)
 	third.Kill()
 	_, err := first.Get(t.Context(), "k", WithR(All))
@@ -137,7 +138,7 @@ func TestPingOfDeadPeer(t *testing.T) {
 	t.Parallel()
 	first := joinTest(t, nil, Config{Name: "ada"})
 	second := joinTest(t, first, Config{Name: "bob"})
-	soon(t, "two peers", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two peers", func() error { return alike([]*Node{first, second}, 2) })
 	held, release := make(chan struct{}), make(chan struct{})
 	defer close(release)
 	first.mesh.Group.Start(func() {
@@ -164,7 +165,7 @@ func TestWaitAsLongAsTold(t *testing.T) {
 	home := t.TempDir()
 	first := joinTest(t, nil, Config{Home: home, RepairEvery: time.Hour})
 	second := joinTest(t, first, Config{RepairEvery: time.Hour})
-	soon(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/zookeeper"
 )
@@ -70,7 +71,7 @@ func TestZooKeeperSessionGoesOn(t *testing.T) {
 	addrs = slices.DeleteFunc(addrs, func(a string) bool { return a == gone })
 
 	other := connect()
-	soon(t, "set at another peer", func() error {
+	wait.Until(t, "set at another peer", func() error {
 		_, err := other.Set("/mine", []byte("y"), -1)
 		return err
 	})
@@ -82,7 +83,7 @@ func TestZooKeeperSessionGoesOn(t *testing.T) {
 	case <-time.After(giveUp):
 		t.Error("the watch tells nothing")
 	}
-	soon(t, "read after the move", func() error {
+	wait.Strict.Until(t, "read after the move", func() error {
 		data, stat, err := c.Get("/mine")
 		if err == nil && (string(data) != "y" || stat.EphemeralOwner != id || c.SessionID() != id) {
 			t.Errorf("session %x has %q with %+v, and was %x", c.SessionID(), data, stat, id)

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // browser is a Chromium without a window that a test drives by the Chrome DevTools Protocol, over a pipe.
@@ -251,17 +253,14 @@ func tryEval[T any](b *browser, expression string) (value T, err error) {
 func (b *browser) until(limit time.Duration, expression string) time.Duration {
 	b.t.Helper()
 	began := time.Now()
-	for {
-		// While a page is being loaded, there is nothing to ask.
-		if is, err := tryEval[bool](b, expression); err == nil && is {
-			return time.Since(began)
-		}
-		if time.Since(began) > limit {
-			text, _ := tryEval[string](b, "document.body.innerText")
-			b.t.Fatalf("not within %v: %s\nThe page says:\n%s", limit, expression, text)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	wait.Within(limit).Holds(b.t, func() bool {
+		is, err := tryEval[bool](b, expression) // fails while a page is being loaded
+		return err == nil && is
+	}, func() string {
+		text, _ := tryEval[string](b, "document.body.innerText")
+		return expression + "\nThe page says:\n" + text
+	})
+	return time.Since(began)
 }
 
 // picture writes what the page looks like into a file. The end of its name says in which format.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -338,7 +339,7 @@ func TestRevokeWarns(t *testing.T) {
 	second, third := at("bob").start("--name", "bob", "--join", token), at("cyd").start("--name", "cyd", "--join", token)
 	agreed(t, []*process{first, second, third})
 	var receipt struct{ N int }
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		first.doc(&receipt, "put", "k", "v")
 		return receipt.N == 3
 	}, func() string { return fmt.Sprintf("a key has %d replicas", receipt.N) })

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/disk/disktest"
 )
@@ -61,7 +62,7 @@ func TestDamages(t *testing.T) {
 func (x *killing) repaired() {
 	x.t.Helper()
 	var last client.Status
-	eventually(x.t, patience, func() bool {
+	wait.Strict.Holds(x.t, func() bool {
 		for _, p := range x.peers {
 			if p.doc(&last, "status"); last.UnderReplicated > 0 {
 				return false

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -35,7 +36,7 @@ func TestDurableJobOutlivesProcess(t *testing.T) {
 		fails(client.CodeClosed, submitted.Job, "unless it is durable", "fix: peer job get "+submitted.Job)
 	killed := time.Now()
 	var job client.Job
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		peers[2].doc(&job, "job", "show", submitted.Job)
 		return job.Epoch > 1 || job.Ended()
 	}, func() string { return fmt.Sprintf("nobody continues it: %+v", job) })

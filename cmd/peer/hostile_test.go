@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -177,7 +178,7 @@ func TestSandboxKilled(t *testing.T) {
 	id := peer.submitModule("spin", wasmtest.Spin, "--limit", "1h", "--wait=false").Job
 	running := func(attempts int) (pid int) {
 		t.Helper()
-		eventually(t, patience, func() bool {
+		wait.Holds(t, func() bool {
 			peer.doc(&shown, "job", "show", id)
 			pids := peer.sandboxes()
 			if len(shown.Results) != 1 || len(shown.Results[0].History) != attempts-1 || shown.Results[0].State != "running" || len(pids) != 1 {
@@ -200,7 +201,7 @@ func TestSandboxKilled(t *testing.T) {
 		t.Errorf("the attempt that was killed: %+v", a)
 	}
 	peer.ok("job", "cancel", id)
-	eventually(t, patience, func() bool { return syscall.Kill(second, 0) != nil },
+	wait.Strict.Holds(t, func() bool { return syscall.Kill(second, 0) != nil },
 		func() string { return "a sandbox outlived its job" })
 	s := peer.submitModule("echo", wasmtest.Echo, "--input", "still here")
 	if len(s.Results) != 1 || string(s.Results[0].Output) != "still here" {

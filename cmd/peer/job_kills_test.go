@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -77,7 +78,7 @@ type jobKilling struct {
 // submit has a peer take a job on.
 func (x *jobKilling) submit(at int, spec client.JobSpec) (id string) {
 	x.t.Helper()
-	eventually(x.t, time.Minute, func() bool {
+	wait.Within(time.Minute).Holds(x.t, func() bool {
 		c, err := x.links[at].client(x.t.Context())
 		if err == nil {
 			id, err = c.Submit(x.t.Context(), spec)
@@ -92,7 +93,7 @@ func (x *jobKilling) ended(at int, id string, killed time.Time) (job client.Job)
 	x.t.Helper()
 	var last error
 	owned := false
-	eventually(x.t, 2*time.Minute, func() bool {
+	wait.Strict.Within(2*time.Minute).Holds(x.t, func() bool {
 		c, err := x.links[at].client(x.t.Context())
 		if err == nil {
 			job, err = c.Job(x.t.Context(), id)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -103,7 +104,7 @@ func TestLockCommand(t *testing.T) {
 	if err := leader.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, func() bool { return p.run("elect", "bank/head").out == "ada:80\n" }, func() string { return "nobody leads" })
+	wait.Holds(t, func() bool { return p.run("elect", "bank/head").out == "ada:80\n" }, func() string { return "nobody leads" })
 	p.run("lock", "bank/head", "--timeout", "500ms", "--", "true").fails(client.CodeTimeout, "others held it")
 	p.endsUnread("ada:80\n", "elect", "bank/head", "--follow")
 	interrupt(leader)
@@ -130,20 +131,20 @@ func TestPausedHolder(t *testing.T) {
 	if err := holder.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, patience, func() bool { return p.run("get", "bank/by").out == "old" }, func() string { return "the command does not run" })
+	wait.Strict.Holds(t, func() bool { return p.run("get", "bank/by").out == "old" }, func() string { return "the command does not run" })
 	if err := holder.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	p.ok("lock", "bank/door", "--", binary, "put", "bank/by", "new") // it waits until the time to live is over
 	writeTestFile(t, resumed, "")
-	eventually(t, patience, func() bool { _, err := os.Stat(tried); return err == nil }, func() string { return "the command did not write" })
+	wait.Holds(t, func() bool { _, err := os.Stat(tried); return err == nil }, func() string { return "the command did not write" })
 	if b, err := os.ReadFile(tried); err != nil || !strings.Contains(string(b), "error token-lost") || !strings.Contains(string(b), "status 7") {
 		t.Errorf("the stale write: %q, %v", b, err)
 	}
 	if out := p.ok("get", "bank/by"); out != "new" {
 		t.Errorf("a stale holder wrote %q", out)
 	}
-	eventually(t, patience, func() bool { return p.run("get", "bank/free").out == "stale" }, func() string { return "without a token a stale write is taken, or this test is void" })
+	wait.Strict.Holds(t, func() bool { return p.run("get", "bank/free").out == "stale" }, func() string { return "without a token a stale write is taken, or this test is void" })
 	if err := holder.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -117,7 +118,7 @@ func TestMapReduce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var victim *process // the first that runs a task
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		for _, p := range peers[1:] {
 			var status struct {
 				Tasks struct{ Running, Done int }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -135,7 +136,7 @@ func (m *machines) shell(name, netns string) *shell {
 func waitReach(t *testing.T, p *process, state client.CheckState, words string) {
 	t.Helper()
 	var d client.Diagnosis
-	eventually(t, natPatience, func() bool {
+	wait.Within(natPatience).Holds(t, func() bool {
 		p.doc(&d, "doctor")
 		return slices.ContainsFunc(d.Checks, func(c client.Check) bool {
 			return c.Name == "reach" && c.State == state && strings.Contains(c.Detail, words)
@@ -147,7 +148,7 @@ func waitReach(t *testing.T, p *process, state client.CheckState, words string) 
 func waitRelayed(t *testing.T, p *process) {
 	t.Helper()
 	var status client.Status
-	eventually(t, natPatience, func() bool {
+	wait.Within(natPatience).Holds(t, func() bool {
 		p.doc(&status, "status")
 		return slices.ContainsFunc(status.Addrs, func(a string) bool { return strings.Contains(a, "/p2p-circuit") })
 	}, func() string { return fmt.Sprintf("no relay in %q", status.Addrs) })
@@ -172,7 +173,7 @@ func circuitOf(t *testing.T, p *process) string {
 func waitPath(t *testing.T, p *process, to string, via string) {
 	t.Helper()
 	var last result
-	eventually(t, natPatience, func() bool {
+	wait.Within(natPatience).Holds(t, func() bool {
 		last = p.run("ping", to)
 		return last.code == 0 && strings.Contains(last.out, via)
 	}, func() string { return fmt.Sprintf("ping %s says %s%s", to, last.out, last.err) })
@@ -185,7 +186,7 @@ func runsEverywhere(t *testing.T, p *process, n int) {
 		Results []struct{ Peer string }
 	}
 	ran := make(map[string]bool)
-	eventually(t, natPatience, func() bool {
+	wait.Within(natPatience).Holds(t, func() bool {
 		p.doc(&job, "submit", "sleep", "--input", "200ms", "--n", "40")
 		for _, r := range job.Results {
 			ran[r.Peer] = true

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -111,7 +112,7 @@ func TestNexmark(t *testing.T) {
 		if strings.Count(want, "\n") < 5 {
 			t.Fatalf("%s: the table gives\n%s", q.name, want)
 		}
-		eventually(t, patience, func() bool {
+		wait.Strict.Holds(t, func() bool {
 			var info client.TableInfo
 			if ada.doc(&info, "table", "show", q.name); info.Next-info.First < int64(strings.Count(want, "\n")-1) {
 				return false

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/page"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -99,7 +100,7 @@ func TestPage(t *testing.T) {
 		}
 	}
 	var all page.Peers
-	eventually(t, patience, func() bool { // a peer may be too busy to answer in time
+	wait.Holds(t, func() bool { // a peer may be too busy to answer in time
 		all = page.Peers{}
 		read("/peers", &all)
 		return len(all.Peers) == 3 && all.Error == "" && !all.Switch && !slices.ContainsFunc(all.Peers, func(p page.Peer) bool {
@@ -113,7 +114,7 @@ func TestPage(t *testing.T) {
 	peers[0].ok("submit", "primes", "--input", "2000000", "--n", "60")
 	var runs page.Runs
 	ran, stolen := 0, 0
-	eventually(t, patience, func() bool {
+	wait.Strict.Holds(t, func() bool {
 		runs, ran = page.Runs{}, 0
 		read("/runs", &runs)
 		for _, p := range runs.Peers {

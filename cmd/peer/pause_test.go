@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // metricsURL waits for the line that says where the metrics are.
@@ -21,7 +23,7 @@ func (p *process) metricsURL() string {
 // printed waits until the peer has printed what a pattern matches, and returns its first group.
 func (p *process) printed(pattern *regexp.Regexp) (text string) {
 	p.t.Helper()
-	eventually(p.t, readyWithin, func() bool {
+	wait.Within(readyWithin).Holds(p.t, func() bool {
 		if m := pattern.FindStringSubmatch(p.logs()); m != nil {
 			text = m[1]
 		}

@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // process is `peer run` in a process of its own.
@@ -152,7 +154,7 @@ func startPeersWith(t *testing.T, flags []string, names ...string) []*process {
 // agreed waits until all peers see the same ring of all of them.
 func agreed(t *testing.T, peers []*process) {
 	t.Helper()
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		for _, p := range peers {
 			var ring struct {
 				Peers     []struct{ ID string }
@@ -173,17 +175,6 @@ func agreed(t *testing.T, peers []*process) {
 	})
 }
 
-// eventually waits for a condition.
-func eventually(t *testing.T, limit time.Duration, holds func() bool, why func() string) {
-	t.Helper()
-	for end := time.Now().Add(limit); !holds(); {
-		if time.Now().After(end) {
-			t.Fatal(why())
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 // during runs a command, calls act a moment after it has reached its peer, and returns
 // what the command left.
 func (s *shell) during(act func(cmd *exec.Cmd), args ...string) result {
@@ -194,7 +185,7 @@ func (s *shell) during(act func(cmd *exec.Cmd), args ...string) result {
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
-	eventually(s.t, patience, func() bool { return reached(cmd.Process.Pid) }, func() string { return "the command calls nobody" })
+	wait.Holds(s.t, func() bool { return reached(cmd.Process.Pid) }, func() string { return "the command calls nobody" })
 	// Nothing shows from outside when the command waits for its answer; whether it
 	// does, or is about to ask, it must end alike.
 	time.Sleep(300 * time.Millisecond)

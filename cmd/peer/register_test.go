@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
@@ -128,7 +129,7 @@ func TestRegistersOfProcesses(t *testing.T) {
 	goOn := func(n int) {
 		t.Helper()
 		before := h.Counts().Applied
-		eventually(t, patience, func() bool { return h.Counts().Applied >= before+n }, func() string { return fmt.Sprintf("stuck at %+v", h.Counts()) })
+		wait.Holds(t, func() bool { return h.Counts().Applied >= before+n }, func() string { return fmt.Sprintf("stuck at %+v", h.Counts()) })
 	}
 	goOn(20)
 	for i, p := range peers {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -87,7 +88,7 @@ func testKeys(t *testing.T, s *shell) {
 		s.ok("del", key)
 	}
 	s.ok("put", "brief", "v", "--ttl", "300ms")
-	eventually(t, 5*time.Second, func() bool { return s.run("get", "brief").code == 4 }, func() string { return "a key outlived its time" })
+	wait.Strict.Within(5*time.Second).Holds(t, func() bool { return s.run("get", "brief").code == 4 }, func() string { return "a key outlived its time" })
 }
 
 func testBadKeys(t *testing.T, s *shell) {
@@ -252,7 +253,7 @@ func testBadJobs(t *testing.T, s *shell) {
 	}
 	s.run("submit", "sleep", "--input", "1h", "--n", "2", "--deadline", "300ms").fails(client.CodeDeadline, "0 of 2 tasks done", "300ms after it was submitted")
 	few := strings.TrimSpace(s.ok("submit", "echo", "--input", "x", "--verify", "2", "--wait=false", "-q"))
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		return strings.Contains(s.ok("job", "show", few), "each task is for 2 different peers, and 1 known here")
 	}, func() string { return s.ok("job", "show", few) })
 	s.ok("job", "cancel", few)
@@ -338,7 +339,7 @@ func TestWalkThrough(t *testing.T) {
 	peers := startPeers(t, "ada", "bob", "cyd")
 	ada, bob, cyd := peers[0], peers[1], peers[2]
 	var receipt client.Receipt
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		ada.doc(&receipt, "put", "greeting", "hello")
 		return receipt.N == 3 && receipt.W == 2
 	}, func() string { return fmt.Sprintf("three peers, but a receipt says %+v", receipt) })
@@ -383,7 +384,7 @@ func TestWalkThrough(t *testing.T) {
 // testSpread submits work at one peer: it must run on several.
 func testSpread(t *testing.T, p *process, peers int) {
 	var job client.Job
-	eventually(t, patience, func() bool {
+	wait.Holds(t, func() bool {
 		p.doc(&job, "submit", "sleep", "--input", "20ms", "--n", "100")
 		return len(job.ByPeer) == peers
 	}, func() string { return fmt.Sprintf("tasks ran on %v", job.ByPeer) })
@@ -404,7 +405,7 @@ func testQuorumLost(t *testing.T, alone *process, others ...*process) {
 	if got := alone.ok("get", "greeting", "--r", "one"); got != "hello again" && got != "never" {
 		t.Errorf("a read of one replica: %q", got)
 	}
-	eventually(t, patience, func() bool { return strings.Count(alone.ok("ring"), "  gone for ") == len(others) }, func() string { return alone.ok("ring") })
+	wait.Holds(t, func() bool { return strings.Count(alone.ok("ring"), "  gone for ") == len(others) }, func() string { return alone.ok("ring") })
 	alone.run("ping", "bob").fails(client.CodeNoAnswer, "ping bob: ", "gone from the ring since ", "peer forget ")
 	// A call that waits when its peer stops is told so.
 	alone.during(func(*exec.Cmd) { _ = alone.cmd.Process.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -38,7 +39,7 @@ func TestRunEtcd(t *testing.T) {
 	}
 	p := s.start("--etcd", "app=:0", "--etcd-token", token)
 	addr := ""
-	eventually(t, readyWithin, func() bool {
+	wait.Within(readyWithin).Holds(t, func() bool {
 		if m := etcdLine.FindStringSubmatch(p.logs()); m != nil {
 			addr = m[1]
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -25,7 +26,7 @@ func TestRunZooKeeper(t *testing.T) {
 
 	p := s.start("--zookeeper", "app=:0")
 	addr := ""
-	eventually(t, readyWithin, func() bool {
+	wait.Within(readyWithin).Holds(t, func() bool {
 		if m := zookeeperLine.FindStringSubmatch(p.logs()); m != nil {
 			addr = m[1]
 		}

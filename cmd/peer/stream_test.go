@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -117,7 +118,7 @@ func TestStreamOutlivesPeers(t *testing.T) {
 			ada.ok("append", "clicks", write("next.jsonl", clicks(50)))
 			sent += 50
 		}
-		eventually(t, patience, func() bool {
+		wait.Holds(t, func() bool {
 			ada.doc(&list, "stream", "ls")
 			return len(list) == 1 && list[0].Note.Peer != "" && time.Since(list[0].Note.Mark) < 10*time.Second
 		}, func() string { return fmt.Sprintf("the stream does not run: %+v", list) })
@@ -136,7 +137,7 @@ func TestStreamOutlivesPeers(t *testing.T) {
 	counted := 0
 	seen := map[string]bool{}
 	total := 0.0
-	eventually(t, patience, func() bool {
+	wait.Strict.Holds(t, func() bool {
 		counted, total = 0, 0
 		clear(seen)
 		for line := range strings.Lines(ada.ok("table", "read", "counts")) {

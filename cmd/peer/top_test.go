@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -15,7 +16,7 @@ func TestTop(t *testing.T) {
 	peers := startPeers(t, "anna", "bert")
 	peers[0].ok("submit", "echo", "--input", "x", "--n", "10")
 	var loads []client.PeerLoad
-	eventually(t, patience, func() bool { // a second run of a slow task goes on after the job, and whoever is busy answers late
+	wait.Holds(t, func() bool { // a second run of a slow task goes on after the job, and whoever is busy answers late
 		loads = nil
 		peers[1].doc(&loads, "top")
 		return !slices.ContainsFunc(loads, func(p client.PeerLoad) bool { return p.Error != "" || p.Tasks.Queued+p.Tasks.Running > 0 })

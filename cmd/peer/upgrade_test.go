@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 var oldBinary = flag.String("old", "", "the `program` of an earlier release, whose ring is upgraded peer by peer")
@@ -39,23 +41,23 @@ func TestUpgradePeerByPeer(t *testing.T) {
 		t.Helper()
 		for i, p := range peers {
 			key, value := fmt.Sprintf("%s/%d", when, i), fmt.Sprintf("by %d %s", i, when)
-			soon(t, p, "put", key, value)
+			succeeds(t, p, "put", key, value)
 			written[key] = value
 			if r := p.run("put", "counter", fmt.Sprint(version), "--if-version", fmt.Sprint(version)); r.code != 0 {
 				// An answer that was lost leaves open whether the register changed.
-				if got := soon(t, p, "get", "counter", "--register", "-q"); !strings.Contains(got, fmt.Sprint(version)) {
-					soon(t, p, "put", "counter", fmt.Sprint(version), "--if-version", fmt.Sprint(version))
+				if got := succeeds(t, p, "get", "counter", "--register", "-q"); !strings.Contains(got, fmt.Sprint(version)) {
+					succeeds(t, p, "put", "counter", fmt.Sprint(version), "--if-version", fmt.Sprint(version))
 				}
 			}
 			version++
 		}
 		for _, p := range peers {
 			for key, want := range written {
-				if got := soon(t, p, "get", key); strings.TrimSpace(got) != want {
+				if got := succeeds(t, p, "get", key); strings.TrimSpace(got) != want {
 					t.Errorf("%s: %s reads %q from %s, want %q", when, filepath.Base(p.home), got, key, want)
 				}
 			}
-			if got := soon(t, p, "submit", "sha256", "--input", "x", "--n", "5"); !strings.Contains(got, "5 done") {
+			if got := succeeds(t, p, "submit", "sha256", "--input", "x", "--n", "5"); !strings.Contains(got, "5 done") {
 				t.Errorf("%s: tasks of %s: %s", when, filepath.Base(p.home), got)
 			}
 		}
@@ -72,11 +74,11 @@ func TestUpgradePeerByPeer(t *testing.T) {
 	}
 }
 
-// soon runs a command that must succeed, if need be after some tries: shards move meanwhile.
-func soon(t *testing.T, p *process, args ...string) string {
+// succeeds runs a command that must succeed, if need be after some tries: shards move meanwhile.
+func succeeds(t *testing.T, p *process, args ...string) string {
 	t.Helper()
 	var r result
-	eventually(t, patience, func() bool {
+	wait.Strict.Holds(t, func() bool {
 		r = p.run(args...)
 		return r.code == 0
 	}, func() string { return fmt.Sprintf("%s: exit %d\n%s", r.line, r.code, r.err) })

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // pids lists the pool's processes.
@@ -47,7 +48,7 @@ func TestKilledFromOutside(t *testing.T) {
 		_, err := p.Run(context.Background(), Request{Module: wasmtest.Spin})
 		failed <- err
 	}()
-	waitFor(t, func() bool { return p.Stats().Runs == 2 })
+	wait.For(t, "the runs begin", func() bool { return p.Stats().Runs == 2 })
 	for _, pid := range pids(p) {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
@@ -68,9 +69,9 @@ func TestKilledWhileIdle(t *testing.T) {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, func() bool { return gone(pid) })
+		wait.Strict.For(t, "the process is gone", func() bool { return gone(pid) })
 	}
-	waitFor(t, func() bool { // reaped
+	wait.Strict.For(t, "the child is reaped", func() bool { // reaped
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return !p.idle[0].alive()
@@ -120,7 +121,7 @@ func TestDiesWithParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = parent.Wait()
-	waitFor(t, func() bool { return gone(pid) })
+	wait.Strict.For(t, "the process is gone", func() bool { return gone(pid) })
 }
 
 // startAlone starts a child that no pool owns.

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/leaktest"
 
 	"github.com/google/go-cmp/cmp"
@@ -265,7 +266,7 @@ func TestClose(t *testing.T) {
 			}
 		})
 	}
-	waitFor(t, func() bool { return p.Stats().Runs >= 3 })
+	wait.For(t, "the runs begin", func() bool { return p.Stats().Runs >= 3 })
 	p.Close()
 	wg.Wait()
 	if _, err := p.Run(context.Background(), Request{Module: wasmtest.Echo}); !errors.Is(err, ErrClosed) {
@@ -279,7 +280,7 @@ func TestClose(t *testing.T) {
 func TestIdleChildrenEnd(t *testing.T) {
 	p := newPool(t, func(c *Config) { c.Idle = 100 * time.Millisecond })
 	mustEcho(t, p, "one")
-	waitFor(t, func() bool { return p.Stats().Children == 0 })
+	wait.Strict.For(t, "no child is left", func() bool { return p.Stats().Children == 0 })
 	mustEcho(t, p, "two")
 }
 
@@ -363,15 +364,6 @@ func TestFetch(t *testing.T) {
 
 // patience is how long a test waits for what should take no time.
 const patience = time.Minute
-
-func waitFor(t *testing.T, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("it did not happen within %v", patience)
-		}
-	}
-}
 
 // A child that has a module does not load it again when the pool has forgotten that: it
 // would drop it with the first of two entries.

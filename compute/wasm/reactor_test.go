@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 func call(t testing.TB, p *Pool, module []byte, input string) Result {
@@ -179,7 +180,7 @@ func TestReactorOfKilledChild(t *testing.T) {
 			if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
-			waitFor(t, func() bool { return gone(pid) && !p.anyAlive() })
+			wait.Strict.For(t, "the process is gone", func() bool { return gone(pid) && !p.anyAlive() })
 		}
 	}
 	if s := p.Stats(); s.Started != 3 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -43,7 +44,7 @@ func TestConnectionRate(t *testing.T) {
 	if err := echo(t, honest, h.ID()); err != nil {
 		t.Errorf("who was connected before: %v", err)
 	}
-	eventually(t, "others connect again", func() bool {
+	wait.For(t, "others connect again", func() bool {
 		_, err := start(t, func(c *p2p.Config) { c.Listen = nil }).Connect(t.Context(), addr(h))
 		return err == nil
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -129,7 +130,7 @@ func TestGateMatrixOfRelays(t *testing.T) {
 		h, friend := far(t, false, at("member")), far(t, false, at("member"))
 		connect(t, h, friend)
 		has := func(suffix string) bool { return protocolOf(h, suffix) != "" }
-		eventually(t, "all protocols are there", func() bool { return has("/libp2p/dcutr") && has("/hop") && has("/reach/1") })
+		wait.For(t, "all protocols are there", func() bool { return has("/libp2p/dcutr") && has("/hop") && has("/reach/1") })
 		for _, id := range h.Libp2p().Mux().Protocols() {
 			if ends := func(s string) bool { return strings.HasSuffix(string(id), s) }; !anyOf(forMembers, ends) && !anyOf(forAll, ends) {
 				t.Errorf("protocol %s: decide who may speak it", id)
@@ -156,7 +157,7 @@ func TestGateMatrixOfRelays(t *testing.T) {
 		}
 		for _, suffix := range []string{"/reach/1", "/hop", "/admit/1"} {
 			// It may be asking by itself: then once is all that it gets at a time.
-			eventually(t, "a member is served "+suffix, func() bool { return served(t, friend, h, suffix) })
+			wait.For(t, "a member is served "+suffix, func() bool { return served(t, friend, h, suffix) })
 		}
 	})
 }

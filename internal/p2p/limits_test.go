@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
@@ -126,7 +127,7 @@ func TestIdleConnectionsMakeWay(t *testing.T) {
 	visitor := func() *p2p.Host {
 		v := start(t, func(c *p2p.Config) { c.Listen, c.DisableKad = nil, true })
 		// A full host may close a new connection before its visitor has used it.
-		eventually(t, "a visitor is connected", func() bool {
+		wait.For(t, "a visitor is connected", func() bool {
 			_, err := v.Connect(t.Context(), addr(h))
 			return err == nil
 		})
@@ -146,7 +147,7 @@ func TestIdleConnectionsMakeWay(t *testing.T) {
 	for range 2 * most {
 		visitor()
 	}
-	eventually(t, "idle connections are closed", func() bool { return len(h.Libp2p().Network().Conns()) == most })
+	wait.Strict.For(t, "idle connections are closed", func() bool { return len(h.Libp2p().Network().Conns()) == most })
 	close(release)
 	for range most {
 		if err := <-ended; err != nil {

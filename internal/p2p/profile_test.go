@@ -11,6 +11,7 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
@@ -93,13 +94,13 @@ func TestAnnouncedAfterMove(t *testing.T) {
 		})
 	})
 	p2p.SaySeen(h, ma.StringCast("/ip4/93.184.216.34/tcp/1"))
-	eventually(t, "others see the host at a public address", func() bool { return h.Reach().WAN })
+	wait.For(t, "others see the host at a public address", func() bool { return h.Reach().WAN })
 	moved.Store(true)
 	begin := time.Now()
 	if err := h.Libp2p().Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "that is forgotten after the move", func() bool { return !h.Reach().WAN && len(h.Addrs()) > 0 })
+	wait.Strict.For(t, "that is forgotten after the move", func() bool { return !h.Reach().WAN && len(h.Addrs()) > 0 })
 	if d := time.Since(begin); d > patience/2 {
 		t.Errorf("it takes %v", d)
 	}

@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
@@ -41,7 +42,7 @@ func settle(t *testing.T, h *p2p.Host, relays ...*p2p.Host) {
 		connect(t, h, r)
 		ids = append(ids, r.ID())
 	}
-	eventually(t, "a place at a relay", func() bool {
+	wait.For(t, "a place at a relay", func() bool {
 		h.Settle(t.Context(), ids)
 		return len(h.Reach().Relays) == len(relays)
 	})
@@ -67,7 +68,7 @@ func TestReachPublic(t *testing.T) {
 		}
 	})
 	connect(t, a, b)
-	eventually(t, "both are public", func() bool {
+	wait.For(t, "both are public", func() bool {
 		return a.Reach().State == p2p.ReachPublic && b.Reach().State == p2p.ReachPublic
 	})
 	<-told
@@ -98,7 +99,7 @@ func TestOwnAddressesChange(t *testing.T) {
 	if err := h.Libp2p().Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the new address is told", func() bool {
+	wait.For(t, "the new address is told", func() bool {
 		select {
 		case <-told:
 			return len(h.Addrs()) > before
@@ -125,7 +126,7 @@ func TestOneLiarAboutAddresses(t *testing.T) {
 		})
 	}
 	connect(t, a, liar)
-	eventually(t, "it is asked, and relays for want of others", func() bool { r := a.Reach(); return r.Asked == 1 && len(r.Relays) == 1 })
+	wait.For(t, "it is asked, and relays for want of others", func() bool { r := a.Reach(); return r.Asked == 1 && len(r.Relays) == 1 })
 	own := slices.DeleteFunc(a.Addrs(), func(s string) bool { return strings.HasSuffix(s, "/p2p-circuit") })
 	if a.Reach().WAN || !slices.Equal(own, addrs) {
 		t.Errorf("the host announces %q after %q, %+v", own, addrs, a.Reach())
@@ -190,8 +191,8 @@ func TestRelayed(t *testing.T) {
 	if err := gone.Close(); err != nil {
 		t.Error(err)
 	}
-	eventually(t, "the other relay alone", func() bool { return slices.Equal(hidden.Reach().Relays, []chord.PeerID{left.ID()}) })
-	eventually(t, "calls through the other relay", func() bool {
+	wait.For(t, "the other relay alone", func() bool { return slices.Equal(hidden.Reach().Relays, []chord.PeerID{left.ID()}) })
+	wait.For(t, "calls through the other relay", func() bool {
 		_, err := caller.Call(t.Context(), hidden.ID(), rpc.Header{Method: methodEcho}, nil)
 		return err == nil
 	})
@@ -207,7 +208,7 @@ func TestHolePunched(t *testing.T) {
 	settle(t, caller, relay)
 	caller.AddPeer(hidden.ID(), circuits(hidden))
 	for _, way := range [][2]*p2p.Host{{caller, hidden}, {hidden, caller}} {
-		eventually(t, "a path without a relay", func() bool {
+		wait.For(t, "a path without a relay", func() bool {
 			if err := echo(t, way[0], way[1].ID()); err != nil {
 				t.Fatal(err)
 			}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -32,7 +33,7 @@ func TestRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.AddPeer(dead, []string{refusingTCP, silentQUIC(t)})
-	eventually(t, "an attempt ends by the refusal", func() bool {
+	wait.For(t, "an attempt ends by the refusal", func() bool {
 		err := echo(t, a, dead)
 		return err != nil && strings.HasSuffix(err.Error(), "open stream: connection refused")
 	})
@@ -43,7 +44,7 @@ func TestRefusedOnlyTCP(t *testing.T) {
 	a := start(t, nil)
 	b := start(t, func(c *p2p.Config) { c.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"} })
 	a.AddPeer(b.ID(), append(b.Addrs(), refusingTCP))
-	eventually(t, "the peer is reached", func() bool { return echo(t, a, b.ID()) == nil })
+	wait.For(t, "the peer is reached", func() bool { return echo(t, a, b.ID()) == nil })
 }
 
 // The TCP ports that tell whether a peer is there follow from its addresses.

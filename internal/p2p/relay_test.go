@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
@@ -21,11 +22,11 @@ func TestRelayPauses(t *testing.T) {
 	serves := func() bool { return slices.Contains(relay.Libp2p().Mux().Protocols(), proto.ProtoIDv2Hop) }
 	own := relay.Libp2p().Addrs()
 	p2p.SayReached(relay, nil)
-	eventually(t, "the relay stops", func() bool { return !serves() })
+	wait.Strict.For(t, "the relay stops", func() bool { return !serves() })
 	p2p.SayReached(relay, own[:1])
-	eventually(t, "the relay serves again", serves)
+	wait.For(t, "the relay serves again", serves)
 	connect(t, caller, relay)
-	eventually(t, "the hidden peer is reached", func() bool {
+	wait.For(t, "the hidden peer is reached", func() bool {
 		caller.AddPeer(hidden.ID(), circuits(hidden))
 		_, err := caller.Call(t.Context(), hidden.ID(), rpc.Header{Method: methodEcho, Deadline: time.Now().Add(5 * time.Second)}, nil)
 		return err == nil

@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/quic-go/quic-go"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -49,7 +50,7 @@ func TestQUICIsRefusedBeforeHandshakes(t *testing.T) {
 	h := start(t, behind(newGate("member"), "/ip4/127.0.0.1/udp/0/quic-v1"))
 	from := ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
 	var held []network.ConnManagementScope
-	eventually(t, "one too many is refused", func() bool {
+	wait.Strict.For(t, "one too many is refused", func() bool {
 		for {
 			s, err := h.Libp2p().Network().ResourceManager().OpenConnection(network.DirInbound, false, from)
 			if err != nil {
@@ -67,7 +68,7 @@ func TestQUICIsRefusedBeforeHandshakes(t *testing.T) {
 	for _, s := range held {
 		s.Done()
 	}
-	eventually(t, "a stranger is served", func() bool {
+	wait.For(t, "a stranger is served", func() bool {
 		_, err := p2p.AskAdmission(t.Context(), newKey(t), addr(h), nil)
 		return err == nil
 	})

@@ -17,19 +17,10 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
-
-// eventually waits until f holds.
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for begin := time.Now(); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(begin) > patience {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
 
 const callSuffix = "/call/1"
 
@@ -68,7 +59,7 @@ func TestSimultaneousDials(t *testing.T) {
 				}
 			}
 			wg.Wait()
-			eventually(t, "one stream is left", func() bool { return streamsBetween(a, b) == 1 && streamsBetween(b, a) == 1 })
+			wait.Strict.For(t, "one stream is left", func() bool { return streamsBetween(a, b) == 1 && streamsBetween(b, a) == 1 })
 			if err := errors.Join(echo(t, a, b.ID()), echo(t, b, a.ID())); err != nil {
 				t.Error(err)
 			}
@@ -162,8 +153,8 @@ func TestKadFindsPeers(t *testing.T) {
 	a, b, c := start(t, nil), start(t, nil), start(t, nil)
 	connect(t, a, b)
 	connect(t, c, b)
-	eventually(t, "b knows both", func() bool { return b.Kad().RoutingTable().Size() == 2 })
-	eventually(t, "a knows somebody", func() bool { return a.Kad().RoutingTable().Size() > 0 })
+	wait.For(t, "b knows both", func() bool { return b.Kad().RoutingTable().Size() == 2 })
+	wait.For(t, "a knows somebody", func() bool { return a.Kad().RoutingTable().Size() > 0 })
 	if err := echo(t, a, c.ID()); err != nil {
 		t.Error(err)
 	}
@@ -186,7 +177,7 @@ func TestTooManyPeers(t *testing.T) {
 		}
 		return n
 	}
-	eventually(t, "two streams are left", func() bool { return connected() == 2 })
+	wait.Strict.For(t, "two streams are left", func() bool { return connected() == 2 })
 	for _, b := range others {
 		if err := echo(t, a, b.ID()); err != nil {
 			t.Error(err)
@@ -214,7 +205,7 @@ func TestCallersKeepTheirStream(t *testing.T) {
 		}
 	}
 	connect(t, late, a)
-	eventually(t, "one of three makes way", func() bool { return !a.Connected(called.ID()) || !a.Connected(caller.ID()) })
+	wait.For(t, "one of three makes way", func() bool { return !a.Connected(called.ID()) || !a.Connected(caller.ID()) })
 	if !a.Connected(caller.ID()) {
 		t.Error("the peer that calls has made way for the idle one")
 	}

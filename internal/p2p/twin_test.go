@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -28,7 +29,7 @@ func TestTwinIsFound(t *testing.T) {
 	}
 	first.Serving()
 	connect(t, second, witness)
-	eventually(t, "both find each other", func() bool {
+	wait.For(t, "both find each other", func() bool {
 		late, err := second.FindTwin(t.Context(), witness.ID())
 		if err != nil || late == nil {
 			return false // the witness was busy, or the other one slow to answer
@@ -57,7 +58,7 @@ func TestNoTwin(t *testing.T) {
 	for range 2 {
 		h := start(t, func(c *p2p.Config) { quicToo(c); c.Key = key })
 		id := peer.ID(h.ID())
-		eventually(t, "two connections", func() bool { // as when both dial at once
+		wait.For(t, "two connections", func() bool { // as when both dial at once
 			_ = witness.Libp2p().Network().ClosePeer(id)
 			var wg sync.WaitGroup
 			wg.Go(func() { _, _ = h.Connect(t.Context(), addr(witness)) })

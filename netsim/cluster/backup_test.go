@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay"
@@ -70,7 +71,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 
 	w := startWriters(ctx, nodes[0], busy)
-	eventually(t, "all busy keys are written", func() error {
+	wait.Until(t, "all busy keys are written", func() error {
 		for i := range w.keys {
 			if k := &w.keys[i]; k.Acked() == 0 {
 				return fmt.Errorf("%s is not", k.Name)
@@ -156,14 +157,14 @@ func TestBackupUnderLoad(t *testing.T) {
 		}
 		defer old.Close()
 	}
-	eventually(t, "the old peers brought what is newer", func() error {
+	wait.Strict.Until(t, "the old peers brought what is newer", func() error {
 		rec, err := n.Get(ctx, "late")
 		if err == nil && string(rec.Value) != "news" {
 			err = fmt.Errorf("it is %q", rec.Value)
 		}
 		return err
 	})
-	eventually(t, "an old peer reads all", func() error {
+	wait.Strict.Until(t, "an old peer reads all", func() error {
 		for i := range w.keys {
 			if err := w.keys[i].Get(ctx, old); err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
@@ -51,7 +52,7 @@ func TestDurableKills(t *testing.T) {
 		}
 		var job overlay.Job
 		var after time.Duration // when another peer owned it
-		eventually(t, "the job ends", func() (err error) {
+		wait.Strict.Until(t, "the job ends", func() (err error) {
 			job, err = c.Nodes()[(victim+1)%5].Job(t.Context(), id)
 			if err == nil && job.Epoch > 1 && after == 0 {
 				after = time.Since(began)
@@ -110,7 +111,7 @@ func TestDurablePartition(t *testing.T) {
 	}
 	// The owner is in the smaller part, and goes on.
 	c.Network().Partition([]int{0, 1, 2}, []int{3, 4})
-	eventually(t, "the larger part continues the jobs", func() error {
+	wait.Until(t, "the larger part continues the jobs", func() error {
 		for _, id := range ids {
 			if j, err := nodes[0].Job(t.Context(), id); err != nil || j.Epoch == 1 && !j.Ended() {
 				return fmt.Errorf("job of epoch %d, %v", j.Epoch, err)
@@ -169,7 +170,7 @@ func TestDurablePair(t *testing.T) {
 	c.Network().Cut(0, 1)
 	for _, id := range ids {
 		var job overlay.Job
-		eventually(t, "the job ends", func() (err error) {
+		wait.Strict.Until(t, "the job ends", func() (err error) {
 			if job, err = nodes[2].Job(t.Context(), id); err == nil && !job.Ended() {
 				err = fmt.Errorf("%d of %d done, epoch %d", job.Done, job.Tasks, job.Epoch)
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -40,7 +41,7 @@ func TestGrow(t *testing.T) {
 		}
 		agree(t, c)
 		if size == 3 {
-			eventually(t, "three replicas of a write", func() error {
+			wait.Strict.Until(t, "three replicas of a write", func() error {
 				r, err := first.Put(ctx, "alone/0", []byte("value of alone/0"))
 				if err != nil || r.N != 3 || r.W != 2 {
 					return fmt.Errorf("receipt %+v, %w", r, err)
@@ -55,7 +56,7 @@ func TestGrow(t *testing.T) {
 	for _, node := range c.Live() {
 		readAll(t, ctx, node, "alone/", keys)
 	}
-	eventually(t, "three voters of each key", func() error {
+	wait.Strict.Until(t, "three voters of each key", func() error {
 		copies := 0
 		for _, node := range c.Live() {
 			s, err := node.Status(ctx)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -123,7 +124,7 @@ func TestKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, node := range nodes {
-			eventually(t, "expiry at "+node.Name(), func() error {
+			wait.Strict.Until(t, "expiry at "+node.Name(), func() error {
 				_, err := node.Get(ctx, "ttl/short")
 				if !errors.Is(err, overlay.ErrNotFound) {
 					return fmt.Errorf("get: %w", err)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -99,7 +100,7 @@ func TestLeaveTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	agree(t, c)
-	eventually(t, "it is a voter again", func() error {
+	wait.Until(t, "it is a voter again", func() error {
 		if s, err := back.Status(ctx); err != nil || s.Keys == 0 {
 			return fmt.Errorf("%d keys, %w", s.Keys, err)
 		}

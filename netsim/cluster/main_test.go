@@ -12,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/leaktest"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -80,23 +81,6 @@ func agree(t *testing.T, c *cluster.Cluster) {
 	}
 }
 
-// eventually waits until check has nothing to complain about.
-func eventually(t *testing.T, what string, check func() error) {
-	t.Helper()
-	began := time.Now()
-	for {
-		err := check()
-		if err == nil {
-			t.Logf("%s: after %v", what, time.Since(began).Round(time.Millisecond))
-			return
-		}
-		if time.Since(began) > patience {
-			t.Fatalf("%s: not after %v: %v", what, patience, err)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
-
 // put writes keys PREFIX0 ... with values that tell them apart, each at another
 // peer.
 func put(t *testing.T, ctx context.Context, nodes []*overlay.Node, prefix string, n int) {
@@ -132,7 +116,7 @@ func readAll(t *testing.T, ctx context.Context, node *overlay.Node, prefix strin
 // should, all of them running, and no peer misses a replica.
 func settled(t *testing.T, ctx context.Context, c *cluster.Cluster, prefix string, n, voters int) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%d voters of each key", voters), func() error {
+	wait.Strict.Until(t, fmt.Sprintf("%d voters of each key", voters), func() error {
 		running := make(map[string]bool)
 		keys := 0
 		for _, node := range c.Live() {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
@@ -50,7 +51,7 @@ func TestReadsPreferNear(t *testing.T) {
 		}
 		c.Network().SetLatency(reader, distant, far)
 		// The averages follow what is measured: a ping is a measurement.
-		eventually(t, nodes[distant].Name()+" is known to be far", func() error {
+		wait.Until(t, nodes[distant].Name()+" is known to be far", func() error {
 			for i := 1; i < len(nodes); i++ {
 				if _, err := nodes[reader].Ping(ctx, nodes[i].ID()); err != nil {
 					return err
@@ -96,7 +97,7 @@ func TestAgreementOfDistantPeers(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 5, Network: &simnet.Settings{Latency: 100 * time.Millisecond}})
 	agree(t, c)
 	for _, n := range c.Live() {
-		eventually(t, "all agree at "+n.Name(), func() error {
+		wait.Strict.Until(t, "all agree at "+n.Name(), func() error {
 			began := time.Now()
 			ring, err := n.Ring(ctx)
 			if err != nil || ring.Agree == len(c.Live()) && len(ring.Disagrees) == 0 {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -97,7 +98,7 @@ func (x *orderedHistory) run() {
 		}
 	}
 	for _, key := range keys[:2] {
-		eventually(x.T, "the watches have shown all", func() error { return x.shown(ctx, key) })
+		wait.Strict.Until(x.T, "the watches have shown all", func() error { return x.shown(ctx, key) })
 	}
 	x.Logf("%+v, %d locks lost", calls.h.Counts(), x.lost.Load())
 	if err := calls.h.Check(time.Minute); err != nil {
@@ -198,7 +199,7 @@ type orderedWatcher struct {
 
 // begin has the watcher see all changes from now on.
 func (w *orderedWatcher) begin() {
-	eventually(w.x.T, "a watch begins", func() error {
+	wait.Until(w.x.T, "a watch begins", func() error {
 		watch, err := w.x.anyone().Watch(w.x.Context(), client.WatchSpec{Prefix: w.x.folder})
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -65,7 +66,7 @@ const shortest, longest = time.Second, 16 * time.Second
 func (x *swappers) goOn(t *testing.T, n int) {
 	t.Helper()
 	before := x.h.Counts().Applied
-	eventually(t, fmt.Sprintf("%d more swaps", n), func() error {
+	wait.Until(t, fmt.Sprintf("%d more swaps", n), func() error {
 		if now := x.h.Counts(); now.Applied < before+n {
 			return fmt.Errorf("%+v", now)
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -49,7 +50,7 @@ func TestRestartCatchesUp(t *testing.T) {
 		if back, err = c.Restart(ctx, 2); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the peer that was down holds what the others do", func() error {
+		wait.Strict.Until(t, "the peer that was down holds what the others do", func() error {
 			s, err := back.Status(ctx)
 			if err != nil || s.Keys != missed.keys {
 				return fmt.Errorf("%d keys of %d, %w", s.Keys, missed.keys, err)
@@ -158,7 +159,7 @@ func TestRestartWithoutDisk(t *testing.T) {
 			t.Errorf("came back as %s, was %s", back.ID(), id)
 		}
 		agree(t, c)
-		eventually(t, "it holds all keys again", func() error {
+		wait.Strict.Until(t, "it holds all keys again", func() error {
 			s, err := back.Status(ctx)
 			if err != nil || s.Keys < keys || s.UnderReplicated != 0 {
 				return fmt.Errorf("%d keys of %d, %d lack a replica, %w", s.Keys, keys, s.UnderReplicated, err)
@@ -229,7 +230,7 @@ func TestRestartAll(t *testing.T) {
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "one ring again", func() error {
+	wait.Until(t, "one ring again", func() error {
 		for _, node := range nodes {
 			if r, err := node.Ring(ctx); err != nil || r.Of != 5 || r.Agree != 5 {
 				return fmt.Errorf("%s: %d of %d, %w", node.ID(), r.Agree, r.Of, err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
@@ -40,7 +41,7 @@ func TestReunion(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "two rings of three", func() error { return ringsOf(c, 3) })
+	wait.Until(t, "two rings of three", func() error { return ringsOf(c, 3) })
 	time.Sleep(*split - time.Since(began))
 	if err := ringsOf(c, 3); err != nil {
 		t.Fatal(err)

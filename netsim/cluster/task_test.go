@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -30,7 +31,7 @@ func submitSleeps(t *testing.T, ctx context.Context, node *overlay.Node, n int, 
 // awaitTasksAt waits until a peer holds tasks of a job.
 func awaitTasksAt(t *testing.T, owner *overlay.Node, job, peer string) {
 	t.Helper()
-	eventually(t, "tasks at "+peer, func() error {
+	wait.Until(t, "tasks at "+peer, func() error {
 		j, err := owner.Job(t.Context(), job)
 		if err != nil {
 			return err
@@ -139,7 +140,7 @@ func TestTasksFindTheirFunction(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the job waits", func() error {
+	wait.Until(t, "the job waits", func() error {
 		j, err := owner.Job(t.Context(), handle.ID())
 		if err != nil || j.State != "waiting" || j.Why == "" {
 			return fmt.Errorf("state %s, why %q, %w", j.State, j.Why, err)
@@ -217,7 +218,7 @@ func TestTasksFail(t *testing.T) {
 	if j, err = owner.Wait(ctx, job); err != nil || j.State != "cancelled" {
 		t.Errorf("cancelled job is %s, %v", j.State, err)
 	}
-	eventually(t, "all workers are free", func() error {
+	wait.Strict.Until(t, "all workers are free", func() error {
 		for _, n := range c.Live() {
 			s, err := n.Status(ctx)
 			if err != nil || s.Tasks.Running+s.Tasks.Queued > 0 {

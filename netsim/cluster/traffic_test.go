@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay"
@@ -116,7 +117,7 @@ func (x *traffic) failed(count *atomic.Int64, node *overlay.Node, err error) {
 func (x *traffic) goOn(n int64) {
 	x.t.Helper()
 	puts, gets := x.puts.Load(), x.gets.Load()
-	eventually(x.t, fmt.Sprintf("%d more writes", n), func() error {
+	wait.Until(x.t, fmt.Sprintf("%d more writes", n), func() error {
 		if x.puts.Load() < puts+n || x.gets.Load() < gets+n {
 			return fmt.Errorf("%d writes, %d reads; failed: %d, %d, %q", x.puts.Load()-puts, x.gets.Load()-gets, x.failedPuts.Load(), x.failedGets.Load(), x.failures)
 		}

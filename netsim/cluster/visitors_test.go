@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay"
@@ -30,7 +31,7 @@ func TestVisitors(t *testing.T) {
 	}
 	c, ctx := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{SeatAfter: 10 * time.Minute, Workers: -1}})
 	stay := c.Nodes()
-	eventually(t, "three voters of each shard", func() error {
+	wait.Until(t, "three voters of each shard", func() error {
 		for i := range 64 {
 			if r, err := stay[0].Put(ctx, fmt.Sprintf("first/%d", i), []byte("v")); err != nil || r.N != 3 {
 				return fmt.Errorf("receipt %+v, %w", r, err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -40,7 +41,7 @@ func TestModules(t *testing.T) {
 	for i := range 60 {
 		inputs = append(inputs, fmt.Appendf(nil, "input %d", i))
 	}
-	eventually(t, "tasks at several peers", func() error {
+	wait.Until(t, "tasks at several peers", func() error {
 		j := run(overlay.JobSpec{Code: overlay.Code{Module: wasmtest.Echo}, Inputs: inputs})
 		allDone(t, j)
 		for i, r := range j.Results {

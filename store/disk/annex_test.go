@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -158,7 +159,7 @@ func TestAnnexSteps(t *testing.T) {
 				mu.Unlock()
 			}
 		}
-		eventually(t, func() bool { return times("remove") >= 2 })
+		wait.Strict.For(t, "two files are removed", func() bool { return times("remove") >= 2 })
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -191,15 +192,6 @@ func TestAnnexSteps(t *testing.T) {
 			}
 		}
 	})
-}
-
-func eventually(t *testing.T, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(3 * time.Minute); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("did not happen in 3 min")
-		}
-	}
 }
 
 // A disk that is full at any step: the write is refused and nothing is lost, and writes go on when
@@ -269,7 +261,7 @@ func TestAnnexSpace(t *testing.T) {
 			}
 		}
 		bound := func(live int) int { return (2*live+1)/4 + 2 } // segments, half full, and the one at hand
-		eventually(t, func() bool { return len(h.segments()) <= bound(keys) })
+		wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= bound(keys) })
 		check := func() {
 			for i := range keys {
 				full, clock := fmt.Sprint("k/", i), 5
@@ -303,7 +295,7 @@ func TestAnnexSpace(t *testing.T) {
 				h.apply(s, shard, b)
 			}
 		}
-		eventually(t, func() bool { return len(h.segments()) <= bound(keys/8) })
+		wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= bound(keys/8) })
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -339,7 +331,7 @@ func TestAnnexIdle(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, func() bool { return len(h.segments()) <= 3 })
+		wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 3 })
 		for i := 0; i < keys; i += 5 {
 			full := fmt.Sprint("k/", i)
 			r, found, err := s.Get(0, "k", fmt.Sprint(i))
@@ -424,7 +416,7 @@ func TestAnnexHarmed(t *testing.T) {
 						h.putLarge(s, fmt.Sprint("k/", i), clock)
 					}
 				}
-				eventually(t, func() bool { return len(h.segments()) <= 2*keys/4+2 })
+				wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 2*keys/4+2 })
 			})
 		})
 	}
@@ -476,7 +468,7 @@ func TestAnnexConcurrent(t *testing.T) {
 		}
 		writers.Wait()
 		if h.o.Engine != Memory {
-			eventually(t, func() bool { return len(h.segments()) <= 2*keys/4+2 })
+			wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 2*keys/4+2 })
 		}
 		done.Store(true)
 		readers.Wait()

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -406,6 +407,6 @@ func TestReadsComeBack(t *testing.T) {
 	if err := os.Remove(filepath.Join(h.dir, obstacle)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool { _, found, err := s.Get(shard, "", "k"); return found && err == nil })
+	wait.Strict.For(t, "the key is read", func() bool { _, found, err := s.Get(shard, "", "k"); return found && err == nil })
 	h.want(s, "k", "value")
 }

@@ -3,6 +3,8 @@ package disk
 import (
 	"fmt"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // A key that was added is never said to lack a record, few others are taken for known, and the filter stays small.
@@ -102,7 +104,7 @@ func TestKnownAgain(t *testing.T) {
 	if got := fill(0, 1); got != 0 {
 		t.Errorf("right after a kill, %d newer records were replaced", got)
 	}
-	if eventually(t, complete); fill(0, 1) != 0 {
+	if wait.Strict.For(t, "the key filter is complete", complete); fill(0, 1) != 0 {
 		t.Error("after a kill, newer records were replaced")
 	}
 	s = intact
@@ -112,7 +114,7 @@ func TestKnownAgain(t *testing.T) {
 	if got := fill(n, 2); got != n { // while the filter is made again
 		t.Errorf("%d of %d are stored", got, n)
 	}
-	eventually(t, complete)
+	wait.Strict.For(t, "the key filter is complete", complete)
 	s.known.mu.Lock()
 	if len(s.known.layers) > 4 {
 		t.Errorf("%d layers: the filter was not made again", len(s.known.layers))

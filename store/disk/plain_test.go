@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 const plainShard = 3
@@ -222,7 +224,7 @@ func TestPlainValuesWithLongKeys(t *testing.T) {
 		}
 		h.writePlain(s, writes...)
 	}
-	eventually(t, moved)
+	wait.Strict.For(t, "the values are moved", moved)
 	h.wantPlain(s, want)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)

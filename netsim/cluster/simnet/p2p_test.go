@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -60,38 +61,25 @@ func testPeers(t *testing.T) {
 		_, err := a.Call(ctx, b.ID(), rpc.Header{Method: methodEcho}, []byte("hello"))
 		return err
 	}
-	eventually := func(what string) {
-		t.Helper()
-		deadline := time.Now().Add(20 * time.Second)
-		for {
-			err := call(2 * time.Second)
-			if err == nil {
-				return
-			}
-			if time.Now().After(deadline) {
-				t.Fatalf("%s: %v", what, err)
-			}
-			time.Sleep(50 * time.Millisecond)
-		}
-	}
+	answers := func() error { return call(2 * time.Second) }
 	if _, err := a.Connect(t.Context(), n.ListenAddr(1).String()+"/p2p/"+p2p.FormatPeerID(b.ID())); err != nil {
 		t.Fatal(err)
 	}
-	eventually("first call")
+	wait.Until(t, "first call", answers)
 
 	n.Partition([]int{0})
 	if err := call(500 * time.Millisecond); err == nil {
 		t.Error("a call crossed a partition")
 	}
 	n.Heal()
-	eventually("after the partition")
+	wait.Until(t, "after the partition", answers)
 
 	b.Kill()
 	if err := call(500 * time.Millisecond); err == nil {
 		t.Error("a peer that was killed answers")
 	}
 	b = newPeer(t, n, 1, keyB)
-	eventually("after the restart")
+	wait.Until(t, "after the restart", answers)
 }
 
 func TestPeers(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
@@ -38,14 +39,15 @@ func alone(t *testing.T, others ...store.Voter) *group {
 // until has the group do its work until a condition holds.
 func (g *group) until(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !holds(); time.Sleep(time.Millisecond) {
+	wait.For(t, what, func() bool {
+		if holds() {
+			return true
+		}
 		if err := g.step(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("not in 10 s: %s", what)
-		}
-	}
+		return false
+	})
 }
 
 // campaign makes the group's member the leader.
