@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
 
 // Under the name peer-sql the test is the program itself, which peer starts.
@@ -43,10 +45,8 @@ var peers = sync.OnceValues(func() (string, error) {
 	if err := os.Symlink(self, filepath.Join(folder, "peer-sql")); err != nil {
 		return "", err
 	}
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", filepath.Join(folder, "peer"), "./cmd/peer").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build peer: %w: %s", err, out)
-	}
-	return folder, nil
+	_, err = proctest.Build(folder)
+	return folder, err
 })
 
 // peer runs `peer sql` in a folder, and returns what it prints.

@@ -1,86 +1,39 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
 
 // ring starts peers, of which each has the engine, and returns the home of the first and a function that kills the last.
 func ring(t *testing.T, size int, flags ...string) (home string, kill func()) {
 	t.Helper()
-	homes, kill := ringOf(t, size, flags...)
-	return homes[0], kill
+	r := startRing(t, size, flags...)
+	return r.Peers[0].Home, r.Peers[size-1].Kill
 }
 
-// ringOf is ring, and returns the homes of all.
-func ringOf(t *testing.T, size int, flags ...string) (homes []string, kill func()) {
-	t.Helper()
-	homes, processes := startRing(t, size, flags...)
-	return homes, func() { _ = processes[size-1].Kill() }
-}
-
-// startRing starts a ring, and returns the homes and processes of its peers.
-func startRing(t *testing.T, size int, flags ...string) (homes []string, processes []*os.Process) {
+// startRing starts peers, of which each has the engine.
+func startRing(t *testing.T, size int, flags ...string) *proctest.Ring {
 	t.Helper()
 	programs, err := peers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	run := func(args ...string) *exec.Cmd {
-		cmd := exec.Command(filepath.Join(programs, "peer"), args...)
-		cmd.Env = append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(t.TempDir(), "cache"))
-		return cmd
-	}
-	for i := range size {
-		folder := filepath.Join(t.TempDir(), fmt.Sprint(i))
-		args := append([]string{"run", "--home", folder, "--name", fmt.Sprint("peer", i), "--listen", "/ip4/127.0.0.1/tcp/0"}, flags...)
-		homes = append(homes, folder)
-		if i == 0 {
-			if out, err := run("init", "--home", folder).Output(); err != nil {
-				t.Fatalf("%v: %s", err, out)
-			}
-		} else {
-			token, err := run("invite", "-q", "--home", homes[0]).Output()
-			if err != nil {
-				t.Fatal(err)
-			}
-			args = append(args, "--join", strings.TrimSpace(string(token)))
-		}
-		last := run(args...)
-		out, err := last.StderrPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := last.Start(); err != nil {
-			t.Fatal(err)
-		}
-		process := last.Process
-		processes = append(processes, process)
-		t.Cleanup(func() {
-			_ = process.Kill()
-			_, _ = process.Wait()
-		})
-		said := bufio.NewScanner(out)
-		for said.Scan() && !strings.HasPrefix(said.Text(), "ready:") {
-			t.Log(said.Text())
-		}
-		go func() {
-			for said.Scan() { // a full pipe would hold the peer up
-			}
-		}()
-	}
-	return homes, processes
+	// Each home has a parent folder of its own, and so a cache of its own.
+	apart := func(p *proctest.Peer) { p.Home = filepath.Join(t.TempDir(), p.Name) }
+	return proctest.Start(t, size, proctest.Config{Binary: filepath.Join(programs, "peer"), Flags: flags, Setup: apart})
 }
 
 // The peer that was asked a durable question is killed. Another one goes on, and any has the answer.
 func TestDurableQuestion(t *testing.T) {
 	t.Parallel()
-	homes, kill := ringOf(t, 4)
+	r := startRing(t, 4)
 	var sales strings.Builder
 	sales.WriteString("region,amount\n")
 	for i := range 30_000 {
@@ -95,14 +48,14 @@ func TestDurableQuestion(t *testing.T) {
 		if wrong != "" {
 			t.Fatal(wrong)
 		}
-		if got, told := peer(t, folder, question, "--home", homes[0], "--durable"); got != want {
+		if got, told := peer(t, folder, question, "--home", r.Peers[0].Home, "--durable"); got != want {
 			t.Errorf("%s: %s%s\nwant %s", question, got, told, want)
 		}
-		id, told := peer(t, folder, question, "--home", homes[3], "--durable", "--wait=false", "-q")
+		id, told := peer(t, folder, question, "--home", r.Peers[3].Home, "--durable", "--wait=false", "-q")
 		if strings.Contains(question, "median") {
-			kill()
+			r.Peers[3].Kill()
 		}
-		got, more := peer(t, folder, "result", strings.TrimSpace(id), "--home", homes[1])
+		got, more := peer(t, folder, "result", strings.TrimSpace(id), "--home", r.Peers[1].Home)
 		if got != want {
 			t.Errorf("%s: %s%s%s\nwant %s", question, got, told, more, want)
 		}

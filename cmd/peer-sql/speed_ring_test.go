@@ -111,15 +111,15 @@ func TestSpeedStreamKill(t *testing.T) {
 	skipUnlessMeasured(t)
 	for round := range 6 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
-			homes, processes := startRing(t, 3)
-			home, folder := homes[0], files(t, "first.jsonl", click())
+			r := startRing(t, 3)
+			home, folder := r.Peers[0].Home, files(t, "first.jsonl", click())
 			timed(t, command(t, home, folder, "wait", "--timeout", "5m"))
 			timed(t, command(t, home, folder, "append", "clicks", "first.jsonl"))
 			const delay = 500 * time.Millisecond
 			timed(t, command(t, home, folder, "stream", "run", "select count(*) from clicks group by window(200 ms)", "--into", "counts", "--delay", delay.String()))
 			runner := awaitRunner(t, home, folder)
 			victim := (runner + round) % 3
-			home = homes[(victim+1+round/3)%3]
+			home = r.Peers[(victim+1+round/3)%3].Home
 			sendClicks(t, command(t, home, folder, "append", "clicks"))
 			reader := command(t, home, folder, "table", "read", "counts", "--follow")
 			out, err := reader.StdoutPipe()
@@ -145,7 +145,7 @@ func TestSpeedStreamKill(t *testing.T) {
 				} else if late < 200*time.Millisecond {
 					if inTime++; inTime == 10 {
 						killed = time.Now()
-						_ = processes[victim].Kill()
+						r.Peers[victim].Kill()
 					}
 				}
 			}

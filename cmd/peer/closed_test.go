@@ -40,8 +40,8 @@ func TestClosedRing(t *testing.T) {
 	bob := at("bob")
 	second := bob.start("--name", "bob", "--join", token, "--log-level", "debug")
 	agreed(t, []*process{first, second})
-	if !strings.Contains(first.logs(), "join: peer invite") || strings.Contains(second.logs(), "join:") {
-		t.Errorf("who can invite says:\n%s\nand who cannot:\n%s", first.logs(), second.logs())
+	if !strings.Contains(first.Log(), "join: peer invite") || strings.Contains(second.Log(), "join:") {
+		t.Errorf("who can invite says:\n%s\nand who cannot:\n%s", first.Log(), second.Log())
 	}
 	secrets := secretsOf(t, ada, bob)
 	bob.ok("put", "greeting", "hello")
@@ -54,7 +54,7 @@ func TestClosedRing(t *testing.T) {
 	if code := second.signal(syscall.SIGINT); code != 0 {
 		t.Errorf("exit status %d", code)
 	}
-	before := second.logs()
+	before := second.Log()
 	second = bob.start("--name", "bob", "--log-level", "debug")
 	agreed(t, []*process{first, second})
 
@@ -84,7 +84,7 @@ func TestClosedRing(t *testing.T) {
 		secrets["the token that ends in "+end] = []byte(end)
 	}
 	checkNoSecret(t, secrets, map[string]string{
-		"ada's log": first.logs(), "bob's first run": before, "bob's log": second.logs(), "what commands printed": heard.text.String(),
+		"ada's log": first.Log(), "bob's first run": before, "bob's log": second.Log(), "what commands printed": heard.text.String(),
 	})
 }
 

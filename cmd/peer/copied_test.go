@@ -18,7 +18,7 @@ func TestCopiedHome(t *testing.T) {
 	peers := startPeers(t, "ada", "bob")
 	ada, bob := peers[0], peers[1]
 	if code := bob.signal(syscall.SIGTERM); code != 0 {
-		t.Fatalf("SIGTERM: exit %d\n%s", code, bob.logs())
+		t.Fatalf("SIGTERM: exit %d\n%s", code, bob.Log())
 	}
 	twin := &shell{t: t, home: filepath.Join(filepath.Dir(ada.home), "twin")}
 	if err := os.CopyFS(twin.home, os.DirFS(bob.home)); err != nil {

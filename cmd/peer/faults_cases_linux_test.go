@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/disk/disktest"
 )
@@ -33,10 +34,10 @@ var allFaults = []fault{
 	{name: "a used quota", quick: true, flags: []string{"--quota", "200KiB"}, check: "disk", says: "quota"},
 	{name: "a disk that went read-only", disk: 1800, act: func(s *sick) { s.disk.fail() }, check: "disk", says: "read-only"},
 	{name: "a damaged file", act: (*sick).damage, check: "disk", says: "damaged"},
-	{name: "a slow link", wired: true, act: func(s *sick) { s.wires.around(bert, wire{delay: 60 * time.Millisecond}) }, check: "link", says: "slow"},
-	{name: "a lossy link", wired: true, act: func(s *sick) { s.wires.around(bert, wire{loss: 0.1}) }, check: "link", says: "loses packets"},
-	{name: "a link that is cut one way", wired: true, act: func(s *sick) { s.wires.set(dora, bert, wire{loss: 1}) }, check: "peers", says: "network between"},
-	{name: "a host without network", wired: true, act: func(s *sick) { s.wires.around(bert, wire{loss: 1}) }, check: "peers", says: "machine is down"},
+	{name: "a slow link", wired: true, act: func(s *sick) { s.wires.Around(bert, netns.Wire{Delay: 60 * time.Millisecond}) }, check: "link", says: "slow"},
+	{name: "a lossy link", wired: true, act: func(s *sick) { s.wires.Around(bert, netns.Wire{Loss: 0.1}) }, check: "link", says: "loses packets"},
+	{name: "a link that is cut one way", wired: true, act: func(s *sick) { s.wires.Set(dora, bert, netns.Wire{Loss: 1}) }, check: "peers", says: "network between"},
+	{name: "a host without network", wired: true, act: func(s *sick) { s.wires.Around(bert, netns.Wire{Loss: 1}) }, check: "peers", says: "machine is down"},
 	{name: "a wrong clock", start: func(s *sick, sh *shell) {
 		// It jumps when the ring is there: who goes by such a clock from the start takes a new ring for an older one, and waits with votes.
 		sh.binary = rebuilt(s.t, "overlay/config.go", "c.now = time.Now", `began := time.Now()
@@ -75,13 +76,13 @@ var allFaults = []fault{
 // throttle limits the processor time of a peer to some percent of a core.
 func (s *sick) throttle(at, percent int) {
 	s.t.Helper()
-	group := fmt.Sprintf("/sys/fs/cgroup/cpu/chorus-%d", s.peers[at].cmd.Process.Pid)
+	group := fmt.Sprintf("/sys/fs/cgroup/cpu/chorus-%d", s.peers[at].Cmd.Process.Pid)
 	err := os.Mkdir(group, 0o755)
 	s.t.Cleanup(func() { // after the process has ended
-		s.peers[at].stop()
+		s.peers[at].Kill()
 		_ = os.Remove(group)
 	})
-	for _, set := range [][2]string{{"cpu.cfs_quota_us", fmt.Sprint(1000 * percent)}, {"cgroup.procs", fmt.Sprint(s.peers[at].cmd.Process.Pid)}} {
+	for _, set := range [][2]string{{"cpu.cfs_quota_us", fmt.Sprint(1000 * percent)}, {"cgroup.procs", fmt.Sprint(s.peers[at].Cmd.Process.Pid)}} {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(group, set[0]), []byte(set[1]), 0)
 		}
@@ -126,7 +127,7 @@ func (s *sick) damage() {
 		s.t.Log(disktest.Harm(s.t, rng, data))
 		p = p.start("--name", "bert")
 		s.peers[bert] = p
-		if strings.Contains(p.logs(), "damaged data set aside") {
+		if strings.Contains(p.Log(), "damaged data set aside") {
 			return
 		}
 	}

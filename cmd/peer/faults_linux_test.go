@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -33,7 +34,7 @@ var (
 type sick struct {
 	t     *testing.T
 	peers []*process
-	wires *wires // nil: the ring is on loopback
+	wires *netns.Wires // nil: the ring is on loopback
 	disk  *slowDisk
 }
 
@@ -238,14 +239,14 @@ func newSick(t *testing.T, f fault) *sick {
 	t.Helper()
 	s := &sick{t: t}
 	if f.wired {
-		s.wires = newWires(t, len(sickNames))
+		s.wires = netns.NewWires(t, len(sickNames))
 	}
 	dir, token := t.TempDir(), ""
 	shells, args := make([]*shell, len(sickNames)), make([][]string, len(sickNames))
 	for i, name := range sickNames {
 		shells[i], args[i] = &shell{t: t, home: filepath.Join(dir, name)}, []string{"--name", name}
 		if s.wires != nil {
-			shells[i].netns = s.wires.machines.prefix + fmt.Sprint("w", i)
+			shells[i].netns = s.wires.Host(i)
 		}
 	}
 	if f.disk > 0 {
@@ -306,7 +307,7 @@ func (s *sick) background(at int, args ...string) (stop func()) {
 
 // send sends a signal to a peer.
 func (s *sick) send(to int, sig syscall.Signal) {
-	if err := s.peers[to].cmd.Process.Signal(sig); err != nil {
+	if err := s.peers[to].Signal(sig); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -127,7 +127,7 @@ func TestHostileModules(t *testing.T) {
 // peakMiB returns the most memory that the peer had; 0 where the kernel does not tell.
 func (p *process) peakMiB() int {
 	p.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
 	if err != nil {
 		return 0
 	}
@@ -146,7 +146,7 @@ func (p *process) peakMiB() int {
 // sandboxes returns the processes that the peer runs modules in.
 func (p *process) sandboxes() (pids []int) {
 	p.t.Helper()
-	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.cmd.Process.Pid))
+	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.Cmd.Process.Pid))
 	if err != nil || len(tasks) == 0 {
 		p.t.Skip("the kernel does not list a process's children")
 	}

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -39,9 +40,8 @@ func buildAndRun(m *testing.M) int {
 	defer os.RemoveAll(dir)
 	scratch, binary = dir, *built
 	if binary == "" {
-		binary = filepath.Join(dir, "peer")
-		if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binary, ".").CombinedOutput(); err != nil {
-			fmt.Fprintf(os.Stderr, "build peer: %v\n%s", err, out)
+		if binary, err = proctest.Build(dir); err != nil {
+			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
 	}

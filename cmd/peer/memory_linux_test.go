@@ -39,7 +39,7 @@ func TestStartedPeerIsSmall(t *testing.T) {
 	s := newShell(t)
 	s.run("init")
 	p := s.start()
-	f, err := os.Open(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	f, err := os.Open(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -23,9 +24,9 @@ func TestBehindNAT(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
-	m := newMachines(t)
-	ada, bob := m.shell("ada", m.public("ada")), m.shell("bob", m.public("bob"))
-	cyd, dot := m.shell("cyd", m.office("cyd", 1, true)), m.shell("dot", m.office("dot", 2, true))
+	m := netns.NewNetwork(t)
+	ada, bob := shellAt(t, "ada", m.Public("ada")), shellAt(t, "bob", m.Public("bob"))
+	cyd, dot := shellAt(t, "cyd", m.Office("cyd", 1, true)), shellAt(t, "dot", m.Office("dot", 2, true))
 
 	ada.ok("init", "--ring", "choir")
 	first := ada.start("--name", "ada")
@@ -73,17 +74,17 @@ func TestBehindNAT(t *testing.T) {
 
 	// Who was invited from behind a router enters by way of a relay: a member by a token for one
 	// use, which the inviter alone redeems, and a guest.
-	eve := m.office("eve", 3, true)
+	eve := m.Office("eve", 3, true)
 	once := strings.TrimSpace(third.ok("invite", "--once"))
 	if len(once) > 640 {
 		t.Errorf("a token of %d characters", len(once))
 	}
-	pat := m.shell("pat", eve)
+	pat := shellAt(t, "pat", eve)
 	fifth := pat.start("--name", "pat", "--join", once)
 	agreed(t, []*process{first, second, third, fourth, fifth})
 	pat.ok("put", "songs/aria", "three voices")
-	m.shell("too late", eve).run("run", "--join", once).fails(client.CodeTokenUsed)
-	gus := m.shell("gus", eve)
+	shellAt(t, "too late", eve).run("run", "--join", once).fails(client.CodeTokenUsed)
+	gus := shellAt(t, "gus", eve)
 	gus.start("--name", "gus", "--join", strings.TrimSpace(third.ok("invite", "--role", "read")))
 	if got := gus.ok("get", "songs/aria"); got != "three voices" {
 		t.Errorf("a guest got %q", got)
@@ -94,8 +95,8 @@ func TestBehindNAT(t *testing.T) {
 	agreed(t, []*process{first, second, third, fourth})
 
 	// Relays are no way in for strangers, nor back in for who was put out.
-	m.shell("eve", eve).run("run", "--join", first.addr, "--timeout", "60s").fails(client.CodeNotInvited)
-	m.shell("eve", eve).run("run", "--join", circuitOf(t, third), "--timeout", "60s").fails(client.CodeNotInvited)
+	shellAt(t, "eve", eve).run("run", "--join", first.addr, "--timeout", "60s").fails(client.CodeNotInvited)
+	shellAt(t, "eve", eve).run("run", "--join", circuitOf(t, third), "--timeout", "60s").fails(client.CodeNotInvited)
 	fourth.doc(&status, "status")
 	ada.ok("revoke", status.ID)
 	agreed(t, []*process{first, second, third})
@@ -111,15 +112,15 @@ func TestHolePunching(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
-	m := newMachines(t)
-	ada := m.shell("ada", m.public("ada"))
+	m := netns.NewNetwork(t)
+	ada := shellAt(t, "ada", m.Public("ada"))
 	ada.ok("init", "--open", "--ring", "choir")
 	first := ada.start("--name", "ada")
-	second := m.shell("bob", m.office("bob", 1, false)).start("--name", "bob", "--join", first.addr)
+	second := shellAt(t, "bob", m.Office("bob", 1, false)).start("--name", "bob", "--join", first.addr)
 	if !strings.Contains(second.addr, "/p2p-circuit/") {
 		t.Errorf("bob is at %s", second.addr)
 	}
-	third := m.shell("cyd", m.office("cyd", 2, false)).start("--name", "cyd", "--join", second.addr)
+	third := shellAt(t, "cyd", m.Office("cyd", 2, false)).start("--name", "cyd", "--join", second.addr)
 	agreed(t, []*process{first, second, third})
 	waitRelayed(t, second)
 	waitRelayed(t, third)
@@ -128,8 +129,8 @@ func TestHolePunching(t *testing.T) {
 }
 
 // shell is one at a host.
-func (m *machines) shell(name, netns string) *shell {
-	return &shell{t: m.t, home: filepath.Join(m.homes, name), netns: netns}
+func shellAt(t *testing.T, name, host string) *shell {
+	return &shell{t: t, home: filepath.Join(t.TempDir(), name), netns: host}
 }
 
 // waitReach waits until a peer's doctor says so of how it is reached.

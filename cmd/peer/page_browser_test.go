@@ -307,7 +307,7 @@ func TestPageOfOddPeer(t *testing.T) {
 	if n := eval[int](b, `document.querySelectorAll('img').length`); n > 0 {
 		t.Errorf("the name became %d pictures", n)
 	}
-	_ = p.cmd.Process.Kill()
+	_ = p.Cmd.Process.Kill()
 	b.until(20*time.Second, `/no peer.*What is below is from \d+ s ago/.test(document.getElementById('age').innerText)`)
 	if _, said := b.heard(); len(said) > 0 {
 		t.Errorf("the page said %s", said)

@@ -24,11 +24,11 @@ func (p *process) metricsURL() string {
 func (p *process) printed(pattern *regexp.Regexp) (text string) {
 	p.t.Helper()
 	wait.Within(readyWithin).Holds(p.t, func() bool {
-		if m := pattern.FindStringSubmatch(p.logs()); m != nil {
+		if m := pattern.FindStringSubmatch(p.Log()); m != nil {
 			text = m[1]
 		}
 		return text != ""
-	}, func() string { return fmt.Sprintf("no %v:\n%s", pattern, p.logs()) })
+	}, func() string { return fmt.Sprintf("no %v:\n%s", pattern, p.Log()) })
 	return text
 }
 
@@ -74,7 +74,7 @@ func TestPausedProcess(t *testing.T) {
 	asleep := stopped.metric(overslept)
 
 	for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
-		if err := stopped.cmd.Process.Signal(sig); err != nil {
+		if err := stopped.Signal(sig); err != nil {
 			t.Fatal(err)
 		}
 		if sig == syscall.SIGSTOP {

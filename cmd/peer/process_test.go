@@ -1,36 +1,27 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // process is `peer run` in a process of its own.
 type process struct {
 	*shell
-	cmd   *exec.Cmd
-	addr  string // by which others join
-	ended chan struct{}
-
-	mu  sync.Mutex
-	log bytes.Buffer // standard error
+	*proctest.Process
+	addr string // by which others join
 }
-
-var readyLine = regexp.MustCompile(`^ready: peer (\S+) id (\S+) listening on ([^\s,]+)`)
 
 const readyWithin = time.Minute
 
@@ -48,79 +39,17 @@ func (s *shell) start(args ...string) *process {
 // launch is start for a command that runs a peer.
 func (s *shell) launch(cmd *exec.Cmd) *process {
 	s.t.Helper()
-	p := &process{shell: s, cmd: cmd, ended: make(chan struct{})}
-	stderr, err := p.cmd.StderrPipe()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if err := p.cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	ready := make(chan string, 1)
-	go p.watch(stderr, ready)
-	s.t.Cleanup(p.stop)
-	select {
-	case p.addr = <-ready:
-	case <-p.ended:
-		s.t.Fatalf("peer run ended before it was ready:\n%s", p.logs())
-	case <-time.After(readyWithin):
-		s.t.Fatalf("peer run was not ready within %v:\n%s", readyWithin, p.logs())
-	}
-	return p
-}
-
-// watch keeps what the process writes, and waits for it.
-func (p *process) watch(stderr io.Reader, ready chan<- string) {
-	defer close(p.ended)
-	lines := bufio.NewScanner(stderr)
-	for lines.Scan() {
-		p.mu.Lock()
-		p.log.WriteString(lines.Text() + "\n")
-		p.mu.Unlock()
-		if m := readyLine.FindStringSubmatch(lines.Text()); m != nil {
-			ready <- m[3]
-		}
-	}
-	_ = p.cmd.Wait() // its exit status is in ProcessState
-}
-
-func (p *process) logs() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.log.String()
+	p := proctest.Run(s.t, filepath.Base(s.home), cmd)
+	return &process{shell: s, Process: p, addr: p.Ready()}
 }
 
 // signal sends a signal and returns the exit status, -1 after a kill.
 func (p *process) signal(sig os.Signal) int {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(sig); err != nil {
+	if err := p.Signal(sig); err != nil {
 		p.t.Fatal(err)
 	}
-	return p.wait()
-}
-
-// wait returns the exit status once the process has ended, which takes 10 s at
-// the most.
-func (p *process) wait() int {
-	p.t.Helper()
-	select {
-	case <-p.ended:
-	case <-time.After(patience):
-		p.t.Fatalf("peer run did not end:\n%s", p.logs())
-	}
-	return p.cmd.ProcessState.ExitCode()
-}
-
-func (p *process) stop() {
-	select {
-	case <-p.ended:
-	default:
-		_ = p.cmd.Process.Kill()
-		<-p.ended
-	}
-	if p.t.Failed() {
-		p.t.Logf("%s wrote:\n%s", filepath.Base(p.home), p.logs())
-	}
+	return p.Wait()
 }
 
 // startPeers starts peers with the names, each in a home of its own, as one
@@ -133,20 +62,14 @@ func startPeers(t *testing.T, names ...string) []*process {
 // startPeersWith is startPeers with further flags for each.
 func startPeersWith(t *testing.T, flags []string, names ...string) []*process {
 	t.Helper()
-	dir := t.TempDir()
+	ring := proctest.Start(t, len(names), proctest.Config{Binary: binary, Names: names, Init: []string{"--open", "--ring", "choir"}, Flags: flags})
 	var peers []*process
-	for i, name := range names {
-		s := &shell{t: t, home: filepath.Join(dir, name)}
-		if i == 0 {
-			s.ok("init", "--open", "--ring", "choir")
-			peers = append(peers, s.start(append(flags, "--name", name)...))
-			continue
-		}
-		peers = append(peers, s.start(append(flags, "--name", name, "--join", peers[0].addr)...))
+	for _, p := range ring.Peers {
+		peers = append(peers, &process{shell: &shell{t: t, home: p.Home}, Process: p.Process, addr: p.Addr})
 	}
 	agreed(t, peers)
 	if len(peers) > 2 {
-		peers[0].ok("wait", "--timeout", "5m") // from then on any one of them may die
+		ring.Settle()
 	}
 	return peers
 }

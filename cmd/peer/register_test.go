@@ -137,7 +137,7 @@ func TestRegistersOfProcesses(t *testing.T) {
 		next := peers[(i+1)%len(peers)]
 		for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
 			for _, q := range []*process{p, next} {
-				if err := q.cmd.Process.Signal(sig); err != nil {
+				if err := q.Signal(sig); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -35,7 +35,7 @@ func TestRingOfOne(t *testing.T) {
 
 	s.run("leave").fails(client.CodeLastPeer)
 	if code := p.signal(syscall.SIGTERM); code != 0 {
-		t.Errorf("SIGTERM: exit %d\n%s", code, p.logs())
+		t.Errorf("SIGTERM: exit %d\n%s", code, p.Log())
 	}
 	s.run("status").fails(client.CodeNoPeer)
 
@@ -370,8 +370,8 @@ func TestWalkThrough(t *testing.T) {
 	}
 
 	dot.ok("leave")
-	if code := dot.wait(); code != 0 {
-		t.Errorf("a peer that left: exit %d\n%s", code, dot.logs())
+	if code := dot.Wait(); code != 0 {
+		t.Errorf("a peer that left: exit %d\n%s", code, dot.Log())
 	}
 	dot.run("run").fails(client.CodeNoRing, `has left ring "choir"`, "--join")
 	agreed(t, []*process{ada, bob, cyd})
@@ -408,9 +408,9 @@ func testQuorumLost(t *testing.T, alone *process, others ...*process) {
 	wait.Holds(t, func() bool { return strings.Count(alone.ok("ring"), "  gone for ") == len(others) }, func() string { return alone.ok("ring") })
 	alone.run("ping", "bob").fails(client.CodeNoAnswer, "ping bob: ", "gone from the ring since ", "peer forget ")
 	// A call that waits when its peer stops is told so.
-	alone.during(func(*exec.Cmd) { _ = alone.cmd.Process.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)
-	if code := alone.wait(); code != 0 {
-		t.Errorf("SIGTERM: exit %d\n%s", code, alone.logs())
+	alone.during(func(*exec.Cmd) { _ = alone.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)
+	if code := alone.Wait(); code != 0 {
+		t.Errorf("SIGTERM: exit %d\n%s", code, alone.Log())
 	}
 }
 

@@ -40,11 +40,11 @@ func TestRunEtcd(t *testing.T) {
 	p := s.start("--etcd", "app=:0", "--etcd-token", token)
 	addr := ""
 	wait.Within(readyWithin).Holds(t, func() bool {
-		if m := etcdLine.FindStringSubmatch(p.logs()); m != nil {
+		if m := etcdLine.FindStringSubmatch(p.Log()); m != nil {
 			addr = m[1]
 		}
 		return addr != ""
-	}, func() string { return "no address for clients of etcd:\n" + p.logs() })
+	}, func() string { return "no address for clients of etcd:\n" + p.Log() })
 	put := func(key, token string) string {
 		r, err := http.NewRequest(http.MethodPost, "http://"+addr+"/v3/kv/put", strings.NewReader(`{"key": "`+key+`", "value": "YmFy"}`))
 		if err != nil {

@@ -73,13 +73,13 @@ func TestRunHTTP(t *testing.T) {
 			t.Errorf("%q: read %d, write %d, want %d", shown, read, write, want)
 		}
 	}
-	if strings.Contains(p.logs(), token) {
+	if strings.Contains(p.Log(), token) {
 		t.Error("the token is in the log")
 	}
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	<-p.ended
+	<-p.Ended()
 	if _, err := os.Lstat(socket); !os.IsNotExist(err) {
 		t.Errorf("the socket stays: %v", err)
 	}

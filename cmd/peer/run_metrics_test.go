@@ -94,7 +94,7 @@ func TestRunMetricsToken(t *testing.T) {
 			t.Errorf("%q: status %d, want %d", shown, resp.StatusCode, want)
 		}
 	}
-	if strings.Contains(p.logs(), token) {
+	if strings.Contains(p.Log(), token) {
 		t.Error("the token is in the log")
 	}
 }

@@ -27,11 +27,11 @@ func TestRunZooKeeper(t *testing.T) {
 	p := s.start("--zookeeper", "app=:0")
 	addr := ""
 	wait.Within(readyWithin).Holds(t, func() bool {
-		if m := zookeeperLine.FindStringSubmatch(p.logs()); m != nil {
+		if m := zookeeperLine.FindStringSubmatch(p.Log()); m != nil {
 			addr = m[1]
 		}
 		return addr != ""
-	}, func() string { return "no address for clients of ZooKeeper:\n" + p.logs() })
+	}, func() string { return "no address for clients of ZooKeeper:\n" + p.Log() })
 	s.ok("ns", "set", "app", "--class", "ordered")
 	c, _, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogInfo(false))
 	if err != nil {

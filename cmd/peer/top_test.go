@@ -41,11 +41,11 @@ func TestTop(t *testing.T) {
 		t.Errorf("where the time went:\n%s", out)
 	}
 	peers[0].run("times", "carl").fails(client.CodeNotFound, "carl")
-	if err := peers[1].cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := peers[1].Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	out = peers[0].ok("top")
-	if err := peers[1].cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := peers[1].Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	if strings.Contains(out, "bert") && !strings.Contains(out, "no answer") { // the ring may have dropped it by now

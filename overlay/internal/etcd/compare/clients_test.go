@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chorus-net/chorus/overlay/internal/etcd/processes"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
 
 // etcd's own clients work at each peer, while another one is killed and a new one joins.
@@ -27,7 +27,7 @@ func TestClients(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
-	binary, err := processes.Build(ctx, dir)
+	binary, err := proctest.Build(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,29 +35,30 @@ func TestClients(t *testing.T) {
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", etcdctl, "go.etcd.io/etcd/etcdctl/v3").CombinedOutput(); err != nil {
 		t.Fatalf("build etcdctl: %v\n%s", err, out)
 	}
-	ring, err := processes.Start(ctx, binary, dir, "app", 3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ring.Close()
+	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Dir: dir, Init: []string{"--open"}, Serve: "etcd"})
+	ring.Settle()
 	t.Run("make-mirror", func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 		defer cancel()
 		theirs := startEtcd(t).others[0]
-		mirror(ctx, t, etcdctl, "here/", theirs, ring.Peers[1].Addr)
-		mirror(ctx, t, etcdctl, "back/", ring.Peers[2].Addr, theirs)
+		mirror(ctx, t, etcdctl, "here/", theirs, ring.Peers[1].ClientAddr)
+		mirror(ctx, t, etcdctl, "back/", ring.Peers[2].ClientAddr, theirs)
 	})
 	for i := range 3 {
 		t.Run(fmt.Sprint("peer", i), func(t *testing.T) {
 			at := ring.Peers[i]
-			c := &clients{dir: fmt.Sprintf("round%d/", i), etcdctl: etcdctl, addr: at.Addr}
-			if c.Client, err = clientv3.New(clientv3.Config{Endpoints: []string{at.Addr}}); err != nil {
+			c := &clients{dir: fmt.Sprintf("round%d/", i), etcdctl: etcdctl, addr: at.ClientAddr}
+			if c.Client, err = clientv3.New(clientv3.Config{Endpoints: []string{at.ClientAddr}}); err != nil {
 				t.Fatal(err)
 			}
 			defer c.Close()
 			killed := ring.Peers[(i+1)%3]
 			moved := make(chan error, 1)
-			go func() { moved <- errors.Join(killed.Kill(), add(ctx, ring), killed.Start(ctx)) }()
+			go func() {
+				killed.Kill()
+				_, err := ring.Add()
+				moved <- errors.Join(err, killed.Start())
+			}()
 			// They go on at least until the ring has come through that.
 			for rounds := 1; ; rounds++ {
 				if err := c.all(ctx, rounds); err != nil {
@@ -79,11 +80,6 @@ func TestClients(t *testing.T) {
 			}
 		})
 	}
-}
-
-func add(ctx context.Context, r *processes.Ring) error {
-	_, err := r.Add(ctx)
-	return err
 }
 
 // clients are those of etcd, at one peer.

@@ -24,7 +24,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"github.com/chorus-net/chorus/overlay/internal/etcd/processes"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
 
 var failover = flag.Int("failover", 0, "measure in so many rounds how long puts fail when a leader is lost; 0: do not")
@@ -82,7 +82,7 @@ func TestFailover(t *testing.T) {
 	if *failover == 0 {
 		t.Skip("make bench-failover measures")
 	}
-	binary, err := processes.Build(t.Context(), t.TempDir())
+	binary, err := proctest.Build(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,32 +219,29 @@ func startEtcd(t *testing.T) (c cluster) {
 
 // startChorus starts three peers, each a process, with an ordered namespace.
 func startChorus(t *testing.T, binary string) (c cluster) {
-	ring, err := processes.Start(t.Context(), binary, t.TempDir(), "app", 3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ring.Close() })
+	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Init: []string{"--open"}, Serve: "etcd"})
+	ring.Settle()
 	var receipt struct{ Acks []struct{ Peer string } } // the leader comes first
-	out, err := ring.Peers[0].Run(t.Context(), "put", "app/first", "", "-o", "json")
+	out, err := ring.Peers[0].Run("put", "app/first", "", "-o", "json")
 	if err := errors.Join(err, json.Unmarshal([]byte(out), &receipt)); err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range ring.Peers {
 		var status struct{ ID string }
-		out, err := p.Run(t.Context(), "status", "-o", "json")
+		out, err := p.Run("status", "-o", "json")
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &status)); err != nil {
 			t.Fatal(err)
 		}
 		if status.ID != receipt.Acks[0].Peer {
-			c.others = append(c.others, p.Addr)
+			c.others = append(c.others, p.ClientAddr)
 			continue
 		}
 		c.signal = p.Signal
 		c.leave = func() error {
-			if _, err := ring.Add(t.Context()); err != nil {
+			if _, err := ring.Add(); err != nil {
 				return err
 			}
-			_, err := p.Run(t.Context(), "leave")
+			_, err := p.Run("leave")
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/tests/v3/robustness/model"
 
 	"github.com/chorus-net/chorus/bootstrap"
-	"github.com/chorus-net/chorus/overlay/internal/etcd/processes"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/overlay/internal/ordered"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -22,7 +22,7 @@ import (
 const shards = 256
 
 // requests returns what the namespace was asked to do, in the order of its log. The peers have ended.
-func requests(ctx context.Context, ring *processes.Ring) ([]model.EtcdRequest, error) {
+func requests(ctx context.Context, ring *proctest.Ring) ([]model.EtcdRequest, error) {
 	id := store.OrderedShard(store.Route("", namespace), store.OrderedBank, shards)
 	var longest []raftlog.Entry
 	for _, p := range ring.Peers {

@@ -21,18 +21,18 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
-	"github.com/chorus-net/chorus/overlay/internal/etcd/processes"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
 
 var kills = flag.Int("kills", 5, "kill so many peers in each run; the more, the fewer requests a second, since the log has to keep all")
 
-const namespace = "app"
+const namespace = proctest.Namespace
 
 // What clients have seen while peers were killed is what a single etcd might have answered, and no watch missed anything.
 func TestRobustness(t *testing.T) {
 	// A peer that has been killed answers again after some seconds; etcd's tests allow its members 200 ms.
 	traffic.RequestTimeout = time.Second
-	binary, err := processes.Build(t.Context(), t.TempDir())
+	binary, err := proctest.Build(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,11 +62,8 @@ func run(t *testing.T, binary string, load traffic.Traffic, profile traffic.Prof
 	if err != nil {
 		t.Fatal(err)
 	}
-	ring, err := processes.Start(ctx, binary, dir, namespace, 3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ring.Close()
+	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Dir: dir, Init: []string{"--open"}, Serve: "etcd"})
+	ring.Settle()
 	lg := zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel))
 	history, err := report.NewTestReport(lg, filepath.Join(dir, "report"), nil, &report.TrafficDetail{ExpectUniqueRevision: load.ExpectUniqueRevision()})
 	if err != nil {
@@ -85,7 +82,7 @@ func run(t *testing.T, binary string, load traffic.Traffic, profile traffic.Prof
 
 	cluster := &e2e.EtcdProcessCluster{}
 	for _, p := range ring.Peers {
-		cluster.Procs = append(cluster.Procs, server{addr: p.Addr})
+		cluster.Procs = append(cluster.Procs, server{addr: p.ClientAddr})
 	}
 	clients := client.NewSet(identity.NewIDProvider(), time.Now())
 	defer clients.Close()
@@ -102,9 +99,7 @@ func run(t *testing.T, binary string, load traffic.Traffic, profile traffic.Prof
 	}()
 	seen := traffic.SimulateTraffic(ctx, t, lg, cluster, profile, load, injected, clients)
 	history.SetClientReports(seen)
-	if err := ring.Close(); err != nil {
-		t.Fatal(err)
-	}
+	ring.Kill()
 	log, err := requests(ctx, ring)
 	if err != nil {
 		t.Fatal(err)
@@ -141,14 +136,12 @@ type server struct {
 func (s server) EndpointsGRPC() []string { return []string{s.addr} }
 
 // killSome kills one peer after the other, and starts each again before the next.
-func killSome(ctx context.Context, ring *processes.Ring) error {
+func killSome(ctx context.Context, ring *proctest.Ring) error {
 	for range *kills {
 		p := ring.Peers[rand.IntN(len(ring.Peers))]
-		if err := p.Kill(); err != nil {
-			return err
-		}
+		p.Kill()
 		pause(ctx, 0, 2*time.Second)
-		if err := p.Start(ctx); err != nil {
+		if err := p.Start(); err != nil {
 			return fmt.Errorf("start it again: %w", err)
 		}
 		pause(ctx, time.Second, 3*time.Second)

@@ -8,34 +8,35 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Locks, leadership and sessions hold, whichever peers die and join meanwhile.
 func TestRecipes(t *testing.T) {
 	need(t, "default-jdk-headless", "libzookeeper-java", "libcurator-recipes-java", "python3-kazoo")
 	const first = 3
-	r := newRing(t, 2*first)
-	r.begin(first)
-	r.settled(r.peers[0])
-	all := r.addrs(r.peers...)
+	r := startRing(t, first)
+	r.Settle()
+	for range first {
+		r.Prepare()
+	}
+	all := strings.Join(r.ClientAddrs(), ",")
 	const clients = "6"
 	competitors := []*competitor{
 		compete(t, "Curator", java(t, "CuratorRecipes", all, clients)),
 		compete(t, "kazoo", exec.Command(python, filepath.Join("clients", "kazoo_recipes.py"), all, clients)),
 	}
 	for _, c := range competitors {
-		c.log.await(t, "ready")
+		c.log.Await("ready")
 	}
-	for i, victim := range r.peers[:first] {
-		next := r.peers[first+i]
-		t.Logf("the peer at %s dies, and one at %s joins", victim.addr, next.addr)
-		if err := victim.cmd.Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		<-victim.log.ended
-		r.start(next, r.peers[first+i-1])
-		r.settled(next)
+	for i, victim := range r.Peers[:first] {
+		next := r.Peers[first+i]
+		t.Logf("the peer at %s dies, and one at %s joins", victim.ClientAddr, next.ClientAddr)
+		victim.Kill()
+		wait.NoError(t, r.Join(next))
+		r.Settle()
 	}
 	for _, c := range competitors {
 		c.end(t)
@@ -44,9 +45,9 @@ func TestRecipes(t *testing.T) {
 
 // competitor is a process whose clients compete until its input ends.
 type competitor struct {
-	cmd   *exec.Cmd
+	name  string
 	input io.Closer
-	log   *lines
+	log   *proctest.Process
 }
 
 func compete(t *testing.T, name string, cmd *exec.Cmd) *competitor {
@@ -55,31 +56,25 @@ func compete(t *testing.T, name string, cmd *exec.Cmd) *competitor {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &competitor{cmd, input, run(t, name, cmd)}
+	return &competitor{name, input, proctest.Run(t, name, cmd)}
 }
 
 func (c *competitor) end(t *testing.T) {
 	t.Helper()
 	c.input.Close()
-	select {
-	case <-c.log.ended:
-	case <-time.After(bound):
-		t.Fatalf("%s does not end", c.log.name)
-	}
-	if !c.cmd.ProcessState.Success() {
-		t.Errorf("%s: %v", c.log.name, c.cmd.ProcessState)
+	if status := c.log.Wait(); status != 0 {
+		t.Errorf("%s: exit %d", c.name, status)
 		return
 	}
-	t.Logf("%s: %s", c.log.name, strings.TrimSpace(c.log.String()))
+	t.Logf("%s: %s", c.name, strings.TrimSpace(c.log.Log()))
 }
 
 // The tests of kazoo itself pass, but for those that want what we refuse, or stop servers.
 func TestKazoo(t *testing.T) {
 	need(t, "python3-kazoo", "python3-pytest", "python3-mock", "python3-objgraph")
-	r := newRing(t, 3)
-	r.begin(3)
+	r := startRing(t, 3)
 	args := []string{
-		filepath.Join("clients", "kazoo_suite.py"), r.addrs(r.peers...),
+		filepath.Join("clients", "kazoo_suite.py"), strings.Join(r.ClientAddrs(), ","),
 		"test_barrier", "test_cache", "test_client", "test_connection", "test_counter", "test_election", "test_lease", "test_lock",
 		"test_partitioner", "test_party", "test_queue", "test_watchers",
 		"-TestReconfig", "-TestReadOnlyMode", // peers join and leave by themselves, and none serves alone
@@ -126,15 +121,14 @@ var commands = []struct{ line, want string }{
 // ZooKeeper's own command line has at every peer what it has at a server of ZooKeeper.
 func TestCommandLine(t *testing.T) {
 	need(t, "zookeeper", "libzookeeper-java", "default-jdk-headless")
-	r := newRing(t, 3)
-	r.begin(3)
+	r := startRing(t, 3)
 	input := ""
 	for _, c := range commands {
 		input += c.line + "\n"
 	}
 	addrs := []string{startZooKeeper(t)}
-	for _, p := range r.peers {
-		addrs = append(addrs, p.addr)
+	for _, p := range r.Peers {
+		addrs = append(addrs, p.ClientAddr)
 	}
 	var first string
 	for _, addr := range addrs {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // The requests, by their numbers in the protocol.
@@ -158,7 +160,7 @@ func (r *reader) show(to *strings.Builder, parts string) {
 		case 'S':
 			created, modified := r.server.change(r.long()), r.server.change(r.long())
 			born, set := r.long(), r.long()
-			if now := time.Now().UnixMilli(); born > set || set > now || born < now-int64(bound/time.Millisecond) {
+			if now := time.Now().UnixMilli(); born > set || set > now || born < now-int64(wait.Patience/time.Millisecond) {
 				fmt.Fprintf(to, " created at %d, set at %d, now is %d", born, set, now)
 			}
 			fmt.Fprintf(to, "\n  created by %s, modified by %s, version %d, cversion %d, aversion %d, owner %s, %d bytes, %d children",

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
 
 var (
@@ -45,14 +47,17 @@ func (s *system) used() (sum time.Duration) {
 // startEnsemble runs three servers of ZooKeeper that sync each write, as they do unless told otherwise.
 func startEnsemble(t *testing.T) *system {
 	t.Helper()
-	ports := freePorts(t, 9)
+	var ports []string
+	for range 9 {
+		ports = append(ports, proctest.FreeAddr(t))
+	}
 	members := ""
 	for i := range 3 {
 		_, election, _ := strings.Cut(ports[6+i], ":")
 		members += fmt.Sprintf("server.%d=%s:%s\n", i+1, ports[3+i], election)
 	}
 	s := &system{name: "ZooKeeper", addrs: ports[:3]}
-	var logs []*lines
+	var logs []*proctest.Process
 	for i, addr := range ports[:3] {
 		dir := t.TempDir()
 		_, port, _ := strings.Cut(addr, ":")
@@ -66,7 +71,7 @@ func startEnsemble(t *testing.T) *system {
 		}
 		cmd := exec.Command("java", "-cp", jars+"/zookeeper.jar", "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 		s.servers = append(s.servers, cmd)
-		logs = append(logs, run(t, "ZooKeeper at "+addr, cmd))
+		logs = append(logs, proctest.Run(t, "ZooKeeper at "+addr, cmd))
 	}
 	for i, addr := range ports[:3] {
 		listening(t, addr, logs[i])
@@ -81,12 +86,11 @@ func TestSpeed(t *testing.T) {
 	if *rounds == 0 {
 		t.Skip("run by make bench-zookeeper")
 	}
-	r := newRing(t, 3)
-	r.begin(3)
-	r.settled(r.peers[0])
+	r := startRing(t, 3)
+	r.Settle()
 	chorus := &system{name: "Chorus"}
-	for _, p := range r.peers {
-		chorus.addrs, chorus.servers = append(chorus.addrs, p.addr), append(chorus.servers, p.cmd)
+	for _, p := range r.Peers {
+		chorus.addrs, chorus.servers = append(chorus.addrs, p.ClientAddr), append(chorus.servers, p.Cmd)
 	}
 	systems := []*system{startEnsemble(t), chorus}
 
@@ -121,12 +125,12 @@ func (s *system) measure(t *testing.T, load *exec.Cmd, round int, op string, cal
 	t.Helper()
 	args := append(slices.Clone(load.Args), s.addrs[round%len(s.addrs)], op, fmt.Sprint(callers), fmt.Sprint(duration.Milliseconds()))
 	cmd := exec.Command(args[0], args[1:]...)
-	log := run(t, "Load", cmd)
-	log.await(t, "begins")
+	log := proctest.Run(t, "Load", cmd)
+	log.Await("begins")
 	before := s.used()
-	line := log.await(t, "calls ")
+	line := log.Await("calls ")
 	used := s.used() - before
-	<-log.ended
+	<-log.Ended()
 	var calls int
 	if _, err := fmt.Sscanf(line, "calls %d", &calls); err != nil || calls == 0 {
 		t.Fatalf("%s: %q, %v", s.name, line, err)

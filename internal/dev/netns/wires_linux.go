@@ -1,4 +1,4 @@
-package main
+package netns
 
 import (
 	encoding "encoding/binary"
@@ -12,38 +12,42 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wires is a network of hosts, each in a namespace of its own. This process carries the packets between them, so a test can delay,
+// Wires is a network of hosts, each in a namespace of its own. This process carries the packets between them, so a test can delay,
 // drop and cut them without netem in the kernel.
-type wires struct {
-	machines *machines
-	hosts    []*os.File // the TUN device of host i, whose address is 10.77.0.(i+1)
+type Wires struct {
+	network *Network
+	hosts   []*os.File // the TUN device of host i
 
 	mu    sync.Mutex
-	rules map[[2]int]wire // by source and destination
+	rules map[[2]int]Wire // by source and destination
 	ways  map[[2]int]chan packet
 }
 
-// wire says what becomes of the packets on one way.
-type wire struct {
-	delay time.Duration
-	loss  float64 // share of the packets that are dropped; 1 cuts the way
+// Wire says what becomes of the packets on one way. The zero value lets them pass at once.
+type Wire struct {
+	Delay time.Duration
+	Loss  float64 // share of the packets that are dropped; 1 cuts the way
+	Rate  int     // bytes a second; 0: no limit
 }
+
+// maxQueue is how long a packet may wait for a way with a Rate. A packet that would wait longer is dropped.
+const maxQueue = 200 * time.Millisecond
 
 type packet struct {
 	due  time.Time
 	data []byte
 }
 
-// newWires makes n hosts in one subnet. It skips the test where this machine does not allow it.
-func newWires(t *testing.T, n int) *wires {
+// NewWires makes n hosts in one subnet. It skips the test where this machine does not allow it.
+func NewWires(t *testing.T, n int) *Wires {
 	t.Helper()
-	w := &wires{machines: newMachines(t), rules: make(map[[2]int]wire), ways: make(map[[2]int]chan packet)}
+	w := &Wires{network: NewNetwork(t), rules: make(map[[2]int]Wire), ways: make(map[[2]int]chan packet)}
 	var carriers sync.WaitGroup
 	done := make(chan struct{})
 	for i := range n {
-		ns := w.machines.add(fmt.Sprint("w", i))
+		ns := w.network.Add(fmt.Sprint("w", i))
 		var tun *os.File
-		err := within(ns, func() (err error) {
+		err := Within(ns, func() (err error) {
 			tun, err = openTUN("wire0")
 			return err
 		})
@@ -51,8 +55,8 @@ func newWires(t *testing.T, n int) *wires {
 			t.Skipf("this machine allows no TUN devices: %v", err)
 		}
 		w.hosts = append(w.hosts, tun)
-		w.machines.must("-n", ns, "addr", "add", fmt.Sprintf("10.77.0.%d/24", i+1), "dev", "wire0")
-		w.machines.must("-n", ns, "link", "set", "wire0", "up", "mtu", "1500")
+		w.network.IP("-n", ns, "addr", "add", w.Addr(i)+"/24", "dev", "wire0")
+		w.network.IP("-n", ns, "link", "set", "wire0", "up", "mtu", "1500")
 	}
 	for from := range n {
 		for to := range n {
@@ -72,6 +76,12 @@ func newWires(t *testing.T, n int) *wires {
 	return w
 }
 
+// Host returns the name of the namespace of host i.
+func (w *Wires) Host(i int) string { return w.network.prefix + fmt.Sprint("w", i) }
+
+// Addr returns the IP address of host i.
+func (w *Wires) Addr(i int) string { return fmt.Sprint("10.77.0.", i+1) }
+
 // openTUN makes a TUN device in the namespace of this thread.
 func openTUN(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
@@ -90,7 +100,9 @@ func openTUN(name string) (*os.File, error) {
 }
 
 // sort puts what a host sends on the way to its destination.
-func (w *wires) sort(from int) {
+func (w *Wires) sort(from int) {
+	random := rand.New(rand.NewPCG(uint64(from), 0))
+	free := make(map[[2]int]time.Time) // when a way with a Rate has sent all its packets
 	buf := make([]byte, 1<<16)
 	for {
 		n, err := w.hosts[from].Read(buf)
@@ -104,18 +116,27 @@ func (w *wires) sort(from int) {
 		w.mu.Lock()
 		rule := w.rules[way]
 		w.mu.Unlock()
-		if rule.loss > 0 && rand.Float64() < rule.loss {
+		if rule.Loss > 0 && random.Float64() < rule.Loss {
 			continue
 		}
+		sent := time.Now()
+		if rule.Rate > 0 {
+			queue := max(free[way].Sub(sent), 0)
+			if queue > maxQueue {
+				continue
+			}
+			sent = sent.Add(queue + time.Duration(n)*time.Second/time.Duration(rule.Rate))
+			free[way] = sent
+		}
 		select {
-		case w.ways[way] <- packet{time.Now().Add(rule.delay), append([]byte(nil), buf[:n]...)}:
+		case w.ways[way] <- packet{sent.Add(rule.Delay), append([]byte(nil), buf[:n]...)}:
 		default: // full, as a router's queue may be; or there is no such host
 		}
 	}
 }
 
 // carry delivers the packets of one way in their order.
-func (w *wires) carry(way chan packet, to *os.File, done chan struct{}) {
+func (w *Wires) carry(way chan packet, to *os.File, done chan struct{}) {
 	for {
 		select {
 		case p := <-way:
@@ -135,17 +156,17 @@ func (w *wires) carry(way chan packet, to *os.File, done chan struct{}) {
 	}
 }
 
-// set makes a rule for the packets from one host to another.
-func (w *wires) set(from, to int, rule wire) {
+// Set makes a rule for the packets from one host to another.
+func (w *Wires) Set(from, to int, rule Wire) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.rules[[2]int{from, to}] = rule
 }
 
-// around makes a rule for all packets from and to a host.
-func (w *wires) around(host int, rule wire) {
+// Around makes a rule for all packets from and to a host.
+func (w *Wires) Around(host int, rule Wire) {
 	for i := range w.hosts {
-		w.set(i, host, rule)
-		w.set(host, i, rule)
+		w.Set(i, host, rule)
+		w.Set(host, i, rule)
 	}
 }

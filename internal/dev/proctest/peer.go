@@ -1,0 +1,85 @@
+package proctest
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Peer is a member of a Ring. Its fields may be changed between starts.
+type Peer struct {
+	*Process // of the last start; nil before the first
+
+	Name, Home string
+	Binary     string
+	Listen     string   // the multiaddr at which it listens for peers
+	Flags      []string // further flags of `peer run`
+	Netns      string   // the network namespace in which it runs; empty: that of the test
+	Addr       string   // the multiaddr by which others join an open ring; Start sets it
+	ClientAddr string   // host:port for the clients of Config.Serve
+
+	t testing.TB
+}
+
+// Start runs `peer run` with the peer's flags and the given ones, and returns when the peer is ready.
+func (p *Peer) Start(flags ...string) error {
+	cmd := p.Command(slices.Concat([]string{"run", "--name", p.Name, "--listen", p.Listen}, p.Flags, flags)...)
+	process, err := start(p.t, p.Name, cmd)
+	if err != nil {
+		return err
+	}
+	p.Process = process
+	p.Addr, err = process.await(readyLine)
+	return err
+}
+
+// Command returns a command of the program for the peer's home. It has none of the test's PEER_ variables.
+func (p *Peer) Command(args ...string) *exec.Cmd {
+	args = append([]string{p.Binary}, args...)
+	if p.Netns != "" {
+		args = append([]string{"ip", "netns", "exec", p.Netns}, args...)
+	}
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = []string{"PEER_HOME=" + p.Home, "HOME=" + filepath.Dir(p.Home), "TMPDIR=" + os.TempDir(), "PATH=" + os.Getenv("PATH")}
+	return cmd
+}
+
+// Run runs a command to its end, and returns its standard output. If the command fails, the error is a *Failure.
+func (p *Peer) Run(args ...string) (string, error) {
+	var out, stderr bytes.Buffer
+	cmd := p.Command(args...)
+	cmd.Stdout, cmd.Stderr = &out, &stderr
+	err := cmd.Run()
+	if err != nil && cmd.ProcessState != nil {
+		err = &Failure{Line: fmt.Sprintf("peer %s at %s", strings.Join(args, " "), p.Name), Status: cmd.ProcessState.ExitCode(), Stderr: stderr.String()}
+	}
+	return out.String(), err
+}
+
+// Must is Run for a command that has to succeed.
+func (p *Peer) Must(args ...string) string {
+	p.t.Helper()
+	out, err := p.Run(args...)
+	if err != nil {
+		p.t.Fatalf("%v%s", err, out)
+	}
+	return out
+}
+
+// Failure is a command that ended with an exit status other than 0.
+type Failure struct {
+	Line   string // the command, and the peer at which it ran
+	Status int
+	Stderr string
+}
+
+// Error implements error.
+func (f *Failure) Error() string { return fmt.Sprintf("%s: exit %d\n%s", f.Line, f.Status, f.Stderr) }
+
+// Timeout reports whether the command gave up at its --timeout.
+func (f *Failure) Timeout() bool { return strings.Contains(f.Stderr, "error timeout:") }

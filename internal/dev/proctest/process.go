@@ -1,0 +1,143 @@
+package proctest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
+)
+
+// Process is a program that a test has started.
+type Process struct {
+	Cmd *exec.Cmd
+
+	t     testing.TB
+	name  string
+	ended chan struct{}
+	log   output
+}
+
+// Run starts a command, and keeps what it writes to standard error. It keeps standard output too, unless cmd sends that elsewhere.
+// Messages call the process by name.
+func Run(t testing.TB, name string, cmd *exec.Cmd) *Process {
+	t.Helper()
+	p, err := start(t, name, cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func start(t testing.TB, name string, cmd *exec.Cmd) (*Process, error) {
+	p := &Process{Cmd: cmd, t: t, name: name, ended: make(chan struct{})}
+	cmd.Stderr = &p.log
+	if cmd.Stdout == nil {
+		cmd.Stdout = &p.log
+	}
+	cmd.WaitDelay = 5 * time.Second // a child of the process may keep its output open
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start %s: %w", name, err)
+	}
+	go func() {
+		_ = cmd.Wait() // the exit status is in ProcessState
+		close(p.ended)
+	}()
+	t.Cleanup(func() {
+		p.Kill()
+		if t.Failed() {
+			t.Logf("%s wrote:\n%s", name, p.Log())
+		}
+	})
+	return p, nil
+}
+
+// Log returns what the process has written so far.
+func (p *Process) Log() string { return p.log.String() }
+
+// Ended is closed when the process has ended.
+func (p *Process) Ended() <-chan struct{} { return p.ended }
+
+// Running reports whether the process has not ended yet.
+func (p *Process) Running() bool {
+	select {
+	case <-p.ended:
+		return false
+	default:
+		return true
+	}
+}
+
+// Signal sends a signal to the process.
+func (p *Process) Signal(s os.Signal) error { return p.Cmd.Process.Signal(s) }
+
+// Kill ends the process at once, if it runs, and returns when it has ended. Any goroutine may call it.
+func (p *Process) Kill() {
+	_ = p.Cmd.Process.Kill() // it may have ended
+	<-p.ended
+}
+
+// Wait returns the exit status when the process has ended. The status is -1 if a signal killed it.
+func (p *Process) Wait() int {
+	p.t.Helper()
+	wait.Receive(p.t, p.name+" ends", p.ended)
+	return p.Cmd.ProcessState.ExitCode()
+}
+
+// Await returns the first line of the process that begins with prefix, when it has been written.
+func (p *Process) Await(prefix string) string {
+	p.t.Helper()
+	line, err := p.await(regexp.MustCompile(`(?m)^(` + regexp.QuoteMeta(prefix) + `.*)\n`))
+	wait.NoError(p.t, err)
+	return strings.TrimSpace(line)
+}
+
+var readyLine = regexp.MustCompile(`(?m)^ready: peer \S+ id \S+ listening on ([^\s,]+)[\s,]`)
+
+// Ready waits until a process of `peer run` is ready, and returns the address by which others join it.
+func (p *Process) Ready() (addr string) {
+	p.t.Helper()
+	addr, err := p.await(readyLine)
+	wait.NoError(p.t, err)
+	return addr
+}
+
+// await returns the first group of a pattern, when the log matches it.
+func (p *Process) await(pattern *regexp.Regexp) (string, error) {
+	for end := time.Now().Add(wait.Patience); ; time.Sleep(10 * time.Millisecond) {
+		running, late := p.Running(), time.Now().After(end)
+		switch m := pattern.FindStringSubmatch(p.Log()); {
+		case m != nil:
+			return m[1], nil
+		case !running:
+			return "", errors.New(p.name + " ended before it wrote " + pattern.String())
+		case late:
+			return "", fmt.Errorf("%s did not write %s: %w", p.name, pattern, os.ErrDeadlineExceeded)
+		}
+	}
+}
+
+// output is a buffer that a process writes while a test reads it.
+type output struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(b)
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.String()
+}
