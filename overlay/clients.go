@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -12,24 +13,30 @@ import (
 )
 
 // ClientsConfig says what clients of another system are served, see Node.ServeEtcd and Node.ServeZooKeeper.
+//
+// A client that is served may change all keys of the namespace. With Token or ClientCAs, every client has to show one of the
+// two. With neither, only clients that come over loopback are served, and those whose certificate the configuration in TLS
+// verifies itself. Refused clients are named in the log.
 type ClientsConfig struct {
 	Namespace string      // an ordered namespace; they see its keys without its name
 	TLS       *tls.Config // nil: connections are not encrypted
 	// Token is what clients must know, 16 bytes or more. Those of etcd send it as the password of any user, or as
-	// "Authorization: Bearer TOKEN", and those of ZooKeeper as "addauth digest USER:TOKEN". If it is empty, everybody who
-	// reaches the listener may change all keys.
+	// "Authorization: Bearer TOKEN", and those of ZooKeeper as "addauth digest USER:TOKEN".
 	Token string
+	// ClientCAs are the authorities whose certificates let clients in without the token. They need TLS.
+	ClientCAs *x509.CertPool
 }
 
 // ServeEtcd serves an ordered namespace to clients of etcd on l: the v3 API over gRPC and JSON. It goes on until the
-// returned server or the node is closed, and closes l then. If l can be reached from other machines, it needs a token or TLS.
+// returned server or the node is closed, and closes l then. If l can be reached from other machines, it needs a token or TLS;
+// ClientsConfig says who is served.
 func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	if err := n.mayServe("etcd", c); err != nil {
 		return nil, err
 	}
 	server, err := etcd.Serve(l, etcd.Config{
 		Service: n.ordered, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
-		TLS: c.TLS, Token: c.Token, Log: n.mesh.Log,
+		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log,
 	})
 	if err != nil {
 		return nil, err
@@ -43,7 +50,9 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	if err := n.mayServe("zookeeper", c); err != nil {
 		return nil, err
 	}
-	server, err := zookeeper.Serve(l, zookeeper.Config{Service: n.ordered, Namespace: c.Namespace, TLS: c.TLS, Token: c.Token, Log: n.mesh.Log})
+	server, err := zookeeper.Serve(l, zookeeper.Config{
+		Service: n.ordered, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -22,14 +22,16 @@ type clientsFlags struct {
 	namespaces []string // NS=ADDR
 	token      string   // path of the file with the token that clients must know
 	cert, key  string   // paths of the certificate and its key
+	clientCA   string   // path of the authorities whose certificates let clients in
 }
 
 // register adds the flags to a command.
 func (f *clientsFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.namespaces, f.system, nil, "serve an ordered namespace to clients of "+f.system+", as `NS=host:port`; the default host is loopback; may be repeated")
-	flags.StringVar(&f.token, f.system+"-token", "", "`file` with the token that clients of "+f.system+" send as the password of any user; needed beyond loopback, unless there is a certificate")
-	flags.StringVar(&f.cert, f.system+"-cert", "", "`file` with a certificate in PEM, which enables TLS for clients of "+f.system+"")
+	flags.StringVar(&f.token, f.system+"-token", "", "`file` with the token that clients of "+f.system+" send as the password of any user; callers beyond loopback need it, or a certificate of --"+f.system+"-client-ca")
+	flags.StringVar(&f.cert, f.system+"-cert", "", "`file` with a certificate in PEM, which enables TLS for clients of "+f.system+"; it encrypts, and lets nobody in")
 	flags.StringVar(&f.key, f.system+"-key", "", "`file` with the private key of --"+f.system+"-cert")
+	flags.StringVar(&f.clientCA, f.system+"-client-ca", "", "`file` with the certificates, in PEM, of the authorities whose client certificates let clients of "+f.system+" in; needs --"+f.system+"-cert")
 }
 
 // clientsServer serves one of the namespaces.
@@ -51,12 +53,16 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 	if config.Token, err = readToken("--"+f.system+"-token", f.token); err != nil {
 		return nil, err
 	}
-	if f.cert != "" || f.key != "" {
-		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("--%s-cert, --%s-key: %v", f.system, f.system, err), Fix: "give both, as PEM files"}
+	if config.TLS, err = readCertificate("--"+f.system, f.cert, f.key); err != nil {
+		return nil, err
+	}
+	if f.clientCA != "" {
+		if config.TLS == nil {
+			return nil, usage("peer run", "--%s-client-ca needs TLS: give --%[1]s-cert and --%[1]s-key too", f.system)
 		}
-		config.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+		if config.ClientCAs, err = port.LoadAuthorities(f.clientCA); err != nil {
+			return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("--%s-client-ca: %v", f.system, err), Fix: "give the certificate of the authority that signs those of the clients, as a PEM file"}
+		}
 	}
 	for _, one := range f.namespaces {
 		s := clientsServer{system: f.system, config: config}
@@ -72,23 +78,23 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 func (s *clientsServer) listen(flag string, expected int) (err error) {
 	at := strings.LastIndex(flag, "=")
 	s.config.Namespace = flag[:max(at, 0)]
-	host, port, err := net.SplitHostPort(flag[at+1:])
+	host, number, err := net.SplitHostPort(flag[at+1:])
 	if err != nil || s.config.Namespace == "" {
 		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("--%s %q: want a namespace and an address", s.system, flag), Fix: fmt.Sprintf("peer run --%s app=127.0.0.1:%d", s.system, expected)}
 	}
 	if host == "" {
 		host = "127.0.0.1"
 	}
-	s.listener, err = net.Listen("tcp", net.JoinHostPort(host, port))
+	s.listener, err = net.Listen("tcp", net.JoinHostPort(host, number))
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--%s: %v", s.system, err), Fix: "take another port, or stop the other program"}
 	case err != nil:
 		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("--%s: %v", s.system, err)}
-	case s.config.Token == "" && s.config.TLS == nil && !isLoopback(s.listener.Addr()):
+	case s.config.Token == "" && s.config.TLS == nil && !port.IsLoopback(s.listener.Addr()):
 		return errors.Join(&client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("--%s %s: whoever reaches that address could change all keys", s.system, flag),
-			Fix: fmt.Sprintf("peer run --%s %s --%s-token FILE (clients log in with what is in it), or leave the host out", s.system, flag, s.system),
+			Fix: fmt.Sprintf("peer run --%s %s --%[1]s-token FILE (clients log in with what is in it), or give --%[1]s-cert, --%[1]s-key and --%[1]s-client-ca, or leave the host out", s.system, flag),
 		}, s.listener.Close())
 	}
 	return nil

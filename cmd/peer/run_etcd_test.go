@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -8,8 +9,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/port/porttest"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -75,4 +78,45 @@ func TestRunEtcd(t *testing.T) {
 	if got := s.ok("get", "app/foo"); strings.TrimSpace(got) != "bar" {
 		t.Errorf("app/foo is %q, want bar", got)
 	}
+}
+
+// The authorities of client certificates come from a flag or the config file, and a refused client is named in the log.
+func TestRunClientCertificates(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts a process")
+	}
+	ca, dir := porttest.NewAuthority(t, "ours"), t.TempDir()
+	file := func(path, text string) string {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	authority, _ := porttest.PEM(t, ca.Certificate)
+	cert, key := porttest.PEM(t, ca.Issue(t, "server", time.Hour))
+	authority, cert, key = file(dir+"/ca", authority), file(dir+"/cert", cert), file(dir+"/key", key)
+	s := newShell(t)
+	s.ok("init", "--open")
+	for _, flag := range []string{"--etcd", "--zookeeper"} {
+		s.run("run", flag, "app=:0", flag+"-client-ca", authority).fails(client.CodeUsage, flag+"-cert")
+		s.run("run", flag, "app=:0", flag+"-cert", cert, flag+"-key", key, flag+"-client-ca", key).fails(client.CodeNoFile, "holds no certificate")
+	}
+	s.run("run", "--http", ":0", "--http-cert", cert, "--http-key", key).fails(client.CodeUsage, "--http-token")
+
+	file(filepath.Join(s.home, configName), fmt.Sprintf("[run]\netcd-client-ca = %q\n", authority))
+	p := s.start("--etcd", "app=:0", "--etcd-cert", cert, "--etcd-key", key)
+	wait.Holds(t, func() bool { return etcdLine.MatchString(p.logs()) }, p.logs)
+	for left, want := range map[time.Duration]int{time.Hour: http.StatusOK, -time.Hour: http.StatusForbidden} {
+		c := http.Client{Transport: &http.Transport{TLSClientConfig: ca.Config(ca.Issue(t, "app", left)), DisableKeepAlives: true}}
+		res, err := c.Get("https://" + etcdLine.FindStringSubmatch(p.logs())[1] + "/version")
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if res.StatusCode != want {
+			t.Errorf("certificate with %v left: status %d, want %d", left, res.StatusCode, want)
+		}
+	}
+	wait.Holds(t, func() bool { return strings.Contains(p.logs(), "renew that certificate") }, p.logs)
 }

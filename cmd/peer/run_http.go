@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/net/netutil"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -75,12 +76,8 @@ func (f *httpFlags) listen() (s *httpServers, err error) {
 		}
 		s.config.Tokens[token] = role
 	}
-	if f.cert != "" || f.key != "" {
-		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("--http-cert, --http-key: %v", err), Fix: "give both, as PEM files"}
-		}
-		s.tls = &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
+	if s.tls, err = readCertificate("--http", f.cert, f.key); err != nil {
+		return nil, err
 	}
 	for _, at := range f.at {
 		if at == httpSocket {
@@ -94,7 +91,7 @@ func (f *httpFlags) listen() (s *httpServers, err error) {
 }
 
 func (s *httpServers) listen(at string) error {
-	host, port, err := net.SplitHostPort(at)
+	host, number, err := net.SplitHostPort(at)
 	if err != nil {
 		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("--http %q: %v", at, err), Fix: "peer run --http unix (a socket in the home), or --http 127.0.0.1:4780 --http-token read=FILE"}
 	}
@@ -107,7 +104,7 @@ func (s *httpServers) listen(at string) error {
 	if host == "" {
 		host = "127.0.0.1"
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(host, port))
+	l, err := net.Listen("tcp", net.JoinHostPort(host, number))
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--http: %v", err), Fix: "take another port, or stop the other program"}
@@ -124,6 +121,9 @@ func (s *httpServers) start(node *overlay.Node, log *slog.Logger) error {
 	api, err := node.HTTP(s.config)
 	if err != nil {
 		return err
+	}
+	if err := port.CheckDates(s.tls); err != nil {
+		log.Warn("clients will refuse the server's certificate", "protocol", "http", "reason", err, "fix", "renew --http-cert and restart the peer")
 	}
 	for _, l := range s.listeners {
 		s.serve(l, api, s.tls, log)

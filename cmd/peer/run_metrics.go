@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -31,7 +32,7 @@ func listenMetrics(addr, tokenFile string) (*metricsServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	host, port, err := net.SplitHostPort(addr)
+	host, number, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, &client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("--metrics %q: %v", addr, err), Fix: "peer run --metrics 127.0.0.1:9464",
@@ -40,8 +41,8 @@ func listenMetrics(addr, tokenFile string) (*metricsServer, error) {
 	if host == "" {
 		host = "127.0.0.1"
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, port))
-	if err == nil && token == "" && !isLoopback(listener.Addr()) {
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, number))
+	if err == nil && token == "" && !port.IsLoopback(listener.Addr()) {
 		return nil, errors.Join(&client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("--metrics %s: whoever reaches that address could read what this peer does", addr),
 			Fix: "peer run --metrics " + addr + " --metrics-token FILE (readers show what is in it), or leave the host out",
@@ -57,12 +58,6 @@ func listenMetrics(addr, tokenFile string) (*metricsServer, error) {
 		return nil, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("--metrics: %v", err)}
 	}
 	return &metricsServer{listener: listener, token: token}, nil
-}
-
-// isLoopback reports whether an address can be reached from this machine only.
-func isLoopback(a net.Addr) bool {
-	tcp, ok := a.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
 }
 
 // url returns the address of the metrics for a browser.

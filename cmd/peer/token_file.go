@@ -1,16 +1,15 @@
 package main
 
 import (
+	"crypto/tls"
 	"fmt"
 	"os"
 	"strings"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/textfile"
 	"github.com/chorus-net/chorus/overlay/client"
 )
-
-// minToken is how many bytes a token must have.
-const minToken = 16
 
 // readToken returns the token in the file that a flag names, or "" if path is "". It refuses a file that
 // other users can read.
@@ -37,11 +36,24 @@ func readToken(flag, path string) (string, error) {
 		return "", &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("%s: %s: %v", flag, path, err), Fix: "save " + path + " as plain text in UTF-8"}
 	}
 	token := strings.TrimSpace(text)
-	if len(token) < minToken {
+	if len(token) < port.MinToken {
 		return "", &client.Error{
-			Code: client.CodeUsage, Message: fmt.Sprintf("%s: %s holds %d bytes, want at least %d", flag, path, len(token), minToken),
+			Code: client.CodeUsage, Message: fmt.Sprintf("%s: %s holds %d bytes, want at least %d", flag, path, len(token), port.MinToken),
 			Fix: "head -c 24 /dev/urandom | base64 > " + path,
 		}
 	}
 	return token, nil
+}
+
+// readCertificate returns the TLS configuration for the files of the flags PREFIX-cert and PREFIX-key, or nil if neither
+// was given.
+func readCertificate(prefix, cert, key string) (*tls.Config, error) {
+	if cert == "" && key == "" {
+		return nil, nil
+	}
+	config, err := port.LoadServer(cert, key)
+	if err != nil {
+		return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("%s-cert, %[1]s-key: %v", prefix, err), Fix: "give both, as PEM files"}
+	}
+	return config, nil
 }

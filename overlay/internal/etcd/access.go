@@ -59,9 +59,19 @@ func (s *Server) outcome(ctx context.Context, err error, method string) error {
 	return err
 }
 
-// admit returns an error unless a call shows Config.Token, or the token that the client got when it logged in.
+// admit returns an error unless the connection of a call is trusted, or the call shows Config.Token, or the token that the
+// client got when it logged in.
 func (s *Server) admit(ctx context.Context, method string) error {
-	if s.Token == "" || free[method] {
+	var from *guest // nil for calls that came by the HTTP server, which Server.guarded has checked
+	if p, ok := peer.FromContext(ctx); ok {
+		if a, ok := p.Addr.(guestAddr); ok {
+			from = a.guest
+		}
+	}
+	if from != nil && from.caller.Refusal != nil {
+		return status.Error(codes.PermissionDenied, from.caller.Refusal.Error())
+	}
+	if s.Token == "" || free[method] || from != nil && from.caller.Trusted {
 		return nil
 	}
 	shown := metadata.ValueFromIncomingContext(ctx, rpctypes.TokenFieldNameGRPC)
@@ -74,8 +84,8 @@ func (s *Server) admit(ctx context.Context, method string) error {
 	if !s.knows(shown[0]) {
 		return rpctypes.ErrGRPCInvalidAuthToken
 	}
-	if p, ok := peer.FromContext(ctx); ok {
-		noteKnown(p.Addr)
+	if from != nil {
+		from.known()
 	}
 	return nil
 }

@@ -32,7 +32,7 @@
 // # Connections
 //
 // One listener serves both: a connection that begins with HTTP/2 speaks gRPC, and any other JSON, whose
-// requests go on as calls to the same gRPC server. Beyond loopback Serve wants TLS or a token. With a
+// requests go on as calls to the same gRPC server. Package port decides who is served. With a
 // token, clients log in as any user with the token as the password, or show it as
 // "Authorization: Bearer TOKEN".
 //

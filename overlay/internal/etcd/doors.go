@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
@@ -19,7 +20,7 @@ type doors struct {
 	tls        *tls.Config
 	grpc, http *door
 	strangers  service.Strangers
-	token      bool            // clients have to show one before they are no strangers
+	guard      *port.Guard
 	ctx        context.Context // of the handshakes
 	stop       context.CancelFunc
 	deciding   sync.WaitGroup
@@ -28,12 +29,11 @@ type doors struct {
 // patience is how long a client may take until it is known which protocol it speaks.
 const patience = 10 * time.Second
 
-// newDoors returns the doors of a listener. With a config, clients have to speak TLS. token says that they also have to show
-// one: see guest.known.
-func newDoors(l net.Listener, config *tls.Config, token bool) *doors {
-	d := &doors{Listener: l, grpc: newDoor(l.Addr()), http: newDoor(l.Addr()), token: token}
+// newDoors returns the doors of a listener. If the guard has TLS, clients have to speak it.
+func newDoors(l net.Listener, guard *port.Guard) *doors {
+	d := &doors{Listener: l, grpc: newDoor(l.Addr()), http: newDoor(l.Addr()), guard: guard}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	if config != nil {
+	if config := guard.TLS(); config != nil {
 		d.tls = config.Clone()
 		d.tls.NextProtos = []string{"h2", "http/1.1"}
 		next := config.GetConfigForClient
@@ -77,34 +77,34 @@ func (d *doors) admit(g *guest) {
 	ctx, cancel := context.WithTimeout(d.ctx, patience)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { g.Close() })()
-	to := d.http
+	var conn net.Conn = g
 	if d.tls != nil {
-		secure := tls.Server(g, d.tls)
-		if secure.HandshakeContext(ctx) != nil {
-			g.Close()
-			return
-		}
-		if !d.token {
-			g.known()
-		}
-		if secure.ConnectionState().NegotiatedProtocol == "h2" && !g.http {
-			to = d.grpc
-		}
-		to.enter(ctx, secure)
-		return
+		conn = tls.Server(g, d.tls)
 	}
-	first := make([]byte, 3)
-	if _, err := io.ReadFull(g.Conn, first); err != nil {
+	var err error
+	if g.caller, err = d.guard.Admit(ctx, conn); err != nil {
 		g.Close()
 		return
 	}
-	if !d.token {
+	to := d.http
+	if secure, ok := conn.(*tls.Conn); ok {
+		if secure.ConnectionState().NegotiatedProtocol == "h2" && !g.http {
+			to = d.grpc
+		}
+	} else {
+		g.first = make([]byte, 3)
+		if _, err := io.ReadFull(g.Conn, g.first); err != nil {
+			g.Close()
+			return
+		}
+		if string(g.first) == "PRI" {
+			to = d.grpc
+		}
+	}
+	if g.caller.Trusted {
 		g.known()
 	}
-	if g.first = first; string(first) == "PRI" {
-		to = d.grpc
-	}
-	to.enter(ctx, g)
+	to.enter(ctx, conn)
 }
 
 // Close closes the listener, and the connections that are not decided.
@@ -119,9 +119,10 @@ func (d *doors) Close() error {
 // guest is a connection whose first bytes have been looked at.
 type guest struct {
 	net.Conn
-	first []byte
-	http  bool   // the client also offers HTTP/1.1 in the TLS handshake
-	known func() // tells doors.strangers that the client is none, or has gone
+	caller port.Caller // set before a server gets the connection
+	first  []byte
+	http   bool   // the client also offers HTTP/1.1 in the TLS handshake
+	known  func() // tells doors.strangers that the client is none, or has gone
 }
 
 // Close implements net.Conn.
@@ -138,12 +139,8 @@ type guestAddr struct {
 	guest *guest
 }
 
-// noteKnown notes that a client has shown the token. addr is the remote address of its connection.
-func noteKnown(addr net.Addr) {
-	if a, ok := addr.(guestAddr); ok {
-		a.guest.known()
-	}
-}
+// Unwrap returns the address as the listener gave it.
+func (a guestAddr) Unwrap() net.Addr { return a.Addr }
 
 func (g *guest) Read(b []byte) (int, error) {
 	if len(g.first) > 0 {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
@@ -16,6 +18,7 @@ import (
 	electiongw "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb/gw"
 	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/encoding/protojson"
@@ -59,25 +62,51 @@ func (s *Server) newGateway(ctx context.Context) (*gateway, error) {
 		answer(w, http.StatusOK, map[string]string{"etcdserver": version.Version, "etcdcluster": version.Cluster(version.Version), "storage": version.Cluster(version.Version)})
 	})
 	browsers := http.NewCrossOriginProtection()
-	return &gateway{calls: calls, conn: conn, Handler: s.recognised(s.withGRPC(browsers.Handler(s.named(mux))))}, nil
+	return &gateway{calls: calls, conn: conn, Handler: s.guarded(s.withGRPC(browsers.Handler(s.named(mux))))}, nil
 }
 
 // remoteAddr is the key of a connection's address in the contexts of its requests.
 type remoteAddr struct{}
 
-// recognised notes whose requests show the token. The calls that the gateway makes of them have another connection.
-func (s *Server) recognised(next http.Handler) http.Handler {
-	if s.Token == "" {
-		return next
-	}
+// guarded turns away all requests of a refused connection, and notes whose requests show the token. The calls that the gateway
+// makes of requests have another connection, so it adds the token to those of a trusted one.
+func (s *Server) guarded(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.knows(cmp.Or(r.Header.Get(rpctypes.TokenFieldNameGRPC), r.Header.Get(rpctypes.TokenFieldNameSwagger))) {
-			if addr, ok := r.Context().Value(remoteAddr{}).(net.Addr); ok {
-				noteKnown(addr)
-			}
+		from := r.Context().Value(remoteAddr{}).(guestAddr).guest
+		switch {
+		case from.caller.Refusal != nil:
+			refuse(w, r, from.caller.Refusal.Error())
+			return
+		case s.Token == "":
+		case from.caller.Trusted:
+			r = r.Clone(r.Context())
+			r.Header.Del(rpctypes.TokenFieldNameGRPC)
+			r.Header.Del(runtime.MetadataHeaderPrefix + rpctypes.TokenFieldNameGRPC)
+			r.Header.Set(rpctypes.TokenFieldNameSwagger, s.session())
+		case s.showsToken(r):
+			from.known()
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+func (s *Server) showsToken(r *http.Request) bool {
+	return s.knows(cmp.Or(r.Header.Get(rpctypes.TokenFieldNameGRPC), r.Header.Get(rpctypes.TokenFieldNameSwagger)))
+}
+
+// refuse answers "permission denied" in the protocol of the request.
+func refuse(w http.ResponseWriter, r *http.Request, why string) {
+	if !isGRPC(r) {
+		answer(w, http.StatusForbidden, map[string]any{"code": codes.PermissionDenied, "message": why})
+		return
+	}
+	w.Header().Set("Content-Type", "application/grpc")
+	w.Header().Set("Grpc-Status", strconv.Itoa(int(codes.PermissionDenied)))
+	w.Header().Set("Grpc-Message", url.PathEscape(why))
+}
+
+func isGRPC(r *http.Request) bool {
+	return r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
 }
 
 func (g *gateway) Close() {
@@ -88,7 +117,7 @@ func (g *gateway) Close() {
 // withGRPC serves gRPC to clients that have offered HTTP/1.1 too in the TLS handshake, which doors takes for web clients.
 func (s *Server) withGRPC(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+		if isGRPC(r) {
 			s.grpc.ServeHTTP(w, r)
 			return
 		}
@@ -115,16 +144,20 @@ func (s *Server) named(next http.Handler) http.Handler {
 	})
 }
 
-// health answers as etcd does, for those who watch over servers.
+// health answers as etcd does, for those who watch over servers. Probes send no token, so it needs none, but for the reason.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	if _, err := s.Service.Status(r.Context(), s.Namespace); err != nil {
-		answer(w, http.StatusServiceUnavailable, map[string]string{"health": "false", "reason": err.Error()})
+		reason := "the namespace does not answer; send the token to see why"
+		if s.Token == "" || s.showsToken(r) {
+			reason = err.Error()
+		}
+		answer(w, http.StatusServiceUnavailable, map[string]string{"health": "false", "reason": reason})
 		return
 	}
 	answer(w, http.StatusOK, map[string]string{"health": "true", "reason": ""})
 }
 
-func answer(w http.ResponseWriter, status int, body map[string]string) {
+func answer(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	json.NewEncoder(w).Encode(body) //nolint:errcheck // the client is gone

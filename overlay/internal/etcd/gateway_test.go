@@ -3,20 +3,22 @@ package etcd
 import (
 	"bufio"
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
+	"errors"
+	"fmt"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/chorus-net/chorus/internal/port/porttest"
 )
 
 // post returns the status and the body of an answer.
@@ -97,24 +99,15 @@ func TestForeignPages(t *testing.T) {
 
 // One port with TLS serves gRPC and JSON, over HTTP/2 and HTTP/1.1.
 func TestTLS(t *testing.T) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(t, err)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	check(t, err)
-	certificate, err := x509.ParseCertificate(der)
-	check(t, err)
-	roots := x509.NewCertPool()
-	roots.AddCert(certificate)
-	_, addr := serve(t, Config{Service: newLocal(t), Token: token, TLS: &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}})
+	ca := porttest.NewAuthority(t, "ours")
+	roots := ca.Pool()
+	_, addr := serve(t, Config{Service: newLocal(t), Token: token, TLS: ca.Config(ca.Issue(t, "server", time.Hour))})
 
 	for _, protocols := range [][]string{nil, {"h2", "http/1.1"}} {
 		c := dial(t, clientv3.Config{
 			Endpoints: []string{"https://" + addr}, TLS: &tls.Config{RootCAs: roots, NextProtos: protocols}, Username: "me", Password: token,
 		})
-		_, err = c.Put(t.Context(), "foo", "bar")
+		_, err := c.Put(t.Context(), "foo", "bar")
 		check(t, err)
 		members, err := c.MemberList(t.Context())
 		check(t, err)
@@ -130,6 +123,69 @@ func TestTLS(t *testing.T) {
 		if _, got := post(t, c, "https://"+addr+"/v3/kv/range", `{"key": "Zm9v"}`); strings.Contains(got, "YmFy") {
 			t.Errorf("%s: a key without the token", protocols)
 		}
+	}
+}
+
+// A caller from another machine needs a client certificate or the token, whichever way it comes in.
+func TestClientCertificates(t *testing.T) {
+	ca, other := porttest.NewAuthority(t, "ours"), porttest.NewAuthority(t, "theirs")
+	server, good := ca.Config(ca.Issue(t, "server", time.Hour)), ca.Config(ca.Issue(t, "app", time.Hour))
+	const far = "192.0.2.7"
+	for name, test := range map[string]struct {
+		config  Config
+		from    string
+		client  *tls.Config
+		refusal string
+	}{
+		"no way in":         {Config{}, far, ca.Config(), "--etcd-client-ca"},
+		"loopback":          {Config{}, "127.0.0.1", ca.Config(), ""},
+		"good":              {Config{ClientCAs: ca.Pool()}, far, good, ""},
+		"none":              {Config{ClientCAs: ca.Pool()}, far, ca.Config(), "no certificate"},
+		"foreign":           {Config{ClientCAs: ca.Pool()}, far, ca.Config(other.Issue(t, "app", time.Hour)), "unknown authority"},
+		"expired":           {Config{ClientCAs: ca.Pool()}, far, ca.Config(ca.Issue(t, "app", -time.Hour)), "expired"},
+		"in place of token": {Config{ClientCAs: ca.Pool(), Token: token}, far, good, ""},
+		"neither":           {Config{ClientCAs: ca.Pool(), Token: token}, far, ca.Config(), "user name is empty"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l, addr := porttest.Listen(t, test.from)
+			test.config.Service, test.config.Namespace, test.config.TLS = newLocal(t), "app", server
+			s, err := Serve(l, test.config)
+			check(t, err)
+			defer s.Close()
+			expect := func(way string, served bool, answer any) {
+				t.Helper()
+				if served != (test.refusal == "") || !strings.Contains(fmt.Sprint(answer), test.refusal) {
+					t.Errorf("%s: %v, want refusal %q", way, answer, test.refusal)
+				}
+			}
+			for _, protocols := range [][]string{nil, {"h2", "http/1.1"}} {
+				config := test.client.Clone()
+				config.NextProtos = protocols
+				conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+				check(t, err)
+				defer conn.Close()
+				_, err = pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("foo")})
+				expect("gRPC", err == nil, err)
+				watch, err := pb.NewWatchClient(conn).Watch(t.Context())
+				check(t, err)
+				_ = watch.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("foo")}}}) // Recv has the error
+				_, err = watch.Recv()
+				expect("gRPC stream", err == nil, err)
+			}
+			c := web(t, test.client.Clone())
+			status, body := post(t, c, "https://"+addr+"/v3/kv/range", `{"key": "Zm9v"}`)
+			expect("JSON", status == http.StatusOK, body)
+			if test.config.Token != "" {
+				return // probes need no token
+			}
+			for _, path := range []string{"/health", "/version"} {
+				res, err := c.Get("https://" + addr + path)
+				check(t, err)
+				body, err := io.ReadAll(res.Body)
+				check(t, errors.Join(err, res.Body.Close()))
+				expect(path, res.StatusCode == http.StatusOK, string(body))
+			}
+		})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
@@ -36,16 +38,15 @@ type Config struct {
 	Ring, Peer string
 	Name       string      // of the member, for people; empty: Peer
 	TLS        *tls.Config // nil: connections are not encrypted
-	Token      string      // clients must know it; empty: anyone who reaches the listener may do anything
+	// Token and ClientCAs say who is served, see package port.
+	Token     string
+	ClientCAs *x509.CertPool
 	// Term returns the Raft term that responses show; nil: 1. No client needs it.
 	Term func() uint64
 	Log  *slog.Logger // nil: none
 
 	notices time.Duration // how often quiet watches are told their progress; 0: noticeEvery
 }
-
-// MinToken is the least length of a token, in bytes.
-const MinToken = 16
 
 // Server serves one namespace on one listener. Its methods may be called from any goroutine.
 type Server struct {
@@ -79,14 +80,12 @@ const (
 
 // Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback without TLS and token.
 func Serve(l net.Listener, c Config) (*Server, error) {
-	switch {
-	case c.TLS == nil && c.Token == "" && !isLoopback(l.Addr()):
-		return nil, fmt.Errorf("etcd clients at %s: whoever reaches that address could change all keys: give a token or TLS, or listen on loopback", l.Addr())
-	case c.Token != "" && len(c.Token) < MinToken:
-		return nil, fmt.Errorf("token for etcd clients has %d bytes, want at least %d", len(c.Token), MinToken)
-	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "etcd", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: c.Log})
+	if err != nil {
+		return nil, err
 	}
 	if c.Name == "" {
 		c.Name = c.Peer
@@ -101,7 +100,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	s := &Server{Config: c, cluster: identify(c.Ring, c.Namespace), member: identify(c.Ring, c.Namespace, c.Peer), stop: stop}
 	s.feed = newFeed(ctx, s)
 	s.register()
-	s.doors = newDoors(netutil.LimitListener(l, maxConns), c.TLS, c.Token != "")
+	s.doors = newDoors(netutil.LimitListener(l, maxConns), guard)
 	gateway, err := s.newGateway(ctx)
 	if err != nil {
 		stop()
@@ -167,16 +166,6 @@ func (s *Server) Close() error {
 
 // Done returns a channel that is closed when the server begins to end.
 func (s *Server) Done() <-chan struct{} { return s.feed.ctx.Done() }
-
-func isLoopback(a net.Addr) bool {
-	switch a := a.(type) {
-	case *net.TCPAddr:
-		return a.IP.IsLoopback()
-	case *net.UnixAddr:
-		return true // the file's mode says who may connect
-	}
-	return false
-}
 
 // identify makes an ID of names. etcd takes 0 for none.
 func identify(names ...string) uint64 {

@@ -59,23 +59,31 @@ func (s *Server) serve(n net.Conn, known func()) error {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { n.Close() })()
+	_ = n.SetDeadline(time.Now().Add(patience))
+	caller, err := s.guard.Admit(ctx, n)
+	if err != nil {
+		return err
+	}
 	c := &conn{
-		server: s, net: n, out: bufio.NewWriter(n), ctx: ctx, end: cancel, allowed: s.Token == "", known: known, batch: maxBatch,
+		server: s, net: n, out: bufio.NewWriter(n), ctx: ctx, end: cancel, allowed: caller.Trusted, known: known, batch: maxBatch,
 		frames: make(chan []byte, maxQueued), room: make(chan struct{}, 1), news: make(chan struct{}, 1), watched: map[string]watchKind{},
 	}
-	_ = n.SetReadDeadline(time.Now().Add(patience))
 	in := bufio.NewReader(n)
 	first, err := in.Peek(4)
 	if err != nil {
 		return err
 	}
-	if answer, ok := s.word(ctx, string(first)); ok {
+	if answer, ok := s.word(ctx, string(first), caller); ok {
+		_ = n.SetWriteDeadline(time.Now().Add(writeTimeout))
 		_, err := io.WriteString(n, answer)
 		return err
 	}
 	frame, err := readFrame(in)
 	if err != nil {
 		return err
+	}
+	if caller.Refusal != nil {
+		return errors.Join(caller.Refusal, c.refuse(frame, in))
 	}
 	if err := c.connect(frame); err != nil {
 		return err
@@ -148,33 +156,50 @@ func (c *conn) took(frame []byte) {
 	}
 }
 
+// hello is the first request of a connection.
+type hello struct {
+	seen        int64 // the highest revision that the client has seen
+	timeout     time.Duration
+	id          int64 // of the session to go on with; 0 asks for a new one
+	password    []byte
+	hasReadOnly bool // that field is absent before ZooKeeper 3.4
+}
+
+func decodeHello(frame []byte) (hello, error) {
+	d := decoder{b: frame}
+	d.int() // version of the protocol, always 0
+	h := hello{seen: d.long(), timeout: time.Duration(d.int()) * time.Millisecond, id: d.long(), password: d.buffer()}
+	h.hasReadOnly = len(d.b) > 0
+	return h, d.err
+}
+
 // connect answers the first request, which begins a session or goes on with one. If that has expired, the answer has the ID 0,
 // and the connection ends.
 func (c *conn) connect(frame []byte) error {
-	d := decoder{b: frame}
-	d.int() // version of the protocol, always 0
-	seen, timeout := d.long(), time.Duration(d.int())*time.Millisecond
-	id, password := d.long(), d.buffer()
-	hasReadOnly := len(d.b) > 0 // absent before ZooKeeper 3.4
-	if d.err != nil {
-		return d.err
+	h, err := decodeHello(frame)
+	if err != nil {
+		return err
 	}
 	var revision int64
-	var err error
-	if id == 0 {
-		c.session, revision, err = c.server.begin(c.ctx, timeout)
+	if h.id == 0 {
+		c.session, revision, err = c.server.begin(c.ctx, h.timeout)
 		c.began = true
 	} else {
-		c.session, revision, err = c.server.resume(c.ctx, id, password)
+		c.session, revision, err = c.server.resume(c.ctx, h.id, h.password)
 	}
 	if errors.Is(err, errExpired) {
 		c.session = session{}
 	} else if err != nil {
 		return err
-	} else if seen > revision {
-		return fmt.Errorf("client has seen revision %d, and %d is the last: %w", seen, revision, errLostState)
+	} else if h.seen > revision {
+		return fmt.Errorf("client has seen revision %d, and %d is the last: %w", h.seen, revision, errLostState)
 	}
 	c.seen, c.renewed = revision, time.Now()
+	return firstOf(c.greet(h.hasReadOnly), err)
+}
+
+// greet answers the first request with the session.
+func (c *conn) greet(hasReadOnly bool) error {
 	e := encoder{}
 	e.int(0)
 	e.int(int32(c.session.timeout.Milliseconds()))
@@ -183,10 +208,7 @@ func (c *conn) connect(frame []byte) error {
 	if hasReadOnly {
 		e.bool(false)
 	}
-	if err := firstOf(c.send(e.b), c.flush()); err != nil {
-		return err
-	}
-	return err
+	return firstOf(c.send(e.b), c.flush())
 }
 
 // send queues a message, whose length goes before it. flush sends what is queued.

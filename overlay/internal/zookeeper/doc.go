@@ -8,13 +8,14 @@
 //	server, err := zookeeper.Serve(listener, zookeeper.Config{Service: ordered, Namespace: "app"})
 //	defer server.Close()
 //
-// A zxid, ZooKeeper's number of a transaction, is a revision of the namespace. Beyond loopback Serve wants
-// TLS or a token, which clients show by "addauth digest USER:TOKEN", with any user. The only access list is
+// A zxid, ZooKeeper's number of a transaction, is a revision of the namespace. Package port decides who is served.
+// Clients show the token by "addauth digest USER:TOKEN", with any user. The only access list is
 // that of all: world:anyone:cdrwa.
 //
 // # A request
 //
 //	server.go, conn.go         accept a client, read its requests, answer them in turn
+//	refuse.go                  answer a client that has no way in
 //	protocol.go, codec.go      the numbers and the encoding of requests and answers
 //	session.go                 sessions and their leases
 //	request.go, view.go        reads

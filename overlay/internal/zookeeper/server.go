@@ -3,14 +3,15 @@ package zookeeper
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
@@ -19,14 +20,13 @@ type Config struct {
 	Service   service.Service
 	Namespace string
 	TLS       *tls.Config  // nil: connections are not encrypted
-	Token     string       // clients must know it; empty: anyone who reaches the listener may do anything
 	Log       *slog.Logger // nil: none
+	// Token and ClientCAs say who is served, see package port.
+	Token     string
+	ClientCAs *x509.CertPool
 
 	sweepEvery time.Duration // how often nodes are looked for whose time is over; 0: sweepEvery
 }
-
-// MinToken is the least length of a token, in bytes.
-const MinToken = 16
 
 // maxConns bounds the connections of a server.
 const maxConns = 10_000
@@ -35,6 +35,7 @@ const maxConns = 10_000
 type Server struct {
 	Config
 	listener net.Listener
+	guard    *port.Guard
 	feed     *feed
 	ctx      context.Context //nolint:containedctx // ends with Close
 	stop     context.CancelFunc
@@ -48,22 +49,20 @@ type Server struct {
 
 // Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback without TLS and token.
 func Serve(l net.Listener, c Config) (*Server, error) {
-	switch {
-	case c.TLS == nil && c.Token == "" && !isLoopback(l.Addr()):
-		return nil, fmt.Errorf("ZooKeeper clients at %s: whoever reaches that address could change all nodes: give a token or TLS, or listen on loopback", l.Addr())
-	case c.Token != "" && len(c.Token) < MinToken:
-		return nil, fmt.Errorf("token for ZooKeeper clients has %d bytes, want at least %d", len(c.Token), MinToken)
-	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	if c.sweepEvery == 0 {
 		c.sweepEvery = sweepEvery
 	}
-	if c.TLS != nil {
-		l = tls.NewListener(l, c.TLS)
+	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "zookeeper", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: c.Log})
+	if err != nil {
+		return nil, err
 	}
-	s := &Server{Config: c, listener: l}
+	if c.TLS != nil {
+		l = tls.NewListener(l, guard.TLS())
+	}
+	s := &Server{Config: c, listener: l, guard: guard}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.feed = newFeed(s)
 	s.running.Go(s.accept)
@@ -113,16 +112,6 @@ func (s *Server) accept() {
 			s.Log.Debug("connection of a ZooKeeper client ended", "client", conn.RemoteAddr(), "err", err)
 		})
 	}
-}
-
-func isLoopback(a net.Addr) bool {
-	switch a := a.(type) {
-	case *net.TCPAddr:
-		return a.IP.IsLoopback()
-	case *net.UnixAddr:
-		return true // the file's mode says who may connect
-	}
-	return false
 }
 
 // sleep waits, and reports whether ctx is still going on.

@@ -6,24 +6,29 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
 // version is the release of ZooKeeper whose clients have all that they may ask for. Monitoring wants a date behind it.
 const version = "3.9.0-chorus, built on 01/01/1970 00:00 GMT"
 
-// word answers the four letters that operators send instead of a request.
-func (s *Server) word(ctx context.Context, word string) (answer string, ok bool) {
-	switch word {
-	case "ruok":
-		return "imok", true
-	case "isro":
-		return "rw", true
-	case "envi":
-		return "Environment:\nzookeeper.version=" + version + "\n", true
-	case "srvr", "stat", "mntr":
-	default:
+// constantAnswers are those that tell nothing about the namespace.
+var constantAnswers = map[string]string{"ruok": "imok", "isro": "rw", "envi": "Environment:\nzookeeper.version=" + version + "\n"}
+
+// word answers the four letters that operators send instead of a request. They cannot come with the token, so figures go only
+// to callers that are trusted or on this machine.
+func (s *Server) word(ctx context.Context, word string, caller port.Caller) (answer string, ok bool) {
+	answer, constant := constantAnswers[word]
+	switch {
+	case !constant && word != "srvr" && word != "stat" && word != "mntr":
 		return "", false
+	case caller.Refusal != nil:
+		return fmt.Sprintf("%s is refused: %v\n", word, caller.Refusal), true
+	case constant:
+		return answer, true
+	case !caller.Trusted && !caller.Loopback:
+		return word + " is refused: ask over loopback, or with a certificate of an authority in --zookeeper-client-ca\n", true
 	}
 	status, err := s.Service.Status(ctx, s.Namespace)
 	if err != nil {
