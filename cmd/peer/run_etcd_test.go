@@ -106,10 +106,10 @@ func TestRunClientCertificates(t *testing.T) {
 
 	file(filepath.Join(s.home, configName), fmt.Sprintf("[run]\netcd-client-ca = %q\n", authority))
 	p := s.start("--etcd", "app=:0", "--etcd-cert", cert, "--etcd-key", key)
-	wait.Holds(t, func() bool { return etcdLine.MatchString(p.logs()) }, p.logs)
+	wait.Holds(t, func() bool { return etcdLine.MatchString(p.Log()) }, p.Log)
 	for left, want := range map[time.Duration]int{time.Hour: http.StatusOK, -time.Hour: http.StatusForbidden} {
 		c := http.Client{Transport: &http.Transport{TLSClientConfig: ca.Config(ca.Issue(t, "app", left)), DisableKeepAlives: true}}
-		res, err := c.Get("https://" + etcdLine.FindStringSubmatch(p.logs())[1] + "/version")
+		res, err := c.Get("https://" + etcdLine.FindStringSubmatch(p.Log())[1] + "/version")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,5 +118,5 @@ func TestRunClientCertificates(t *testing.T) {
 			t.Errorf("certificate with %v left: status %d, want %d", left, res.StatusCode, want)
 		}
 	}
-	wait.Holds(t, func() bool { return strings.Contains(p.logs(), "renew that certificate") }, p.logs)
+	wait.Holds(t, func() bool { return strings.Contains(p.Log(), "renew that certificate") }, p.Log)
 }

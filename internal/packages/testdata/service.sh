@@ -21,6 +21,8 @@ active active
 peer put greeting hello --quiet
 peer submit upper.wasm --text hello # in its sandbox, within that of the service
 
+[ "$(systemctl show --property OOMPolicy --value chorus)" = continue ]
+
 systemctl restart chorus
 [ "$(peer get greeting)" = hello ]
 
