@@ -14,13 +14,12 @@ import (
 const patience = time.Minute
 
 // Run runs the tests of m and ends the process: with 1 if goroutines are left that known does not have.
+// It looks after failed tests too, so that a test that only ran out of time does not hide a leak.
 func Run(m *testing.M, known ...goleak.Option) {
 	code := m.Run()
-	if code == 0 {
-		if err := Find(known...); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			code = 1
-		}
+	if err := Find(known...); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
 	}
 	os.Exit(code)
 }

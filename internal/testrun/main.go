@@ -1,5 +1,5 @@
 // Command testrun runs a `go test -json` command and prints what it would print without -json. At the end
-// it lists the packages and tests that took longest, and once more the names of those that failed.
+// it lists the packages and tests that took longest, the tests that were skipped and why, and once more the names of those that failed.
 //
 //	go run ./internal/testrun go test -json ./...
 //
@@ -7,10 +7,10 @@
 // passed have to say, too.
 //
 // Many tests here run several peers, which must answer each other in time. On a machine that is too busy for a while they
-// cannot. So up to three tests that failed run again, each alone and three times. If they pass every time the command counts as passed. Their
-// first output stays in the report, and their names stand under "passed alone".
-// A package that failed without a failed test runs again as a whole. A data race, a panic and a time limit of a whole package are
-// never tried again. Leaks are looked for only in packages without a failed test.
+// cannot. So if up to three tests failed, and all by nothing but a time limit of package wait, each runs once more, alone. If they pass then, the
+// command counts as passed. Their first output stays in the report, and their names stand under "ran out of time".
+//
+// Every other failure is final: a wrong result, a lost write, a leak, a data race, a panic, and the time limit of a whole package.
 package main
 
 import (
@@ -28,7 +28,7 @@ import (
 )
 
 func main() {
-	if len(os.Args) < 2 {
+	if len(os.Args) < 3 || os.Args[2] != "test" {
 		fmt.Fprintln(os.Stderr, "usage: testrun go test -json [FLAGS] PACKAGES")
 		os.Exit(2)
 	}
@@ -40,7 +40,7 @@ func main() {
 
 // run runs the command and writes its report to w.
 func run(command []string, w io.Writer) error {
-	cmd := exec.Command(command[0], command[1:]...)
+	cmd := exec.Command(command[0], slices.Insert(slices.Clone(command[1:]), 1, "-fullpath")...) // see onlyLogs
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -49,7 +49,8 @@ func run(command []string, w io.Writer) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	r := report{w: w, verbose: slices.Contains(command, "-v"), said: make(map[test][]string), why: make(map[test][]string)}
+	r := report{w: w, said: make(map[test][]string), why: make(map[test][]string)}
+	r.verbose, r.short = slices.Contains(command, "-v"), slices.Contains(command, "-short")
 	err = r.read(events)
 	if err != nil {
 		_ = cmd.Process.Kill() // nobody reads what it has to say
@@ -90,13 +91,13 @@ type timed struct {
 // report is what was read so far.
 type report struct {
 	w               io.Writer
-	verbose         bool
+	verbose, short  bool              // the command has -v, -short
 	said            map[test][]string // by tests that have not ended
 	packages, tests []timed
-	failed          []test
-	alone           []test            // failed, and passed when they ran again alone
-	final           bool              // something was printed that no second run excuses
-	why             map[test][]string // what packages said that failed without a failed test
+	failed, skipped []test
+	alone           []test            // ran out of time, and passed when they ran again alone
+	final           bool              // something failed that no second run excuses
+	why             map[test][]string // why a test was skipped, or a package failed without a failed test
 }
 
 func (r *report) read(events io.Reader) error {
@@ -129,6 +130,9 @@ func (r *report) add(e event) {
 			r.said[t] = append(r.said[t], e.Output)
 		}
 	case "pass", "fail", "skip":
+		if e.Action == "skip" && t.name != "" && !r.short {
+			r.skipped, r.why[t] = append(r.skipped, t), lastMessage(r.said[t])
+		}
 		r.ended(t, e.Action == "fail", e.Elapsed)
 	}
 }
@@ -138,8 +142,13 @@ func (r *report) ended(t test, failed bool, seconds float64) {
 	said := r.said[t]
 	delete(r.said, t)
 	within := func(f test) bool { return f.pkg == t.pkg && (t.name == "" || strings.HasPrefix(f.name, t.name+"/")) }
-	if failed && !slices.ContainsFunc(r.failed, within) {
-		r.failed = append(r.failed, t)
+	if failed {
+		own := !slices.ContainsFunc(r.failed, within) // else a subtest, or a test of the package, has failed it
+		if own {
+			r.failed = append(r.failed, t)
+		}
+		timeouts, others := failures(said)
+		r.final = r.final || others > 0 || own && (timeouts == 0 || t.name == "")
 	}
 	switch {
 	case t.name != "":
@@ -151,6 +160,7 @@ func (r *report) ended(t test, failed bool, seconds float64) {
 		for other, said := range r.said {
 			if other.pkg == t.pkg {
 				r.print(said)
+				r.final = true
 				all = append(said[:len(said):len(said)], all...)
 				delete(r.said, other)
 			}
@@ -177,12 +187,11 @@ func (r *report) ended(t test, failed bool, seconds float64) {
 
 func (r *report) print(said []string) {
 	for _, line := range said {
-		r.final = r.final || slices.ContainsFunc(finals, func(mark string) bool { return strings.Contains(line, mark) })
 		fmt.Fprint(r.w, line)
 	}
 }
 
-// end prints what took longest, and what failed.
+// end prints what took longest, what was skipped, and what failed.
 func (r *report) end() {
 	const lines = 6
 	for _, list := range []struct {
@@ -201,7 +210,7 @@ func (r *report) end() {
 	for _, list := range []struct {
 		title string
 		all   []test
-	}{{"passed alone, after they had failed beside others", r.alone}, {"FAILED", r.failed}} {
+	}{{"skipped", r.skipped}, {"ran out of time, and passed when tried again", r.alone}, {"FAILED", r.failed}} {
 		if len(list.all) == 0 {
 			continue
 		}

@@ -1,6 +1,7 @@
 package wait
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -102,11 +103,12 @@ func Receive[T any](t testing.TB, what string, c <-chan T) (v T) {
 }
 
 // NoError ends the test if err is not nil. If err says that a deadline passed, the test ran out of time.
+// So do not use it for a call that waits for data, such as the next event of a watch.
 func NoError(t testing.TB, err error) {
 	t.Helper()
 	var timeout interface{ Timeout() bool }
 	switch {
-	case errors.As(err, &timeout) && timeout.Timeout():
+	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		Expired(t, "%v", err)
 	case err != nil:
 		t.Fatal(err)
