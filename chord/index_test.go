@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // TestIndexAgainstTwin changes an index and its slow twin, a sorted slice, alike,
 // and checks that copies keep what they showed.
 func TestIndexAgainstTwin(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		k := rapid.IntRange(1, 8).Draw(t, "positions")
 		var recs []*Record

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // slowSuccessors is the obvious twin of View.Successors: every position, sorted
@@ -33,7 +35,7 @@ func slowSuccessors(peers []Peer, id ID, n int) []PeerID {
 }
 
 func TestViewAgainstTwin(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		var peers []Peer
 		for i := range rapid.IntRange(1, 12).Draw(t, "peers") {
 			peers = append(peers, testPeer(i, rapid.IntRange(1, 5).Draw(t, "positions")))
@@ -102,7 +104,7 @@ func TestNewIndexesBalance(t *testing.T) {
 }
 
 func TestIDArithmetic(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		a := ID(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "a"))
 		b := ID(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "b"))
 		k := rapid.IntRange(0, 255).Draw(t, "k")

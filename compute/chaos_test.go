@@ -1,13 +1,14 @@
 package compute
 
 import (
+	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // chaos plays one seeded schedule: peers that crash, come back, pause, lose
@@ -229,20 +230,16 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// TestSoakChaos plays many more schedules, from a seed given by CHORUS_SEED.
+var soak = flag.Int("soak", 0, "how many schedules each TestSoak plays; 0: they are left out")
+
+// TestSoakChaos plays many more schedules.
 func TestSoakChaos(t *testing.T) {
-	if os.Getenv("CHORUS_SOAK") == "" {
-		t.Skip("long; set CHORUS_SOAK")
-	}
-	first, n := uint64(1000), uint64(5000)
-	if s := os.Getenv("CHORUS_SEED"); s != "" {
-		if _, err := fmt.Sscan(s, &first); err != nil {
-			t.Fatal(err)
-		}
-		n = 1
+	n := *soak
+	if n == 0 {
+		t.Skip("long; set -soak")
 	}
 	var total Stats
-	for seed := first; seed < first+n; seed++ {
+	for seed := range seeded.Series(1000, n) {
 		m := chaos(t, seed)
 		for _, p := range m.peers {
 			st := p.s.Stats()

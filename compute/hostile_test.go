@@ -3,11 +3,11 @@ package compute
 import (
 	"encoding/binary"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // liar makes up messages that are well formed and false: they name tasks, jobs,
@@ -237,10 +237,10 @@ func FuzzStep(f *testing.F) {
 
 // TestSoakHostile hears many more lies.
 func TestSoakHostile(t *testing.T) {
-	if os.Getenv("CHORUS_SOAK") == "" {
-		t.Skip("long; set CHORUS_SOAK")
+	if *soak == 0 {
+		t.Skip("long; set -soak")
 	}
-	for seed := range uint64(5000) {
+	for seed := range seeded.Series(0, *soak) {
 		hostile(t, 10_000+seed)
 	}
 }

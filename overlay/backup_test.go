@@ -40,9 +40,8 @@ func backUp(t *testing.T, n *Node, o client.BackupOptions) ([]byte, client.Backu
 
 func mustPut(t *testing.T, n *Node, key, value string, opts ...PutOption) {
 	t.Helper()
-	if _, err := n.Put(t.Context(), key, []byte(value), opts...); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.Put(t.Context(), key, []byte(value), opts...)
+	wait.NoError(t, err)
 }
 
 // wantValues checks what keys say; an empty value stands for none.

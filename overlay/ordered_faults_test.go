@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -18,7 +19,6 @@ import (
 
 var (
 	lockRings = flag.Int("lock.rings", 1, "how many rings TestLocksUnderFaults makes")
-	lockSeed  = flag.Uint64("lock.seed", 1, "what decides the faults of the first")
 	lockTime  = flag.Duration("lock.time", 10*time.Second, "virtual time of each")
 )
 
@@ -30,9 +30,9 @@ func TestLocksUnderFaults(t *testing.T) {
 	}
 	for i := range uint64(*lockRings) {
 		synctest.Test(t, func(t *testing.T) {
-			x := &lockRing{T: t, rng: rand.New(rand.NewPCG(*lockSeed+i, 0)), spans: make(map[string][]heldSpan)}
+			x := &lockRing{T: t, rng: rand.New(rand.NewPCG(seeded.First(1)+i, 0)), spans: make(map[string][]heldSpan)}
 			x.run()
-			t.Logf("-lock.seed %d: %d locks, %d calls given up", *lockSeed+i, x.held.Load(), x.failed.Load())
+			t.Logf("CHORUS_SEED=%d: %d locks, %d calls given up", seeded.First(1)+i, x.held.Load(), x.failed.Load())
 		})
 	}
 }
@@ -59,7 +59,7 @@ type heldSpan struct {
 func (x *lockRing) run() {
 	x.ring = overlaytest.Start(x.T, len(x.nodes), func(_ int, c *overlay.Config) {
 		c.Workers = -1
-		c.Memory.SetSyncTime(func() time.Duration { return rand.N(200 * time.Millisecond) })
+		c.Memory.SetSyncTime(func() time.Duration { return seeded.Duration(200 * time.Millisecond) })
 	})
 	for i, n := range x.ring.Nodes() {
 		x.nodes[i].Store(n)

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -90,7 +90,7 @@ func (h *pausedHolder) run(ctx context.Context) (lost bool, err error) {
 		}
 	}()
 	defer func() { end(); <-ended }()
-	time.Sleep(rand.N(500 * time.Millisecond)) // it renews its lock, or not yet
+	time.Sleep(seeded.Duration(500 * time.Millisecond)) // it renews its lock, or not yet
 	close(stop.now)
 	next, err := node(2).Lock(ctx, door, WithTTL(time.Hour))
 	if err != nil {

@@ -388,9 +388,9 @@ func TestOrderedLeaderFollowsCallers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); leader(caller) != caller.ID(); {
+	for end := time.Now().Add(time.Minute); leader(caller) != caller.ID(); { // without a pause: the lead moves to a busy caller
 		if time.Now().After(end) {
-			t.Fatal("the lead has not moved")
+			wait.Expired(t, "the lead has not moved")
 		}
 	}
 	if err := lock.Unlock(ctx); err != nil {

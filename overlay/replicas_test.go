@@ -23,9 +23,7 @@ func joinTest(t testing.TB, contact *Node, cfg Config) *Node {
 		cfg.Peers = contact.Addrs()
 	}
 	n, err := Join(ctx, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	wait.NoError(t, err)
 	t.Cleanup(func() {
 		if err := n.Close(); err != nil {
 			t.Error(err)

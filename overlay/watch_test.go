@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/watch"
 )
@@ -63,9 +64,8 @@ func putAll(t *testing.T, n *Node, from, to int, want map[string]string, opts ..
 	t.Helper()
 	for i := from; i < to; i++ {
 		key := fmt.Sprintf("w/%03d", i)
-		if _, err := n.Put(t.Context(), key, nil, opts...); err != nil {
-			t.Fatal(err)
-		}
+		_, err := n.Put(t.Context(), key, nil, opts...)
+		wait.NoError(t, err)
 		want[key] = client.EventPut
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // casHistory is what clients saw of registers, by key. Calls and returns are
@@ -448,7 +450,7 @@ func TestCASModel(t *testing.T) {
 		return
 	}
 	total, unknown := map[string]int{}, 0
-	for seed := uint64(1); seed <= uint64(*modelSchedules); seed++ {
+	for seed := range seeded.Series(1, *modelSchedules) {
 		w, decided := runCASModel(seed, sound, false)
 		if err := w.verdict(); err != nil {
 			t.Fatalf("%v\nreplay: go test ./store -run TestCASModel$ -v -model.seed=%d", err, seed)

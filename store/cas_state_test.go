@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // A value stays for its time, however far off the clocks of replicas and callers are.
 func TestCASExpires(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		n := rapid.IntRange(1, 5).Draw(rt, "voters")
 		c := Config{Epoch: 4, Voters: vs("abcde"[:n])}
 		off := rapid.SliceOfN(rapid.Int64Range(0, 7200_000), n, n).Draw(rt, "clocks")
@@ -58,7 +60,7 @@ func TestCASExpires(t *testing.T) {
 
 // What old peers hand on as it is says that a register was deleted, or when it expires.
 func TestCASStateDots(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		d := Dot{rapid.Uint64().Draw(t, "actor"), rapid.Uint64Range(1, dotClock).Draw(t, "clock")}
 		at := rapid.Int64Range(1, maxExpiry).Draw(t, "expiry")
 		one := CASState{}.next(d, []byte("value"))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 func casBallot(epoch, counter, proposer uint64) CASBallot {
@@ -94,7 +96,7 @@ func TestRegisterRecord(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		gen := func(name string) CASBallot {
 			return casBallot(rapid.Uint64Range(1, 1<<32-1).Draw(t, name), rapid.Uint64Range(1, 1<<32-1).Draw(t, name), rapid.Uint64().Draw(t, name))
 		}

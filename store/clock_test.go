@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // A clock must be above all that it issued, in this life or a former one, and
 // above all that it agreed to follow, whatever the wall clock does.
 func TestClock(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		var saved uint64 // the ceiling on disk
 		wall := time.UnixMilli(1_700_000_000_000)
 		c := NewClock(0, saved)

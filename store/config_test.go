@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // vs makes voters of letters; a digit after a letter is the incarnation.
@@ -77,7 +78,7 @@ func genConfig(t *rapid.T) Config {
 }
 
 func TestConfigRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		want := genConfig(t)
 		got, err := DecodeConfig(want.AppendTo(nil))
 		if err != nil || !got.Equal(want) {
@@ -298,7 +299,7 @@ func TestSyncedCountsVotersOnce(t *testing.T) {
 // A quorum of a configuration meets every majority of its successor's voters,
 // and two quorums of one configuration meet.
 func TestNeighboursMeet(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		c := Config{Epoch: 1, Voters: genVoters(t, "voters", 1), Next: genVoters(t, "next", 0)}
 		successors := []Config{c.Joint(genVoters(t, "target", 1))}
 		if !c.Stable() {

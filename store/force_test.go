@@ -4,12 +4,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // A force goes on above all epochs that came before, whoever reached them, and is
 // the same for all who have the same survivors in mind.
 func TestForce(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		c := genConfig(t)
 		c.Epoch %= 1 << 32
 		if c.Epoch++; c.Raised > c.Epoch {

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 func TestSplitKey(t *testing.T) {
@@ -23,7 +24,7 @@ func TestSplitKey(t *testing.T) {
 			t.Errorf("SplitKey(%q) = %q, %q", tt.full, ns, key)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		full := rapid.StringMatching(`[a/]{0,6}`).Draw(t, "full")
 		ns, key := SplitKey(full)
 		if JoinKey(ns, key) != full {
@@ -51,7 +52,7 @@ func TestRouteGolden(t *testing.T) {
 }
 
 func TestShard(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		n := 1 << rapid.IntRange(0, 16).Draw(t, "bits")
 		if err := CheckShards(n); err != nil {
 			t.Fatal(err)
@@ -84,7 +85,7 @@ func TestVersion(t *testing.T) {
 			t.Errorf("ParseVersion(%q) passes", s)
 		}
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		draw := func(name string) Version {
 			return Version{Clock: rapid.Uint64().Draw(t, name+" clock"), Writer: rapid.Uint64Range(0, 3).Draw(t, name+" writer")}
 		}

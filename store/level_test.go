@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // slowReached is the obvious twin of Tally.Reached.
@@ -26,7 +28,7 @@ func slowReached(c Config, l Level, acks []Voter) bool {
 }
 
 func TestTally(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		c := genConfig(t)
 		level := rapid.SampledFrom([]Level{LevelOne, LevelQuorum, LevelAll}).Draw(t, "level")
 		tally, members := NewTally(c, level), c.Members()
@@ -64,7 +66,7 @@ func TestTally(t *testing.T) {
 }
 
 func TestSet(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		s := Set(rapid.Uint64().Draw(t, "set"))
 		var got Set
 		last, n := -1, 0

@@ -1,6 +1,10 @@
 package store
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
+)
 
 // eldersModel runs a schedule in which new peers hold copies before they vote, half of them with
 // deletes. Once it is quiet for long, all are elders.
@@ -18,7 +22,7 @@ func eldersModel(seed uint64) *world {
 // Who votes, and when, changes nothing of what is promised.
 func TestModelElders(t *testing.T) {
 	total := map[string]int{}
-	for seed := uint64(1); seed <= uint64(*modelSchedules); seed++ {
+	for seed := range seeded.Series(1, *modelSchedules) {
 		w := eldersModel(seed)
 		if err := w.verdict(); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var modelFences = flag.Int("model.fences", 40, "number of schedules in which a namespace is fenced off that the model runs")
@@ -181,7 +183,7 @@ func (w *world) afterFence(what, key string, began int64) {
 // what cannot be read in the end is no failure here.)
 func TestModelFences(t *testing.T) {
 	total := map[string]int{}
-	for seed := uint64(1); seed <= uint64(*modelFences); seed++ {
+	for seed := range seeded.Series(1, *modelFences) {
 		w := newFence(seed, sound).play()
 		if err := w.failure; err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, tail(w.trace))

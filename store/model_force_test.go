@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var modelForces = flag.Int("model.forces", 40, "number of schedules in which a majority dies for good that the model runs")
@@ -248,7 +250,7 @@ func TestModelForce(t *testing.T) {
 		return
 	}
 	total := map[string]int{}
-	for seed := uint64(1); seed <= uint64(*modelForces); seed++ {
+	for seed := range seeded.Series(1, *modelForces) {
 		w := forceModel(seed, sound)
 		if err := w.verdict(); err != nil {
 			t.Fatalf("%v\nreplay: go test ./store -run TestModelForce$ -v -model.seed=%d", err, seed)

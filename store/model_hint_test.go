@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var modelHints = flag.Int("model.hints", 30, "number of histories with sloppy writes and hints that the model runs")
@@ -264,7 +266,7 @@ func hintModel(seed uint64, m mutant) *world { return newHinting(seed, m).playDe
 // deleted or replaced, however late it comes.
 func TestModelHints(t *testing.T) {
 	total := map[string]int{}
-	for seed := uint64(1); seed <= uint64(*modelHints); seed++ {
+	for seed := range seeded.Series(1, *modelHints) {
 		w := hintModel(seed, sound)
 		if err := w.verdict(); err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, tail(w.trace))

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var modelDeletes = flag.Int("model.deletes", 50, "number of histories of deletes, splits, returns and retired peers that the model runs")
@@ -313,7 +315,7 @@ func TestModelDeletes(t *testing.T) {
 		return
 	}
 	total := map[string]int{}
-	for seed := uint64(1); seed <= uint64(*modelDeletes); seed++ {
+	for seed := range seeded.Series(1, *modelDeletes) {
 		w := deleteModel(seed, sound)
 		if err := w.verdict(); err != nil {
 			t.Fatalf("%v\nreplay: go test ./store -run TestModelDeletes$ -v -model.seed=%d", err, seed)

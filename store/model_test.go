@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var (
@@ -233,7 +235,7 @@ func TestModel(t *testing.T) {
 		return
 	}
 	total := map[string]int{}
-	for seed := uint64(1); seed <= uint64(*modelSchedules); seed++ {
+	for seed := range seeded.Series(1, *modelSchedules) {
 		w := runModel(seed, sound)
 		if err := w.verdict(); err != nil {
 			t.Fatalf("%v\nreplay: go test ./store -run TestModel$ -v -model.seed=%d", err, seed)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 func sampleRecord() Record {
@@ -76,7 +78,7 @@ func genRecord(t *rapid.T) Record {
 }
 
 func TestRecordRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		want := genRecord(t)
 		if err := want.Check(); err != nil {
 			t.Fatal(err)

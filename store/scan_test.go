@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // Paging through a scan yields what merging all that the replicas of any quorum
 // hold would: each key once, in order, at its newest version.
 func TestScanAgainstTwin(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		c := Config{Epoch: 1, Voters: vs("abc")}
 		if rapid.Bool().Draw(t, "joint") {
 			c.Next = vs("bcde")

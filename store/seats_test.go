@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var (
 	seatTable = flag.Bool("seats.table", false, "print the table of docs/placement.md, which takes some minutes")
-	seatSeeds = flag.Uint64("seats.seeds", 1000, "worlds that the trial of elders plays")
+	seatSeeds = flag.Int("seats.seeds", 1000, "worlds that the trial of elders plays")
 )
 
 // boxes adds peers that never stop.
@@ -147,7 +148,7 @@ func eldersTrial(seed uint64, broken seatMutant) *seatWorld {
 // While the peers that have stayed longest are up, no shard lacks a majority, whatever others do.
 func TestEldersKeepTheMajority(t *testing.T) {
 	moves := 0
-	for seed := uint64(1); seed <= *seatSeeds; seed++ {
+	for seed := range seeded.Series(1, *seatSeeds) {
 		w := eldersTrial(seed, seatsSound)
 		if w.total.lost > 0 || w.total.elders > 0 {
 			t.Fatalf("seed %d, n=%d: without a majority for %v, without one of elders for %v",

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // fakeShard is a shard's records by full key, as a disk would keep them.
@@ -103,7 +105,7 @@ func pullStep(p *Pull, from, to fakeShard, pageBytes, fetchBytes int) (done bool
 // the puller holds all that the source held at the start; also where it was
 // interrupted and resumed at its cursor.
 func TestPull(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		draw := func(name string) fakeShard {
 			s := fakeShard{}
 			for _, i := range rapid.SliceOfDistinct(rapid.IntRange(0, 30), rapid.ID).Draw(t, name) {
@@ -266,7 +268,7 @@ func TestPullForcedRegisters(t *testing.T) {
 }
 
 func TestFingerprint(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		s := fakeShard{}
 		var f Fingerprint
 		for range rapid.IntRange(0, 20).Draw(t, "writes") {

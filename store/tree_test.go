@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // twinTree is a Tree without its nodes.
@@ -56,7 +58,7 @@ func (t twinTree) check(tree *Tree, p Prefix) error {
 // Whatever is put and removed, a tree says what a sorted list would. Paths share
 // long prefixes, so that the tree grows deep.
 func TestTree(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		tree, twin := new(Tree), twinTree{}
 		paths := rapid.Custom(func(t *rapid.T) uint64 {
 			low := rapid.Uint64Range(0, 60).Draw(t, "low")
@@ -115,7 +117,7 @@ func compare(t interface{ Fatal(...any) }, mine, theirs *Tree) (d *Diff, trips, 
 // A comparison names just the items of the source that are not held, and those held that
 // the source has not.
 func TestDiff(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		mine, theirs, want, lacks := new(Tree), new(Tree), []uint64(nil), []Item(nil)
 		for range rapid.IntRange(0, 3000).Draw(t, "items") {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 func revokeByAda(w who) Decree { return must(RevokeByInviter(ring, adas(), w.Key, now, ada.sign)) }
@@ -187,7 +189,7 @@ func TestDecreesConverge(t *testing.T) {
 			must(RevokeByInviter(ring, second1, p.Key, now, ada.sign)),
 			must(RevokeByInviter(ring, adas(), p.Key, now.Add(time.Hour), ada.sign)))
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		some := rapid.SliceOfDistinct(rapid.IntRange(0, len(all)-1), rapid.ID[int]).Draw(t, "decrees")
 		order := rapid.Permutation(some).Draw(t, "order")
 		x, y := NewAuthority(ring, owner.Key), NewAuthority(ring, owner.Key)

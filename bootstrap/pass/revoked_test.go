@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // nobody is the key of somebody who is never asked for a signature.
@@ -127,7 +129,7 @@ func TestBoundsConverge(t *testing.T) {
 		all = append(all, must(RevokeByInviter(ring, adas(), nobody(9000+i), at, ada.sign)))
 		all = append(all, must(RevokeByInviter(ring, inviterOf(owner, eve), nobody(9000+i), at, eve.sign)))
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		learn := func(order []Decree) *Authority {
 			a := NewAuthority(ring, owner.Key)
 			for _, d := range full {

@@ -8,12 +8,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
-var (
-	randomSeed = flag.Uint64("questions.seed", 1, "first seed of the random questions")
-	randomMost = flag.Int("questions", 300, "how many random questions are asked")
-)
+var randomMost = flag.Int("questions", 300, "how many random questions are asked")
 
 // grammar makes questions over the tables of odd.
 type grammar struct {
@@ -305,17 +304,17 @@ func askRandom(t *testing.T, most int, ask func(t *testing.T, d *database, g *gr
 	why = map[string]int{}
 	t.Run("from", func(t *testing.T) {
 		for first := 0; first < most; first += together {
-			t.Run(fmt.Sprint(*randomSeed+uint64(first)), func(t *testing.T) {
+			t.Run(fmt.Sprint(seeded.First(1)+uint64(first)), func(t *testing.T) {
 				t.Parallel()
 				var d *database
 				for i := first; i < min(first+together, most) && !t.Failed(); i++ {
-					seed := *randomSeed + uint64(i)
+					seed := seeded.First(1) + uint64(i)
 					if d == nil || seed%together == 0 {
 						d = odd(t, rand.New(rand.NewPCG(seed/together, 1)))
 					}
 					err := ask(t, d, &grammar{Rand: rand.New(rand.NewPCG(seed, 0))}, i)
 					if t.Failed() {
-						t.Logf("-questions.seed %d -questions 1", seed)
+						t.Logf("repeat with CHORUS_SEED=%d and -questions 1", seed)
 					}
 					if errors.Is(err, errNoQuestion) {
 						continue

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // steadyRows checks that a question has the same rows with one thread and with several, each of some times. It returns why only one
@@ -60,10 +62,10 @@ func TestThreadsRandom(t *testing.T) {
 	}
 	questions := strings.Split(strings.TrimSuffix(strings.TrimSpace(string(text)), ";"), ";\n")
 	for seed := range *randomMost {
-		g := &grammar{Rand: rand.New(rand.NewPCG(*randomSeed+uint64(seed), 2))}
+		g := &grammar{Rand: rand.New(rand.NewPCG(seeded.First(1)+uint64(seed), 2))}
 		questions = append(questions, g.question())
 	}
-	d := odd(t, rand.New(rand.NewPCG(*randomSeed, 1)))
+	d := odd(t, rand.New(rand.NewPCG(seeded.First(1), 1)))
 	d.do(t, "pragma verify_parallelism")
 	steady, why := 0, map[string]int{}
 	for _, question := range questions {

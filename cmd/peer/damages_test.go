@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/disk/disktest"
@@ -25,7 +26,7 @@ func TestDamages(t *testing.T) {
 	}
 	t.Parallel()
 	x := newKilling(t, "anna", "bert", "carl", "dora", "emil")
-	rng, victim := x.rng(), len(x.peers)-1
+	rng, victim := seeded.Rand(t), len(x.peers)-1
 	stop := x.traffic(3, 2)
 	setAside := 0
 	for range *damages {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -106,7 +107,7 @@ func (s *sick) diagnosed(f fault) {
 	var found []client.Check
 	for !f.named(found) {
 		if time.Since(began) > diagnosedWithin {
-			s.t.Fatalf("after %v: %s", diagnosedWithin, showFindings(found))
+			wait.Expired(s.t, "after %v: %s", diagnosedWithin, showFindings(found))
 		}
 		time.Sleep(time.Second)
 		found = s.findings(asked)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -33,7 +34,7 @@ func TestJobKills(t *testing.T) {
 
 func killJobs(t *testing.T, kills int) {
 	x := &jobKilling{killing: newKilling(t, "anna", "bert", "carl", "dora", "emil")}
-	rng := x.rng()
+	rng := seeded.Rand(t)
 	for trial := range kills {
 		owner := rng.IntN(len(x.peers))
 		victim, durable := owner, true

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
@@ -32,7 +32,7 @@ func TestKills(t *testing.T) {
 	}
 	t.Parallel()
 	x := newKilling(t, "anna", "bert", "carl", "dora", "emil")
-	rng := x.rng()
+	rng := seeded.Rand(t)
 	stop := x.traffic(4, 2)
 	for killed := 0; killed < *kills; {
 		down := rng.Perm(len(x.peers))[:1+rng.IntN(2)]
@@ -92,13 +92,6 @@ func newKilling(t *testing.T, names ...string) *killing {
 		x.ids[p.home] = status.ID
 	}
 	return x
-}
-
-// rng returns a source of choices, and logs its seed.
-func (x *killing) rng() *rand.Rand {
-	seed := rand.Uint64()
-	x.t.Logf("seed %d", seed)
-	return rand.New(rand.NewPCG(seed, 0))
 }
 
 // readAll reads every key from all of its replicas.
@@ -161,7 +154,7 @@ func (x *killing) traffic(writers, readers int) (stop func()) {
 				case <-done:
 					return
 				case <-time.After(2 * time.Millisecond):
-					act(&x.links[rand.IntN(len(x.links))])
+					act(&x.links[seeded.Shared.IntN(len(x.links))])
 				}
 			}
 		})
@@ -169,10 +162,10 @@ func (x *killing) traffic(writers, readers int) (stop func()) {
 	for range writers {
 		var own []*checker.Key // nobody else writes them
 		loop(func(l *link) {
-			if len(own) == 0 || rand.IntN(4) == 0 {
+			if len(own) == 0 || seeded.Shared.IntN(4) == 0 {
 				own = append(own, x.newKey())
 			}
-			x.write(l, own[rand.IntN(len(own))])
+			x.write(l, own[seeded.Shared.IntN(len(own))])
 		})
 	}
 	for range readers {
@@ -205,7 +198,7 @@ func (x *killing) anyKey() *checker.Key {
 	if len(x.keys) == 0 {
 		return nil
 	}
-	return x.keys[rand.IntN(len(x.keys))]
+	return x.keys[seeded.Shared.IntN(len(x.keys))]
 }
 
 // write counts a key up.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -60,7 +61,7 @@ func TestNexmark(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	path := "PATH=" + engineFolder(t) + string(os.PathListSeparator) + os.Getenv("PATH")
+	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	persons, auctions, bids := auctionHouse(t, 5000)
 	s := &shell{t: t, home: filepath.Join(t.TempDir(), "ada"), env: []string{path}}

@@ -61,17 +61,16 @@ func TestNamespaceSettings(t *testing.T) {
 }
 
 // Commands and peers of an earlier release and of this one set and show settings at each other.
-func TestUpgradeNamespaces(t *testing.T) {
-	if *oldBinary == "" {
-		t.Skip("-old names no program of an earlier release: make upgrade does")
-	}
-	old := &shell{t: t, home: filepath.Join(t.TempDir(), "old"), binary: *oldBinary}
+func TestUpgradeNamespaces(t *testing.T) { eachRelease(t, upgradeNamespaces) }
+
+func upgradeNamespaces(t *testing.T, oldBinary string) {
+	old := &shell{t: t, home: filepath.Join(t.TempDir(), "old"), binary: oldBinary}
 	old.ok("init", "--open", "--ring", "choir")
 	oldPeer := old.start("--name", "old")
 	young := &shell{t: t, home: filepath.Join(t.TempDir(), "new")}
 	agreed(t, []*process{oldPeer, young.start("--name", "new", "--join", oldPeer.addr)})
 	for i, peer := range []*shell{old, young} {
-		first := &shell{t: t, home: peer.home, binary: *oldBinary}
+		first := &shell{t: t, home: peer.home, binary: oldBinary}
 		second := &shell{t: t, home: peer.home}
 		for range 2 {
 			ns := fmt.Sprintf("songs%d%s", i, filepath.Base(first.binary))

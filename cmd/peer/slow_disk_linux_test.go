@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -93,7 +93,7 @@ func (s *sick) measure(ns string) (medians [2]time.Duration) {
 	for i := range calls {
 		go func() {
 			time.Sleep(time.Duration(i) * 10 * time.Millisecond)
-			peer, key, op := rand.IntN(len(at)), fmt.Sprint(ns, "/", i%64), i/64%2
+			peer, key, op := seeded.Shared.IntN(len(at)), fmt.Sprint(ns, "/", i%64), i/64%2
 			c := at[peer]
 			began := time.Now()
 			var err error

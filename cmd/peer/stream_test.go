@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -52,27 +52,12 @@ func TestStreamRefusals(t *testing.T) {
 	}
 }
 
-// engineFolder returns the folder of the real peer-sql.
-func engineFolder(t *testing.T) string {
-	t.Helper()
-	path, err := filepath.Abs("../../bin/peer-sql")
-	if err == nil {
-		_, err = os.Stat(path)
-	}
-	if err != nil {
-		if path, err = sql.Find(); err != nil {
-			t.Skip("needs peer-sql: make peer-sql")
-		}
-	}
-	return filepath.Dir(path)
-}
-
 // The peer that runs a stream is killed, and the answers are still those that the whole table gives.
 func TestStreamOutlivesPeers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	path := "PATH=" + engineFolder(t) + string(os.PathListSeparator) + os.Getenv("PATH")
+	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	dir := t.TempDir()
 	var peers []*process

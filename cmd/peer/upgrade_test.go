@@ -8,22 +8,31 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
-var oldBinary = flag.String("old", "", "the `program` of an earlier release, whose ring is upgraded peer by peer")
+var releases = flag.String("releases", "", "the `commits`, with spaces between them, whose rings are upgraded peer by peer")
 
-// A ring is upgraded peer by peer while it serves: each reads what the others wrote, whatever
-// release they are of. `make upgrade` builds the earlier one from the history.
-func TestUpgradePeerByPeer(t *testing.T) {
-	if *oldBinary == "" {
-		t.Skip("-old names no program of an earlier release: make upgrade does")
+// eachRelease runs a test with the program of each earlier release. `make upgrade` builds those from the history.
+func eachRelease(t *testing.T, test func(t *testing.T, oldBinary string)) {
+	if *releases == "" {
+		t.Skip("-releases names no earlier release: make upgrade does")
 	}
+	for commit := range strings.FieldsSeq(*releases) {
+		t.Run(commit, func(t *testing.T) { test(t, programs.Release(t, commit)) })
+	}
+}
+
+// A ring is upgraded peer by peer while it serves: each reads what the others wrote, whatever release they are of.
+func TestUpgradePeerByPeer(t *testing.T) { eachRelease(t, upgradePeerByPeer) }
+
+func upgradePeerByPeer(t *testing.T, oldBinary string) {
 	dir := t.TempDir()
 	var peers []*process
 	var shells []*shell
 	for i, name := range []string{"ada", "bela", "ciro"} {
-		s := &shell{t: t, home: filepath.Join(dir, name), binary: *oldBinary}
+		s := &shell{t: t, home: filepath.Join(dir, name), binary: oldBinary}
 		shells = append(shells, s)
 		if i == 0 {
 			s.ok("init", "--ring", "choir")

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/window"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 )
 
 func TestParse(t *testing.T) {
@@ -167,16 +167,7 @@ func TestTimes(t *testing.T) {
 // engine returns the real engine, which `make peer-sql` builds.
 func engine(t *testing.T) Engine {
 	t.Helper()
-	path, err := filepath.Abs("../../bin/peer-sql")
-	if err == nil {
-		_, err = os.Stat(path)
-	}
-	if err != nil {
-		if path, err = sql.Find(); err != nil {
-			t.Skip("needs peer-sql: make peer-sql")
-		}
-	}
-	return Engine{Path: path, Folder: t.TempDir()}
+	return Engine{Path: programs.SQL(t), Folder: t.TempDir()}
 }
 
 func TestAnswer(t *testing.T) {
@@ -365,10 +356,7 @@ func TestOnePass(t *testing.T) {
 }
 
 func BenchmarkAnswer(b *testing.B) {
-	path, _ := filepath.Abs("../../bin/peer-sql")
-	if _, err := os.Stat(path); err != nil {
-		b.Skip("needs peer-sql: make peer-sql")
-	}
+	path := programs.SQL(b)
 	for _, c := range []struct{ windows, rows int }{{1, 100}, {1, 100000}, {64, 100}, {1000, 100}} {
 		b.Run(fmt.Sprintf("windows=%d/rows=%d", c.windows, c.rows), func(b *testing.B) {
 			q, err := Parse("select page, count(*) from clicks group by page, window(1 minute)")

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
@@ -121,7 +123,7 @@ func readRows(source Source) (got []pair, err error) {
 
 // Whichever byte of a file changes, and wherever it is cut: the rows up to there are right, and the error names the source.
 func TestDamage(t *testing.T) {
-	r := random(t)
+	r := seeded.Rand(t)
 	b, index := goldenFile(t)
 	p := index[1]
 	section := b[p.Offset:][:p.Length]

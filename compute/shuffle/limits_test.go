@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // heap returns how much memory is in use.
@@ -37,7 +39,7 @@ func (w *watched) Write(b []byte) (int, error) {
 // Whatever is added, the sorter takes no more memory than it may, also while it spills, merges and writes.
 func TestMemory(t *testing.T) {
 	const memory = 4 << 20
-	r := random(t)
+	r := seeded.Rand(t)
 	text := make([]byte, memory/16)
 	for i := range text {
 		text[i] = byte(r.IntN(256))
@@ -216,7 +218,7 @@ func TestLargeAfterSmall(t *testing.T) {
 // A folder that is gone, or a full disk, is an error that can be told from others, and no file stays.
 func TestSpillFails(t *testing.T) {
 	dir := t.TempDir()
-	s := small(t, random(t), Options{})
+	s := small(t, seeded.Rand(t), Options{})
 	s.runs.dir = filepath.Join(dir, "gone")
 	var err error
 	for i := 0; err == nil && i < 1e6; i++ {
@@ -235,7 +237,7 @@ func TestSpillFails(t *testing.T) {
 
 // A run that the disk has damaged is not taken for one of the sources from which values come.
 func TestDamagedRun(t *testing.T) {
-	s := small(t, random(t), Options{})
+	s := small(t, seeded.Rand(t), Options{})
 	defer s.Close()
 	for i := 0; len(s.runs.all) == 0; i++ {
 		mustAdd(t, s, fmt.Sprint(i), "value")
@@ -251,7 +253,7 @@ func TestDamagedRun(t *testing.T) {
 }
 
 func TestCloseRemovesRuns(t *testing.T) {
-	s := small(t, random(t), Options{})
+	s := small(t, seeded.Rand(t), Options{})
 	for i := range 100_000 {
 		mustAdd(t, s, fmt.Sprint(i), "value")
 	}

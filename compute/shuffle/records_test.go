@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // linesOf is the obvious twin of Records.
@@ -58,7 +60,7 @@ func gzipped(t testing.TB, text string) string {
 
 // Each line is read once, wherever the input is cut.
 func TestCuts(t *testing.T) {
-	r := random(t)
+	r := seeded.Rand(t)
 	texts := []string{"", "\n", "\r\n", "a", "a\n", "\n\na\r\n\r\nb", "a\rb\r", strings.Repeat("long ", 100) + "\nb\n"}
 	for range 200 {
 		b := make([]byte, r.IntN(60))
@@ -86,7 +88,7 @@ func TestCuts(t *testing.T) {
 
 // Lines that are longer than what is read at a time, cut in their middle.
 func TestLongLines(t *testing.T) {
-	r := random(t)
+	r := seeded.Rand(t)
 	var b strings.Builder
 	for range 50 {
 		b.WriteString(strings.Repeat("x", r.IntN(3*maxRead/10)*r.IntN(10)) + "\r\n"[r.IntN(2):])

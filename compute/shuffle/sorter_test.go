@@ -2,32 +2,15 @@ package shuffle
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"iter"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
-
-var seed = flag.Uint64("seed", 0, "replay the schedules of this seed")
-
-// random returns a generator, and has a failure print its seed.
-func random(t testing.TB) *rand.Rand {
-	t.Helper()
-	n := *seed
-	if n == 0 {
-		n = uint64(time.Now().UnixNano())
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("replay with -seed %d", n)
-		}
-	})
-	return rand.New(rand.NewPCG(n, 0))
-}
 
 type pair struct{ key, value string }
 
@@ -159,7 +142,7 @@ func sourceOf(file []byte, p Part) Source {
 
 // Whatever is added to several sorters, and however often they spill, a merge gives it back in order.
 func TestAgainstTwin(t *testing.T) {
-	r := random(t)
+	r := seeded.Rand(t)
 	for range 30 {
 		parts, sorters := 1+r.IntN(5), 1+r.IntN(4)
 		var o Options
@@ -214,7 +197,7 @@ func TestAgainstTwin(t *testing.T) {
 
 // The sorted runs of a sorter have all that was added, in order, without a file that is made of them.
 func TestSources(t *testing.T) {
-	r := random(t)
+	r := seeded.Rand(t)
 	for _, n := range []int{0, 1, 20_000} {
 		pairs := randomPairs(r, n)
 		s := small(t, r, Options{Parts: 3})
@@ -251,7 +234,7 @@ func TestSources(t *testing.T) {
 
 // A task that runs again gives the same sums, however much it spills.
 func TestSameSums(t *testing.T) {
-	r := random(t)
+	r := seeded.Rand(t)
 	pairs := randomPairs(r, 20000)
 	for _, combine := range []Reducer{nil, joined} {
 		var first Index

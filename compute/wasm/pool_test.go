@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/leaktest"
 
@@ -74,12 +74,13 @@ func mustEcho(t *testing.T, p *Pool, input string) {
 }
 
 func TestRunEcho(t *testing.T) {
+	rng := seeded.Rand(t)
 	p := newPool(t, nil)
 	mustEcho(t, p, "")
 	mustEcho(t, p, "hello")
 	large := make([]byte, 4<<20)
 	for i := range large {
-		large[i] = byte(rand.Uint32())
+		large[i] = byte(rng.Uint32())
 	}
 	result, err := p.Run(context.Background(), Request{Module: wasmtest.Echo, Input: large})
 	if err != nil || !bytes.Equal(result.Output, large) {

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/leaktest"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -172,7 +173,7 @@ func TestHostRestart(t *testing.T) {
 			t.Errorf("%s went, want %s", p2p.FormatPeerID(id), p2p.FormatPeerID(b.ID()))
 		}
 	case <-time.After(patience):
-		t.Fatal("nobody noticed the crash")
+		wait.Expired(t, "nobody noticed the crash")
 	}
 	err := echo(t, a, b.ID())
 	for errors.Is(err, rpc.ErrConnLost) { // such a connection, whose end a had not seen
@@ -183,16 +184,7 @@ func TestHostRestart(t *testing.T) {
 	}
 	start(t, func(c *p2p.Config) { c.Key = key; c.Listen = []string{listen} })
 	begin := time.Now()
-	for {
-		err := echo(t, a, b.ID())
-		if err == nil {
-			break
-		}
-		if time.Since(begin) > patience {
-			t.Fatalf("the restarted peer stays out of reach: %v", err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.Until(t, "the restarted peer is reached", func() error { return echo(t, a, b.ID()) })
 	t.Logf("reached again after %v", time.Since(begin))
 }
 

@@ -37,7 +37,7 @@ func TestSilentStrangersMakeWay(t *testing.T) {
 				break
 			}
 			if time.Since(began) > 10*time.Second { // libp2p gives the silent ones 15
-				t.Fatalf("with %d files an honest peer is kept out: %v", files, err)
+				wait.Expired(t, "with %d files an honest peer is kept out: %v", files, err)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}

@@ -3,10 +3,10 @@ package cluster_test
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -22,9 +22,7 @@ func TestDurableKills(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	c, _ := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{Workers: 2, ReplaceAfter: time.Minute}})
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seeded.Rand(t)
 	var slowest, resumed time.Duration
 	continued := 0
 	for trial := range *kills {

@@ -59,9 +59,7 @@ func start(t *testing.T, s cluster.Settings) (*cluster.Cluster, context.Context)
 		s.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	c, err := cluster.Start(ctx, s)
-	if err != nil {
-		t.Fatal(err)
-	}
+	wait.NoError(t, err)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)
@@ -76,9 +74,7 @@ func agree(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	if err := c.Agree(ctx); err != nil {
-		t.Fatal(err)
-	}
+	wait.NoError(t, c.Agree(ctx))
 }
 
 // put writes keys PREFIX0 ... with values that tell them apart, each at another
@@ -88,7 +84,7 @@ func put(t *testing.T, ctx context.Context, nodes []*overlay.Node, prefix string
 	for i := range n {
 		key := fmt.Sprintf("%s%d", prefix, i)
 		if _, err := nodes[i%len(nodes)].Put(ctx, key, []byte("value of "+key)); err != nil {
-			t.Fatalf("put at %s: %v", nodes[i%len(nodes)].Name(), err)
+			wait.NoError(t, fmt.Errorf("put at %s: %w", nodes[i%len(nodes)].Name(), err))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
@@ -20,10 +21,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-var (
-	histories   = flag.Int("histories", 2, "how many histories TestOrderedHistories makes")
-	historySeed = flag.Uint64("histories.seed", 337, "what decides the faults of the first")
-)
+var histories = flag.Int("histories", 2, "how many histories TestOrderedHistories makes")
 
 // Whatever is killed, restarted, split and moved, an ordered namespace stays what it promises. Its keys are linearizable.
 // Those who watch it see each change once and in order, at whichever peers. No lock passes on before its time.
@@ -42,9 +40,9 @@ func TestOrderedHistories(t *testing.T) {
 		}
 	}
 	for i := range uint64(*histories) {
-		seed := *historySeed + i
+		seed := seeded.First(337) + i
 		x := &orderedHistory{T: t, c: c, folder: fmt.Sprintf("ordered/%d/", i), rng: rand.New(rand.NewPCG(seed, 0))}
-		t.Logf("history %d, -histories.seed %d", i, seed)
+		t.Logf("history %d, CHORUS_SEED=%d", i, seed)
 		if x.run(); t.Failed() {
 			return
 		}
@@ -154,7 +152,7 @@ func (x *orderedHistory) fault(calls *swappers) {
 // anyone returns one of the peers that run.
 func (x *orderedHistory) anyone() *overlay.Node {
 	live := x.c.Live()
-	return live[rand.IntN(len(live))]
+	return live[seeded.Shared.IntN(len(live))]
 }
 
 // lock takes and gives back a lock, at one peer after the other. Where its holder cannot renew it, it must not pass on before
@@ -180,7 +178,7 @@ func (x *orderedHistory) lock(ctx context.Context) {
 		case <-held.Done():
 			x.lost.Add(1)
 			lost = l
-		case <-time.After(rand.N(time.Second)):
+		case <-time.After(seeded.Duration(time.Second)):
 			// Who does not hear that it was given back waits for its time to live.
 			_ = l.Unlock(context.WithoutCancel(ctx))
 		}
@@ -218,7 +216,7 @@ func (w *orderedWatcher) run(ctx context.Context) {
 			time.Sleep(10 * time.Millisecond)
 			continue
 		}
-		for range 1 + rand.IntN(20) {
+		for range 1 + seeded.Shared.IntN(20) {
 			var e client.Event
 			if e, err = watch.Next(ctx); err != nil {
 				break

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
@@ -39,9 +39,9 @@ func (x *swappers) run(ctx context.Context, caller int) {
 	wait := shortest
 	for n := 0; ctx.Err() == nil; n++ {
 		live := x.c.Live()
-		node, key := live[rand.IntN(len(live))], x.keys[rand.IntN(len(x.keys))]
+		node, key := live[seeded.Shared.IntN(len(live))], x.keys[seeded.Shared.IntN(len(x.keys))]
 		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), wait)
-		if rand.IntN(4) == 0 {
+		if seeded.Shared.IntN(4) == 0 {
 			if reg, err := x.h.Read(call, x.via(node), key); err == nil {
 				known[key] = reg.Version
 			}
@@ -94,9 +94,7 @@ func TestRegisters(t *testing.T) {
 	x := newSwappers(running, c, 4, func(n *overlay.Node) history.Peer { return n }, "a", "b/c", "d")
 	defer x.wg.Wait()
 	defer stop()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seeded.Rand(t)
 	x.goOn(t, 10)
 	for range rounds {
 		order := rng.Perm(5)

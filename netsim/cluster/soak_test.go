@@ -2,10 +2,10 @@ package cluster_test
 
 import (
 	"context"
-	"math/rand/v2"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -20,9 +20,7 @@ func TestSoak(t *testing.T) {
 		length = 8 * time.Second
 	}
 	c, _ := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{ReplaceAfter: 2 * time.Second, RepairEvery: time.Second}})
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 0))
+	rng := seeded.Rand(t)
 	x := newTraffic(t, c, 4)
 	began, rounds := time.Now(), 0
 	for ; time.Since(began) < length; rounds++ {

@@ -3,12 +3,12 @@ package cluster_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
@@ -55,7 +55,7 @@ func newTraffic(t *testing.T, c *cluster.Cluster, writers int) *traffic {
 
 func (x *traffic) node() *overlay.Node {
 	live := x.c.Live()
-	return live[rand.IntN(len(live))]
+	return live[seeded.Shared.IntN(len(live))]
 }
 
 func (x *traffic) write(keys []checker.Key) {
@@ -74,7 +74,7 @@ func (x *traffic) write(keys []checker.Key) {
 
 func (x *traffic) read() {
 	for x.ctx.Err() == nil {
-		x.check(x.node(), &x.keys[rand.IntN(len(x.keys))])
+		x.check(x.node(), &x.keys[seeded.Shared.IntN(len(x.keys))])
 	}
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
@@ -48,14 +48,14 @@ func TestVisitors(t *testing.T) {
 			for i := 0; !x.stopped(); i++ {
 				k := &own[i%keysEach]
 				x.try("put", func(ctx context.Context) error {
-					_, err := k.Put(ctx, stay[rand.IntN(len(stay))])
+					_, err := k.Put(ctx, stay[seeded.Shared.IntN(len(stay))])
 					return err
 				})
 			}
 		})
 		x.wg.Go(func() {
 			for !x.stopped() {
-				x.read(stay, &own[rand.IntN(keysEach)])
+				x.read(stay, &own[seeded.Shared.IntN(keysEach)])
 			}
 		})
 	}
@@ -90,21 +90,21 @@ func visitBoth(t *testing.T, c *cluster.Cluster, round int, visit time.Duration)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if rand.IntN(2) == 0 {
-			time.Sleep(rand.N(visit / 4))
+		if seeded.Shared.IntN(2) == 0 {
+			time.Sleep(seeded.Duration(visit / 4))
 		}
 	}
 	time.Sleep(visit)
 	for i := 5; i < 7; i++ {
 		end := func() error { return c.Kill(i) }
-		if rand.IntN(2) == 0 {
+		if seeded.Shared.IntN(2) == 0 {
 			end = c.Nodes()[i].Close
 		}
 		if err := end(); err != nil {
 			t.Fatal(err)
 		}
-		if rand.IntN(2) == 0 {
-			time.Sleep(rand.N(visit / 4))
+		if seeded.Shared.IntN(2) == 0 {
+			time.Sleep(seeded.Duration(visit / 4))
 		}
 	}
 }
@@ -154,5 +154,5 @@ func (x *patient) try(what string, call func(context.Context) error) {
 }
 
 func (x *patient) read(stay []*overlay.Node, k *checker.Key) {
-	x.try("get", func(ctx context.Context) error { return k.Get(ctx, stay[rand.IntN(len(stay))]) })
+	x.try("get", func(ctx context.Context) error { return k.Get(ctx, stay[seeded.Shared.IntN(len(stay))]) })
 }

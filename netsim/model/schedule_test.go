@@ -6,11 +6,12 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var (
 	schedules  = flag.Int("schedules", 0, "random schedules of each kind; 0: a few")
-	seed       = flag.Uint64("seed", 1, "seed of the first schedule")
 	transcript = flag.Bool("transcript", false, "print the first schedule")
 )
 
@@ -91,7 +92,7 @@ func playSchedules(t *testing.T, n int, rough bool) {
 	}
 	var sum Done
 	for i := range n {
-		s := Schedule{Seed: *seed + uint64(i), Rough: rough}
+		s := Schedule{Seed: seeded.First(1) + uint64(i), Rough: rough}
 		if *transcript && i == 0 {
 			s.Trace = os.Stdout
 		}

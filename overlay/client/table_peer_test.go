@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 )
@@ -29,7 +29,7 @@ type mortal struct {
 }
 
 func (p *mortal) Call(_ context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	time.Sleep(time.Duration(rand.IntN(10_000)) * time.Microsecond) // calls of several programs overtake each other
+	time.Sleep(time.Duration(seeded.Shared.IntN(10_000)) * time.Microsecond) // calls of several programs overtake each other
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	if p.calls == 0 {

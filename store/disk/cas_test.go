@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -47,7 +48,7 @@ func TestCASTwin(t *testing.T) {
 	}
 	eachEngine(t, func(t *testing.T, h *home) {
 		n := 0
-		rapid.Check(t, func(r *rapid.T) {
+		rapid.Check(seeded.Rapid(t), func(r *rapid.T) {
 			if n++; n > 3 && h.o.Engine != Memory {
 				return
 			}

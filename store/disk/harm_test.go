@@ -13,14 +13,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk/disktest"
 )
 
-var (
-	harms    = flag.Int("harms", 30, "how often TestHarmed harms a folder, for each engine")
-	harmSeed = flag.Uint64("harms.seed", 1, "of what TestHarmed does")
-)
+var harms = flag.Int("harms", 30, "how often TestHarmed harms a folder, for each engine")
 
 // Whatever file of a folder has a bit flipped, or its end cut off: the store says what is
 // wrong and does not open, or what it serves is what was written.
@@ -31,7 +29,7 @@ func TestHarmed(t *testing.T) {
 	}
 	for _, engine := range []Engine{Badger4, Badger} {
 		t.Run(string(engine), func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(*harmSeed, 0))
+			rng := rand.New(rand.NewPCG(seeded.First(1), 0))
 			// A folder as a killed process leaves it, with tables and a log.
 			live := &home{t: t, dir: t.TempDir(), o: Options{Engine: engine, Shards: testShards, Segment: 5 * annexFrom}}
 			values := make(map[string]string)

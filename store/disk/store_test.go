@@ -17,6 +17,7 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"pgregory.net/rapid"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -112,7 +113,7 @@ func TestEngine(t *testing.T) {
 		}
 		names := []string{"/a", "/a/b", "/ab", "/b", "/b\x00", "/日本", recordSpace + "a", recordSpace + "b"}
 		keys := rapid.SampledFrom(names)
-		rapid.Check(t, func(r *rapid.T) {
+		rapid.Check(seeded.Rapid(t), func(r *rapid.T) {
 			want := make(map[string]string)
 			var ops []op
 			for _, key := range names {

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"pgregory.net/rapid"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -38,7 +39,7 @@ func testTwin(t *testing.T, cases int) {
 	t.Parallel()
 	eachEngine(t, func(t *testing.T, h *home) {
 		n := 0
-		rapid.Check(t, func(r *rapid.T) {
+		rapid.Check(seeded.Rapid(t), func(r *rapid.T) {
 			if n++; n > cases && h.o.Engine != Memory {
 				return
 			}

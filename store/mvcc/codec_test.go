@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // What stands in logs is read by every later release.
@@ -124,7 +126,7 @@ v 00000001000000000000000200000001 ...
 `
 
 func TestCommandRoundTrip(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		c := commands{rt, newTwin()}.command()
 		if c.Check() != nil {
 			return
@@ -148,7 +150,7 @@ func TestCommandRoundTrip(t *testing.T) {
 
 // Results, pages, ranges and events go to other peers.
 func TestResultRoundTrip(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		b, g := newBench(t), commands{rt, newTwin()}
 		for range 20 {
 			c := g.command()

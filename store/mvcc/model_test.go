@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // commands draws commands that often concern the same few keys, leases and locks.
@@ -141,7 +143,7 @@ func (g commands) command() Command {
 // A machine does what its twin does, whenever it is saved, collects, or starts again.
 func TestTwin(t *testing.T) {
 	refused, done, failed, folders := map[byte]int{}, 0, 0, 0
-	rapid.Check(t, func(rt *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		b, w := newBench(t), newTwin()
 		g := commands{rt, w}
 		var open []Command

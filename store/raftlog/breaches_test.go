@@ -1,6 +1,10 @@
 package raftlog
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
+)
 
 // breach is a rule that the model breaks on purpose, to show that it matters.
 type breach int
@@ -26,7 +30,7 @@ func TestBreaches(t *testing.T) {
 		"a peer that returns after a force with what it had": keepsLost, "a force that jumps behind what it found in the log": jumpsLate,
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := *firstSeed; seed < *firstSeed+20000; seed++ {
+			for seed := range seeded.Series(1, 20000) {
 				if _, err := run(t, seed, b); err != nil {
 					t.Logf("seed %d: %v", seed, err)
 					return

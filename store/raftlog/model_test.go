@@ -11,13 +11,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store"
 )
 
-var (
-	schedules = flag.Int("schedules", 400, "seeded schedules of the model")
-	firstSeed = flag.Uint64("seed", 1, "the first seed")
-)
+var schedules = flag.Int("schedules", 400, "seeded schedules of the model")
 
 // peer is one replica of the model: what it has on disk, and a group that would not survive a crash.
 type peer struct {
@@ -528,7 +526,7 @@ func (w *world) step(calm bool) error {
 // All replicas apply the same entries, whatever happens to messages, peers and moves.
 func TestModel(t *testing.T) {
 	var all world
-	for seed := *firstSeed; seed < *firstSeed+uint64(*schedules); seed++ {
+	for seed := range seeded.Series(1, *schedules) {
 		w, err := run(t, seed, obeys)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"hash/fnv"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -27,6 +28,18 @@ func First(fixed uint64) uint64 {
 		panic(fmt.Sprintf("%s is %q: set it to a positive number, or unset it", Variable, text))
 	}
 	return seed
+}
+
+// Series returns n seeds in a row, from [First] on.
+func Series(fixed uint64, n int) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		first := First(fixed)
+		for i := range uint64(n) {
+			if !yield(first + i) {
+				return
+			}
+		}
+	}
 }
 
 // Rand returns a new generator for one goroutine. Its numbers depend on the seed and on the name of the test.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 func TestDraws(t *testing.T) {
 	var sum uint64
 	rapid.Check(Rapid(t), func(t *rapid.T) { sum += rapid.Uint64().Draw(t, "n") })
-	t.Log("drew", First(7), Rand(t).Uint64(), Shared.Uint64(), sum)
+	t.Log("drew", slices.Collect(Series(7, 3))[2], Rand(t).Uint64(), Shared.Uint64(), sum)
 	if first, again := Rand(t).Uint64(), Rand(t).Uint64(); first != again {
 		t.Errorf("two generators of one test begin with %d and %d", first, again)
 	}
@@ -35,7 +36,7 @@ func TestSeedDecides(t *testing.T) {
 		return strings.Fields(string(m[1]))
 	}
 	fixed, fixedAgain, other, otherAgain := draws(""), draws(""), draws("42"), draws("42")
-	for i, source := range []string{"First", "Rand", "Shared", "Rapid"} {
+	for i, source := range []string{"Series", "Rand", "Shared", "Rapid"} {
 		if fixed[i] != fixedAgain[i] || other[i] != otherAgain[i] || fixed[i] == other[i] {
 			t.Errorf("%s draws %s and %s without a seed, and %s and %s with one", source, fixed[i], fixedAgain[i], other[i], otherAgain[i])
 		}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
 
@@ -92,7 +93,7 @@ func (p *Peer) await(t *testing.T, want string) {
 			t.Fatalf("handler saw %q, want %q", got, want)
 		}
 	case <-time.After(patience):
-		t.Fatalf("handler never saw %q", want)
+		wait.Expired(t, "handler never saw %q", want)
 	}
 }
 
@@ -103,7 +104,7 @@ func (p *Peer) awaitClose(t *testing.T) error {
 	case err := <-p.closed:
 		return err
 	case <-time.After(patience):
-		t.Fatal("connection never ended")
+		wait.Expired(t, "connection never ended")
 		return nil
 	}
 }

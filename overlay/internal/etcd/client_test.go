@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
@@ -118,16 +119,14 @@ func TestLockGivenUp(t *testing.T) {
 // awaitKeys returns when a prefix has so many keys.
 func awaitKeys(t *testing.T, c *clientv3.Client, prefix string, want int64) {
 	t.Helper()
-	for until := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	wait.Strict.Until(t, "the keys below "+prefix, func() error {
 		res, err := c.Get(t.Context(), prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 		check(t, err)
-		if res.Count == want {
-			return
+		if res.Count != want {
+			return fmt.Errorf("%d, want %d", res.Count, want)
 		}
-		if time.Now().After(until) {
-			t.Fatalf("%d keys below %s, want %d", res.Count, prefix, want)
-		}
-	}
+		return nil
+	})
 }
 
 // Whoever observes an election sees each leader in turn, by the client's recipe and by the service.

@@ -2,22 +2,23 @@ package etcd
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
 // While watches come and go, the index finds those that a look at each of them finds.
 func TestIndex(t *testing.T) {
+	rng := seeded.Rand(t)
 	x, all := &index{}, []*watch{}
-	key := func() []byte { return fmt.Appendf(nil, "%03d", rand.IntN(1000)) }
+	key := func() []byte { return fmt.Appendf(nil, "%03d", rng.IntN(1000)) }
 	for range 20_000 {
-		switch n := rand.IntN(10); {
+		switch n := rng.IntN(10); {
 		case n < 4 || len(all) < 200:
 			w := &watch{key: key()}
 			switch end := key(); {
-			case rand.IntN(20) == 0:
+			case rng.IntN(20) == 0:
 				w.end = []byte{0} // all keys from w.key on
 			case string(end) > string(w.key):
 				w.end = end
@@ -25,7 +26,7 @@ func TestIndex(t *testing.T) {
 			x.add(w)
 			all = append(all, w)
 		case n < 8:
-			i := rand.IntN(len(all))
+			i := rng.IntN(len(all))
 			x.remove(all[i])
 			all[i] = all[len(all)-1]
 			all = all[:len(all)-1]

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay/internal/steps"
 )
 
@@ -85,9 +86,10 @@ func TestRecentPanics(t *testing.T) {
 }
 
 func BenchmarkEmit(b *testing.B) {
+	rng := seeded.Rand(b)
 	words := make([]string, 1<<16)
 	for i := range words {
-		words[i] = fmt.Sprint("word", int(rand.ExpFloat64()*rand.ExpFloat64()*300))
+		words[i] = fmt.Sprint("word", int(rng.ExpFloat64()*rng.ExpFloat64()*300))
 	}
 	sums := MapReduce[string, int, int]{
 		Map: func(_ context.Context, _ string, _ shuffle.Record, emit func(string, int)) error {

@@ -3,12 +3,12 @@ package zookeeper
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 	"github.com/chorus-net/chorus/store/mvcc/service"
@@ -25,7 +25,7 @@ func (u *unordered) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error)
 	defer u.now.Add(-1)
 	for most := u.most.Load(); n > most && !u.most.CompareAndSwap(most, n); most = u.most.Load() {
 	}
-	sleep(ctx, rand.N(8*time.Millisecond))
+	sleep(ctx, seeded.Duration(8*time.Millisecond))
 	return u.Service.Do(ctx, c)
 }
 

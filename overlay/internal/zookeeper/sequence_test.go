@@ -2,12 +2,12 @@ package zookeeper
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"path"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 )
 
@@ -53,7 +53,7 @@ func TestSequenceOrder(t *testing.T) {
 		clients.Go(func() {
 			var mine []string
 			for range 150 {
-				switch n := rand.IntN(10); {
+				switch n := seeded.Shared.IntN(10); {
 				case n < 3 && len(mine) > 0 || len(mine) > 2:
 					if _, err := r.call(opDelete, deleteBody(mine[0], -1)); err != nil {
 						t.Errorf("delete %s: %v", mine[0], err)

@@ -3,15 +3,14 @@ package zookeeper
 import (
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
-)
 
-var twinSeed = flag.Uint64("twin.seed", 0, "runs TestTwin with this seed alone")
+	"github.com/chorus-net/chorus/internal/dev/seeded"
+)
 
 // twin is a tree of nodes that does what ZooKeeper does in the most obvious way.
 type twin map[string]twinNode
@@ -181,13 +180,13 @@ func (r *raw) answer(xid int32) *decoder {
 
 // Whatever a few clients at several servers do to a few nodes, one after the other, each is told what it would be by the twin.
 func TestTwin(t *testing.T) {
-	seeds := []uint64{*twinSeed}
-	for *twinSeed == 0 && len(seeds) < 20 && !testing.Short() {
-		seeds = append(seeds, rand.Uint64())
+	runs := 20
+	if testing.Short() {
+		runs = 1
 	}
-	for _, seed := range seeds {
+	for seed := range seeded.Series(1, runs) {
 		if !runTwin(t, seed) {
-			t.Fatalf("run it again with -twin.seed=%d", seed)
+			t.Fatalf("repeat with CHORUS_SEED=%d", seed)
 		}
 	}
 }

@@ -16,14 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
 )
 
-var (
-	losses = flag.Int("losses", 6, "how often the power is lost, for each engine")
-	seed   = flag.Uint64("seed", uint64(time.Now().UnixNano()), "of when it is lost, and what reaches the disk")
-)
+var losses = flag.Int("losses", 6, "how often the power is lost, for each engine")
 
 // childEnv makes the test binary the process that writes: its value is
 // "<engine> <synced, unsynced or fill> <folder>".
@@ -182,7 +180,7 @@ type rig struct {
 
 func newRig(t *testing.T, engine disk.Engine, sync string) *rig {
 	return &rig{
-		t: t, rng: rand.New(rand.NewPCG(*seed, 0)), engine: engine, sync: sync, folder: t.TempDir(),
+		t: t, rng: rand.New(rand.NewPCG(seeded.First(1), 0)), engine: engine, sync: sync, folder: t.TempDir(),
 		records: make(map[string]bool), hot: make(map[string]uint64), states: make(map[int]string), batches: make(map[int]string),
 	}
 }
@@ -388,7 +386,7 @@ func TestPowerLoss(t *testing.T) {
 				r.lose()
 				if missing := r.lost(); len(missing) > 0 {
 					t.Fatalf("seed %d, loss %d: %d of %d records and states are lost:\n%.2000s",
-						*seed, i, len(missing), len(r.records), strings.Join(missing, "\n"))
+						seeded.First(1), i, len(missing), len(r.records), strings.Join(missing, "\n"))
 				}
 			}
 			t.Logf("%d records acknowledged, %d losses of power, %d syncs: 0 lost", len(r.records), *losses, r.syncs)
@@ -438,5 +436,5 @@ func (r *rig) mustLose() {
 			return
 		}
 	}
-	r.t.Errorf("seed %d: %d records were acknowledged without a sync, and all are there", *seed, len(r.records))
+	r.t.Errorf("seed %d: %d records were acknowledged without a sync, and all are there", seeded.First(1), len(r.records))
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/store/disk"
 )
 
@@ -35,10 +36,10 @@ func TestPowerLossWithTables(t *testing.T) {
 		r.cutAt = len(r.records) + (10<<20+r.rng.IntN(30<<20))/fillBytes
 		r.lose()
 		if missing := r.lost(); len(missing) > 0 {
-			t.Fatalf("seed %d, loss %d: %d of %d records are lost:\n%.2000s", *seed, i, len(missing), len(r.records), strings.Join(missing, "\n"))
+			t.Fatalf("seed %d, loss %d: %d of %d records are lost:\n%.2000s", seeded.First(1), i, len(missing), len(r.records), strings.Join(missing, "\n"))
 		}
 		if len(r.records) < r.cutAt {
-			t.Fatalf("seed %d, loss %d: only %d records of %d were acknowledged", *seed, i, len(r.records), r.cutAt)
+			t.Fatalf("seed %d, loss %d: only %d records of %d were acknowledged", seeded.First(1), i, len(r.records), r.cutAt)
 		}
 	}
 	t.Logf("%d records acknowledged, %d syncs: 0 lost", len(r.records), r.syncs)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/url"
 	"testing"
@@ -20,14 +19,13 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/etcd"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 )
 
-var (
-	seed  = flag.Uint64("seed", 0, "repeat the run with this `seed`; 0: a new one")
-	calls = flag.Int("calls", 3000, "make so many calls")
-)
+var calls = flag.Int("calls", 3000, "make so many calls")
 
 // pair has connections to both servers.
 type pair struct{ ours, etcds *grpc.ClientConn }
@@ -70,7 +68,7 @@ func start(t *testing.T) *pair {
 	select {
 	case <-real.Server.ReadyNotify():
 	case <-time.After(time.Minute):
-		t.Fatal("etcd does not start")
+		wait.Expired(t, "etcd does not start")
 	}
 	return &pair{ours: dial(t, l.Addr().String()), etcds: dial(t, free[1].Host)}
 }
@@ -131,12 +129,8 @@ func both[Q, R proto.Message](t *testing.T, p *pair, what string, q Q, call func
 
 // The same calls have the same answers.
 func TestCalls(t *testing.T) {
-	if *seed == 0 {
-		*seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", *seed)
 	p := start(t)
-	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0)), revision: 1}
+	g := &generator{Rand: seeded.Rand(t), revision: 1}
 	for range *calls {
 		g.call(t, p)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 var kills = flag.Int("kills", 5, "kill so many peers in each run; the more, the fewer requests a second, since the log has to keep all")
@@ -138,7 +138,7 @@ func (s server) EndpointsGRPC() []string { return []string{s.addr} }
 // killSome kills one peer after the other, and starts each again before the next.
 func killSome(ctx context.Context, ring *proctest.Ring) error {
 	for range *kills {
-		p := ring.Peers[rand.IntN(len(ring.Peers))]
+		p := ring.Peers[seeded.Shared.IntN(len(ring.Peers))]
 		p.Kill()
 		pause(ctx, 0, 2*time.Second)
 		if err := p.Start(); err != nil {
@@ -151,7 +151,7 @@ func killSome(ctx context.Context, ring *proctest.Ring) error {
 
 func pause(ctx context.Context, least, most time.Duration) {
 	select {
-	case <-time.After(least + rand.N(most-least)):
+	case <-time.After(least + seeded.Duration(most-least)):
 	case <-ctx.Done():
 	}
 }

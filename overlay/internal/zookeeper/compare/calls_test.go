@@ -3,7 +3,6 @@ package compare
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"path/filepath"
 	"regexp"
@@ -13,14 +12,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay/internal/zookeeper"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 )
 
-var (
-	seed  = flag.Uint64("seed", 0, "repeat the run with this `seed`; 0: a new one")
-	calls = flag.Int("calls", 2000, "make so many calls")
-)
+var calls = flag.Int("calls", 2000, "make so many calls")
 
 // twins are two connections with the same requests, to a server of ZooKeeper and to ours.
 type twins struct {
@@ -137,10 +134,6 @@ func (g *generator) connect(t *testing.T, theirs, ours *server) *twins {
 // The same calls have the same answers, and the same watches tell the same events.
 func TestCalls(t *testing.T) {
 	need(t, "default-jdk-headless", "libzookeeper-java")
-	if *seed == 0 {
-		*seed = rand.Uint64()
-	}
-	t.Logf("-seed %d", *seed)
 	local := mvcctest.New()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -156,7 +149,7 @@ func TestCalls(t *testing.T) {
 		s.changes, s.sessions = map[int64]string{}, map[int64]string{0: "nobody"}
 	}
 
-	g := &generator{Rand: rand.New(rand.NewPCG(*seed, 0))}
+	g := &generator{Rand: seeded.Rand(t)}
 	clients := make([]*twins, 3)
 	for i := range clients {
 		clients[i] = g.connect(t, servers[0], servers[1])
