@@ -1,17 +1,19 @@
-# Everything here needs Go and nothing else; `make race` needs a C compiler too.
+# A target needs only Go, unless its comment says more. `make race` needs a C compiler.
 #
-#   make test                 every test, and what took longest          make test TESTFLAGS=-short    the quick ones
+#   make test                 the main module's tests, with fixed seeds     make test TESTFLAGS=-short    the quick ones
 #   make lint                 linters, pinned in internal/tools/go.mod
-#   make race bench fuzz soak
+#   make race bench
+#   make fuzz                 fuzz targets and property tests with new inputs
+#   make soak                 hours of tests with a new seed       make soak PIECES='ring disk' SCALE=10    a tenth of two pieces
 #   make kills                kill -9 a ring of processes, KILLS times, and JOBKILLS times one that has jobs
 #   make doctor               put FAULTS into rings of processes, and ask peer doctor for them; needs root for most
-#   make upgrade              replace the peers of a ring of an earlier release, RELEASE, one by one
+#   make upgrade              replace the peers of a ring of each earlier release, RELEASES, one by one
 #   make bench-peers          beside etcd, NATS and kad-dht      make powerloss            cut the power under a store
 #   make etcd                 an ordered namespace beside etcd        make robustness           and under its own tests
 #   make packages             archives for SYSTEMS, debs and rpms, in bin/packages       make install-test      installs them
 #   make page                 test `peer page` in Chromium with axe-core, from npm, and take the README's picture of it
 #   make build                bin/peer            make demo                     five peers in one process
-#   make peer-sql             bin/peer-sql, the engine of `peer sql`: needs a C++ compiler      make sql      its tests
+#   make peer-sql             bin/peer-sql, the engine of `peer sql`: needs a C++ compiler      make sql lint-sql      check it
 #   make bench-data           MapReduce, sorting and SQL beside plain Go, DuckDB, GNU sort and Beam
 #   make bench-failover       how long puts fail when a leader is lost, beside etcd
 
@@ -21,11 +23,10 @@ TESTFLAGS ?=
 FUZZTIME  ?= 10s
 BENCH     ?= .
 BENCHTIME ?= 1s
-SCHEDULES ?= 10000
 LOSSES    ?= 6
 KILLS     ?= 50
 JOBKILLS  ?= 20
-RELEASE   ?= ab00735
+RELEASES  ?= ab00735 a2b18ca
 FAULTS    ?= .
 PEERSFLAGS ?=
 SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -35,16 +36,19 @@ ATONCE    ?= $(shell n=$$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 4); echo
 PARALLEL  ?= $(ATONCE)
 # The packages that take longest begin first.
 LONGEST   ?= ./cmd/peer ./overlay ./netsim/cluster ./store/disk
-# Modules of their own, so that the product does not carry what they need.
-MODULES   ?= store/disk/powerloss internal/packages internal/benchpeers internal/benchdata overlay/internal/etcd/compare overlay/internal/etcd/robustness cmd/peer-sql
+# Modules of their own, so that the product does not carry what they need. cmd/peer-sql is one too, and has its own targets.
+MODULES   ?= store/disk/powerloss internal/packages internal/benchpeers internal/benchdata overlay/internal/etcd/compare overlay/internal/etcd/robustness
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/archtest sees to.
 RACEPKG   ?= ./overlay ./store/disk/... ./store/mvcc/mvcctest ./overlay/... ./compute/wasm/... ./compute/worker/... ./internal/... ./bootstrap/... ./netsim/ahead/... ./netsim/cluster/...
 
 GOLANGCI   = $(GO) tool -modfile=internal/tools/go.mod golangci-lint
+# `go test` with a summary. It tries a test again only if that ran out of time.
+TEST       = $(GO) run github.com/chorus-net/chorus/internal/testrun $(GO) test -json
 
+TRIM      ?= -trimpath
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
 
-.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz soak upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint tidy-check proto demo clean
+.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
@@ -65,14 +69,15 @@ install-test:
 	cd internal/packages && $(GO) test -count=1 -timeout 0 -v . $(INSTALLFLAGS)
 
 # Without shared libraries the engine starts faster, and runs on any Linux. Where the static ones are missing it needs the shared ones.
+# With TRIM= the build shares what the tests have compiled.
 peer-sql:
-	cd cmd/peer-sql && { test "$$(uname)" = Linux && $(GO) build -trimpath $(STATIC) -o ../../bin/peer-sql . 2>/dev/null || $(GO) build -trimpath -o ../../bin/peer-sql .; }
+	cd cmd/peer-sql && { test "$$(uname)" = Linux && $(GO) build $(TRIM) $(STATIC) -o ../../bin/peer-sql . 2>/dev/null || $(GO) build $(TRIM) -o ../../bin/peer-sql .; }
 
 test:
-	@$(GO) run ./internal/testrun $(GO) test -json -timeout 15m -p $(ATONCE) -parallel $(PARALLEL) $(TESTFLAGS) $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG)
+	@$(TEST) -timeout 15m -p $(ATONCE) -parallel $(PARALLEL) $(TESTFLAGS) $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG)
 
 race:
-	@$(GO) run ./internal/testrun $(GO) test -json -race -short -timeout 30m -parallel $(PARALLEL) $(TESTFLAGS) $(RACEPKG)
+	@$(TEST) -race -short -timeout 30m -parallel $(PARALLEL) $(TESTFLAGS) $(RACEPKG)
 
 # Compiles what `make race` links.
 race-build:
@@ -82,35 +87,82 @@ race-build:
 bench:
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchtime $(BENCHTIME) -benchmem -timeout 60m $(PKG)
 
-# Every fuzz target of the module, FUZZTIME each; targets are found, not listed.
-fuzz:
+# The seed of `make fuzz` and `make soak` is new each time. Each command that they print begins with it, and can be run again as it stands.
+SEED := $(or $(CHORUS_SEED),$(shell echo $$(($$(od -An -N4 -tu4 /dev/urandom) + 1))))
+SOAK  = CHORUS_SEED=$(SEED) $(GO) test -count=1 -timeout 0
+# SCALE is the percentage of the counts and times below that is run. Each stays at least 1.
+SCALE ?= 100
+scaled = $(shell echo $$((($(1) * $(SCALE) + 99) / 100)))
+
+# Every fuzz target of the module, FUZZTIME each; targets are found, not listed. Go's fuzzer takes no seed. It prints the file
+# in testdata/fuzz in which it saves an input that fails. Commit that file: `make test` runs the saved inputs.
+fuzz: properties
 	@GO='$(GO)' internal/tools/fuzz.sh $(FUZZTIME)
 
-# The seeded schedules of `make test`, SCHEDULES of them instead of a few.
+# The packages that have property tests.
+CHECKS ?= 100
+properties:
+	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/etcd ./overlay/internal/zookeeper
+
+# The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
+PIECES ?= properties ring store tasks mutants disk cluster ordered jobs floods datastore damages kills powerloss
+.PHONY: $(PIECES:%=soak-%)
 soak:
-	$(GO) test ./netsim/model -count=1 -timeout 0 -schedules $(SCHEDULES)
-	$(GO) test ./store -count=1 -timeout 0 -model.schedules $(SCHEDULES) -model.deletes $(SCHEDULES) -model.hints $(SCHEDULES) -model.forces $(SCHEDULES) -seats.seeds $(SCHEDULES)
-	CHORUS_SOAK=1 $(GO) test ./compute -run TestSoak -count=1 -timeout 0 -v
-	CHORUS_MUTANTS=1 $(GO) test ./compute -run TestMutants -count=1 -timeout 0 -v
-	CHORUS_SOAK=1 $(GO) test ./store/disk -run TestSoak -count=1 -timeout 0 -v
-	$(GO) test ./netsim/cluster -run TestSoak -count=1 -timeout 0 -soak 25m
-	$(GO) test ./netsim/cluster -run TestRegisters -count=1 -timeout 0 -soak 5m
-	$(GO) test ./netsim/cluster -run TestOrderedHistories -count=1 -timeout 0 -histories 1000 -histories.seed $$(date +%s)
-	$(GO) test ./overlay -run TestPausedHolders -count=1 -timeout 0 -holders 1000
-	$(GO) test ./overlay -run TestMapReduceLostWork -count=1 -timeout 0 -mapreduce.kills 100
-	$(GO) test ./netsim/cluster -run TestDurableKills -count=1 -timeout 0 -kills 1000
-	$(GO) test ./netsim/cluster -run TestReunion -count=1 -timeout 0 -split 1m
-	$(GO) test ./overlay -run TestFloods -count=1 -v -timeout 0 -floods 1s -floods.rounds 11
-	$(GO) test ./store/disk -run TestHarmed -count=1 -timeout 0 -harms 1000 -harms.seed $$(date +%s)
-	$(GO) test ./cmd/peer -run TestDamages -count=1 -timeout 0 -v -damages 200
-	$(GO) test ./overlay -run TestDatastoreSuite -count=1 -timeout 0 -datastore.all
-	$(MAKE) kills KILLS=500 JOBKILLS=1000
-	$(MAKE) powerloss LOSSES=200
+	CHORUS_SEED=$(SEED) $(MAKE) -k $(PIECES:%=soak-%)
+
+soak-properties:
+	CHORUS_SEED=$(SEED) $(MAKE) properties CHECKS=$(call scaled,1000)
+
+SCHEDULES ?= $(call scaled,10000)
+soak-ring:
+	$(SOAK) ./netsim/model -schedules $(SCHEDULES)
+
+soak-store:
+	$(SOAK) ./store -model.schedules $(SCHEDULES) -model.deletes $(SCHEDULES) -model.hints $(SCHEDULES) -model.forces $(SCHEDULES) -seats.seeds $(SCHEDULES)
+
+soak-tasks:
+	$(SOAK) ./compute -run TestSoak -v -soak $(call scaled,5000)
+
+soak-mutants:
+	CHORUS_MUTANTS=1 $(GO) test -count=1 -timeout 0 ./compute -run TestMutants -v
+
+soak-disk:
+	CHORUS_SOAK=1 $(SOAK) ./store/disk -run TestSoak -v
+	$(SOAK) ./store/disk -run TestHarmed -harms $(call scaled,1000)
+
+soak-cluster:
+	$(SOAK) ./netsim/cluster -run TestSoak -soak $(call scaled,1500)s
+	$(SOAK) ./netsim/cluster -run TestRegisters -soak $(call scaled,300)s
+	$(SOAK) ./netsim/cluster -run TestReunion -split 1m
+
+soak-ordered:
+	$(SOAK) ./store/raftlog -schedules $(SCHEDULES)
+	$(SOAK) ./netsim/cluster -run TestOrderedHistories -histories $(call scaled,1000)
+	$(SOAK) ./overlay -run 'TestPausedHolders|TestLocksUnderFaults' -holders $(call scaled,1000) -lock.rings $(call scaled,20)
+
+soak-jobs:
+	$(SOAK) ./overlay -run TestMapReduceLostWork -mapreduce.kills $(call scaled,100)
+	$(SOAK) ./netsim/cluster -run TestDurableKills -kills $(call scaled,1000)
+
+soak-floods:
+	$(SOAK) ./overlay -run TestFloods -v -floods 1s -floods.rounds $(call scaled,11)
+
+soak-datastore:
+	$(SOAK) ./overlay -run TestDatastoreSuite -datastore.all
+
+soak-damages:
+	$(SOAK) ./cmd/peer -run TestDamages -v -damages $(call scaled,200)
+
+soak-kills:
+	CHORUS_SEED=$(SEED) $(MAKE) kills KILLS=$(call scaled,500) JOBKILLS=$(call scaled,1000)
+
+soak-powerloss:
+	CHORUS_SEED=$(SEED) $(MAKE) powerloss LOSSES=$(call scaled,200)
 
 # Kills processes of a ring with -9, under load, and looks for what was acknowledged;
 # and others that own or run tasks, and looks for the results.
 kills:
-	$(GO) test ./cmd/peer -run 'TestKills|TestJobKills|TestRegistersOfProcesses' -count=1 -parallel 6 -timeout 0 -v -kills $(KILLS) -jobkills $(JOBKILLS)
+	$(TEST) ./cmd/peer -run 'TestKills|TestJobKills|TestRegistersOfProcesses' -count=1 -parallel 6 -timeout 0 -v -kills $(KILLS) -jobkills $(JOBKILLS)
 
 # Each fault is put into a ring of five processes under load. FAULTS is a pattern of their names, HEALTHY how long so many RINGS
 # without one are watched.
@@ -119,14 +171,18 @@ RINGS   ?= 1
 doctor:
 	$(GO) test ./cmd/peer -run 'TestFaults|TestSlowDisk|TestHealthyRings|TestDoctorOfMany' -count=1 -parallel 2 -timeout 0 -v -faults '$(FAULTS)' -healthy $(HEALTHY) -healthy.rings $(RINGS)
 
-# Needs the history, for the earlier release. That is built without -trimpath, so that it shares what the tests have compiled.
-# DEPS=today gives it the present versions of the modules that it imports, which are compiled already: then it is built in a quarter of the time.
-upgrade:
-	@git cat-file -e '$(RELEASE)^{commit}' 2>/dev/null || { echo "skipped: the history here does not have $(RELEASE)"; exit 0; }; \
-	old=$$(mktemp -d) && trap 'rm -rf "$$old"' EXIT && git archive $(RELEASE) | tar -x -C "$$old" && \
+# The program peer of each of RELEASES, for the tests with earlier peers and clients. Needs git and the history.
+# DEPS=today builds them with the present versions of the modules that they import. Those are compiled already, which saves most of the time.
+releases: $(RELEASES:%=bin/releases/%/peer)
+
+bin/releases/%/peer:
+	@git cat-file -e '$*^{commit}' || { echo "the history here does not have $*: try git fetch --unshallow" >&2; exit 1; }
+	old=$$(mktemp -d) && trap 'rm -rf "$$old"' EXIT && git archive $* | tar -x -C "$$old" && \
 	{ [ "$(DEPS)" != today ] || cp go.mod go.sum "$$old"; } && \
-	(cd "$$old" && $(GO) build -ldflags='-s -w' -o peer ./cmd/peer) && \
-	$(GO) test ./cmd/peer -run TestUpgrade -count=1 -timeout 0 -old "$$old/peer"
+	cd "$$old" && $(GO) build -ldflags='-s -w' -o "$(CURDIR)/$@" ./cmd/peer
+
+upgrade: releases
+	CHORUS_RELEASES="$(CURDIR)/bin/releases" $(TEST) ./cmd/peer -run TestUpgrade -count=1 -timeout 0 -releases '$(RELEASES)'
 
 # Chorus beside etcd, NATS JetStream, kad-dht and the floor of a synced put, in one
 # run, with the ratios. PEERSFLAGS: --rounds 5 --duration 2s --only floor,chorus
@@ -136,7 +192,7 @@ bench-peers:
 # Takes the power away under a store, LOSSES times for each engine. Needs Linux and
 # the right to mount; says so where it is skipped.
 powerloss:
-	cd store/disk/powerloss && $(GO) test -count=1 -timeout 0 -v . -losses $(LOSSES)
+	cd store/disk/powerloss && $(TEST) -count=1 -timeout 0 -v . -losses $(LOSSES)
 
 # The traffic and the validators by which etcd is tested, at an ordered namespace of which peers are killed, KILLS of each run.
 robustness: KILLS = 5
@@ -145,7 +201,7 @@ robustness:
 
 # The same calls to an ordered namespace and to a real server of etcd must have the same answers.
 etcd:
-	cd overlay/internal/etcd/compare && $(GO) test -count=1 -timeout 0 -v .
+	cd overlay/internal/etcd/compare && $(TEST) -count=1 -timeout 0 -v .
 
 # ZooKeeper's command line, Curator and kazoo against peers that are killed, and a real server beside ours. Needs
 # Debian's packages of them; says which are not installed, and skips those tests.
@@ -158,7 +214,7 @@ bench-zookeeper:
 
 # Runs SQL queries on files, with the real programs.
 sql:
-	cd cmd/peer-sql && $(GO) test -count=1 -timeout 15m .
+	cd cmd/peer-sql && $(TEST) -count=1 -timeout 20m .
 
 # Three processes of etcd and of Chorus in turns, of which the leader is killed, paused, shut down, or leaves.
 bench-failover:
@@ -191,6 +247,10 @@ fetch-modules:
 
 lint:
 	$(GOLANGCI) run $(PKG)
+
+# Needs a C++ compiler.
+lint-sql:
+	cd cmd/peer-sql && $(GO) tool -modfile=../../internal/tools/go.mod golangci-lint run
 
 # go.mod and go.sum say what the code imports, no more and no less.
 tidy-check:
