@@ -52,7 +52,7 @@ func newParts(cfg Config) *Node {
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
 	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.placement, n.job, n.access, n.twin)
 	n.guest = guest.New(n.mesh, n.access, n.report)
-	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest)
+	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.snapshot = snapshot.New(n.mesh, n.replica, n.repair, n.kv, n.blob)
 	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.blob, n.job, n.access, n.report, n.guest, n.snapshot)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
@@ -70,6 +70,7 @@ func newParts(cfg Config) *Node {
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
+	n.report.Leaving = n.leave.Waiting
 	n.mesh.Halt = n.halt
 	return n
 }

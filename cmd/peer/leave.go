@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,9 @@ stop a peer and start it again later, end it with a signal instead: then it
 keeps its keys. After peer leave, peer run in this home needs --join with an
 address of the ring, and joins again as a member.
 
+The command says what it waits for. It gives up when nothing has moved for two
+minutes, or after --timeout if that is given. The peer then stays a member.
+
 Jobs that were submitted at this peer without --durable end with it. So the
 command is refused while there are unfinished ones. It is also refused while
 this peer stores writes for unreachable replicas (put --w sloppy) that no other
@@ -33,13 +37,14 @@ this home, where nobody finds them.`,
 				if err != nil {
 					return err
 				}
+				stop := c.showLeave(ctx, cl)
 				var left client.Left
 				if force {
 					left, err = cl.LeaveForced(ctx)
 				} else {
 					err = cl.Leave(ctx)
 				}
-				if err != nil {
+				if stop(); err != nil {
 					return err
 				}
 				doc := struct {
@@ -57,6 +62,33 @@ this home, where nobody finds them.`,
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "leave even if jobs end with this peer, or writes that it stores for others are lost")
 	return cmd
+}
+
+// leaveNoteInterval is how often `peer leave` asks what the peer waits for.
+const leaveNoteInterval = 2 * time.Second
+
+// showLeave prints what the leave of the running peer waits for, whenever that changes, until stop is called.
+func (c *console) showLeave(ctx context.Context, cl *client.Client) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for told := ""; ; {
+			select {
+			case <-time.After(leaveNoteInterval):
+			case <-ctx.Done():
+				return
+			}
+			if s, err := cl.Status(ctx); err == nil && s.Leaving != "" && s.Leaving != told {
+				told = s.Leaving
+				c.note("waiting: %s", visible(told))
+			}
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
 }
 
 // nameOf returns the name of the running peer, or its short ID.

@@ -160,6 +160,8 @@ type Status struct {
 	// Who refuses is known to the peer that leads a shard.
 	Deleted  int       `json:"deleted"`
 	Blockers []Blocker `json:"blockers,omitempty"`
+	// Leaving says what a leave of this peer waits for, as a sentence for people. It is empty if none is waiting.
+	Leaving string `json:"leaving,omitempty"`
 	// Hints counts the writes that this peer keeps for voters that are out of reach.
 	Hints int        `json:"hints"`
 	Agree int        `json:"agree"`

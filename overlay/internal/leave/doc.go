@@ -5,4 +5,7 @@
 // it has. It may go when no shard's configuration counts on it, and its hints are delivered. If one of these steps cannot end, or
 // the caller gives up meanwhile, the peer announces its old weight and stays. Otherwise it gives tasks of other peers back to them,
 // which cannot be undone, and tells its neighbours.
+//
+// While shards move, [Leaver.Waiting] says what they wait for. A leave that makes no progress for two minutes gives up, and its
+// error names the cause (progress.go).
 package leave

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
@@ -30,11 +31,15 @@ type Leaver struct {
 	placement Placement
 	job       Jobs
 	guest     Guest
+	repair    Repairer
+	report    Reporter
+
+	waiting atomic.Value // a string, see Waiting
 }
 
 // New returns what takes the peer with these parts out of its ring.
-func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints, placement Placement, job Jobs, guest Guest) *Leaver {
-	return &Leaver{mesh: mesh, replica: replica, ring: ring, kv: kv, placement: placement, job: job, guest: guest}
+func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints, placement Placement, job Jobs, guest Guest, repair Repairer, report Reporter) *Leaver {
+	return &Leaver{mesh: mesh, replica: replica, ring: ring, kv: kv, placement: placement, job: job, guest: guest, repair: repair, report: report}
 }
 
 // ErrLastPeer refuses the leave of a ring's last peer.
@@ -131,26 +136,11 @@ func (l *Leaver) announce(ctx context.Context, weight uint32) error {
 
 // unburden waits until no shard counts on this peer, and others have its hints.
 func (l *Leaver) unburden(ctx context.Context, force bool) (left client.Left, err error) {
-	l.placement.Kick()
-	for accompanied, moved := time.Now(), time.Now(); ; {
-		seats := l.Seats()
-		if len(seats) == 0 {
-			break
-		}
-		if l.mesh.View().Len() > 1 {
-			accompanied = time.Now()
-		} else if time.Since(accompanied) > aloneFor {
-			return left, ErrLastPeer
-		}
-		if !l.heldUp(seats) {
-			moved = time.Now()
-		} else if time.Since(moved) > l.replica.Policy.ReplaceAfter+heldUpFor {
-			return left, l.stillSeated(seats, errors.New("none of them moves"))
-		}
-		if !mesh.Sleep(ctx, poll) {
-			return left, l.stillSeated(seats, ctx.Err())
-		}
+	defer l.waiting.Store("")
+	if err := l.awaitMoves(ctx); err != nil {
+		return left, err
 	}
+	l.waiting.Store("other peers take over the writes that this one keeps for unreachable replicas")
 	if left.Hints = l.kv.DrainHints(ctx, force); left.Hints > 0 {
 		if !force {
 			return left, l.kv.HintsNotDrained(left.Hints)
@@ -158,6 +148,40 @@ func (l *Leaver) unburden(ctx context.Context, force bool) (left client.Left, er
 		l.mesh.Log.Warn("leaving with writes that no other peer has", "hints", left.Hints)
 	}
 	return left, nil
+}
+
+// awaitMoves waits until no shard counts on this peer. A shard with a log moves only when its new voters have applied the log,
+// so ordered namespaces are whole at these peers by then.
+func (l *Leaver) awaitMoves(ctx context.Context) error {
+	l.placement.Kick()
+	p := &progress{leads: make(map[string]int64)}
+	for accompanied, moved, looked := time.Now(), time.Now(), (time.Time{}); ; {
+		seats := l.Seats()
+		if len(seats) == 0 {
+			return nil
+		}
+		if p.noteSeats(len(seats)); time.Since(looked) >= lookEvery {
+			l.look(ctx, seats, p)
+			looked = time.Now()
+		}
+		if l.mesh.View().Len() > 1 {
+			accompanied = time.Now()
+		} else if time.Since(accompanied) > aloneFor {
+			return ErrLastPeer
+		}
+		if !l.heldUp(seats) {
+			moved = time.Now()
+		} else if time.Since(moved) > l.replica.Policy.ReplaceAfter+heldUpFor {
+			return l.stillSeated(seats, p, errors.New("none of them moves"))
+		}
+		// A shard with an absent voter may stand still until that voter is replaced.
+		if limit := max(stalledFor, l.replica.Policy.ReplaceAfter+2*heldUpFor); time.Since(p.at) > limit {
+			return l.stillSeated(seats, p, fmt.Errorf("no progress for %v", limit))
+		}
+		if !mesh.Sleep(ctx, poll) {
+			return l.stillSeated(seats, p, ctx.Err())
+		}
+	}
 }
 
 // Seats returns the shards that still count on this peer: those that it is a member of, and those whose other members may not
@@ -178,24 +202,4 @@ func (l *Leaver) heldUp(ids []store.ShardID) bool {
 		c := l.replica.Shards.Config(id)
 		return !c.Stable() || !slices.ContainsFunc(c.Voters, func(v store.Voter) bool { return !l.mesh.Present(v) })
 	})
-}
-
-// stillSeated returns the error of a leave that ended while shards count on this peer. It names the peers that the first of them
-// waits for.
-func (l *Leaver) stillSeated(ids []store.ShardID, why error) error {
-	var waits []string
-	c := l.replica.Shards.Config(ids[0])
-	for _, v := range c.Members() {
-		if p, ok := l.mesh.View().Peer(v.Peer); !ok || p.Incarnation != v.Incarnation {
-			waits = append(waits, l.mesh.FormatID(v.Peer))
-		}
-	}
-	slices.Sort(waits)
-	text := fmt.Sprintf("leave: %d shards still count on this peer (%v)", len(ids), why)
-	fix := "peer ring, then peer leave again with a longer --timeout"
-	if len(waits) > 0 {
-		text += fmt.Sprintf("; out of reach: %v", waits)
-		fix = "peer forget " + waits[0] + " (if it will not come back; else start it), then peer leave again"
-	}
-	return &client.Error{Code: client.CodeTimeout, Message: text, Fix: fix}
 }

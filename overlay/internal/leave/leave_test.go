@@ -46,7 +46,8 @@ type fakes struct {
 	stuck    bool      // no shard moves
 	restAt   time.Time // until then the voters of the shards have not heard that they moved
 	leaveErr error
-	before   func(step string) // called at the start of each step of a leave
+	taker    func() client.PeerReport // what the other peer says of itself; nil: nothing
+	before   func(step string)        // called at the start of each step of a leave
 }
 
 // start returns the Leaver of a peer that is the voter of all shards, in a ring of two.
@@ -60,7 +61,7 @@ func start(t *testing.T) (*Leaver, *fakes) {
 	t.Cleanup(func() { home.Close() })
 	f.Mesh.Home = home
 	f.see(f.Mesh.Self, other)
-	return New(f.Mesh, f.Replica, f, f, f, f, f), f
+	return New(f.Mesh, f.Replica, f, f, f, f, f, f.Repair, f), f
 }
 
 // see sets who is in the ring.
@@ -137,6 +138,14 @@ func (f *fakes) Jobs(context.Context) ([]client.Job, error) { return f.jobs, nil
 func (f *fakes) Drain() {
 	f.before("tasks")
 	f.now.RefusesTasks = true
+}
+
+func (f *fakes) Peers(context.Context) ([]client.PeerHealth, error) {
+	if f.taker == nil {
+		return nil, nil
+	}
+	r := f.taker()
+	return []client.PeerHealth{{ID: f.Mesh.FormatID(other.Peer), PeerReport: &r}}, nil
 }
 
 func (f *fakes) Refusal(string, string) error { return errGuest }
@@ -295,4 +304,54 @@ func TestHeldUp(t *testing.T) {
 		}
 		f.is(member)
 	})
+}
+
+// A leave says what it waits for. It goes on while another peer copies, and gives up with the cause when nothing happens.
+func TestStalled(t *testing.T) {
+	const copyTime = 10 * time.Minute
+	for _, test := range []struct {
+		name, cause string
+		moves       bool
+		taker       func(since time.Duration) client.PeerReport
+		after       time.Duration
+	}{
+		{"no move begins", "the next step is up to", false, func(time.Duration) client.PeerReport { return client.PeerReport{Free: -1} }, 0},
+		{"the disk is full", "no room", true, func(time.Duration) client.PeerReport { return client.PeerReport{Free: 1 << 20} }, 0},
+		{"the quota is used up", "no room", true, func(time.Duration) client.PeerReport { return client.PeerReport{Free: -1, Bytes: 9, Quota: 9} }, 0},
+		{"a long copy stops", "being copied", true, func(since time.Duration) client.PeerReport {
+			return client.PeerReport{Free: -1, Bytes: int64(min(since, copyTime)/time.Second) << 20}
+		}, copyTime},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, f := start(t)
+				began, told := time.Now(), ""
+				f.stuck, f.Replica.Policy.ReplaceAfter = true, time.Second
+				f.taker = func() client.PeerReport {
+					told = l.Waiting()
+					return test.taker(time.Since(began))
+				}
+				for id := range f.Replica.Shards.All() {
+					if test.moves {
+						if _, err := f.Replica.Shards.Learn(t.Context(), id, f.Replica.Shards.Config(id).Joint([]store.Voter{other})); err != nil {
+							t.Fatal(err)
+						}
+					}
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 2*copyTime)
+				defer cancel()
+				_, err := l.HandOver(ctx, false)
+				if codeOf(err) != client.CodeTimeout || !strings.Contains(err.Error(), "no progress") || !strings.Contains(err.Error(), test.cause) {
+					t.Errorf("the error is %v", err)
+				}
+				if took, want := time.Since(began), test.after+stalledFor; took < want || took > want+2*lookEvery {
+					t.Errorf("it ended after %v, want %v", took, want)
+				}
+				if !strings.Contains(told, test.cause) || l.Waiting() != "" {
+					t.Errorf("it said %q while it waited, and %q afterwards", told, l.Waiting())
+				}
+				f.is(member)
+			})
+		})
+	}
 }

@@ -38,3 +38,13 @@ type Jobs interface {
 type Guest interface {
 	Refusal(verb, fix string) error
 }
+
+// Repairer compares this peer's shards with those of the other voters. Package repair implements it.
+type Repairer interface {
+	Kick()
+}
+
+// Reporter asks all peers how much they keep. Package report implements it.
+type Reporter interface {
+	Peers(ctx context.Context) ([]client.PeerHealth, error)
+}

@@ -17,6 +17,7 @@ import (
 // compareAll is one round: it compares this peer's shards with each peer that shares some, one peer
 // after the other.
 func (p *Repairer) compareAll(ctx context.Context) {
+	p.learnMoves(ctx)
 	shared := make(map[chord.PeerID][]store.ShardID)
 	view := p.mesh.View()
 	for id := range p.replica.Shards.All() {
@@ -49,6 +50,43 @@ func (p *Repairer) compareAll(ctx context.Context) {
 		if err := p.compareShared(ctx, peer, shared[peer]); err != nil {
 			p.mesh.Log.Debug("compare shards", "peer", p.mesh.FormatID(peer), "err", err)
 		}
+	}
+}
+
+// learnMoves asks the other members of shards that are moving whether the move has ended. This peer may have been away when
+// they told it, and the comparisons leave such shards out.
+func (p *Repairer) learnMoves(ctx context.Context) {
+	moving := make(map[chord.PeerID][]store.ShardID)
+	for id := range p.replica.Shards.All() {
+		c := p.replica.Shards.Config(id)
+		if c.Stable() || !c.IsMember(p.mesh.Self) {
+			continue
+		}
+		for _, v := range c.Members() {
+			if v != p.mesh.Self && p.mesh.Present(v) {
+				moving[v.Peer] = append(moving[v.Peer], id)
+			}
+		}
+	}
+	for peer, all := range moving {
+		ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
+		for ids := range slices.Chunk(all, store.MaxInfos) {
+			infos, _ := p.replica.AskConfigs(ctx, peer, ids) // a peer that does not answer is asked again in the next round
+			for _, info := range infos {
+				if slices.Contains(ids, info.Shard) {
+					p.learnNewer(ctx, info)
+				}
+			}
+		}
+		cancel()
+	}
+}
+
+// learnNewer takes in the configuration that another peer has of a shard, if it is newer. Where both peers have the same
+// records, as in an empty shard or one with a log, nothing else tells this peer that it lost its seat while it was away.
+func (p *Repairer) learnNewer(ctx context.Context, info store.ShardInfo) {
+	if err := p.replica.Server.Learn(ctx, info.Shard, info.Config); err != nil {
+		p.mesh.Log.Debug("learn configuration", "shard", info.Shard, "err", err)
 	}
 }
 
@@ -98,6 +136,9 @@ func (p *Repairer) differing(ctx context.Context, peer chord.PeerID, ids []store
 		differ := ids[:0:0]
 		for _, info := range theirs {
 			c, asked := configs[info.Shard]
+			if asked {
+				p.learnNewer(ctx, info)
+			}
 			votes := slices.ContainsFunc(info.Config.Voters, isPeer)
 			// Compared anew, since this peer may have stored the missing record while it waited for the answer.
 			same := info.Fingerprint == p.replica.Disk.Fingerprint(info.Shard)

@@ -21,6 +21,8 @@ type Reporter struct {
 	Meter *Meter // nil if Config.Metrics is off
 	// Ordered returns how many keys a shard has here in ordered namespaces, and the names of some of them.
 	Ordered func(id store.ShardID, names int) (keys int, some []string)
+	// Leaving returns what a leave of this peer waits for, or "". It may be nil.
+	Leaving func() string
 }
 
 // New returns the reporter. It reads from all the parts that it is given.

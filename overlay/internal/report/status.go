@@ -47,6 +47,9 @@ func (n *Reporter) Status(ctx context.Context) (client.Status, error) {
 	s.Keys, s.UnderReplicated = n.CountKeys()
 	s.Deleted, s.Blockers = n.placement.GCBlockers()
 	s.Hints = n.kv.CountHints()
+	if n.Leaving != nil {
+		s.Leaving = n.Leaving()
+	}
 	s.Bytes, s.Quota = n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota
 	if free, known := n.replica.Disk.Free(); known {
 		s.Free = max(free, 1)

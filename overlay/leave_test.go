@@ -1,0 +1,88 @@
+package overlay
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// makeOrdered makes a namespace ordered.
+func makeOrdered(t *testing.T, n *Node, name string) {
+	t.Helper()
+	if _, err := n.ChangeNamespace(t.Context(), Namespace{Name: name, Class: client.ClassOrdered}, "class"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// onlyVoters returns an error unless the nodes are the voters of all shards, and each of them knows that.
+func onlyVoters(nodes ...*Node) error {
+	for _, n := range nodes {
+		for id := range nodes[0].replica.Shards.All() {
+			c := n.replica.Shards.Config(id)
+			if !c.Stable() || len(c.Voters) != len(nodes) || slices.ContainsFunc(nodes, func(v *Node) bool { return !c.IsVoter(v.mesh.Self) }) {
+				return fmt.Errorf("shard %d at %s: %+v", id, n.Name(), c)
+			}
+		}
+	}
+	return nil
+}
+
+// A peer loses its seats while it is stopped. When it is back it finds that out, also for idle logs, and so its leave ends.
+func TestLeaveAfterSeatsWereLost(t *testing.T) {
+	t.Parallel()
+	// In a ring that is this young for its SeatAfter, a peer that returns does not get its seats back.
+	cfg := func(home string) Config {
+		return Config{Home: home, Shards: 32, SeatAfter: 24 * time.Hour, ReplaceAfter: time.Second}
+	}
+	home := t.TempDir()
+	a := joinTest(t, nil, cfg(t.TempDir()))
+	b, away := joinTest(t, a, cfg(t.TempDir())), joinTest(t, a, cfg(home))
+	wait.Until(t, "three voters", func() error { return onlyVoters(a, b, away) })
+	makeOrdered(t, a, "bank")
+	wait.Until(t, "three voters of the logs", func() error { return onlyVoters(a, b, away) })
+	heir := joinTest(t, a, cfg(t.TempDir()))
+	if err := away.Close(); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the peer is replaced", func() error { return onlyVoters(a, b, heir) })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if err := joinTest(t, a, cfg(home)).Leave(ctx); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// When a leave ends, the peer that takes over has the whole of an ordered namespace.
+func TestLeaveHandsOverLogs(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Shards: 4, Replicas: 1}
+	nodes := []*Node{joinTest(t, nil, cfg)}
+	nodes = append(nodes, joinTest(t, nodes[0], cfg))
+	makeOrdered(t, nodes[0], "bank")
+	const keys = 30
+	for i := range keys {
+		if _, err := nodes[0].Put(t.Context(), fmt.Sprint("bank/", i), bytes.Repeat([]byte{byte(i)}, 100<<10)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	id, err := nodes[0].kv.OrderedShard(t.Context(), "bank")
+	if err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "the shards are in place", func() error { return alike(nodes, 1) })
+	if !newestConfig(nodes, id).IsVoter(nodes[0].mesh.Self) {
+		slices.Reverse(nodes)
+	}
+	if err := nodes[0].Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if held, _ := nodes[1].ordered.Held(id, 0); held != keys {
+		t.Errorf("the other peer has %d keys of %d", held, keys)
+	}
+}
