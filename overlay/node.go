@@ -31,6 +31,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/snapshot"
 	"github.com/chorus-net/chorus/overlay/internal/steps"
 	"github.com/chorus-net/chorus/overlay/internal/stream"
+	"github.com/chorus-net/chorus/overlay/internal/table"
 	"github.com/chorus-net/chorus/overlay/internal/twin"
 	"github.com/chorus-net/chorus/overlay/internal/watch"
 	"github.com/chorus-net/chorus/store"
@@ -62,10 +63,11 @@ type Node struct {
 	snapshot  *snapshot.Snapshots
 	control   *control.Server
 	ipfs      *ipfs.Facade
+	tables    *table.Tables
+	streams   *stream.Catalog
 	stream    *stream.Driver
 
 	cfg    Config
-	tables nodeTables
 	end    sync.Once
 	endErr error
 }

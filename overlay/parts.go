@@ -27,6 +27,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/snapshot"
 	"github.com/chorus-net/chorus/overlay/internal/steps"
 	"github.com/chorus-net/chorus/overlay/internal/stream"
+	"github.com/chorus-net/chorus/overlay/internal/table"
 	"github.com/chorus-net/chorus/overlay/internal/twin"
 	"github.com/chorus-net/chorus/overlay/internal/watch"
 	"github.com/chorus-net/chorus/store"
@@ -45,6 +46,9 @@ func newParts(cfg Config) *Node {
 	n.blob = blob.New(n.mesh, n.replica, n.kv, cfg.chunkTimes)
 	n.watch = watch.New(n.mesh, n.replica, n.repair, n.kv, cfg.watchStall)
 	n.job = job.New(n.mesh, n.replica, n.kv)
+	keys := calls.Ring{Switch: n.calls, Locks: n.locker}
+	n.tables = table.New(n.mesh, keys)
+	n.streams = stream.NewCatalog(keys, n.tables)
 	n.blocks = blocks.New(n.mesh)
 	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.job.Durable, n.blocks)
 	n.access = access.New(n.mesh, n.replica, cfg.access())
@@ -56,9 +60,10 @@ func newParts(cfg Config) *Node {
 	n.snapshot = snapshot.New(n.mesh, n.replica, n.repair, n.kv, n.blob)
 	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.blob, n.job, n.access, n.report, n.guest, n.snapshot)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
-	n.stream = stream.New(n.mesh, n.replica, n.tableClient, cfg.engine)
+	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)
 	n.calls.Calls = calls.Member{
 		Ordered: n.ordered, Store: n.kv, Blobs: n.blob, Driver: n.job, Placement: n.placement, Reporter: n.report, Watches: n.watch, Steps: n.steps,
+		Tables: n.tables,
 	}
 
 	// What a part tells those above it.
@@ -69,6 +74,7 @@ func newParts(cfg Config) *Node {
 	n.snapshot.Logs, n.report.Ordered = n.ordered, n.ordered.Held
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
+	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse
 	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
 	n.report.Leaving = n.leave.Waiting
 	n.mesh.Halt = n.halt

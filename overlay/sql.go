@@ -23,7 +23,9 @@ func Query[T any](ctx context.Context, n *Node, q sql.Question) iter.Seq2[T, err
 		}
 	}
 	if q.Tables == nil {
-		q.Tables = n.tableClient().SaveTable
+		q.Tables = func(ctx context.Context, name, folder string) ([]string, error) {
+			return client.SaveTable(ctx, n, name, folder)
+		}
 	}
 	return sql.Query[T](ctx, q)
 }

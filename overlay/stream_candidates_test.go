@@ -1,5 +1,6 @@
 package overlay
 
+
 import (
 	"context"
 	"errors"
@@ -9,41 +10,54 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/internal/rpc"
-	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/stream"
+	"github.com/chorus-net/chorus/overlay/internal/table"
 )
 
-// observed is a connection that counts calls about locks, and lists of keys. While it is blind it cannot watch.
+// observed is a way to the keys of a peer that counts attempts to take a lock, and lists of keys. While it is blind it cannot watch.
 type observed struct {
-	client.Conn
+	stream.Ring
 	locks, lists, refused atomic.Int64
 	blind                 atomic.Bool
 }
 
-func (o *observed) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	switch h.Method {
-	case wire.MethodCtlLock:
-		o.locks.Add(1)
-	case wire.MethodCtlList:
-		o.lists.Add(1)
-	case wire.MethodCtlWatch, wire.MethodCtlWatchNext:
-		out, err := o.Conn.Call(ctx, h, payload)
-		if o.blind.Load() {
-			o.refused.Add(1)
-			return nil, &rpc.Error{Code: string(client.CodeNoAnswer)}
-		}
-		return out, err
+func (o *observed) TryLock(ctx context.Context, name string, opts ...PutOption) (*Lock, error) {
+	o.locks.Add(1)
+	return o.Ring.TryLock(ctx, name, opts...)
+}
+
+func (o *observed) List(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	o.lists.Add(1)
+	return o.Ring.List(ctx, prefix, after, limit)
+}
+
+func (o *observed) Watch(ctx context.Context, spec client.WatchSpec) (table.Watch, error) {
+	if o.blind.Load() {
+		return nil, &client.Error{Code: client.CodeNoAnswer}
 	}
-	return o.Conn.Call(ctx, h, payload)
+	w, err := o.Ring.Watch(ctx, spec)
+	return observedWatch{w, o}, err
+}
+
+type observedWatch struct {
+	table.Watch
+	o *observed
+}
+
+func (w observedWatch) Take(ctx context.Context, limit int) ([]client.Event, error) {
+	events, err := w.Watch.Take(ctx, limit)
+	if w.o.blind.Load() {
+		w.o.refused.Add(1)
+		return nil, &client.Error{Code: client.CodeNoAnswer}
+	}
+	return events, err
 }
 
 // runStreams adds a driver of streams to a node, whose calls are observed.
 func runStreams(t *testing.T, n *Node) *observed {
-	o := &observed{Conn: n.control.Conn()}
-	c := client.New(o)
-	d := stream.New(n.mesh, n.replica, func() *client.Client { return c }, counter{})
+	o := &observed{Ring: keysOf(n)}
+	d := stream.New(n.mesh, n.replica, o, n.tables, counter{})
 	d.Start()
 	t.Cleanup(d.Stop)
 	return o

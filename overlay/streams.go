@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/stream"
 )
 
 // Streams: questions that are asked of each window of a table that grows.
@@ -20,16 +19,16 @@ type (
 // StartStream adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
 // is wrong with the question shows in Streams. The error is ErrConflict if there is a stream of the name.
 func (n *Node) StartStream(ctx context.Context, s StreamSpec) (StreamInfo, error) {
-	return n.tableClient().StartStream(ctx, stream.Named(s))
+	return n.streams.Start(ctx, s)
 }
 
 // Streams returns all streams of the ring, in the order of their names.
 func (n *Node) Streams(ctx context.Context) ([]StreamInfo, error) {
-	return n.tableClient().Streams(ctx)
+	return n.streams.List(ctx)
 }
 
 // StopStream ends a stream. Its tables stay. Windows that are not complete are lost. The error is ErrNotFound if there is no
 // stream of the name.
 func (n *Node) StopStream(ctx context.Context, name string) error {
-	return n.tableClient().StopStream(ctx, name)
+	return n.streams.Stop(ctx, name)
 }

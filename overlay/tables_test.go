@@ -1,5 +1,6 @@
 package overlay
 
+
 import (
 	"bytes"
 	"context"
@@ -12,9 +13,9 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/internal/rpc"
-	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/calls"
+	"github.com/chorus-net/chorus/overlay/internal/table"
 )
 
 // events returns n events that name their sender and their number, from a number on.
@@ -215,25 +216,25 @@ func tableThroughKill(t *testing.T, victim int) {
 	t.Logf("%d events", info.Next-1)
 }
 
-// unsteady is a connection whose transactions may be slow, and whose answers may get lost.
+// unsteady is a way to the keys of a peer whose transactions may be slow, and whose answers may get lost.
 type unsteady struct {
-	client.Conn
+	table.Keys
 	delay time.Duration
-	calls int // of transactions; every third answer is lost if lose is set
+	calls atomic.Int64 // of transactions; every third answer is lost if lose is set
 	lose  bool
 }
 
-func (u *unsteady) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	if h.Method != wire.MethodCtlTxn {
-		return u.Conn.Call(ctx, h, payload)
-	}
+func (u *unsteady) Txn(ctx context.Context, t client.Txn) (client.TxnResult, error) {
 	time.Sleep(u.delay)
-	out, err := u.Conn.Call(ctx, h, payload)
-	if u.calls++; u.lose && u.calls%3 == 1 {
-		return nil, &rpc.Error{Code: rpc.CodeDeadline, Message: "lost"}
+	r, err := u.Keys.Txn(ctx, t)
+	if u.calls.Add(1)%3 == 1 && u.lose {
+		return client.TxnResult{}, &client.Error{Code: client.CodeTimeout, Message: "lost"}
 	}
-	return out, err
+	return r, err
 }
+
+// keysOf returns what the tables and streams of a node use of its keys.
+func keysOf(n *Node) calls.Ring { return calls.Ring{Switch: n.calls, Locks: n.locker} }
 
 // Events count once although answers get lost, while others append to the same table.
 func TestTableLostAnswers(t *testing.T) {
@@ -243,7 +244,7 @@ func TestTableLostAnswers(t *testing.T) {
 	const appends = 30
 	var wg sync.WaitGroup
 	for i := range 3 {
-		c := client.New(&unsteady{Conn: n.control.Conn(), lose: i > 0})
+		c := table.New(n.mesh, &unsteady{Keys: keysOf(n), lose: i > 0})
 		wg.Go(func() {
 			for at := range appends {
 				if _, err := c.Append(ctx, AppendSpec{Table: "clicks", Events: events(fmt.Sprint(i), at, 1)}); err != nil {
@@ -288,19 +289,19 @@ func TestTableTurns(t *testing.T) {
 			others.Add(1)
 		}
 	})
-	far := &unsteady{Conn: n.control.Conn(), delay: 50 * time.Millisecond}
+	far := &unsteady{Keys: keysOf(n), delay: 50 * time.Millisecond}
 	const appends = 5
 	for i := range appends {
-		if _, err := client.New(far).Append(ctx, AppendSpec{Table: "clicks", Events: events("far", i, 1)}); err != nil {
+		if _, err := table.New(n.mesh, far).Append(ctx, AppendSpec{Table: "clicks", Events: events("far", i, 1)}); err != nil {
 			t.Error(err)
 		}
 	}
 	close(stop)
 	wg.Wait()
-	if far.calls > 10*appends {
-		t.Errorf("%d transactions for %d appends", far.calls, appends)
+	if far.calls.Load() > 10*appends {
+		t.Errorf("%d transactions for %d appends", far.calls.Load(), appends)
 	}
-	t.Logf("%d transactions, while another peer made %d", far.calls, others.Load())
+	t.Logf("%d transactions, while another peer made %d", far.calls.Load(), others.Load())
 }
 
 // A table keeps what it is told to. Readers that come too late learn where to go on.

@@ -144,4 +144,19 @@ const (
 	MethodCtlMapReduce     rpc.Method = 180 // begin a MapReduce
 	MethodCtlMapReduceNext rpc.Method = 181 // bring parts of files that it reads, and get rows
 	MethodCtlMapReduceEnd  rpc.Method = 182
+
+	MethodCtlAppend        rpc.Method = 190 // append events to a table
+	MethodCtlReadTable     rpc.Method = 191 // a page of its events
+	MethodCtlTableInfo     rpc.Method = 192
+	MethodCtlTables        rpc.Method = 193
+	MethodCtlMakeTable     rpc.Method = 194
+	MethodCtlKeepTable     rpc.Method = 195 // change what a table keeps
+	MethodCtlDropTable     rpc.Method = 196
+	MethodCtlMadeTable     rpc.Method = 197 // the state of a table that a query has made
+	MethodCtlMakeRows      rpc.Method = 198 // begin a version of such a table
+	MethodCtlPublish       rpc.Method = 199 // make that version visible
+	MethodCtlDropMadeTable rpc.Method = 200
+	MethodCtlStartStream   rpc.Method = 201
+	MethodCtlStreams       rpc.Method = 202
+	MethodCtlStopStream    rpc.Method = 203
 )

@@ -21,6 +21,8 @@ const (
 	keyTimeout = 5*time.Second + 100*time.Millisecond
 	// slack is more than the envelope of a call takes of a frame.
 	slack = 4 << 10
+	// maxAppends bounds the appends that a client has under way. More wait here, since the peer would refuse thousands.
+	maxAppends = 512
 )
 
 // Client is a connection to a running peer.
@@ -28,7 +30,7 @@ type Client struct {
 	conn   Conn
 	socket *socket // of the peer; nil: conn is something else, which bounds calls by itself
 
-	appenders sync.Map // *appender by the name of the table
+	appends chan struct{} // has a token for each append under way
 }
 
 // socket is a connection to a peer's socket.
@@ -49,7 +51,7 @@ type Conn interface {
 var _ Conn = (*rpc.Conn)(nil)
 
 // New returns a client over conn. Programs that talk to a peer use Dial.
-func New(conn Conn) *Client { return &Client{conn: conn} }
+func New(conn Conn) *Client { return &Client{conn: conn, appends: make(chan struct{}, maxAppends)} }
 
 // Dial connects to the peer that runs in the folder home. The context bounds
 // connecting only. ErrNoPeer means that no peer runs there.
@@ -76,7 +78,7 @@ func Dial(ctx context.Context, home string) (*Client, error) {
 		}
 	}
 	closed := make(chan struct{})
-	return &Client{socket: &socket{home, closed, sync.OnceFunc(func() { close(closed) })}, conn: rpc.NewConn(stream, rpc.Config{
+	return &Client{appends: make(chan struct{}, maxAppends), socket: &socket{home, closed, sync.OnceFunc(func() { close(closed) })}, conn: rpc.NewConn(stream, rpc.Config{
 		CallTimeout: forever,
 		MaxFrame:    wire.MaxControl,
 		MaxQueue:    2 * wire.MaxControl,
@@ -86,7 +88,6 @@ func Dial(ctx context.Context, home string) (*Client, error) {
 // Close ends the connection; calls under way fail with ErrClosed. The peer
 // keeps running.
 func (c *Client) Close() error {
-	c.finishTending()
 	if c.socket != nil {
 		c.socket.close()
 	}

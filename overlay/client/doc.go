@@ -20,7 +20,7 @@
 // # What it does not own
 //
 // The peer does the work; the package neither keeps nor retries anything, except for locks and for
-// tables that grow, which it makes of transactions. A Client whose peer stopped answers ErrClosed
+// readers that follow a table. A Client whose peer stopped answers ErrClosed
 // for ever: dial again.
 //
 // # Goroutines

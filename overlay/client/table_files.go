@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path"
 	"path/filepath"
@@ -15,22 +16,35 @@ import (
 // maxSaved bounds the values that SaveTable writes.
 const maxSaved = 100_000
 
+// TableSource is what [SaveTable] reads from: a Client, or an overlay.Node.
+type TableSource interface {
+	TableInfo(ctx context.Context, name string) (TableInfo, error)
+	ReadTable(ctx context.Context, s ReadTableSpec) iter.Seq2[TableEvent, error]
+	List(ctx context.Context, prefix, after string, limit int) ([]string, error)
+	GetStream(ctx context.Context, key string, opts ...GetOption) (*Stream, error)
+}
+
+// SaveTable is the function [SaveTable] with this client as its source.
+func (c *Client) SaveTable(ctx context.Context, name, folder string) ([]string, error) {
+	return SaveTable(ctx, c, name, folder)
+}
+
 // SaveTable writes a table into files in a folder, so that questions in SQL can read it: the events of one that grows as JSON Lines.
 // A name that ends with a slash stands for the values under that prefix, of which each is a file that the last part of its key
 // names. There are no files if there is nothing to write.
-func (c *Client) SaveTable(ctx context.Context, name, folder string) ([]string, error) {
+func SaveTable(ctx context.Context, from TableSource, name, folder string) ([]string, error) {
 	if strings.HasSuffix(name, "/") {
-		return c.saveValues(ctx, name, folder)
+		return saveValues(ctx, from, name, folder)
 	}
-	if _, err := c.TableInfo(ctx, name); errors.Is(err, ErrNotFound) {
-		return c.saveMade(ctx, name, folder)
-	} else if err != nil {
+	if info, err := from.TableInfo(ctx, name); err != nil {
 		return nil, err
+	} else if info.Made != nil {
+		return saveMade(ctx, from, *info.Made, folder)
 	}
 	file := filepath.Join(folder, name+".jsonl")
 	rows := 0
 	err := writeFile(file, func(w *bufio.Writer) error {
-		for e, err := range c.ReadTable(ctx, ReadTableSpec{Table: name}) {
+		for e, err := range from.ReadTable(ctx, ReadTableSpec{Table: name}) {
 			if err != nil {
 				return err
 			}
@@ -47,11 +61,34 @@ func (c *Client) SaveTable(ctx context.Context, name, folder string) ([]string, 
 	return []string{file}, nil
 }
 
+// saveMade writes the rows of a made table to a file.
+func saveMade(ctx context.Context, from TableSource, t MadeTable, folder string) ([]string, error) {
+	file := filepath.Join(folder, t.Name+".parquet")
+	for {
+		err := saveValue(ctx, from, t.Key, file)
+		if errors.Is(err, ErrNotFound) {
+			now, bad := from.TableInfo(ctx, t.Name)
+			if bad != nil {
+				return nil, bad
+			}
+			if now.Made != nil && now.Made.Key != t.Key { // two versions came since
+				t = *now.Made
+				continue
+			}
+			err = &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("table %q is damaged: its rows are missing", t.Name), Fix: "peer table refresh " + t.Name}
+		}
+		if err != nil {
+			return nil, err
+		}
+		return []string{file}, nil
+	}
+}
+
 // saveValues writes the values under a prefix.
-func (c *Client) saveValues(ctx context.Context, prefix, folder string) (files []string, err error) {
+func saveValues(ctx context.Context, from TableSource, prefix, folder string) (files []string, err error) {
 	const page = 1000
 	for after := ""; ; {
-		keys, err := c.List(ctx, prefix, after, page)
+		keys, err := from.List(ctx, prefix, after, page)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +103,7 @@ func (c *Client) saveValues(ctx context.Context, prefix, folder string) (files [
 				return nil, err
 			}
 			file := filepath.Join(dir, path.Base(key))
-			if err := c.saveValue(ctx, key, file); errors.Is(err, ErrNotFound) {
+			if err := saveValue(ctx, from, key, file); errors.Is(err, ErrNotFound) {
 				continue // it was deleted meanwhile
 			} else if err != nil {
 				return nil, err
@@ -79,8 +116,8 @@ func (c *Client) saveValues(ctx context.Context, prefix, folder string) (files [
 	}
 }
 
-func (c *Client) saveValue(ctx context.Context, key, file string) error {
-	value, err := c.GetStream(ctx, key)
+func saveValue(ctx context.Context, from TableSource, key, file string) error {
+	value, err := from.GetStream(ctx, key)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ type Member struct {
 	Reporter
 	Watches Watches
 	Steps   Steps
+	Tables  Tables
 }
 
 var _ control.Calls = Member{}
@@ -50,20 +51,20 @@ func byClass[R any](ctx context.Context, m Member, key string, ordered, plain fu
 // Put implements control.Calls. Only a log knows who holds a lock, so it is asked where a token is shown.
 func (m Member) Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error) {
 	if client.NewPutOptions(opts...).Token != (client.Token{}) {
-		return m.Ordered.Put(ctx, key, value, opts...)
+		return m.putOrdered(ctx, key, value, opts)
 	}
 	return byClass(ctx, m, key,
-		func() (client.Receipt, error) { return m.Ordered.Put(ctx, key, value, opts...) },
+		func() (client.Receipt, error) { return m.putOrdered(ctx, key, value, opts) },
 		func() (client.Receipt, error) { return m.Store.Put(ctx, key, value, opts...) })
 }
 
 // Delete implements control.Calls.
 func (m Member) Delete(ctx context.Context, key string, opts ...client.PutOption) (client.Receipt, error) {
 	if client.NewPutOptions(opts...).Token != (client.Token{}) {
-		return m.Ordered.Delete(ctx, key, opts...)
+		return m.deleteOrdered(ctx, key, opts)
 	}
 	return byClass(ctx, m, key,
-		func() (client.Receipt, error) { return m.Ordered.Delete(ctx, key, opts...) },
+		func() (client.Receipt, error) { return m.deleteOrdered(ctx, key, opts) },
 		func() (client.Receipt, error) { return m.Store.Delete(ctx, key, opts...) })
 }
 
@@ -96,7 +97,7 @@ func (m Member) PutStream(ctx context.Context, key string, r io.Reader, opts ...
 	if _, err := value.ReadFrom(io.LimitReader(r, store.MaxValue+1)); err != nil {
 		return client.Receipt{}, err
 	}
-	return m.Ordered.Put(ctx, key, value.Bytes(), opts...)
+	return m.putOrdered(ctx, key, value.Bytes(), opts)
 }
 
 // List implements control.Calls. It merges the keys of ordered namespaces with all others.

@@ -88,9 +88,9 @@ func (w *fakeWatch) Close() error {
 
 func (w *fakeWatch) Ended() <-chan struct{} { return nil }
 
-// newServer returns a server that has calls alone. The handlers bind methods of two more parts, which no test calls.
+// newServer returns a server that has calls alone. The handlers bind methods of four more parts, which no test calls.
 func newServer(calls Calls, peer *mesh.Peer) *Server {
-	return &Server{calls: calls, mesh: peer, report: struct{ Reporter }{}, access: struct{ Access }{}}
+	return &Server{calls: calls, mesh: peer, report: struct{ Reporter }{}, access: struct{ Access }{}, Tables: struct{ Tables }{}, Streams: struct{ Streams }{}}
 }
 
 // startFake returns handlers that serve fake calls, and a client of them.

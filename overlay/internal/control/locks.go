@@ -58,13 +58,6 @@ func (n *Server) LockConn() client.Conn {
 	return local{d, d.lockMethods()}
 }
 
-// Conn returns a connection to this peer for all calls. What package client builds on them is then the same for a
-// program beside the peer and for one around it. The connection has watches of its own, so there should be one.
-func (n *Server) Conn() client.Conn {
-	d := NewHandlers(n.mesh.Ctx, n)
-	return local{d, d.methods()}
-}
-
 // Call implements client.Conn.
 func (l local) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
 	for _, m := range l.methods {

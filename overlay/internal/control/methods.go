@@ -99,7 +99,7 @@ func (d *Handlers) methods() []method {
 		// The peer closes behind the answer: Close waits for this handler, and sends what it returned
 		// before the socket goes.
 		answers(d, wire.MethodCtlLeave, rpc.Spec{Name: "leave", Role: rpc.RoleControl}, forward(n.Leave)),
-	}, d.chunkMethods(), d.mapReduceMethods(), d.lockMethods(), d.watchMethods(), d.backupMethods())
+	}, d.chunkMethods(), d.mapReduceMethods(), d.lockMethods(), d.tableMethods(), d.watchMethods(), d.backupMethods())
 }
 
 // chunkMethods are those of large values. The client cuts a value into chunks, and puts it together

@@ -21,8 +21,10 @@ type Server struct {
 	guest    Relay
 	snapshot Snapshots
 
-	Socket *SocketServer // serves the control socket; nil without a home
-	Locks  Locks         // of ordered namespaces
+	Socket  *SocketServer // serves the control socket; nil without a home
+	Locks   Locks         // of ordered namespaces
+	Tables  Tables
+	Streams Streams
 	// Leave hands the peer's keys over to others, and closes the peer after it has returned.
 	Leave func(context.Context, client.LeaveSpec) (client.Left, error)
 }

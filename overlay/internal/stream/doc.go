@@ -1,6 +1,7 @@
 // Package stream runs the streams of a ring: questions that are asked of each window of a table that grows, for ever.
 //
-//	driver.go   which streams there are, and which of them this peer runs
+//	catalog.go  the list of streams: starting, listing, stopping
+//	driver.go   which of them this peer runs
 //	runner.go   one stream: reading, windows, answers
 //	state.go    what another peer needs to go on
 //	output.go   answers and late events, as appends

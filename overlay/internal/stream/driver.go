@@ -2,7 +2,6 @@ package stream
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -35,7 +34,8 @@ const (
 type Driver struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	ring    func() *client.Client
+	ring    Ring
+	catalog *Catalog
 	engine  Engine
 	clock   clock
 	running atomic.Int64 // streams whose locks this peer holds
@@ -53,8 +53,8 @@ type candidate struct {
 	spec atomic.Pointer[client.StreamSpec] // the last one that this peer has run; nil: none
 }
 
-// New returns a driver. ring returns a client of this peer. The engine is peer-sql, unless there is another one.
-func New(m *mesh.Peer, r *replica.Local, ring func() *client.Client, engine Engine) *Driver {
+// New returns a driver. The engine is peer-sql, unless there is another one.
+func New(m *mesh.Peer, r *replica.Local, ring Ring, tables Tables, engine Engine) *Driver {
 	if engine == nil {
 		engine = NewDuckDB(ring, func() string {
 			if r.InFolder() {
@@ -63,7 +63,7 @@ func New(m *mesh.Peer, r *replica.Local, ring func() *client.Client, engine Engi
 			return ""
 		})
 	}
-	d := &Driver{mesh: m, replica: r, ring: ring, engine: engine, streams: make(map[string]*candidate)}
+	d := &Driver{mesh: m, replica: r, ring: ring, catalog: NewCatalog(ring, tables), engine: engine, streams: make(map[string]*candidate)}
 	d.clock.mesh = m
 	return d
 }
@@ -115,16 +115,12 @@ func (d *Driver) run(ctx context.Context) {
 
 // watch keeps a candidate for each stream, and tells it when its lock may be free.
 func (d *Driver) watch(ctx context.Context) error {
-	w, err := d.ring().Watch(ctx, client.WatchSpec{Prefix: client.StreamsNamespace + "/"})
+	w, err := d.ring.Watch(ctx, client.WatchSpec{Prefix: client.StreamsNamespace + "/"})
 	if err != nil {
 		return err
 	}
-	defer func() {
-		end, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		_ = w.Close(end) // it would end by itself
-	}()
-	list, err := d.ring().Streams(ctx)
+	defer w.Close()
+	list, err := d.catalog.list(ctx)
 	if err != nil {
 		return err
 	}
@@ -144,10 +140,11 @@ func (d *Driver) watch(ctx context.Context) error {
 		}
 	}
 	for {
-		e, err := w.Next(ctx)
+		events, err := w.Take(ctx, 1)
 		if err != nil {
 			return err
 		}
+		e := events[0]
 		name, part, _ := strings.Cut(strings.TrimPrefix(e.Key, client.StreamsNamespace+"/"), "/")
 		switch {
 		case part == "spec" && e.Kind == client.EventPut:
@@ -205,10 +202,10 @@ func (d *Driver) forget(c *candidate) {
 	}
 }
 
-// lock takes the lock of a stream. The error is client.ErrConflict if another peer runs the stream, or if there is none. Each
+// lock takes the lock of a stream. The error is client.ErrConflict if another peer runs the stream, or if there is none that can run. Each
 // attempt to take a lock is an entry of the log, so lock looks first.
 func (d *Driver) lock(ctx context.Context, name string) (*client.Lock, error) {
-	keys, err := d.ring().List(ctx, client.StreamKey(name, ""), "", 0)
+	keys, err := d.ring.List(ctx, client.StreamKey(name, ""), "", 0)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +213,10 @@ func (d *Driver) lock(ctx context.Context, name string) (*client.Lock, error) {
 	if !slices.Contains(keys, client.StreamKey(name, "spec")) || slices.ContainsFunc(keys, runs) {
 		return nil, client.ErrConflict
 	}
-	return d.ring().TryLock(ctx, client.StreamKey(name, "run"), client.WithTTL(lockTime))
+	if _, _, err := d.catalog.spec(ctx, name); errors.Is(err, client.ErrDamaged) { // the list of streams says so
+		return nil, client.ErrConflict
+	}
+	return d.ring.TryLock(ctx, client.StreamKey(name, "run"), client.WithTTL(lockTime))
 }
 
 // keep runs a stream whenever this peer gets its lock, until ctx ends. If the stream is stopped, it waits for another one of the
@@ -272,17 +272,14 @@ func (d *Driver) keep(ctx context.Context, name string, c *candidate) {
 // any peer, this one keeps the lock for a while, so that they do not try one after the other.
 func (d *Driver) hold(ctx context.Context, name string, c *candidate, l *client.Lock, pause time.Duration) error {
 	ctx = l.Context(ctx)
-	rec, err := d.ring().Get(ctx, client.StreamKey(name, "spec"))
+	spec, version, err := d.catalog.spec(ctx, name)
 	if errors.Is(err, client.ErrNotFound) {
 		return errStopped
 	}
 	if err != nil {
 		return err
 	}
-	r := &runner{ring: d.ring(), version: rec.Version, token: l.Token(), peer: d.mesh.Name(), engine: d.engine}
-	if err := json.Unmarshal(rec.Value, &r.spec); err != nil {
-		return err
-	}
+	r := &runner{ring: d.ring, tables: d.catalog.tables, spec: spec, version: version, token: l.Token(), peer: d.mesh.Name(), engine: d.engine}
 	r.clock = d.clock.now
 	c.spec.Store(&r.spec)
 	err = r.run(ctx)

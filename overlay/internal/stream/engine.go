@@ -34,7 +34,7 @@ var _ Engine = (*DuckDB)(nil)
 
 // DuckDB is the engine in the program peer-sql.
 type DuckDB struct {
-	ring   func() *client.Client
+	ring   Ring
 	parent func() string // of the folder; "": where the system keeps temporary files
 
 	mu     sync.Mutex
@@ -43,7 +43,7 @@ type DuckDB struct {
 }
 
 // NewDuckDB returns the engine. It makes a folder for its files in another one when it needs it.
-func NewDuckDB(ring func() *client.Client, parent func() string) *DuckDB {
+func NewDuckDB(ring Ring, parent func() string) *DuckDB {
 	return &DuckDB{ring: ring, parent: parent, files: make(map[string]string)}
 }
 
@@ -118,7 +118,7 @@ func (d *DuckDB) fetch(ctx context.Context, folder, key string) (string, error) 
 	if path != "" {
 		return path, nil
 	}
-	from, err := d.ring().GetStream(ctx, key)
+	from, err := d.ring.GetStream(ctx, key)
 	if err != nil {
 		return "", fmt.Errorf("fetch a file that the stream joins: %w", err)
 	}
@@ -165,7 +165,7 @@ func lasting(err error) bool {
 		return slices.Contains([]sql.Kind{sql.KindQuestion, sql.KindRefused}, engine.Kind)
 	}
 	var e *client.Error
-	return errors.As(err, &e) && slices.Contains([]client.ErrorCode{client.CodeEventsGone, client.CodeNotFound, client.CodeValueTooLarge}, e.Code)
+	return errors.As(err, &e) && slices.Contains([]client.ErrorCode{client.CodeEventsGone, client.CodeNotFound, client.CodeValueTooLarge, client.CodeValueDamaged}, e.Code)
 }
 
 // noteOf says what is wrong to those who list the streams.

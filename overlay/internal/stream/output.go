@@ -56,7 +56,7 @@ func (r *runner) append(ctx context.Context, table string, events [][]byte) erro
 		}
 		spec := client.AppendSpec{Table: table, Sender: "stream " + r.spec.ID, Number: r.batch*maxParts + part, Events: events[:n]}
 		err := r.patiently(ctx, func(ctx context.Context) error {
-			_, err := r.ring.Append(ctx, spec)
+			_, err := r.tables.Append(ctx, spec)
 			return err
 		})
 		if err != nil {

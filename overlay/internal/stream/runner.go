@@ -28,7 +28,8 @@ const (
 
 // runner runs one stream while it holds the stream's lock. It belongs to one goroutine.
 type runner struct {
-	ring     *client.Client
+	ring     Ring
+	tables   Tables
 	spec     client.StreamSpec
 	version  string // of the spec's key
 	token    client.Token
@@ -99,8 +100,8 @@ func Question(s client.StreamSpec) (*live.Question, error) {
 	return q, q.Spec.Check()
 }
 
-// Named sets the table that a stream reads, if its question is right.
-func Named(s client.StreamSpec) client.StreamSpec {
+// named sets the table that a stream reads, if its question is right.
+func named(s client.StreamSpec) client.StreamSpec {
 	if q, err := live.Parse(s.Question); err == nil {
 		s.Table = q.Table
 	}
@@ -111,7 +112,7 @@ func Named(s client.StreamSpec) client.StreamSpec {
 func (r *runner) begin(ctx context.Context) (st state, err error) {
 	var first [][]byte
 	from := int64(0)
-	for e, err := range r.ring.ReadTable(ctx, client.ReadTableSpec{Table: r.question.Table}) {
+	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table}) {
 		if err != nil {
 			return st, err
 		}
@@ -123,7 +124,7 @@ func (r *runner) begin(ctx context.Context) (st state, err error) {
 		}
 	}
 	if from == 0 {
-		info, err := r.ring.TableInfo(ctx, r.question.Table)
+		info, err := r.tables.Info(ctx, r.question.Table)
 		if err != nil {
 			return st, err
 		}
@@ -140,7 +141,7 @@ func (r *runner) begin(ctx context.Context) (st state, err error) {
 // read hands on the events of the table from a position on, as they come.
 func (r *runner) read(ctx context.Context, from int64) {
 	defer close(r.events)
-	for e, err := range r.ring.ReadTable(ctx, client.ReadTableSpec{Table: r.question.Table, From: from, Follow: true}) {
+	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table, From: from, Follow: true}) {
 		if err != nil {
 			r.failure = err
 			return
@@ -222,7 +223,7 @@ func (r *runner) follow(ctx context.Context) error {
 		now := r.clock()
 		var info client.TableInfo
 		err := r.patiently(ctx, func(ctx context.Context) (err error) {
-			info, err = r.ring.TableInfo(ctx, r.question.Table)
+			info, err = r.tables.Info(ctx, r.question.Table)
 			return err
 		})
 		if err != nil {

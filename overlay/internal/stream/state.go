@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -46,7 +45,7 @@ func (r *runner) load(ctx context.Context) (st state, err error) {
 		return st, err
 	}
 	if err := json.Unmarshal(rec.Value, &st); err != nil {
-		return st, fmt.Errorf("read the state: %w", err)
+		return st, damagedStream(r.spec.Into, "state", err)
 	}
 	if st.Format != stateFormat {
 		return st, &client.Error{Code: client.CodeNotAvailable, Message: "the state of the stream is of another release", Fix: "upgrade this peer, or stop the stream and start it again"}

@@ -1,4 +1,4 @@
-package client
+package table
 
 import (
 	"context"
@@ -10,16 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/rpc"
-	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // laid returns a table of which each batch was appended at another time, in seconds from now, as the clock of its appender said.
-func laid(t *testing.T, size int, times ...int) (*memory, *Client) {
+func laid(t *testing.T, size int, times ...int) (*memory, *Tables) {
 	t.Helper()
-	m := &memory{keys: make(map[string]Record)}
-	c := New(&mortal{m, -1})
-	if _, err := c.MakeTable(t.Context(), "t"); err != nil {
+	m := &memory{keys: make(map[string]client.Record)}
+	c := peer(t, &mortal{m, -1})
+	if _, err := c.Make(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
 	head := tableHead{Format: headFormat, Next: 1}
@@ -43,7 +42,7 @@ func laid(t *testing.T, size int, times ...int) (*memory, *Client) {
 func TestTableWrongDates(t *testing.T) {
 	t.Parallel()
 	const day, year = 24 * 3600, 365 * 24 * 3600
-	ahead := make([]int, tendPage+20)
+	ahead := make([]int, batchPage+20)
 	for i := range ahead {
 		ahead[i] = year
 	}
@@ -54,13 +53,13 @@ func TestTableWrongDates(t *testing.T) {
 		"ahead, and then old ones":   {[]int{-3 * day, year, -2 * day, -60, year, -30}, 4},
 		"ahead, and then young ones": {[]int{-3 * day, year, -60, -29 * year, -30}, 2},
 		"ahead alone":                {[]int{year, year}, 1},
-		"many ahead":                 {append(ahead, -2*day, -60), tendPage + 22},
+		"many ahead":                 {append(ahead, -2*day, -60), batchPage + 22},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				_, cl := laid(t, 10, c.times...)
-				info, err := cl.KeepTable(t.Context(), "t", TableKeep{Age: day * time.Second})
+				info, err := cl.Keep(t.Context(), "t", client.TableKeep{Age: day * time.Second})
 				if err != nil || info.First != c.first {
 					t.Errorf("%+v, %v, want the first at %d", info, err, c.first)
 				}
@@ -92,14 +91,14 @@ func TestTableCopyIsDeleted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := c.Put(t.Context(), list[0].moved("t"), m.keys[list[0].key].Value); err != nil { // as moveBatch does
+			if _, err := c.keys.Put(t.Context(), list[0].moved("t"), m.keys[list[0].key].Value); err != nil { // as moveBatch does
 				t.Fatal(err)
 			}
-			info, err := c.TableInfo(t.Context(), "t")
+			info, err := c.Info(t.Context(), "t")
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := c.KeepTable(t.Context(), "t", TableKeep{Size: info.Bytes - 1}); err != nil {
+			if _, err := c.Keep(t.Context(), "t", client.TableKeep{Size: info.Bytes - 1}); err != nil {
 				t.Fatal(err)
 			}
 			if inside, _, _, stray := m.tableSize("t"); len(stray) > 0 || inside != len(list)-1 {
@@ -126,8 +125,8 @@ func TestTableLostBatch(t *testing.T) {
 		defer cancel()
 		for _, follow := range []bool{false, true} {
 			n := 0
-			for _, err := range c.ReadTable(ctx, ReadTableSpec{Table: "t", Follow: follow}) {
-				if n++; n == 2 && (!errors.Is(err, &Error{Code: CodeValueDamaged}) || !strings.Contains(AsError(err).Fix, "--from 3")) || n == 1 && err != nil {
+			for _, err := range c.Read(ctx, client.ReadTableSpec{Table: "t", Follow: follow}) {
+				if n++; n == 2 && (!errors.Is(err, &client.Error{Code: client.CodeValueDamaged}) || !strings.Contains(client.AsError(err).Fix, "--from 3")) || n == 1 && err != nil {
 					t.Errorf("event %d: %v", n, err)
 				}
 			}
@@ -138,36 +137,36 @@ func TestTableLostBatch(t *testing.T) {
 	})
 }
 
-// slow is a connection whose first transaction is held up while something else happens.
+// slow is a way to a memory whose first transaction is held up while something else happens.
 type slow struct {
 	mortal
 	meanwhile func()
 }
 
-func (s *slow) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	if f := s.meanwhile; h.Method == wire.MethodCtlTxn && f != nil {
+func (s *slow) Txn(ctx context.Context, t client.Txn) (client.TxnResult, error) {
+	if f := s.meanwhile; f != nil {
 		s.meanwhile = nil
 		f()
 	}
-	return s.mortal.Call(ctx, h, payload)
+	return s.mortal.Txn(ctx, t)
 }
 
-// Who tends a table that is deleted meanwhile, and made again, leaves the new one alone.
+// Who compacts a table that is deleted meanwhile, and made again, leaves the new one alone.
 func TestTableMadeAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, c := laid(t, 10, make([]int, 2*minMerge)...)
 		time.Sleep(time.Minute)
-		one := AppendSpec{Table: "t", Events: [][]byte{[]byte("{}")}}
-		err := New(&slow{mortal{m, -1}, func() {
-			if err := c.DropTable(t.Context(), "t"); err != nil {
+		one := client.AppendSpec{Table: "t", Events: [][]byte{[]byte("{}")}}
+		err := peer(t, &slow{mortal{m, -1}, func() {
+			if err := c.Drop(t.Context(), "t"); err != nil {
 				t.Error(err)
 			}
 			if r, err := c.Append(t.Context(), one); err != nil || r.First != 1 {
 				t.Errorf("%+v, %v", r, err)
 			}
 		}}).mergeTable(t.Context(), "t")
-		time.Sleep(time.Minute) // the append tends the new table, too
+		time.Sleep(time.Minute) // the append compacts the new table, too
 		if list := m.list("t/e/", "", 100); err != nil || len(list) != 1 {
 			t.Errorf("the new table has %v, %v", list, err)
 		}
@@ -196,7 +195,7 @@ func TestTableMadeAgainKeepsCopies(t *testing.T) {
 	})
 }
 
-// Tables are deleted while programs append, tend and die. Whatever is there afterwards is a whole table, and in the end nothing is.
+// List are deleted while programs append, compact and die. Whatever is there afterwards is a whole table, and in the end nothing is.
 func TestTableDropped(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(4)
@@ -213,15 +212,15 @@ func TestTableDropped(t *testing.T) {
 
 func dropTable(t *testing.T, r *rand.Rand) {
 	ctx := t.Context()
-	m := &memory{keys: make(map[string]Record)}
+	m := &memory{keys: make(map[string]client.Record)}
 	for range 8 {
 		for by := range 3 {
-			c, r := New(&mortal{m, 5 + r.IntN(400)}), rand.New(rand.NewPCG(r.Uint64(), 1))
+			c, r := peer(t, &mortal{m, 5 + r.IntN(400)}), rand.New(rand.NewPCG(r.Uint64(), 1))
 			go func() {
 				for n := uint64(1); n < 60; n++ {
 					size := 10 << r.IntN(15)
 					event := fmt.Appendf(nil, `{"x":"%s"}`, strings.Repeat("x", size))
-					if _, err := c.Append(ctx, AppendSpec{Table: "t", Sender: fmt.Sprint(by, r.Uint64()), Number: n, Events: [][]byte{event}}); err != nil {
+					if _, err := c.Append(ctx, client.AppendSpec{Table: "t", Sender: fmt.Sprint(by, r.Uint64()), Number: n, Events: [][]byte{event}}); err != nil {
 						return
 					}
 					if c.trimTable(ctx, "t") == nil {
@@ -232,21 +231,21 @@ func dropTable(t *testing.T, r *rand.Rand) {
 			}()
 		}
 		for range 3 {
-			c, pause := New(&mortal{m, r.IntN(300)}), time.Duration(r.IntN(60))*time.Second
+			c, pause := peer(t, &mortal{m, r.IntN(300)}), time.Duration(r.IntN(60))*time.Second
 			go func() {
 				time.Sleep(pause)
-				_ = c.DropTable(ctx, "t")
+				_ = c.Drop(ctx, "t")
 			}()
 		}
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
-		c := New(&mortal{m, -1})
-		info, err := c.MakeTable(ctx, "t")
+		c := peer(t, &mortal{m, -1})
+		info, err := c.Make(ctx, "t")
 		if err != nil {
 			t.Fatal(err)
 		}
 		next := info.First
-		for e, err := range c.ReadTable(ctx, ReadTableSpec{Table: "t"}) {
+		for e, err := range c.Read(ctx, client.ReadTableSpec{Table: "t"}) {
 			if err != nil || e.Position != next {
 				t.Fatalf("event %d is at %d, %v", next, e.Position, err)
 			}
@@ -256,14 +255,14 @@ func dropTable(t *testing.T, r *rand.Rand) {
 			t.Fatalf("%d events of %d bytes, and %+v", next-info.First, size, info)
 		}
 	}
-	c := New(&mortal{m, -1})
-	if err := c.DropTable(ctx, "t"); err != nil {
+	c := peer(t, &mortal{m, -1})
+	if err := c.Drop(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
 	for key := range m.keys {
 		t.Errorf("%s is left", key)
 	}
-	if err := c.DropTable(ctx, "t"); !errors.Is(err, ErrNotFound) {
+	if err := c.Drop(ctx, "t"); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("a table that is not there: %v", err)
 	}
 }

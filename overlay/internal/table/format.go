@@ -1,15 +1,18 @@
-package client
+package table
 
 import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"strconv"
 	"strings"
 
 	"github.com/klauspost/compress/s2"
+
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // The keys of a table, behind its name.
@@ -31,7 +34,7 @@ type tableHead struct {
 	Format int   `json:"format"`
 	Next   int64 `json:"next"`   // position of the next event that comes
 	Bytes  int64 `json:"bytes"`  // of all batches that were ever appended
-	Weight int64 `json:"weight"` // of them: a measure of the work that they leave for tending
+	Weight int64 `json:"weight"` // of them: a measure of the work that they leave for compaction
 }
 
 func parseHead(table string, value []byte) (h tableHead, err error) {
@@ -39,18 +42,26 @@ func parseHead(table string, value []byte) (h tableHead, err error) {
 		return h, damagedTable(table, headKey, value)
 	}
 	if h.Format > headFormat {
-		return h, &Error{Code: CodeNotAvailable, Message: fmt.Sprintf("table %q: a newer release has written it", table), Fix: "upgrade this program"}
+		return h, &client.Error{Code: client.CodeNotAvailable, Message: fmt.Sprintf("table %q: a newer release has written it", table), Fix: "upgrade this peer"}
 	}
 	return h, nil
 }
 
 func damagedTable(table, key string, value []byte) error {
-	return &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("table %q: the key %s is not what a table has there: %.80q", table, table+key, value)}
+	return damaged(table, "the key %s is not what a table has there: %.80q", table+key, value)
 }
 
-func (h tableHead) put(table string) Step { return putJSON(table+headKey, h) }
+// damaged returns the error about a table that cannot be used any more.
+func damaged(table, format string, args ...any) error {
+	return &client.Error{
+		Code: client.CodeValueDamaged, Message: fmt.Sprintf("table %q is damaged: ", table) + fmt.Sprintf(format, args...),
+		Fix: "peer table drop " + table + " (deletes it with its events), then restore it from a backup",
+	}
+}
 
-// tableKept says what a table keeps, and where it lies, in JSON. Tending and KeepTable alone change it. Who appends need
+func (h tableHead) put(table string) client.Step { return putJSON(table+headKey, h) }
+
+// tableKept says what a table keeps, and where it lies, in JSON. Compaction and Keep alone change it. Who appends need
 // not know it, so neither waits for the other.
 type tableKept struct {
 	First int64 `json:"first"`          // position of the first event that is kept
@@ -61,7 +72,7 @@ type tableKept struct {
 	Size  int64 `json:"size,omitempty"` // see TableKeep
 }
 
-// newKept is that of a new table. It is written with the first head. So whoever tends a table that is deleted meanwhile, and made
+// newKept is that of a new table. It is written with the first head. So whoever compacts a table that is deleted meanwhile, and made
 // again, finds another version, and changes nothing.
 var newKept = tableKept{First: 1, Full: 1, Moved: 1}
 
@@ -76,11 +87,11 @@ func parseKept(table string, value []byte) (tableKept, error) {
 	return k, nil
 }
 
-func (k tableKept) put(table string) Step { return putJSON(table+keptKey, k) }
+func (k tableKept) put(table string) client.Step { return putJSON(table+keptKey, k) }
 
-func putJSON(key string, v any) Step {
+func putJSON(key string, v any) client.Step {
 	value, _ := json.Marshal(v) // all of these types can be encoded
-	return Step{Do: "put", Key: key, Value: value}
+	return client.Step{Do: "put", Key: key, Value: value}
 }
 
 // batch is what the key of a batch tells, so that a List suffices to find a position, and to know what may go.
@@ -125,8 +136,9 @@ func parseBatchKey(table, key string) (batch, error) {
 			ok = err == nil
 		}
 	}
-	if !ok || b.count < 1 || b.first() < 1 || b.next() < 1 {
-		return b, &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("table %q: %q is no key of a table", table, key), Fix: "peer del " + key}
+	b.name(table) // a key that spells its numbers in another way would sort in a wrong place
+	if !ok || b.key != key || b.count < 1 || b.first() < 1 || b.next() < 1 {
+		return b, &client.Error{Code: client.CodeValueDamaged, Message: fmt.Sprintf("table %q: %q is no key of a table", table, key), Fix: "peer del " + key}
 	}
 	return b, nil
 }
@@ -176,7 +188,7 @@ func markOf(value []byte) uint64 {
 // parseBatch returns the events of a batch. They may share memory with the value.
 func parseBatch(value []byte) ([][]byte, error) {
 	bad := func(why string) ([][]byte, error) {
-		return nil, &Error{Code: CodeValueDamaged, Message: "a batch of events is damaged: " + why}
+		return nil, &client.Error{Code: client.CodeValueDamaged, Message: "a batch of events is damaged: " + why}
 	}
 	if len(value) < 10 {
 		return bad("it is too short")
@@ -197,12 +209,27 @@ func parseBatch(value []byte) ([][]byte, error) {
 			return bad(err.Error())
 		}
 	default:
-		return nil, &Error{Code: CodeNotAvailable, Message: "a batch of events is of a newer release", Fix: "upgrade this program"}
+		return nil, &client.Error{Code: client.CodeNotAvailable, Message: "a batch of events is of a newer release", Fix: "upgrade this peer"}
 	}
 	if len(lines) == 0 || lines[len(lines)-1] != '\n' || uint64(bytes.Count(lines, []byte{'\n'})) != count {
 		return bad("it does not have as many events as it says")
 	}
 	return bytes.Split(lines[:len(lines)-1], []byte{'\n'}), nil
+}
+
+// events returns the events in the value of a batch, which must be as many as its key says.
+func (b batch) events(table string, value []byte) ([][]byte, error) {
+	events, err := parseBatch(value)
+	if err == nil && int64(len(events)) != b.count {
+		err = &client.Error{Code: client.CodeValueDamaged, Message: fmt.Sprintf("it has %d events instead of %d", len(events), b.count)}
+	}
+	if errors.Is(err, client.ErrDamaged) {
+		return nil, &client.Error{
+			Code: client.CodeValueDamaged, Message: fmt.Sprintf("table %q: %s: %v", table, b.key, err),
+			Fix: fmt.Sprintf("peer table read %s --from %d (goes on behind these events)", table, b.next()),
+		}
+	}
+	return events, err
 }
 
 const (
@@ -235,7 +262,7 @@ func parseSenders(value []byte) (senders, error) {
 		return nil, nil
 	}
 	if err := json.Unmarshal(value, &s); err != nil {
-		return nil, &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("the senders of a table are damaged: %v", err)}
+		return nil, &client.Error{Code: client.CodeValueDamaged, Message: fmt.Sprintf("the senders of a table are damaged: %v", err)}
 	}
 	return s, nil
 }
@@ -262,4 +289,4 @@ func (s senders) with(now sender) senders {
 	return list[max(0, len(list)-slotSenders):]
 }
 
-func (s senders) put(key string) Step { return putJSON(key, s) }
+func (s senders) put(key string) client.Step { return putJSON(key, s) }

@@ -1,4 +1,4 @@
-package client
+package table
 
 import (
 	"bytes"
@@ -84,7 +84,7 @@ func TestMergeable(t *testing.T) {
 			b := batch{size: 1 + r.Int64N(most)}
 			appended += b.size
 			for list = append(list, b); len(list) > 0; {
-				page := list[:min(len(list), tendPage)]
+				page := list[:min(len(list), batchPage)]
 				part, whole := mergeable(page)
 				if len(part) == 0 {
 					break

@@ -1,4 +1,4 @@
-package client
+package table
 
 import (
 	"context"
@@ -7,6 +7,9 @@ import (
 	"maps"
 	"math/rand/v2"
 	"time"
+
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
 const (
@@ -37,25 +40,27 @@ type commit struct {
 	took  time.Duration // by the last transaction
 	turn  string        // what the key of the turn holds while it is this one's; "": it is not
 
-	ready   bool // what follows is set
-	sent    bool // the transaction was sent without an answer, so it may have come into effect, or may yet
-	lost    bool // it can't be known any more whether it did
-	head    tableHead
-	slots   map[string]senders // that change
-	steps   []Step
-	results []AppendResult // of the group
-	first   string         // key of the first batch; "": there is nothing to append
-	mark    uint64         // of the batches
+	ready    bool // what follows is set
+	sent     bool // the transaction was sent without an answer, so it may have come into effect, or may yet
+	lost     bool // it can't be known any more whether it did
+	head     tableHead
+	slots    map[string]senders // that change
+	steps    []client.Step
+	results  []client.AppendResult // of the group
+	refusals []error               // of the group: why an append is left out, or nil
+	first    string                // key of the first batch; "": there is nothing to append
+	mark     uint64                // of the batches
 }
 
 // commit carries out the appends of a group, and tries as long as somebody waits for one.
 func (a *appender) commit(group []*appending) {
 	t := commit{a: a, group: group}
 	for {
-		ctx, cancel := context.WithTimeout(context.Background(), keyTimeout)
+		ctx, cancel := context.WithTimeout(a.ts.mesh.Ctx, mesh.OpTimeout)
 		done, err := t.try(ctx)
 		cancel()
-		again := !t.lost && (err == nil || passes(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrUnknownOutcome) && t.sent)
+		err = a.ts.mesh.OrClosed(err)
+		again := !t.lost && (err == nil || passes(err) || errors.Is(err, client.ErrUnknownOutcome) && t.sent)
 		a.mu.Lock()
 		a.trouble = err
 		a.mu.Unlock()
@@ -78,9 +83,9 @@ func (a *appender) commit(group []*appending) {
 		}
 		for i, one := range group {
 			if err != nil {
-				one.end(AppendResult{}, err)
+				one.end(client.AppendResult{}, err)
 			} else {
-				one.end(t.results[i], nil)
+				one.end(t.results[i], t.refusals[i])
 			}
 		}
 		t.leaveTurn()
@@ -101,6 +106,7 @@ func (t *commit) wanted() bool {
 // try makes one attempt. It returns false without an error if others were faster.
 func (t *commit) try(ctx context.Context) (done bool, err error) {
 	a := t.a
+	cached := a.known
 	if !t.ready {
 		if err := t.prepare(ctx); err != nil {
 			return false, err
@@ -108,43 +114,61 @@ func (t *commit) try(ctx context.Context) (done bool, err error) {
 		t.ready = true
 	}
 	if t.first == "" {
-		return true, nil
+		return t.confirmRepeated(ctx, cached)
 	}
-	turn := Condition{Key: a.table + turnKey, Missing: t.turn == "", Value: []byte(t.turn)}
-	txn := Txn{
-		If:   []Condition{atVersion(a.table+headKey, a.version), turn},
+	turn := client.Condition{Key: a.table + turnKey, Missing: t.turn == "", Value: []byte(t.turn)}
+	txn := client.Txn{
+		If:   []client.Condition{atVersion(a.table+headKey, a.version), turn},
 		Then: t.steps,
-		Else: []Step{{Do: "get", Key: a.table + headKey}, {Do: "get", Key: a.table + turnKey}},
+		Else: []client.Step{{Do: "get", Key: a.table + headKey}, {Do: "get", Key: a.table + turnKey}},
 	}
 	if t.turn != "" {
-		txn.Then = append(txn.Then[:len(txn.Then):len(txn.Then)], Step{Do: "delete", Key: turn.Key})
+		txn.Then = append(txn.Then[:len(txn.Then):len(txn.Then)], client.Step{Do: "delete", Key: turn.Key})
 	}
 	for key := range t.slots {
-		txn.Else = append(txn.Else, Step{Do: "get", Key: a.table + key})
+		txn.Else = append(txn.Else, client.Step{Do: "get", Key: a.table + key})
 	}
 	began := time.Now()
-	r, err := a.c.Txn(ctx, txn)
+	r, err := a.ts.keys.Txn(ctx, txn)
 	t.took = time.Since(began)
 	switch {
 	case err != nil:
-		t.sent = t.sent || passes(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrClosed)
+		t.sent = t.sent || passes(err) || ctx.Err() != nil || errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrClosed)
 		return false, err
 	case r.Succeeded:
 		weight := t.head.Weight - a.head.Weight
 		a.head, a.version = t.head, r.Version
 		maps.Copy(a.slots, t.slots)
-		a.tend(weight)
+		a.ts.counters.transactions.Add(1)
+		a.compact(weight)
 		t.turn = "" // its key was deleted, too
 		return true, nil
 	}
 	return t.missed(ctx, r.Records)
 }
 
+// confirmRepeated ends a commit whose events the table has already. If that is known only from earlier appends, it checks the
+// head first: the table may have been dropped since, or restored.
+func (t *commit) confirmRepeated(ctx context.Context, cached bool) (done bool, err error) {
+	if !cached {
+		return true, nil
+	}
+	_, version, err := t.a.ts.tableHead(ctx, t.a.table)
+	if err == nil && version == t.a.version {
+		return true, nil
+	}
+	t.a.known, t.ready = false, false
+	if errors.Is(err, client.ErrNotFound) {
+		err = nil
+	}
+	return false, err
+}
+
 // missed learns from the records that a transaction has read why it was not done.
-func (t *commit) missed(ctx context.Context, records []Record) (done bool, err error) {
+func (t *commit) missed(ctx context.Context, records []client.Record) (done bool, err error) {
 	a := t.a
 	if len(records) != 2+len(t.slots) {
-		return false, &Error{Code: CodeInternal, Message: fmt.Sprintf("a transaction has read %d keys", len(records))}
+		return false, &client.Error{Code: client.CodeInternal, Message: fmt.Sprintf("a transaction has read %d keys", len(records))}
 	}
 	head, turn := records[0], records[1]
 	if head.Version != a.version {
@@ -185,7 +209,7 @@ func (t *commit) missed(ctx context.Context, records []Record) (done bool, err e
 func (t *commit) takeTurn(ctx context.Context) error {
 	mine, key := fmt.Sprintf("%016x", rand.Uint64()), t.a.table+turnKey
 	ttl := min(max(turnTTL, turnTries*t.took), maxTurnTTL)
-	r, err := t.a.c.Txn(ctx, Txn{If: []Condition{{Key: key, Missing: true}}, Then: []Step{{Do: "put", Key: key, Value: []byte(mine), TTL: ttl}}})
+	r, err := t.a.ts.keys.Txn(ctx, client.Txn{If: []client.Condition{{Key: key, Missing: true}}, Then: []client.Step{{Do: "put", Key: key, Value: []byte(mine), TTL: ttl}}})
 	if t.turn = mine; err == nil && !r.Succeeded {
 		t.turn = ""
 	}
@@ -197,21 +221,21 @@ func (t *commit) leaveTurn() {
 	if t.turn == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), keyTimeout)
+	ctx, cancel := context.WithTimeout(t.a.ts.mesh.Ctx, mesh.OpTimeout)
 	defer cancel()
 	key := t.a.table + turnKey
-	_, _ = t.a.c.Txn(ctx, Txn{If: []Condition{{Key: key, Value: []byte(t.turn)}}, Then: []Step{{Do: "delete", Key: key}}}) // otherwise it expires
+	_, _ = t.a.ts.keys.Txn(ctx, client.Txn{If: []client.Condition{{Key: key, Value: []byte(t.turn)}}, Then: []client.Step{{Do: "delete", Key: key}}}) // otherwise it expires
 }
 
 // landed reports whether an attempt without an answer came into effect.
 func (t *commit) landed(ctx context.Context) (bool, error) {
-	c, table := t.a.c, t.a.table
-	value, err := c.getBatch(ctx, table, t.first)
-	if !errors.Is(err, ErrNotFound) {
+	ts, table := t.a.ts, t.a.table
+	value, err := ts.getBatch(ctx, table, t.first)
+	if !errors.Is(err, client.ErrNotFound) {
 		return err == nil && markOf(value) == t.mark, err
 	}
 	// The position is that of another one's batch. Only if that was merged or deleted already, nobody can tell.
-	list, err := c.batches(ctx, table, t.a.head.Next)
+	list, err := ts.batches(ctx, table, t.a.head.Next)
 	if err == nil && (len(list) == 0 || list[0].merged || list[0].first() != t.a.head.Next) {
 		t.lost = true
 		err = errors.New("the table has changed much since")
@@ -223,9 +247,9 @@ func (t *commit) landed(ctx context.Context) (bool, error) {
 func (t *commit) prepare(ctx context.Context) error {
 	a := t.a
 	if !a.known {
-		head, version, err := a.c.tableHead(ctx, a.table)
-		if errors.Is(err, ErrNotFound) {
-			head, err = a.c.newTable(ctx, a.table)
+		head, version, err := a.ts.tableHead(ctx, a.table)
+		if errors.Is(err, client.ErrNotFound) {
+			head, err = a.ts.newTable(ctx, a.table)
 		}
 		if err != nil {
 			return err
@@ -233,10 +257,13 @@ func (t *commit) prepare(ctx context.Context) error {
 		a.known, a.head, a.version, a.slots = true, head, version, make(map[string]senders)
 	}
 	t.head, t.slots, t.steps, t.results, t.first = a.head, make(map[string]senders), nil, nil, ""
+	t.refusals = make([]error, len(t.group))
 	var events [][]byte
-	for _, one := range t.group {
+	for i, one := range t.group {
 		fresh, r, err := t.number(ctx, one, a.head.Next+int64(len(events)))
-		if err != nil {
+		if errors.Is(err, client.ErrDamaged) { // the key of its sender, which the others do not need
+			t.refusals[i] = damaged(a.table, "%v", err)
+		} else if err != nil {
 			return err
 		}
 		events, t.results = append(events, fresh...), append(t.results, r)
@@ -257,9 +284,9 @@ func (t *commit) prepare(ctx context.Context) error {
 
 // number returns the events of an append that the table does not have yet, and where they will be if the next position
 // is at.
-func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, AppendResult, error) {
+func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, client.AppendResult, error) {
 	s, events := p.spec, p.events
-	r := AppendResult{First: at, Next: at + int64(len(events))}
+	r := client.AppendResult{First: at, Next: at + int64(len(events))}
 	if s.Sender == "" {
 		return events, r, nil
 	}
@@ -267,8 +294,8 @@ func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, 
 	slot, ok := t.slots[key]
 	if !ok {
 		if slot, ok = t.a.slots[key]; !ok {
-			rec, err := t.a.c.Get(ctx, t.a.table+key)
-			if err != nil && !errors.Is(err, ErrNotFound) {
+			rec, err := t.a.ts.keys.Get(ctx, t.a.table+key)
+			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return nil, r, err
 			}
 			if slot, err = parseSenders(rec.Value); err != nil {
@@ -279,7 +306,7 @@ func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, 
 	}
 	was := slot.find(s.Sender)
 	if was.Number >= s.Number {
-		if r = (AppendResult{Repeated: true}); was.Number == s.Number {
+		if r = (client.AppendResult{Repeated: true}); was.Number == s.Number {
 			r.First, r.Next = was.First, was.Next
 		}
 		return nil, r, nil
@@ -307,8 +334,8 @@ func (t *commit) cut(events [][]byte) {
 		if t.first == "" {
 			t.first = b.key
 		}
-		t.steps = append(t.steps, Step{Do: "put", Key: b.key, Value: value})
-		t.head.Next, t.head.Bytes, t.head.Weight = b.next(), t.head.Bytes+b.size, t.head.Weight+1+b.size/tendBytes
+		t.steps = append(t.steps, client.Step{Do: "put", Key: b.key, Value: value})
+		t.head.Next, t.head.Bytes, t.head.Weight = b.next(), t.head.Bytes+b.size, t.head.Weight+1+b.size/compactBytes
 		events = events[n:]
 	}
 }

@@ -1,0 +1,218 @@
+package table
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+const (
+	// appendTimeout is how long an append waits for a quorum if its context has no deadline.
+	appendTimeout = 20 * time.Second
+	// maxAppending bounds the appends to a table that wait at one peer.
+	maxAppending = 1 << 14
+	// maxAppenders is from how many tables on a peer forgets the ends of those to which nobody appends at the moment.
+	maxAppenders = 256
+	// maxGroupSenders bounds the appends of one transaction that have a sender, since each may change a key of its own.
+	maxGroupSenders = 32
+)
+
+// Append appends events to the end of a table. When it returns without an error, a majority of the replicas has them on
+// disk, and all readers see them, in one order. It happens once, also if it had to be sent again. Appends that are made at
+// the same time share a transaction.
+//
+// [client.ErrUnknownOutcome] means that there was no answer in time. Append the same again, with the same sender and number, and
+// the events count once.
+func (ts *Tables) Append(ctx context.Context, s client.AppendSpec) (client.AppendResult, error) {
+	events, err := checkAppend(s)
+	if err != nil {
+		return client.AppendResult{}, err
+	}
+	if _, ok := ctx.Deadline(); !ok {
+		bounded, cancel := context.WithTimeout(ctx, appendTimeout)
+		defer cancel()
+		ctx = bounded
+	}
+	r, err := ts.appender(s.Table).do(ctx, s, events)
+	if err != nil {
+		ts.counters.appendFailures.Add(1)
+		return r, err
+	}
+	ts.counters.appends.Add(1)
+	if !r.Repeated {
+		ts.counters.events.Add(r.Next - r.First)
+	}
+	return r, nil
+}
+
+// appender returns the appender of a table.
+func (ts *Tables) appender(table string) *appender {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	a := ts.appenders[table]
+	if a == nil {
+		if len(ts.appenders) >= maxAppenders {
+			maps.DeleteFunc(ts.appenders, func(_ string, a *appender) bool {
+				a.mu.Lock()
+				defer a.mu.Unlock()
+				return !a.busy
+			})
+		}
+		a = &appender{ts: ts, table: table}
+		ts.appenders[table] = a
+	}
+	return a
+}
+
+// checkAppend refuses what cannot be appended, and returns the events as lines.
+func checkAppend(s client.AppendSpec) ([][]byte, error) {
+	if err := CheckName(s.Table); err != nil {
+		return nil, err
+	}
+	bad := func(code client.ErrorCode, fix, format string, args ...any) error {
+		return &client.Error{Code: code, Message: fmt.Sprintf("append to %q: ", s.Table) + fmt.Sprintf(format, args...), Fix: fix}
+	}
+	switch {
+	case len(s.Events) == 0:
+		return nil, bad(client.CodeUsage, "", "there are no events")
+	case len(s.Sender) > maxSender || !utf8.ValidString(s.Sender):
+		return nil, bad(client.CodeUsage, "", "the name of the sender is to be text of at most %d bytes", maxSender)
+	case s.Sender != "" && s.Number == 0:
+		return nil, bad(client.CodeUsage, "", "a sender numbers its appends from 1 on")
+	case s.Counted && s.Number < uint64(len(s.Events)):
+		return nil, bad(client.CodeUsage, "", "%d events, and the sender has counted %d", len(s.Events), s.Number)
+	}
+	events, size := slices.Clone(s.Events), 0
+	for i, e := range events {
+		if why := client.EventFault(e); why != "" {
+			return nil, bad(client.CodeUsage, "", "event %d %s: %.60q", i+1, why, e)
+		}
+		if bytes.ContainsAny(e, "\r\n") { // between its tokens, where they mean nothing
+			var line bytes.Buffer
+			_ = json.Compact(&line, e) // EventFault has read it
+			events[i] = line.Bytes()
+		}
+		if size += len(events[i]) + 1; len(events[i]) > maxTableEvent {
+			return nil, bad(client.CodeValueTooLarge, "put it under a key, and the key into the event", "event %d has %d bytes, and the limit is %d", i+1, len(e), maxTableEvent)
+		}
+	}
+	if size > maxAppend {
+		return nil, bad(client.CodeValueTooLarge, "append fewer at a time", "events of %d bytes, and one append takes %d", size, maxAppend)
+	}
+	return events, nil
+}
+
+// appender makes the appends of this peer to one table. Those that wait are carried out together, by a goroutine that
+// ends when nobody waits.
+type appender struct {
+	ts    *Tables
+	table string
+
+	mu      sync.Mutex
+	waiting []*appending
+	busy    bool  // the goroutine runs
+	trouble error // of the last attempt, while it goes on
+
+	compacting atomic.Bool // a compaction that an append has begun is under way
+
+	// The goroutine alone uses what follows: the table as it was when the head had this version.
+	known     bool // what follows is set
+	head      tableHead
+	version   string             // "": there is no table yet
+	slots     map[string]senders // by their keys; only those that were needed
+	compacted time.Time          // when compaction began last
+}
+
+// appending is an append under way.
+type appending struct {
+	ctx    context.Context //nolint:containedctx // of the caller, who waits for it
+	spec   client.AppendSpec
+	events [][]byte
+	done   chan struct{} // closed behind the result
+	result client.AppendResult
+	err    error
+}
+
+func (p *appending) end(r client.AppendResult, err error) {
+	p.result, p.err = r, err
+	close(p.done)
+}
+
+// do has the goroutine append events, and waits for that.
+func (a *appender) do(ctx context.Context, s client.AppendSpec, events [][]byte) (client.AppendResult, error) {
+	p := &appending{ctx: ctx, spec: s, events: events, done: make(chan struct{})}
+	a.mu.Lock()
+	if len(a.waiting) >= maxAppending {
+		a.mu.Unlock()
+		return client.AppendResult{}, &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("append to %q: %d appends wait at this peer", a.table, maxAppending), Fix: "append several events at once"}
+	}
+	if a.busy = a.busy || a.ts.mesh.Group.Start(a.run); !a.busy {
+		a.mu.Unlock()
+		return client.AppendResult{}, client.ErrClosed
+	}
+	a.waiting = append(a.waiting, p)
+	a.mu.Unlock()
+	select {
+	case <-p.done:
+		return p.result, p.err
+	case <-ctx.Done():
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	select {
+	case <-p.done:
+		return p.result, p.err
+	default:
+	}
+	if i := slices.Index(a.waiting, p); i >= 0 {
+		a.waiting = slices.Delete(a.waiting, i, i+1)
+		return client.AppendResult{}, fmt.Errorf("append to %q: nothing was appended: %w", a.table, ctx.Err())
+	}
+	return client.AppendResult{}, a.unknown(errors.Join(a.trouble, ctx.Err()))
+}
+
+func (a *appender) unknown(err error) error {
+	return &client.Error{
+		Code: client.CodeUnknownOutcome, Message: fmt.Sprintf("append to %q: no answer in time, so the events may be there or not (%s)", a.table, strings.ReplaceAll(err.Error(), "\n", "; ")),
+		Fix: "append them again with the same sender and number: then they count once", Err: err,
+	}
+}
+
+// run carries out what waits until there is nothing left.
+func (a *appender) run() {
+	for {
+		a.mu.Lock()
+		size, named, n := 0, 0, 0
+		for _, p := range a.waiting {
+			for _, e := range p.events {
+				size += len(e) + 1
+			}
+			if p.spec.Sender != "" {
+				named++
+			}
+			if n > 0 && (size > maxAppend || named > maxGroupSenders) {
+				break
+			}
+			n++
+		}
+		group := slices.Clone(a.waiting[:n])
+		a.waiting = slices.Delete(a.waiting, 0, n)
+		if a.busy = n > 0; !a.busy {
+			a.mu.Unlock()
+			return
+		}
+		a.mu.Unlock()
+		a.commit(group)
+	}
+}

@@ -1,0 +1,154 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// Drop deletes a table of either kind, also a damaged one. The error is [client.ErrConflict] while a stream reads the table or
+// writes it. After another error the table may have lost events; Drop then goes on where it ended.
+func (ts *Tables) Drop(ctx context.Context, name string) error {
+	info, err := ts.Info(ctx, name)
+	broken := errors.Is(err, client.ErrDamaged)
+	switch {
+	case err != nil && !broken:
+		return err
+	case info.Made != nil:
+		return ts.dropRows(ctx, name)
+	}
+	if err := ts.InUse(ctx, name); err != nil {
+		return err
+	}
+	if err = nil; broken {
+		err = ts.dropRows(ctx, name) // it may be of either kind
+	}
+	for done := false; !done && err == nil; {
+		if !broken { // most of it goes while others may append, so that they do not wait for long
+			err = ts.dropEvents(ctx, name)
+		}
+		if err == nil {
+			done, err = ts.dropGrowing(ctx, name, broken)
+		}
+		if !broken && errors.Is(err, client.ErrDamaged) {
+			broken, err = true, nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("delete table %q: %w", name, err)
+	}
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	delete(ts.failures, name)
+	return nil
+}
+
+// dropEvents deletes all events of a table that there are.
+func (ts *Tables) dropEvents(ctx context.Context, table string) error {
+	for {
+		head, _, err := ts.tableHead(ctx, table)
+		if err != nil {
+			return err
+		}
+		kept, version, err := ts.tableKept(ctx, table)
+		if err != nil {
+			return err
+		}
+		if kept.First < head.Next {
+			kept.Moved, kept.Full = max(kept.Moved, kept.First), max(kept.Full, head.Next)
+			kept.First, kept.Gone = head.Next, head.Bytes
+			if ok, err := ts.changeKept(ctx, table, version, kept); err != nil {
+				return err
+			} else if !ok {
+				continue // somebody compacts the table
+			}
+		}
+		return ts.trimTable(ctx, table)
+	}
+}
+
+// dropGrowing deletes a table that has few events. It takes the turn meanwhile, so that nobody appends. It reports false if that was
+// another one's, or was over too early. Of a broken table it deletes the keys without reading them.
+func (ts *Tables) dropGrowing(ctx context.Context, table string, broken bool) (done bool, err error) {
+	t := commit{a: &appender{ts: ts, table: table}, took: maxTurnTTL / turnTries}
+	defer t.leaveTurn() // also after an error, since the turn may have been taken all the same
+	if err := t.takeTurn(ctx); err != nil {
+		return false, err
+	}
+	if t.turn == "" {
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-time.After(appendPause):
+			return false, nil
+		}
+	}
+	if !broken {
+		if err := ts.dropEvents(ctx, table); err != nil {
+			return false, err
+		}
+	}
+	if err := ts.dropKeys(ctx, table+movedKey); err != nil { // copies of peers that died
+		return false, err
+	}
+	turn := table + turnKey
+	mine := []client.Condition{{Key: turn, Value: []byte(t.turn)}}
+	for _, prefix := range []string{eventsKey, senderKey} {
+		if ok, err := ts.dropOrdered(ctx, table+prefix, mine); err != nil || !ok {
+			return false, err
+		}
+	}
+	r, err := ts.keys.Txn(ctx, client.Txn{If: mine, Then: []client.Step{
+		{Do: "delete", Key: table + headKey}, {Do: "delete", Key: table + keptKey}, {Do: "delete", Key: turn},
+	}})
+	if err == nil && r.Succeeded {
+		t.turn = ""
+	}
+	return r.Succeeded, err
+}
+
+// dropOrdered deletes all keys with a prefix in an ordered namespace. It reports false if the conditions ceased to hold.
+func (ts *Tables) dropOrdered(ctx context.Context, prefix string, while []client.Condition) (bool, error) {
+	for {
+		keys, err := ts.keys.List(ctx, prefix, "", batchPage)
+		if err != nil || len(keys) == 0 {
+			return err == nil, err
+		}
+		t := client.Txn{If: while}
+		for _, key := range keys {
+			t.Then = append(t.Then, client.Step{Do: "delete", Key: key})
+		}
+		if r, err := ts.keys.Txn(ctx, t); err != nil || !r.Succeeded {
+			return false, err
+		}
+	}
+}
+
+// dropKeys deletes all keys with a prefix.
+func (ts *Tables) dropKeys(ctx context.Context, prefix string) error {
+	for after := ""; ; {
+		keys, err := ts.keys.List(ctx, prefix, after, batchPage)
+		if err != nil {
+			return err
+		}
+		if err := ts.deleteAll(ctx, keys); err != nil || len(keys) < batchPage {
+			return err
+		}
+		after = keys[len(keys)-1]
+	}
+}
+
+// deleteAll deletes up to batchPage keys at the same time.
+func (ts *Tables) deleteAll(ctx context.Context, keys []string) error {
+	errs := make([]error, len(keys))
+	var all sync.WaitGroup
+	for i, key := range keys {
+		all.Go(func() { _, errs[i] = ts.keys.Delete(ctx, key) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}

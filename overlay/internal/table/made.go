@@ -1,0 +1,168 @@
+package table
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// A table that a query has made is an ordered namespace too. Its one key NAME/made says where the rows are, so a new version
+// appears whole, and at once. The rows lie in a namespace of their own, spread over the ring, and so does what parts of the
+// query have answered. What a version does not need any more is deleted when the next one but one comes: readers that began
+// with it have until then.
+const (
+	madeKey    = "/made"
+	madeFormat = 1
+	// rowsKey begins the keys of rows.
+	rowsKey = ".rows/"
+)
+
+// madeManifest is the value of madeKey, in JSON.
+type madeManifest struct {
+	Format int `json:"format"`
+	client.MadeTable
+	Kept []string `json:"kept"`          // keys with the answers of parts
+	Old  []string `json:"old,omitempty"` // keys of the version before that this one does not need
+}
+
+// keys returns all keys that a version needs.
+func (m madeManifest) keys() []string { return append([]string{m.Key}, m.Kept...) }
+
+// Made returns what is known of a table that a query has made. The error is [client.ErrNotFound] if there is none.
+func (ts *Tables) Made(ctx context.Context, name string) (client.MadeTable, error) {
+	m, _, err := ts.made(ctx, name)
+	if errors.Is(err, client.ErrDamaged) && !ts.hasRows(ctx, name) { // a program's own key of that name
+		err = noTable(name)
+	}
+	return m.MadeTable, err
+}
+
+func (ts *Tables) made(ctx context.Context, name string) (m madeManifest, version string, err error) {
+	if err := CheckName(name); err != nil {
+		return m, "", err
+	}
+	rec, err := ts.keys.Get(ctx, name+madeKey)
+	if errors.Is(err, client.ErrNotFound) {
+		return m, "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("table %q: no query has made a table of this name", name), Fix: "peer table ls"}
+	}
+	if err != nil {
+		return m, "", fmt.Errorf("table %q: %w", name, err)
+	}
+	if err := json.Unmarshal(rec.Value, &m); err != nil || m.Format < 1 || m.Key == "" {
+		return m, "", damagedTable(name, madeKey, rec.Value)
+	}
+	if m.Format > madeFormat {
+		return m, "", &client.Error{Code: client.CodeNotAvailable, Message: fmt.Sprintf("table %q: a newer release has made it", name), Fix: "upgrade this peer"}
+	}
+	m.Name = name
+	return m, rec.Version, nil
+}
+
+// NextVersion tells a client what it needs to store the next version of a table that a query makes. anew says that there must be
+// none yet.
+func (ts *Tables) NextVersion(ctx context.Context, name string, anew bool) (wire.ControlTableVersion, error) {
+	last, version, err := ts.made(ctx, name)
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		if _, err = ts.newTable(ctx, name); err == nil {
+			if _, _, grows := ts.tableHead(ctx, name); grows == nil {
+				err = &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: it takes events already", name), Fix: "take another name"}
+			}
+		}
+	case err == nil && anew:
+		err = &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: it exists", name), Fix: "peer table refresh " + name + " (the same query again), or: create or replace table"}
+	}
+	return wire.ControlTableVersion{Follows: version, Prefix: name + rowsKey, Parts: last.Kept}, err
+}
+
+// Publish makes the rows under t.Key the table, provided that its version is still v.Follows. Others see all rows from then on, or
+// none if there is an error.
+func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.ControlTableVersion) (client.MadeTable, error) {
+	last, version, err := ts.made(ctx, t.Name)
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return t, err
+	}
+	conflict := &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: somebody else has made a version of it meanwhile", t.Name), Fix: "peer table show " + t.Name}
+	if version != v.Follows {
+		return t, conflict
+	}
+	t.Made, t.Parts = time.Now().UTC(), len(v.Parts)
+	next := madeManifest{Format: madeFormat, MadeTable: t, Kept: v.Parts}
+	needed := next.keys()
+	if version != "" {
+		next.Old = slices.DeleteFunc(last.keys(), func(key string) bool { return slices.Contains(needed, key) })
+	}
+	unneeded, err := ts.rowsBeside(ctx, t.Name, append(needed, next.Old...))
+	if err != nil {
+		return t, err
+	}
+	r, err := ts.keys.Txn(ctx, client.Txn{
+		If:   []client.Condition{atVersion(t.Name+madeKey, version), {Key: t.Name + headKey, Missing: true}},
+		Then: []client.Step{putJSON(t.Name+madeKey, next)},
+	})
+	if err != nil {
+		return t, err
+	}
+	if !r.Succeeded {
+		return t, conflict
+	}
+	if err := ts.deleteRows(ctx, unneeded); err != nil {
+		return t, fmt.Errorf("table %q has its new rows, but old ones could not be deleted: %w", t.Name, err)
+	}
+	return t, nil
+}
+
+// rowsBeside returns the keys of rows that are not needed by a version which is about to come. Whoever stores rows at this moment for
+// another version comes too late. It must not be called once the version is there: others may then store rows for the next one.
+func (ts *Tables) rowsBeside(ctx context.Context, name string, needed []string) (unneeded []string, err error) {
+	const page = 1000
+	for after := ""; ; {
+		keys, err := ts.keys.List(ctx, name+rowsKey, after, page)
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range keys {
+			if after = key; !slices.Contains(needed, key) {
+				unneeded = append(unneeded, key)
+			}
+		}
+		if len(keys) < page {
+			return unneeded, nil
+		}
+	}
+}
+
+func (ts *Tables) deleteRows(ctx context.Context, keys []string) error {
+	for _, key := range keys {
+		if _, err := ts.keys.Delete(ctx, key); err != nil && !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// DropMade deletes a table that a query has made.
+func (ts *Tables) DropMade(ctx context.Context, name string) error {
+	if _, _, err := ts.made(ctx, name); err != nil {
+		return err
+	}
+	return ts.dropRows(ctx, name)
+}
+
+// dropRows deletes the keys of a table that a query has made, without reading them.
+func (ts *Tables) dropRows(ctx context.Context, name string) error {
+	rows, err := ts.rowsBeside(ctx, name, nil)
+	if err != nil {
+		return err
+	}
+	if _, err := ts.keys.Delete(ctx, name+madeKey); err != nil {
+		return err
+	}
+	return ts.deleteRows(ctx, rows)
+}

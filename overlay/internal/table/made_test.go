@@ -1,0 +1,66 @@
+package table
+
+import (
+	"context"
+	"testing"
+
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// overtaken is a way to a memory on which something else happens right after the first transaction.
+type overtaken struct {
+	mortal
+	meanwhile func()
+}
+
+func (o *overtaken) Txn(ctx context.Context, t client.Txn) (client.TxnResult, error) {
+	r, err := o.mortal.Txn(ctx, t)
+	if f := o.meanwhile; f != nil {
+		o.meanwhile = nil
+		f()
+	}
+	return r, err
+}
+
+// refresh makes a version of a table as a client does: with the answer of one part, and rows.
+func refresh(t *testing.T, ts *Tables, name string) {
+	t.Helper()
+	v, err := ts.NextVersion(t.Context(), name, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	made := client.MadeTable{Name: name, Key: v.Prefix + "rows." + v.Follows}
+	v.Parts = []string{v.Prefix + "part." + v.Follows}
+	for _, key := range []string{made.Key, v.Parts[0]} {
+		if _, err := ts.keys.Put(t.Context(), key, []byte("rows")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := ts.Publish(t.Context(), made, v); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Who makes a version of a table deletes what earlier ones had, and not what somebody else has just stored for the next one.
+func TestVersionsAtTheSameTime(t *testing.T) {
+	t.Parallel()
+	m := &memory{keys: make(map[string]client.Record)}
+	c := peer(t, &mortal{m, -1})
+	for range 3 {
+		refresh(t, c, "daily")
+	}
+	late := &overtaken{mortal: mortal{m, -1}, meanwhile: func() { refresh(t, c, "daily") }}
+	refresh(t, peer(t, late), "daily")
+	made, _, err := c.made(t.Context(), "daily")
+	if err != nil || late.meanwhile != nil {
+		t.Fatalf("%v; the other version was made: %t", err, late.meanwhile == nil)
+	}
+	for _, key := range made.keys() {
+		if _, ok := m.keys[key]; !ok {
+			t.Errorf("the table lacks %s", key)
+		}
+	}
+	if n := len(m.list("daily"+rowsKey, "", 100)); n > 6 {
+		t.Errorf("%d keys with rows are left of three versions with two each", n)
+	}
+}

@@ -1,0 +1,181 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+const (
+	// maxTableName bounds the name of a table, in bytes.
+	maxTableName = 200
+	// maxSender bounds the name of a sender, in bytes.
+	maxSender = 256
+	// maxTableEvent bounds an event, in bytes: it has to fit into one value.
+	maxTableEvent = 511 << 10
+	// maxAppend bounds the events of one append, in bytes with their line ends: they go into one transaction.
+	maxAppend = 1 << 20
+)
+
+// Tables is the part of a peer that keeps tables. Any goroutine may call it.
+type Tables struct {
+	mesh *mesh.Peer
+	keys Keys
+
+	// InUse returns an error if a stream reads or writes a table, which Drop then refuses to delete.
+	InUse func(ctx context.Context, table string) error
+
+	counters counters
+	waiting  atomic.Int64 // calls of Page that wait for events
+
+	mu        sync.Mutex
+	appenders map[string]*appender // by table
+	failures  map[string]error     // by table, if its last compaction at this peer failed
+}
+
+// New returns the part. It keeps all that it knows of tables in keys.
+func New(m *mesh.Peer, keys Keys) *Tables {
+	return &Tables{
+		mesh: m, keys: keys, InUse: func(context.Context, string) error { return nil },
+		appenders: make(map[string]*appender), failures: make(map[string]error),
+	}
+}
+
+// tableKept reads what a table keeps, and the version of that key.
+func (ts *Tables) tableKept(ctx context.Context, name string) (tableKept, string, error) {
+	rec, err := ts.keys.Get(ctx, name+keptKey)
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return tableKept{}, "", fmt.Errorf("table %q: %w", name, err)
+	}
+	kept, err := parseKept(name, rec.Value)
+	return kept, rec.Version, err
+}
+
+// tableHead reads the head of a table, and its version.
+func (ts *Tables) tableHead(ctx context.Context, name string) (tableHead, string, error) {
+	rec, err := ts.keys.Get(ctx, name+headKey)
+	if errors.Is(err, client.ErrNotFound) {
+		return tableHead{}, "", noTable(name)
+	}
+	if err != nil {
+		return tableHead{}, "", fmt.Errorf("table %q: %w", name, err)
+	}
+	head, err := parseHead(name, rec.Value)
+	return head, rec.Version, err
+}
+
+// Make makes a table without events. That there is one already is no error.
+func (ts *Tables) Make(ctx context.Context, name string) (client.TableInfo, error) {
+	info, err := ts.growing(ctx, name)
+	if !errors.Is(err, client.ErrNotFound) {
+		return info, err
+	}
+	head, err := ts.newTable(ctx, name)
+	if err == nil { // if somebody else has made it meanwhile, this does nothing
+		_, err = ts.keys.Txn(ctx, client.Txn{If: []client.Condition{atVersion(name+headKey, "")}, Then: []client.Step{head.put(name), newKept.put(name)}})
+	}
+	if err != nil {
+		return info, err
+	}
+	return ts.Info(ctx, name)
+}
+
+// Keep changes what a table keeps. What is beyond the new bounds is deleted before it returns.
+func (ts *Tables) Keep(ctx context.Context, name string, keep client.TableKeep) (client.TableInfo, error) {
+	if keep.Age < 0 || keep.Size < 0 {
+		return client.TableInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("table %q: an age of %v and a size of %d bytes: neither may be negative", name, keep.Age, keep.Size)}
+	}
+	for {
+		if _, err := ts.growing(ctx, name); err != nil { // there may be none
+			return client.TableInfo{}, ts.explainMissing(ctx, name, err)
+		}
+		kept, version, err := ts.tableKept(ctx, name)
+		if err != nil {
+			return client.TableInfo{}, err
+		}
+		kept.Age, kept.Size = int64((keep.Age+time.Second-1)/time.Second), keep.Size
+		changed, err := ts.changeKept(ctx, name, version, kept)
+		if err != nil {
+			return client.TableInfo{}, fmt.Errorf("table %q: %w", name, err)
+		}
+		if changed {
+			break
+		}
+	}
+	if err := ts.trimTable(ctx, name); err != nil {
+		return client.TableInfo{}, err
+	}
+	return ts.Info(ctx, name)
+}
+
+// atVersion is the condition that a key has a version, or does not exist if that is "".
+func atVersion(key, version string) client.Condition {
+	return client.Condition{Key: key, Version: version, Missing: version == ""}
+}
+
+// isTurn reports whether a key is the turn of an append. It is left when the table is deleted during the append.
+func (ts *Tables) isTurn(ctx context.Context, key, table string) bool {
+	if key != table+turnKey {
+		return false
+	}
+	rec, err := ts.keys.Get(ctx, key)
+	if errors.Is(err, client.ErrNotFound) {
+		return true // it has just ended
+	}
+	_, bad := strconv.ParseUint(string(rec.Value), 16, 64)
+	return err == nil && bad == nil && len(rec.Value) == 16
+}
+
+// newTable returns the head of a table that does not exist yet, once its namespace is ready for it.
+func (ts *Tables) newTable(ctx context.Context, name string) (tableHead, error) {
+	head := tableHead{Format: headFormat, Next: 1}
+	taken := &client.Error{
+		Code: client.CodeWrongClass, Message: fmt.Sprintf("table %q: there are keys %s/..., and a table needs a namespace of its own", name, name),
+		Fix: "take another name",
+	}
+	if err := checkNewName(name); err != nil {
+		return head, err
+	}
+	keys, err := ts.keys.List(ctx, name+"/", "", 2)
+	if err != nil {
+		return head, fmt.Errorf("table %q: %w", name, err)
+	}
+	if len(keys) > 1 || len(keys) == 1 && !ts.isTurn(ctx, keys[0], name) {
+		if _, _, err := ts.tableHead(ctx, name); err == nil {
+			return head, nil // somebody else has made it meanwhile, so that the transaction will fail and show it
+		}
+		if err := ts.explainMissing(ctx, name, client.ErrNotFound); !errors.Is(err, client.ErrNotFound) {
+			return head, err
+		}
+		return head, taken
+	}
+	ns, err := ts.keys.Namespace(ctx, name)
+	if err != nil || ns.Class == client.ClassOrdered {
+		return head, err
+	}
+	_, err = ts.keys.ChangeNamespace(ctx, client.Namespace{Name: name, Class: client.ClassOrdered}, "class")
+	if errors.Is(err, &client.Error{Code: client.CodeReplicasFixed}) {
+		if ns, bad := ts.keys.Namespace(ctx, name); bad != nil || ns.Class != client.ClassOrdered {
+			return head, taken
+		}
+		err = nil
+	}
+	return head, err
+}
+
+// passes reports whether a call that failed with err may succeed later.
+func passes(err error) bool {
+	for _, code := range []client.ErrorCode{client.CodeQuorumLost, client.CodeNoAnswer, client.CodeOverloaded} {
+		if errors.Is(err, &client.Error{Code: code}) {
+			return true
+		}
+	}
+	return errors.Is(err, context.DeadlineExceeded)
+}
