@@ -1,6 +1,5 @@
 package overlay
 
-
 import (
 	"context"
 	"errors"

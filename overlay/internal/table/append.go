@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -128,7 +129,7 @@ type appender struct {
 
 	// The goroutine alone uses what follows: the table as it was when the head had this version.
 	known     bool // what follows is set
-	head      tableHead
+	head      tablefmt.Head
 	version   string             // "": there is no table yet
 	slots     map[string]senders // by their keys; only those that were needed
 	compacted time.Time          // when compaction began last

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -17,9 +18,9 @@ type busy struct {
 
 func (b *busy) Txn(ctx context.Context, t client.Txn) (client.TxnResult, error) {
 	b.m.mu.Lock()
-	head := b.m.keys["t"+headKey]
-	b.m.put("t"+headKey, head.Value)
-	_, taken := b.m.keys["t"+turnKey]
+	head := b.m.keys["t"+tablefmt.HeadKey]
+	b.m.put("t"+tablefmt.HeadKey, head.Value)
+	_, taken := b.m.keys["t"+tablefmt.TurnKey]
 	b.m.mu.Unlock()
 	if taken {
 		b.taken()
@@ -41,7 +42,7 @@ func TestTurnIsLeft(t *testing.T) {
 	wait.Strict.Within(time.Minute).For(t, "the turn is free", func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		_, taken := m.keys["t"+turnKey]
+		_, taken := m.keys["t"+tablefmt.TurnKey]
 		return !taken
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -43,7 +44,7 @@ type commit struct {
 	ready    bool // what follows is set
 	sent     bool // the transaction was sent without an answer, so it may have come into effect, or may yet
 	lost     bool // it can't be known any more whether it did
-	head     tableHead
+	head     tablefmt.Head
 	slots    map[string]senders // that change
 	steps    []client.Step
 	results  []client.AppendResult // of the group
@@ -116,11 +117,11 @@ func (t *commit) try(ctx context.Context) (done bool, err error) {
 	if t.first == "" {
 		return t.confirmRepeated(ctx, cached)
 	}
-	turn := client.Condition{Key: a.table + turnKey, Missing: t.turn == "", Value: []byte(t.turn)}
+	turn := client.Condition{Key: a.table + tablefmt.TurnKey, Missing: t.turn == "", Value: []byte(t.turn)}
 	txn := client.Txn{
-		If:   []client.Condition{atVersion(a.table+headKey, a.version), turn},
+		If:   []client.Condition{atVersion(a.table+tablefmt.HeadKey, a.version), turn},
 		Then: t.steps,
-		Else: []client.Step{{Do: "get", Key: a.table + headKey}, {Do: "get", Key: a.table + turnKey}},
+		Else: []client.Step{{Do: "get", Key: a.table + tablefmt.HeadKey}, {Do: "get", Key: a.table + tablefmt.TurnKey}},
 	}
 	if t.turn != "" {
 		txn.Then = append(txn.Then[:len(txn.Then):len(txn.Then)], client.Step{Do: "delete", Key: turn.Key})
@@ -207,7 +208,7 @@ func (t *commit) missed(ctx context.Context, records []client.Record) (done bool
 
 // takeTurn has all others wait until this append is done, unless somebody else was faster.
 func (t *commit) takeTurn(ctx context.Context) error {
-	mine, key := fmt.Sprintf("%016x", rand.Uint64()), t.a.table+turnKey
+	mine, key := fmt.Sprintf("%016x", rand.Uint64()), t.a.table+tablefmt.TurnKey
 	ttl := min(max(turnTTL, turnTries*t.took), maxTurnTTL)
 	r, err := t.a.ts.keys.Txn(ctx, client.Txn{If: []client.Condition{{Key: key, Missing: true}}, Then: []client.Step{{Do: "put", Key: key, Value: []byte(mine), TTL: ttl}}})
 	if t.turn = mine; err == nil && !r.Succeeded {
@@ -223,7 +224,7 @@ func (t *commit) leaveTurn() {
 	}
 	ctx, cancel := context.WithTimeout(t.a.ts.mesh.Ctx, mesh.OpTimeout)
 	defer cancel()
-	key := t.a.table + turnKey
+	key := t.a.table + tablefmt.TurnKey
 	_, _ = t.a.ts.keys.Txn(ctx, client.Txn{If: []client.Condition{{Key: key, Value: []byte(t.turn)}}, Then: []client.Step{{Do: "delete", Key: key}}}) // otherwise it expires
 }
 
@@ -232,11 +233,11 @@ func (t *commit) landed(ctx context.Context) (bool, error) {
 	ts, table := t.a.ts, t.a.table
 	value, err := ts.getBatch(ctx, table, t.first)
 	if !errors.Is(err, client.ErrNotFound) {
-		return err == nil && markOf(value) == t.mark, err
+		return err == nil && tablefmt.MarkOf(value) == t.mark, err
 	}
 	// The position is that of another one's batch. Only if that was merged or deleted already, nobody can tell.
 	list, err := ts.batches(ctx, table, t.a.head.Next)
-	if err == nil && (len(list) == 0 || list[0].merged || list[0].first() != t.a.head.Next) {
+	if err == nil && (len(list) == 0 || list[0].Merged || list[0].First() != t.a.head.Next) {
 		t.lost = true
 		err = errors.New("the table has changed much since")
 	}
@@ -272,9 +273,9 @@ func (t *commit) prepare(ctx context.Context) error {
 		return nil
 	}
 	t.cut(events)
-	t.steps = append(t.steps, t.head.put(a.table))
+	t.steps = append(t.steps, putHead(a.table, t.head))
 	if a.version == "" {
-		t.steps = append(t.steps, newKept.put(a.table))
+		t.steps = append(t.steps, putKept(a.table, tablefmt.NewKept))
 	}
 	for key, s := range t.slots {
 		t.steps = append(t.steps, s.put(a.table+key))
@@ -328,14 +329,14 @@ func (t *commit) cut(events [][]byte) {
 			size += len(events[n]) + 1
 			n++
 		}
-		value := packBatch(t.mark, events[:n])
-		b := batch{last: t.head.Next + int64(n) - 1, count: int64(n), size: int64(len(value)), at: time.Now().Unix()}
-		b.name(t.a.table)
+		value := tablefmt.PackBatch(t.mark, events[:n])
+		b := tablefmt.Batch{Last: t.head.Next + int64(n) - 1, Count: int64(n), Size: int64(len(value)), At: time.Now().Unix()}
+		b.SetKey(t.a.table)
 		if t.first == "" {
-			t.first = b.key
+			t.first = b.Key
 		}
-		t.steps = append(t.steps, client.Step{Do: "put", Key: b.key, Value: value})
-		t.head.Next, t.head.Bytes, t.head.Weight = b.next(), t.head.Bytes+b.size, t.head.Weight+1+b.size/compactBytes
+		t.steps = append(t.steps, client.Step{Do: "put", Key: b.Key, Value: value})
+		t.head.Next, t.head.Bytes, t.head.Weight = b.Next(), t.head.Bytes+b.Size, t.head.Weight+1+b.Size/compactBytes
 		events = events[n:]
 	}
 }

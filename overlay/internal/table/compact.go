@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -60,18 +61,18 @@ func (ts *Tables) compact(ctx context.Context, table string) bool {
 
 // changeKept carries out steps that depend on what a table keeps. It reports false if somebody else was faster, or has deleted
 // the table: a key of its own that is left then would keep its name from being used again.
-func (ts *Tables) changeKept(ctx context.Context, table, version string, kept tableKept, steps ...client.Step) (bool, error) {
+func (ts *Tables) changeKept(ctx context.Context, table, version string, kept tablefmt.Kept, steps ...client.Step) (bool, error) {
 	r, err := ts.keys.Txn(ctx, client.Txn{
-		If:   []client.Condition{{Key: table + headKey, Exists: true}, atVersion(table+keptKey, version)},
-		Then: append(steps, kept.put(table)),
+		If:   []client.Condition{{Key: table + tablefmt.HeadKey, Exists: true}, atVersion(table+tablefmt.KeptKey, version)},
+		Then: append(steps, putKept(table, kept)),
 	})
 	return r.Succeeded, err
 }
 
 // batches returns up to batchPage batches from a position on.
-func (ts *Tables) batches(ctx context.Context, table string, from int64) ([]batch, error) {
-	keys, err := ts.keys.List(ctx, table+eventsKey, batchesFrom(table, from), batchPage)
-	list := make([]batch, len(keys))
+func (ts *Tables) batches(ctx context.Context, table string, from int64) ([]tablefmt.Batch, error) {
+	keys, err := ts.keys.List(ctx, table+tablefmt.EventsKey, tablefmt.BatchesFrom(table, from), batchPage)
+	list := make([]tablefmt.Batch, len(keys))
 	for i, key := range keys {
 		if err == nil {
 			list[i], err = parseBatchKey(table, key)
@@ -83,14 +84,14 @@ func (ts *Tables) batches(ctx context.Context, table string, from int64) ([]batc
 // appendedBefore returns how many batches of a page, from its first one on, were appended before a time in seconds since 1970.
 // Those behind a batch were appended after it. So a batch that has a date in the future, from an appender whose clock was
 // wrong, is at least as old as the next one that has none.
-func (ts *Tables) appendedBefore(ctx context.Context, table string, page []batch, limit int64) (n int, err error) {
+func (ts *Tables) appendedBefore(ctx context.Context, table string, page []tablefmt.Batch, limit int64) (n int, err error) {
 	now, seen := time.Now().Unix(), 0
-	for list := page; len(list) > 0 && n < len(page) && err == nil; list, err = ts.batches(ctx, table, list[len(list)-1].next()) {
+	for list := page; len(list) > 0 && n < len(page) && err == nil; list, err = ts.batches(ctx, table, list[len(list)-1].Next()) {
 		for _, b := range list {
 			seen++
 			switch {
-			case b.at > now:
-			case b.at >= limit:
+			case b.At > now:
+			case b.At >= limit:
 				return n, nil
 			default:
 				n = min(seen, len(page))
@@ -117,7 +118,7 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 			return err
 		}
 		dead := 0
-		for dead < len(list) && list[dead].next() <= kept.First {
+		for dead < len(list) && list[dead].Next() <= kept.First {
 			dead++
 		}
 		if dead > 0 {
@@ -138,7 +139,7 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 			if large := kept.Size > 0 && head.Bytes-kept.Gone > kept.Size; !large && i >= tooOld {
 				break
 			}
-			kept.First, kept.Gone = b.next(), kept.Gone+b.size
+			kept.First, kept.Gone = b.Next(), kept.Gone+b.Size
 		}
 		if kept.First == old.First {
 			return nil
@@ -151,23 +152,23 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 }
 
 // deleteBatches deletes batches that are not kept any more. The key in the log goes last, since it alone tells of the other.
-// moved is tableKept.Moved. The batch that begins there may have been copied by a program that died before the log knew. It deletes
+// moved is tablefmt.Kept.Moved. The batch that begins there may have been copied by a program that died before the log knew. It deletes
 // nothing if what the table keeps is not at version any more: the table may have been deleted and made anew.
-func (ts *Tables) deleteBatches(ctx context.Context, table string, list []batch, version string, moved int64) error {
-	t := client.Txn{If: []client.Condition{atVersion(table+keptKey, version)}}
+func (ts *Tables) deleteBatches(ctx context.Context, table string, list []tablefmt.Batch, version string, moved int64) error {
+	t := client.Txn{If: []client.Condition{atVersion(table+tablefmt.KeptKey, version)}}
 	var copies []string
 	for _, b := range list {
-		if b.first() <= moved {
-			copies = append(copies, b.moved(table))
+		if b.First() <= moved {
+			copies = append(copies, b.Moved(table))
 		}
-		t.Then = append(t.Then, client.Step{Do: "delete", Key: b.key})
+		t.Then = append(t.Then, client.Step{Do: "delete", Key: b.Key})
 	}
 	if len(copies) > 0 {
 		// The copies of a table that is made anew have the same names. It has none before it is youngBatch old, so those that are
 		// deleted within that time are of the table that the transaction has seen.
 		ctx, cancel := context.WithTimeout(ctx, youngBatch)
 		defer cancel()
-		r, err := ts.keys.Txn(ctx, client.Txn{If: t.If, Then: []client.Step{{Do: "get", Key: table + keptKey}}})
+		r, err := ts.keys.Txn(ctx, client.Txn{If: t.If, Then: []client.Step{{Do: "get", Key: table + tablefmt.KeptKey}}})
 		if err != nil || !r.Succeeded {
 			return err
 		}
@@ -209,7 +210,7 @@ func (ts *Tables) mergeTable(ctx context.Context, table string) error {
 			return err
 		}
 		if kept.Gone += gone; full {
-			kept.Full = part[len(part)-1].next()
+			kept.Full = part[len(part)-1].Next()
 		}
 		if ok, err := ts.changeKept(ctx, table, version, kept, steps...); err != nil || !ok {
 			return err // somebody else does this
@@ -219,17 +220,17 @@ func (ts *Tables) mergeTable(ctx context.Context, table string) error {
 
 // mergeable returns which of the batches to merge, and whether the result is full. Where they do not fill a batch yet, those
 // are left alone that are larger than all behind them together. So an event is written again a few times only.
-func mergeable(list []batch) (part []batch, full bool) {
+func mergeable(list []tablefmt.Batch) (part []tablefmt.Batch, full bool) {
 	n, size := 0, int64(0)
-	for n < len(list) && (n == 0 || size+list[n].size <= fullBatch) {
-		size += list[n].size
+	for n < len(list) && (n == 0 || size+list[n].Size <= fullBatch) {
+		size += list[n].Size
 		n++
 	}
 	if n < len(list) {
 		return list[:n], true
 	}
-	for len(list) > 0 && list[0].size > size-list[0].size {
-		size -= list[0].size
+	for len(list) > 0 && list[0].Size > size-list[0].Size {
+		size -= list[0].Size
 		list = list[1:]
 	}
 	if len(list) < minMerge {
@@ -240,7 +241,7 @@ func mergeable(list []batch) (part []batch, full bool) {
 
 // merged returns the steps that replace batches by one, and how many bytes that saves. If their lines are too long for one,
 // it takes fewer, and says that the result is full.
-func (ts *Tables) merged(ctx context.Context, table string, part *[]batch, full *bool) (steps []client.Step, gone int64, err error) {
+func (ts *Tables) merged(ctx context.Context, table string, part *[]tablefmt.Batch, full *bool) (steps []client.Step, gone int64, err error) {
 	list, asked := *part, len(*part)
 	if len(list) == 1 {
 		return nil, 0, nil
@@ -248,15 +249,15 @@ func (ts *Tables) merged(ctx context.Context, table string, part *[]batch, full 
 	var events [][]byte
 	size := 0
 	for i, b := range list {
-		rec, err := ts.keys.Get(ctx, b.key)
+		rec, err := ts.keys.Get(ctx, b.Key)
 		if err != nil {
 			return nil, 0, err
 		}
-		more, err := b.events(table, rec.Value)
+		more, err := batchEvents(table, b, rec.Value)
 		if err != nil {
 			return nil, 0, err
 		}
-		if i > 0 && b.first() != list[i-1].next() { // a merged batch would give its events wrong positions
+		if i > 0 && b.First() != list[i-1].Next() { // a merged batch would give its events wrong positions
 			list, *full = list[:i], true
 			break
 		}
@@ -268,68 +269,62 @@ func (ts *Tables) merged(ctx context.Context, table string, part *[]batch, full 
 			break
 		}
 		events = append(events, more...)
-		gone += b.size
+		gone += b.Size
 	}
 	if *part = list; len(list) == 1 {
 		return nil, 0, nil
 	}
 	last := list[len(list)-1]
-	value := packBatch(0, events)
-	whole := batch{last: last.last, count: int64(len(events)), size: int64(len(value)), at: last.at, merged: true}
-	whole.name(table)
-	if whole.size < fullBatch/2 && len(list) == asked { // it became much smaller, so that more will fit
+	value := tablefmt.PackBatch(0, events)
+	whole := tablefmt.Batch{Last: last.Last, Count: int64(len(events)), Size: int64(len(value)), At: last.At, Merged: true}
+	whole.SetKey(table)
+	if whole.Size < fullBatch/2 && len(list) == asked { // it became much smaller, so that more will fit
 		*full = false
 	}
 	for _, b := range list {
-		steps = append(steps, client.Step{Do: "delete", Key: b.key})
+		steps = append(steps, client.Step{Do: "delete", Key: b.Key})
 	}
-	return append(steps, client.Step{Do: "put", Key: whole.key, Value: value}), gone - whole.size, nil
+	return append(steps, client.Step{Do: "put", Key: whole.Key, Value: value}), gone - whole.Size, nil
 }
 
 // moveBatch moves the first full batch out of the log that is still there. Its name and its bytes stay the same, so it does
 // no harm if several do that, or if one dies before the end. It reports false if somebody else was faster.
-func (ts *Tables) moveBatch(ctx context.Context, table string, kept tableKept, version string) (bool, error) {
+func (ts *Tables) moveBatch(ctx context.Context, table string, kept tablefmt.Kept, version string) (bool, error) {
 	list, err := ts.batches(ctx, table, max(kept.Moved, kept.First))
 	if err != nil {
 		return false, err
 	}
-	if len(list) == 0 || list[0].next() > kept.Full { // those before were deleted
+	if len(list) == 0 || list[0].Next() > kept.Full { // those before were deleted
 		kept.Moved = kept.Full
 		return ts.changeKept(ctx, table, version, kept)
 	}
 	b := list[0]
-	rec, err := ts.keys.Get(ctx, b.key)
+	rec, err := ts.keys.Get(ctx, b.Key)
 	if err != nil {
 		return false, err
 	}
-	if bytes.Equal(rec.Value, movedValue) { // by somebody else, meanwhile
+	if bytes.Equal(rec.Value, tablefmt.MovedValue) { // by somebody else, meanwhile
 		return false, nil
 	}
-	if _, err := ts.keys.Put(ctx, b.moved(table), rec.Value, client.WithoutTTL()); err != nil {
+	if _, err := ts.keys.Put(ctx, b.Moved(table), rec.Value, client.WithoutTTL()); err != nil {
 		return false, err
 	}
-	kept.Moved = b.next()
-	ok, err := ts.changeKept(ctx, table, version, kept, client.Step{Do: "put", Key: b.key, Value: movedValue})
+	kept.Moved = b.Next()
+	ok, err := ts.changeKept(ctx, table, version, kept, client.Step{Do: "put", Key: b.Key, Value: tablefmt.MovedValue})
 	if err == nil && !ok {
-		if _, err := ts.keys.Get(ctx, b.key); errors.Is(err, client.ErrNotFound) { // it became too old meanwhile
-			_, err = ts.keys.Delete(ctx, b.moved(table))
+		if _, err := ts.keys.Get(ctx, b.Key); errors.Is(err, client.ErrNotFound) { // it became too old meanwhile
+			_, err = ts.keys.Delete(ctx, b.Moved(table))
 			return false, err
 		}
 	}
 	return ok, err
 }
 
-// movedValue is what stays in the log of a batch that was moved.
-var movedValue = []byte{movedLines}
-
-// moved returns the key of a batch that was moved out of the log.
-func (b batch) moved(table string) string { return table + movedKey + b.key[len(table+eventsKey):] }
-
 // getBatch reads the value of a batch, wherever it lies.
 func (ts *Tables) getBatch(ctx context.Context, table, key string) ([]byte, error) {
 	rec, err := ts.keys.Get(ctx, key)
-	if err == nil && bytes.Equal(rec.Value, movedValue) {
-		if rec, err = ts.keys.Get(ctx, batch{key: key}.moved(table)); errors.Is(err, client.ErrNotFound) {
+	if err == nil && bytes.Equal(rec.Value, tablefmt.MovedValue) {
+		if rec, err = ts.keys.Get(ctx, tablefmt.Batch{Key: key}.Moved(table)); errors.Is(err, client.ErrNotFound) {
 			err = ts.whyMissing(ctx, table, key)
 		}
 	}
@@ -350,14 +345,14 @@ func (ts *Tables) whyMissing(ctx context.Context, table, key string) error {
 	if err != nil {
 		return err
 	}
-	if b.next() <= kept.First {
+	if b.Next() <= kept.First {
 		return client.ErrNotFound
 	}
 	if _, err := ts.keys.Get(ctx, key); err != nil {
 		return err
 	}
 	return &client.Error{
-		Code: client.CodeValueDamaged, Message: fmt.Sprintf("the events from %d to %d are at none of their replicas", b.first(), b.last),
-		Fix: fmt.Sprintf("peer table read %s --from %d (goes on behind them)", table, b.next()),
+		Code: client.CodeValueDamaged, Message: fmt.Sprintf("the events from %d to %d are at none of their replicas", b.First(), b.Last),
+		Fix: fmt.Sprintf("peer table read %s --from %d (goes on behind them)", table, b.Next()),
 	}
 }

@@ -1,10 +1,10 @@
-// Package table keeps the tables of a ring: logs of events, and tables that a query has made. It owns their format, appending,
+// Package table keeps the tables of a ring: logs of events, and tables that a query has made. It owns appending,
 // reading, compaction, retention and dropping. It stores nothing by itself: all is in keys of the ring, so a guest runs the same code
 // with the keys of a member, who checks the guest's role.
 //
 //	table.go, info.go      making a table, its limits; its state, its damage, the list of all
 //	names.go               names of tables, and the keys that users may not write
-//	format.go              keys and values
+//	format.go, senders.go  errors about values; what a table remembers of senders
 //	append.go, commit.go   the queue of appends; the transaction that carries a group of them
 //	read.go                reading and following
 //	compact.go             retention, merging and moving batches
@@ -14,16 +14,7 @@
 // # Keys
 //
 // A table is an ordered namespace of its own, so its order, its syncs at a quorum and its transactions are those of the namespace.
-//
-//	NAME/head        the next position, see tableHead
-//	NAME/kept        what is kept, and for how long, see tableKept
-//	NAME/e/...       a batch of events each; the key has the position of its last event, so one List finds any position
-//	NAME/sender/NN   the last number of each recent sender, by a hash of its name
-//	NAME/turn        who appends next, after it came too late several times
-//	NAME/made        in place of all these, for a table that a query has made, see madeManifest
-//
-// The replicas of a namespace carry all of it, and a new one copies it. So full batches move to keys NAME.events/..., and rows lie
-// under NAME.rows/. These namespaces are of class eventual, and spread over all peers.
+// Package internal/tablefmt lists the keys, and has their format.
 //
 // # Appends
 //

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -92,18 +93,18 @@ func (ts *Tables) dropGrowing(ctx context.Context, table string, broken bool) (d
 			return false, err
 		}
 	}
-	if err := ts.dropKeys(ctx, table+movedKey); err != nil { // copies of peers that died
+	if err := ts.dropKeys(ctx, table+tablefmt.MovedKey); err != nil { // copies of peers that died
 		return false, err
 	}
-	turn := table + turnKey
+	turn := table + tablefmt.TurnKey
 	mine := []client.Condition{{Key: turn, Value: []byte(t.turn)}}
-	for _, prefix := range []string{eventsKey, senderKey} {
+	for _, prefix := range []string{tablefmt.EventsKey, tablefmt.SenderKey} {
 		if ok, err := ts.dropOrdered(ctx, table+prefix, mine); err != nil || !ok {
 			return false, err
 		}
 	}
 	r, err := ts.keys.Txn(ctx, client.Txn{If: mine, Then: []client.Step{
-		{Do: "delete", Key: table + headKey}, {Do: "delete", Key: table + keptKey}, {Do: "delete", Key: turn},
+		{Do: "delete", Key: table + tablefmt.HeadKey}, {Do: "delete", Key: table + tablefmt.KeptKey}, {Do: "delete", Key: turn},
 	}})
 	if err == nil && r.Succeeded {
 		t.turn = ""

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -21,20 +22,20 @@ func laid(t *testing.T, size int, times ...int) (*memory, *Tables) {
 	if _, err := c.Make(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
-	head := tableHead{Format: headFormat, Next: 1}
+	head := tablefmt.Head{Format: tablefmt.HeadFormat, Next: 1}
 	r := rand.New(rand.NewPCG(1, 1))
 	for _, at := range times {
 		text := make([]byte, size)
 		for i := range text {
 			text[i] = byte('a' + r.IntN(26))
 		}
-		value := packBatch(1, [][]byte{fmt.Appendf(nil, `{"x":"%s"}`, text)})
-		b := batch{last: head.Next, count: 1, size: int64(len(value)), at: time.Now().Unix() + int64(at)}
-		b.name("t")
-		m.put(b.key, value)
-		head.Next, head.Bytes = b.next(), head.Bytes+b.size
+		value := tablefmt.PackBatch(1, [][]byte{fmt.Appendf(nil, `{"x":"%s"}`, text)})
+		b := tablefmt.Batch{Last: head.Next, Count: 1, Size: int64(len(value)), At: time.Now().Unix() + int64(at)}
+		b.SetKey("t")
+		m.put(b.Key, value)
+		head.Next, head.Bytes = b.Next(), head.Bytes+b.Size
 	}
-	m.put("t"+headKey, head.put("t").Value)
+	m.put("t"+tablefmt.HeadKey, putHead("t", head).Value)
 	return m, c
 }
 
@@ -91,7 +92,7 @@ func TestTableCopyIsDeleted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := c.keys.Put(t.Context(), list[0].moved("t"), m.keys[list[0].key].Value); err != nil { // as moveBatch does
+			if _, err := c.keys.Put(t.Context(), list[0].Moved("t"), m.keys[list[0].Key].Value); err != nil { // as moveBatch does
 				t.Fatal(err)
 			}
 			info, err := c.Info(t.Context(), "t")
@@ -117,10 +118,10 @@ func TestTableLostBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		list, err := c.batches(t.Context(), "t", 0)
-		if err != nil || string(m.keys[list[1].key].Value) != string(movedValue) {
+		if err != nil || string(m.keys[list[1].Key].Value) != string(tablefmt.MovedValue) {
 			t.Fatalf("%+v were not moved, %v", list, err)
 		}
-		delete(m.keys, list[1].moved("t"))
+		delete(m.keys, list[1].Moved("t"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for _, follow := range []bool{false, true} {
@@ -186,11 +187,11 @@ func TestTableMadeAgainKeepsCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, before, _, _ := m.tableSize("t")
-		if err := c.deleteBatches(t.Context(), "t", list, "that of the other table", list[0].next()); err != nil {
+		if err := c.deleteBatches(t.Context(), "t", list, "that of the other table", list[0].Next()); err != nil {
 			t.Fatal(err)
 		}
-		if _, after, _, _ := m.tableSize("t"); before == 0 || after != before || len(m.list("t"+movedKey, "", 100)) != before {
-			t.Errorf("of %d batches outside of the log %v are left", before, m.list("t"+movedKey, "", 100))
+		if _, after, _, _ := m.tableSize("t"); before == 0 || after != before || len(m.list("t"+tablefmt.MovedKey, "", 100)) != before {
+			t.Errorf("of %d batches outside of the log %v are left", before, m.list("t"+tablefmt.MovedKey, "", 100))
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -46,7 +47,7 @@ func (ts *Tables) Info(ctx context.Context, name string) (client.TableInfo, erro
 		return client.TableInfo{}, noTable(name)
 	}
 	if info, err = ts.growing(ctx, name); errors.Is(err, client.ErrNotFound) { // else it was made meanwhile
-		err = damaged(name, "its key %s is missing", name+headKey)
+		err = damaged(name, "its key %s is missing", name+tablefmt.HeadKey)
 	}
 	return info, err
 }
@@ -73,7 +74,7 @@ func (ts *Tables) growing(ctx context.Context, name string) (client.TableInfo, e
 // hasRemains reports whether an ordered namespace has a key that only a table of events writes.
 func (ts *Tables) hasRemains(ctx context.Context, name string) (bool, error) {
 	found := false
-	for key, begins := range map[string]string{headKey: `{"format":1,"next":`, keptKey: `{"first":`} {
+	for key, begins := range map[string]string{tablefmt.HeadKey: `{"format":1,"next":`, tablefmt.KeptKey: `{"first":`} {
 		rec, err := ts.keys.Get(ctx, name+key)
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
 			return false, err
@@ -81,7 +82,7 @@ func (ts *Tables) hasRemains(ctx context.Context, name string) (bool, error) {
 		found = found || bytes.HasPrefix(rec.Value, []byte(begins))
 	}
 	if !found {
-		keys, err := ts.keys.List(ctx, name+eventsKey, "", batchPage)
+		keys, err := ts.keys.List(ctx, name+tablefmt.EventsKey, "", batchPage)
 		if err != nil {
 			return false, err
 		}
@@ -96,7 +97,7 @@ func (ts *Tables) hasRemains(ctx context.Context, name string) (bool, error) {
 
 // hasRows reports whether a query has stored rows for a table. If nobody can tell, it says yes.
 func (ts *Tables) hasRows(ctx context.Context, name string) bool {
-	keys, err := ts.keys.List(ctx, name+rowsKey, "", 1)
+	keys, err := ts.keys.List(ctx, name+tablefmt.RowsKey, "", 1)
 	return err != nil || len(keys) > 0
 }
 
@@ -177,8 +178,8 @@ func (ts *Tables) examine(ctx context.Context, name string) (client.TableInfo, b
 // checkEnds looks for stray keys before and behind the batches of a table, where nearly all wrong names sort. It also returns the
 // damage that the last compaction at this peer has met.
 func (ts *Tables) checkEnds(ctx context.Context, info client.TableInfo) error {
-	for _, after := range []string{"", batchesFrom(info.Name, info.Next)} {
-		keys, err := ts.keys.List(ctx, info.Name+eventsKey, after, 1)
+	for _, after := range []string{"", tablefmt.BatchesFrom(info.Name, info.Next)} {
+		keys, err := ts.keys.List(ctx, info.Name+tablefmt.EventsKey, after, 1)
 		if err == nil && len(keys) > 0 {
 			_, err = parseBatchKey(info.Name, keys[0])
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -16,14 +17,8 @@ import (
 // appears whole, and at once. The rows lie in a namespace of their own, spread over the ring, and so does what parts of the
 // query have answered. What a version does not need any more is deleted when the next one but one comes: readers that began
 // with it have until then.
-const (
-	madeKey    = "/made"
-	madeFormat = 1
-	// rowsKey begins the keys of rows.
-	rowsKey = ".rows/"
-)
 
-// madeManifest is the value of madeKey, in JSON.
+// madeManifest is the value of tablefmt.MadeKey, in JSON: the fields of tablefmt.Made, and what users see.
 type madeManifest struct {
 	Format int `json:"format"`
 	client.MadeTable
@@ -47,18 +42,18 @@ func (ts *Tables) made(ctx context.Context, name string) (m madeManifest, versio
 	if err := CheckName(name); err != nil {
 		return m, "", err
 	}
-	rec, err := ts.keys.Get(ctx, name+madeKey)
+	rec, err := ts.keys.Get(ctx, name+tablefmt.MadeKey)
 	if errors.Is(err, client.ErrNotFound) {
 		return m, "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("table %q: no query has made a table of this name", name), Fix: "peer table ls"}
 	}
 	if err != nil {
 		return m, "", fmt.Errorf("table %q: %w", name, err)
 	}
-	if err := json.Unmarshal(rec.Value, &m); err != nil || m.Format < 1 || m.Key == "" {
-		return m, "", damagedTable(name, madeKey, rec.Value)
+	if _, err = tablefmt.ParseMade(rec.Value); err == nil {
+		err = json.Unmarshal(rec.Value, &m)
 	}
-	if m.Format > madeFormat {
-		return m, "", &client.Error{Code: client.CodeNotAvailable, Message: fmt.Sprintf("table %q: a newer release has made it", name), Fix: "upgrade this peer"}
+	if err != nil {
+		return m, "", badValue(name, name+tablefmt.MadeKey, err)
 	}
 	m.Name = name
 	return m, rec.Version, nil
@@ -78,7 +73,7 @@ func (ts *Tables) NextVersion(ctx context.Context, name string, anew bool) (wire
 	case err == nil && anew:
 		err = &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: it exists", name), Fix: "peer table refresh " + name + " (the same query again), or: create or replace table"}
 	}
-	return wire.ControlTableVersion{Follows: version, Prefix: name + rowsKey, Parts: last.Kept}, err
+	return wire.ControlTableVersion{Follows: version, Prefix: name + tablefmt.RowsKey, Parts: last.Kept}, err
 }
 
 // Publish makes the rows under t.Key the table, provided that its version is still v.Follows. Others see all rows from then on, or
@@ -93,7 +88,7 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 		return t, conflict
 	}
 	t.Made, t.Parts = time.Now().UTC(), len(v.Parts)
-	next := madeManifest{Format: madeFormat, MadeTable: t, Kept: v.Parts}
+	next := madeManifest{Format: tablefmt.MadeFormat, MadeTable: t, Kept: v.Parts}
 	needed := next.keys()
 	if version != "" {
 		next.Old = slices.DeleteFunc(last.keys(), func(key string) bool { return slices.Contains(needed, key) })
@@ -103,8 +98,8 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 		return t, err
 	}
 	r, err := ts.keys.Txn(ctx, client.Txn{
-		If:   []client.Condition{atVersion(t.Name+madeKey, version), {Key: t.Name + headKey, Missing: true}},
-		Then: []client.Step{putJSON(t.Name+madeKey, next)},
+		If:   []client.Condition{atVersion(t.Name+tablefmt.MadeKey, version), {Key: t.Name + tablefmt.HeadKey, Missing: true}},
+		Then: []client.Step{putJSON(t.Name+tablefmt.MadeKey, next)},
 	})
 	if err != nil {
 		return t, err
@@ -123,7 +118,7 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 func (ts *Tables) rowsBeside(ctx context.Context, name string, needed []string) (unneeded []string, err error) {
 	const page = 1000
 	for after := ""; ; {
-		keys, err := ts.keys.List(ctx, name+rowsKey, after, page)
+		keys, err := ts.keys.List(ctx, name+tablefmt.RowsKey, after, page)
 		if err != nil {
 			return nil, err
 		}
@@ -161,7 +156,7 @@ func (ts *Tables) dropRows(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := ts.keys.Delete(ctx, name+madeKey); err != nil {
+	if _, err := ts.keys.Delete(ctx, name+tablefmt.MadeKey); err != nil {
 		return err
 	}
 	return ts.deleteRows(ctx, rows)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -60,7 +61,7 @@ func TestVersionsAtTheSameTime(t *testing.T) {
 			t.Errorf("the table lacks %s", key)
 		}
 	}
-	if n := len(m.list("daily"+rowsKey, "", 100)); n > 6 {
+	if n := len(m.list("daily"+tablefmt.RowsKey, "", 100)); n > 6 {
 		t.Errorf("%d keys with rows are left of three versions with two each", n)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -198,10 +199,10 @@ func (m *memory) tableSize(table string) (inside, outside int, size int64, stray
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	known := make(map[string]bool)
-	for _, key := range m.list(table+eventsKey, "", len(m.keys)) {
+	for _, key := range m.list(table+tablefmt.EventsKey, "", len(m.keys)) {
 		value := m.keys[key].Value
-		if string(value) == string(movedValue) {
-			key = batch{key: key}.moved(table)
+		if string(value) == string(tablefmt.MovedValue) {
+			key = tablefmt.Batch{Key: key}.Moved(table)
 			known[key], value = true, m.keys[key].Value
 			outside++
 		} else {
@@ -209,7 +210,7 @@ func (m *memory) tableSize(table string) (inside, outside int, size int64, stray
 		}
 		size += int64(len(value))
 	}
-	for _, key := range m.list(table+movedKey, "", len(m.keys)) {
+	for _, key := range m.list(table+tablefmt.MovedKey, "", len(m.keys)) {
 		if !known[key] {
 			stray = append(stray, key)
 		}

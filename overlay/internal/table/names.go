@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
@@ -25,7 +26,7 @@ func CheckName(name string) error {
 		why = "it has a slash"
 	case name[0] == '_' || name[0] == '@':
 		why = "names that begin with _ or @ are not for tables"
-	case strings.HasSuffix(name+"/", movedKey):
+	case strings.HasSuffix(name+"/", tablefmt.MovedKey):
 		why = "this name is for the events of another table"
 	default:
 		return nil
@@ -42,7 +43,7 @@ func checkNewName(name string) error {
 	switch {
 	case name == client.StreamsNamespace || name == streamFiles:
 		why = "the ring keeps its streams under this name"
-	case strings.HasSuffix(name+"/", rowsKey):
+	case strings.HasSuffix(name+"/", tablefmt.RowsKey):
 		why = "this name is for the rows of another table"
 	default:
 		return nil
@@ -60,11 +61,11 @@ func (ts *Tables) CheckWrite(ctx context.Context, key string, deletes bool) erro
 	part := key[len(name):]
 	var own bool
 	switch {
-	case part == headKey || part == keptKey || part == turnKey:
+	case part == tablefmt.HeadKey || part == tablefmt.KeptKey || part == tablefmt.TurnKey:
 		own = true
-	case part == madeKey || strings.HasPrefix(part, senderKey):
+	case part == tablefmt.MadeKey || strings.HasPrefix(part, tablefmt.SenderKey):
 		own = !deletes
-	case strings.HasPrefix(part, eventsKey):
+	case strings.HasPrefix(part, tablefmt.EventsKey):
 		_, stray := parseBatchKey(name, key)
 		own = !deletes || stray == nil
 	}

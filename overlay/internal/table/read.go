@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -111,7 +112,7 @@ func (r *tableReader) read(ctx context.Context, wait bool) (events [][]byte, err
 		case !wait:
 			return nil, nil
 		case r.watch == nil: // events may come before it begins, so the loop reads once more
-			r.watch, err = r.ts.keys.Watch(ctx, client.WatchSpec{Prefix: r.table + eventsKey})
+			r.watch, err = r.ts.keys.Watch(ctx, client.WatchSpec{Prefix: r.table + tablefmt.EventsKey})
 		default:
 			if _, err = r.watch.Take(ctx, math.MaxInt); errors.Is(err, client.ErrNotFound) {
 				r.endWatch() // the member of this guest has ended it, since nobody asked for long
@@ -138,7 +139,7 @@ func (r *tableReader) page(ctx context.Context) (events [][]byte, err error) {
 			}
 			r.checked = true
 		}
-		keys, err := r.ts.keys.List(ctx, r.table+eventsKey, batchesFrom(r.table, r.next), readPage)
+		keys, err := r.ts.keys.List(ctx, r.table+tablefmt.EventsKey, tablefmt.BatchesFrom(r.table, r.next), readPage)
 		if err != nil {
 			return nil, fmt.Errorf("read %q: %w", r.table, err)
 		}
@@ -217,18 +218,18 @@ func (r *tableReader) batches(ctx context.Context, keys []string) (events [][]by
 				return events, nil
 			case errs[i] != nil:
 				return events, errs[i]
-			case b.first() > r.next:
-				return events, r.gone(b.first())
+			case b.First() > r.next:
+				return events, r.gone(b.First())
 			}
-			more, err := b.events(r.table, values[i])
+			more, err := batchEvents(r.table, b, values[i])
 			if err != nil {
 				return events, err
 			}
-			more = more[r.next-b.first():]
+			more = more[r.next-b.First():]
 			for _, e := range more {
 				size += len(e) + 1
 			}
-			events, r.next = append(events, more...), b.next()
+			events, r.next = append(events, more...), b.Next()
 		}
 		if size >= pageBytes {
 			break

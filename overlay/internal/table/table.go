@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -49,23 +50,23 @@ func New(m *mesh.Peer, keys Keys) *Tables {
 }
 
 // tableKept reads what a table keeps, and the version of that key.
-func (ts *Tables) tableKept(ctx context.Context, name string) (tableKept, string, error) {
-	rec, err := ts.keys.Get(ctx, name+keptKey)
+func (ts *Tables) tableKept(ctx context.Context, name string) (tablefmt.Kept, string, error) {
+	rec, err := ts.keys.Get(ctx, name+tablefmt.KeptKey)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return tableKept{}, "", fmt.Errorf("table %q: %w", name, err)
+		return tablefmt.Kept{}, "", fmt.Errorf("table %q: %w", name, err)
 	}
 	kept, err := parseKept(name, rec.Value)
 	return kept, rec.Version, err
 }
 
 // tableHead reads the head of a table, and its version.
-func (ts *Tables) tableHead(ctx context.Context, name string) (tableHead, string, error) {
-	rec, err := ts.keys.Get(ctx, name+headKey)
+func (ts *Tables) tableHead(ctx context.Context, name string) (tablefmt.Head, string, error) {
+	rec, err := ts.keys.Get(ctx, name+tablefmt.HeadKey)
 	if errors.Is(err, client.ErrNotFound) {
-		return tableHead{}, "", noTable(name)
+		return tablefmt.Head{}, "", noTable(name)
 	}
 	if err != nil {
-		return tableHead{}, "", fmt.Errorf("table %q: %w", name, err)
+		return tablefmt.Head{}, "", fmt.Errorf("table %q: %w", name, err)
 	}
 	head, err := parseHead(name, rec.Value)
 	return head, rec.Version, err
@@ -79,7 +80,7 @@ func (ts *Tables) Make(ctx context.Context, name string) (client.TableInfo, erro
 	}
 	head, err := ts.newTable(ctx, name)
 	if err == nil { // if somebody else has made it meanwhile, this does nothing
-		_, err = ts.keys.Txn(ctx, client.Txn{If: []client.Condition{atVersion(name+headKey, "")}, Then: []client.Step{head.put(name), newKept.put(name)}})
+		_, err = ts.keys.Txn(ctx, client.Txn{If: []client.Condition{atVersion(name+tablefmt.HeadKey, "")}, Then: []client.Step{putHead(name, head), putKept(name, tablefmt.NewKept)}})
 	}
 	if err != nil {
 		return info, err
@@ -122,7 +123,7 @@ func atVersion(key, version string) client.Condition {
 
 // isTurn reports whether a key is the turn of an append. It is left when the table is deleted during the append.
 func (ts *Tables) isTurn(ctx context.Context, key, table string) bool {
-	if key != table+turnKey {
+	if key != table+tablefmt.TurnKey {
 		return false
 	}
 	rec, err := ts.keys.Get(ctx, key)
@@ -134,8 +135,8 @@ func (ts *Tables) isTurn(ctx context.Context, key, table string) bool {
 }
 
 // newTable returns the head of a table that does not exist yet, once its namespace is ready for it.
-func (ts *Tables) newTable(ctx context.Context, name string) (tableHead, error) {
-	head := tableHead{Format: headFormat, Next: 1}
+func (ts *Tables) newTable(ctx context.Context, name string) (tablefmt.Head, error) {
+	head := tablefmt.Head{Format: tablefmt.HeadFormat, Next: 1}
 	taken := &client.Error{
 		Code: client.CodeWrongClass, Message: fmt.Sprintf("table %q: there are keys %s/..., and a table needs a namespace of its own", name, name),
 		Fix: "take another name",
