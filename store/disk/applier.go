@@ -20,16 +20,17 @@ type applier struct {
 
 	syncBytes int64 // how many bytes may be applied that the engine does not have on disk, before it has to sync
 
-	mu       sync.RWMutex
-	changed  *sync.Cond // uses mu; signalled when a field below has changed
-	queued   pending    // what is to be applied next
-	bytes    int        // size of queued, but for large plain values
-	large    int        // size of those
-	last     uint64     // number of the last commit in queued
-	applying pending    // what is being applied now
-	points   checkpoints
-	needed   uint64 // the journal is full until the engine has the commits up to this number on disk
-	err      error  // why applying failed; it does not start again
+	mu            sync.RWMutex
+	changed       *sync.Cond // uses mu; signalled when a field below has changed
+	queued        pending    // what is to be applied next
+	bytes         int        // size of queued, but for large plain values
+	large         int        // size of those
+	last          uint64     // number of the last commit in queued
+	applying      pending    // what is being applied now
+	applyingBytes int        // size of applying, but for large plain values
+	points        checkpoints
+	needed        uint64 // the journal is full until the engine has the commits up to this number on disk
+	err           error  // why applying failed; it does not start again
 
 	ops []op // memory for the batch; belongs to the goroutine
 
@@ -255,7 +256,7 @@ func (b *applier) applyQueued() (ok bool) {
 	b.mu.Lock()
 	b.applying, b.queued = b.queued, newPending(b.queued.len())
 	last, bytes := b.last, b.bytes+b.large
-	b.bytes, b.large = 0, 0
+	b.applyingBytes, b.bytes, b.large = b.bytes, 0, 0
 	b.changed.Broadcast() // there is room
 	b.mu.Unlock()
 
@@ -273,7 +274,7 @@ func (b *applier) applyQueued() (ok bool) {
 	b.mu.Lock()
 	if b.err = err; err == nil {
 		b.points.add(last, version, bytes)
-		b.applying = pending{}
+		b.applying, b.applyingBytes = pending{}, 0
 		b.pendingKeys.Store(int64(b.queued.len()))
 	}
 	b.changed.Broadcast()

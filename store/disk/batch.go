@@ -21,7 +21,8 @@ type Write struct {
 }
 
 // QueueBatch queues some writes, like Queue does with a record. Either all of them reach the disk or none.
-// must has the batch accepted although the disk is nearly full.
+// must has the batch accepted although less than the reserve is free, as long as TakesBatches reports true. The quota refuses
+// no batch.
 func (s *Store) QueueBatch(shard store.ShardID, writes []Write, must bool) (Ticket, error) {
 	r := newRequest(putBatch, shard, "", nil)
 	r.must, r.batch = must, make([]op, len(writes))

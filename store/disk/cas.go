@@ -44,9 +44,9 @@ func (s *Store) QueueCAS(shard store.ShardID, q *store.CASRequest) (CASTicket, e
 	return CASTicket{t, reply}, err
 }
 
-// step lets a register answer a request, and plans what that changes. full is the error for changes that
-// need room, or nil.
-func (c *committer) step(r *request, full error) error {
+// step lets a register answer a request, and plans what that changes. On a full disk it refuses
+// only what makes the register grow.
+func (c *committer) step(r *request, room *allowance) error {
 	promise := promiseKey(r.shard, r.cas.Namespace, r.cas.Key)
 	reg, err := c.register(r.key, promise)
 	if err != nil {
@@ -57,12 +57,16 @@ func (c *committer) step(r *request, full error) error {
 	if err != nil {
 		return err
 	}
-	switch *r.reply = reply; {
-	case !changed:
+	if *r.reply = reply; !changed {
 		return nil
-	case full != nil:
-		return full
-	case reg.Accepted == before.Accepted:
+	}
+	if room.full != nil && grows(&before, &reg) {
+		return room.full
+	}
+	if err := room.admit(r); err != nil {
+		return err
+	}
+	if reg.Accepted == before.Accepted {
 		c.set(promise, seal(encodePromise(reg.Promised)), change{})
 		return nil
 	}
@@ -79,6 +83,18 @@ func (c *committer) step(r *request, full error) error {
 		c.set(promise, nil, change{}) // the record has the same ballot now
 	}
 	return nil
+}
+
+// grows reports whether a register has accepted a change that takes more room than it had. A read has the newest state
+// accepted again, also at replicas that lack it, so the change of another peer than the proposer does not count.
+func grows(before, now *store.Register) bool {
+	const digits = 8 // a counter may get longer
+	switch s := &now.State; {
+	case s.Gone(), s.Dot == before.State.Dot, s.Dot.Actor != now.Accepted.Proposer:
+		return false
+	default:
+		return before.State.Gone() || len(s.Value) > len(before.State.Value)+digits
+	}
 }
 
 // accept plans to store the new state of a register as a record.

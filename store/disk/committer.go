@@ -193,7 +193,7 @@ func (c *committer) commit() error {
 	c.totalsRemoved = true
 	c.noteSynced(number)
 	c.updateTotals()
-	if c.engine.settle(size) {
+	if c.engine.settle(size) && c.s.Room().Disk > 0 { // closing and compacting take space
 		if err := c.reopen(false); err != nil {
 			c.failed = true
 			c.s.opts.Logger.Warn("reopen storage engine", "err", err)
@@ -209,67 +209,46 @@ func (c *committer) plan() {
 	clear(c.changes)
 	clear(c.index)
 	c.ops, c.changes, c.growth = c.ops[:0], c.changes[:0], 0
-	full, fullest := c.room()
+	room := c.room()
 	if c.s.known.full() {
 		c.s.startLearning()
 	}
 	for _, r := range c.group {
-		switch r.kind {
-		case putRecord:
-			if r.err = full; r.err != nil && heldOf(r.record).tombstone {
-				r.err = fullest // a delete makes room
-			}
-			if r.err == nil {
-				r.outcome, r.err = c.put(r)
-			}
-		case putValue:
-			if r.err = fullest; r.err == nil {
-				c.set(r.key, r.value, change{})
-			}
-		case eraseValue:
-			c.set(r.key, nil, change{})
-		case stepRegister:
-			r.err = c.step(r, full)
-		case remove:
-			if r.err = fullest; r.err == nil {
-				r.outcome, r.err = c.remove(r)
-			}
-		case putBatch:
-			if r.err = fullest; r.err == nil || r.must {
-				r.err = nil
-				for _, o := range r.batch {
-					c.set(o.key, o.value, change{})
-				}
-			}
-		case barrier:
-			if r.until != nil {
-				<-r.until
-			}
+		if r.kind != barrier {
+			r.err = c.planOne(r, &room)
+		} else if r.until != nil {
+			<-r.until
 		}
 	}
 }
 
-// roomCheckInterval is how often the free space is checked. In less time the writes cannot use up much of the
-// reserve.
-const roomCheckInterval = 20 * time.Millisecond
-
-// room returns two errors, which are nil if there is enough free space. full is for records. fullest is for
-// the values that keep a peer in its ring, like the state of a shard: these may use half of the reserve.
-func (c *committer) room() (full, fullest error) {
-	now := time.Now()
-	if now.Sub(c.lastRoomCheck) < roomCheckInterval {
-		return nil, nil
+// planOne decides what one request changes, and returns the error that refuses it.
+func (c *committer) planOne(r *request, room *allowance) (err error) {
+	if r.kind == stepRegister {
+		return c.step(r, room)
 	}
-	reserve := c.s.opts.Reserve
-	if reserve > 0 {
-		c.s.needed.Store(c.engine.needs())
-		reserve = max(reserve, c.s.needed.Load())
+	if grows := r.kind == putRecord && !r.record.Tombstone() || r.kind == putBatch && !r.must; grows && room.full != nil {
+		return room.full
 	}
-	if full = c.s.checkSpace(reserve); full != nil {
-		return full, c.s.checkSpace(c.s.opts.Reserve / 2)
+	if err := room.admit(r); err != nil {
+		return err
 	}
-	c.lastRoomCheck = now
-	return nil, nil
+	switch r.kind {
+	case putRecord:
+		r.outcome, err = c.put(r)
+	case remove:
+		r.outcome, err = c.remove(r)
+	case putValue:
+		c.set(r.key, r.value, change{})
+	case eraseValue:
+		c.set(r.key, nil, change{})
+	case putBatch:
+		for _, o := range r.batch {
+			c.set(o.key, o.value, change{})
+		}
+	case stepRegister, barrier:
+	}
+	return err
 }
 
 // put plans to store a record, if it is newer than the one on disk.

@@ -46,9 +46,17 @@
 // anew before it tries, because an engine that failed half-way does not know its own files any
 // more. If Badger 4 fails behind the journal, the next write hears of it.
 //
-// Writes are refused with ErrFull while less is free than Options.Reserve, or than the engine says that
-// its next compaction may take. Engines that run out of space in the middle of their own work stop the
-// process.
+// # A full disk
+//
+// Engines that run out of space in the middle of their own work stop the process. So the store refuses writes
+// with ErrFull before that, in steps (room.go):
+//
+//  1. Below Options.Reserve, or what the engine's next compaction may take, it refuses records and registers
+//     that take more room. It still takes deletes, what reading a register writes, named values, and the
+//     batches of logs.
+//  2. Below 48 MiB it refuses large values and batches, and below 32 MiB everything else.
+//  3. Badger 4 has blocks for its journal and for the log of its memtable. Small changes go on in these at any
+//     free space, until that log is full. Batches leave its last MiB to deletes and named values.
 //
 // # The journal
 //
@@ -71,10 +79,10 @@
 //   - Badger4 runs without compactors, which poll, until there are tables to compact. Then it is
 //     opened anew, once, and reads and writes wait some 50 ms. Log files of no length, which a loss
 //     of power leaves and at which Badger would not open, are removed.
-//   - Badger 4 writes to memory that is mapped from files with holes. If another process fills the
-//     file system while Badger compacts, faster than Reserve foresees, the process ends with
-//     SIGBUS. Nothing acknowledged is lost by that, and the next Open says ErrFull until there is
-//     space.
+//   - Badger 4 writes to memory that is mapped from files with holes. The log of a memtable gets its blocks
+//     as soon as it appears (memtable_log.go). Tables cannot, since Badger makes and fills them in one
+//     step. If another process takes the last space while Badger writes a table, the process ends with
+//     SIGBUS. Nothing acknowledged is lost by that, and the next Open says ErrFull until there is space.
 //   - Badger is Badger 1.6, by choice only; it syncs for itself. Its asserts call log.Fatal. Those
 //     remain that concern its own tables: an impossible order of keys, or a log file that cannot be
 //     removed. What is known to trip the others is taken care of. A torn tail opens. A failed

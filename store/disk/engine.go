@@ -33,8 +33,12 @@ type engine interface {
 	// settle does housekeeping that is due after n more bytes were written. It reports whether the engine
 	// has to be closed and opened again.
 	settle(n int) (reopen bool)
-	// needs returns how many bytes the engine may write for its own work before it frees any, if it can tell.
-	needs() int64
+	// needs returns how many bytes the engine may write for its own work before it frees any, if it can tell. soon says
+	// that the next file which it writes starts that work. Any goroutine may call it.
+	needs() (bytes int64, soon bool)
+	// headroom returns how many more bytes, as op.size counts them, fit into files that have their blocks already. Small
+	// changes up to that size need no free space. Any goroutine may call it.
+	headroom() int64
 }
 
 // openEngine opens the engine that o names in dir, with its annex beside it. verify has the files checked
@@ -44,6 +48,11 @@ func openEngine(dir string, o Options, verify bool) (engine, error) {
 	var err error
 	if verify {
 		clear(o.counted.segments)
+	}
+	if verify && o.Engine != Memory {
+		if err := checkAccess(dir); err != nil {
+			return nil, err
+		}
 	}
 	switch o.Engine {
 	case Badger4:

@@ -107,7 +107,7 @@ func (e *annexed) open(dir string, o Options) (err error) {
 	}
 	e.room = func() bool {
 		free, known := freeBytes(dir)
-		return !known || free >= o.Reserve/2
+		return !known || free >= min(o.Reserve/2, openReserve+bulkMargin)
 	}
 	if e.annex.empty() {
 		return nil

@@ -174,4 +174,7 @@ func (e *badgerEngine) Close() error {
 }
 
 // needs implements engine.needs. Badger 1.6 does not tell.
-func (e *badgerEngine) needs() int64 { return 0 }
+func (e *badgerEngine) needs() (bytes int64, soon bool) { return 0, false }
+
+// headroom implements engine.headroom: each commit makes a file longer.
+func (e *badgerEngine) headroom() int64 { return 0 }

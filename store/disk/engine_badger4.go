@@ -23,6 +23,7 @@ type badger4Engine struct {
 	plain   *annexed // keeps large plain values; its engine is Badger alone
 	// logSyncer completes Badger's own sync. It is nil with a journal, or if nothing is synced.
 	logSyncer  *logSyncer
+	log        memtableLog
 	snaps      snapshots[*badger.Txn]
 	version    uint64 // of Badger's last transaction; belongs to whoever commits to it
 	inTables   uint64 // version up to which the tables, and their names, are known to be on disk
@@ -76,7 +77,7 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &badger4Engine{compacting: len(tables) >= compactFrom}
+	e := &badger4Engine{compacting: len(tables) >= compactFrom && hasRoomToCompact(dir, o)}
 	opts := badger4Options()
 	opts.SyncWrites = !o.NoSync && !journaled
 	if e.compacting {
@@ -86,6 +87,9 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	}
 	if e.Datastore, err = badgerds.NewDatastore(dir, &opts); err != nil {
 		return nil, err
+	}
+	if err := e.log.open(dir, o); err != nil {
+		return nil, errors.Join(err, e.Datastore.Close())
 	}
 	e.snaps.begin = func() *badger.Txn { return e.DB.NewTransaction(false) }
 	version := e.publish()
@@ -108,6 +112,14 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 		return nil, errors.Join(err, e.Datastore.Close())
 	}
 	return e, nil
+}
+
+// hasRoomToCompact reports whether the disk surely has room for a compaction of the tables in dir. If not, Badger opens without
+// its compactors, and settle has it opened again when there is room.
+func hasRoomToCompact(dir string, o Options) bool {
+	const most = 200 << 20 // that a compaction takes, about
+	tables, err := allocated(dir)
+	return o.Reserve <= 0 || err != nil || checkSpace(dir, min(tables+openReserve, most)) == nil
 }
 
 // badger4Options returns the options of the datastore, without compactors and without synced writes.
@@ -227,10 +239,10 @@ type tables4 struct{ *badger4Engine }
 // transactions of them. Until it has returned, readers find these keys in the applier.
 func (e tables4) commit(ops []op) (err error) {
 	if !e.plain.lazy {
-		err = commitTxn(e.Datastore, ops)
+		err = e.commitTxn(ops)
 	} else {
 		for piece := range pieces(ops) {
-			if err = commitTxn(e.Datastore, piece); err != nil {
+			if err = e.commitTxn(piece); err != nil {
 				break
 			}
 		}
@@ -242,6 +254,11 @@ func (e tables4) commit(ops []op) (err error) {
 		e.version = e.publish()
 	}
 	return err
+}
+
+// commitTxn gives Badger one transaction.
+func (e tables4) commitTxn(ops []op) error {
+	return e.log.write(ops, func() error { return commitTxn(e.Datastore, ops) })
 }
 
 // view implements engine.view.
@@ -341,14 +358,25 @@ func (e *badger4Engine) settle(n int) bool {
 // needs implements engine.needs. A compaction removes the tables that it took when it has written new ones. At most it
 // takes all of level 0 and of the level into which that is merged. Meanwhile the memtables become tables, and their
 // logs begin.
-func (e *badger4Engine) needs() int64 {
-	n := int64(openReserve)
+func (e *badger4Engine) needs() (bytes int64, soon bool) {
+	bytes = openReserve
 	for _, l := range e.DB.Levels() {
 		if l.Level == 0 || l.IsBaseLevel {
-			n += l.Size
+			bytes += l.Size
 		}
+		soon = soon || e.compacting && l.Level == 0 && l.NumTables+1 >= compactFrom
 	}
-	return n
+	return bytes, soon
+}
+
+// headroom implements engine.headroom. The journal has its blocks from the start.
+func (e *badger4Engine) headroom() int64 {
+	if e.applier == nil {
+		return 0
+	}
+	e.applier.mu.RLock()
+	defer e.applier.mu.RUnlock()
+	return e.log.headroom() - int64(e.applier.bytes+e.applier.applyingBytes)
 }
 
 // Sync implements engine.Sync.

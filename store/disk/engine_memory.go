@@ -20,8 +20,9 @@ type MemoryDisk struct {
 	fault  error                // what every write fails with, see Fail
 	delay  func() time.Duration // see Delay
 
-	crashed atomic.Bool   // the Store that has it open crashed, and will let go soon
-	free    chan struct{} // holds a token while no Store has it open
+	space   atomic.Pointer[int64] // see SetFree; nil: not known
+	crashed atomic.Bool           // the Store that has it open crashed, and will let go soon
+	free    chan struct{}         // holds a token while no Store has it open
 }
 
 // NewMemoryDisk returns an empty MemoryDisk.
@@ -37,6 +38,18 @@ func (m *MemoryDisk) Fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.fault = err
+}
+
+// SetFree says how many bytes are free on the disk, however much is written. The store then refuses what it would refuse on a
+// file system with that much space.
+func (m *MemoryDisk) SetFree(bytes int64) { m.space.Store(&bytes) }
+
+// freeBytes returns what SetFree has set, if it was called.
+func (m *MemoryDisk) freeBytes() (bytes int64, known bool) {
+	if p := m.space.Load(); p != nil {
+		return *p, true
+	}
+	return 0, false
 }
 
 // Delay makes each commit take as long as delay returns, as the sync of a real disk does. The goroutine that writes calls it. nil is
@@ -156,7 +169,10 @@ func (e *memoryEngine) walk(prefix, from string, fn func([]byte, func() ([]byte,
 func (e *memoryEngine) settle(int) bool { return false }
 
 // needs implements engine.needs.
-func (e *memoryEngine) needs() int64 { return 0 }
+func (e *memoryEngine) needs() (bytes int64, soon bool) { return 0, false }
+
+// headroom implements engine.headroom.
+func (e *memoryEngine) headroom() int64 { return 0 }
 
 // Sync implements engine.Sync: nothing survives the process anyway.
 func (e *memoryEngine) Sync(context.Context, ds.Key) error { return nil }

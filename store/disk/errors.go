@@ -19,12 +19,12 @@ import (
 var (
 	// ErrClosed means that the store was closed, or that Crash was called.
 	ErrClosed = errors.New("store is closed")
-	// ErrFull means that the file system has less free space than Options.Reserve. Reads go on. Writes
-	// succeed again as soon as there is space.
+	// ErrFull means that the file system has less free space than Options.Reserve. Reads go on, and deletes
+	// until nearly nothing is free. Writes succeed again as soon as there is space.
 	ErrFull = errors.New("disk is full")
 	// ErrQuota means that the records would take more than Options.Quota bytes.
 	ErrQuota = errors.New("storage quota is used up")
-	// ErrReadOnly means that the folder cannot be written to.
+	// ErrReadOnly means that the folder, or a file in it, may not be read or written.
 	ErrReadOnly = errors.New("disk is read-only")
 	// ErrLocked means that another process, or another Store of this process, has the folder open. The text
 	// names the process if it is known.

@@ -1,10 +1,12 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -78,9 +80,8 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// A file system that others fill to the brim: writes and states are refused,
-// reads go on, and when there is space writes do again. The store is too small to
-// have anything to compact, which Badger 4 does not survive then (see doc.go).
+// A file system that others fill to the brim: records are refused, reads go on, and
+// when there is space writes do again. Badger 4 takes small changes until its log is full.
 func TestDiskThatOthersFill(t *testing.T) {
 	for _, engine := range []Engine{Badger4, Badger} {
 		t.Run(string(engine), func(t *testing.T) {
@@ -98,8 +99,9 @@ func TestDiskThatOthersFill(t *testing.T) {
 			if _, err := s.Apply(t.Context(), shard, b); !errors.Is(err, ErrFull) {
 				t.Fatalf("apply on a full disk: %v", err)
 			}
-			if err := s.SaveState(t.Context(), 1, []byte("other")); !errors.Is(err, ErrFull) {
-				t.Fatalf("save state on a full disk: %v", err)
+			last := useUpHeadroom(t, s)
+			if took := last > 0; took != (engine == Badger4) {
+				t.Fatalf("%d values were taken on a full disk", last)
 			}
 			h.want(s, "first", "value")
 
@@ -114,11 +116,109 @@ func TestDiskThatOthersFill(t *testing.T) {
 			}
 			s = h.open()
 			h.want(s, "first", "again")
+			if names, err := s.ListMeta(""); err != nil || len(names) != last {
+				t.Errorf("%d values of %d are there: %v", len(names), last, err)
+			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
 		})
 	}
+}
+
+// useUpHeadroom saves named values on a full disk until they are refused, and returns how many were taken. The engine gets all
+// of them before it returns.
+func useUpHeadroom(t *testing.T, s *Store) (taken int) {
+	t.Helper()
+	for ; ; taken++ {
+		if err := s.PutMeta(t.Context(), fmt.Sprint(taken), make([]byte, 16<<10)); errors.Is(err, ErrFull) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Flush(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if s.TakesBatches() {
+		t.Error("it takes batches when it takes no named values")
+	}
+	return taken
+}
+
+// Each log of a memtable has its blocks before it is written to, also those that Badger begins later.
+func TestLogsHaveBlocks(t *testing.T) {
+	dir := t.TempDir()
+	if !writesInPlace(dir) {
+		t.Skip("this file system is not known to write in place")
+	}
+	h := &home{t: t, dir: dir, o: Options{Engine: Badger4, Shards: testShards, NoSync: true}}
+	s := h.open()
+	defer end(s)
+	seen := make(map[string]bool)
+	for i := 0; len(seen) < 3; i++ {
+		if err := errors.Join(s.PutMeta(t.Context(), fmt.Sprint(i), make([]byte, 256<<10)), s.Flush(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		log, err := newest(filepath.Join(dir, string(Badger4)), ".mem")
+		if err != nil {
+			t.Fatal(err)
+		}
+		seen[log] = true
+		if has, err := allocated(log); err != nil || has < logBytes {
+			t.Fatalf("%s has %d bytes of blocks: %v", log, has, err)
+		}
+	}
+}
+
+// A file of the engine that may not be opened is no damage.
+func TestFileNotReadable(t *testing.T) {
+	for _, engine := range []Engine{Badger4, Badger} {
+		h := &home{t: t, dir: t.TempDir(), o: Options{Engine: engine, Shards: testShards}}
+		s := h.open()
+		shard, b := record("first", 1, "value")
+		h.apply(s, shard, b)
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		files, err := filesIn(filepath.Join(h.dir, string(engine)), "")
+		if err != nil || len(files) == 0 {
+			t.Fatal(files, err)
+		}
+		for _, path := range files {
+			if err := os.Chmod(path, 0); err != nil {
+				t.Fatal(err)
+			}
+			if err := openWithoutPrivileges(t.Context(), h); !errors.Is(err, ErrReadOnly) || errors.Is(err, ErrCorrupt) {
+				t.Errorf("%s: %v", path, err)
+			}
+			if err := os.Chmod(path, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s = h.open()
+		h.want(s, "first", "value")
+		end(s)
+	}
+}
+
+// openWithoutPrivileges opens and closes a store on a thread that has to obey the permissions of files, even as root.
+func openWithoutPrivileges(ctx context.Context, h *home) error {
+	result := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the thread ends with the goroutine
+		var none [2]unix.CapUserData
+		if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+			result <- err
+			return
+		}
+		s, err := Open(ctx, h.dir, h.o)
+		if err == nil {
+			err = s.Close()
+		}
+		result <- err
+	}()
+	return <-result
 }
 
 // Writes are refused when less is free than a compaction may take, however small the reserve.
@@ -133,15 +233,17 @@ func TestRoomToCompact(t *testing.T) {
 	if err := s.Close(); err != nil { // which makes a table of them
 		t.Fatal(err)
 	}
-	if s = h.open(); s.engine.needs() <= openReserve {
-		t.Fatalf("the engine needs %d bytes, although it has a table", s.engine.needs())
+	s = h.open()
+	needs, _ := s.engine.needs()
+	if needs <= openReserve {
+		t.Fatalf("the engine needs %d bytes, although it has a table", needs)
 	}
 	// leave has so many bytes more free than the engine needs, or less, and writes.
 	leave := func(more int64) error {
 		t.Helper()
 		ballast := filepath.Join(dir, "ballast")
 		free, _ := s.Free()
-		if err := os.WriteFile(ballast, make([]byte, free-s.engine.needs()-more), 0o600); err != nil {
+		if err := os.WriteFile(ballast, make([]byte, free-needs-more), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * roomCheckInterval) // or it is not looked at again

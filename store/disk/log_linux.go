@@ -62,6 +62,16 @@ func reserveAfter(f *os.File, from, n int64) bool {
 	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, n) == nil
 }
 
+// writesInPlace reports whether the file system of dir is known to write into the blocks that a file has. Those that copy on
+// write need free space for any write.
+func writesInPlace(dir string) bool {
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) != nil {
+		return false
+	}
+	return st.Type == unix.EXT4_SUPER_MAGIC || st.Type == unix.XFS_SUPER_MAGIC || st.Type == unix.TMPFS_MAGIC
+}
+
 // uncache drops what was read of f from the system's cache. A file that is read from start to end is cached in pieces of up
 // to 2 MiB, and a small write to such a piece, with its sync, takes work in proportion to the whole piece.
 func uncache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) } // it is only advice

@@ -25,5 +25,8 @@ func reserve(*os.File, int64) error { return nil }
 // reserveAfter is an optimisation for Linux.
 func reserveAfter(*os.File, int64, int64) bool { return false }
 
+// writesInPlace is known on Linux only.
+func writesInPlace(string) bool { return false }
+
 // uncache is an optimisation for Linux.
 func uncache(*os.File) {}

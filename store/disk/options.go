@@ -31,8 +31,8 @@ type Options struct {
 	// Shards is the number of shards of the ring, a power of two. 0 means the number that the folder was
 	// made with, and 256 for a new folder. Another number than the folder's is an error.
 	Shards int
-	// Quota is how many bytes the records may take in their encoded form. 0 means no bound. Tombstones
-	// count, but are never refused: deleting is how room is made.
+	// Quota is how many bytes the records may take in their encoded form, together with what Store.Charge
+	// adds. 0 means no bound. Tombstones count, but are never refused: deleting is how room is made.
 	Quota int64
 	// Reserve is how many bytes must be free on the file system for a write to be accepted. The engine may
 	// need them while it reorganises its files, and Badger 4 stops the process if it runs out of space

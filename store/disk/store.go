@@ -209,8 +209,15 @@ func (s *Store) Damage() uint64 { return s.damage.Load() }
 // that has ended.
 func (s *Store) IsChecking() bool { return s.checking.Load() }
 
-// Totals returns how many records and bytes the store holds in all shards.
+// Totals returns how many records and bytes the store holds in all shards. The bytes include those of Charge.
 func (s *Store) Totals() Counts { return s.totals.sum() }
+
+// Charge says how many bytes the plain values of a shard count for in Totals, and so against the quota. It replaces the
+// shard's earlier figure. Only the writer knows what these values mean, so it tells the figure again after each Open.
+func (s *Store) Charge(shard store.ShardID, bytes int64) { s.totals.charge(int(shard), bytes) }
+
+// ChargeMeta is Charge for all named values together.
+func (s *Store) ChargeMeta(bytes int64) { s.totals.charge(-1, bytes) }
 
 // DiskUsage returns how many bytes the store's files take on the file system. For Memory that is the size
 // of the records.
@@ -223,10 +230,10 @@ func (s *Store) DiskUsage() (int64, error) {
 }
 
 // Free returns how many bytes are free on the store's file system. known is false where the system does not
-// tell, and for Memory.
+// tell, and for Memory unless MemoryDisk.SetFree was called.
 func (s *Store) Free() (bytes int64, known bool) {
 	if s.folder == nil {
-		return 0, false
+		return s.opts.Memory.freeBytes()
 	}
 	return freeBytes(s.folder.dir)
 }
@@ -246,19 +253,6 @@ func (s *Store) Reserve() int64 {
 		return s.opts.Reserve
 	}
 	return max(s.opts.Reserve, s.needed.Load())
-}
-
-// checkSpace returns ErrFull if fewer than reserve bytes are free. It returns nil where the free space is not
-// known.
-func (s *Store) checkSpace(reserve int64) error {
-	if s.folder == nil || reserve <= 0 {
-		return nil
-	}
-	free, ok := freeBytes(s.folder.dir)
-	if ok && free < reserve {
-		return fmt.Errorf("%w: %d MiB free, %d MiB are to stay free", ErrFull, free>>20, reserve>>20)
-	}
-	return nil
 }
 
 // openReserve is how many bytes an engine may need while it opens or closes: it writes out a memtable, and
@@ -315,7 +309,7 @@ func (s *Store) close() error {
 	if c.engine == nil {
 		return s.unlock()
 	}
-	if err := s.checkSpace(min(s.opts.Reserve, openReserve)); err != nil {
+	if err := s.checkSpace(min(s.opts.Reserve, flushReserve)); err != nil {
 		// Closing writes memtables out, for which there is no room. They are in the
 		// log, from which the next process restores them.
 		return fmt.Errorf("close store: %w", err)

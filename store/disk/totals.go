@@ -83,6 +83,9 @@ type totals struct {
 	shards sums
 	all    Counts                       // sum over all shards
 	trees  map[store.ShardID]*shardTree // hash trees of the shards for which Store.Tree was called
+
+	charges map[int]int64 // bytes beside the records, by shard; -1 stands for the named values
+	charged int64         // sum of charges
 }
 
 // of returns the total of a shard.
@@ -99,7 +102,18 @@ func (t *totals) of(shard store.ShardID) total {
 func (t *totals) sum() Counts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.all
+	return t.all.Plus(Counts{Bytes: t.charged})
+}
+
+// charge replaces one of the charges.
+func (t *totals) charge(of int, bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.charges == nil {
+		t.charges = make(map[int]int64)
+	}
+	t.charged += bytes - t.charges[of]
+	t.charges[of] = bytes
 }
 
 // apply accounts for changes that were committed.

@@ -40,6 +40,28 @@ func verifyTables(dir string, ids []uint64, check func(id uint64, data []byte) e
 	return nil
 }
 
+// checkAccess opens each file in dir for reading and writing, and returns the first error. Badger reports a file that it may
+// not open as a damaged one, or ends the process.
+func checkAccess(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.IsDir() {
+			continue
+		}
+		f, err := os.OpenFile(filepath.Join(dir, e.Name()), os.O_RDWR, 0)
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
 // recoverPanic calls check and returns an error if it panics, as the code of Badger may do with damaged bytes.
 func recoverPanic(check func() error) (err error) {
 	defer func() {

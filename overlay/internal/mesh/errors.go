@@ -135,7 +135,7 @@ func DiskError(err error) error {
 		fix  string
 	}{
 		{disk.ErrFull, client.CodeDiskFull, "free some space on the disk of the home"},
-		{disk.ErrReadOnly, client.CodeDiskReadOnly, "make the home writable, or use another one with --home"},
+		{disk.ErrReadOnly, client.CodeDiskReadOnly, "let this user read and write the home and all files in it, or use another home with --home"},
 		{disk.ErrLocked, client.CodeHomeLocked, "stop the other process, or use another home with --home"},
 		{disk.ErrNewerFormat, client.CodeBadHome, "run the version of peer that wrote this home, or a newer one"},
 		{disk.ErrCorrupt, client.CodeBadHome, "move the folder data out of the home and start again: the other peers have copies"},

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -63,7 +64,7 @@ func (c *Clock) reserve(ctx context.Context) error {
 		return nil
 	}
 	if err := c.save(ctx, ceiling); err != nil {
-		return err
+		return mesh.DiskError(err)
 	}
 	c.mu.Lock()
 	c.core.Reserved(ceiling)
