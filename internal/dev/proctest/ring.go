@@ -95,7 +95,11 @@ func (r *Ring) Join(p *Peer) error {
 	case slices.Contains(r.config.Init, "--open"):
 		return p.Start("--join", running[0].Addr)
 	}
-	token, err := running[0].Run("invite", "--inviter", "-q")
+	invite := []string{"invite", "-q"}
+	if running[0] == r.Peers[0] {
+		invite = append(invite, "--inviter") // so that the ring can grow after its first peer has gone
+	}
+	token, err := running[0].Run(invite...)
 	if err != nil {
 		return err
 	}

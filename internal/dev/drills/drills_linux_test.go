@@ -1,0 +1,335 @@
+package drills
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/netns"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/wait"
+)
+
+var (
+	pattern = flag.String("drills", "", "a pattern of the names of the drills to run; empty: the short form")
+	rounds  = flag.Int("rounds", 1, "how often each drill runs, each time in a new ring")
+)
+
+// lastRelease is the commit whose peers have to work beside today's.
+const lastRelease = "a2b18ca"
+
+// drill is something that happens to a ring under the workload.
+type drill struct {
+	name  string
+	short bool // it is a part of the short form
+	peers int  // at the start
+	wired bool // each peer has a host of its own, and the drill controls the network
+	setup func(*testing.T, *site)
+	// run returns when the trouble is over. The ring then has to heal.
+	run func(*ring)
+}
+
+var drills = []drill{
+	{name: "power-cut", short: true, peers: 3, run: cutPower},
+	{name: "leader-paused", short: true, peers: 3, run: pauseLeader},
+	{name: "majority-lost", short: true, peers: 3, run: loseMajority},
+	{name: "slow-backup", short: true, peers: 3, run: restoreSlowBackup},
+	{name: "leave", peers: 3, run: replaceByLeave},
+	{name: "kill-and-forget", peers: 3, run: replaceByForget},
+	{name: "one-to-five-and-back", peers: 1, run: growAndShrink},
+	{name: "home-wiped", peers: 3, run: wipeData},
+	{name: "old-copy-of-a-home", peers: 3, run: startOldCopy},
+	{name: "one-disk-full", peers: 3, setup: ownDisk, run: fillOneDisk},
+	{name: "all-disks-full", peers: 3, setup: ownDisk, run: fillAllDisks},
+	{name: "one-way-cut", peers: 3, wired: true, run: cutOneWay},
+	{name: "thin-line", peers: 3, wired: true, run: thinLine},
+	{name: "last-release", peers: 3, setup: useLastRelease, run: upgrade},
+}
+
+// binary is today's program.
+var binary string
+
+func TestDrills(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts many processes")
+	}
+	t.Setenv("PATH", filepath.Dir(programs.SQL(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
+	var err error
+	if binary, err = proctest.Build(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	ran := 0
+	for _, d := range drills {
+		if *pattern == "" && !d.short || !regexp.MustCompile(*pattern).MatchString(d.name) {
+			continue
+		}
+		for round := range *rounds {
+			ran++
+			t.Run(fmt.Sprint(d.name, "/", round), func(t *testing.T) { runDrill(t, d) })
+		}
+	}
+	if ran == 0 {
+		t.Errorf("no drill matches %q", *pattern)
+	}
+}
+
+func runDrill(t *testing.T, d drill) {
+	t.Parallel()
+	r := newRing(t, d, binary, seeded.Rand(t))
+	d.run(r)
+	r.healed()
+}
+
+func cutPower(r *ring) {
+	r.peers.Kill()
+	began := time.Now()
+	r.restart(r.members...)
+	wait.For(r.t, "puts succeed", func() bool { return len(r.probe(r.any())) == 0 })
+	r.t.Logf("plain and ordered puts succeeded %v after the start", time.Since(began).Round(100*time.Millisecond))
+}
+
+func pauseLeader(r *ring) {
+	leader := r.leader()
+	r.signal(leader, syscall.SIGSTOP)
+	r.without(leader)
+	r.signal(leader, syscall.SIGCONT)
+	r.callAt(r.members)
+}
+
+// without checks that the ring goes on without a peer that is in trouble. From then on the workload calls only the others.
+func (r *ring) without(s *site) {
+	r.t.Helper()
+	r.callAt(r.others(s))
+	r.truthful(r.others(s)...)
+	r.goesOn()
+}
+
+func loseMajority(r *ring) {
+	left := r.any()
+	for _, s := range r.others(left) {
+		s.Kill()
+	}
+	if r.truthful(left) == 0 {
+		r.t.Error("one peer of three acknowledges puts")
+	}
+	r.restart(r.others(left)...)
+}
+
+// restoreSlowBackup takes a backup through a slow pipe. It restores that into the running ring, which it must not harm, and then
+// into a new home, which takes the ring's place.
+func restoreSlowBackup(r *ring) {
+	t, at := r.t, r.members[0]
+	before, file := r.account(), filepath.Join(r.t.TempDir(), "backup")
+	out, err := os.Create(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	cmd := at.Command("backup", "-")
+	cmd.Stdout = &slowWriter{to: out, rate: (300 + r.random.IntN(700)) << 10}
+	if backup := proctest.Run(t, "peer backup", cmd); backup.Wait() != 0 {
+		t.Fatal("the backup failed")
+	}
+	at.Must("backup", "--check", file)
+	r.goesOn()
+
+	at.Must("restore", file, "--merge", "--timeout", "3m")
+	r.goesOn()
+	r.check(r.any(), r.account(), "deleted keys") // a merge brings back what was deleted since the backup
+
+	r.stop()
+	r.peers.Kill()
+	r.peers.Prepare()
+	restored := r.added
+	restored.Must("restore", file, "--timeout", "3m")
+	r.members = []*site{restored}
+	r.restart(restored)
+	r.check(restored, before)
+	// The writers go on from the last acknowledged items, as programs do. They repeat those that the backup has, too.
+	r.acked = before
+	deleted := slices.IndexFunc(r.kinds, func(k kind) bool { return k.name == "deleted keys" })
+	r.kinds[deleted] = newKinds()[deleted] // deletes after the backup began may be undone
+	r.callAt(r.members)
+	r.start()
+}
+
+// slowWriter writes so many bytes a second.
+type slowWriter struct {
+	to   io.Writer
+	rate int
+}
+
+func (w *slowWriter) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(w.rate))
+	return w.to.Write(b)
+}
+
+func replaceByLeave(r *ring) {
+	old := r.any()
+	r.add()
+	r.leave(old)
+}
+
+func replaceByForget(r *ring) {
+	dead := r.any()
+	dead.Kill()
+	r.remove(dead)
+	r.truthful(r.members...)
+	r.add()
+	r.goesOn()
+	r.members[0].Must("forget", dead.Name, "--timeout", "3m")
+}
+
+func growAndShrink(r *ring) {
+	for len(r.members) < 5 {
+		r.add()
+	}
+	r.healed()
+	for len(r.members) > 1 {
+		r.leave(r.any())
+	}
+}
+
+func wipeData(r *ring) {
+	s := r.any()
+	s.Kill()
+	if err := os.RemoveAll(filepath.Join(s.Home, bootstrap.DataDir)); err != nil {
+		r.t.Fatal(err)
+	}
+	r.restart(s)
+}
+
+// startOldCopy starts a peer from a copy of its home that lacks writes which the peer has confirmed.
+func startOldCopy(r *ring) {
+	s := r.any()
+	r.shutDown(s)
+	if out, err := exec.Command("cp", "-a", s.Home, s.Home+".copy").CombinedOutput(); err != nil {
+		r.t.Fatalf("%v: %s", err, out)
+	}
+	r.restart(s)
+	// A peer detects only a copy that is more than a minute older than its last state.
+	for end := time.Now().Add(75 * time.Second); time.Now().Before(end); {
+		r.goesOn()
+	}
+	s.Kill()
+	if err := errors.Join(os.RemoveAll(s.Home), os.Rename(s.Home+".copy", s.Home)); err != nil {
+		r.t.Fatal(err)
+	}
+	r.restart(s)
+}
+
+// ownDisk puts a peer's home on a file system of its own, in memory.
+func ownDisk(t *testing.T, s *site) {
+	dir := filepath.Dir(s.Home)
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1500m,mode=0700"); err != nil {
+		t.Skipf("this machine does not let the test mount a file system: %v", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+}
+
+// fill has another program take all room on the disk of a peer, to the last byte. It returns the function that gives the room back.
+func (r *ring) fill(s *site) (free func()) {
+	r.t.Helper()
+	ballast, err := os.Create(filepath.Join(filepath.Dir(s.Home), "ballast"))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer ballast.Close()
+	for size, step := int64(0), int64(256<<20); step >= 4096; {
+		if syscall.Fallocate(int(ballast.Fd()), 0, size, step) == nil {
+			size += step
+		} else {
+			step /= 2
+		}
+	}
+	return func() {
+		if err := os.Remove(ballast.Name()); err != nil {
+			r.t.Error(err)
+		}
+	}
+}
+
+func fillOneDisk(r *ring) {
+	leader := r.leader()
+	free := r.fill(leader)
+	r.without(leader)
+	r.truthful(leader)
+	r.check(leader, r.account())
+	free()
+	r.callAt(r.members)
+}
+
+func fillAllDisks(r *ring) {
+	acked := r.account()
+	var frees []func()
+	for _, s := range r.members {
+		frees = append(frees, r.fill(s))
+	}
+	wait.For(r.t, "puts are refused", func() bool { return len(r.probe(r.any())) > 0 })
+	r.truthful(r.members...)
+	// A query writes to the disk of its caller, and the results of streams and jobs are writes.
+	r.check(r.any(), acked, "a table from a query", "a stream", "durable jobs")
+	for _, key := range []string{"probe/a" + name(0), "bank/probe"} {
+		r.any().Must("del", key)
+	}
+	for _, free := range frees {
+		free()
+	}
+}
+
+// cutOneWay drops the packets from the leader to one other peer. Calls have to go on at all three.
+func cutOneWay(r *ring) {
+	from := slices.Index(r.members, r.leader())
+	to := (from + 1 + r.random.IntN(2)) % 3
+	r.wires.Set(from, to, netns.Wire{Loss: 1})
+	r.truthful(r.members...)
+	for _, s := range r.members {
+		r.callAt([]*site{s})
+		r.goesOn()
+	}
+	r.wires.Set(from, to, netns.Wire{})
+	r.callAt(r.members)
+}
+
+// thinLine brings a peer that is behind back over a line that carries about twice what the workload writes. It has to catch up.
+func thinLine(r *ring) {
+	s := r.any()
+	r.shutDown(s)
+	r.without(s)
+	r.wires.Around(slices.Index(r.members, s), netns.Wire{Rate: 600 << 10, Delay: 20 * time.Millisecond})
+	r.restart(s)
+	r.truthful(r.members...)
+	r.well()
+	r.wires.Around(slices.Index(r.members, s), netns.Wire{})
+	r.callAt(r.members)
+}
+
+// useLastRelease gives all peers but the third the last release.
+func useLastRelease(t *testing.T, s *site) {
+	if s.Name != "peer2" {
+		s.Binary, s.Flags = programs.Release(t, lastRelease), s.flags(false)
+	}
+}
+
+// upgrade replaces the peers of the last release one by one.
+func upgrade(r *ring) {
+	for _, s := range r.members[:2] {
+		s.Must("wait", "--timeout", wait.Patience.String())
+		r.shutDown(s)
+		s.Binary, s.Flags = binary, s.flags(true)
+		r.restart(s)
+		r.goesOn()
+	}
+}

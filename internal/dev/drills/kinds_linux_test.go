@@ -1,0 +1,448 @@
+package drills
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// kind is one kind of state, used as a series of items.
+type kind struct {
+	name  string
+	pause time.Duration // between two items
+	// write writes item n. It is called again, at any peer, until it succeeds.
+	write func(ctx context.Context, at caller, n int) error
+	// check reads the items up to n. It returns a wrong if one is missing or differs. Later items may be there, too.
+	check func(ctx context.Context, at caller, n int) error
+}
+
+// caller has the clients of one peer.
+type caller struct {
+	*client.Client
+	*site
+}
+
+// wrong is an answer that no correct ring gives. Other errors say that there was no answer.
+type wrong struct{ error }
+
+func wrongf(format string, args ...any) error { return wrong{fmt.Errorf(format, args...)} }
+
+// orderedNamespaces are made before the workload begins.
+var orderedNamespaces = []string{"bank", "brief", "locks", "etcd", "zoo"}
+
+// streamQuery returns each event once, so that the stream's output can be compared with its input.
+const streamQuery = "select n from visits where window(1 second) is not null"
+
+// newKinds returns all kinds of state.
+func newKinds() []kind {
+	const quick, slow = 150 * time.Millisecond, 3 * time.Second
+	jobs, deleted := new(durableJobs), new(deletedKeys)
+	return []kind{
+		{"plain keys", quick, putKey("plain/"), checkKeys("plain/")},
+		{"deleted keys", quick, deleted.putAndDelete, deleted.check},
+		{"large values", slow, putLarge, checkLarge},
+		{"a register", quick, raiseRegister, checkRegister},
+		{"transactions", quick, transact, checkTransactions},
+		{"ordered keys that expire", quick, putKey("brief/", client.WithTTL(24*time.Hour)), checkKeys("brief/")},
+		{"a lock", 4 * quick, writeLocked, checkLocked},
+		{"HTTP", quick, putHTTP, checkHTTP},
+		{"etcd", quick, putEtcd, checkEtcd},
+		{"ZooKeeper", quick, createNode, checkNodes},
+		{"a table", quick, appendEvent("clicks", 8<<10), checkEvents},
+		{"a stream", quick, appendEvent("visits", 0), checkStream},
+		{"a table from a query", 2 * slow, replaceTable, checkReplaced},
+		{"durable jobs", slow, jobs.submit, jobs.check},
+		{"metrics", slow, scrape, scrape},
+	}
+}
+
+// name returns the last part of the key of item n. It is the item's value, too.
+func name(n int) string { return fmt.Sprintf("%06d", n) }
+
+// noise returns bytes that depend on n alone, and that do not compress.
+func noise(n, size int) []byte {
+	b := make([]byte, size)
+	rand.NewChaCha8(sha256.Sum256([]byte(name(n)))).Read(b)
+	return b
+}
+
+// hasAll checks that sorted names begin with those of the items up to n.
+func hasAll(names []string, n int) error {
+	for i := range n {
+		if i >= len(names) || names[i] != name(i+1) {
+			return wrongf("item %d of %d is lost; there are %d", i+1, n, len(names))
+		}
+	}
+	return nil
+}
+
+// atLeast checks the result of reading a value that each item raises to its number.
+func atLeast(value []byte, err error, n int) error {
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	if got, _ := strconv.Atoi(string(value)); got < n {
+		return wrongf("the value is %q after %d was acknowledged", value, n)
+	}
+	return nil
+}
+
+// list returns the keys under a prefix, without it.
+func list(ctx context.Context, at caller, prefix string) (names []string, err error) {
+	for after := ""; ; {
+		keys, err := at.List(ctx, prefix, after, 1000)
+		if err != nil || len(keys) == 0 {
+			return names, err
+		}
+		for _, after = range keys {
+			names = append(names, strings.TrimPrefix(after, prefix))
+		}
+	}
+}
+
+func putKey(prefix string, opts ...client.PutOption) func(context.Context, caller, int) error {
+	return func(ctx context.Context, at caller, n int) error {
+		_, err := at.Put(ctx, prefix+name(n), []byte(name(n)), opts...)
+		return err
+	}
+}
+
+func checkKeys(prefix string) func(context.Context, caller, int) error {
+	return func(ctx context.Context, at caller, n int) error {
+		names, err := list(ctx, at, prefix)
+		if err == nil {
+			err = hasAll(names, n)
+		}
+		for i := 1; i <= n && err == nil; i++ {
+			var r client.Record
+			if r, err = at.Get(ctx, prefix+name(i)); errors.Is(err, client.ErrNotFound) || err == nil && string(r.Value) != name(i) {
+				return wrongf("item %d is %q", i, r.Value)
+			}
+		}
+		return err
+	}
+}
+
+// deletedKeys remembers which keys were deleted.
+type deletedKeys struct {
+	calls atomic.Int64
+	items sync.Map // by key, the number of the item whose delete was acknowledged
+}
+
+// putAndDelete puts a key and deletes it. A put that was given up may still be carried out after the delete, and rightly bring the key
+// back. So each call has a key of its own.
+func (d *deletedKeys) putAndDelete(ctx context.Context, at caller, n int) error {
+	key := fmt.Sprint("gone/", d.calls.Add(1))
+	if _, err := at.Put(ctx, key, []byte(name(n))); err != nil {
+		return err
+	}
+	_, err := at.Delete(ctx, key)
+	if err == nil {
+		d.items.Store(key, n)
+	}
+	return err
+}
+
+func (d *deletedKeys) check(ctx context.Context, at caller, n int) error {
+	names, err := list(ctx, at, "gone/")
+	for _, key := range names {
+		if item, deleted := d.items.Load("gone/" + key); deleted && item.(int) <= n {
+			return wrongf("item %d is back after its delete", item)
+		}
+	}
+	return err
+}
+
+const largeSize = 700 << 10
+
+func putLarge(ctx context.Context, at caller, n int) error {
+	_, err := at.PutStream(ctx, "large/"+name(n), bytes.NewReader(noise(n, largeSize)))
+	return err
+}
+
+func checkLarge(ctx context.Context, at caller, n int) error {
+	for i := 1; i <= n; i++ {
+		stream, err := at.GetStream(ctx, "large/"+name(i))
+		var value []byte
+		if err == nil {
+			value, err = io.ReadAll(stream)
+			stream.Close()
+		}
+		if errors.Is(err, client.ErrNotFound) || hasCode(err, client.CodeValueDamaged) || err == nil && !bytes.Equal(value, noise(i, largeSize)) {
+			return wrongf("item %d has %d bytes that are not its own: %v", i, len(value), err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func hasCode(err error, code client.ErrorCode) bool {
+	var e *client.Error
+	return errors.As(err, &e) && e.Code == code
+}
+
+func raiseRegister(ctx context.Context, at caller, n int) error {
+	r, err := at.ReadRegister(ctx, "count/items")
+	if err := atLeast(r.Value, err, n-1); err != nil || string(r.Value) == name(n) {
+		return err
+	}
+	_, err = at.CompareAndSwap(ctx, "count/items", r.Version, []byte(name(n)))
+	return err
+}
+
+func checkRegister(ctx context.Context, at caller, n int) error {
+	r, err := at.ReadRegister(ctx, "count/items")
+	return atLeast(r.Value, err, n)
+}
+
+// transact writes an item and the number of the last item together.
+func transact(ctx context.Context, at caller, n int) error {
+	key, value := "bank/items/"+name(n), []byte(name(n))
+	_, err := at.Txn(ctx, client.Txn{
+		If:   []client.Condition{{Key: key, Missing: true}},
+		Then: []client.Step{{Do: "put", Key: key, Value: value}, {Do: "put", Key: "bank/last", Value: value}},
+	})
+	return err
+}
+
+func checkTransactions(ctx context.Context, at caller, n int) error {
+	last, err := at.Get(ctx, "bank/last")
+	if err := atLeast(last.Value, err, n); err != nil {
+		return err
+	}
+	n, _ = strconv.Atoi(string(last.Value))
+	return checkKeys("bank/items/")(ctx, at, n)
+}
+
+func writeLocked(ctx context.Context, at caller, n int) error {
+	lock, err := at.Lock(ctx, "locks/door", client.WithTTL(3*time.Second))
+	if err != nil {
+		return err
+	}
+	defer lock.Unlock(ctx)
+	r, err := at.Get(ctx, "locks/last")
+	if err := atLeast(r.Value, err, n-1); err != nil {
+		return err
+	}
+	_, err = at.Put(ctx, "locks/last", []byte(name(n)), client.WithToken(lock.Token()))
+	return err
+}
+
+func checkLocked(ctx context.Context, at caller, n int) error {
+	r, err := at.Get(ctx, "locks/last")
+	return atLeast(r.Value, err, n)
+}
+
+// keyURL returns the address of item n over HTTP. Odd items are in an ordered namespace.
+func keyURL(at caller, n int) string {
+	return "https://" + at.httpAddr + "/v1/keys/" + []string{"web/", "bank/web/"}[n%2] + name(n)
+}
+
+func putHTTP(ctx context.Context, at caller, n int) error {
+	_, err := at.request(ctx, http.MethodPut, keyURL(at, n), name(n))
+	return err
+}
+
+func checkHTTP(ctx context.Context, at caller, n int) error {
+	for i := 1; i <= n; i++ {
+		value, err := at.request(ctx, http.MethodGet, keyURL(at, i), "")
+		if err := atLeast([]byte(value), err, i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func scrape(ctx context.Context, at caller, _ int) error {
+	text, err := at.request(ctx, http.MethodGet, "http://"+at.metricsAddr+"/metrics", "")
+	if err == nil && !strings.Contains(text, "\nchorus_ring_peers ") {
+		return wrongf("the metrics lack those of the ring")
+	}
+	return err
+}
+
+func putEtcd(ctx context.Context, at caller, n int) error {
+	_, err := at.etcd.Put(ctx, &etcdserverpb.PutRequest{Key: []byte("items/" + name(n)), Value: []byte(name(n))})
+	return err
+}
+
+// checkEtcd also checks that the items are in the order of their creation.
+func checkEtcd(ctx context.Context, at caller, n int) error {
+	resp, err := at.etcd.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("items/"), RangeEnd: []byte("items0")})
+	if err != nil {
+		return err
+	}
+	var values []string
+	for i, kv := range resp.Kvs {
+		if i > 0 && kv.CreateRevision <= resp.Kvs[i-1].CreateRevision {
+			return wrongf("%s was not created after the item before it", kv.Key)
+		}
+		values = append(values, string(kv.Value))
+	}
+	return hasAll(values, n)
+}
+
+// createNode creates a sequential node, and counts it in the version of its parent. So item n is the child with the number n-1.
+func createNode(ctx context.Context, at caller, n int) error {
+	return at.zookeeper(ctx, func(c *zk.Conn) error {
+		anybody := zk.WorldACL(zk.PermAll)
+		if n == 1 {
+			if _, err := c.Create("/items", nil, 0, anybody); err != nil && !errors.Is(err, zk.ErrNodeExists) {
+				return err
+			}
+		}
+		if _, err := c.Sync("/items"); err != nil { // a session need not see the writes of another one without it
+			return err
+		}
+		_, stat, err := c.Exists("/items")
+		switch {
+		case err != nil || int(stat.Version) >= n:
+			return err
+		case int(stat.Version) != n-1:
+			return wrongf("the parent has version %d before item %d", stat.Version, n)
+		}
+		_, err = c.Multi(
+			&zk.SetDataRequest{Path: "/items", Version: stat.Version},
+			&zk.CreateRequest{Path: "/items/n", Data: []byte(name(n)), Acl: anybody, Flags: zk.FlagSequence})
+		return err
+	})
+}
+
+func checkNodes(ctx context.Context, at caller, n int) error {
+	return at.zookeeper(ctx, func(c *zk.Conn) error {
+		if _, err := c.Sync("/items"); err != nil {
+			return err
+		}
+		children, stat, err := c.Children("/items")
+		if errors.Is(err, zk.ErrNoNode) {
+			return wrongf("the parent is lost")
+		} else if err != nil {
+			return err
+		}
+		if int(stat.Version) != len(children) || int(stat.Cversion) != len(children) {
+			return wrongf("the parent of %d children has version %d, and %d changes of children", len(children), stat.Version, stat.Cversion)
+		}
+		for i, child := range children {
+			number, _ := strconv.Atoi(strings.TrimPrefix(child, "n"))
+			children[i] = name(number + 1)
+		}
+		slices.Sort(children)
+		return hasAll(children, n)
+	})
+}
+
+// appendEvent appends one event for each item. With some KiB of padding a table is compacted every few seconds.
+func appendEvent(table string, padding int) func(context.Context, caller, int) error {
+	return func(ctx context.Context, at caller, n int) error {
+		event := fmt.Appendf(nil, `{"n":%d,"time":%q,"padding":"x%x"}`, n, time.Now().UTC().Format(time.RFC3339Nano), noise(n, padding))
+		_, err := at.Append(ctx, client.AppendSpec{Table: table, Sender: "drill", Number: uint64(n), Events: [][]byte{event}})
+		return err
+	}
+}
+
+// events returns the items of a table in its order. A table that does not exist has none.
+func events(ctx context.Context, at caller, table string) (names []string, err error) {
+	for e, err := range at.ReadTable(ctx, client.ReadTableSpec{Table: table}) {
+		var event struct{ N int }
+		switch {
+		case errors.Is(err, client.ErrNotFound):
+			return names, nil
+		case hasCode(err, client.CodeValueDamaged), hasCode(err, client.CodeEventsGone):
+			return nil, wrong{err}
+		case err != nil:
+			return nil, err
+		case json.Unmarshal(e.Data, &event) != nil || e.Position != int64(len(names)+1):
+			return nil, wrongf("table %s has %.80q at position %d, after %d events", table, e.Data, e.Position, len(names))
+		}
+		names = append(names, name(event.N))
+	}
+	return names, nil
+}
+
+func checkEvents(ctx context.Context, at caller, n int) error {
+	names, err := events(ctx, at, "clicks")
+	if err != nil {
+		return err
+	}
+	return hasAll(names, max(n, len(names)))
+}
+
+// checkStream checks that each event is in a window or late, and only once. An event that is missing may still come.
+func checkStream(ctx context.Context, at caller, n int) error {
+	counted, err := events(ctx, at, "seen")
+	late, lateErr := events(ctx, at, "seen_late")
+	if err := errors.Join(err, lateErr); err != nil {
+		return err
+	}
+	names := slices.Sorted(slices.Values(slices.Concat(counted, late)))
+	if unique := slices.Compact(slices.Clone(names)); len(unique) < len(names) {
+		return wrongf("%d events came out of the stream twice", len(names)-len(unique))
+	}
+	if err := hasAll(names, n); err != nil {
+		streams, _ := at.Streams(ctx)
+		return fmt.Errorf("%v: %+v", err, streams)
+	}
+	return nil
+}
+
+func replaceTable(ctx context.Context, at caller, n int) error {
+	_, err := at.Run("sql", fmt.Sprint("create or replace table latest as select ", n, " as n"), "--timeout", remaining(ctx))
+	return err
+}
+
+func checkReplaced(ctx context.Context, at caller, n int) error {
+	out, err := at.Run("sql", "from latest", "--timeout", remaining(ctx))
+	if err != nil && strings.Contains(err.Error(), "there is no table") {
+		return wrong{err}
+	}
+	_, value, _ := strings.Cut(out, "\n") // after the header
+	return atLeast([]byte(strings.TrimSpace(value)), err, n)
+}
+
+// remaining returns the time until the deadline of ctx, as the value of --timeout.
+func remaining(ctx context.Context) string {
+	deadline, _ := ctx.Deadline()
+	return max(time.Until(deadline), time.Second).Round(time.Second).String()
+}
+
+// durableJobs remembers the ID of the job of each item.
+type durableJobs struct{ ids sync.Map }
+
+func (d *durableJobs) submit(ctx context.Context, at caller, n int) error {
+	id, err := at.Submit(ctx, client.JobSpec{Code: client.Code{Func: "sha256"}, Inputs: [][]byte{noise(n, 8), noise(n, 16)}, Durable: true})
+	if err == nil {
+		d.ids.Store(n, id)
+	}
+	return err
+}
+
+func (d *durableJobs) check(ctx context.Context, at caller, n int) error {
+	for i := 1; i <= n; i++ {
+		id, _ := d.ids.Load(i)
+		job, err := at.Client.Wait(ctx, id.(string))
+		if errors.Is(err, client.ErrNotFound) || err == nil && (job.State != "done" || job.Done != 2) {
+			return wrongf("job %s of item %d is %q with %d tasks done: %v", id, i, job.State, job.Done, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,158 @@
+package drills
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// callTime is how long a call of the workload may take before its writer goes on to another peer.
+const callTime = 8 * time.Second
+
+// account has the last acknowledged item of each kind, in the order of the kinds.
+type account []int
+
+// workload writes items of all kinds until it is stopped.
+type workload struct {
+	t     *testing.T
+	kinds []kind
+	stop  func() // returns when the writers have ended
+
+	mu       sync.Mutex
+	sites    []*site // that get calls
+	acked    account
+	lastErr  []error // of each kind; nil if its last call succeeded
+	failures int
+}
+
+func newWorkload(t *testing.T) *workload {
+	kinds := newKinds()
+	return &workload{t: t, kinds: kinds, acked: make(account, len(kinds)), lastErr: make([]error, len(kinds))}
+}
+
+// start starts a writer for each kind, which goes on after the last acknowledged item.
+func (w *workload) start() {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	var writers sync.WaitGroup
+	for i := range w.kinds {
+		writers.Go(func() { w.write(ctx, i) })
+	}
+	w.stop = func() { cancel(); writers.Wait() }
+	w.t.Cleanup(w.stop)
+}
+
+// callAt has the writers use these peers.
+func (w *workload) callAt(sites []*site) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sites = slices.Clone(sites)
+}
+
+// write writes the items of one kind, each at the next peer.
+func (w *workload) write(ctx context.Context, i int) {
+	k := w.kinds[i]
+	for turn := i; ; turn++ {
+		w.mu.Lock()
+		at, n := w.sites[turn%len(w.sites)], w.acked[i]+1
+		w.mu.Unlock()
+		err := call(ctx, callTime, at, k.write, n)
+		if ctx.Err() != nil {
+			return
+		}
+		if errors.As(err, new(wrong)) || hasCode(err, client.CodeInternal) {
+			w.t.Errorf("%s, item %d at %s: %v", k.name, n, at.Name, err)
+			return
+		}
+		pause := k.pause
+		w.mu.Lock()
+		if w.lastErr[i] = err; err == nil {
+			w.acked[i] = n
+		} else {
+			w.failures++
+			pause = min(pause, time.Second)
+		}
+		w.mu.Unlock()
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// call calls the write or the check of a kind at a peer.
+func call(ctx context.Context, limit time.Duration, at *site, f func(context.Context, caller, int) error, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	c, err := at.client(ctx)
+	if err != nil {
+		return err
+	}
+	return f(ctx, caller{c, at}, n)
+}
+
+// account returns what has been acknowledged so far.
+func (w *workload) account() account {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.acked)
+}
+
+// goesOn waits until each kind has an acknowledged item that was begun from now on.
+func (w *workload) goesOn() {
+	w.t.Helper()
+	before := w.account()
+	wait.Until(w.t, "the workload goes on", func() error {
+		if w.t.Failed() {
+			w.t.FailNow()
+		}
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		var stuck []error
+		for i, k := range w.kinds {
+			if w.acked[i] < before[i]+2 { // the first may have been under way
+				stuck = append(stuck, fmt.Errorf("%s: %v", k.name, w.lastErr[i]))
+			}
+		}
+		return errors.Join(stuck...)
+	})
+}
+
+// check reads all items of an account at a peer. A call that gets no answer is made again; a wrong answer is final.
+func (w *workload) check(at *site, acked account, except ...string) {
+	w.t.Helper()
+	for i, k := range w.kinds {
+		if slices.Contains(except, k.name) {
+			continue
+		}
+		wait.Strict.Until(w.t, k.name+" at "+at.Name, func() error {
+			err := call(w.t.Context(), time.Minute, at, k.check, acked[i])
+			if errors.As(err, new(wrong)) {
+				w.t.Errorf("%s at %s: %v", k.name, at.Name, err)
+				return nil
+			} else if err != nil {
+				time.Sleep(500 * time.Millisecond) // checks are costly
+			}
+			return err
+		})
+	}
+}
+
+// String tells what the workload has done.
+func (w *workload) String() string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var parts []string
+	for i, k := range w.kinds {
+		parts = append(parts, fmt.Sprint(k.name, " ", w.acked[i]))
+	}
+	return fmt.Sprintf("%d calls failed; acknowledged: %s", w.failures, strings.Join(parts, ", "))
+}
