@@ -47,7 +47,7 @@ func newParts(cfg Config) *Node {
 	n.watch = watch.New(n.mesh, n.replica, n.repair, n.kv, cfg.watchStall)
 	n.job = job.New(n.mesh, n.replica, n.kv)
 	keys := calls.Ring{Switch: n.calls, Locks: n.locker}
-	n.tables = table.New(n.mesh, keys)
+	n.tables = table.New(n.mesh, keys, n.ordered)
 	n.streams = stream.NewCatalog(keys, n.tables)
 	n.blocks = blocks.New(n.mesh)
 	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.job.Durable, n.blocks)

@@ -53,7 +53,7 @@ func BenchmarkAppend(b *testing.B) {
 		b.Run(fmt.Sprintf("callers=%d/events=%d", c.callers, c.events), func(b *testing.B) {
 			var next atomic.Int64
 			var wg sync.WaitGroup
-			began := time.Now()
+			began, before := time.Now(), transactions(nodes)
 			for i := range c.callers {
 				wg.Go(func() {
 					list := make([][]byte, c.events)
@@ -71,6 +71,15 @@ func BenchmarkAppend(b *testing.B) {
 			}
 			wg.Wait()
 			b.ReportMetric(float64(b.N*c.events)/time.Since(began).Seconds(), "events/s")
+			b.ReportMetric(float64(b.N)/float64(transactions(nodes)-before), "appends/txn")
 		})
 	}
+}
+
+// transactions returns by how many transactions some peers have appended.
+func transactions(nodes []*Node) (sum int64) {
+	for _, n := range nodes {
+		sum += n.tables.Stats().Transactions
+	}
+	return sum
 }

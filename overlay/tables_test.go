@@ -243,7 +243,7 @@ func TestTableLostAnswers(t *testing.T) {
 	const appends = 30
 	var wg sync.WaitGroup
 	for i := range 3 {
-		c := table.New(n.mesh, &unsteady{Keys: keysOf(n), lose: i > 0})
+		c := table.New(n.mesh, &unsteady{Keys: keysOf(n), lose: i > 0}, n.ordered)
 		wg.Go(func() {
 			for at := range appends {
 				if _, err := c.Append(ctx, AppendSpec{Table: "clicks", Events: events(fmt.Sprint(i), at, 1)}); err != nil {
@@ -291,7 +291,7 @@ func TestTableTurns(t *testing.T) {
 	far := &unsteady{Keys: keysOf(n), delay: 50 * time.Millisecond}
 	const appends = 5
 	for i := range appends {
-		if _, err := table.New(n.mesh, far).Append(ctx, AppendSpec{Table: "clicks", Events: events("far", i, 1)}); err != nil {
+		if _, err := table.New(n.mesh, far, n.ordered).Append(ctx, AppendSpec{Table: "clicks", Events: events("far", i, 1)}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -40,6 +40,28 @@ type (
 	}
 )
 
+// Documents of MethodAppend. Its messages have the form of those of the control socket.
+type (
+	// ForwardedAppend is one append of a request, whose document is a list of them. The body has the events of all, in that order.
+	ForwardedAppend struct {
+		ControlAppend
+		Events int `json:"events"` // how many are its own
+	}
+	// Appended is the answer.
+	Appended struct {
+		Results []AppendResult `json:"results"`           // one for each append
+		Unknown bool           `json:"unknown,omitempty"` // an append that is not done may still come into effect
+		Leads   bool           `json:"leads,omitempty"`   // the peer that answers leads the table's log
+	}
+	// AppendResult is a client.AppendResult if Done is set.
+	AppendResult struct {
+		Done     bool  `json:"done,omitempty"`
+		First    int64 `json:"first,omitempty"`
+		Next     int64 `json:"next,omitempty"`
+		Repeated bool  `json:"repeated,omitempty"`
+	}
+)
+
 // AppendEvents appends events to b, each behind its length as a varint.
 func AppendEvents(b []byte, events [][]byte) []byte {
 	size := 0

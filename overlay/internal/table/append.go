@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
 const (
@@ -26,7 +28,9 @@ const (
 	// maxAppenders is from how many tables on a peer forgets the ends of those to which nobody appends at the moment.
 	maxAppenders = 256
 	// maxGroupSenders bounds the appends of one transaction that have a sender, since each may change a key of its own.
-	maxGroupSenders = 32
+	maxGroupSenders = 64
+	// maxGather bounds how long a transaction waits for appends that are about to come.
+	maxGather = 3 * time.Millisecond
 )
 
 // Append appends events to the end of a table. When it returns without an error, a majority of the replicas has them on
@@ -45,7 +49,11 @@ func (ts *Tables) Append(ctx context.Context, s client.AppendSpec) (client.Appen
 		defer cancel()
 		ctx = bounded
 	}
-	r, err := ts.appender(s.Table).do(ctx, s, events)
+	var r client.AppendResult
+	a, p := ts.appender(s.Table), newAppending(ctx, s, events)
+	if err = a.queue(p); err == nil {
+		r, err = a.await(p)
+	}
 	if err != nil {
 		ts.counters.appendFailures.Add(1)
 		return r, err
@@ -70,7 +78,7 @@ func (ts *Tables) appender(table string) *appender {
 				return !a.busy
 			})
 		}
-		a = &appender{ts: ts, table: table}
+		a = &appender{ts: ts, table: table, gathered: make(chan struct{}, 1)}
 		ts.appenders[table] = a
 	}
 	return a
@@ -120,10 +128,13 @@ type appender struct {
 	ts    *Tables
 	table string
 
-	mu      sync.Mutex
-	waiting []*appending
-	busy    bool  // the goroutine runs
-	trouble error // of the last attempt, while it goes on
+	mu       sync.Mutex
+	waiting  []*appending
+	busy     bool          // the goroutine runs
+	trouble  error         // of the last attempt, while it goes on
+	full     bool          // the last group left appends waiting
+	expected int           // how many appends will wait when the callers of the last group have come back
+	gathered chan struct{} // has a token when so many wait
 
 	compacting atomic.Bool // a compaction that an append has begun is under way
 
@@ -133,6 +144,7 @@ type appender struct {
 	version   string             // "": there is no table yet
 	slots     map[string]senders // by their keys; only those that were needed
 	compacted time.Time          // when compaction began last
+	route     route
 }
 
 // appending is an append under way.
@@ -140,6 +152,7 @@ type appending struct {
 	ctx    context.Context //nolint:containedctx // of the caller, who waits for it
 	spec   client.AppendSpec
 	events [][]byte
+	passed bool          // another peer has forwarded it, so it goes no further
 	done   chan struct{} // closed behind the result
 	result client.AppendResult
 	err    error
@@ -150,20 +163,30 @@ func (p *appending) end(r client.AppendResult, err error) {
 	close(p.done)
 }
 
-// do has the goroutine append events, and waits for that.
-func (a *appender) do(ctx context.Context, s client.AppendSpec, events [][]byte) (client.AppendResult, error) {
-	p := &appending{ctx: ctx, spec: s, events: events, done: make(chan struct{})}
+// newAppending returns an append that is yet to be queued. The events are checked lines.
+func newAppending(ctx context.Context, s client.AppendSpec, events [][]byte) *appending {
+	return &appending{ctx: ctx, spec: s, events: events, done: make(chan struct{})}
+}
+
+// queue hands appends to the goroutine.
+func (a *appender) queue(list ...*appending) error {
 	a.mu.Lock()
+	defer a.mu.Unlock()
 	if len(a.waiting) >= maxAppending {
-		a.mu.Unlock()
-		return client.AppendResult{}, &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("append to %q: %d appends wait at this peer", a.table, maxAppending), Fix: "append several events at once"}
+		return &client.Error{Code: client.CodeOverloaded, Message: fmt.Sprintf("append to %q: %d appends wait at this peer", a.table, maxAppending), Fix: "append several events at once"}
 	}
 	if a.busy = a.busy || a.ts.mesh.Group.Start(a.run); !a.busy {
-		a.mu.Unlock()
-		return client.AppendResult{}, client.ErrClosed
+		return client.ErrClosed
 	}
-	a.waiting = append(a.waiting, p)
-	a.mu.Unlock()
+	if a.waiting = append(a.waiting, list...); len(a.waiting) >= a.expected {
+		mesh.Signal(a.gathered)
+	}
+	return nil
+}
+
+// await waits for the result of an append that was queued, or until its context ends.
+func (a *appender) await(p *appending) (client.AppendResult, error) {
+	ctx := p.ctx
 	select {
 	case <-p.done:
 		return p.result, p.err
@@ -192,28 +215,60 @@ func (a *appender) unknown(err error) error {
 
 // run carries out what waits until there is nothing left.
 func (a *appender) run() {
-	for {
-		a.mu.Lock()
-		size, named, n := 0, 0, 0
-		for _, p := range a.waiting {
-			for _, e := range p.events {
-				size += len(e) + 1
-			}
-			if p.spec.Sender != "" {
-				named++
-			}
-			if n > 0 && (size > maxAppend || named > maxGroupSenders) {
-				break
-			}
-			n++
+	for group := a.nextGroup(); len(group) > 0; group = a.nextGroup() {
+		began := time.Now()
+		if !a.forward(group) {
+			a.commit(group)
 		}
-		group := slices.Clone(a.waiting[:n])
-		a.waiting = slices.Delete(a.waiting, 0, n)
-		if a.busy = n > 0; !a.busy {
-			a.mu.Unlock()
-			return
+		a.gather(time.Since(began))
+	}
+}
+
+// nextGroup takes as many of the appends that wait as fit into a transaction. If there are none, the goroutine must end.
+func (a *appender) nextGroup() []*appending {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	size, named, n := 0, 0, 0
+	for _, p := range a.waiting {
+		for _, e := range p.events {
+			size += len(e) + 1
 		}
-		a.mu.Unlock()
-		a.commit(group)
+		if p.spec.Sender != "" {
+			named++
+		}
+		if n > 0 && (size > maxAppend || named > maxGroupSenders) {
+			break
+		}
+		n++
+	}
+	group := slices.Clone(a.waiting[:n])
+	a.waiting = slices.Delete(a.waiting, 0, n)
+	a.busy, a.full, a.expected = n > 0, len(a.waiting) > 0, math.MaxInt
+	return group
+}
+
+// answer is told that the callers of a group are about to get their results. Most of them append again at once.
+func (a *appender) answer(group []*appending) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.expected = len(a.waiting) + len(group)
+}
+
+// gather waits a moment for the callers that were just answered. Otherwise the first to come back would get a transaction of its
+// own, and the others would wait for all of it. took is how long the last group took. A lone caller never waits.
+func (a *appender) gather(took time.Duration) {
+	a.mu.Lock()
+	select {
+	case <-a.gathered:
+	default:
+	}
+	enough := a.full || a.expected <= 1 || len(a.waiting) >= a.expected
+	a.mu.Unlock()
+	if enough {
+		return
+	}
+	select {
+	case <-a.gathered:
+	case <-time.After(min(took/2, maxGather)):
 	}
 }

@@ -82,6 +82,8 @@ func (a *appender) commit(group []*appending) {
 				err = fmt.Errorf("append to %q: %w", a.table, err)
 			}
 		}
+		a.answer(group)
+		a.route.noteCommit(t.late > 0)
 		for i, one := range group {
 			if err != nil {
 				one.end(client.AppendResult{}, err)

@@ -42,13 +42,13 @@ func (a *appender) compact(weight int64) {
 	a.compacted = time.Now()
 	a.ts.mesh.Loop(func(ctx context.Context) {
 		defer a.compacting.Store(false)
-		a.ts.compact(ctx, a.table)
+		_ = a.ts.compact(ctx, a.table) // it is counted and logged
 	})
 }
 
-// compact deletes what a table is not to keep, and merges and moves the rest. It reports whether it came to its end. Otherwise the
-// next pass goes on.
-func (ts *Tables) compact(ctx context.Context, table string) bool {
+// compact deletes what a table is not to keep, and merges and moves the rest. After an error the next pass
+// goes on.
+func (ts *Tables) compact(ctx context.Context, table string) error {
 	bounded, cancel := context.WithTimeout(ctx, compactTimeout)
 	defer cancel()
 	err := ts.trimTable(bounded, table)
@@ -56,7 +56,7 @@ func (ts *Tables) compact(ctx context.Context, table string) bool {
 		err = ts.mergeTable(bounded, table)
 	}
 	ts.noteCompaction(table, err)
-	return err == nil
+	return err
 }
 
 // changeKept carries out steps that depend on what a table keeps. It reports false if somebody else was faster, or has deleted

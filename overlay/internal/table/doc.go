@@ -6,8 +6,10 @@
 //	names.go               names of tables, and the keys that users may not write
 //	format.go, senders.go  errors about values; what a table remembers of senders
 //	append.go, commit.go   the queue of appends; the transaction that carries a group of them
+//	forward.go, serve.go   appends that go by the leader of the table's log
 //	read.go                reading and following
 //	compact.go             retention, merging and moving batches
+//	sweep.go               doing that for tables to which nobody appends
 //	drop.go, made.go       deleting a table; tables that a query has made
 //	stats.go               counters and the log
 //
@@ -19,7 +21,15 @@
 // # Appends
 //
 // The appends that wait at a peer share one transaction. It compares the version of the head, and puts the batch and the new head.
-// So the appends of all peers are in one order, and no position is given twice.
+// So the appends of all peers are in one order, and no position is given twice. A peer whose transaction came too late forwards
+// its next appends to the leader of the table's log, so that all peers share transactions.
+//
+// # Compaction
+//
+// The peer that commits appends compacts the table beside them. Besides, each table is assigned to the first voter of its shard that
+// is in the ring. That peer reads the revision of its own replica every 5 s. It makes a pass when changes have ceased, once a minute
+// while they go on, and when the oldest batch expires. So an idle table costs no message. Each step of a pass compares the version of
+// NAME/kept, so it does no harm if two peers take a table for theirs.
 //
 // # Earlier clients
 //

@@ -42,9 +42,7 @@ func (ts *Tables) Drop(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("delete table %q: %w", name, err)
 	}
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	delete(ts.failures, name)
+	ts.forgetFailure(name)
 	return nil
 }
 

@@ -168,15 +168,19 @@ func (ts *Tables) examine(ctx context.Context, name string) (client.TableInfo, b
 	if err == nil && info.Made == nil {
 		err = ts.checkEnds(ctx, info)
 	}
-	if info.Name = name; err != nil {
-		e := client.AsError(err)
-		info.Problem, info.Fix, info.Damaged = e.Message, e.Fix, errors.Is(err, client.ErrDamaged)
-	}
-	return info, true
+	info.Name = name
+	return withProblem(info, err), true
 }
 
-// checkEnds looks for stray keys before and behind the batches of a table, where nearly all wrong names sort. It also returns the
-// damage that the last compaction at this peer has met.
+// withProblem adds an error, if there is one, to the state of a table.
+func withProblem(info client.TableInfo, err error) client.TableInfo {
+	if e := client.AsError(err); e != nil {
+		info.Problem, info.Fix, info.Damaged = e.Message, e.Fix, errors.Is(err, client.ErrDamaged)
+	}
+	return info
+}
+
+// checkEnds looks for stray keys before and behind the batches of a table, where nearly all wrong names sort.
 func (ts *Tables) checkEnds(ctx context.Context, info client.TableInfo) error {
 	for _, after := range []string{"", tablefmt.BatchesFrom(info.Name, info.Next)} {
 		keys, err := ts.keys.List(ctx, info.Name+tablefmt.EventsKey, after, 1)
@@ -186,11 +190,6 @@ func (ts *Tables) checkEnds(ctx context.Context, info client.TableInfo) error {
 		if err != nil {
 			return err
 		}
-	}
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	if err := ts.failures[info.Name]; errors.Is(err, client.ErrDamaged) {
-		return err
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -41,7 +42,17 @@ func peer(t *testing.T, keys Keys) *Tables {
 		m.Cancel()
 		m.Group.Close()
 	})
-	return New(m, keys)
+	return New(m, keys, &memory{})
+}
+
+// LastLeader implements Logs: no peer leads, so none forwards its appends.
+func (*memory) LastLeader(context.Context, string) chord.PeerID { return "" }
+
+// Assigned implements Logs.
+func (m *memory) Assigned() map[string]int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.namespaces()
 }
 
 // call makes one call at the memory.

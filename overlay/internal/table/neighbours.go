@@ -3,6 +3,7 @@ package table
 import (
 	"context"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -25,4 +26,12 @@ type Watch interface {
 	// Take waits for an event, and returns it with up to limit-1 more that are there.
 	Take(ctx context.Context, limit int) ([]client.Event, error)
 	Close() error
+}
+
+// Logs tells which peer is to work on an ordered namespace. Package ordered implements it.
+type Logs interface {
+	// LastLeader returns the peer that led the log of a namespace when this peer last used it, or "".
+	LastLeader(ctx context.Context, ns string) chord.PeerID
+	// Assigned returns the namespaces that this peer is to look after, with their revisions. It sends no message.
+	Assigned() map[string]int64
 }

@@ -57,3 +57,10 @@ func (ts *Tables) noteCompaction(table string, err error) {
 		ts.mesh.Log.Info("a table is compacted again", "table", table)
 	}
 }
+
+// forgetFailure is told that a table is gone.
+func (ts *Tables) forgetFailure(table string) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	delete(ts.failures, table)
+}

@@ -29,6 +29,7 @@ const (
 type Tables struct {
 	mesh *mesh.Peer
 	keys Keys
+	logs Logs
 
 	// InUse returns an error if a stream reads or writes a table, which Drop then refuses to delete.
 	InUse func(ctx context.Context, table string) error
@@ -36,15 +37,16 @@ type Tables struct {
 	counters counters
 	waiting  atomic.Int64 // calls of Page that wait for events
 
-	mu        sync.Mutex
-	appenders map[string]*appender // by table
-	failures  map[string]error     // by table, if its last compaction at this peer failed
+	mu         sync.Mutex
+	appenders  map[string]*appender // by table
+	failures   map[string]error     // by table, if its last compaction at this peer failed
+	maintained []client.TableInfo   // see Maintained
 }
 
 // New returns the part. It keeps all that it knows of tables in keys.
-func New(m *mesh.Peer, keys Keys) *Tables {
+func New(m *mesh.Peer, keys Keys, logs Logs) *Tables {
 	return &Tables{
-		mesh: m, keys: keys, InUse: func(context.Context, string) error { return nil },
+		mesh: m, keys: keys, logs: logs, InUse: func(context.Context, string) error { return nil },
 		appenders: make(map[string]*appender), failures: make(map[string]error),
 	}
 }
