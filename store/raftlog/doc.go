@@ -29,7 +29,8 @@
 //  2. A Save that is Written already needs no write. Call Saved when those before it are on disk.
 //  3. A Save without Sync has no entries, and nothing that others were told rests on it: it is a newer commit index or term.
 //     It may go along with a later one.
-//  4. Keep an entry in the log until what it did is on disk, not just applied. Then Compact may drop it.
+//  4. Keep an entry in the log until what it did is on disk, not just applied. Then Compact may drop it. While
+//     another member copies the state, keep the dropped entries in an [Archive], or its copy is too old when it is done.
 //  5. Call Learn with each configuration of the shard, in order, when it and all that was to be saved is on disk.
 //
 // # Who votes

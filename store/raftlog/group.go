@@ -16,10 +16,11 @@ import (
 // Limits of a group. Messages are small, since a leader that does not know how far a replica has come repeats its first message
 // to it until there is an answer.
 const (
-	maxMessage     = 64 << 10 // bytes of entries in a message, unless one entry alone has more
-	entryOverhead  = 32       // bytes that an entry has in a message beside its data, at most
-	maxInflight    = 64       // messages with entries on their way to one replica
-	maxUncommitted = 16 << 20 // bytes of entries that wait to be committed
+	maxMessage       = 64 << 10 // bytes of entries in a message, unless one entry alone has more
+	entryOverhead    = 32       // bytes that an entry has in a message beside its data, at most
+	maxInflight      = 64       // messages with entries on their way to one replica
+	maxInflightBytes = 4 << 20  // of these entries: a connection drops messages when its queue has 16 MiB
+	maxUncommitted   = 16 << 20 // bytes of entries that wait to be committed
 )
 
 var (
@@ -73,7 +74,7 @@ func (g *Group) restart() (err error) {
 	g.node, err = raft.NewRawNode(&raft.Config{
 		ID: g.self.Incarnation, Storage: g.log, Applied: g.applied,
 		ElectionTick: math.MaxInt32, HeartbeatTick: 1, PreVote: true, // so Tick only sends heartbeats
-		MaxSizePerMsg: maxMessage, MaxInflightMsgs: maxInflight, MaxUncommittedEntriesSize: maxUncommitted,
+		MaxSizePerMsg: maxMessage, MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes, MaxUncommittedEntriesSize: maxUncommitted,
 		AsyncStorageWrites: true, DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: silent{},
 	})
 	return err

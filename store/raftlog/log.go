@@ -73,9 +73,10 @@ type Saved struct {
 // log is the raft.Storage of a group. It has in memory all entries that are on disk: Saved adds them, and Compact drops them.
 type log struct {
 	*raft.MemoryStorage
-	head   Head         // as of the newest Save, which may still be on its way to the disk
-	asked  Head         // as of the newest Save that had to be written, or as it was on disk at the begin
-	config store.Config // has the voters, which the library asks for
+	head    Head         // as of the newest Save, which may still be on its way to the disk
+	asked   Head         // as of the newest Save that had to be written, or as it was on disk at the begin
+	config  store.Config // has the voters, which the library asks for
+	archive Archive      // has entries before the first one; may be nil
 }
 
 // newLog returns the log that is on disk, or an error if entries are missing.
@@ -139,10 +140,14 @@ func (l *log) confState() *raftpb.ConfState {
 // Snapshot implements raft.Storage. It says from where on the log goes, and has no data: the receiver
 // fetches a copy of the state.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
-	if l.head.StartIndex == 0 {
+	index, term, ok := l.archived()
+	if !ok {
+		index, term = l.head.StartIndex, l.head.StartTerm
+	}
+	if index == 0 {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	at := &raftpb.SnapshotMetadata{Index: new(l.head.StartIndex), Term: new(l.head.StartTerm), ConfState: l.confState()}
+	at := &raftpb.SnapshotMetadata{Index: new(index), Term: new(term), ConfState: l.confState()}
 	return &raftpb.Snapshot{Metadata: at}, nil
 }
 

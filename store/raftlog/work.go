@@ -73,7 +73,6 @@ func (g *Group) Work() (w Work, err error) {
 	if err := g.try(func() error { rd = g.node.Ready(); return nil }); err != nil {
 		return w, err
 	}
-	w.Fetch, g.fetch = g.fetch, nil
 	leads := g.Leads()
 	var wait []Message
 	for _, m := range rd.Messages {
@@ -103,6 +102,10 @@ func (g *Group) Work() (w Work, err error) {
 	} else {
 		w.Messages = append(w.Messages, wait...)
 	}
+	if g.fetch != nil && g.fetch.Index > g.log.head.Commit { // otherwise a copy was installed after the offer came
+		w.Fetch = g.fetch
+	}
+	g.fetch = nil
 	w.Reads = g.reads.confirm(rd.ReadStates)
 	return w, nil
 }

@@ -71,6 +71,9 @@ func (g *group) follow() error {
 	if !g.handing.IsZero() || now.Sub(g.chosen) < settled || !g.log.Config().Stable() || !g.leases.canMove() {
 		return nil
 	}
+	if len(g.backlog.copiers) > 0 {
+		return nil // the next leader would lack the entries behind their copies
+	}
 	has := g.log.Holds(g.applied())
 	i := slices.IndexFunc(has, func(v store.Voter) bool { return v.Peer == g.wanted })
 	if i < 0 || !g.isWell(has[i]) {

@@ -30,6 +30,7 @@ import (
 //  4. It hands the index to the log (raftlog.Group.Install). If the log has not come that far by itself meanwhile, the head
 //     of the log is written with the new generation in it, and the old one is deleted (install). A crash before that leaves
 //     all as it was.
+//  5. The leader sends the entries behind the copy. It has kept them meanwhile, see backlog.
 const (
 	copyPart  = 512 << 10        // bytes of a copy that one answer has
 	copyMade  = 10 * time.Minute // for how long a replica waits until another one has written its state to a file
@@ -47,8 +48,8 @@ type spool struct {
 	err         error
 }
 
-// spoolState writes the state as it is now to a file, and returns its number.
-func (g *group) spoolState(ctx context.Context) (uint64, *spool, error) {
+// spoolState writes the state as it is now to a file for a peer, and returns its number.
+func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spool, error) {
 	n := g.n
 	select {
 	case n.spooling <- struct{}{}: // dropSpool takes it out
@@ -88,6 +89,7 @@ func (g *group) spoolState(ctx context.Context) (uint64, *spool, error) {
 			return
 		}
 		<-started
+		g.backlog.keepFor(peer, number, s.index)
 		begun <- nil
 	})
 	var err error
@@ -122,6 +124,38 @@ func (n *Logs) dropSpool(number uint64) {
 	}
 }
 
+// spoolSize returns the bytes of a copy, and whether it is still kept. The size is 0 while the copy is being written.
+func (n *Logs) spoolSize(number uint64) (size int64, ok bool) {
+	n.mu.Lock()
+	s := n.spools[number]
+	n.mu.Unlock()
+	if s == nil {
+		return 0, false
+	}
+	select {
+	case <-s.ready:
+		return s.size, true
+	default:
+		return 0, true
+	}
+}
+
+// tempFile returns a file without a name, which the system frees when it is closed.
+func (n *Logs) tempFile() (*os.File, error) {
+	folder := "" // the system's for temporary files, which may lie in memory, as a peer without a folder does
+	if home := n.mesh.Home; home != nil && !home.InMemory() {
+		folder = home.Dir()
+	}
+	f, err := os.CreateTemp(folder, ".copy-*")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
 // fill writes all keys and values of a generation of the state to the file, each with its length in front. It closes started
 // when its walk has begun: from then on the loop may change the state.
 func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
@@ -132,18 +166,11 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 		}
 	}
 	defer begin()
-	folder := "" // the system's for temporary files, which may lie in memory, as a peer without a folder does
-	if g.n.replica.InFolder() {
-		folder = g.n.mesh.Home.Dir()
-	}
-	f, err := os.CreateTemp(folder, ".copy-*")
+	f, err := g.n.tempFile()
 	if err != nil {
 		return err
 	}
 	s.file = f
-	if err := os.Remove(f.Name()); err != nil {
-		return err
-	}
 	out := bufio.NewWriterSize(f, 256<<10)
 	var failed error
 	err = g.shelf.disk.CopyValues(g.id, []byte{stateKey[0], gen}, func(key, value []byte) bool {
@@ -184,7 +211,7 @@ func (n *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) 
 		if g == nil || !n.replica.Shards.Config(id).IsMember(n.mesh.Self) {
 			return nil, errMoved
 		}
-		number, s, err := g.spoolState(ctx)
+		number, s, err := g.spoolState(ctx, req.From)
 		if err != nil {
 			return nil, err
 		}
@@ -344,6 +371,7 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 		return errors.New("a snapshot without a copy")
 	}
 	g.shelf.gen, g.copied = g.copied.gen, nil
+	g.backlog.clear() // the log no longer begins where that ends
 	m, err := mvcc.Open(storage{g.shelf.disk, g.id, g.shelf.gen})
 	if err != nil {
 		return err

@@ -175,7 +175,7 @@ func TestCopyWithoutCaller(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		_, _, err := g.spoolState(ctx)
+		_, _, err := g.spoolState(ctx, "b")
 		gone <- err
 	}()
 	waits := func() bool {

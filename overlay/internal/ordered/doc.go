@@ -29,6 +29,7 @@
 //	lock.go, turn.go           locks; telling a waiter that it is its turn
 //	later.go                   commands that wait for the write of another one
 //	copy.go, prepare.go        bringing a replica the state that the log has left behind; doing so before it is a member
+//	backlog.go                 the entries that such a replica misses while it copies
 //	refill.go                  copying the state of others in place of a damaged one
 //	force.go                   going on without a majority
 //
@@ -83,5 +84,6 @@
 //
 // The voters of a log are those of the shard's configuration. The leader writes an entry that names a joint
 // configuration; package placement settles on the new voters when that is applied. A replica that lacks
-// more than the log has fetches a copy of the state.
+// more than the log has fetches a copy of the state. Until it has caught up, the member that gave the copy keeps the entries
+// that leave its log in a temporary file, up to the size of the copy and 64 MiB more.
 package ordered

@@ -128,6 +128,8 @@ type group struct {
 	// Copying another replica's state, because the log of the leader begins too late for this one.
 	fetching *fetching // the copy that is being made; nil: none is
 	copied   *copied   // the one that is whole, until the log goes on behind it
+
+	backlog backlog // entries that have left the log, for others that copy this replica's state
 }
 
 // answer is what the caller of propose gets: the result of its entry, or the reason why there may be none.
@@ -162,6 +164,7 @@ func (g *group) do(fn func()) {
 func (g *group) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	defer g.backlog.clear()
 	for {
 		select {
 		case <-ctx.Done():
@@ -245,6 +248,8 @@ func (g *group) open(ctx context.Context) error {
 	g.epoch.Store(m.Epoch())
 	g.log, g.head, g.unsaved, g.copied, g.large, g.bytes, g.saved = log, nil, time.Time{}, nil, nil, 0, m.Applied()
 	g.litter = true
+	g.backlog.clear()
+	log.SetArchive(&g.backlog)
 	for _, e := range saved.Entries {
 		g.note(e)
 	}
@@ -384,6 +389,9 @@ func (g *group) step(ctx context.Context) error {
 			return err
 		}
 	}
+	if g.backlog.due() <= 0 {
+		g.watchCopiers()
+	}
 	return g.compact(ctx)
 }
 
@@ -399,6 +407,7 @@ func (g *group) pause() time.Duration {
 	if !g.unsaved.IsZero() {
 		next = saveAfter - time.Since(g.unsaved)
 	}
+	next = min(next, g.backlog.due())
 	if g.litter {
 		next = min(next, collectPause)
 	}

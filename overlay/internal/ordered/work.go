@@ -185,7 +185,7 @@ func (g *group) note(e raftlog.Entry) {
 }
 
 // compact cuts the log once it has twice as many entries, or bytes, as it keeps for members that lag. Only entries whose
-// effects are on disk go. A member that needs them nevertheless copies the state.
+// effects are on disk go. A member that needs them nevertheless copies the state, and the backlog keeps those behind its copy.
 func (g *group) compact(ctx context.Context) error {
 	start, last := g.log.Span()
 	count := last - start
@@ -197,6 +197,7 @@ func (g *group) compact(ctx context.Context) error {
 	if upTo <= start {
 		return nil
 	}
+	g.keepBacklog(upTo)
 	h, err := g.log.Compact(upTo)
 	if err != nil || h == nil {
 		return err
