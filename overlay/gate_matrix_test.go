@@ -41,7 +41,7 @@ var (
 		"store.forget": rpc.RoleMember, "store.hint": rpc.RoleMember, "store.fence": rpc.RoleMember, "store.fences": rpc.RoleMember, "store.scans": rpc.RoleMember, "store.room": rpc.RoleMember, "store.mark": rpc.RoleMember, "store.prepare": rpc.RoleMember, "store.accept": rpc.RoleMember, "store.cas": rpc.RoleMember,
 		"store.watch": rpc.RoleMember, "store.config": rpc.RoleMember, "store.learn": rpc.RoleMember, "store.fingerprint": rpc.RoleMember,
 		"store.export": rpc.RoleMember, "store.sample": rpc.RoleMember,
-		"log.raft": rpc.RoleMember, "log.ask": rpc.RoleMember, "log.follow": rpc.RoleMember, "log.copy": rpc.RoleMember,
+		"log.raft": rpc.RoleMember, "log.ask": rpc.RoleMember, "log.follow": rpc.RoleMember, "log.copy": rpc.RoleMember, "log.forward": rpc.RoleMember,
 
 		// What a member does on behalf of guests.
 		"guest.get": rpc.RoleRead, "guest.open": rpc.RoleRead, "guest.getchunk": rpc.RoleRead, "guest.list": rpc.RoleRead, "guest.register": rpc.RoleRead,

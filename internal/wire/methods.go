@@ -62,7 +62,8 @@ const (
 	MethodFollow rpc.Method = 44 // changes of an ordered namespace from a revision on
 	MethodCopy   rpc.Method = 46 // a part of a copy of all ordered namespaces of a shard
 
-	MethodAppend rpc.Method = 58 // append events to a table, at the leader of its log
+	MethodForward rpc.Method = 54 // pass MethodLog, MethodFollow or MethodPing on to a peer that the caller cannot reach
+	MethodAppend  rpc.Method = 58 // append events to a table, at the leader of its log
 
 	// Guests call members by the methods of the control socket. The messages are split into parcels.
 	MethodParcel rpc.Method = 40 // a part of a request that a guest sends

@@ -50,7 +50,7 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 	to, tried := n.first(id, c, local, &req)
 	at := paceOf{id, op == wire.LogDo}
 	patience := n.patience(ctx, at)
-	pause := retryPause
+	pause, failures := retryPause, 0
 	for why := error(nil); ; {
 		if err := ctx.Err(); err != nil {
 			return nil, nil, n.noLeader(ctx, verb, key, c, why)
@@ -64,7 +64,7 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 				return nil, nil, err
 			}
 			why = fmt.Errorf("%s: %s", n.mesh.DisplayName(to.Peer), mesh.Reason(err))
-			req.Suspect = to.Incarnation
+			req.Suspect, failures = to.Incarnation, failures+1
 			patience = min(2*patience, maxTryTime)
 			n.mu.Lock()
 			n.silent[id] = to
@@ -80,7 +80,12 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 			}
 		case r.Status == wire.LogElsewhere: // it does not lead, and may know who does
 			next, found = memberOf(c, r.Leader)
-			if found = found && next != to; found {
+			// A leader that has lost its majority still seems well to the members that it reaches. So each other member is
+			// asked once before a leader that has failed again and again.
+			tried[to] = true
+			_, others := n.untried(c, tried)
+			doubted := next.Incarnation == req.Suspect && failures > 1 && others
+			if found = found && next != to && !doubted; found {
 				if tried[next] {
 					mesh.Sleep(ctx, retryPause) // it leads, and could not answer
 				}
@@ -88,11 +93,7 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 			}
 		default:
 			if !local {
-				n.mu.Lock()
-				n.leaders[id] = to
-				delete(n.silent, id)
-				n.paces[at] = max(time.Since(began), n.paces[at]*7/8)
-				n.mu.Unlock()
+				n.answered(at, to, time.Since(began))
 			}
 			if r.Status == wire.LogRefused {
 				res, err := mvcc.DecodeResult(r.Body)
@@ -117,6 +118,15 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 		}
 		to = next
 	}
+}
+
+// answered notes which leader has answered a request, and how long that took.
+func (n *Logs) answered(at paceOf, leader store.Voter, took time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.leaders[at.shard] = leader
+	delete(n.silent, at.shard)
+	n.paces[at] = max(took, n.paces[at]*7/8)
 }
 
 // paceOf names the requests to a log that take about as long. Writes wait for disks, and reads do not.
@@ -158,7 +168,7 @@ func (n *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.Log
 	return to, tried
 }
 
-// askOne sends a request to one member.
+// askOne sends a request to one member, through a third peer if the link to it is cut.
 func (n *Logs) askOne(ctx context.Context, patience time.Duration, to store.Voter, id store.ShardID, c store.Config, req *wire.LogRequest) (wire.LogReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -171,7 +181,7 @@ func (n *Logs) askOne(ctx context.Context, patience time.Duration, to store.Vote
 		return r, nil
 	}
 	h := rpc.Header{Method: wire.MethodLog, Shard: uint32(id), Epoch: c.Epoch}
-	return mesh.Call(ctx, n.mesh, to.Peer, h, wire.AppendLogRequest(nil, req), wire.ParseLogReply)
+	return n.call(ctx, to.Peer, h, req)
 }
 
 // nearest returns the members of a configuration, this peer first, then by their round trips.

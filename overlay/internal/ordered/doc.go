@@ -22,6 +22,7 @@
 //	compact.go                 which past revisions stay
 //	shelf.go                   what lies on disk
 //	ask.go                     calls of any peer: finding the leader, trying again
+//	detour.go                  calling a member through a third peer when the link to it is cut
 //	serve.go                   what a member answers
 //	elect.go                   when a member stands for election
 //	read.go, lease.go          linearizable reads; the clocks of leases
@@ -73,6 +74,12 @@
 // The lead also moves to the member by which most requests come. So a program that alone uses a namespace has the leader
 // beside it, and its requests cross the network once. The leader stays if a lease may have lost its owner, since the next one
 // would give it its full time again.
+//
+// # Cut links
+//
+// When a call to a member fails, the caller pings that member directly and through a few other peers. If only a third peer gets an
+// answer, further calls go through that peer until the direct way works again. Raft's messages take no detour. So a member that is
+// cut off from the leader falls behind, and watches at its peer move to another member.
 //
 // # Leases
 //

@@ -1,6 +1,7 @@
 package ordered
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -18,6 +19,8 @@ import (
 const (
 	// followWait is how long a member waits for changes before it answers that there are none.
 	followWait = 10 * time.Second
+	// touchEvery is how often both sides of such a wait look whether a link that they depend on is cut.
+	touchEvery = time.Second
 	// followEvents is how many events one answer has, about: revisions stay whole.
 	followEvents = 1000
 )
@@ -151,7 +154,8 @@ func (n *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c sto
 		r = n.follow(ctx, id, c.Epoch, &req)
 	} else {
 		h := rpc.Header{Method: wire.MethodFollow, Shard: uint32(id), Epoch: c.Epoch}
-		r, err = mesh.Call(ctx, n.mesh, at.Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
+		n.mesh.Group.Start(func() { n.cancelIfCut(ctx, cancel, at) })
+		r, err = n.call(ctx, at.Peer, h, &req)
 	}
 	if err != nil {
 		return nil, err
@@ -167,6 +171,40 @@ func (n *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c sto
 	default:
 	}
 	return nil, errMoved
+}
+
+// cancelIfCut ends a long call to a member if the ring suspects the peer to which the call was sent, and that peer answers no
+// ping. It returns when the call ends.
+func (n *Logs) cancelIfCut(ctx context.Context, cancel context.CancelFunc, at store.Voter) {
+	first := cmp.Or(n.routes.via(at.Peer), at.Peer)
+	for mesh.Sleep(ctx, touchEvery) {
+		view := n.mesh.View()
+		if _, present := view.Peer(first); present && !view.Suspect(first) {
+			continue
+		}
+		n.probe(at.Peer)
+		if _, err := n.mesh.RoundTrip(ctx, first, probeTime/2); err != nil {
+			cancel()
+		}
+	}
+}
+
+// await waits for news, and reports whether some came. It gives up at the time end, or earlier if this member is out of touch with
+// the leader: then no news would come, and the caller does better to ask the leader what it has missed.
+func (g *group) await(ctx context.Context, news <-chan struct{}, end time.Time) bool {
+	for time.Now().Before(end) {
+		select {
+		case <-news:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(min(touchEvery, time.Until(end))):
+		}
+		if l := g.leader.Load(); l == nil || *l != g.n.mesh.Self && (!g.isWell(*l) || g.n.routes.via(l.Peer) != "") {
+			break
+		}
+	}
+	return false
 }
 
 // ServeFollow answers a peer that follows a namespace.
@@ -200,8 +238,7 @@ func (n *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req *
 		return wire.LogReply{Status: wire.LogElsewhere}
 	}
 	from := int64(binary.BigEndian.Uint64(rest))
-	over := time.NewTimer(followWait)
-	defer over.Stop()
+	end := time.Now().Add(followWait)
 	for waits := true; ; {
 		events, next, news, err := g.changes(ns, from)
 		switch {
@@ -210,13 +247,7 @@ func (n *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req *
 		case len(events) > 0 || !waits:
 			return wire.LogReply{Body: mvcc.AppendEvents(appendNumbers(nil, max(next, from)), events)}
 		}
-		select {
-		case <-news:
-		case <-over.C:
-			waits = false
-		case <-ctx.Done():
-			waits = false
-		}
+		waits = g.await(ctx, news, end)
 	}
 }
 

@@ -30,7 +30,8 @@ type Logs struct {
 
 	Keep Keep // of past revisions; it does not change once the peer runs
 
-	tails tails // of the namespaces that are watched here
+	tails  tails  // of the namespaces that are watched here
+	routes routes // to members that do not answer directly
 
 	looked atomic.Int64 // when isShort last asked for the free space, in Unix nanoseconds
 	short  atomic.Bool  // whether there was too little

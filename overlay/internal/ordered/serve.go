@@ -277,6 +277,7 @@ func (n *Logs) Register(add rpc.Add) {
 	add(wire.MethodRaft, rpc.Spec{Name: "log.raft", MaxBytes: MaxCall, Inline: true}, n.ServeRaft)
 	add(wire.MethodLog, rpc.Spec{Name: "log.ask", MaxBytes: MaxCall}, n.ServeLog)
 	add(wire.MethodFollow, rpc.Spec{Name: "log.follow"}, n.ServeFollow)
+	add(wire.MethodForward, rpc.Spec{Name: "log.forward", MaxBytes: MaxCall + 1<<10}, n.ServeForward)
 	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, n.ServeCopy)
 }
 

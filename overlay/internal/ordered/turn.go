@@ -156,8 +156,7 @@ func (g *group) serveTurn(ctx context.Context, body []byte) wire.LogReply {
 	if err != nil || bytes.IndexByte(key, '/') < 0 {
 		return refused(mvcc.ErrBadCommand)
 	}
-	over := time.NewTimer(followWait)
-	defer over.Stop()
+	end := time.Now().Add(followWait)
 	for {
 		before, gone, err := g.before(ns, key, create)
 		if err != nil {
@@ -166,15 +165,14 @@ func (g *group) serveTurn(ctx context.Context, body []byte) wire.LogReply {
 		if before == nil {
 			return wire.LogReply{Body: []byte{1}}
 		}
-		select {
-		case <-gone:
-		case <-over.C:
-			g.turns.forget(before, gone)
-			return wire.LogReply{Body: []byte{0}}
-		case <-ctx.Done():
-			g.turns.forget(before, gone)
+		if g.await(ctx, gone, end) {
+			continue
+		}
+		g.turns.forget(before, gone)
+		if ctx.Err() != nil {
 			return wire.LogReply{Status: wire.LogElsewhere}
 		}
+		return wire.LogReply{Body: []byte{0}}
 	}
 }
 

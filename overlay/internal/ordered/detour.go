@@ -1,0 +1,175 @@
+package ordered
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+const (
+	// probeTime is how long a peer has to answer a ping, directly or through a third peer.
+	probeTime = 2 * time.Second
+	// probeEvery is the least time between two searches for the way to one peer, and how often a detour in use is checked.
+	probeEvery = 500 * time.Millisecond
+	// probeGrace is how much later than a ping through a third peer the direct one may be answered.
+	probeGrace = 100 * time.Millisecond
+	// maxProbed is how many third peers one search tries.
+	maxProbed = 3
+	// maxRoutes bounds the peers whose routes are remembered.
+	maxRoutes = 1024
+)
+
+// routes tell how this peer reaches members that did not answer it. The link between two peers may be cut while a third peer
+// reaches both. Then the third one passes the calls on.
+//
+// Only the calls of clients take detours. The messages of Raft do not: a leader has to reach a majority itself.
+type routes struct {
+	mu sync.Mutex
+	to map[chord.PeerID]route
+}
+
+// route is the way to one peer.
+type route struct {
+	via     chord.PeerID // the third peer; "": there is none, or the direct way works
+	probing bool         // findRoute is under way
+	probed  time.Time    // when it last ended
+}
+
+// via returns the peer through which another one is called, or "" if it is called directly.
+func (r *routes) via(to chord.PeerID) chord.PeerID {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.to[to].via
+}
+
+// call sends a request of MethodLog or MethodFollow to another peer, through a third one if it has to. After a failure it looks
+// for another route in the background, for the caller's next attempt.
+func (n *Logs) call(ctx context.Context, to chord.PeerID, h rpc.Header, req *wire.LogRequest) (wire.LogReply, error) {
+	via := n.routes.via(to)
+	b, err := n.callVia(ctx, via, to, h, wire.AppendLogRequest(nil, req))
+	if via != "" || err != nil && !errors.Is(err, context.Canceled) {
+		n.probe(to)
+	}
+	if err != nil {
+		return wire.LogReply{}, err
+	}
+	return wire.ParseLogReply(b)
+}
+
+// callVia calls a peer through another one, or directly if via is "".
+func (n *Logs) callVia(ctx context.Context, via, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
+	if via == "" {
+		return n.mesh.Host.Call(ctx, to, h, payload)
+	}
+	payload = append(appendNumbers(appendName(nil, string(to)), int64(h.Method)), payload...)
+	h.Method = wire.MethodForward
+	return n.mesh.Host.Call(ctx, via, h, payload)
+}
+
+// ServeForward passes a call on to the peer that the request names, and returns that peer's answer. The request has the peer's
+// ID with its length in front, the method in 8 bytes, and the payload. A call is passed on only once.
+func (n *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	to, rest, err := cutName(req.Detach())
+	var method int64
+	if err == nil {
+		rest, err = cutNumbers(rest, &method)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("pass on a call: %w", err)
+	}
+	if !slices.Contains([]int64{int64(wire.MethodPing), int64(wire.MethodLog), int64(wire.MethodFollow)}, method) {
+		return nil, fmt.Errorf("pass on a call: method %d is not about an ordered namespace", method)
+	}
+	req.Park()
+	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
+	defer cancel()
+	return n.mesh.Host.Call(ctx, chord.PeerID(to), rpc.Header{Method: rpc.Method(method), Shard: req.Shard, Epoch: req.Epoch}, rest)
+}
+
+// probe begins to look for the route to a peer, unless that is under way or has just been done.
+func (n *Logs) probe(to chord.PeerID) {
+	r := &n.routes
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old := r.to[to]
+	if old.probing || time.Since(old.probed) < probeEvery {
+		return
+	}
+	if r.to == nil || len(r.to) >= maxRoutes {
+		r.to = make(map[chord.PeerID]route)
+	}
+	r.to[to] = route{via: old.via, probing: true}
+	n.mesh.Group.Start(func() {
+		via := n.findRoute(to, old.via)
+		r.mu.Lock()
+		r.to[to] = route{via: via, probed: time.Now()}
+		r.mu.Unlock()
+		if via != "" && old.via == "" {
+			n.mesh.Log.Warn("a peer does not answer directly: ordered calls to it go through a third peer",
+				"peer", n.mesh.DisplayName(to), "via", n.mesh.DisplayName(via))
+		}
+	})
+}
+
+// findRoute pings a peer directly and through a few others, the present detour among them. It returns the third peer through
+// which the first answer came, or "" if the peer answers directly or not at all.
+func (n *Logs) findRoute(to, present chord.PeerID) (via chord.PeerID) {
+	ctx, cancel := context.WithTimeout(n.mesh.Ctx, probeTime)
+	defer cancel()
+	ways := append(n.thirdPeers(to, present), "")
+	type answer struct {
+		via chord.PeerID
+		err error
+	}
+	answers := make(chan answer, len(ways))
+	for _, way := range ways {
+		n.mesh.Group.Start(func() {
+			_, err := n.callVia(ctx, way, to, rpc.Header{Method: wire.MethodPing}, nil)
+			answers <- answer{way, err}
+		})
+	}
+	var grace <-chan time.Time
+	for range ways {
+		select {
+		case a := <-answers:
+			if a.err == nil && a.via == "" {
+				return ""
+			}
+			if a.err == nil && via == "" {
+				via, grace = a.via, time.After(probeGrace)
+			}
+		case <-grace:
+			return via
+		case <-ctx.Done():
+			return via
+		}
+	}
+	return via
+}
+
+// thirdPeers returns up to maxProbed peers that may reach another one. They are drawn at random, so that a later search tries
+// others. The present detour and peers that are connected come first.
+func (n *Logs) thirdPeers(to, present chord.PeerID) []chord.PeerID {
+	list := slices.DeleteFunc(n.mesh.Others(), func(id chord.PeerID) bool { return id == to })
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	rank := func(id chord.PeerID) int {
+		switch {
+		case id == present:
+			return 0
+		case n.mesh.Host.Connected(id):
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(list, func(a, b chord.PeerID) int { return rank(a) - rank(b) })
+	return list[:min(len(list), maxProbed)]
+}
