@@ -34,8 +34,9 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	if err := n.mayServe("etcd", c); err != nil {
 		return nil, err
 	}
+	l, keys := n.report.Meter.Clients("etcd", l, n.ordered)
 	server, err := etcd.Serve(l, etcd.Config{
-		Service: n.ordered, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
+		Service: keys, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
 		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log,
 	})
 	if err != nil {
@@ -50,8 +51,9 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	if err := n.mayServe("zookeeper", c); err != nil {
 		return nil, err
 	}
+	l, keys := n.report.Meter.Clients("zookeeper", l, n.ordered)
 	server, err := zookeeper.Serve(l, zookeeper.Config{
-		Service: n.ordered, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log,
+		Service: keys, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log,
 	})
 	if err != nil {
 		return nil, err

@@ -163,3 +163,51 @@ func TestMeterOff(t *testing.T) {
 		t.Error("has a registerer")
 	}
 }
+
+// The metrics tell of ordered namespaces, their leaders, the clients of etcd and the process. More namespaces add no series.
+func TestMetricsKnowOrderedNamespaces(t *testing.T) {
+	t.Parallel()
+	n := joinTest(t, nil, Config{Metrics: true})
+	series := 0
+	for _, name := range []string{"app", "more"} {
+		if _, err := n.ChangeNamespace(t.Context(), Namespace{Name: name, Class: "ordered"}, "class"); err != nil {
+			t.Fatal(err)
+		}
+		mustPut(t, n, name+"/k", "v")
+		_, values := scrape(t, n)
+		now := families(values, "chorus_ordered_") + families(values, "chorus_state_")
+		if series != 0 && now != series {
+			t.Errorf("%d series became %d", series, now)
+		}
+		series = now
+	}
+	web := &http.Client{Transport: new(http.Transport)}
+	defer web.CloseIdleConnections()
+	put, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+serveEtcd(t, n, "app")+"/v3/kv/put", strings.NewReader(`{"key":"YQ==","value":"MQ=="}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer, err := web.Do(put)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(io.Discard, answer.Body); errors.Join(err, answer.Body.Close()) != nil {
+		t.Fatal(err)
+	}
+	_, values := scrape(t, n)
+	for name, want := range map[string]string{
+		`chorus_state_items{kind="ordered"}`:                                             "2",
+		`chorus_ordered_replicas{state="whole"}`:                                         values["chorus_ordered_leads"],
+		`chorus_ordered_replicas{state="leaderless"}`:                                    "0",
+		`chorus_client_connections{protocol="etcd"}`:                                     "1",
+		"chorus_store_unavailable_shards":                                                "0",
+		`chorus_client_operation_seconds_count{op="change",protocol="etcd",result="ok"}`: "1",
+	} {
+		if values[name] != want {
+			t.Errorf("%s is %q, want %s", name, values[name], want)
+		}
+	}
+	if values["chorus_ordered_leads"] == "0" || values["process_open_fds"] == "" {
+		t.Errorf("it leads %q logs, and has %q open files", values["chorus_ordered_leads"], values["process_open_fds"])
+	}
+}

@@ -140,7 +140,7 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	n.mesh.Loop(n.followView)
-	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.twin, n.rollback, n.tables, n.stream} {
+	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.twin, n.rollback, n.report, n.tables, n.stream} {
 		part.Start()
 	}
 	n.placement.WaitSeated(ctx)

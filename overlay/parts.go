@@ -54,7 +54,7 @@ func newParts(cfg Config) *Node {
 	n.access = access.New(n.mesh, n.replica, cfg.access())
 	n.twin = twin.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
-	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.placement, n.job, n.access, n.twin)
+	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.job, n.access, n.twin)
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.snapshot = snapshot.New(n.mesh, n.replica, n.repair, n.kv, n.blob)
@@ -71,7 +71,7 @@ func newParts(cfg Config) *Node {
 	n.replica.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 	n.ordered.Marked, n.placement.IsMarked = n.placement.Touch, n.ordered.IsMarked
 	n.placement.LongestLog, n.placement.PrepareLog = n.ordered.Longest, n.ordered.Prepare
-	n.snapshot.Logs, n.report.Ordered = n.ordered, n.ordered.Held
+	n.snapshot.Logs = n.ordered
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse

@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -26,7 +28,8 @@ type console struct {
 	timeout     time.Duration // the flag --timeout, for a call to the running peer
 	noTimeLimit bool          // --timeout has its default, so commands that wait for a job have no time limit
 	settings    *settings
-	homeFlag    string // home if the flag --home was given, otherwise ""
+	root        *cobra.Command // the tree of all commands
+	homeFlag    string         // home if the flag --home was given, otherwise ""
 
 	args    []string // the command line without the name of the program
 	command string   // the command that failed, with its parents, such as "peer job show"

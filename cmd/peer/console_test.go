@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 
@@ -58,55 +57,6 @@ func TestReport(t *testing.T) {
 		}
 		if diff := cmp.Diff(c.want, stderr.String()); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
-		}
-	}
-}
-
-// A fix that is to be typed is for the home that was named.
-func TestFixNamesTheHome(t *testing.T) {
-	for fix, want := range map[string]string{
-		"peer ls": "peer ls --home /h",
-		"peer ring (to see who is missing), then start the peers that are down":                                       "peer ring --home /h (to see who is missing), then start the peers that are down",
-		"peer submit x/v1 --wait=false, to let the job wait":                                                          "peer submit x/v1 --wait=false --home /h, to let the job wait",
-		"peer init (a new ring) or peer run --join TOKEN (an existing one; peer invite prints it)":                    "peer init --home /h (a new ring) or peer run --join TOKEN --home /h (an existing one; peer invite prints it)",
-		"look (peer get, peer job ls), and repeat it":                                                                 "look (peer get --home /h, peer job ls --home /h), and repeat it",
-		"start the peers that are down (peer ring shows who is there); if none will come back: peer forget --force x": "start the peers that are down (peer ring --home /h shows who is there); if none will come back: peer forget --force x --home /h",
-		"peer ring, then peer leave again":                                                                            "peer ring --home /h, then peer leave --home /h again",
-		"peer get a:b --register":                                                                                     "peer get a:b --register --home /h",
-		"peer invite (at an inviter), then peer run --join TOKEN in a new home":                                       "",
-		"run `peer status` on one of those hosts":                                                                     "",
-		"peer status where a guest was let in":                                                                        "",
-		"restore it from another peer":                                                                                "",
-		"peer invite (at an inviter of the ring), for a new token":                                                    "",
-		"start the peer: peer run (on its machine, with the home that it had)":                                        "",
-		"peer leave (on its host), or stop it first":                                                                  "",
-		"peer put --help":                                  "",
-		"peer run --home /other":                           "",
-		"peer netsim model --schedules 1 --seed 1 --trace": "",
-		"chmod 600 /h/ring.key":                            "",
-		"":                                                 "",
-	} {
-		if want == "" {
-			want = fix
-		}
-		c := &console{homeFlag: "/h"}
-		if got := c.addHome(fix); got != want {
-			t.Errorf("%q becomes %q", fix, got)
-		}
-		c.homeFlag = ""
-		if got := c.addHome(fix); got != fix {
-			t.Errorf("without a flag %q becomes %q", fix, got)
-		}
-	}
-}
-
-// The commands that look at a home are those whose texts name it.
-func TestCommandsAtHome(t *testing.T) {
-	homeless := []string{"bench", "completion", "demo", "exit-status", "help", "manual", "netsim", "sql", "version"}
-	c, _ := recorder(false)
-	for _, cmd := range newRoot(c).Commands() {
-		if homeCommands().MatchString("peer "+cmd.Name()) == slices.Contains(homeless, cmd.Name()) {
-			t.Errorf("peer %s is to be either in atHome or here", cmd.Name())
 		}
 	}
 }

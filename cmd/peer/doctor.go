@@ -18,9 +18,11 @@ func doctorCommand(c *console) *cobra.Command {
 		Short: "Check the ring, and say how to repair what is wrong",
 		Long: `Check the whole ring, and print what is wrong with the remedy. Each member
 checks itself: its connections, addresses, clock and disk, the copies of its
-keys, its pass and its limits. The members' speed in the last 2 to 15 minutes,
-as many as give enough samples, is compared, to find slow disks, slow peers and
-slow connections, and keys that get most of the calls.
+keys, the leaders and replicas of ordered namespaces, tables, streams, its pass
+and its limits. The members' speed in the last 2 to 15 minutes, as many as give
+enough samples, is compared, to find slow disks, slow peers and slow
+connections, and keys that get most of the calls. A remedy that has to be
+carried out at another peer begins with the name of that peer.
 
 The exit status is 5 if a check failed at any peer. Warnings do not count.`,
 		Args: cobra.NoArgs,
@@ -31,7 +33,7 @@ The exit status is 5 if a check failed at any peer. Warnings do not count.`,
 					return err
 				}
 				for i := range d.Checks {
-					d.Checks[i].Fix = c.addHome(d.Checks[i].Fix)
+					d.Checks[i].Fix = c.remedy(d.Checks[i])
 				}
 				if err := c.print(d, func(out io.Writer) { printDiagnosis(out, d) }); err != nil {
 					return err
@@ -53,17 +55,31 @@ func printDiagnosis(out io.Writer, d client.Diagnosis) {
 	for _, check := range d.Checks {
 		at := ""
 		if len(check.Peers) > 0 {
-			at = strings.Join(check.Peers[:min(len(check.Peers), shownPeers)], ", ")
-			if more := len(check.Peers) - shownPeers; more > 0 {
-				at += fmt.Sprintf(" and %d more (-o json has all)", more)
-			}
-			at += ": "
+			at = somePeers(check.Peers) + ": "
 		}
-		fmt.Fprintf(out, "%-5s %-7s %s%s\n", check.State, check.Name, at, check.Detail)
+		check.Fix = placeOf(check) + check.Fix
+		fmt.Fprintf(out, "%-5s %-7s %s%s\n", check.State, check.Name, visible(at), visible(check.Detail))
 		for _, more := range []struct{ title, text string }{{"fix", check.Fix}, {"brings", check.Gain}, {"costs", check.Cost}, {"undo", check.Undo}} {
 			if more.text != "" {
-				fmt.Fprintf(out, "%13s %s: %s\n", "", more.title, more.text)
+				fmt.Fprintf(out, "%13s %s: %s\n", "", more.title, visible(more.text))
 			}
 		}
 	}
+}
+
+// placeOf returns what stands before the fix of a check that has to be carried out at other peers, such as "at anna: ".
+func placeOf(check client.Check) string {
+	if r := check.Remedy; r != nil && (len(r.At) > 1 || len(r.At) == 1 && !r.Here) {
+		return "at " + somePeers(r.At) + ": "
+	}
+	return ""
+}
+
+// somePeers lists the first names of peers, and counts the others.
+func somePeers(names []string) string {
+	text := strings.Join(names[:min(len(names), shownPeers)], ", ")
+	if more := len(names) - shownPeers; more > 0 {
+		text += fmt.Sprintf(" and %d more (-o json has all)", more)
+	}
+	return text
 }

@@ -1,18 +1,22 @@
 package main
 
 import (
-	"regexp"
+	"slices"
 	"strings"
-	"sync"
+
+	"github.com/spf13/cobra"
 
 	"github.com/chorus-net/chorus/overlay/client"
 )
+
+// homeless lists the commands that need no home.
+var homeless = []string{"bench", "completion", "demo", "exit-status", "help", "manual", "netsim", "version"}
 
 // fix returns the advice for an error: its own, or one for all errors with its code. It may be "".
 func (c *console) fix(e *client.Error) string {
 	switch {
 	case e.Fix != "":
-		return c.addHome(e.Fix)
+		return c.advice(e.Fix)
 	case e.Code == client.CodeNoFile:
 		return "name a file that exists and that you may use: ls -l shows both"
 	case e.Code.Exit() == client.CodeUsage.Exit() && c.command != "":
@@ -22,42 +26,53 @@ func (c *console) fix(e *client.Error) string {
 	}
 }
 
-// homeCommands matches commands that need a home, in the text of an advice.
-var homeCommands = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\bpeer (append|backup|config|count|del|doctor|elect|forget|get|grant|init|invite|job|leave|lock|ls|mapreduce|ns|page|peers|ping|put|` +
-		`restore|revoke|ring|rotate|run|sql result|status|stream|submit|table|times|top|trace|txn|wait|watch)\b`)
-})
-
-var (
-	// commandEnd matches the place where a command ends and normal text goes on.
-	commandEnd = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile("[)`]|[,;:]( |$)| \\(| (again|at|in|makes|of|on|or|prints|shows|tells|then|there|where)( |$)")
-	})
-	// otherPeerText matches the text after a command that has to be run at another peer.
-	otherPeerText = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile("^`? (\\(?(at|on)|in|prints|there|where) ")
-	})
-)
-
-// addHome adds --home to the commands in an advice, if that flag was given. Without it they would reach the
-// peer in the default home. Commands for other peers stay as they are.
-func (c *console) addHome(text string) string {
-	if c.homeFlag == "" || strings.Contains(text, "--home") || strings.Contains(text, "--help") {
-		return text
+// addHome adds --home to a command for this peer, if that flag was given. Without it the command would reach the peer in the
+// default home.
+func (c *console) addHome(command string) string {
+	if c.homeFlag == "" || !c.needsHome(command) {
+		return command
 	}
-	var b strings.Builder
-	for {
-		at := homeCommands().FindStringIndex(text)
-		if at == nil {
-			return b.String() + text
+	return command + " --home " + shellWord(c.homeFlag)
+}
+
+// advice returns a fix with the home that was given. A fix that is one command and nothing else is for this peer, and gets the flag.
+// Any other text stays as it is, since its commands may be for other peers: a note behind it names the flag.
+func (c *console) advice(fix string) string {
+	switch {
+	case c.homeFlag == "" || !c.needsHome(fix):
+		return fix
+	case strings.HasPrefix(fix, "peer ") && !strings.ContainsAny(fix, "(),;"):
+		return c.addHome(fix)
+	default:
+		return fix + " [at this peer, add --home " + shellWord(c.homeFlag) + "]"
+	}
+}
+
+// needsHome reports whether a text has a command that needs a home, and names none.
+func (c *console) needsHome(text string) bool {
+	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ()`,;:.", r) })
+	if slices.Contains(words, "--home") || slices.Contains(words, "--help") {
+		return false
+	}
+	for i := 1; i < len(words); i++ {
+		named := func(cmd *cobra.Command) bool { return cmd.Name() == words[i] }
+		if words[i-1] == "peer" && slices.ContainsFunc(c.root.Commands(), named) && !slices.Contains(homeless, words[i]) {
+			return true
 		}
-		end := len(text)
-		if next := commandEnd().FindStringIndex(text[at[1]:]); next != nil {
-			end = at[1] + next[0]
-		}
-		b.WriteString(text[:end])
-		if text = text[end:]; !otherPeerText().MatchString(text) {
-			b.WriteString(" --home " + c.homeFlag)
-		}
+	}
+	return false
+}
+
+// remedy returns the fix of a check. Its command gets the home that was given only if this peer alone is the place to run it.
+func (c *console) remedy(check client.Check) string {
+	switch r := check.Remedy; {
+	case r == nil && len(check.Peers) == 0:
+		return c.advice(check.Fix)
+	case r == nil || !r.Here || len(r.At) > 1:
+		return check.Fix
+	case r.Command == "":
+		return c.advice(check.Fix)
+	default:
+		return strings.Replace(check.Fix, r.Command, c.addHome(r.Command), 1)
 	}
 }

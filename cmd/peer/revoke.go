@@ -41,7 +41,7 @@ it.`,
 				}
 				return c.print(r, func(out io.Writer) {
 					fmt.Fprintf(out, "%s is excluded: %d of %s know, the others will within a minute\n", r.ID, r.Told, count(r.Of, "peer"))
-					fmt.Fprintln(out, c.addHome("all earlier tokens are invalid, except those made with --for: peer invite makes new ones"))
+					fmt.Fprintln(out, "all earlier tokens are invalid, except those made with --for: "+c.addHome("peer invite")+" makes new ones")
 					if r.Stranded > 0 {
 						c.note("warning: the majority of the voters is gone for %s: these keys are unavailable until you run %s with the peers that will not come back", count(r.Stranded, "shard"), c.addHome("peer forget --force"))
 					}

@@ -30,6 +30,7 @@ func newRoot(c *console) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	c.root = root
 	flags := root.PersistentFlags()
 	flags.String("home", defaultHome(), "`folder` with the peer's identity, keys and socket; each peer needs its own")
 	flags.VarP(newChoice("table", "json"), "output", "o", "format of the results: table or json")

@@ -24,10 +24,11 @@ func statusCommand(c *console) *cobra.Command {
 		Use:   "status",
 		Short: "Show the state of the running peer",
 		Long: `Show the state of the running peer, and whether the ring is healthy. The exit
-status is 5 if some keys can be neither read nor written because the majority of
-their replicas is away. The error names the peers to start. A peer that was
-started less than 15 s ago prints the same and ends with status 0: if a whole
-ring is starting, the others are about to join.`,
+status is 5 if calls fail: the majority of some keys' replicas is away or has no
+room, an ordered namespace has no leader that serves, a table is damaged, or a
+stream is stuck. The error says what to do. A peer that was started less than
+15 s ago prints the same and ends with status 0: if a whole ring is starting,
+the others are about to join.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
@@ -37,8 +38,8 @@ ring is starting, the others are about to join.`,
 				}
 				var why []string
 				if !isGuest(status) {
-					if health, err := cl.Health(ctx); err == nil { // an error means that the running peer has an older release
-						status.Unavailable, why = health.Unavailable, health.Why
+					if health, err := healthFor(ctx, cl, status); err == nil { // an error means that the running peer has an older release
+						status.Unavailable, status.Problems, why = health.Unavailable, health.Problems, health.Why
 					}
 				}
 				if err := c.print(status, func(out io.Writer) { c.printStatus(out, status, why) }); err != nil {
@@ -47,11 +48,27 @@ ring is starting, the others are about to join.`,
 				if status.UptimeS < ringStartTime.Seconds() {
 					return nil
 				}
+				if i := slices.IndexFunc(status.Problems, failsCalls); i >= 0 && status.Unavailable == nil {
+					return &client.Error{Code: client.CodeUnhealthy, Message: status.Problems[i].Detail, Fix: "peer doctor"}
+				}
 				return refuseUnavailable(status.Unavailable)
 			})
 		},
 	}
 }
+
+// healthFor returns the health of the ring. The first look may cause an election in an ordered namespace that was idle, so it
+// looks again before it has the command fail for such a namespace.
+func healthFor(ctx context.Context, cl *client.Client, s client.Status) (client.Health, error) {
+	h, err := cl.Health(ctx)
+	ordered := func(c client.Check) bool { return c.Name == "ordered" && failsCalls(c) }
+	if err == nil && s.UptimeS >= ringStartTime.Seconds() && slices.ContainsFunc(h.Problems, ordered) {
+		return cl.Health(ctx)
+	}
+	return h, err
+}
+
+func failsCalls(c client.Check) bool { return c.State == client.CheckFail }
 
 // refuseUnavailable returns the error for keys that cannot be used now, or nil if there are none.
 func refuseUnavailable(u *client.Unavailable) error {
@@ -81,19 +98,22 @@ func (c *console) printStatus(out io.Writer, s client.Status, why []string) {
 	}
 	up := time.Duration(s.UptimeS * float64(time.Second)).Round(time.Second)
 	t := s.Tasks
+	for i := range why {
+		why[i] = visible(why[i])
+	}
 	fields(out,
 		"peer", nameOf(s)+"  "+s.ID,
 		"ring", fmt.Sprintf("%s, %s, %d of %d agree", s.Ring, count(s.Peers, "peer"), s.Agree, s.Of),
 		"trouble", strings.Join(why, "\n"+strings.Repeat(" ", len("functions  "))),
 		"keys", fmt.Sprintf("%d here, %d under-replicated", s.Keys, s.UnderReplicated),
 		"keeps", keepsLine(s),
-		"deletes", c.addHome(deletesLine(s)),
+		"deletes", c.deletesLine(s),
 		"hints", hintsLine(s),
 		"forced", forcedLine(s),
 		"tasks", fmt.Sprintf("%d queued, %d running, %d done, %d stolen in, %d stolen out",
 			t.Queued, t.Running, t.Done, t.StolenIn, t.StolenOut),
 		"functions", strings.Join(s.Functions, ", "),
-		"guests", c.addHome(guestsLine(s)),
+		"guests", c.guestsLine(s),
 		"up", up,
 		"version", s.Version,
 		"listens", strings.Join(s.Addrs, "\n"+strings.Repeat(" ", len("functions  "))),
@@ -102,7 +122,7 @@ func (c *console) printStatus(out io.Writer, s client.Status, why []string) {
 
 // printGuest prints the status of a guest.
 func (c *console) printGuest(out io.Writer, s client.Status) {
-	via := c.addHome("nobody: no member answers (peer doctor tells why)")
+	via := "nobody: no member answers (" + c.addHome("peer doctor") + " tells why)"
 	if len(s.Via) > 0 {
 		via = strings.Join(s.Via, "\n"+strings.Repeat(" ", len("calls go to  ")))
 	}
@@ -117,12 +137,12 @@ func (c *console) printGuest(out io.Writer, s client.Status) {
 }
 
 // guestsLine lists the guests that the peer let in last.
-func guestsLine(s client.Status) string {
+func (c *console) guestsLine(s client.Status) string {
 	const shown = 10
 	var lines []string
 	for _, g := range slices.Backward(s.Guests) {
 		if len(lines) == shown {
-			lines = append(lines, fmt.Sprintf("and %d more (peer status -o json)", len(s.Guests)-shown))
+			lines = append(lines, fmt.Sprintf("and %d more (%s)", len(s.Guests)-shown, c.addHome("peer status -o json")))
 			break
 		}
 		lines = append(lines, fmt.Sprintf("%s  %s  %s, since %s", peerNames{g.ID: g.Name}.name(g.ID), g.ID, g.Role, g.Since.Local().Format(time.DateTime)))
@@ -171,14 +191,14 @@ func forcedLine(s client.Status) string {
 
 // deletesLine returns how many deleted keys are still on disk, and which peers that is because of. A
 // tombstone stays until all replicas have confirmed it.
-func deletesLine(s client.Status) string {
+func (c *console) deletesLine(s client.Status) string {
 	line := fmt.Sprintf("%d wait to be reclaimed", s.Deleted)
 	for _, b := range s.Blockers {
 		if b.Why != "" {
 			line += fmt.Sprintf("\n           %d for %s, which refuses: %s", b.Keys, b.Peer, b.Why)
 			continue
 		}
-		line += fmt.Sprintf("\n           %d for %s, which is out of reach (if it is gone for good: peer forget %s)", b.Keys, b.Peer, b.Peer)
+		line += fmt.Sprintf("\n           %d for %s, which is out of reach (if it is gone for good: %s)", b.Keys, b.Peer, c.addHome("peer forget "+b.Peer))
 	}
 	return line
 }

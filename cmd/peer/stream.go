@@ -188,7 +188,7 @@ func streamListCommand(c *console) *cobra.Command {
 						case s.Note.Problem != "":
 							fmt.Fprintf(out, "%s is stuck: %s\n", visible(s.Into), visible(s.Note.Problem))
 							if s.Note.Fix != "" {
-								fmt.Fprintf(out, "fix: %s\n", visible(c.addHome(s.Note.Fix)))
+								fmt.Fprintf(out, "fix: %s\n", visible(c.advice(s.Note.Fix)))
 							}
 						case s.Note.Peer == "":
 							fmt.Fprintf(out, "%s does not run yet; it takes a peer that has the program peer-sql\n", visible(s.Into))

@@ -28,9 +28,10 @@ func waitCommand(c *console) *cobra.Command {
 		Short: "Wait until the ring is healthy and this peer may be stopped",
 		Long: `Wait until the ring is healthy and this peer may be stopped. A ring is healthy
 when all peers answer and agree on the ring, and every key has all its copies,
-up to date and in their place. The peer may be stopped when every key keeps a
-majority of its replicas without it. To restart hosts one by one, run this on
-each of them in turn:
+up to date and in their place. Each ordered namespace must have a leader that
+serves, each peer room for new keys, and no table or stream may be damaged or
+stuck. The peer may be stopped when every key keeps a majority of up-to-date
+replicas without it. To restart hosts one by one, run this on each in turn:
 
   peer wait && systemctl restart chorus
 

@@ -9,6 +9,55 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           fix: "peer status, on its host"
+      - alert: ChorusKeysWithoutMajority
+        expr: chorus_store_unavailable_shards > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} shards of {{ $labels.instance }} can be neither read nor written"
+          fix: "peer doctor names the peers to start"
+      - alert: ChorusNoLeader
+        expr: chorus_ordered_replicas{state="leaderless"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no leader serves {{ $value }} logs of ordered namespaces at {{ $labels.instance }}"
+          fix: "peer doctor names the namespaces"
+      - alert: ChorusReplicaBehind
+        expr: sum without (state) (chorus_ordered_replicas{state=~"behind|copying|paused"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} replicas of ordered namespaces at {{ $labels.instance }} are not up to date"
+          fix: "peer doctor says why; stop no other peer meanwhile"
+      - alert: ChorusLeadersChangeOften
+        expr: increase(chorus_ordered_leader_changes_total[15m]) > 20 * sum without (state) (chorus_ordered_replicas)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the logs of {{ $labels.instance }} change their leaders more than once a minute"
+          fix: "peer doctor, to find a slow disk or a bad network"
+      - alert: ChorusTableOrStreamFails
+        expr: chorus_state_failing > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} {{ $labels.kind }} of {{ $labels.instance }} are damaged or stuck"
+          fix: "peer doctor names them"
+      - alert: ChorusRefusesKeys
+        expr: chorus_store_refuses_keys > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new keys: its disk or its quota is full, or its disk fails"
+          fix: "peer doctor says which"
+      - alert: ChorusClientCallsFail
+        expr: sum without (op, result) (rate(chorus_client_operation_seconds_count{result="error"}[5m])) > 0.05 * sum without (op, result) (rate(chorus_client_operation_seconds_count[5m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "more than one in twenty calls of {{ $labels.protocol }} clients at {{ $labels.instance }} get no answer"
+          fix: "peer doctor"
       - alert: ChorusKeysLackCopies
         expr: chorus_store_under_replicated_keys > 0
         for: 15m
@@ -64,3 +113,10 @@ groups:
         annotations:
           summary: "work of {{ $labels.instance }} waits {{ $value | humanizeDuration }} for a processor"
           fix: "peer run --workers, or fewer other programs on its host"
+      - alert: ChorusFilesRunOut
+        expr: process_open_fds{job="chorus"} > 0.8 * process_max_fds{job="chorus"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has opened four fifths of the files that it may"
+          fix: "raise ulimit -n, or LimitNOFILE of the service"

@@ -39,7 +39,20 @@ func (h *Host) Knock(ctx context.Context, id chord.PeerID, addrs []string) Knock
 			all = append(all, a)
 		}
 	}
-	return knock(ctx, elsewhere(tcpEnds(all)))
+	return knock(ctx, slices.DeleteFunc(elsewhere(tcpEnds(all)), h.portOfAnother(peer.ID(id))))
+}
+
+// portOfAnother returns a function that reports whether this peer, or a connected one other than id, listens at a port. Peers on
+// one machine may share a port, or take over that of a dead one. Such a port accepts connections whatever has become of id.
+func (h *Host) portOfAnother(id peer.ID) func(netip.AddrPort) bool {
+	addrs, _ := h.host.Network().InterfaceListenAddresses() // without them only this peer's own ports are missed
+	for _, other := range h.host.Network().Peers() {
+		if other != id {
+			addrs = append(addrs, h.host.Peerstore().Addrs(other)...)
+		}
+	}
+	taken := tcpEnds(addrs)
+	return func(p netip.AddrPort) bool { return slices.Contains(taken, p) }
 }
 
 // simulated reports whether the addresses of peers are not those of the system, and so must not be dialled through it.

@@ -17,6 +17,7 @@ type Finding struct {
 	Fails            bool   // something does not work; else it works less well than it could
 	About            string // what else than the peer it is about, such as a key
 	Detail, Fix      string
+	Command          string // the command in Fix that is to be run at the peer; "": there is none
 	Gain, Cost, Undo string // what the fix brings and costs, and how to take it back
 }
 
@@ -45,12 +46,7 @@ const (
 
 // AppendFindings appends the encoding of what a peer found.
 func AppendFindings(b []byte, p PeerFindings) []byte {
-	m := new(pb.Findings)
-	for _, f := range p.Findings[:min(len(p.Findings), MaxFindings)] {
-		m.Findings = append(m.Findings, &pb.Finding{
-			Check: short(f.Check), Fails: f.Fails, About: short(f.About), Detail: short(f.Detail), Fix: short(f.Fix), Gain: short(f.Gain), Cost: short(f.Cost), Undo: short(f.Undo),
-		})
-	}
+	m := &pb.Findings{Findings: encodeFindings(p.Findings)}
 	for _, l := range p.Links[:min(len(p.Links), MaxLinks)] {
 		m.Links = append(m.Links, &pb.Link{
 			Peer: []byte(l.Peer), Silent: uint64(l.Silent.Microseconds()), Rtt: uint64(l.RTT.Microseconds()), Call: uint64(l.Call.Microseconds()),
@@ -71,22 +67,12 @@ func ParseFindings(b []byte) (p PeerFindings, err error) {
 	if err := parseMessage(b, &m, "findings"); err != nil {
 		return p, err
 	}
-	if len(m.Findings) > MaxFindings || len(m.Links) > MaxLinks {
-		return p, malformed("findings", fmt.Errorf("%d of them, and %d links", len(m.Findings), len(m.Links)))
+	if len(m.Links) > MaxLinks {
+		return p, malformed("findings", fmt.Errorf("%d links", len(m.Links)))
 	}
-	all := make([]Finding, len(m.Findings))
-	for i, f := range m.Findings {
-		all[i] = Finding{Fails: f.Fails}
-		for to, text := range map[*string]string{
-			&all[i].Check: f.Check, &all[i].About: f.About, &all[i].Detail: f.Detail, &all[i].Fix: f.Fix, &all[i].Gain: f.Gain, &all[i].Cost: f.Cost, &all[i].Undo: f.Undo,
-		} {
-			if len(text) > maxFindingText {
-				return p, malformed("findings", fmt.Errorf("a text of %d bytes", len(text)))
-			}
-			*to = strings.Clone(text)
-		}
+	if p.Findings, err = decodeFindings(m.Findings); err != nil {
+		return p, err
 	}
-	p.Findings = all
 	for _, l := range m.Links {
 		if len(l.Peer) > store.MaxPeerID || max(l.Silent, l.Rtt, l.Call, l.Best) > math.MaxInt64/uint64(time.Microsecond) {
 			return p, malformed("findings", fmt.Errorf("a link of %d us", l.Rtt))
@@ -97,4 +83,34 @@ func ParseFindings(b []byte) (p PeerFindings, err error) {
 		})
 	}
 	return p, nil
+}
+
+func encodeFindings(all []Finding) (list []*pb.Finding) {
+	for _, f := range all[:min(len(all), MaxFindings)] {
+		list = append(list, &pb.Finding{
+			Check: short(f.Check), Fails: f.Fails, About: short(f.About), Detail: short(f.Detail), Fix: short(f.Fix), Command: short(f.Command),
+			Gain: short(f.Gain), Cost: short(f.Cost), Undo: short(f.Undo),
+		})
+	}
+	return list
+}
+
+func decodeFindings(list []*pb.Finding) ([]Finding, error) {
+	if len(list) > MaxFindings {
+		return nil, malformed("findings", fmt.Errorf("%d of them", len(list)))
+	}
+	all := make([]Finding, len(list))
+	for i, f := range list {
+		all[i] = Finding{Fails: f.Fails}
+		for to, text := range map[*string]string{
+			&all[i].Check: f.Check, &all[i].About: f.About, &all[i].Detail: f.Detail, &all[i].Fix: f.Fix, &all[i].Command: f.Command,
+			&all[i].Gain: f.Gain, &all[i].Cost: f.Cost, &all[i].Undo: f.Undo,
+		} {
+			if len(text) > maxFindingText {
+				return nil, malformed("findings", fmt.Errorf("a text of %d bytes", len(text)))
+			}
+			*to = strings.Clone(text)
+		}
+	}
+	return all, nil
 }

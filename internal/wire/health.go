@@ -31,6 +31,36 @@ type PeerReport struct {
 	Seats   []Seats       // the shards of which it is a voter
 	Shards  []ShardReport // shards with a problem, at most MaxShardReports of them
 	Unwell  int           // the number of all shards with a problem
+
+	// Examined says that the peer has filled in the fields below. Earlier releases do not.
+	Examined bool
+	Full     bool        // it refuses new keys
+	Logs     []LogReport // the logs that it has begun, at most MaxShardReports of them
+	Problems []Finding   // of the tables and streams that it keeps, at most MaxFindings of them
+}
+
+// ReplicaState says how the log of an ordered shard is at one of its members.
+type ReplicaState uint32
+
+// The states of a replica. The numbers are part of the protocol. An unknown one counts as ReplicaBehind.
+const (
+	ReplicaWhole      ReplicaState = 0 // a leader has served a read, and the member has all entries that the leader had then
+	ReplicaUnused     ReplicaState = 1 // the member knows of no namespace in the shard
+	ReplicaBehind     ReplicaState = 2 // it lacks entries, or its disk stalls
+	ReplicaCopying    ReplicaState = 3 // it copies the state of another member
+	ReplicaPaused     ReplicaState = 4 // its disk has failed, and it takes no part
+	ReplicaLeaderless ReplicaState = 5 // no leader has served its read in time
+)
+
+// Well reports whether the state needs nobody's attention.
+func (s ReplicaState) Well() bool { return s == ReplicaWhole || s == ReplicaUnused }
+
+// LogReport is the state of an ordered shard's log at one of its members.
+type LogReport struct {
+	Shard      store.ShardID
+	State      ReplicaState
+	Index      uint64   // of the last entry that the member has applied
+	Namespaces []string // those in the shard, at most MaxReportedNames of them
 }
 
 // Seats are the shards of one bank of which a peer is a voter.
@@ -69,7 +99,10 @@ func AppendPeerReport(b []byte, r *PeerReport) []byte {
 	m := &pb.PeerReport{
 		Version: r.Version, Uptime: uint64(r.Uptime.Milliseconds()), Keys: uint64(r.Keys), Lacking: uint64(r.Lacking),
 		Bytes: uint64(r.Bytes), Quota: uint64(r.Quota), Free: uint64(max(r.Free, 0)), FreeKnown: r.Free >= 0,
-		Unwell: uint32(r.Unwell),
+		Unwell: uint32(r.Unwell), Examined: r.Examined, Full: r.Full, Problems: encodeFindings(r.Problems),
+	}
+	for _, l := range r.Logs {
+		m.Logs = append(m.Logs, &pb.LogReport{Shard: uint32(l.Shard), State: uint32(l.State), Index: l.Index, Namespaces: l.Namespaces})
 	}
 	for _, s := range r.Seats {
 		m.Seats = append(m.Seats, &pb.Seats{Bank: uint32(s.Bank), Bits: s.Bits})
@@ -95,7 +128,7 @@ func ParsePeerReport(b []byte) (PeerReport, error) {
 	}
 	r := PeerReport{
 		Version: string([]byte(m.Version)), Uptime: time.Duration(m.Uptime) * time.Millisecond, Keys: int(m.Keys), Lacking: int(m.Lacking),
-		Bytes: int64(m.Bytes), Quota: int64(m.Quota), Free: int64(m.Free), Unwell: int(m.Unwell),
+		Bytes: int64(m.Bytes), Quota: int64(m.Quota), Free: int64(m.Free), Unwell: int(m.Unwell), Examined: m.Examined, Full: m.Full,
 	}
 	if !m.FreeKnown {
 		r.Free = -1
@@ -119,5 +152,34 @@ func ParsePeerReport(b []byte) (PeerReport, error) {
 		}
 		r.Shards = append(r.Shards, report)
 	}
+	var err error
+	if r.Logs, err = decodeLogReports(m.Logs); err != nil {
+		return PeerReport{}, err
+	}
+	if len(m.Problems) > 0 {
+		if r.Problems, err = decodeFindings(m.Problems); err != nil {
+			return PeerReport{}, err
+		}
+	}
 	return r, nil
+}
+
+func decodeLogReports(list []*pb.LogReport) (logs []LogReport, err error) {
+	if len(list) > MaxShardReports {
+		return nil, malformed("peer report", fmt.Errorf("%d logs", len(list)))
+	}
+	for _, l := range list {
+		if l.Shard >= store.MaxShards || len(l.Namespaces) > MaxReportedNames {
+			return nil, malformed("peer report", fmt.Errorf("log %d with %d namespaces", l.Shard, len(l.Namespaces)))
+		}
+		report := LogReport{Shard: store.ShardID(l.Shard), State: ReplicaState(l.State), Index: l.Index}
+		if report.State > ReplicaLeaderless {
+			report.State = ReplicaBehind
+		}
+		for _, name := range l.Namespaces {
+			report.Namespaces = append(report.Namespaces, strings.Clone(name))
+		}
+		logs = append(logs, report)
+	}
+	return logs, nil
 }

@@ -18,12 +18,14 @@ const (
 
 // Check is one thing that the doctor looked at.
 type Check struct {
-	// Name is peers, reach, clock, disk, ring, keys, pass, names or limits, and of a guest role, too. Checks of speed are sync,
-	// link, answers, relay, hotkey, memory, load, tasks and release; speed stands for them if the peers are alike.
+	// Name is peers, reach, clock, disk, ring, keys, ordered, tables, streams, pass, names or limits, and of a guest role,
+	// too. Checks of speed are sync, link, answers, relay, hotkey, memory, load, tasks and release; speed stands for them if the peers are alike.
 	Name   string     `json:"name"`
 	State  CheckState `json:"state"`
 	Detail string     `json:"detail"`
 	Fix    string     `json:"fix,omitempty"` // what to do, unless it is ok
+	// Remedy says at which peers Fix is carried out. It is nil if no one peer is the place, and from peers of earlier releases.
+	Remedy *Remedy `json:"remedy,omitempty"`
 	// Peers are the names of those that it is about. Without any it is about the peer that was asked, or the whole ring.
 	Peers []string `json:"peers,omitempty"`
 	About string   `json:"about,omitempty"` // what else it is about, such as a key
@@ -31,6 +33,13 @@ type Check struct {
 	Gain string `json:"gain,omitempty"`
 	Cost string `json:"cost,omitempty"`
 	Undo string `json:"undo,omitempty"`
+}
+
+// Remedy says where the fix of a check is carried out.
+type Remedy struct {
+	At      []string `json:"at"`                // the names of the peers
+	Here    bool     `json:"here,omitempty"`    // whether the peer that was asked is one of them
+	Command string   `json:"command,omitempty"` // the command of the fix to run there, without --home; "": it has none
 }
 
 // Diagnosis is what the doctor found.

@@ -35,7 +35,7 @@ type PeerReport struct {
 // Health tells whether all is well in a ring, and what is not.
 type Health struct {
 	// Well tells that all peers answer and see the same ring, and that every key has all its copies, up to
-	// date and at the peers where the ring wants them.
+	// date and at the peers where the ring wants them. It also tells that there are no Problems.
 	Well bool `json:"well"`
 	// MayStop tells that the peer that was asked may be stopped now without a loss: every key keeps a
 	// majority of its replicas meanwhile, and can be read and written. Else StopKeys is how many keys would
@@ -57,6 +57,9 @@ type Health struct {
 	Lacking     int          `json:"lacking"`  // keys that lack a copy, or have one that is behind
 	Moving      int          `json:"moving"`   // shards that are on their way to other peers
 	Checking    int          `json:"checking"` // shards in which a peer that has just started compares itself with others
+	// Problems are what else is not well: ordered namespaces without a leader or with a replica that is behind, peers
+	// without room, damaged tables, and streams that are stuck. The state CheckFail says that calls fail because of it.
+	Problems []Check `json:"problems,omitempty"`
 	// Why says in words what is not well, the worst first.
 	Why []string `json:"why"`
 }

@@ -144,6 +144,8 @@ type Status struct {
 	// Unavailable tells of keys here that can be neither read nor written, since the majority of their
 	// replicas is away; nil: there are none. Health tells of the whole ring.
 	Unavailable *Unavailable `json:"unavailable,omitempty"`
+	// Problems are those of Health, which asks all peers. The command peer status fills them in; Client.Status does not.
+	Problems []Check `json:"problems,omitempty"`
 	// Bytes is what the peer keeps, as its quota counts it: chunks of large values that were
 	// deleted, or not stored to the end, are in it for a day. Quota 0 is no bound.
 	Bytes int64 `json:"bytes"`

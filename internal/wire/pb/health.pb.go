@@ -34,8 +34,14 @@ type PeerReport struct {
 	FreeKnown bool                   `protobuf:"varint,8,opt,name=free_known,json=freeKnown,proto3" json:"free_known,omitempty"`
 	Seats     []*Seats               `protobuf:"bytes,9,rep,name=seats,proto3" json:"seats,omitempty"`
 	// Shards are those that are not well, up to 2,048 of them; unwell counts all.
-	Shards        []*ShardReport `protobuf:"bytes,10,rep,name=shards,proto3" json:"shards,omitempty"`
-	Unwell        uint32         `protobuf:"varint,11,opt,name=unwell,proto3" json:"unwell,omitempty"`
+	Shards []*ShardReport `protobuf:"bytes,10,rep,name=shards,proto3" json:"shards,omitempty"`
+	Unwell uint32         `protobuf:"varint,11,opt,name=unwell,proto3" json:"unwell,omitempty"`
+	// Whether the peer tells of its logs and problems. Earlier releases do not.
+	Examined bool         `protobuf:"varint,12,opt,name=examined,proto3" json:"examined,omitempty"`
+	Logs     []*LogReport `protobuf:"bytes,13,rep,name=logs,proto3" json:"logs,omitempty"`
+	// What keeps calls from working at the peer, such as a full disk or a damaged table.
+	Problems      []*Finding `protobuf:"bytes,14,rep,name=problems,proto3" json:"problems,omitempty"`
+	Full          bool       `protobuf:"varint,15,opt,name=full,proto3" json:"full,omitempty"` // it refuses new keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -147,6 +153,103 @@ func (x *PeerReport) GetUnwell() uint32 {
 	return 0
 }
 
+func (x *PeerReport) GetExamined() bool {
+	if x != nil {
+		return x.Examined
+	}
+	return false
+}
+
+func (x *PeerReport) GetLogs() []*LogReport {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
+func (x *PeerReport) GetProblems() []*Finding {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *PeerReport) GetFull() bool {
+	if x != nil {
+		return x.Full
+	}
+	return false
+}
+
+// LogReport is how the log of an ordered shard is at one of its members.
+type LogReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	State         uint32                 `protobuf:"varint,2,opt,name=state,proto3" json:"state,omitempty"`          // a wire.LogState
+	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`          // of the last entry that the member has applied
+	Namespaces    []string               `protobuf:"bytes,4,rep,name=namespaces,proto3" json:"namespaces,omitempty"` // some of those in the shard
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogReport) Reset() {
+	*x = LogReport{}
+	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogReport) ProtoMessage() {}
+
+func (x *LogReport) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogReport.ProtoReflect.Descriptor instead.
+func (*LogReport) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *LogReport) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *LogReport) GetState() uint32 {
+	if x != nil {
+		return x.State
+	}
+	return 0
+}
+
+func (x *LogReport) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *LogReport) GetNamespaces() []string {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
 // Seats are the shards of a bank that the peer is a member of: a bit for each, by its index.
 type Seats struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -158,7 +261,7 @@ type Seats struct {
 
 func (x *Seats) Reset() {
 	*x = Seats{}
-	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	mi := &file_chorus_v1_health_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +273,7 @@ func (x *Seats) String() string {
 func (*Seats) ProtoMessage() {}
 
 func (x *Seats) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	mi := &file_chorus_v1_health_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +286,7 @@ func (x *Seats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seats.ProtoReflect.Descriptor instead.
 func (*Seats) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{1}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Seats) GetBank() uint32 {
@@ -216,7 +319,7 @@ type ShardReport struct {
 
 func (x *ShardReport) Reset() {
 	*x = ShardReport{}
-	mi := &file_chorus_v1_health_proto_msgTypes[2]
+	mi := &file_chorus_v1_health_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -228,7 +331,7 @@ func (x *ShardReport) String() string {
 func (*ShardReport) ProtoMessage() {}
 
 func (x *ShardReport) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[2]
+	mi := &file_chorus_v1_health_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -241,7 +344,7 @@ func (x *ShardReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReport.ProtoReflect.Descriptor instead.
 func (*ShardReport) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{2}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ShardReport) GetShard() uint32 {
@@ -304,7 +407,7 @@ type TimesRequest struct {
 
 func (x *TimesRequest) Reset() {
 	*x = TimesRequest{}
-	mi := &file_chorus_v1_health_proto_msgTypes[3]
+	mi := &file_chorus_v1_health_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -316,7 +419,7 @@ func (x *TimesRequest) String() string {
 func (*TimesRequest) ProtoMessage() {}
 
 func (x *TimesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[3]
+	mi := &file_chorus_v1_health_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -329,7 +432,7 @@ func (x *TimesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimesRequest.ProtoReflect.Descriptor instead.
 func (*TimesRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{3}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TimesRequest) GetSamples() uint64 {
@@ -349,7 +452,7 @@ type PeerTimes struct {
 
 func (x *PeerTimes) Reset() {
 	*x = PeerTimes{}
-	mi := &file_chorus_v1_health_proto_msgTypes[4]
+	mi := &file_chorus_v1_health_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +464,7 @@ func (x *PeerTimes) String() string {
 func (*PeerTimes) ProtoMessage() {}
 
 func (x *PeerTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[4]
+	mi := &file_chorus_v1_health_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +477,7 @@ func (x *PeerTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerTimes.ProtoReflect.Descriptor instead.
 func (*PeerTimes) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{4}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PeerTimes) GetStages() []*StageTimes {
@@ -402,7 +505,7 @@ type StageTimes struct {
 
 func (x *StageTimes) Reset() {
 	*x = StageTimes{}
-	mi := &file_chorus_v1_health_proto_msgTypes[5]
+	mi := &file_chorus_v1_health_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -414,7 +517,7 @@ func (x *StageTimes) String() string {
 func (*StageTimes) ProtoMessage() {}
 
 func (x *StageTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[5]
+	mi := &file_chorus_v1_health_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -427,7 +530,7 @@ func (x *StageTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageTimes.ProtoReflect.Descriptor instead.
 func (*StageTimes) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{5}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StageTimes) GetStage() string {
@@ -504,7 +607,7 @@ type Findings struct {
 
 func (x *Findings) Reset() {
 	*x = Findings{}
-	mi := &file_chorus_v1_health_proto_msgTypes[6]
+	mi := &file_chorus_v1_health_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +619,7 @@ func (x *Findings) String() string {
 func (*Findings) ProtoMessage() {}
 
 func (x *Findings) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[6]
+	mi := &file_chorus_v1_health_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +632,7 @@ func (x *Findings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Findings.ProtoReflect.Descriptor instead.
 func (*Findings) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{6}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Findings) GetFindings() []*Finding {
@@ -562,7 +665,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_chorus_v1_health_proto_msgTypes[7]
+	mi := &file_chorus_v1_health_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -574,7 +677,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[7]
+	mi := &file_chorus_v1_health_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -587,7 +690,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{7}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Link) GetPeer() []byte {
@@ -647,16 +750,17 @@ type Finding struct {
 	About         string                 `protobuf:"bytes,3,opt,name=about,proto3" json:"about,omitempty"`  // what else than the peer it is about, such as a key
 	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
 	Fix           string                 `protobuf:"bytes,5,opt,name=fix,proto3" json:"fix,omitempty"`
-	Gain          string                 `protobuf:"bytes,6,opt,name=gain,proto3" json:"gain,omitempty"` // what the fix brings
-	Cost          string                 `protobuf:"bytes,7,opt,name=cost,proto3" json:"cost,omitempty"` // what it costs
-	Undo          string                 `protobuf:"bytes,8,opt,name=undo,proto3" json:"undo,omitempty"` // how to take it back
+	Gain          string                 `protobuf:"bytes,6,opt,name=gain,proto3" json:"gain,omitempty"`       // what the fix brings
+	Cost          string                 `protobuf:"bytes,7,opt,name=cost,proto3" json:"cost,omitempty"`       // what it costs
+	Undo          string                 `protobuf:"bytes,8,opt,name=undo,proto3" json:"undo,omitempty"`       // how to take it back
+	Command       string                 `protobuf:"bytes,9,opt,name=command,proto3" json:"command,omitempty"` // the command in the fix that is to be run at the peer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	mi := &file_chorus_v1_health_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -668,7 +772,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	mi := &file_chorus_v1_health_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -681,7 +785,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{8}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Finding) GetCheck() string {
@@ -740,6 +844,13 @@ func (x *Finding) GetUndo() string {
 	return ""
 }
 
+func (x *Finding) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
 // SampleRequest asks a peer how long the voters of some keys take to answer it.
 type SampleRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -751,7 +862,7 @@ type SampleRequest struct {
 
 func (x *SampleRequest) Reset() {
 	*x = SampleRequest{}
-	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	mi := &file_chorus_v1_health_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +874,7 @@ func (x *SampleRequest) String() string {
 func (*SampleRequest) ProtoMessage() {}
 
 func (x *SampleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	mi := &file_chorus_v1_health_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +887,7 @@ func (x *SampleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleRequest.ProtoReflect.Descriptor instead.
 func (*SampleRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{9}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SampleRequest) GetKeys() uint32 {
@@ -803,7 +914,7 @@ type Samples struct {
 
 func (x *Samples) Reset() {
 	*x = Samples{}
-	mi := &file_chorus_v1_health_proto_msgTypes[10]
+	mi := &file_chorus_v1_health_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +926,7 @@ func (x *Samples) String() string {
 func (*Samples) ProtoMessage() {}
 
 func (x *Samples) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[10]
+	mi := &file_chorus_v1_health_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +939,7 @@ func (x *Samples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Samples.ProtoReflect.Descriptor instead.
 func (*Samples) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{10}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Samples) GetSamples() []*Sample {
@@ -847,7 +958,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chorus_v1_health_proto_msgTypes[11]
+	mi := &file_chorus_v1_health_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +970,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[11]
+	mi := &file_chorus_v1_health_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +983,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{11}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Sample) GetAnswers() []*SampleAnswer {
@@ -895,7 +1006,7 @@ type SampleAnswer struct {
 
 func (x *SampleAnswer) Reset() {
 	*x = SampleAnswer{}
-	mi := &file_chorus_v1_health_proto_msgTypes[12]
+	mi := &file_chorus_v1_health_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1018,7 @@ func (x *SampleAnswer) String() string {
 func (*SampleAnswer) ProtoMessage() {}
 
 func (x *SampleAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[12]
+	mi := &file_chorus_v1_health_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1031,7 @@ func (x *SampleAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleAnswer.ProtoReflect.Descriptor instead.
 func (*SampleAnswer) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{12}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SampleAnswer) GetPeer() []byte {
@@ -955,7 +1066,7 @@ var File_chorus_v1_health_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_health_proto_rawDesc = "" +
 	"\n" +
-	"\x16chorus/v1/health.proto\x12\tchorus.v1\"\xbb\x02\n" +
+	"\x16chorus/v1/health.proto\x12\tchorus.v1\"\xc5\x03\n" +
 	"\n" +
 	"PeerReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -970,7 +1081,18 @@ const file_chorus_v1_health_proto_rawDesc = "" +
 	"\x05seats\x18\t \x03(\v2\x10.chorus.v1.SeatsR\x05seats\x12.\n" +
 	"\x06shards\x18\n" +
 	" \x03(\v2\x16.chorus.v1.ShardReportR\x06shards\x12\x16\n" +
-	"\x06unwell\x18\v \x01(\rR\x06unwell\"/\n" +
+	"\x06unwell\x18\v \x01(\rR\x06unwell\x12\x1a\n" +
+	"\bexamined\x18\f \x01(\bR\bexamined\x12(\n" +
+	"\x04logs\x18\r \x03(\v2\x14.chorus.v1.LogReportR\x04logs\x12.\n" +
+	"\bproblems\x18\x0e \x03(\v2\x12.chorus.v1.FindingR\bproblems\x12\x12\n" +
+	"\x04full\x18\x0f \x01(\bR\x04full\"m\n" +
+	"\tLogReport\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\rR\x05state\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x1e\n" +
+	"\n" +
+	"namespaces\x18\x04 \x03(\tR\n" +
+	"namespaces\"/\n" +
 	"\x05Seats\x12\x12\n" +
 	"\x04bank\x18\x01 \x01(\rR\x04bank\x12\x12\n" +
 	"\x04bits\x18\x02 \x01(\fR\x04bits\"\xb3\x01\n" +
@@ -1007,7 +1129,7 @@ const file_chorus_v1_health_proto_rawDesc = "" +
 	"\x04best\x18\x04 \x01(\x04R\x04best\x12\x12\n" +
 	"\x04sent\x18\x05 \x01(\x04R\x04sent\x12\x12\n" +
 	"\x04lost\x18\x06 \x01(\x04R\x04lost\x12\x12\n" +
-	"\x04call\x18\a \x01(\x04R\x04call\"\xb1\x01\n" +
+	"\x04call\x18\a \x01(\x04R\x04call\"\xcb\x01\n" +
 	"\aFinding\x12\x14\n" +
 	"\x05check\x18\x01 \x01(\tR\x05check\x12\x14\n" +
 	"\x05fails\x18\x02 \x01(\bR\x05fails\x12\x14\n" +
@@ -1016,7 +1138,8 @@ const file_chorus_v1_health_proto_rawDesc = "" +
 	"\x03fix\x18\x05 \x01(\tR\x03fix\x12\x12\n" +
 	"\x04gain\x18\x06 \x01(\tR\x04gain\x12\x12\n" +
 	"\x04cost\x18\a \x01(\tR\x04cost\x12\x12\n" +
-	"\x04undo\x18\b \x01(\tR\x04undo\"D\n" +
+	"\x04undo\x18\b \x01(\tR\x04undo\x12\x18\n" +
+	"\acommand\x18\t \x01(\tR\acommand\"D\n" +
 	"\rSampleRequest\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\rR\x04keys\x12\x1f\n" +
 	"\vvalue_bytes\x18\x02 \x01(\rR\n" +
@@ -1043,35 +1166,38 @@ func file_chorus_v1_health_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_health_proto_rawDescData
 }
 
-var file_chorus_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_chorus_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_chorus_v1_health_proto_goTypes = []any{
 	(*PeerReport)(nil),    // 0: chorus.v1.PeerReport
-	(*Seats)(nil),         // 1: chorus.v1.Seats
-	(*ShardReport)(nil),   // 2: chorus.v1.ShardReport
-	(*TimesRequest)(nil),  // 3: chorus.v1.TimesRequest
-	(*PeerTimes)(nil),     // 4: chorus.v1.PeerTimes
-	(*StageTimes)(nil),    // 5: chorus.v1.StageTimes
-	(*Findings)(nil),      // 6: chorus.v1.Findings
-	(*Link)(nil),          // 7: chorus.v1.Link
-	(*Finding)(nil),       // 8: chorus.v1.Finding
-	(*SampleRequest)(nil), // 9: chorus.v1.SampleRequest
-	(*Samples)(nil),       // 10: chorus.v1.Samples
-	(*Sample)(nil),        // 11: chorus.v1.Sample
-	(*SampleAnswer)(nil),  // 12: chorus.v1.SampleAnswer
+	(*LogReport)(nil),     // 1: chorus.v1.LogReport
+	(*Seats)(nil),         // 2: chorus.v1.Seats
+	(*ShardReport)(nil),   // 3: chorus.v1.ShardReport
+	(*TimesRequest)(nil),  // 4: chorus.v1.TimesRequest
+	(*PeerTimes)(nil),     // 5: chorus.v1.PeerTimes
+	(*StageTimes)(nil),    // 6: chorus.v1.StageTimes
+	(*Findings)(nil),      // 7: chorus.v1.Findings
+	(*Link)(nil),          // 8: chorus.v1.Link
+	(*Finding)(nil),       // 9: chorus.v1.Finding
+	(*SampleRequest)(nil), // 10: chorus.v1.SampleRequest
+	(*Samples)(nil),       // 11: chorus.v1.Samples
+	(*Sample)(nil),        // 12: chorus.v1.Sample
+	(*SampleAnswer)(nil),  // 13: chorus.v1.SampleAnswer
 }
 var file_chorus_v1_health_proto_depIdxs = []int32{
-	1,  // 0: chorus.v1.PeerReport.seats:type_name -> chorus.v1.Seats
-	2,  // 1: chorus.v1.PeerReport.shards:type_name -> chorus.v1.ShardReport
-	5,  // 2: chorus.v1.PeerTimes.stages:type_name -> chorus.v1.StageTimes
-	8,  // 3: chorus.v1.Findings.findings:type_name -> chorus.v1.Finding
-	7,  // 4: chorus.v1.Findings.links:type_name -> chorus.v1.Link
-	11, // 5: chorus.v1.Samples.samples:type_name -> chorus.v1.Sample
-	12, // 6: chorus.v1.Sample.answers:type_name -> chorus.v1.SampleAnswer
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	2,  // 0: chorus.v1.PeerReport.seats:type_name -> chorus.v1.Seats
+	3,  // 1: chorus.v1.PeerReport.shards:type_name -> chorus.v1.ShardReport
+	1,  // 2: chorus.v1.PeerReport.logs:type_name -> chorus.v1.LogReport
+	9,  // 3: chorus.v1.PeerReport.problems:type_name -> chorus.v1.Finding
+	6,  // 4: chorus.v1.PeerTimes.stages:type_name -> chorus.v1.StageTimes
+	9,  // 5: chorus.v1.Findings.findings:type_name -> chorus.v1.Finding
+	8,  // 6: chorus.v1.Findings.links:type_name -> chorus.v1.Link
+	12, // 7: chorus.v1.Samples.samples:type_name -> chorus.v1.Sample
+	13, // 8: chorus.v1.Sample.answers:type_name -> chorus.v1.SampleAnswer
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_health_proto_init() }
@@ -1085,7 +1211,7 @@ func file_chorus_v1_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_health_proto_rawDesc), len(file_chorus_v1_health_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -52,7 +52,7 @@ type Peer struct {
 
 // New returns a peer that has neither an identity nor a host yet. Its name may be empty.
 func New(name string, now func() time.Time, log *slog.Logger) *Peer {
-	return &Peer{GivenName: name, Now: now, Log: log, Started: time.Now(), Times: times.New(nil)}
+	return &Peer{GivenName: name, Now: now, Log: limitShardLines(log), Started: time.Now(), Times: times.New(nil)}
 }
 
 // CloseWith closes a server when this peer ends, unless the server has ended before, which done tells. Whoever closes it twice waits

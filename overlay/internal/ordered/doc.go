@@ -32,6 +32,7 @@
 //	copy.go, prepare.go        bringing a replica the state that the log has left behind; doing so before it is a member
 //	backlog.go                 the entries that such a replica misses while it copies
 //	refill.go                  copying the state of others in place of a damaged one
+//	health.go, glance.go       whether a leader serves and this replica is whole; what the logs hold here
 //	force.go                   going on without a majority
 //
 // # A change

@@ -61,6 +61,7 @@ type group struct {
 	news    chan struct{} // closed, and replaced, when entries have changed keys
 	turns   turns         // who waits until a lock's key is deleted; has its own lock
 	copies  copies        // revisions that backups read; has its own lock
+	health  health        // how this replica is; has its own lock
 	callers callers       // by which peers requests come; has its own lock
 
 	// The loop writes these, and any goroutine reads them.
@@ -190,6 +191,7 @@ func (g *group) run(ctx context.Context) {
 				g.fail(err)
 			}
 		}
+		g.publishHealth()
 		timer.Reset(g.pause())
 	}
 }

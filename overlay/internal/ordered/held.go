@@ -12,16 +12,9 @@ const openTime = time.Second
 // Held returns how many keys a shard has in ordered namespaces, as far as this peer has them, and the names of up to so many
 // namespaces, in order.
 func (n *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
-	n.mu.Lock()
-	g := n.groups[id]
-	n.mu.Unlock()
+	g := n.usedGroup(id)
 	if g == nil {
-		if _, used, err := n.replica.Disk.Value(id, []byte(headKey)); err != nil || !used {
-			return 0, nil
-		}
-		if g = n.group(id); g == nil {
-			return 0, nil
-		}
+		return 0, nil
 	}
 	if !g.isOpen() { // the loop reads the disk before it calls the first function
 		opened := make(chan struct{})
@@ -42,6 +35,20 @@ func (n *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
 		keys += int(s.Keys)
 	}
 	return keys, some[:min(len(some), names)]
+}
+
+// usedGroup returns the group of a shard, and begins it if the disk has a log of the shard. It returns nil if there is neither.
+func (n *Logs) usedGroup(id store.ShardID) *group {
+	n.mu.Lock()
+	g := n.groups[id]
+	n.mu.Unlock()
+	if g != nil {
+		return g
+	}
+	if _, used, err := n.replica.Disk.Value(id, []byte(headKey)); err != nil || !used {
+		return nil
+	}
+	return n.group(id)
 }
 
 func (g *group) isOpen() bool {

@@ -39,8 +39,8 @@ func (r *Shortage) Note(err error) {
 	}
 }
 
-// recently reports whether that was within shortageShown. If the wall clock was set back since, it was not.
-func (r *Shortage) recently() bool {
+// Recently reports whether that was within shortageShown. If the wall clock was set back since, it was not.
+func (r *Shortage) Recently() bool {
 	return time.Since(time.Unix(0, r.last.Load())).Abs() < shortageShown
 }
 
@@ -97,7 +97,7 @@ func (n *Local) room() int64 {
 // ServeRoom tells how many more bytes this peer may keep. It says 0 after it lacked room, but only
 // while it is no voter: a shard can choose another peer then, and a voter has to stay.
 func (n *Local) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
-	if n.Shortage.recently() && !n.votes() {
+	if n.Shortage.Recently() && !n.votes() {
 		return wire.AppendRoom(nil, 0), nil
 	}
 	return wire.AppendRoom(nil, n.room()), nil

@@ -20,7 +20,7 @@ func TestClockSetBack(t *testing.T) {
 		t.Error("background work gives way to nobody")
 	}
 	var s Shortage
-	if s.last.Store(ahead.UnixNano()); s.recently() {
+	if s.last.Store(ahead.UnixNano()); s.Recently() {
 		t.Error("a peer with room gets no copies")
 	}
 }

@@ -1,7 +1,7 @@
 // Package report tells how the peer and its ring are, for people and for monitoring.
 //
 // It owns the status, the table of peers, the health of the ring, the doctor, metrics, and the
-// measuring of lookups. It changes nothing: it asks the other parts of this peer, and other peers,
+// measuring of lookups. It changes no data: it asks the other parts of this peer, and other peers,
 // and puts the answers into words.
 //
 //	status        this peer at a glance; asks its neighbours alone
@@ -14,6 +14,10 @@
 //	trace         how a key is found, in each way of lookup that this peer has
 //	lookups       the cost of lookups: hops, time, messages and bytes
 //	metrics       what all parts count, for Prometheus
+//	journal       the lines of the log about peers, leaders, copies, the disk, tables and streams
+//
+// [Kinds] lists the kinds of state that a ring keeps. The health, the doctor, the metrics and the
+// journal walk that list.
 //
 // # Rules
 //
@@ -23,7 +27,10 @@
 //     the health never says that all is well only because nobody has looked yet.
 //   - Of a shard none of whose voters is left, no peer would report. It counts all the same, by the
 //     configuration that is known here.
-//   - Each finding of the doctor has a fix, as a command where there is one.
+//   - An ordered namespace is well only if a leader has just served a read to each replica, and each
+//     has the leader's entries. That read may cause an election in a log that was idle.
+//   - Each finding of the doctor has a fix, as a command where there is one. Its remedy names the peer
+//     at which to carry it out.
 //
 // # Metrics
 //

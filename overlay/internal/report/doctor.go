@@ -49,7 +49,14 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		defer cancel()
 		status, failed[0] = n.Status(bounded)
 	})
-	wg.Go(func() { health, survey, failed[1] = n.survey(ctx) })
+	wg.Go(func() {
+		began := time.Now()
+		health, survey, failed[1] = n.survey(ctx)
+		// The first look may have caused an election, which is no failure.
+		if slices.ContainsFunc(health.Problems, func(c client.Check) bool { return c.Fix == noLeader.fix }) && time.Since(began) < reportTime {
+			health, survey, failed[1] = n.survey(ctx)
+		}
+	})
 	wg.Go(func() { lines = n.lines(ctx) })
 	visits := n.visitPeers(ctx)
 	if wg.Wait(); errors.Join(failed[:]...) != nil {
@@ -66,6 +73,7 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		CheckLimits(n.mesh.Host.Libp2p().Network().Conns()),
 	)
 	checks = append(checks, n.checkOthers(checks, visits)...)
+	checks = append(checks, checkKinds(health, survey)...)
 	checks = append(checks, checkReleases(survey.peers, n.mesh.DisplayName)...)
 	speed := n.compareSpeed(lines, visits)
 	if len(speed) == 0 {
@@ -79,12 +87,14 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	}
 	checks = append(checks, speed...)
 	sortChecks(checks)
+	n.nameRemedies(checks)
 	return client.Diagnosis{Checks: checks}, n.mesh.OrClosed(ctx.Err())
 }
 
 // order has the names of the checks, causes before what they bring about. What the operator may want as it is comes last.
 var order = []string{
-	"names", "peers", "clock", "disk", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", "keys", "ring", "reach", "pass",
+	"names", "peers", "clock", "disk", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
+	"ring", "reach", "pass",
 }
 
 // sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.
@@ -116,13 +126,16 @@ func (n *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client
 				own[i].Peers = []string{n.mesh.DisplayName(n.mesh.Self.Peer)}
 			}
 			own[i].Peers = append(own[i].Peers, name)
+			addPlace(own[i], name)
 			return
 		}
 		if i := slices.IndexFunc(all, same); i >= 0 {
 			all[i].Peers = append(all[i].Peers, name)
+			addPlace(all[i], name)
 			return
 		}
 		c.Peers = []string{name}
+		addPlace(c, name)
 		all = append(all, c)
 	}
 	for _, c := range n.examineSpeed() {
@@ -130,7 +143,11 @@ func (n *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client
 	}
 	for _, v := range visits {
 		for _, f := range v.told.Findings {
-			add(v.Name, checkOf(f))
+			c := checkOf(f)
+			if f.Check != "names" { // all peers find that, and its fix says where
+				c = atPeers(c, f.Command)
+			}
+			add(v.Name, c)
 		}
 	}
 	return all
@@ -185,12 +202,12 @@ func (n *Reporter) ServeClock(context.Context, *rpc.Request) ([]byte, error) {
 // checkDisk says whether the disk and this peer's quota have room.
 func (n *Reporter) checkDisk() client.Check {
 	free, known := n.replica.Disk.Free()
-	quota, short := checkQuota(n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota)
+	quota, short := checkQuota(n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota, n.quotaUsedUp())
 	fault := n.replica.Disk.Fault()
 	switch {
 	case fault != nil && !errors.Is(fault, disk.ErrFull): // free says that
-		return Broken("disk", "the log of the system (dmesg) says what is wrong with the disk: repair or replace it. The peer goes on as soon as it can write",
-			"the disk refuses writes: %v", fault)
+		return here(Broken("disk", "the log of the system (dmesg) says what is wrong with the disk: repair or replace it. The peer goes on as soon as it can write",
+			"the disk refuses writes: %v", fault), "")
 	case quota.State == client.CheckFail:
 		return quota
 	case n.mesh.Home == nil || n.replica.DiskOptions.Engine == "memory":
@@ -198,14 +215,14 @@ func (n *Reporter) checkDisk() client.Check {
 	case !known:
 		return Fine("disk", "this system does not tell how much space is free")
 	case free < diskFails:
-		return Broken("disk", "free space, or move the keys to other peers: peer leave", "the disk is full: %d MiB are free, and with fewer than %d MiB the peer refuses writes", free>>20, n.replica.Disk.Reserve()>>20)
+		return here(Broken("disk", "free space, or move the keys to other peers: peer leave", "the disk is full: %d MiB are free, and with fewer than %d MiB the peer refuses writes", free>>20, n.replica.Disk.Reserve()>>20), "peer leave")
 	case short:
 		return quota
 	case n.damagedSince() != "":
-		return Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
-			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", n.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix)
+		return here(Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
+			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", n.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
 	case free < diskWarns:
-		return Odd("disk", "free space, or bound what the peer keeps: peer run --quota", "the disk is nearly full: %d MiB are free", free>>20)
+		return here(Odd("disk", "free space, or bound what the peer keeps: peer run --quota SIZE", "the disk is nearly full: %d MiB are free", free>>20), "peer run --quota SIZE")
 	default:
 		return Fine("disk", "%.1f GiB are free", float64(free)/(1<<30))
 	}
@@ -226,7 +243,7 @@ func (n *Reporter) damagedSince() string {
 // checkAgreement says whether this peer and its neighbours see the same ring.
 func checkAgreement(s client.Status) client.Check {
 	if s.Agree < s.Of {
-		return Odd("ring", "peer ring (names who disagrees); wait some seconds after peers came or went", "%d of %d neighbours agree on the ring", s.Agree, s.Of)
+		return here(Odd("ring", "peer ring (names who disagrees); wait some seconds after peers came or went", "%d of %d neighbours agree on the ring", s.Agree, s.Of), "peer ring")
 	}
 	return Fine("ring", "%d peers, all %d neighbours agree", s.Peers, s.Of)
 }
@@ -273,7 +290,7 @@ func CheckLimits[C any](conns []C) client.Check {
 		return Fine("limits", "%d connections; this system does not tell how many files may be open", len(conns))
 	}
 	if files.Cur < filesWarn {
-		return Odd("limits", "ulimit -n 4096 (before peer run)", "%d files may be open, %d connections are", files.Cur, len(conns))
+		return here(Odd("limits", "ulimit -n 4096 (before peer run)", "%d files may be open, %d connections are", files.Cur, len(conns)), "")
 	}
 	return Fine("limits", "%d files may be open, %d connections are", files.Cur, len(conns))
 }

@@ -23,7 +23,7 @@ const (
 func CheckClock(now time.Time, visits []Visit) client.Check {
 	const fix = "set the clock of this machine (date -u shows it), and keep it by NTP"
 	if now.Year() < earliestClock {
-		return Broken("clock", fix, "the clock here says %s", now.UTC().Format(time.RFC3339))
+		return here(Broken("clock", fix, "the clock here says %s", now.UTC().Format(time.RFC3339)), "")
 	}
 	var ahead []time.Duration
 	for _, v := range visits {
@@ -45,9 +45,9 @@ func CheckClock(now time.Time, visits []Visit) client.Check {
 	}
 	switch {
 	case most.Abs() >= clockFails:
-		return Broken("clock", fix, "the clock here is %s%s; from %v on peers refuse each other", off, whose, passes.Skew)
+		return here(Broken("clock", fix, "the clock here is %s%s; from %v on peers refuse each other", off, whose, passes.Skew), "")
 	case most.Abs() >= clockWarns:
-		return Odd("clock", fix, "the clock here is %s%s", off, whose)
+		return here(Odd("clock", fix, "the clock here is %s%s", off, whose), "")
 	}
 	if odds := oddClocks(visits, most); len(odds) > 0 {
 		return Odd("clock", "set the clocks of those machines (date -u shows them), and keep them by NTP", "clocks of other peers are wrong: %s", strings.Join(odds, ", "))

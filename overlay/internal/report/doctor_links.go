@@ -112,7 +112,7 @@ func checkLinks(links map[chord.PeerID][]wire.Link, name func(chord.PeerID) stri
 		for _, key := range keys[:min(len(keys), 3)] {
 			c := kind.says(groups[key])
 			c.Peers = strings.Split(key, "\n")
-			all = append(all, c)
+			all = append(all, atPeers(c, ""))
 		}
 	}
 	return all

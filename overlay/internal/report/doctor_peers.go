@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,7 +84,7 @@ func (n *Reporter) visitPeers(ctx context.Context) []Visit {
 	gone := make([]Visit, len(away))
 	for i, p := range away {
 		wg.Go(func() {
-			gone[i] = Visit{id: p.ID, Name: n.mesh.DisplayName(p.ID), Err: errAway, digest: true, since: p.Gone, knocked: n.mesh.Host.Knock(ctx, p.ID, p.Addrs)}
+			gone[i] = Visit{id: p.ID, Name: cmp.Or(p.Name, n.mesh.DisplayName(p.ID)), Err: errAway, digest: true, since: p.Gone, knocked: n.mesh.Host.Knock(ctx, p.ID, p.Addrs)}
 		})
 	}
 	wg.Wait()
@@ -99,11 +100,11 @@ func (n *Reporter) knockLate(answered, ctx context.Context, id chord.PeerID) p2p
 	return n.mesh.Host.Knock(ctx, id, p.Addrs)
 }
 
-// away returns the peers that the ring has dropped lately because they did not answer. Those that left, were forgotten or were
-// revoked are not among them.
+// away returns the peers that the ring has dropped lately because they did not answer, and those that have not come back since this
+// peer was started. Those that left, were forgotten or were revoked are not among them.
 func (n *Reporter) away() []mesh.SeenPeer {
 	forgotten := n.placement.ForgottenVoters()
-	all := slices.DeleteFunc(n.mesh.Seen.Away(n.mesh.View()), func(p mesh.SeenPeer) bool {
+	all := slices.DeleteFunc(append(n.mesh.Seen.Away(n.mesh.View()), n.neverSeen()...), func(p mesh.SeenPeer) bool {
 		if p.Weight == 0 || time.Since(p.Gone) > awayCounts || slices.ContainsFunc(forgotten, func(v store.Voter) bool { return v.Peer == p.ID }) {
 			return true
 		}
@@ -153,7 +154,7 @@ var (
 		"start the machine, or repair its network. If it is gone for good: peer forget NAME",
 	}
 	noReason = silence{
-		"the peer does not answer, and has no TCP port that would tell why", "peer ring (shows the addresses); start the peer, or open its ports to this host",
+		"the peer does not answer, and has no TCP port of its own that would tell why", "peer ring (shows the addresses); start the peer, or open its ports to this host",
 	}
 )
 
@@ -189,11 +190,11 @@ func checkPeers(visits []Visit) (all []client.Check) {
 	}
 	switch {
 	case len(visits) == 0:
-		return []client.Check{Odd("peers", "peer invite (prints a token; keys are safe with 3 peers)", "this peer is alone in its ring")}
+		return []client.Check{here(Odd("peers", "peer invite (prints a token; keys are safe with 3 peers)", "this peer is alone in its ring"), "peer invite")}
 	case deaf == 0:
 		return []client.Check{Fine("peers", "all %d that were asked answer", len(visits))}
 	case deaf == len(visits) && len(by[notRunning]) < deaf:
-		return []client.Check{Broken("peers", "look at the network of this machine, and at its firewall; then at the other peers: peer ring shows their addresses", "none of %d peers answers", deaf)}
+		return []client.Check{here(Broken("peers", "look at the network of this machine, and at its firewall; then at the other peers: peer ring shows their addresses", "none of %d peers answers", deaf), "peer ring")}
 	}
 	for _, why := range []silence{notRunning, halted, cutOff, noMachine, noReason} {
 		if len(by[why]) == 0 {
@@ -212,6 +213,14 @@ func checkPeers(visits []Visit) (all []client.Check) {
 		}
 		if deaf == len(visits) {
 			c.State = client.CheckFail
+		}
+		switch why {
+		case notRunning:
+			c = atPeers(c, "peer run")
+		case cutOff:
+			c = here(c, "peer ping "+by[why][0].Name)
+		default:
+			c = atPeers(c, "")
 		}
 		all = append(all, c)
 	}

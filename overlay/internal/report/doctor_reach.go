@@ -13,6 +13,7 @@ import (
 // tell, the addresses of this peer decide.
 func checkReach(r p2p.Reach, addrs []string) client.Check {
 	const forward = "forward port 4747 (UDP and TCP, or what --listen says) to this host; then calls need no relay"
+	const listen = "peer run --listen /ip4/0.0.0.0/tcp/4747 --listen /ip4/0.0.0.0/udp/4747/quic-v1"
 	direct, public := 0, 0
 	for _, s := range addrs {
 		a, err := multiaddr.NewMultiaddr(s)
@@ -26,10 +27,10 @@ func checkReach(r p2p.Reach, addrs []string) client.Check {
 	}
 	switch {
 	case r.State == p2p.ReachPrivate && len(r.Relays) == 0:
-		return Broken("reach", forward+", or start a peer that the others can reach: it relays by itself",
-			"behind a NAT or firewall (%d peers tried), and no peer of the ring serves as relay: others cannot open connections to this one", r.Asked)
+		return here(Broken("reach", forward+", or start a peer that the others can reach: it relays by itself",
+			"behind a NAT or firewall (%d peers tried), and no peer of the ring serves as relay: others cannot open connections to this one", r.Asked), "")
 	case r.State == p2p.ReachPrivate:
-		return Odd("reach", forward, "behind a NAT or firewall (%d peers tried): reached by relay, through %d peers, and directly where hole punching works", r.Asked, len(r.Relays))
+		return here(Odd("reach", forward, "behind a NAT or firewall (%d peers tried): reached by relay, through %d peers, and directly where hole punching works", r.Asked, len(r.Relays)), "")
 	case r.State == p2p.ReachPublic:
 		return Fine("reach", "public: %d peers beyond this network were asked and reached it; it relays for those that cannot be", r.Asked)
 	case public > 0:
@@ -37,6 +38,6 @@ func checkReach(r p2p.Reach, addrs []string) client.Check {
 	case direct > 0:
 		return Fine("reach", "private: %d addresses in a local network, and all connected peers are in it", direct)
 	default:
-		return Odd("reach", "peer run --listen /ip4/0.0.0.0/tcp/4747 --listen /ip4/0.0.0.0/udp/4747/quic-v1", "loopback alone: peers of this machine only can reach this one")
+		return here(Odd("reach", listen, "loopback alone: peers of this machine only can reach this one"), listen)
 	}
 }

@@ -62,12 +62,21 @@ func (n *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte,
 	var all []wire.Finding
 	for _, c := range append(checks, n.examineSpeed()...) {
 		if c.State != client.CheckOK {
-			all = append(all, wire.Finding{
-				Check: c.Name, Fails: c.State == client.CheckFail, About: c.About, Detail: c.Detail, Fix: c.Fix, Gain: c.Gain, Cost: c.Cost, Undo: c.Undo,
-			})
+			all = append(all, findingOf(c))
 		}
 	}
 	return wire.AppendFindings(nil, wire.PeerFindings{Findings: all, Links: n.lines(ctx)}), nil
+}
+
+// findingOf turns a check into what another peer is told.
+func findingOf(c client.Check) wire.Finding {
+	f := wire.Finding{
+		Check: c.Name, Fails: c.State == client.CheckFail, About: c.About, Detail: c.Detail, Fix: c.Fix, Gain: c.Gain, Cost: c.Cost, Undo: c.Undo,
+	}
+	if c.Remedy != nil {
+		f.Command = c.Remedy.Command
+	}
+	return f
 }
 
 // checkOf turns what another peer has found into a check.
@@ -111,7 +120,7 @@ func checkMemory(w times.Work, minutes int, used, limit int64) []client.Check {
 		used>>20, limit>>20, 100*share, w.All.Round(time.Second), minutes)
 	c.Gain = fmt.Sprintf("about %.0f%% more processor time for calls and tasks", 100*share)
 	c.Cost, c.Undo = fmt.Sprintf("up to %d MiB of memory, and a restart of this peer", limit>>20), "peer run with the former --memory"
-	return []client.Check{c}
+	return []client.Check{here(c, c.Fix)}
 }
 
 // checkLate looks for a process that stands still, or whose work has to wait for processors. late is how long goroutines waited for
@@ -133,7 +142,7 @@ func checkLate(late, awake times.Summary) []client.Check {
 		return nil
 	}
 	c.Cost, c.Undo = "this peer runs fewer tasks at a time, and restarts", "peer run without --workers"
-	return []client.Check{c}
+	return []client.Check{here(c, "peer run --workers N")}
 }
 
 // standsStill returns for which share of the time a process stood still, if so many timers fired late by sum in all.
@@ -197,5 +206,5 @@ func checkRelay(name string, rtt time.Duration, addrs []string) (client.Check, b
 		"calls to %s go through a relay, though it has the public address %s; a call takes %v", name, addrs[at], round(rtt))
 	c.About = name
 	c.Gain, c.Cost, c.Undo = "calls and answers that go directly, and bandwidth at the relay", "a port that is open to the outside", "close the port: the relay takes over automatically"
-	return c, true
+	return here(c, ""), true
 }

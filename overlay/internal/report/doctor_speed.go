@@ -114,7 +114,7 @@ func slowDisk(name string, own wire.StageTimes, usual time.Duration, others int)
 	c.Peers = []string{name}
 	c.Gain = fmt.Sprintf("writes that wait for this peer end %v earlier", round(own.P50-usual))
 	c.Cost, c.Undo = "the peer is away while its home is moved", "stop the peer, and move the home back"
-	return c
+	return atPeers(c, "")
 }
 
 // checkAnswers asks those who called a peer how it answers beside the others that they called. So the distance between peers counts
@@ -159,7 +159,7 @@ func checkAnswers(p pace, all []pace) (client.Check, bool) {
 	c.Peers = []string{p.name}
 	c.Gain = fmt.Sprintf("calls that wait for this peer end %v earlier", round(one-other))
 	c.Cost, c.Undo = "other work on its machine has to move. If nothing helps, peer leave (there) moves its keys to other peers", "peer run (there) lets it join again"
-	return c, true
+	return atPeers(c, ""), true
 }
 
 // checkReleases says if peers run different releases.

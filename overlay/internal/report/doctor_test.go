@@ -69,7 +69,7 @@ func TestCheckQuota(t *testing.T) {
 		kept, quota int64
 		want        client.CheckState
 	}{{5 << 20, 0, ""}, {10, 100, ""}, {95, 100, client.CheckWarn}, {100, 100, client.CheckFail}, {5 << 20, 1 << 20, client.CheckFail}} {
-		if got, short := checkQuota(test.kept, test.quota); got.State != test.want || short != (test.want != "") {
+		if got, short := checkQuota(test.kept, test.quota, false); got.State != test.want || short != (test.want != "") {
 			t.Errorf("%d of %d: %+v, %v", test.kept, test.quota, got, short)
 		}
 	}

@@ -16,23 +16,30 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/placement"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
 )
 
 const (
 	maxReports = 256                     // peers that are asked for a report
 	reportTime = 1500 * time.Millisecond // time for all of them together; people should not wait for more than 2 s
-	votesSoon  = time.Minute             // if peers get votes within this time, it is worth waiting for them
 )
 
 // report returns the state of this peer and of the shards that it keeps.
-func (n *Reporter) report() wire.PeerReport {
+func (n *Reporter) report(ctx context.Context) wire.PeerReport {
 	r := wire.PeerReport{
 		Version: Version(), Uptime: time.Since(n.mesh.Started), Bytes: n.replica.Disk.Totals().Bytes, Quota: n.replica.Policy.Quota, Free: -1,
 	}
 	if free, known := n.replica.Disk.Free(); known {
 		r.Free = free
+	}
+	logs := n.examineLogs(ctx)
+	r.Examined, r.Full, r.Logs = true, n.refusal() != "", logs[:min(len(logs), wire.MaxShardReports)]
+	for _, c := range n.problemsHere() {
+		r.Problems = append(r.Problems, findingOf(c))
+	}
+	unwell := make(map[store.ShardID]bool)
+	for _, l := range logs {
+		unwell[l.Shard] = !l.State.Well()
 	}
 	fences, seats := n.replica.Fences.Count(), make(map[int]*wire.Seats)
 	behind := false
@@ -54,6 +61,7 @@ func (n *Reporter) report() wire.PeerReport {
 		r.Keys += s.Keys
 		r.Lacking += s.Lacking
 		behind = behind || s.Behind
+		s.Behind = s.Behind || unwell[id] // so peers of earlier releases wait for it, too
 		missing, _ := placement.MissingVoters(c, n.mesh.Present)
 		if len(missing) > 0 || s.Lacking > 0 || s.Moving || s.Behind {
 			r.Unwell++
@@ -71,8 +79,9 @@ func (n *Reporter) report() wire.PeerReport {
 }
 
 // ServeReport answers another peer that asks for this peer's state.
-func (n *Reporter) ServeReport(context.Context, *rpc.Request) ([]byte, error) {
-	r := n.report()
+func (n *Reporter) ServeReport(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	req.Park()
+	r := n.report(ctx)
 	return wire.AppendPeerReport(nil, &r), nil
 }
 
@@ -89,6 +98,7 @@ type heard struct {
 type Survey struct {
 	peers  []heard
 	Shards map[store.ShardID]wire.ShardReport // the shards with a problem, by the newest configuration that anybody has reported
+	logs   map[store.ShardID]*logHealth       // the logs that have namespaces, or a problem
 }
 
 // Survey asks all peers of the ring at the same time for their state.
@@ -148,7 +158,7 @@ func (s *Survey) add(shard wire.ShardReport) {
 // askReport asks one peer for its state. p is filled in.
 func (n *Reporter) askReport(ctx context.Context, p *heard) {
 	if p.ID == n.mesh.Self.Peer {
-		r := n.report()
+		r := n.report(ctx)
 		p.report = &r
 		return
 	}
@@ -215,7 +225,10 @@ func (n *Reporter) Health(ctx context.Context) (client.Health, error) {
 func (n *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
 	var found Survey
 	var wg sync.WaitGroup
-	wg.Go(func() { found = n.Survey(ctx) })
+	wg.Go(func() {
+		found = n.Survey(ctx)
+		found.logs = n.compareLogs(ctx, found.peers)
+	})
 	agree, of, _, err := n.ring.Agreement(ctx)
 	wg.Wait()
 	if err != nil {
@@ -227,7 +240,7 @@ func (n *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
 		h.Why = append(h.Why, fmt.Sprintf("%d of %d peers see the same ring", h.Agree, h.Of))
 	}
 	h.Well = len(h.Why) == 0
-	n.judgeStop(&h)
+	n.judgeStop(&h, found)
 	return h, found, n.mesh.OrClosed(ctx.Err())
 }
 
@@ -244,12 +257,12 @@ func (n *Reporter) judge(s Survey) client.Health {
 			h.Older = append(h.Older, n.mesh.FormatID(p.ID))
 		}
 	}
-	for _, shard := range s.Shards {
+	for id, shard := range s.Shards {
 		h.Lacking += shard.Lacking
 		if shard.Moving {
 			h.Moving++
 		}
-		if shard.Behind {
+		if shard.Behind && !id.HasLog(n.mesh.Ring.Shards) {
 			h.Checking++
 		}
 	}
@@ -266,69 +279,13 @@ func (n *Reporter) judge(s Survey) client.Health {
 		}
 	}
 	add(len(h.Silent), "no answer from %s", mesh.JoinNames(silent))
+	h.Problems = n.problems(s)
+	for _, c := range h.Problems[:min(len(h.Problems), maxNamed)] {
+		h.Why = append(h.Why, c.Detail)
+	}
+	add(len(h.Problems)-maxNamed, "%d more problems", len(h.Problems)-maxNamed)
 	add(h.Lacking, "%d keys lack a copy", h.Lacking)
 	add(h.Moving, "%d shards are on their way to other peers", h.Moving)
 	add(h.Checking, "peers that have just started compare %d shards with others", h.Checking)
 	return h
-}
-
-// judgeStop decides whether this peer may be stopped without making keys unavailable.
-func (n *Reporter) judgeStop(h *client.Health) {
-	suffers, few := false, true               // suffers: some shard would lose its majority. few: that is so only because its namespaces have few replicas
-	juniors, votes := false, time.Duration(0) // juniors: some shard waits until its new peers get votes. votes: how long that takes
-	view, fences, stays := n.mesh.View(), n.replica.Fences.Count(), n.replica.Stays.Known()
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !c.IsMember(n.mesh.Self) {
-			continue
-		}
-		next := c.Next
-		if replica.IsGrowing(c) {
-			c.Next = nil // the present voters can end the change if the new peers are gone
-		}
-		others := func(v store.Voter) bool { return v != n.mesh.Self && n.mesh.Present(v) && !view.Suspect(v.Peer) }
-		if missing, _ := placement.MissingVoters(c, others); len(missing) == 0 {
-			continue
-		}
-		keys := n.shardHere(id, c, fences[id]).Keys
-		if keys == 0 && id.Bank(n.mesh.Ring.Shards) != 0 {
-			continue // this bank holds no keys
-		}
-		suffers = true
-		h.StopKeys += keys
-		if len(next) > len(c.Voters) {
-			in := stays.VotesIn(next, n.kv.Replicas(id))
-			juniors, votes = true, max(votes, in)
-			few = few && in.Abs() > votesSoon // otherwise the change is about to happen
-			continue
-		}
-		if missing, _ := placement.MissingVoters(c, func(v store.Voter) bool { return v != n.mesh.Self }); len(missing) == 0 || min(n.kv.Replicas(id), h.Peers) > 2 {
-			few = false
-		}
-	}
-	h.MayStop, h.NeedsPeers = !suffers && len(h.Silent) == 0, suffers && few
-	switch {
-	case h.MayStop:
-	case !suffers:
-		h.StopWhy = "other peers do not answer"
-	case juniors && (h.Peers > 2 || !few):
-		h.StopWhy = "the peers that could stand in are new: they have copies, and get votes when they have stayed for longer"
-		if votes > 0 {
-			h.StopWhy = fmt.Sprintf("the peers that could stand in are new: they have copies, and get votes in %v", max(votes.Round(time.Second), time.Second))
-		}
-	case !few:
-		h.StopWhy = "their other replicas are away, or not ready"
-	case h.Peers < 3:
-		h.StopWhy = fmt.Sprintf("the ring has %s; from 3 on, keys can be read and written while one is stopped", peersText(h.Peers))
-	default:
-		h.StopWhy = "their namespaces have fewer than 3 replicas (peer ns ls shows how many)"
-	}
-}
-
-// peersText returns a number of peers for people.
-func peersText(n int) string {
-	if n == 1 {
-		return "1 peer"
-	}
-	return fmt.Sprintf("%d peers", n)
 }

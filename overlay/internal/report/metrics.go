@@ -2,7 +2,6 @@ package report
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -15,9 +14,7 @@ import (
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/compute/worker"
-	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
-	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
 	"github.com/chorus-net/chorus/store/disk"
 )
@@ -25,69 +22,12 @@ import (
 // Metrics implements Node.Metrics.
 func (n *Reporter) Metrics() http.Handler {
 	own := prometheus.NewRegistry()
-	own.MustRegister(figureCollector{n}, timeCollector{n}, collectors.NewGoCollector())
+	own.MustRegister(figureCollector{n}, timeCollector{n}, stateCollector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	sources := prometheus.Gatherers{own}
 	if n.Meter != nil {
 		sources = append(sources, n.Meter.registry, n.Meter.kad)
 	}
 	return promhttp.HandlerFor(sources, promhttp.HandlerOpts{})
-}
-
-// Meter keeps those metrics that must be counted as things happen. All others are read when somebody asks.
-// A nil Meter counts nothing.
-type Meter struct {
-	registry   *prometheus.Registry     // metrics of libp2p, and our own
-	kad        prometheus.Gatherer      // metrics of Kademlia
-	operations *prometheus.HistogramVec // duration of puts, deletes and gets
-}
-
-// NewMeter returns a Meter. It must be made before the host, since libp2p registers its metrics with it.
-func NewMeter() (*Meter, error) {
-	kad, err := p2p.KadMetrics()
-	if err != nil {
-		return nil, err
-	}
-	m := &Meter{registry: prometheus.NewRegistry(), kad: kad}
-	m.operations = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "chorus_store_operation_seconds",
-		Help: "Puts, deletes and gets that this peer coordinated, by how they ended.",
-		Buckets: []float64{
-			.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5,
-		},
-	}, []string{"op", "result"})
-	m.registry.MustRegister(m.operations)
-	return m, nil
-}
-
-// Registerer returns the registry for the metrics of libp2p, nil for a nil Meter.
-func (m *Meter) Registerer() prometheus.Registerer {
-	if m == nil {
-		return nil
-	}
-	return m.registry
-}
-
-// Begin returns the time at which an operation begins. End needs it.
-func (m *Meter) Begin() time.Time {
-	if m == nil {
-		return time.Time{}
-	}
-	return time.Now()
-}
-
-// End counts an operation that has ended with the error *err.
-func (m *Meter) End(op string, began time.Time, err *error) {
-	if m == nil {
-		return
-	}
-	result := "ok"
-	switch {
-	case errors.Is(*err, client.ErrNotFound):
-		result = "not_found"
-	case *err != nil:
-		result = "error"
-	}
-	m.operations.WithLabelValues(op, result).Observe(time.Since(began).Seconds())
 }
 
 // figures are the current counters and sizes of all parts of a peer.

@@ -14,12 +14,18 @@ import (
 // The alarms and the dashboard in docs/monitoring name only metrics that a peer serves.
 func TestMonitoring(t *testing.T) {
 	t.Parallel()
+	meter, err := NewMeter()
+	if err != nil {
+		t.Fatal(err)
+	}
 	served := make(map[string]bool)
 	described := make(chan *prometheus.Desc)
 	go func() {
 		defer close(described)
 		figureCollector{}.Describe(described)
 		timeCollector{}.Describe(described)
+		stateCollector{}.Describe(described)
+		meter.registry.Describe(described)
 	}()
 	name := regexp.MustCompile(`fqName: "([a-z0-9_]+)"`)
 	for d := range described {

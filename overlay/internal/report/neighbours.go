@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/access"
 	"github.com/chorus-net/chorus/overlay/internal/job"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
+	"github.com/chorus-net/chorus/overlay/internal/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
 	"github.com/chorus-net/chorus/overlay/internal/twin"
 	"github.com/chorus-net/chorus/store"
@@ -58,6 +59,20 @@ type Locator interface {
 	IsOrdered(ctx context.Context, name string) bool
 	OrderedShard(ctx context.Context, name string) (store.ShardID, error)
 	LocateIn(ctx context.Context, verb, key string, id store.ShardID) (*kv.Location, error)
+}
+
+// Logs tells how the logs of ordered namespaces are. Package ordered implements it.
+type Logs interface {
+	LogContents
+	Examine(ctx context.Context) []wire.LogReport
+	LastIndex(ctx context.Context, id store.ShardID, member store.Voter) (index uint64, ok bool)
+	Glance() []ordered.Glance
+}
+
+// LogContents tells what the logs hold at this peer.
+type LogContents interface {
+	Held(id store.ShardID, names int) (keys int, some []string)
+	Locals() []ordered.Local
 }
 
 // Placement tells which shards move, and what holds them up. Package placement implements it.

@@ -17,6 +17,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
+	"github.com/chorus-net/chorus/overlay/internal/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/placement"
 	"github.com/chorus-net/chorus/overlay/internal/repair/repairtest"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
@@ -50,7 +51,7 @@ func openReporter(t *testing.T) (*Reporter, *kv.Store) {
 	if err := places.Open(); err != nil {
 		t.Fatal(err)
 	}
-	return New(local.Mesh, local.Replica, new(ring.Membership), local.Repair, keys, places, nil, nil, nil), keys
+	return New(local.Mesh, local.Replica, new(ring.Membership), local.Repair, keys, ordered.New(local.Mesh, local.Replica, local.Repair, keys), places, nil, nil, nil), keys
 }
 
 // putKeys stores a few keys, and deletes one more.
@@ -90,11 +91,8 @@ func TestCountKeys(t *testing.T) {
 func TestReport(t *testing.T) {
 	n, keys := openReporter(t)
 	putKeys(t, keys, "a", "b", "c")
-	b, err := n.ServeReport(t.Context(), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := wire.ParsePeerReport(b)
+	sent := n.report(t.Context())
+	r, err := wire.ParsePeerReport(wire.AppendPeerReport(nil, &sent))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +108,7 @@ func TestReport(t *testing.T) {
 	if _, err := n.replica.Shards.Learn(t.Context(), id, config); err != nil {
 		t.Fatal(err)
 	}
-	r = n.report()
+	r = n.report(t.Context())
 	if r.Unwell != 1 || len(r.Shards) != 1 || r.Shards[0].Shard != id || r.Shards[0].Config.Epoch != 9 || r.Shards[0].Lacking == 0 {
 		t.Errorf("with two of three voters gone: %+v", r.Shards)
 	}
@@ -155,7 +153,7 @@ func TestJudgeNamesSilentPeers(t *testing.T) {
 	h := n.judge(Survey{peers: []heard{
 		{Peer: chord.Peer{ID: "silent"}, err: rpc.ErrUnreachable},
 		{Peer: chord.Peer{ID: "old"}, older: true},
-		{Peer: chord.Peer{ID: "fine"}, report: new(wire.PeerReport)},
+		{Peer: chord.Peer{ID: "fine"}, report: &wire.PeerReport{Free: -1}},
 	}})
 	if want := []string{n.mesh.FormatID("silent")}; !cmp.Equal(h.Silent, want) {
 		t.Errorf("silent peers %q, want %q", h.Silent, want)
@@ -173,7 +171,7 @@ func TestMayStop(t *testing.T) {
 	n, keys := openReporter(t)
 	putKeys(t, keys, "a", "b")
 	h := client.Health{Peers: 1}
-	n.judgeStop(&h)
+	n.judgeStop(&h, Survey{})
 	if h.MayStop || !h.NeedsPeers || h.StopKeys != 2 || !strings.Contains(h.StopWhy, "the ring has 1 peer;") {
 		t.Errorf("the only peer: %+v", h)
 	}
@@ -186,12 +184,12 @@ func TestMayStop(t *testing.T) {
 		}
 	}
 	h = client.Health{Peers: 3}
-	n.judgeStop(&h)
+	n.judgeStop(&h, Survey{})
 	if !h.MayStop || h.StopWhy != "" {
 		t.Errorf("one of three: %+v", h)
 	}
 	h = client.Health{Peers: 3, Silent: []string{"b"}}
-	n.judgeStop(&h)
+	n.judgeStop(&h, Survey{})
 	if h.MayStop || h.StopWhy != "other peers do not answer" {
 		t.Errorf("one of three, while another is silent: %+v", h)
 	}

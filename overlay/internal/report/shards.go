@@ -11,7 +11,7 @@ import (
 func (n *Reporter) shardHere(id store.ShardID, c store.Config, fences int) wire.ShardReport {
 	s := wire.ShardReport{Shard: id, Config: c}
 	if id.HasLog(n.mesh.Ring.Shards) {
-		s.Keys, s.Ordered = n.Ordered(id, wire.MaxReportedNames)
+		s.Keys, s.Ordered = n.logs.Held(id, wire.MaxReportedNames)
 	} else {
 		s.Keys = max(int(n.replica.Disk.Counts(id).Live)-fences, 0)
 	}
@@ -22,7 +22,7 @@ func (n *Reporter) shardHere(id store.ShardID, c store.Config, fences int) wire.
 func (n *Reporter) shardHealth(id store.ShardID, c store.Config, fences int) wire.ShardReport {
 	s := n.shardHere(id, c, fences)
 	s.Moving = !n.placement.AtRest(id)
-	// A log brings its members up to date by itself.
+	// Whether a log is behind is in its LogReport.
 	s.Behind = !id.HasLog(n.mesh.Ring.Shards) && c.Stable() && c.IsVoter(n.mesh.Self) && n.repair.IsBehind(id, c)
 	s.Lacking = n.lacking(id, c, s.Keys)
 	return s

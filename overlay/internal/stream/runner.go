@@ -218,6 +218,7 @@ func (r *runner) repeat(ctx context.Context, s step) error {
 
 // follow goes on with new events for ever.
 func (r *runner) follow(ctx context.Context) error {
+	r.dirty = true // the note may tell of a problem that is over, and the first save replaces it
 	for {
 		// Whatever is appended later than this is not in the table yet, or is below the end that the table has next.
 		now := r.clock()

@@ -1,0 +1,79 @@
+package ordered
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/mvcc"
+)
+
+// Glance is what this peer knows about one log without asking others.
+type Glance struct {
+	Shard   store.ShardID
+	Leader  chord.PeerID // "": this peer knows of none
+	Used    bool         // it has a namespace
+	Copying bool         // it copies the state of another member
+	Paused  bool         // its disk has failed
+	// Copies and LeaderChanges count since the peer began.
+	Copies, LeaderChanges uint64
+}
+
+// Glance returns the logs that run at this peer, by their shards. It begins none, and waits for nothing.
+func (n *Logs) Glance() []Glance {
+	groups := n.running()
+	all := make([]Glance, len(groups))
+	for i, g := range groups {
+		state := wire.ReplicaState(g.health.state.Load())
+		all[i] = Glance{
+			Shard: g.id, Copying: state == wire.ReplicaCopying, Paused: state == wire.ReplicaPaused,
+			Used: g.health.used.Load(), Copies: g.health.copies.Load(), LeaderChanges: g.health.leaderChanges.Load(),
+		}
+		if l := g.leader.Load(); l != nil {
+			all[i].Leader = l.Peer
+		}
+	}
+	return all
+}
+
+// running returns the groups that have begun, by their shards.
+func (n *Logs) running() []*group {
+	n.mu.Lock()
+	groups := slices.Collect(maps.Values(n.groups))
+	n.mu.Unlock()
+	slices.SortFunc(groups, func(a, b *group) int { return cmp.Compare(a.id, b.id) })
+	return groups
+}
+
+// Local is an ordered namespace as this peer's replica has it, which may be behind.
+type Local struct {
+	Name   string
+	Shard  store.ShardID
+	Status mvcc.Status
+	group  *group
+}
+
+// Locals returns the namespaces of the logs that run at this peer.
+func (n *Logs) Locals() (all []Local) {
+	for _, g := range n.running() {
+		g.state.RLock()
+		if g.machine != nil {
+			for _, name := range g.machine.Namespaces() {
+				s, _ := g.machine.Status(name)
+				all = append(all, Local{name, g.id, s, g})
+			}
+		}
+		g.state.RUnlock()
+	}
+	return all
+}
+
+// Range reads keys of the namespace from this peer's replica.
+func (l Local) Range(r mvcc.Range) (mvcc.RangeResult, error) {
+	l.group.state.RLock()
+	defer l.group.state.RUnlock()
+	return l.group.machine.Range(l.Name, r)
+}

@@ -1,0 +1,225 @@
+package ordered
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+const (
+	// catchUpTime is how long a replica may take to apply what the leader had when it answered a probe.
+	catchUpTime = 500 * time.Millisecond
+	// probePause is for how long a probe that went well stays valid, for each log in use. So a peer makes at most 100 probes a
+	// second while all is well, however often it is asked.
+	probePause = 10 * time.Millisecond
+	// slowProbeValid is for how long a probe that went well stays valid if it took longer than callers wait, as between far peers.
+	slowProbeValid = 5 * time.Second
+)
+
+// health is what any goroutine may know about the state of a group.
+type health struct {
+	// The loop writes these.
+	state         atomic.Uint32 // a wire.ReplicaState: copying, paused, or else whole
+	used          atomic.Bool   // whether the machine has had a namespace
+	copies        atomic.Uint64 // how many copies of another member's state have begun
+	leaderChanges atomic.Uint64
+	lastLeader    store.Voter // belongs to the loop
+
+	mu      sync.Mutex
+	running *probe // nil: none is under way
+	last    *probe // the newest one that has ended
+}
+
+// probe finds out whether a leader serves this peer, and whether this replica has the leader's entries. It has the time limit of
+// an ordinary call, whoever waits for it: with a shorter one it would take a far leader for a dead one, and cause an election.
+type probe struct {
+	began  time.Time
+	served atomic.Bool   // a leader has answered the read
+	done   chan struct{} // closed when the fields below are set
+	ended  time.Time
+	state  wire.ReplicaState
+}
+
+// publishHealth is called by the loop after each round.
+func (g *group) publishHealth() {
+	h, state := &g.health, wire.ReplicaWhole
+	switch {
+	case g.fetching != nil || g.copied != nil:
+		state = wire.ReplicaCopying
+	case g.log == nil && !g.aside:
+		state = wire.ReplicaPaused
+	}
+	if h.state.Load() != uint32(state) {
+		if state == wire.ReplicaCopying {
+			h.copies.Add(1)
+		}
+		h.state.Store(uint32(state))
+	}
+	if !h.used.Load() && g.machine != nil && len(g.machine.Namespaces()) > 0 { // only the loop changes the machine
+		h.used.Store(true)
+	}
+	if l := g.leader.Load(); l != nil && *l != h.lastLeader {
+		h.lastLeader = *l
+		h.leaderChanges.Add(1)
+	}
+}
+
+// Examine returns how the logs are of which this peer is a member. It reads through the leader of each log that has a namespace,
+// as a caller would, so a log without a leader holds an election. It returns when the context ends at the latest.
+func (n *Logs) Examine(ctx context.Context) []wire.LogReport {
+	var groups []*group
+	for id := range n.replica.Shards.All() {
+		if id.HasLog(n.mesh.Ring.Shards) && n.replica.Shards.Config(id).IsMember(n.mesh.Self) {
+			if g := n.usedGroup(id); g != nil {
+				groups = append(groups, g)
+			}
+		}
+	}
+	began, used := time.Now(), 0
+	reports := make([]wire.LogReport, len(groups))
+	for i, g := range groups {
+		if reports[i] = g.describe(ctx); reports[i].State == wire.ReplicaWhole {
+			used++
+		}
+	}
+	probes := make([]*probe, len(groups))
+	for i, g := range groups {
+		if reports[i].State == wire.ReplicaWhole {
+			probes[i] = g.startProbe(reports[i].Namespaces[0], time.Duration(used)*probePause)
+		}
+	}
+	for i, g := range groups {
+		if probes[i] != nil {
+			state := g.outcome(ctx, probes[i], began)
+			if reports[i] = g.describe(ctx); reports[i].State == wire.ReplicaWhole {
+				reports[i].State = state
+			}
+		}
+	}
+	return reports
+}
+
+// describe returns what this replica knows without asking others. ReplicaWhole means that it knows of nothing wrong.
+func (g *group) describe(ctx context.Context) wire.LogReport {
+	if !g.isOpen() { // the loop reads the disk before it calls the first function
+		opened := make(chan struct{})
+		g.do(func() { g.publishHealth(); close(opened) })
+		select {
+		case <-opened:
+		case <-ctx.Done():
+		}
+	}
+	r := wire.LogReport{Shard: g.id, State: wire.ReplicaState(g.health.state.Load())}
+	g.state.RLock()
+	defer g.state.RUnlock()
+	if g.machine != nil {
+		names := g.machine.Namespaces()
+		r.Index, r.Namespaces = g.machine.Applied(), names[:min(len(names), wire.MaxReportedNames)]
+	}
+	switch {
+	case r.State != wire.ReplicaWhole:
+	case g.machine == nil:
+		r.State = wire.ReplicaBehind
+	case len(r.Namespaces) == 0:
+		r.State = wire.ReplicaUnused
+	}
+	return r
+}
+
+// startProbe returns the probe under way, or one that went well within the time valid, or else a new one.
+func (g *group) startProbe(ns string, valid time.Duration) *probe {
+	h := &g.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.running != nil {
+		return h.running
+	}
+	if h.last != nil && h.last.state == wire.ReplicaWhole && time.Since(h.last.ended) < valid {
+		return h.last
+	}
+	p := &probe{began: time.Now(), done: make(chan struct{}), state: wire.ReplicaLeaderless}
+	started := g.n.mesh.Group.Start(func() {
+		p.state = g.probe(g.n.mesh.Ctx, p, ns)
+		p.ended = time.Now()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.running, h.last = nil, p
+		close(p.done)
+	})
+	if started {
+		h.running = p
+	} else {
+		close(p.done) // the peer stops
+	}
+	return p
+}
+
+// outcome waits for a probe, for a caller that began to wait at the given time.
+func (g *group) outcome(ctx context.Context, p *probe, began time.Time) wire.ReplicaState {
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+	}
+	g.health.mu.Lock()
+	last := g.health.last
+	g.health.mu.Unlock()
+	switch {
+	case last == p:
+		return p.state
+	case last != nil && last.state == wire.ReplicaWhole && last.ended.Sub(last.began) > time.Since(began) && time.Since(last.ended) < slowProbeValid:
+		return wire.ReplicaWhole
+	case p.served.Load():
+		return wire.ReplicaBehind
+	default:
+		return wire.ReplicaLeaderless
+	}
+}
+
+// probe reads through the leader, asks it where its log ends, and waits until this replica has come as far. Leaders of earlier
+// releases answer both questions.
+func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaState {
+	n := g.n
+	present := 0
+	voters := n.replica.Shards.Config(g.id).Voters
+	for _, v := range voters {
+		if n.mesh.Present(v) {
+			present++
+		}
+	}
+	if present < store.Majority(len(voters)) {
+		return wire.ReplicaLeaderless
+	}
+	if _, refused, err := n.ask(ctx, "examine", ns, g.id, wire.LogStatus, appendName(nil, ns)); err != nil || refused != nil {
+		return wire.ReplicaLeaderless
+	}
+	p.served.Store(true)
+	n.mu.Lock()
+	leader := n.leaders[g.id]
+	n.mu.Unlock()
+	end, ok := n.LastIndex(ctx, g.id, leader)
+	if !ok {
+		return wire.ReplicaBehind
+	}
+	for until := time.Now().Add(catchUpTime); g.applied() < end || g.isStalled(); {
+		if time.Now().After(until) || !mesh.Sleep(ctx, 5*time.Millisecond) {
+			return wire.ReplicaBehind
+		}
+	}
+	return wire.ReplicaWhole
+}
+
+// LastIndex asks a member of a shard for the index of the last entry in its log. ok is false if the member does not tell in time.
+func (n *Logs) LastIndex(ctx context.Context, id store.ShardID, member store.Voter) (index uint64, ok bool) {
+	r, err := n.askOne(ctx, mesh.OpTimeout, member, id, n.replica.Shards.Config(id), &wire.LogRequest{Op: wire.LogEnd})
+	if err != nil || r.Status != wire.LogOK {
+		return 0, false
+	}
+	var term, last int64
+	_, err = cutNumbers(r.Body, &term, &last)
+	return uint64(last), err == nil
+}

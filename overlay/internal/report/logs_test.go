@@ -1,0 +1,66 @@
+package report
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/store"
+)
+
+// endsAt is a member of an earlier release whose logs end at an index.
+type endsAt struct {
+	Logs
+	index uint64
+}
+
+func (e endsAt) LastIndex(context.Context, store.ShardID, store.Voter) (uint64, bool) {
+	return e.index, true
+}
+
+// What the members of a log report becomes one finding. A member that does not know of the log, or is of an earlier release, is
+// judged by its last entry.
+func TestLogProblems(t *testing.T) {
+	n, _ := openReporter(t)
+	const id = store.ShardID(3)
+	config := store.Config{Epoch: 9}
+	for _, peer := range []chord.PeerID{"a", "b", "c"} {
+		joins(n, peer)
+		config.Voters = append(config.Voters, store.Voter{Peer: peer, Incarnation: 1})
+	}
+	seats := []wire.Seats{{Bits: []byte{1 << id}}}
+	tells := func(state wire.ReplicaState, index uint64) *wire.PeerReport {
+		return &wire.PeerReport{Examined: true, Seats: seats, Logs: []wire.LogReport{{Shard: id, State: state, Index: index, Namespaces: []string{"app"}}}}
+	}
+	whole, older := tells(wire.ReplicaWhole, 7), &wire.PeerReport{Seats: seats}
+	for _, tt := range []struct {
+		name     string
+		b, c     *wire.PeerReport
+		olderEnd uint64
+		want     string // the state and a part of the detail
+	}{
+		{"all whole", whole, tells(wire.ReplicaWhole, 5), 0, ""},
+		{"one copies", whole, tells(wire.ReplicaCopying, 0), 0, `warn a copy of ordered namespace "app"`},
+		{"one has not heard of the log", whole, &wire.PeerReport{Examined: true, Seats: seats}, 0, "warn is behind"},
+		{"one has no namespace yet", whole, tells(wire.ReplicaUnused, 2), 0, "warn is behind"},
+		{"one is no member", whole, &wire.PeerReport{Examined: true}, 0, ""},
+		{"an earlier release that is behind", whole, older, 6, "warn is behind"},
+		{"an earlier release that is not", whole, older, 7, ""},
+		{"one finds no leader", whole, tells(wire.ReplicaLeaderless, 7), 0, "fail no leader"},
+		{"one cannot write", whole, tells(wire.ReplicaPaused, 7), 0, "fail cannot be stored"},
+		{"two are behind", tells(wire.ReplicaBehind, 1), tells(wire.ReplicaCopying, 0), 0, "fail cannot be written"},
+	} {
+		n.logs = endsAt{index: tt.olderEnd}
+		s := Survey{Shards: map[store.ShardID]wire.ShardReport{id: {Shard: id, Config: config}}}
+		s.logs = n.compareLogs(t.Context(), []heard{
+			{Peer: chord.Peer{ID: "a"}, report: whole}, {Peer: chord.Peer{ID: "b"}, report: tt.b}, {Peer: chord.Peer{ID: "c"}, report: tt.c},
+		})
+		got := n.logProblems(s)
+		state, text, wrong := strings.Cut(tt.want, " ")
+		if wrong != (len(got) == 1) || wrong == s.logs[id].isWhole("c") || wrong && (string(got[0].State) != state || !strings.Contains(got[0].Detail, text)) {
+			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
+		}
+	}
+}
