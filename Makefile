@@ -105,7 +105,7 @@ properties:
 	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/etcd ./overlay/internal/zookeeper
 
 # The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
-PIECES ?= properties ring store tasks mutants disk cluster ordered jobs floods datastore damages kills powerloss
+PIECES ?= properties ring store tasks mutants disk cluster ordered jobs floods datastore manual damages kills powerloss
 .PHONY: $(PIECES:%=soak-%)
 soak:
 	CHORUS_SEED=$(SEED) $(MAKE) -k $(PIECES:%=soak-%)
@@ -149,6 +149,9 @@ soak-floods:
 
 soak-datastore:
 	$(SOAK) ./overlay -run TestDatastoreSuite -datastore.all
+
+soak-manual:
+	$(SOAK) ./cmd/peer -run 'TestExamples/(peer-sql|measure)' -v -examples.long
 
 soak-damages:
 	$(SOAK) ./cmd/peer -run TestDamages -v -damages $(call scaled,200)
