@@ -35,7 +35,7 @@ SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 ATONCE    ?= $(shell n=$$(getconf _NPROCESSORS_ONLN 2>/dev/null || echo 4); echo $$((n < 4 ? 4 : n)))
 PARALLEL  ?= $(ATONCE)
 # The packages that take longest begin first.
-LONGEST   ?= ./cmd/peer ./overlay ./netsim/cluster ./store/disk
+LONGEST   ?= ./cmd/peer ./overlay ./internal/dev/drills ./netsim/cluster ./store/disk
 # Modules of their own, so that the product does not carry what they need. cmd/peer-sql is one too, and has its own targets.
 MODULES   ?= store/disk/powerloss internal/packages internal/benchpeers internal/benchdata overlay/internal/etcd/compare overlay/internal/etcd/robustness
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/archtest sees to.
@@ -105,7 +105,7 @@ properties:
 	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/etcd ./overlay/internal/zookeeper
 
 # The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
-PIECES ?= properties ring store tasks mutants disk cluster ordered jobs floods datastore manual damages kills powerloss
+PIECES ?= properties ring store tasks mutants disk cluster ordered jobs floods datastore manual damages kills powerloss drills
 .PHONY: $(PIECES:%=soak-%)
 soak:
 	CHORUS_SEED=$(SEED) $(MAKE) -k $(PIECES:%=soak-%)
@@ -158,6 +158,10 @@ soak-damages:
 
 soak-kills:
 	CHORUS_SEED=$(SEED) $(MAKE) kills KILLS=$(call scaled,500) JOBKILLS=$(call scaled,1000)
+
+# Needs a C++ compiler, and root for the drills with full disks.
+soak-drills: peer-sql
+	$(SOAK) ./internal/dev/drills -v -parallel 2 -drills . -rounds $(call scaled,10)
 
 soak-powerloss:
 	CHORUS_SEED=$(SEED) $(MAKE) powerloss LOSSES=$(call scaled,200)
