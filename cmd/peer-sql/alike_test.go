@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // divideBy divides the rows of a table into parts by a column, as peer does for a table of the ring.
@@ -85,7 +87,7 @@ func TestRandomAlike(t *testing.T) {
 	keys := [][2]string{{"i", "i"}, {"i", "d"}, {"k", "i"}, {"s", "s"}, {"d", "e"}, {"j", "j"}, {"t", "t"}, {"d", "d"}, {"b", "s"}}
 	asked, plans, _ := askRandom(t, *randomMost, func(t *testing.T, d *database, g *grammar, i int) error {
 		if d.tables[0].Key == "" {
-			by := keys[rand.New(rand.NewPCG(*randomSeed+uint64(i), 2)).IntN(len(keys))]
+			by := keys[rand.New(rand.NewPCG(seeded.First(1)+uint64(i), 2)).IntN(len(keys))]
 			d.divideBy(t, "many", by[0], partitions)
 			d.divideBy(t, "other", by[1], partitions)
 		}
