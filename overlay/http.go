@@ -34,7 +34,7 @@ func (n *Node) HTTP(c HTTPConfig) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api, nil
+	return n.mesh.Panics.Handler("http", api), nil
 }
 
 // ListenHTTP listens on the Unix socket http.sock in the peer's home, to which only the owner of the home can connect. So

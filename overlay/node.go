@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
@@ -70,6 +71,7 @@ type Node struct {
 	cfg    Config
 	end    sync.Once
 	endErr error
+	stuck  atomic.Bool // the peer has stopped since a panic left a lock held
 }
 
 // Join starts a peer and makes it a member of a ring: the one that its home belongs to, the one that Config.Peers lead
@@ -95,6 +97,7 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 func start(ctx context.Context, cfg Config) (*Node, error) {
 	n := newParts(cfg)
 	n.mesh.Ctx, n.mesh.Cancel = context.WithCancel(context.WithoutCancel(ctx))
+	n.mesh.Loop(n.stopIfStuck)
 	if err := n.join(ctx); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -189,6 +192,7 @@ func (n *Node) openHost(ctx context.Context) (err error) {
 	cfg := p2p.Config{
 		Key: n.mesh.Key, Listen: n.cfg.Listen, Ring: n.mesh.Ring.ID[:], Registry: n.registry(), Host: n.cfg.Host, Network: n.cfg.Network, DisableKad: n.mesh.AsGuest,
 		Profile: p2p.Profile(n.cfg.Profile), Given: n.mesh.Given, Metrics: n.report.Meter.Registerer(), MaxMemory: n.cfg.MaxMemory, MaxFiles: n.cfg.MaxFiles,
+		Panics: n.mesh.Panics,
 	}
 	if n.access.Door != nil {
 		cfg.Gate = n.access.Door

@@ -17,7 +17,7 @@ func (n *Node) registry() *rpc.Registry {
 		if s.Role == rpc.RoleNone {
 			s.Role = rpc.RoleMember
 		}
-		r.Handle(m, s, n.whenUp(h))
+		r.Handle(m, s, n.whenUp(s.Name, h))
 	}
 	for _, part := range []interface{ Register(rpc.Add) }{
 		n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.watch, n.tables, n.job, n.blocks, n.access, n.rollback, n.report, n.snapshot, n.control,
@@ -27,9 +27,10 @@ func (n *Node) registry() *rpc.Registry {
 	return r
 }
 
-// whenUp keeps calls away from parts that are not there yet, or not any more.
-func (n *Node) whenUp(h rpc.Handler) rpc.Handler {
-	return func(ctx context.Context, req *rpc.Request) ([]byte, error) {
+// whenUp keeps calls away from parts that are not there yet, or not any more. It also catches their panics.
+func (n *Node) whenUp(name string, h rpc.Handler) rpc.Handler {
+	return func(ctx context.Context, req *rpc.Request) (_ []byte, err error) {
+		defer n.mesh.Panics.Catch(name, &err)
 		if !n.mesh.Up.Load() {
 			return nil, replica.ErrStarting
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -105,5 +106,10 @@ func (n *Node) Done() <-chan struct{} { return n.mesh.Done() }
 func (n *Node) Alive() bool { return n.mesh.Alive() }
 
 // Err returns why the peer stopped by itself: an error with code "identity-in-use" if another process runs with its
-// identity. It is nil while the peer runs, and if it was asked to stop.
-func (n *Node) Err() error { return n.twin.Err() }
+// identity, or with code "internal" if a panic has left a lock held. It is nil while the peer runs, and if it was asked to stop.
+func (n *Node) Err() error {
+	if n.stuck.Load() {
+		return &client.Error{Code: client.CodeInternal, Message: panics.ErrStuck.Error(), Fix: "start the peer again, and report the bug with its log"}
+	}
+	return n.twin.Err()
+}

@@ -118,6 +118,19 @@ func (n *Node) halt() {
 	}()
 }
 
+// stopIfStuck stops the peer if a panic has left a lock held. Its ring then goes on without it, and a service manager can
+// start it again.
+func (n *Node) stopIfStuck(ctx context.Context) {
+	if n.mesh.Panics.Watch(ctx) == nil {
+		return
+	}
+	n.stuck.Store(true)
+	// Close may wait for that lock too, so Done must not depend on it.
+	n.mesh.Up.Store(false)
+	n.mesh.Cancel()
+	n.halt()
+}
+
 // leaveAndClose is Leave for a client, whose handler Close waits for. It refuses to leave jobs behind, unless it is
 // forced.
 func (n *Node) leaveAndClose(ctx context.Context, spec client.LeaveSpec) (client.Left, error) {

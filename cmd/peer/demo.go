@@ -88,7 +88,7 @@ func (c *console) demo(ctx context.Context, n int, once bool) (err error) {
 		s.tell("not all of that held: %s", strings.Join(s.doc.Failed, "; "))
 	}
 	ring := &demoRing{ring: s.ring}
-	site, err := openPage(0, ring.connect, ring)
+	site, err := c.openPage(0, ring.connect, ring)
 	if err != nil {
 		return err
 	}

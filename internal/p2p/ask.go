@@ -27,7 +27,7 @@ const (
 
 // Introduce answers newcomers that ask about the ring with this text.
 func (h *Host) Introduce(text []byte) {
-	h.host.SetStreamHandler(introduction, func(s network.Stream) {
+	h.handle(introduction, func(s network.Stream) {
 		defer s.Close()
 		if s.SetDeadline(time.Now().Add(introductionTimeout)) != nil {
 			return

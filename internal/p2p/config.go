@@ -15,6 +15,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
 
@@ -29,6 +30,8 @@ type Config struct {
 	Ring []byte
 	// Registry holds the handlers that other peers may call.
 	Registry *rpc.Registry
+	// Panics catches the panics of the handlers of streams. Nil catches none.
+	Panics *panics.Reporter
 	// Gate decides who may connect. Nil makes everybody a member, as in an open ring.
 	Gate Gate
 

@@ -106,10 +106,10 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if h.own {
 		h.watchCount()
 	}
-	h.host.SetStreamHandler(h.calls, h.accept)
-	h.host.SetStreamHandler(h.twins.protocol, h.twins.serve)
+	h.handle(h.calls, h.accept)
+	h.handle(h.twins.protocol, h.twins.serve)
 	if h.admit != nil {
-		h.host.SetStreamHandler(h.forwards, h.serveForwarded)
+		h.handle(h.forwards, h.serveForwarded)
 		h.admit.host.Store(h)
 	}
 	if cfg.reachable() {
@@ -117,6 +117,20 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		h.reach.start()
 	}
 	return h, nil
+}
+
+// handle serves the streams of a protocol. A panic resets its stream.
+func (h *Host) handle(id protocol.ID, serve network.StreamHandler) {
+	h.host.SetStreamHandler(id, func(s network.Stream) {
+		var err error
+		defer func() {
+			if err != nil {
+				_ = s.Reset() // nothing else can be done with it
+			}
+		}()
+		defer h.cfg.Panics.Catch(string(id), &err)
+		serve(s)
+	})
 }
 
 // makeHost makes the libp2p host. In a closed ring the gate checks each connection.

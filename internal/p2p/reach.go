@@ -86,7 +86,7 @@ func newReach(h *Host, r *ranges, prefix protocol.ID) *reach {
 
 // start answers other peers' questions, and begins to watch the host's connections.
 func (r *reach) start() {
-	r.h.host.SetStreamHandler(r.protocol, newDialBack(r.h.ctx, r.h.isAdmitted).serve)
+	r.h.handle(r.protocol, newDialBack(r.h.ctx, r.h.isAdmitted).serve)
 	r.h.host.Network().Notify(&network.NotifyBundle{ConnectedF: r.connected, DisconnectedF: r.disconnected})
 	r.h.wg.Go(func() { r.run(r.h.ctx) })
 	r.h.wg.Go(func() { r.watch(r.h.ctx) })

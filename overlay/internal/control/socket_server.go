@@ -60,7 +60,10 @@ func ServeSocket(home string, server *Server, log *slog.Logger) (*SocketServer, 
 	for _, m := range c.Handlers.methods() {
 		// The owner may make all calls, whichever role a guest needs for them.
 		m.spec.Name, m.spec.Role = "control."+m.spec.Name, rpc.RoleControl
-		c.Registry.Handle(m.id, m.spec, m.handle)
+		c.Registry.Handle(m.id, m.spec, func(ctx context.Context, req *rpc.Request) (_ []byte, err error) {
+			defer server.mesh.Panics.Catch(m.spec.Name, &err)
+			return m.handle(ctx, req)
+		})
 	}
 	c.wg.Go(c.accept)
 	return c, nil

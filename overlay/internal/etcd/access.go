@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,6 +16,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+
+	"github.com/chorus-net/chorus/internal/panics"
 )
 
 // free are the calls that need no token.
@@ -29,7 +32,11 @@ func (s *Server) checkCall(ctx context.Context, r any, info *grpc.UnaryServerInf
 	if err := s.admit(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
-	response, err := call(ctx, r)
+	var response any
+	err := s.caught(func() (err error) {
+		response, err = call(ctx, r)
+		return err
+	})
 	return response, s.outcome(ctx, err, info.FullMethod)
 }
 
@@ -37,11 +44,20 @@ func (s *Server) checkStream(server any, stream grpc.ServerStream, info *grpc.St
 	if err := s.admit(stream.Context(), info.FullMethod); err != nil {
 		return err
 	}
-	return s.outcome(stream.Context(), call(server, stream), info.FullMethod)
+	return s.outcome(stream.Context(), s.caught(func() error { return call(server, stream) }), info.FullMethod)
+}
+
+// caught calls serve, and returns its panic as an error.
+func (s *Server) caught(serve func() error) (err error) {
+	defer s.Panics.Catch("etcd", &err)
+	return serve()
 }
 
 // outcome returns the error of a call as etcd's clients have to see it.
 func (s *Server) outcome(ctx context.Context, err error, method string) error {
+	if errors.Is(err, panics.ErrPanic) {
+		return status.Error(codes.Internal, err.Error()) // which etcd's clients do not repeat
+	}
 	switch status.Code(err) {
 	case codes.Unimplemented:
 		if method != pb.KV_RangeStream_FullMethodName { // whose clients look for this code

@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
@@ -42,8 +43,9 @@ type Config struct {
 	Token     string
 	ClientCAs *x509.CertPool
 	// Term returns the Raft term that responses show; nil: 1. No client needs it.
-	Term func() uint64
-	Log  *slog.Logger // nil: none
+	Term   func() uint64
+	Log    *slog.Logger     // nil: none
+	Panics *panics.Reporter // nil: they are not caught
 
 	notices time.Duration // how often quiet watches are told their progress; 0: noticeEvery
 }
@@ -108,7 +110,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	}
 	s.gateway = gateway
 	s.http = &http.Server{
-		Handler: s.gateway, ReadHeaderTimeout: headerTimeout, IdleTimeout: pingIdle, MaxHeaderBytes: 64 << 10,
+		Handler: c.Panics.Handler("etcd", s.gateway), ReadHeaderTimeout: headerTimeout, IdleTimeout: pingIdle, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, remoteAddr{}, c.RemoteAddr())

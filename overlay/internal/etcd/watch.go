@@ -33,14 +33,15 @@ const noticeEvery = 10 * time.Minute
 
 // Watch serves a stream of watches. This goroutine sends what is in the queue of the stream, and another one reads the client's
 // requests.
-func (s watchServer) Watch(client watchStream) error {
+func (s watchServer) Watch(client watchStream) (err error) {
 	st := newStream(client.Context(), s.feed)
 	defer st.close()
+	defer s.Panics.Catch("etcd", &err)
 	leader := metadata.ValueFromIncomingContext(client.Context(), rpctypes.MetadataRequireLeaderKey)
 	st.needsLeader = len(leader) > 0 && leader[0] == rpctypes.MetadataHasLeader
 	s.running.Go(func() {
 		// A client that only closes its side, as the JSON gateway does, goes on being told.
-		if err := s.receive(st, client); !errors.Is(err, io.EOF) {
+		if err := s.caught(func() error { return s.receive(st, client) }); !errors.Is(err, io.EOF) {
 			st.end(err)
 		}
 	})

@@ -131,7 +131,7 @@ func (n *Peer) EachAbreast(ctx context.Context, count, abreast int, do func(cont
 			if ctx.Err() != nil {
 				return
 			}
-			if err := do(ctx, i); err != nil {
+			if err := n.caught(ctx, i, do); err != nil {
 				cancel(err)
 			}
 		})
@@ -145,6 +145,12 @@ func (n *Peer) EachAbreast(ctx context.Context, count, abreast int, do func(cont
 		slots <- struct{}{}
 	}
 	return context.Cause(ctx)
+}
+
+// caught calls do, and returns its panic as an error. The request that it works for cannot catch that on another goroutine.
+func (n *Peer) caught(ctx context.Context, i int, do func(context.Context, int) error) (err error) {
+	defer n.Panics.Catch("part of a call", &err)
+	return do(ctx, i)
 }
 
 // Paced calls do for each token. After a call it waits for the pause that the call returned. When the

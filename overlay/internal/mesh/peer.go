@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/times"
 	"github.com/chorus-net/chorus/store"
 )
@@ -24,6 +25,7 @@ type Peer struct {
 	Now       func() time.Time
 	GivenName string // the name in the configuration; may be empty
 	Log       *slog.Logger
+	Panics    *panics.Reporter // catches the panics of requests
 	Started   time.Time
 	Home      *bootstrap.Home // nil if the peer keeps nothing on disk
 	Ring      bootstrap.Ring
@@ -52,7 +54,7 @@ type Peer struct {
 
 // New returns a peer that has neither an identity nor a host yet. Its name may be empty.
 func New(name string, now func() time.Time, log *slog.Logger) *Peer {
-	return &Peer{GivenName: name, Now: now, Log: limitShardLines(log), Started: time.Now(), Times: times.New(nil)}
+	return &Peer{GivenName: name, Now: now, Log: limitShardLines(log), Panics: panics.New(log), Started: time.Now(), Times: times.New(nil)}
 }
 
 // CloseWith closes a server when this peer ends, unless the server has ended before, which done tells. Whoever closes it twice waits

@@ -2,8 +2,10 @@ package report
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,6 +16,7 @@ import (
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
 	"github.com/chorus-net/chorus/store/disk"
@@ -27,7 +30,17 @@ func (n *Reporter) Metrics() http.Handler {
 	if n.Meter != nil {
 		sources = append(sources, n.Meter.registry, n.Meter.kad)
 	}
-	return promhttp.HandlerFor(sources, promhttp.HandlerOpts{})
+	return n.mesh.Panics.Handler("metrics", promhttp.HandlerFor(sources, promhttp.HandlerOpts{ErrorLog: collectorPanics{n.mesh.Panics}}))
+}
+
+// collectorPanics reports the panics of collectors. Prometheus recovers them itself, and returns them as errors that hold the stack.
+type collectorPanics struct{ *panics.Reporter }
+
+// Println implements promhttp.Logger.
+func (c collectorPanics) Println(v ...any) {
+	if text := fmt.Sprintln(v...); strings.Contains(text, "panic recovered") {
+		c.Report("metrics", text)
+	}
 }
 
 // figures are the current counters and sizes of all parts of a peer.

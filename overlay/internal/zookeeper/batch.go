@@ -134,6 +134,7 @@ func (c *conn) begin(b *batch, before []*batch) {
 	b.done = make(chan struct{})
 	c.server.running.Go(func() {
 		defer close(b.done)
+		defer c.server.Panics.Catch("zookeeper", &b.err)
 		b.results, b.revision, b.err = c.try(c.ctx, b.writes(), true, b)
 	})
 }

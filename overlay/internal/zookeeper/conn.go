@@ -54,8 +54,9 @@ type conn struct {
 
 // serve answers a client until it goes. It returns when both goroutines of the connection have ended. It calls known once
 // the client may do what it wants.
-func (s *Server) serve(n net.Conn, known func()) error {
+func (s *Server) serve(n net.Conn, known func()) (err error) {
 	defer n.Close()
+	defer s.Panics.Catch("zookeeper", &err)
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { n.Close() })()
@@ -231,8 +232,10 @@ func (c *conn) send(parts ...[]byte) error {
 
 func (c *conn) flush() error { return c.out.Flush() }
 
-// run answers requests and sends events until the connection ends.
-func (c *conn) run() error {
+// run answers requests and sends events until the connection ends. A panic ends it too, which tells the client that the
+// outcome is unknown.
+func (c *conn) run() (err error) {
+	defer c.server.Panics.Catch("zookeeper", &err)
 	var next []byte // a request that was taken while looking for others that go with the one before
 	for {
 		select {

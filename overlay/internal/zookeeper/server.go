@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
@@ -19,8 +20,9 @@ import (
 type Config struct {
 	Service   service.Service
 	Namespace string
-	TLS       *tls.Config  // nil: connections are not encrypted
-	Log       *slog.Logger // nil: none
+	TLS       *tls.Config      // nil: connections are not encrypted
+	Log       *slog.Logger     // nil: none
+	Panics    *panics.Reporter // nil: they are not caught
 	// Token and ClientCAs say who is served, see package port.
 	Token     string
 	ClientCAs *x509.CertPool

@@ -1,0 +1,24 @@
+package report
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+// The collectors of a Reporter without parts panic. That fails the request, and is logged with the stack.
+func TestMetricsPanic(t *testing.T) {
+	var log strings.Builder
+	n := &Reporter{mesh: mesh.New("", time.Now, slog.New(slog.NewTextHandler(&log, nil)))}
+	n.mesh.Ctx = t.Context()
+	w := httptest.NewRecorder()
+	n.Metrics().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	if w.Code != http.StatusInternalServerError || !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), ".Collect") {
+		t.Errorf("status %d, and the log:\n%s", w.Code, log.String())
+	}
+}
