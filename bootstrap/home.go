@@ -64,7 +64,7 @@ func OpenHome(dir string) (*Home, error) {
 	if err != nil {
 		return nil, pathError("lock home", dir, err)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := lockHome(f); err != nil {
 		defer f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
 			return nil, lockedError(dir, f)

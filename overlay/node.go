@@ -123,7 +123,10 @@ func (n *Node) join(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := n.replica.OpenDisk(ctx, len(contacts) > 0); err != nil {
+	done = n.mesh.Progress.Wait(n.mesh.Log, "the disk, whose records are checked after a crash")
+	err = n.replica.OpenDisk(ctx, len(contacts) > 0)
+	done()
+	if err != nil {
 		return err
 	}
 	if err := n.openHost(ctx); err != nil {
@@ -146,7 +149,9 @@ func (n *Node) join(ctx context.Context) error {
 	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.twin, n.rollback, n.report, n.tables, n.stream} {
 		part.Start()
 	}
+	done = n.mesh.Progress.Wait(n.mesh.Log, "this peer's share of the keys")
 	n.placement.WaitSeated(ctx)
+	done()
 	n.report.WarnOfNamesakes()
 	if err := n.openControl(); err != nil {
 		return err

@@ -55,7 +55,8 @@ machines.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.serve != "" {
-				return callbench.Serve(cmd.Context(), f.serve, c.in, c.out)
+				defer c.waiter.waitFor("")() // the command that started this one speaks
+				return callbench.Serve(cmd.Context(), f.serve, unwatched(c.in), c.out)
 			}
 			return c.benchCall(cmd.Context(), f)
 		},

@@ -343,7 +343,7 @@ func TestRevokeWarns(t *testing.T) {
 		first.doc(&receipt, "put", "k", "v")
 		return receipt.N == 3
 	}, func() string { return fmt.Sprintf("a key has %d replicas", receipt.N) })
-	if r := ada.run("revoke", "cyd"); r.code != 0 || r.err != "" {
+	if r := ada.run("revoke", "cyd"); r.code != 0 || r.remarks() != "" {
 		t.Errorf("one of three: exit status %d, %q", r.code, r.err)
 	}
 	if r := ada.run("revoke", "bob"); r.code != 0 || !strings.Contains(r.err, "warning: the majority of the voters is gone for") || !strings.Contains(r.err, "peer forget --force") {

@@ -29,6 +29,7 @@ type console struct {
 	noTimeLimit bool          // --timeout has its default, so commands that wait for a job have no time limit
 	settings    *settings
 	root        *cobra.Command // the tree of all commands
+	waiter      *waiter        // says what a silent command waits for; nil with -q and -o json
 	homeFlag    string         // home if the flag --home was given, otherwise ""
 
 	args    []string // the command line without the name of the program
@@ -58,17 +59,21 @@ func (c *console) note(format string, args ...any) {
 }
 
 // progress replaces the last line on stderr with a text, if stderr is a terminal and -q and -o json were
-// not given. An empty text clears the line.
+// not given. An empty text clears the line. Without a terminal, the waiter tells the text now and then.
 func (c *console) progress(format string, args ...any) {
 	if c.quiet || c.json || !isTerminal(c.err) {
+		c.waiter.setProgress(fmt.Sprintf(format, args...))
 		return
 	}
-	fmt.Fprintf(c.err, "\r\x1b[K"+format, args...)
+	fmt.Fprintf(c.err, clearLine+format, args...)
 }
+
+// clearLine makes a terminal erase its last line.
+const clearLine = "\r\x1b[K"
 
 // isTerminal reports whether a stream is a terminal.
 func isTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
+	f, ok := unwatched(stream).(*os.File)
 	if !ok {
 		return false
 	}
@@ -97,11 +102,12 @@ func (c *console) style(w io.Writer, code, s string) string {
 func (c *console) withClient(ctx context.Context, f func(ctx context.Context, cl *client.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	cl, err := client.Dial(ctx, c.home)
+	cl, err := c.dial(ctx)
 	if err != nil {
 		return c.explainTimeout(err)
 	}
 	defer cl.Close()
+	defer c.waiter.waitForPeer(c.home)()
 	return c.explainTimeout(f(ctx, cl))
 }
 

@@ -7,6 +7,7 @@
 //	execute.go     runs the command tree, turns an error into two lines and an exit status
 //	settings.go    fills flags from PEER_ variables and from config.toml, and remembers who set what
 //	console.go     where output goes and what it may look like
+//	waiting.go     says what a command waits for, when it has been silent for two seconds
 //	table.go       columns
 //
 // Commands that talk to a running peer do so through package overlay/client;

@@ -22,6 +22,7 @@ func execute(ctx context.Context, args []string, c *console) int {
 	root.SetOut(c.out)
 	root.SetErr(c.err)
 	cmd, err := root.ExecuteContextC(ctx)
+	c.waiter.stop()
 	if err == nil {
 		return 0
 	}

@@ -128,7 +128,7 @@ func TestProgressIsForTerminals(t *testing.T) {
 	peers := startPeers(t, "ada")
 	in := filepath.Join(t.TempDir(), "in")
 	writeTestFile(t, in, strings.Repeat("x", 1<<20))
-	if r := peers[0].run("put", "k", "--file", in); r.err != "" || r.code != 0 {
+	if r := peers[0].run("put", "k", "--file", in); r.remarks() != "" || r.code != 0 {
 		t.Errorf("standard error is no terminal: %q", r.err)
 	}
 	if _, err := exec.LookPath("script"); err != nil {

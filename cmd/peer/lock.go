@@ -73,7 +73,9 @@ func (c *console) hold(ctx context.Context, name string, command []string, take 
 		}
 	}
 	return c.withPatientClient(ctx, func(waiting context.Context, cl *client.Client) error {
+		done := c.waiter.waitFor(fmt.Sprintf("its turn at %q; peer elect %s shows who has it", name, name))
 		l, err := take(waiting, cl)
+		done()
 		if errors.Is(err, context.DeadlineExceeded) && waiting.Err() != nil {
 			return &client.Error{
 				Code: client.CodeTimeout, Message: fmt.Sprintf("lock %q: others held it for %v", name, c.timeout),
@@ -83,11 +85,13 @@ func (c *console) hold(ctx context.Context, name string, command []string, take 
 		if err != nil {
 			return err
 		}
+		done = c.waiter.waitFor("")
 		if len(command) > 0 {
 			err = c.runHolding(l, command)
 		} else {
 			err = c.showHeld(ctx, l)
 		}
+		done()
 		lost := errors.Is(err, client.ErrTokenLost)
 		back := l.Unlock(context.WithoutCancel(ctx)) // although a signal has come
 		if errors.Is(back, client.ErrTokenLost) && !lost {

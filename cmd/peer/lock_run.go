@@ -27,7 +27,7 @@ func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)
 // is the error.
 func (c *console) runHolding(l *client.Lock, command []string) error {
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.in, c.out, c.err
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = unwatched(c.in), unwatched(c.out), unwatched(c.err)
 	cmd.Env = append(os.Environ(), "PEER_HOME="+c.home, lockTokenEnv+"="+l.Token().String())
 	// At a terminal the command has to stay in the foreground, with this process. Elsewhere it gets a group of its own, so
 	// that a signal reaches all that it has started.

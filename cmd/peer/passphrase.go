@@ -69,7 +69,7 @@ func passphraseOf(file string) ([]byte, error) {
 
 // askPassphrase asks for a passphrase at the terminal, without showing what is typed.
 func (c *console) askPassphrase(question string) ([]byte, error) {
-	in, ok := c.in.(*os.File)
+	in, ok := unwatched(c.in).(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
 		return nil, &client.Error{
 			Code: client.CodeUsage, Message: "there is no terminal to ask for the passphrase", Fix: "the same command with --passphrase-file FILE",

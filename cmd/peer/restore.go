@@ -77,7 +77,7 @@ func (c *console) restore(ctx context.Context, r restoreArgs) error {
 		Passphrase: c.oldPassphrase(r.secret, r.file == "-"), Prefix: r.prefix, Merge: r.merge, Progress: c.backupProgress("restore"),
 	}
 	doc := restoreDoc{Home: c.home, Into: "ring", DryRun: r.dry}
-	cl, err := client.Dial(ctx, c.home)
+	cl, err := c.dial(ctx)
 	switch {
 	case err == nil:
 		defer cl.Close()

@@ -104,6 +104,7 @@ func (c *console) configure(cmd *cobra.Command, file bool) error {
 	if c.timeout <= 0 {
 		return usage(cmd.CommandPath(), "--timeout must be more than 0, not %v", c.timeout)
 	}
+	c.watchSilence(cmd.CommandPath())
 	return nil
 }
 

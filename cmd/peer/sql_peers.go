@@ -30,7 +30,7 @@ func newQuestionPeers(c *console) *questionPeers {
 // dial connects to the peer that runs here.
 func (p *questionPeers) dial(ctx context.Context) (err error) {
 	if p.client == nil {
-		p.client, err = client.Dial(ctx, p.console.home)
+		p.client, err = p.console.dial(ctx)
 	}
 	return err
 }

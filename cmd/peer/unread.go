@@ -22,7 +22,7 @@ const unreadEvery = 500 * time.Millisecond
 // would learn of that only when it writes the next line.
 func (c *console) whileRead(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	f, ok := c.out.(*os.File)
+	f, ok := unwatched(c.out).(*os.File)
 	if !ok {
 		return ctx, cancel
 	}
@@ -43,6 +43,7 @@ func (c *console) whileRead(ctx context.Context) (context.Context, context.Cance
 func (c *console) whileReadClient(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	ctx, cancel := c.whileRead(ctx)
 	defer cancel(nil)
+	c.waiter.untilOutput()
 	err := c.withPatientClient(ctx, f)
 	switch {
 	case errors.Is(context.Cause(ctx), errUnread):

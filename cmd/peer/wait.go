@@ -121,13 +121,18 @@ func waitsFor(h client.Health, stop bool) []string {
 
 // awaitPeer returns when a peer runs in the home. If --timeout was not given it does not wait for one.
 func (c *console) awaitPeer(ctx context.Context) error {
+	if c.noTimeLimit {
+		return nil
+	}
 	end := time.Now().Add(c.timeout)
 	for told := false; ; told = true {
-		cl, err := client.Dial(ctx, c.home)
+		bounded, cancel := context.WithDeadline(ctx, end)
+		cl, err := c.dial(bounded)
+		cancel()
 		if err == nil {
 			return cl.Close()
 		}
-		if c.noTimeLimit || client.AsError(err).Code != client.CodeNoPeer || time.Now().After(end) {
+		if client.AsError(err).Code != client.CodeNoPeer || time.Now().After(end) {
 			return err
 		}
 		if !told {

@@ -75,7 +75,7 @@ func TestWatchGoesOn(t *testing.T) {
 	if r := bob.run("watch", "none/", "--timeout", "3s"); r.code != 0 || r.out != "" || !strings.Contains(r.err, `no key that begins with "none/" changed within 3s`) {
 		t.Errorf("nothing changed: exit status %d, %q, %q", r.code, r.out, r.err)
 	}
-	if r := bob.run("watch", "w/3", "--existing", "--timeout", "5s"); r.code != 0 || r.out != "put w/3\n" || r.err != "" {
+	if r := bob.run("watch", "w/3", "--existing", "--timeout", "5s"); r.code != 0 || r.out != "put w/3\n" || r.remarks() != "" {
 		t.Errorf("one key: exit status %d, %q, %q", r.code, r.out, r.err)
 	}
 	bob.run("watch", "none/", "--count", "1", "--timeout", "3s").fails(client.CodeTimeout, "0 of 1 changes", "fix: the same command with --timeout 6s")
