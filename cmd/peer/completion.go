@@ -89,7 +89,8 @@ func completeValues(c *console, root *cobra.Command) {
 		"ping": peersOf, "forget": peersOf, "revoke": peersOf, "grant": peersOf,
 		"job show": jobsOf, "job get": jobsOf, "job cancel": jobsOf, "job logs": jobsOf, "job timeline": jobsOf, "mapreduce result": jobsOf, "sql result": jobsOf,
 		"submit": functionsOf, "ns show": namespacesOf, "ns set": namespacesOf, "lock": orderedOf, "elect": orderedOf,
-		"append": tablesOf, "table show": tablesOf, "table keep": tablesOf, "table read": tablesOf,
+		"append": tablesOf, "table show": tablesOf, "table keep": tablesOf, "table read": tablesOf, "table refresh": tablesOf, "table drop": tablesOf,
+		"stream stop": streamsOf,
 	}
 	var walk func(*cobra.Command)
 	walk = func(cmd *cobra.Command) {
@@ -201,12 +202,22 @@ func orderedOf(ctx context.Context, cl *client.Client, _ string) ([]string, erro
 	return names, err
 }
 
-// tablesOf returns the names of the tables that grow.
+// tablesOf returns the names of all tables.
 func tablesOf(ctx context.Context, cl *client.Client, _ string) ([]string, error) {
 	list, err := cl.Tables(ctx)
 	var names []string
 	for _, info := range list {
 		names = append(names, info.Name)
+	}
+	return names, err
+}
+
+// streamsOf returns the names of all streams.
+func streamsOf(ctx context.Context, cl *client.Client, _ string) ([]string, error) {
+	list, err := cl.Streams(ctx)
+	var names []string
+	for _, s := range list {
+		names = append(names, s.Into)
 	}
 	return names, err
 }

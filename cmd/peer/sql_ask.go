@@ -29,6 +29,9 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	if made, err := c.makeTable(ctx, question, f); made {
 		return err
 	}
+	if q.SQL, err = c.withRingTables(ctx, question); err != nil {
+		return err
+	}
 	if !c.noTimeLimit {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)

@@ -39,13 +39,26 @@ func tableListCommand(c *console) *cobra.Command {
 				return c.print(list, func(out io.Writer) {
 					t := newTable("TABLE", "EVENTS\t", "SIZE\t", "KEEPS")
 					for _, info := range list {
-						if info.Made != nil {
+						switch {
+						case info.Damaged:
+							t.row(info.Name, "", "", "damaged")
+						case info.Problem != "":
+							t.row(info.Name, "", "", "cannot be read")
+						case info.Made != nil:
 							t.row(info.Name, info.Made.Rows, "", "made by a question at "+info.Made.Made.Local().Format("2006-01-02 15:04"))
-							continue
+						default:
+							t.row(info.Name, info.Next-info.First, byteCount(info.Bytes), keeps(info.TableKeep))
 						}
-						t.row(info.Name, info.Next-info.First, byteCount(info.Bytes), keeps(info.TableKeep))
 					}
 					t.write(c, out)
+					for _, info := range list {
+						if info.Problem != "" {
+							fmt.Fprintln(out, visible(info.Problem))
+						}
+						if info.Fix != "" {
+							fmt.Fprintf(out, "fix: %s\n", visible(c.addHome(info.Fix)))
+						}
+					}
 				})
 			})
 		},
@@ -92,15 +105,12 @@ func tableShowCommand(c *console) *cobra.Command {
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				if made, err := cl.MadeTable(ctx, args[0]); !errors.Is(err, client.ErrNotFound) {
-					if err != nil {
-						return err
-					}
-					return c.printMadeTable(made)
-				}
 				info, err := cl.TableInfo(ctx, args[0])
 				if err != nil {
 					return err
+				}
+				if info.Made != nil {
+					return c.printMadeTable(*info.Made)
 				}
 				return c.printTableInfo(info)
 			})
@@ -134,9 +144,9 @@ func tableKeepCommand(c *console) *cobra.Command {
 		Use:   "keep TABLE {--age AGE | --size SIZE}",
 		Short: "Limit the age or size of a table",
 		Long: `Set how long, and how much, a table keeps. Events beyond these limits are
-deleted at once, and then about once a minute while events are appended, the
-oldest first. Without a flag its limit stays as it is; 0 removes the limit. The
-size is that of the compressed events at each replica.`,
+deleted at once, and from then on within about a minute, the oldest first.
+Without a flag its limit stays as it is; 0 removes the limit. The size is that
+of the compressed events at each replica.`,
 		Example: "  peer table keep clicks --age 7d\n  peer table keep clicks --size 1GiB --age 0",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -165,7 +165,9 @@ func lasting(err error) bool {
 		return slices.Contains([]sql.Kind{sql.KindQuestion, sql.KindRefused}, engine.Kind)
 	}
 	var e *client.Error
-	return errors.As(err, &e) && slices.Contains([]client.ErrorCode{client.CodeEventsGone, client.CodeNotFound, client.CodeValueTooLarge, client.CodeValueDamaged}, e.Code)
+	return errors.As(err, &e) && slices.Contains([]client.ErrorCode{
+		client.CodeEventsGone, client.CodeNotFound, client.CodeValueTooLarge, client.CodeValueDamaged, client.CodeWrongClass,
+	}, e.Code)
 }
 
 // noteOf says what is wrong to those who list the streams.

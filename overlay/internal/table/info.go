@@ -1,11 +1,13 @@
 package table
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/tablefmt"
@@ -71,15 +73,30 @@ func (ts *Tables) growing(ctx context.Context, name string) (client.TableInfo, e
 	}, nil
 }
 
-// hasRemains reports whether an ordered namespace has a key that only a table of events writes.
-func (ts *Tables) hasRemains(ctx context.Context, name string) (bool, error) {
-	found := false
-	for key, begins := range map[string]string{tablefmt.HeadKey: `{"format":1,"next":`, tablefmt.KeptKey: `{"first":`} {
+// description matches the values that a table has under its keys head, kept and made.
+var description = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\{("format":\d+,"next":\d+,"bytes":|"first":\d+,"gone":|"format":\d+,"name":".*","question":)`)
+})
+
+// isDescribed reports whether one of some keys of a namespace has a value that only a table has there.
+func (ts *Tables) isDescribed(ctx context.Context, name string, keys ...string) (bool, error) {
+	for _, key := range keys {
 		rec, err := ts.keys.Get(ctx, name+key)
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
 			return false, err
 		}
-		found = found || bytes.HasPrefix(rec.Value, []byte(begins))
+		if description().Match(rec.Value) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// hasRemains reports whether an ordered namespace has a key that only a table of events writes.
+func (ts *Tables) hasRemains(ctx context.Context, name string) (bool, error) {
+	found, err := ts.isDescribed(ctx, name, tablefmt.HeadKey, tablefmt.KeptKey)
+	if err != nil {
+		return false, err
 	}
 	if !found {
 		keys, err := ts.keys.List(ctx, name+tablefmt.EventsKey, "", batchPage)
@@ -113,7 +130,7 @@ func (ts *Tables) explainMissing(ctx context.Context, name string, err error) er
 	case info.Made != nil:
 		return &client.Error{
 			Code: client.CodeWrongClass, Message: fmt.Sprintf("table %q: a query has made it, so it has rows and no events", name),
-			Fix: fmt.Sprintf(`peer sql 'from "%s"'`, name),
+			Fix: `peer sql 'from "` + strings.NewReplacer(`"`, `""`, `'`, `'\''`).Replace(name) + `"'`,
 		}
 	}
 	return err

@@ -2,7 +2,6 @@ package table
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -72,10 +71,7 @@ func (ts *Tables) CheckWrite(ctx context.Context, key string, deletes bool) erro
 	if !own || CheckName(name) != nil {
 		return nil
 	}
-	switch _, err := ts.Info(ctx, name); {
-	case errors.Is(err, client.ErrNotFound):
-		return nil
-	case err != nil && !errors.Is(err, client.ErrDamaged):
+	if isTable, err := ts.isDescribed(ctx, name, tablefmt.HeadKey, tablefmt.KeptKey, tablefmt.MadeKey); !isTable {
 		return err
 	}
 	return &client.Error{
