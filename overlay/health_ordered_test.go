@@ -110,3 +110,32 @@ func TestHealthKnowsStreams(t *testing.T) {
 	}
 	healthOf(t, n, "all is well", func(h client.Health) bool { return h.Well })
 }
+
+// A damaged table is a failure at once, until it is dropped. A program's own key with the name of a table's is none.
+func TestHealthKnowsTables(t *testing.T) {
+	t.Parallel()
+	n := orderedRing(t, 1)[0]
+	mustPut(t, n, "bank/head", "ada")
+	for _, name := range []string{"good", "bad"} {
+		if _, err := n.Append(t.Context(), AppendSpec{Table: name, Events: events("a", 0, 3)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	healthOf(t, n, "all is well", func(h client.Health) bool { return h.Well })
+	for _, key := range []string{"bad/e/stray", "bad/head"} {
+		if _, err := n.Txn(t.Context(), Txn{Then: []client.Step{{Do: "put", Key: key, Value: []byte("oops")}}}); err != nil {
+			t.Fatal(err)
+		}
+		h, err := n.Health(t.Context())
+		if err != nil || h.Well || len(h.Problems) != 1 || h.Problems[0].About != "bad" || h.Problems[0].State != client.CheckFail || !strings.Contains(h.Why[0], key) {
+			t.Errorf("after a put of %s: %+v, %v", key, h, err)
+		}
+	}
+	if d, err := n.Doctor(t.Context()); err != nil || checkNamed(t, d, report.KindTables).State != client.CheckFail {
+		t.Errorf("the doctor says %+v, %v", d, err)
+	}
+	if err := n.DropTable(t.Context(), "bad"); err != nil {
+		t.Fatal(err)
+	}
+	healthOf(t, n, "all is well again", func(h client.Health) bool { return h.Well })
+}

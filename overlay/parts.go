@@ -54,7 +54,7 @@ func newParts(cfg Config) *Node {
 	n.access = access.New(n.mesh, n.replica, cfg.access())
 	n.twin = twin.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
-	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.job, n.access, n.twin)
+	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.twin)
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.snapshot = snapshot.New(n.mesh, n.replica, n.repair, n.kv, n.blob)

@@ -57,12 +57,11 @@ the others are about to join.`,
 	}
 }
 
-// healthFor returns the health of the ring. The first look may cause an election in an ordered namespace that was idle, so it
-// looks again before it has the command fail for such a namespace.
+// healthFor returns the health of the ring. The first look may cause an election in an ordered namespace that was idle, or meet a
+// table that is half dropped. So it looks again before it has the command fail for such a problem.
 func healthFor(ctx context.Context, cl *client.Client, s client.Status) (client.Health, error) {
 	h, err := cl.Health(ctx)
-	ordered := func(c client.Check) bool { return c.Name == "ordered" && failsCalls(c) }
-	if err == nil && s.UptimeS >= ringStartTime.Seconds() && slices.ContainsFunc(h.Problems, ordered) {
+	if err == nil && s.UptimeS >= ringStartTime.Seconds() && slices.ContainsFunc(h.Problems, failsCalls) {
 		return cl.Health(ctx)
 	}
 	return h, err

@@ -120,3 +120,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has opened four fifths of the files that it may"
           fix: "raise ulimit -n, or LimitNOFILE of the service"
+      - alert: ChorusPanics
+        expr: increase(chorus_panics_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "a request at {{ $labels.instance }} has met a bug"
+          fix: "restart the peer, and report the stack in its log"

@@ -93,7 +93,7 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 
 // order has the names of the checks, causes before what they bring about. What the operator may want as it is comes last.
 var order = []string{
-	"names", "peers", "clock", "disk", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
+	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
 	"ring", "reach", "pass",
 }
 

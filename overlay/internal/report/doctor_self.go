@@ -33,7 +33,7 @@ const (
 	stillWarns    = 0.15                 // of the time that the process stands still
 )
 
-// examineSpeed returns what this peer finds wrong with its own speed.
+// examineSpeed returns what this peer finds wrong with its own speed, and whether it has caught panics.
 func (n *Reporter) examineSpeed() []client.Check {
 	t := n.mesh.Times
 	late, _ := t.Newest(times.Late, enoughStarts)
@@ -47,6 +47,7 @@ func (n *Reporter) examineSpeed() []client.Check {
 		checkLate(late, awake),
 		checkGrain(runs, steals, minutes),
 		n.checkRelays(),
+		checkPanics(n.mesh.Panics.Count()),
 	)
 }
 
@@ -86,6 +87,15 @@ func checkOf(f wire.Finding) client.Check {
 		c.State = client.CheckFail
 	}
 	return c
+}
+
+// checkPanics warns of panics that were caught while requests were served. Each may have left the peer's memory in disorder.
+func checkPanics(count int) []client.Check {
+	if count == 0 {
+		return nil
+	}
+	const fix = "restart the peer, and report the stack that its log has at the level ERROR"
+	return []client.Check{here(Odd("panics", fix, "requests have met a bug of this program since the peer was started: %d of them", count), "")}
 }
 
 // checkHotKey looks for a key that a large part of all calls is about. Its replicas do the work of many.

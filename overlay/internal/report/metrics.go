@@ -19,6 +19,7 @@ import (
 	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
+	"github.com/chorus-net/chorus/overlay/internal/table"
 	"github.com/chorus-net/chorus/store/disk"
 )
 
@@ -60,6 +61,8 @@ type figures struct {
 	funcs                   worker.Stats
 	modules                 wasm.Stats
 	calls                   rpc.Stats
+	tables                  table.Stats
+	panics                  int
 }
 
 // gatherTime bounds the time to read the figures.
@@ -70,9 +73,9 @@ func (n *Reporter) figures(ctx context.Context) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
 	if n.mesh.AsGuest {
-		return figures{peers: n.mesh.View().Len(), calls: n.mesh.Host.Stats()}, nil // a guest has no other parts
+		return figures{peers: n.mesh.View().Len(), calls: n.mesh.Host.Stats(), panics: n.mesh.Panics.Count()}, nil // a guest has no other parts
 	}
-	f := figures{peers: n.mesh.View().Len(), held: n.replica.Disk.Totals(), calls: n.mesh.Host.Stats()}
+	f := figures{peers: n.mesh.View().Len(), held: n.replica.Disk.Totals(), calls: n.mesh.Host.Stats(), tables: n.tables.Stats(), panics: n.mesh.Panics.Count()}
 	if kad := n.mesh.Host.Kad(); kad != nil {
 		f.table = kad.RoutingTable().Size()
 	}
@@ -174,6 +177,13 @@ var metrics = slices.Concat(refusals(), moduleFailures(), []metric{
 	counter("store_forged_records", "Records of owned namespaces without a signature that holds, which were refused.", func(f *figures) uint64 { return f.forged }),
 	gauge("store_bytes", "Size of the records on disk.", func(f *figures) int64 { return f.held.Bytes }),
 
+	counter("table_appends", "Appends of callers at this peer that succeeded.", func(f *figures) uint64 { return uint64(f.tables.Appends) }),
+	counter("table_append_failures", "Appends that failed, other than for bad input.", func(f *figures) uint64 { return uint64(f.tables.AppendFailures) }),
+	counter("table_events", "Events that callers at this peer appended.", func(f *figures) uint64 { return uint64(f.tables.Events) }),
+	counter("table_transactions", "Transactions by which this peer appended; each carries one or more appends.", func(f *figures) uint64 { return uint64(f.tables.Transactions) }),
+	counter("table_compactions", "Passes over a table that merged, moved or deleted what was due.", func(f *figures) uint64 { return uint64(f.tables.Compactions) }),
+	counter("table_compaction_failures", "Such passes that failed.", func(f *figures) uint64 { return uint64(f.tables.CompactionFailures) }),
+
 	gauge("tasks_queued", "Tasks that wait at this peer.", func(f *figures) int { return f.tasks.Queued }),
 	gauge("tasks_running", "Tasks that run at this peer.", func(f *figures) int { return f.tasks.Running }),
 	counter("tasks_done", "Attempts at tasks that ran to their end at this peer.", func(f *figures) uint64 { return f.tasks.Done }),
@@ -192,6 +202,7 @@ var metrics = slices.Concat(refusals(), moduleFailures(), []metric{
 	counter("wasm_warm_runs", "Of these, calls of a reactor that was ready.", func(f *figures) uint64 { return f.modules.Warm }),
 	counter("wasm_sandboxes", "Processes that were started to run modules in.", func(f *figures) uint64 { return f.modules.Started }),
 
+	counter("panics", "Panics that were caught while a request was served. The log has their stacks.", func(f *figures) uint64 { return uint64(f.panics) }),
 	counter("rpc_calls", "Calls to other peers.", func(f *figures) uint64 { return f.calls.Calls }),
 	counter("rpc_casts", "One-way messages to other peers.", func(f *figures) uint64 { return f.calls.Casts }),
 	counter("rpc_served", "Calls and casts of other peers that were answered.", func(f *figures) uint64 { return f.calls.Served }),

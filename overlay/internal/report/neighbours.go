@@ -14,8 +14,10 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/kv"
 	"github.com/chorus-net/chorus/overlay/internal/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/ring"
+	"github.com/chorus-net/chorus/overlay/internal/table"
 	"github.com/chorus-net/chorus/overlay/internal/twin"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/mvcc"
 )
 
 // Ring is this peer's part in the ring. Package ring implements it.
@@ -73,6 +75,12 @@ type Logs interface {
 type LogContents interface {
 	Held(id store.ShardID, names int) (keys int, some []string)
 	Locals() []ordered.Local
+}
+
+// Tables tells how the tables are that this peer keeps, and what it has done with them. Package table implements it.
+type Tables interface {
+	ExamineReplica(ctx context.Context, name string, read func(mvcc.Range) (mvcc.RangeResult, error)) (client.TableInfo, bool)
+	Stats() table.Stats
 }
 
 // Placement tells which shards move, and what holds them up. Package placement implements it.

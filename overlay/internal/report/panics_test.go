@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
@@ -20,5 +21,8 @@ func TestMetricsPanic(t *testing.T) {
 	n.Metrics().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if w.Code != http.StatusInternalServerError || !strings.Contains(log.String(), "level=ERROR") || !strings.Contains(log.String(), ".Collect") {
 		t.Errorf("status %d, and the log:\n%s", w.Code, log.String())
+	}
+	if checks := checkPanics(n.mesh.Panics.Count()); len(checks) != 1 || checks[0].State != client.CheckWarn {
+		t.Errorf("the doctor says %+v", checks)
 	}
 }

@@ -57,15 +57,25 @@ func (n *Reporter) refusal() string {
 // nearly full one counts if a key was refused within the last minute.
 func (n *Reporter) quotaUsedUp() bool {
 	kept, quota := n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota
-	return quota > 0 && (kept >= quota || quota-kept <= max(quota/10, store.MaxValue) && n.replica.Shortage.Recently())
+	return quota > 0 && kept >= quota || nearQuota(kept, quota) && n.replica.Shortage.Recently()
 }
 
-// fullPeers returns the peers that refuse new keys.
+// nearQuota reports whether so little of a quota is left that a write may not fit.
+func nearQuota(kept, quota int64) bool {
+	return quota > 0 && quota-kept <= max(quota/10, store.MaxValue)
+}
+
+// fullPeers returns the peers that refuse new keys. The leader of a log refuses them for all its replicas, which do not learn of it.
+// So once a peer has refused keys for its quota, the others count whose quotas are nine tenths full.
 func (s Survey) fullPeers() map[chord.PeerID]bool {
+	byQuota := slices.ContainsFunc(s.peers, func(p heard) bool {
+		return p.report != nil && p.report.Full && nearQuota(p.report.Bytes, p.report.Quota)
+	})
 	full := make(map[chord.PeerID]bool)
 	for _, p := range s.peers {
-		r := p.report
-		if r != nil && (r.Full || !r.Examined && (r.Free >= 0 && r.Free < olderReserve || r.Quota > 0 && r.Bytes >= r.Quota)) {
+		switch r := p.report; {
+		case r == nil:
+		case r.Full, r.Quota > 0 && (r.Bytes >= r.Quota || byQuota && r.Bytes >= r.Quota-r.Quota/10), !r.Examined && r.Free >= 0 && r.Free < olderReserve:
 			full[p.ID] = true
 		}
 	}

@@ -13,6 +13,7 @@ type Reporter struct {
 	repair    Repairer
 	kv        Store
 	logs      Logs
+	tables    Tables
 	placement Placement
 	job       Tasks
 	access    Access
@@ -27,8 +28,8 @@ type Reporter struct {
 }
 
 // New returns the reporter. It reads from all the parts that it is given.
-func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, repair Repairer, kv Store, logs Logs, placement Placement, job Tasks, access Access, twin Twins) *Reporter {
+func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, repair Repairer, kv Store, logs Logs, tables Tables, placement Placement, job Tasks, access Access, twin Twins) *Reporter {
 	return &Reporter{
-		mesh: mesh, replica: replica, ring: ring, repair: repair, kv: kv, logs: logs, placement: placement, job: job, access: access, twin: twin,
+		mesh: mesh, replica: replica, ring: ring, repair: repair, kv: kv, logs: logs, tables: tables, placement: placement, job: job, access: access, twin: twin,
 	}
 }
