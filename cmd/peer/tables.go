@@ -45,7 +45,11 @@ func tableListCommand(c *console) *cobra.Command {
 						case info.Problem != "":
 							t.row(info.Name, "", "", "cannot be read")
 						case info.Made != nil:
-							t.row(info.Name, info.Made.Rows, "", "made by a question at "+info.Made.Made.Local().Format("2006-01-02 15:04"))
+							size := "" // an earlier release did not note it
+							if info.Bytes > 0 {
+								size = byteCount(info.Bytes)
+							}
+							t.row(info.Name, info.Made.Rows, size, "made by a question at "+info.Made.Made.Local().Format("2006-01-02 15:04"))
 						default:
 							t.row(info.Name, info.Next-info.First, byteCount(info.Bytes), keeps(info.TableKeep))
 						}

@@ -31,7 +31,7 @@ func TestTablesOfAllKinds(t *testing.T) {
 	_, err = cl.Txn(t.Context(), client.Txn{Then: []client.Step{{Do: "put", Key: "log/head", Value: []byte("oops")}}})
 	wait.NoError(t, err)
 
-	if got := ada.ok("table", "ls"); !regexp.MustCompile(`(?s)\nclicks .*\ndaily .*\nlog +damaged\n.*log/head.*\nfix: peer table drop log`).MatchString(got) {
+	if got := ada.ok("table", "ls"); !regexp.MustCompile(`(?s)\nclicks .*\ndaily +1 +\d+ B .*\nlog +damaged\n.*log/head.*\nfix: peer table drop log`).MatchString(got) {
 		t.Errorf("table ls:\n%s", got)
 	}
 	if got := strings.Join(strings.Fields(ada.ok("sql", "SHOW TABLES;")), " "); got != "name clicks daily log" {

@@ -21,9 +21,10 @@ type MadeTable struct {
 	Setup    json.RawMessage `json:"setup,omitempty"` // how the files are read: whoever asks the question knows it
 	Rows     int64           `json:"rows"`
 	Made     time.Time       `json:"made"`
-	Parts    int             `json:"parts"` // of the question that were asked of peers; 0: it was answered in one piece
-	Fresh    int             `json:"fresh"` // of them: those whose files had changed
-	Key      string          `json:"key"`   // of the value that has the rows, as a Parquet file
+	Parts    int             `json:"parts"`           // of the question that were asked of peers; 0: it was answered in one piece
+	Fresh    int             `json:"fresh"`           // of them: those whose files had changed
+	Key      string          `json:"key"`             // of the value that has the rows, as a Parquet file
+	Bytes    int64           `json:"bytes,omitempty"` // of that file; 0: an earlier release has made the table
 }
 
 // MadeTable returns what is known of a table that a question has made. The error is [ErrNotFound] if there is none.
@@ -98,10 +99,15 @@ func (m *TableMaker) put(ctx context.Context, key, file string) error {
 // Publish makes the rows of a Parquet file the table. Others see all of them from then on, or none if there is an error.
 func (m *TableMaker) Publish(ctx context.Context, t MadeTable, file string) (MadeTable, error) {
 	t.Name, t.Fresh, t.Key = m.name, m.fresh, m.last.Prefix+rand.Text()
+	stat, err := os.Stat(file)
+	if err != nil {
+		return t, err
+	}
+	t.Bytes = stat.Size()
 	if err := m.put(ctx, t.Key, file); err != nil {
 		return t, err
 	}
 	in := wire.ControlPublish[MadeTable]{Table: t, Version: wire.ControlTableVersion{Follows: m.last.Follows, Parts: m.kept}}
-	_, err := m.c.call(ctx, wire.MethodCtlPublish, in, nil, &t)
+	_, err = m.c.call(ctx, wire.MethodCtlPublish, in, nil, &t)
 	return t, err
 }

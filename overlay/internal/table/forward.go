@@ -180,7 +180,7 @@ func (a *appender) callLeader(ctx context.Context, leader chord.PeerID, list []*
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout+rpc.TravelTime(len(payload))+3*a.route.took)
 	defer cancel()
-	answer, err := a.ts.mesh.Host.Call(ctx, leader, rpc.Header{Method: wire.MethodAppend}, payload)
+	answer, err := a.ts.call(ctx, leader, rpc.Header{Method: wire.MethodAppend}, payload)
 	if err == nil {
 		_, err = wire.ParseControl(answer, &reply)
 	}

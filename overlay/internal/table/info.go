@@ -33,7 +33,7 @@ func (ts *Tables) Info(ctx context.Context, name string) (client.TableInfo, erro
 	if errors.Is(err, client.ErrNotFound) {
 		var made client.MadeTable
 		if made, err = ts.Made(ctx, name); err == nil {
-			return client.TableInfo{Name: name, Made: &made}, nil
+			return client.TableInfo{Name: name, Bytes: made.Bytes, Made: &made}, nil
 		}
 	}
 	if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrDamaged) {

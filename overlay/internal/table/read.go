@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +25,8 @@ const (
 	maxPageBytes = 16 << 20
 	// pollTime is how long Page waits for new events.
 	pollTime = 30 * time.Second
+	// wakeEvents is how many changes of keys a reader takes at once when it wakes up.
+	wakeEvents = 1000
 	// maxWaiting bounds the calls of Page that wait, since each holds a worker of the control socket.
 	maxWaiting = 256
 	// maxMisses is how often in a row a reader may find no batch where the head says that there is one.
@@ -114,7 +115,7 @@ func (r *tableReader) read(ctx context.Context, wait bool) (events [][]byte, err
 		case r.watch == nil: // events may come before it begins, so the loop reads once more
 			r.watch, err = r.ts.keys.Watch(ctx, client.WatchSpec{Prefix: r.table + tablefmt.EventsKey})
 		default:
-			if _, err = r.watch.Take(ctx, math.MaxInt); errors.Is(err, client.ErrNotFound) {
+			if _, err = r.watch.Take(ctx, wakeEvents); errors.Is(err, client.ErrNotFound) {
 				r.endWatch() // the member of this guest has ended it, since nobody asked for long
 				err = nil
 			}

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -30,6 +32,8 @@ type Tables struct {
 	mesh *mesh.Peer
 	keys Keys
 	logs Logs
+	// call calls another peer. Tests put a faulty network in its place.
+	call func(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error)
 
 	// InUse returns an error if a stream reads or writes a table, which Drop then refuses to delete.
 	InUse func(ctx context.Context, table string) error
@@ -47,6 +51,9 @@ type Tables struct {
 func New(m *mesh.Peer, keys Keys, logs Logs) *Tables {
 	return &Tables{
 		mesh: m, keys: keys, logs: logs, InUse: func(context.Context, string) error { return nil },
+		call: func(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
+			return m.Host.Call(ctx, to, h, payload)
+		},
 		appenders: make(map[string]*appender), failures: make(map[string]error),
 	}
 }
