@@ -42,6 +42,7 @@ var (
 		"store.watch": rpc.RoleMember, "store.config": rpc.RoleMember, "store.learn": rpc.RoleMember, "store.fingerprint": rpc.RoleMember,
 		"store.export": rpc.RoleMember, "store.sample": rpc.RoleMember,
 		"log.raft": rpc.RoleMember, "log.ask": rpc.RoleMember, "log.follow": rpc.RoleMember, "log.copy": rpc.RoleMember, "log.forward": rpc.RoleMember,
+		"log.room": rpc.RoleMember,
 
 		// What a member does on behalf of guests.
 		"guest.get": rpc.RoleRead, "guest.open": rpc.RoleRead, "guest.getchunk": rpc.RoleRead, "guest.list": rpc.RoleRead, "guest.register": rpc.RoleRead,

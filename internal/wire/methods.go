@@ -64,6 +64,7 @@ const (
 
 	MethodForward rpc.Method = 54 // pass MethodLog, MethodFollow or MethodPing on to a peer that the caller cannot reach
 	MethodAppend  rpc.Method = 58 // append events to a table, at the leader of its log
+	MethodLogRoom rpc.Method = 64 // how much room a member of logs has on its disk and in its quota
 
 	// Guests call members by the methods of the control socket. The messages are split into parcels.
 	MethodParcel rpc.Method = 40 // a part of a request that a guest sends

@@ -29,7 +29,7 @@ var (
 	ErrAnswered = errors.New("request came again after its answer was forgotten")
 	// ErrAnswerLost means that the command was carried out once, but that its answer was too large to keep.
 	ErrAnswerLost = errors.New("request was carried out, but its answer is lost")
-	// ErrNoSpace refuses a write while the leader's disk is nearly full. The machine itself never returns it.
+	// ErrNoSpace refuses a write while too few replicas have room for it. The machine itself never returns it.
 	ErrNoSpace = errors.New("disk is nearly full: deletes are still taken")
 	// ErrClientForgotten is the answer to a client of which the machine has nothing, though it may have had: it
 	// remembers a bounded number of clients. If the command was proposed this once, it was not carried out, and the

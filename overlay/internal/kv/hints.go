@@ -73,7 +73,8 @@ func loadHints(n *Store) (*hints, error) {
 		k := &keptHint{size: len(b), written: make(chan struct{})}
 		close(k.written)
 		k.told.Store(true) // most likely
-		h.kept[name], h.bytes = k, h.bytes+len(b)
+		h.kept[name] = k
+		h.count(len(b))
 	}
 	return h, nil
 }
@@ -157,12 +158,19 @@ func (h *hints) reserve(name string, size int) (k *keptHint, isNew bool, err err
 		return nil, false, errLeaving
 	case k != nil:
 		return k, false, nil
-	case len(h.kept) >= maxHints || h.bytes+size > maxHintBytes:
+	case len(h.kept) >= maxHints || h.bytes+size > maxHintBytes || int64(size) > h.n.replica.Disk.Room().Quota:
 		return nil, false, errHintsFull
 	}
 	k = &keptHint{size: size, written: make(chan struct{})}
-	h.kept[name], h.bytes = k, h.bytes+size
+	h.kept[name] = k
+	h.count(size)
 	return k, true, nil
+}
+
+// count adds to the bytes of all hints, which are part of what this peer keeps. The caller holds the lock.
+func (h *hints) count(bytes int) {
+	h.bytes += bytes
+	h.n.replica.Disk.ChargeMeta(int64(h.bytes))
 }
 
 // forget removes a hint from the counts.
@@ -170,7 +178,7 @@ func (h *hints) forget(name string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if k := h.kept[name]; k != nil {
-		h.bytes -= k.size
+		h.count(-k.size)
 		delete(h.kept, name)
 	}
 }

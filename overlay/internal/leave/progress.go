@@ -113,6 +113,11 @@ func (l *Leaver) cause(seats []store.ShardID, p *progress) (cause, fix string) {
 		}
 	}
 	stays := func(peer chord.Peer) bool { return peer.ID != l.mesh.Self.Peer && peer.Weight > 0 }
+	for _, peer := range l.mesh.View().Peers() { // a log is copied before the configuration names its new members
+		if len(copying) == 0 && stays(peer) && p.isFull(l.mesh.FormatID(peer.ID)) {
+			add(&full, l.mesh.DisplayName(peer.ID))
+		}
+	}
 	const longer = "peer doctor, then peer leave again with a longer --timeout"
 	switch {
 	case len(away) > 0:

@@ -108,6 +108,9 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 		if !found {
 			clear(tried)
 			next = n.nearest(c)[0]
+			if pause == maxRetryPause {
+				n.shortage(c.Voters, 0, 0) // asks for what noLeader may have to tell
+			}
 			if newer, ok := n.kv.NewerConfig(ctx, id, c); ok {
 				c = newer
 			}
@@ -225,6 +228,11 @@ func (n *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, w
 	if why != nil {
 		text += " (" + why.Error() + ")"
 	}
+	if s := n.shortage(c.Voters, 0, 0); s.refuses { // the outcome is unknown, so the code is not that of a refusal
+		err := mesh.QuorumLost(verb, key, text+"; no byte is left on the disk at "+n.names(s.disk))
+		err.Fix, err.Err = diskFix, ctx.Err()
+		return err
+	}
 	return mesh.QuorumTimeout(ctx, verb, key, text)
 }
 
@@ -259,6 +267,9 @@ func (n *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Com
 		// forgotten, and says so with the index of this answer.
 		if again && c.ID.Known == 0 && errors.Is(r.Err, mvcc.ErrClientForgotten) {
 			continue
+		}
+		if errors.Is(r.Err, mvcc.ErrNoSpace) {
+			r.Err = n.noRoom(ctx, id, &c)
 		}
 		return r, err
 	}

@@ -190,7 +190,7 @@ func (g *group) extendBacklog(upTo uint64, limit int64) error {
 	switch {
 	case b.size > limit:
 		return errors.New("more is written than the replica receives: give it a faster connection, or write less")
-	case g.n.isShort():
+	case g.n.ownRoom().Disk <= 0:
 		return errors.New("this disk has no room for the entries that the replica lacks")
 	case b.file == nil:
 		file, err := g.n.tempFile()

@@ -76,7 +76,7 @@ func (g *group) follow() error {
 	}
 	has := g.log.Holds(g.applied())
 	i := slices.IndexFunc(has, func(v store.Voter) bool { return v.Peer == g.wanted })
-	if i < 0 || !g.isWell(has[i]) {
+	if i < 0 || !g.isWell(has[i]) || g.n.compareDisk(has[i]) < 0 {
 		return nil
 	}
 	g.handing, g.wanted = now, "" // handOver gives it up if nobody takes over in time

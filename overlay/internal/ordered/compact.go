@@ -84,6 +84,9 @@ func (h *history) see(ns string, revision int64) {
 // replicas can read the same revisions. The room is freed by collect, at each replica by itself.
 func (g *group) lookBack() error {
 	now, keep, h := time.Now(), g.n.Keep, &g.history
+	if g.n.ownRoom().Disk <= 0 && g.n.shortage(g.log.Config().Voters, 1, 0).refuses {
+		keep.Revisions = 0 // deletes free space only when their past goes
+	}
 	h.begin(now, g.written, keep)
 	var list []mvcc.Command
 	g.state.RLock()

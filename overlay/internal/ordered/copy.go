@@ -315,6 +315,10 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		_, _ = call(number, size)
 		return 0, 0, fmt.Errorf("it has applied %d entries of %d", i, least)
 	}
+	if err := g.checkRoomForCopy(size); err != nil {
+		_, _ = call(number, size)
+		return 0, 0, err
+	}
 	var rest []byte
 	for offset := int64(0); offset < size; {
 		part, err := call(number, offset)
@@ -322,6 +326,7 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 			return 0, 0, fmt.Errorf("part at %d of %d: %w", offset, size, err)
 		}
 		offset += int64(len(part))
+		g.chargeCopy(offset)
 		rest = append(rest, part...)
 		var writes []disk.Write
 		if writes, rest, err = cutChanges(gen, rest); err != nil {

@@ -33,6 +33,7 @@
 //	backlog.go                 the entries that such a replica misses while it copies
 //	refill.go                  copying the state of others in place of a damaged one
 //	health.go, glance.go       whether a leader serves and this replica is whole; what the logs hold here
+//	full.go, growth.go         which writes are refused for want of room; rooms.go has what the voters have told of theirs
 //	force.go                   going on without a majority
 //
 // # A change
@@ -87,6 +88,12 @@
 // The leader has the clocks. A new one gives each lease its full time again. A renewal is confirmed like a
 // read, by a majority, so that a deposed leader confirms none. The end of a lease is an entry that counts
 // only under the leader that wrote it.
+//
+// # Full disks and quotas
+//
+// The leader proposes a write that adds bytes only if a majority of the voters has room for it, on their disks and in their
+// quotas. It asks them once a second while it takes writes. A replica applies all that is committed, also beyond its quota. One
+// whose disk takes nothing any more falls behind, and catches up later. A leader with a full disk hands over to a voter with room.
 //
 // # Moves
 //

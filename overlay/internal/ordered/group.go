@@ -248,6 +248,7 @@ func (g *group) open(ctx context.Context) error {
 	g.turns.wakeAll() // the state may be a copy in which some keys are gone
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
+	g.shelf.disk.Charge(g.id, m.Size())
 	g.log, g.head, g.unsaved, g.copied, g.large, g.bytes, g.saved = log, nil, time.Time{}, nil, nil, 0, m.Applied()
 	g.litter = true
 	g.backlog.clear()

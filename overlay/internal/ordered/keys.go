@@ -332,7 +332,6 @@ func clientError(verb, key string, err error) error {
 		fix  string
 	}{
 		{mvcc.ErrTooLarge, client.CodeValueTooLarge, "split it into several transactions"},
-		{mvcc.ErrNoSpace, client.CodeDiskFull, "free some space on the disk of the peer that leads the namespace"},
 		{mvcc.ErrTooManyOps, client.CodeUsage, "split it into several transactions"},
 		{mvcc.ErrDuplicateKey, client.CodeUsage, "change each key once"},
 		{mvcc.ErrCompacted, client.CodeLapsed, "begin anew, from the keys that are there"},

@@ -27,7 +27,7 @@ func (g *group) due() error {
 			return raftlog.ErrBroken
 		}
 	}
-	if err := errors.Join(g.handOver(), g.follow(), g.expireLeases()); err != nil {
+	if err := errors.Join(g.handOver(), g.yield(), g.follow(), g.expireLeases()); err != nil {
 		return err
 	}
 	if g.history.due(g.written) <= 0 {

@@ -33,8 +33,7 @@ type Logs struct {
 	tails  tails  // of the namespaces that are watched here
 	routes routes // to members that do not answer directly
 
-	looked atomic.Int64 // when isShort last asked for the free space, in Unix nanoseconds
-	short  atomic.Bool  // whether there was too little
+	rooms rooms // of this peer and of other voters
 
 	spooling chan struct{} // holds a value for each entry of spools, which bounds them
 
@@ -133,6 +132,9 @@ func (n *Logs) resume(ctx context.Context) {
 		}
 		s := shelf{disk: n.replica.Disk, shard: id}
 		work, err := s.hasWork()
+		if err == nil {
+			err = n.chargeIdle(&s)
+		}
 		if err != nil {
 			n.mesh.Log.Warn("look for leases", "shard", id, "err", err)
 		}

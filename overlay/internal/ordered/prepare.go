@@ -161,6 +161,7 @@ func (n *Logs) dropUnused(id store.ShardID) {
 	if err := s.drop(n.mesh.Ctx, nil); err != nil {
 		n.mesh.Log.Debug("drop the copy of a log", "shard", id, "err", err)
 	}
+	s.disk.Charge(id, 0)
 	n.mu.Lock()
 	delete(n.prepared, id)
 	n.mu.Unlock()
@@ -170,6 +171,7 @@ func (n *Logs) dropUnused(id store.ShardID) {
 // copyAhead puts a copy in place of what is on disk.
 func (g *group) copyAhead(ctx context.Context, c store.Config, from chord.PeerID) error {
 	index, term, err := uint64(0), uint64(0), g.shelf.drop(ctx, nil)
+	g.chargeCopy(0)
 	if err == nil {
 		index, term, err = g.copyFrom(ctx, from, g.shelf.gen, 0)
 	}

@@ -120,7 +120,10 @@ func (g *group) lead1(ctx context.Context, req *wire.LogRequest) (wire.LogReply,
 func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, error) {
 	c, err := mvcc.DecodeCommand(command)
 	if err == nil {
-		err = g.n.refuseGrowth(&c)
+		err = g.admit(ctx, &c)
+	}
+	if errors.Is(err, raftlog.ErrBusy) {
+		return wire.LogReply{}, err
 	}
 	if err != nil {
 		return refused(err), nil
@@ -278,6 +281,7 @@ func (n *Logs) Register(add rpc.Add) {
 	add(wire.MethodLog, rpc.Spec{Name: "log.ask", MaxBytes: MaxCall}, n.ServeLog)
 	add(wire.MethodFollow, rpc.Spec{Name: "log.follow"}, n.ServeFollow)
 	add(wire.MethodForward, rpc.Spec{Name: "log.forward", MaxBytes: MaxCall + 1<<10}, n.ServeForward)
+	add(wire.MethodLogRoom, rpc.Spec{Name: "log.room"}, n.ServeRoom)
 	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, n.ServeCopy)
 }
 
@@ -360,43 +364,6 @@ func (n *Logs) catchUp(id store.ShardID, peer chord.PeerID, epoch uint64) {
 	if !started {
 		delete(n.learning, id)
 	}
-}
-
-// refuseGrowth refuses a command that may take space while the disk is nearly full. Deletes make room.
-func (n *Logs) refuseGrowth(c *mvcc.Command) error {
-	if c.Txn == nil || !puts(c.Txn) || !n.isShort() {
-		return nil
-	}
-	return mvcc.ErrNoSpace
-}
-
-const (
-	// reserve is the free space that is left for what makes room.
-	reserve = 128 << 20
-	// roomEvery is how often the system is asked for the free space.
-	roomEvery = 100 * time.Millisecond
-)
-
-// isShort reports whether the disk is nearly full.
-func (n *Logs) isShort() bool {
-	if now := time.Now().UnixNano(); now-n.looked.Load() > int64(roomEvery) {
-		n.looked.Store(now)
-		free, known := n.replica.Disk.Free()
-		n.short.Store(known && free < max(reserve, n.replica.Disk.Reserve()))
-	}
-	return n.short.Load()
-}
-
-// puts reports whether a transaction may write a key, in any of its lists.
-func puts(t *mvcc.Txn) bool {
-	for _, ops := range [2][]mvcc.Op{t.Then, t.Else} {
-		for i := range ops {
-			if ops[i].Put != nil || ops[i].Txn != nil && puts(ops[i].Txn) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // Bodies of requests begin with the name of a namespace, its length in front.

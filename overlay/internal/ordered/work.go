@@ -105,6 +105,7 @@ func (g *group) apply(entries []raftlog.Entry) error {
 			to <- answer{result: r}
 		}
 	}
+	g.shelf.disk.Charge(g.id, g.machine.Size())
 	g.litter = true // there may have been a compaction among them
 	if epoch := g.machine.Epoch(); epoch > g.epoch.Load() {
 		g.epoch.Store(epoch)
@@ -162,7 +163,7 @@ func (g *group) proposeAll() error {
 
 // proposeOwn appends a command of the leader's own to the log. Nobody waits for its answer, so it has no tag.
 func (g *group) proposeOwn(c mvcc.Command) error {
-	if g.isFull() {
+	if g.isFull() || !g.n.ownRoom().writes { // a write that fails would stop reads and renewals too
 		return raftlog.ErrBusy
 	}
 	return g.log.Propose(c.AppendTo(make([]byte, 8)))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,27 +85,19 @@ func (f *FullPeers) Note(v store.Voter) {
 	}
 }
 
-// room returns how many more bytes this peer's quota allows.
-func (n *Local) room() int64 {
-	if n.Policy.Quota == 0 {
-		return math.MaxInt64
-	}
-	return max(0, n.Policy.Quota-n.Disk.Totals().Bytes)
-}
-
 // ServeRoom tells how many more bytes this peer may keep. It says 0 after it lacked room, but only
 // while it is no voter: a shard can choose another peer then, and a voter has to stay.
 func (n *Local) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
-	if n.Shortage.Recently() && !n.votes() {
+	if (n.Shortage.Recently() || n.Disk.Room().Disk == 0) && !n.votes() {
 		return wire.AppendRoom(nil, 0), nil
 	}
-	return wire.AppendRoom(nil, n.room()), nil
+	return wire.AppendRoom(nil, n.Disk.Room().Quota), nil
 }
 
 // AskRoom asks a peer how many more bytes it may keep.
 func (n *Local) AskRoom(ctx context.Context, peer chord.PeerID) (int64, error) {
 	if peer == n.mesh.Self.Peer {
-		return n.room(), nil
+		return n.Disk.Room().Quota, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
 	defer cancel()

@@ -1,0 +1,226 @@
+package ordered
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/raftlog"
+)
+
+// A write to an ordered namespace needs a majority of voters with room, as one to a plain key does. The leader decides that
+// before it proposes the write. Every replica applies what is committed, whatever its quota says, so replicas never differ.
+
+// shortage names the voters that lack room for a write.
+type shortage struct {
+	disk, quota []store.Voter
+	refuses     bool // too few others are left
+}
+
+// shortage returns who lacks room for a write that takes toDisk bytes on a disk, and toQuota bytes of a quota. It goes by what
+// is known, and asks voters in the background whose answers are old.
+func (n *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortage) {
+	able := 0
+	for _, v := range voters {
+		switch r, _ := n.roomOf(v, roomEvery); {
+		case v != n.mesh.Self && !n.mesh.Present(v):
+		case !r.writes || toDisk > max(r.Disk, 0):
+			s.disk = append(s.disk, v)
+		case toQuota > max(r.Quota, 0):
+			s.quota = append(s.quota, v)
+		default:
+			able++
+		}
+	}
+	s.refuses = s.any() && able < store.Majority(len(voters))
+	return s
+}
+
+func (s shortage) any() bool { return len(s.disk)+len(s.quota) > 0 }
+
+// admit decides whether the leader may propose a command. The error is mvcc.ErrNoSpace if too few voters have room for it, and
+// raftlog.ErrBusy if this member is handing the lead to one with a better disk.
+func (g *group) admit(ctx context.Context, c *mvcc.Command) error {
+	n, adds := g.n, growth(c, nil)
+	own := n.ownRoom()
+	if adds == 0 && own.Disk > 0 {
+		return nil
+	}
+	voters := n.replica.Shards.Config(g.id).Voters
+	s := n.shortage(voters, adds, adds)
+	if s.any() || own.Disk <= 0 {
+		n.refreshRooms(ctx, voters, 2*roomEvery)
+		if own.Disk <= 0 && g.yields(ctx) {
+			return raftlog.ErrBusy
+		}
+		s = n.shortage(voters, adds, adds)
+	}
+	if s.refuses {
+		n.refreshRooms(ctx, voters, roomFresh)
+		s = n.shortage(voters, adds, g.netGrowth(c))
+	}
+	if !own.writes || s.refuses && !g.isRepeated(ctx, c.ID) {
+		return mvcc.ErrNoSpace
+	}
+	n.rooms.spend(voters, adds)
+	return nil
+}
+
+// netGrowth is growth less the values that the command replaces.
+func (g *group) netGrowth(c *mvcc.Command) int64 {
+	g.state.RLock()
+	defer g.state.RUnlock()
+	if g.machine == nil {
+		return growth(c, nil)
+	}
+	return growth(c, func(key []byte) int64 {
+		page, err := g.machine.Range(c.Namespace, mvcc.Range{Key: key})
+		if err != nil || len(page.KVs) == 0 {
+			return 0
+		}
+		return keySize(key, page.KVs[0].Value)
+	})
+}
+
+// isRepeated reports whether a command was carried out before. Its first attempt may be what took the last room, and the
+// caller must get that answer and no refusal. The attempt may still be in the log, so isRepeated waits up to roomWait for the
+// entries that are there.
+func (g *group) isRepeated(ctx context.Context, id mvcc.RequestID) bool {
+	ctx, cancel := context.WithTimeout(ctx, roomWait)
+	defer cancel()
+	end := make(chan uint64, 1)
+	g.do(func() {
+		last := uint64(0)
+		if g.log != nil {
+			_, last = g.log.Span()
+		}
+		end <- last + uint64(len(g.proposed))
+	})
+	var last uint64
+	select {
+	case last = <-end:
+	case <-ctx.Done():
+	}
+	for {
+		g.state.RLock()
+		known := g.machine != nil && g.machine.HasAnswered(id)
+		done := g.machine == nil || g.machine.Applied() >= last
+		g.state.RUnlock()
+		if known || done || !mesh.Sleep(ctx, time.Millisecond) {
+			return known
+		}
+	}
+}
+
+// yields has the loop call yield, and reports whether the lead is on its way to another member.
+func (g *group) yields(ctx context.Context) bool {
+	handing := make(chan bool, 1)
+	g.do(func() {
+		if g.log != nil && g.log.Leads() {
+			if err := g.yield(); err != nil {
+				g.fail(err)
+			}
+		}
+		handing <- g.log == nil || !g.log.Leads() || !g.handing.IsZero()
+	})
+	select {
+	case ok := <-handing:
+		return ok
+	case <-ctx.Done():
+		return true
+	}
+}
+
+// yield hands the lead over if this member's disk is full and that of another voter is better. A leader applies only what its
+// own disk has, so the namespace would stop when the last bytes here are gone.
+func (g *group) yield() error {
+	if !g.handing.IsZero() || g.n.ownRoom().Disk > 0 {
+		return nil
+	}
+	c := g.log.Config()
+	for _, v := range g.log.Holds(g.applied()) {
+		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isWell(v) && g.n.compareDisk(v) > 0 {
+			g.handing = time.Now() // handOver gives it up if nobody takes over in time
+			return g.log.Transfer(v)
+		}
+	}
+	return nil
+}
+
+// compareDisk returns a positive number if a voter has told lately that its disk is fitter than this peer's, a negative one if
+// it is less fit or has yet to tell, and else 0.
+func (n *Logs) compareDisk(v store.Voter) int {
+	n.roomOf(v, roomEvery) // so that the answer is renewed before it is too old
+	r, asking := n.roomOf(v, 2*roomEvery)
+	if asking != nil {
+		return -1
+	}
+	return r.diskRank() - n.ownRoom().diskRank()
+}
+
+// diskFix is the advice after an error that names peers with full disks.
+const diskFix = "free some space on the disks of these peers (peer peers shows how much is free)"
+
+// names returns the names of some voters, for people.
+func (n *Logs) names(voters []store.Voter) string {
+	all := make([]string, len(voters))
+	for i, v := range voters {
+		all[i] = n.mesh.DisplayName(v.Peer)
+	}
+	return mesh.JoinNames(all)
+}
+
+// noRoom returns the error for users of a command that the leader has refused for want of room. It names the peers that are
+// full, which the leader's answer does not.
+func (n *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) error {
+	voters, adds := n.replica.Shards.Config(id).Voters, growth(c, nil)
+	n.refreshRooms(ctx, voters, roomFresh)
+	s := n.shortage(voters, adds, adds)
+	e := &client.Error{Code: client.CodeDiskFull, Fix: diskFix, Err: mvcc.ErrNoSpace}
+	e.Message = fmt.Sprintf("write to namespace %q: %d of %d replicas need room", c.Namespace, store.Majority(len(voters)), len(voters))
+	if len(s.disk) > 0 {
+		e.Message += "; the disk is full at " + n.names(s.disk)
+	}
+	if len(s.quota) > 0 {
+		e.Message += "; the quota is used up at " + n.names(s.quota)
+	}
+	if len(s.disk) == 0 && (len(s.quota) > 0 || n.replica.Policy.Quota > 0 && n.ownRoom().Disk > 0) {
+		e.Code, e.Fix = client.CodeQuotaExceeded, "delete keys or tables, or give these peers a larger --quota"
+	}
+	return e
+}
+
+// checkRoomForCopy returns an error if a copy of a shard's state does not fit. A member is not held to its quota, since it has
+// to keep up with the log.
+func (g *group) checkRoomForCopy(size int64) error {
+	r := g.n.measureRoom()
+	if size > r.Disk && (size > smallState || !r.writes) || size > r.Quota && !g.isMember() {
+		return fmt.Errorf("a copy of %d bytes does not fit into this peer's disk or quota", size)
+	}
+	return nil
+}
+
+// chargeCopy counts the bytes of a copy that this peer makes before it is a member. The machine's own figure replaces them.
+func (g *group) chargeCopy(bytes int64) {
+	if !g.isMember() {
+		g.shelf.disk.Charge(g.id, bytes)
+	}
+}
+
+func (g *group) isMember() bool { return g.n.replica.Shards.Config(g.id).IsMember(g.n.mesh.Self) }
+
+// chargeIdle counts the keys of a log that has no group yet. s has read the head.
+func (n *Logs) chargeIdle(s *shelf) error {
+	size, err := mvcc.PeekSize(storage{s.disk, s.shard, s.gen})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.groups[s.shard] == nil && size > 0 {
+		s.disk.Charge(s.shard, size)
+	}
+	return err
+}

@@ -1,0 +1,61 @@
+package ordered
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/chorus-net/chorus/internal/tablefmt"
+	"github.com/chorus-net/chorus/store/mvcc"
+)
+
+// maxUpkeep bounds the key and the value of a put that counts as upkeep, in bytes.
+const maxUpkeep = 1 << 10
+
+// growth returns how many bytes a command may add, at most. replaced returns what the present value of a key counts for; with
+// nil, no key has one.
+func growth(c *mvcc.Command, replaced func(key []byte) int64) int64 {
+	if c.Txn == nil {
+		return 0
+	}
+	return txnGrowth(c.Txn, replaced)
+}
+
+// txnGrowth is growth for the list of a transaction that adds more.
+func txnGrowth(t *mvcc.Txn, replaced func(key []byte) int64) (most int64) {
+	for _, ops := range [2][]mvcc.Op{t.Then, t.Else} {
+		sum, deletes := int64(0), slices.ContainsFunc(ops, func(op mvcc.Op) bool { return op.Delete != nil })
+		for _, op := range ops {
+			if op.Txn != nil {
+				sum += txnGrowth(op.Txn, replaced)
+			}
+			if op.Put == nil || isUpkeep(op.Put, deletes) {
+				continue
+			}
+			sum += keySize(op.Put.Key, op.Put.Value)
+			if replaced != nil && !op.Put.IgnoreValue {
+				sum -= replaced(op.Put.Key)
+			}
+		}
+		most = max(most, sum)
+	}
+	return most
+}
+
+// keySize returns what a key counts for, see mvcc.Machine.Size.
+func keySize(key, value []byte) int64 { return int64(len(key)+len(value)) + mvcc.KeyOverhead }
+
+// isUpkeep reports whether a put is taken without room, because users could not delete anything otherwise. deletes says that
+// its transaction also deletes a key.
+func isUpkeep(p *mvcc.Put, deletes bool) bool {
+	switch {
+	case len(p.Key)+len(p.Value) > maxUpkeep:
+		return false
+	case deletes && len(p.Value) == 0: // ZooKeeper counts a deleted child this way
+		return true
+	case p.Lease != 0 && bytes.HasSuffix(p.Key, strconv.AppendInt(nil, p.Lease, 16)): // a lock or a session
+		return true
+	}
+	// Dropping a table, or its old events, first writes these two keys.
+	return string(p.Key) == tablefmt.KeptKey[1:] || string(p.Key) == tablefmt.TurnKey[1:]
+}

@@ -1,0 +1,180 @@
+package ordered
+
+import (
+	"context"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
+)
+
+const (
+	// roomEvery is how often a leader that takes writes asks the other voters for their room.
+	roomEvery = time.Second
+	// roomFresh is the age up to which an answer about room counts as the present state.
+	roomFresh = 100 * time.Millisecond
+	// roomWait bounds how long a request waits for such answers. Its caller asks another member after tryTime.
+	roomWait = 200 * time.Millisecond
+)
+
+// room is how many more bytes a peer takes.
+type room struct {
+	disk.Room
+	writes bool // its disk takes the writes of a log, see disk.Store.TakesBatches
+}
+
+// ample is the room of a peer that has not told its own, such as one of an earlier release.
+var ample = room{disk.Room{Quota: math.MaxInt64, Disk: math.MaxInt64}, true}
+
+// diskRank orders disks by their fitness for a leader: 2 has room, 1 takes deletes, and 0 takes nothing.
+func (r room) diskRank() int {
+	switch {
+	case r.Disk > 0:
+		return 2
+	case r.writes:
+		return 1
+	}
+	return 0
+}
+
+// rooms remembers how much room this peer and others have. Any goroutine may use it.
+type rooms struct {
+	mu   sync.Mutex
+	told map[chord.PeerID]*toldRoom
+}
+
+// toldRoom is the last answer of a peer, less what this peer has sent it since.
+type toldRoom struct {
+	room
+	at     time.Time     // when it came, or when the question failed
+	asking chan struct{} // closed when the question under way has ended; nil: none is
+}
+
+// of returns the entry of a peer. The caller holds the lock.
+func (r *rooms) of(peer chord.PeerID) *toldRoom {
+	t := r.told[peer]
+	if t == nil {
+		if r.told == nil || len(r.told) >= mesh.MaxFormer { // peers come and go
+			r.told = make(map[chord.PeerID]*toldRoom)
+		}
+		t = &toldRoom{room: ample}
+		r.told[peer] = t
+	}
+	return t
+}
+
+// spend notes that some voters are about to keep so many more bytes.
+func (r *rooms) spend(voters []store.Voter, bytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, v := range voters {
+		t := r.of(v.Peer)
+		t.Quota, t.Disk = t.Quota-bytes, t.Disk-bytes
+	}
+}
+
+// ownRoom returns the room of this peer. While there is room, it asks the file system at most once in roomFresh.
+func (n *Logs) ownRoom() room {
+	d := n.replica.Disk
+	n.rooms.mu.Lock()
+	t := n.rooms.of(n.mesh.Self.Peer)
+	r, old := t.room, time.Since(t.at) > roomFresh || t.Disk <= 0
+	n.rooms.mu.Unlock()
+	if old {
+		r = n.measureRoom()
+		n.rooms.mu.Lock()
+		t.room, t.at = r, time.Now()
+		n.rooms.mu.Unlock()
+	}
+	if quota := n.replica.Policy.Quota; quota > 0 {
+		r.Quota = quota - d.Totals().Bytes
+	}
+	return r
+}
+
+// measureRoom asks this peer's disk for its room.
+func (n *Logs) measureRoom() room {
+	r := n.replica.Disk.Room()
+	return room{r, r.Disk > 0 || n.replica.Disk.TakesBatches()}
+}
+
+// roomOf returns what is known of a voter's room, without waiting. If that is older than maxAge, it asks the voter, and the
+// channel is closed when the question has ended. Otherwise the channel is nil.
+func (n *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct{}) {
+	if v == n.mesh.Self {
+		return n.ownRoom(), nil
+	}
+	n.rooms.mu.Lock()
+	defer n.rooms.mu.Unlock()
+	t := n.rooms.of(v.Peer)
+	if time.Since(t.at) <= maxAge || !n.mesh.Present(v) {
+		return t.room, nil
+	}
+	if t.asking == nil {
+		done := make(chan struct{})
+		if n.mesh.Group.Start(func() { n.askRoom(v.Peer, t, done) }) {
+			t.asking = done
+		}
+	}
+	return t.room, t.asking
+}
+
+// askRoom asks a peer for its room, and keeps the answer in t. Without an answer the peer counts as one with room: if it is
+// down, the log finds that out by itself.
+func (n *Logs) askRoom(peer chord.PeerID, t *toldRoom, done chan struct{}) {
+	defer close(done)
+	ctx, cancel := context.WithTimeout(n.mesh.Ctx, mesh.ConfigTimeout)
+	defer cancel()
+	r, err := mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodLogRoom}, nil, parseRoom)
+	if err != nil {
+		r = ample
+	}
+	n.rooms.mu.Lock()
+	defer n.rooms.mu.Unlock()
+	t.room, t.at, t.asking = r, time.Now(), nil
+}
+
+// refreshRooms returns when what is known of the voters' room is no older than maxAge, or after roomWait.
+func (n *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge time.Duration) {
+	var open []<-chan struct{}
+	for _, v := range voters {
+		if _, asking := n.roomOf(v, maxAge); asking != nil {
+			open = append(open, asking)
+		}
+	}
+	if len(open) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, roomWait)
+	defer cancel()
+	for _, asking := range open {
+		select {
+		case <-asking:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// ServeRoom tells a leader how much room this peer has: the bytes by its quota, those on its disk, and 1 if the disk takes
+// the writes of a log. Each number has 8 bytes, big-endian.
+func (n *Logs) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
+	r, writes := n.measureRoom(), int64(0)
+	if r.writes {
+		writes = 1
+	}
+	return appendNumbers(nil, r.Quota, r.Disk, writes), nil
+}
+
+// parseRoom reads the answer of ServeRoom.
+func parseRoom(b []byte) (r room, err error) {
+	var writes int64
+	_, err = cutNumbers(b, &r.Quota, &r.Disk, &writes)
+	r.Quota, r.Disk, r.writes = max(r.Quota, 0), max(r.Disk, 0), writes != 0
+	return r, err
+}
