@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -84,5 +85,47 @@ func TestLeaveHandsOverLogs(t *testing.T) {
 	}
 	if held, _ := nodes[1].ordered.Held(id, 0); held != keys {
 		t.Errorf("the other peer has %d keys of %d", held, keys)
+	}
+}
+
+// A dead peer whose seats others have taken can still be forgotten, and then no peer warns of it.
+func TestForgetAfterReplacement(t *testing.T) {
+	t.Parallel()
+	cfg := func(name string) Config { return Config{Name: name, Shards: 4, ReplaceAfter: time.Second} }
+	a := joinTest(t, nil, cfg("ada"))
+	nodes, dead := []*Node{a, joinTest(t, a, cfg("bob")), joinTest(t, a, cfg("cyd"))}, joinTest(t, a, cfg("dot"))
+	wait.Until(t, "the shards are in place", func() error { return alike(append(nodes, dead), 3) })
+	dead.Kill()
+	wait.Until(t, "the peer is replaced", func() error { return onlyVoters(nodes...) })
+	warns := func(n *Node) bool {
+		d, err := n.Doctor(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(d.Checks, func(c client.Check) bool { return strings.Contains(c.Fix, "peer forget") })
+	}
+	for _, n := range nodes {
+		wait.For(t, "the doctor advises to forget it", func() bool { return warns(n) })
+	}
+	if f, err := a.Forget(t.Context(), client.ForgetSpec{Peer: "dot"}); err != nil || f.Shards != 0 || f.Told != len(nodes) {
+		t.Fatalf("%+v, %v", f, err)
+	}
+	for _, n := range nodes {
+		if n.placement.GossipForgotten(t.Context(), nil); warns(n) {
+			t.Errorf("%s still warns", n.Name())
+		}
+	}
+}
+
+// The plan for forgetting a majority names the ordered namespaces that may lose changes.
+func TestForgetPlanNamesOrdered(t *testing.T) {
+	t.Parallel()
+	nodes := leaderFirst(t, ringWithQuotas(t, 0, 0, 0))
+	nodes[1].Kill()
+	nodes[2].Kill()
+	wait.For(t, "the peers are missed", func() bool { return nodes[0].mesh.View().Len() == 1 })
+	plan, err := nodes[0].PlanForget(t.Context(), nodes[1].ID(), nodes[2].ID())
+	if err != nil || !plan.Force || !slices.Equal(plan.Ordered, []string{"app"}) {
+		t.Errorf("%+v, %v", plan, err)
 	}
 }

@@ -76,7 +76,7 @@ func newParts(cfg Config) *Node {
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse
 	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
-	n.report.Leaving = n.leave.Waiting
+	n.report.Leaving, n.placement.Away = n.leave.Waiting, n.report.Away
 	n.mesh.Halt = n.halt
 	return n
 }

@@ -147,6 +147,9 @@ func (c *console) printForgetPlan(out io.Writer, plan client.ForgetPlan) {
 	}
 	fmt.Fprintf(out, "%s have no majority of their replicas left: %s\n", count(len(shards), "shard"), someShards(shards))
 	fmt.Fprintf(out, "the replicas that are left hold %s there; writes that were acknowledged%s and that none of them holds are lost\n", count(plan.Keys, "key"), before)
+	if len(plan.Ordered) > 0 {
+		fmt.Fprintf(out, "these ordered namespaces and tables may lose their last changes: %s\n", visible(strings.Join(plan.Ordered, ", ")))
+	}
 	if len(lost) > 0 {
 		fmt.Fprintf(out, "all keys are lost in %s, of which no replica is left: %s\n", count(len(lost), "shard"), someShards(lost))
 	}
@@ -160,7 +163,11 @@ const maxShardsShown = 16
 
 // printForgotten prints what happened when a peer was retired.
 func (c *console) printForgotten(out io.Writer, f client.Forgotten) {
-	fmt.Fprintf(out, "%s is forgotten: %s go on without it, %d of %d peers know\n", f.ID, count(f.Shards, "shard"), f.Told, f.Of)
+	shards := count(f.Shards, "shard") + " go on without it"
+	if f.Shards == 0 {
+		shards = "other peers have taken its place already"
+	}
+	fmt.Fprintf(out, "%s is forgotten: %s, %d of %d peers know\n", f.ID, shards, f.Told, f.Of)
 	if len(f.Forced) == 0 {
 		return
 	}

@@ -157,6 +157,8 @@ type ForgetPlan struct {
 	Force  bool          `json:"force"`
 	AtRisk []ShardAtRisk `json:"at_risk,omitempty"`
 	Keys   int           `json:"keys"` // that the replicas which are left hold in the shards at risk
+	// Ordered names up to 100 ordered namespaces and tables in the shards at risk, as far as a replica of them is left.
+	Ordered []string `json:"ordered,omitempty"`
 	// Waits are further peers that the shards at risk miss: they go on when these are back, or forgotten too.
 	Waits []MissingPeer `json:"waits,omitempty"`
 }

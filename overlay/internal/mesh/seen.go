@@ -20,6 +20,8 @@ type PeersSeen struct {
 	Mu      sync.Mutex
 	Present map[chord.PeerID]SeenPeer
 	Former  map[chord.PeerID]SeenPeer // peers that dropped out, and may come back
+
+	retired map[chord.PeerID]bool // peers that the operator has forgotten, until they are back
 }
 
 // SeenPeer is the last record of a peer, and since when it is missing from the view.
@@ -61,6 +63,7 @@ func (s *PeersSeen) Update(v *chord.View) (lost, found, back []chord.PeerID) {
 			found = append(found, p.ID)
 		}
 		s.Present[p.ID] = SeenPeer{Peer: p}
+		delete(s.retired, p.ID)
 		if _, ok := s.Former[p.ID]; ok {
 			delete(s.Former, p.ID)
 			back = append(back, p.ID)
@@ -84,6 +87,23 @@ func (s *PeersSeen) Remember(p SeenPeer) {
 		p.Gone = time.Now()
 	}
 	s.Former[p.ID] = p
+}
+
+// Retire notes that the operator does not expect a peer back. Its addresses stay, since it may be back all the same.
+func (s *PeersSeen) Retire(id chord.PeerID) {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	if s.retired == nil || len(s.retired) >= 2*MaxFormer {
+		s.retired = make(map[chord.PeerID]bool)
+	}
+	s.retired[id] = true
+}
+
+// IsRetired reports whether Retire was called for a peer since it was last in the view.
+func (s *PeersSeen) IsRetired(id chord.PeerID) bool {
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	return s.retired[id]
 }
 
 // Lost returns what is remembered of a peer, or zero. Gone is set if the given view, the newest one, lacks

@@ -54,6 +54,7 @@ func (n *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) ([
 			return nil, fmt.Errorf("forget %s: %d peers are being forgotten already", n.mesh.DisplayName(v.Peer), wire.MaxForgotten)
 		}
 	}
+	n.retire(voters)
 	var list []client.Forgotten
 	for _, p := range named {
 		list = append(list, n.forgetResult(p, spec.Force))
@@ -63,6 +64,17 @@ func (n *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) ([
 		list[i].Told, list[i].Of = told, of
 	}
 	return list, nil
+}
+
+// retire ends the warnings about forgotten voters that are missing. The list of forgotten voters would not do: a voter leaves
+// it as soon as it has no seat.
+func (n *Placement) retire(voters []store.Voter) {
+	view := n.mesh.View()
+	for _, v := range voters {
+		if _, here := view.Peer(v.Peer); !here {
+			n.mesh.Seen.Retire(v.Peer)
+		}
+	}
 }
 
 // forgetResult says what becomes of the shards of a peer that was just forgotten.

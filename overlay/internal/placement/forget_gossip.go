@@ -126,6 +126,7 @@ func (n *Placement) mergeForgotten(ctx context.Context, list wire.Forgotten) err
 
 // markForgotten adds voters to the list, except those that need not be on it.
 func (n *Placement) markForgotten(ctx context.Context, list wire.Forgotten) error {
+	n.retire(list.Voters)
 	list.Voters = slices.Clone(list.Voters)
 	list.Voters = slices.DeleteFunc(list.Voters, n.mayUnmark)
 	changed, err := n.Forgotten.mark(ctx, list)

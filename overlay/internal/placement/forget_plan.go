@@ -18,12 +18,13 @@ import (
 // deadPeer is a peer of which the operator says that it will not come back.
 type deadPeer struct {
 	id     chord.PeerID
-	voters []store.Voter // its incarnations that have seats and do not answer
+	name   string        // if it is known
+	voters []store.Voter // its incarnations that do not answer
 	shards int           // how many shards it has a seat in
 }
 
 // deadPeers finds the peers that the operator named, among the members of all configurations that this
-// peer knows. It refuses one that is in the ring.
+// peer knows, and the missing peers whose seats others have taken. It refuses one that is in the ring.
 func (n *Placement) deadPeers(names []string) ([]deadPeer, error) {
 	if len(names) == 0 {
 		return nil, mesh.Usage("forget: no peer is named")
@@ -35,7 +36,7 @@ func (n *Placement) deadPeers(names []string) ([]deadPeer, error) {
 		for _, v := range n.replica.Shards.Config(id).Members() {
 			p := seats[v.Peer]
 			if p == nil {
-				p = &deadPeer{id: v.Peer}
+				p = &deadPeer{id: v.Peer, name: n.mesh.NameOf(v.Peer)}
 				seats[v.Peer] = p
 			}
 			if !slices.Contains(p.voters, v) {
@@ -45,6 +46,11 @@ func (n *Placement) deadPeers(names []string) ([]deadPeer, error) {
 				seated[v.Peer] = true
 				p.shards++
 			}
+		}
+	}
+	for _, p := range n.Away() {
+		if seats[p.ID] == nil { // the incarnation of a peer that was never seen is not known, and no voter has 0
+			seats[p.ID] = &deadPeer{id: p.ID, name: p.Name, voters: []store.Voter{{Peer: p.ID, Incarnation: max(p.Incarnation, 1)}}}
 		}
 	}
 	var list []deadPeer
@@ -73,7 +79,7 @@ func (n *Placement) deadPeerNamed(name string, seats map[chord.PeerID]*deadPeer)
 	var away, here []chord.PeerID
 	for id, p := range seats {
 		switch {
-		case !mesh.MatchesPeer(name, n.mesh.FormatID(id), n.mesh.NameOf(id)) && !(id == n.mesh.Self.Peer && name == n.mesh.Name()):
+		case !mesh.MatchesPeer(name, n.mesh.FormatID(id), p.name) && !(id == n.mesh.Self.Peer && name == n.mesh.Name()):
 		case slices.ContainsFunc(p.voters, func(v store.Voter) bool { return !n.mesh.Present(v) }):
 			away = append(away, id)
 		default:
@@ -87,7 +93,7 @@ func (n *Placement) deadPeerNamed(name string, seats map[chord.PeerID]*deadPeer)
 	switch len(found) {
 	case 0:
 		return "", &client.Error{
-			Code: client.CodeNotFound, Message: fmt.Sprintf("forget %s: no shard counts on a peer of that name, or whose ID is, begins or ends like that", name),
+			Code: client.CodeNotFound, Message: fmt.Sprintf("forget %s: no peer in the ring, or missing from it, has that name, or an ID that is, begins or ends like that", name),
 			Fix: "peer peers (shows names and IDs, also of peers that are gone)",
 		}
 	case 1:
@@ -113,7 +119,7 @@ func (n *Placement) planForget(held map[store.ShardID]wire.ShardReport, named []
 	var voters []store.Voter
 	for _, p := range named {
 		known := n.mesh.LastKnown(p.id)
-		plan.Peers = append(plan.Peers, client.MissingPeer{ID: known.ID, Name: known.Name, Since: known.Since, Shards: p.shards, Emptied: n.emptied(p.voters[0])})
+		plan.Peers = append(plan.Peers, client.MissingPeer{ID: known.ID, Name: cmp.Or(known.Name, p.name), Since: known.Since, Shards: p.shards, Emptied: n.emptied(p.voters[0])})
 		voters = append(voters, p.voters...)
 	}
 	for id := range n.replica.Shards.All() {
@@ -134,9 +140,12 @@ func (n *Placement) planForget(held map[store.ShardID]wire.ShardReport, named []
 			}
 		}
 		plan.Keys += risk.Keys
+		plan.Ordered = append(plan.Ordered, held[id].Ordered...)
 		plan.AtRisk = append(plan.AtRisk, risk)
 		others = append(others, blockedShard{missing: missing})
 	}
+	slices.Sort(plan.Ordered)
+	plan.Ordered = plan.Ordered[:min(len(plan.Ordered), maxOrdered)]
 	plan.Force = len(plan.AtRisk) > 0
 	if waits := n.missingOf(others); len(waits) > 0 {
 		plan.Waits = waits

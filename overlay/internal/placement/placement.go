@@ -33,6 +33,8 @@ type Placement struct {
 	PrepareLog func(context.Context, store.ShardID, store.Config, []store.Voter) error
 	// LongestLog returns which survivor of a shard has the log that has most.
 	LongestLog func(context.Context, store.ShardID, store.Config, []store.Voter) (store.Voter, error)
+	// Away returns the peers that are missing from the ring, whether or not they still have seats.
+	Away func() []mesh.SeenPeer
 
 	sweepWanted chan struct{} // holds a token while a sweep over all shards is wanted
 	checkWanted chan struct{} // holds a token while changed is not empty
@@ -57,11 +59,12 @@ type Placement struct {
 }
 
 // New returns the part. It starts nothing.
-func New(mesh *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Placement {
+func New(peer *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Placement {
 	n := &Placement{
-		mesh: mesh, replica: local, repair: repair, kv: kv,
+		mesh: peer, replica: local, repair: repair, kv: kv,
 		IsMarked:   func(store.ShardID, store.Config) bool { return true },
 		PrepareLog: func(context.Context, store.ShardID, store.Config, []store.Voter) error { return nil },
+		Away:       func() []mesh.SeenPeer { return nil },
 		gcBlockers: newGCBlockers(), backoffs: newBackoffs(), handbackPauses: newBackoffs(),
 		sweepWanted: make(chan struct{}, 1), checkWanted: make(chan struct{}, 1),
 		moves: make(chan struct{}, maxMoves), retries: make(chan struct{}, maxRetries),
@@ -78,7 +81,7 @@ func New(mesh *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Plac
 	// A newcomer without room loses its copies at once. Its shards can do without them, and as long as it
 	// has them, every write waits for a peer that refuses it.
 	local.Full.Noted = func(v store.Voter) {
-		mesh.Log.Info("a new peer has no room for copies: sending it none for a while", "peer", mesh.FormatID(v.Peer), "for", replica.FullFor)
+		peer.Log.Info("a new peer has no room for copies: sending it none for a while", "peer", peer.FormatID(v.Peer), "for", replica.FullFor)
 		n.Kick()
 	}
 	return n

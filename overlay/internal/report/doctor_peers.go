@@ -58,7 +58,7 @@ func (n *Reporter) visitPeers(ctx context.Context) []Visit {
 			visits = append(visits, Visit{id: p.ID})
 		}
 	}
-	away := n.away()
+	away := n.Away()
 	var wg sync.WaitGroup
 	for i := range visits {
 		wg.Go(func() {
@@ -100,11 +100,14 @@ func (n *Reporter) knockLate(answered, ctx context.Context, id chord.PeerID) p2p
 	return n.mesh.Host.Knock(ctx, id, p.Addrs)
 }
 
-// away returns the peers that the ring has dropped lately because they did not answer, and those that have not come back since this
+// Away returns the peers that the ring has dropped lately because they did not answer, and those that have not come back since this
 // peer was started. Those that left, were forgotten or were revoked are not among them.
-func (n *Reporter) away() []mesh.SeenPeer {
+func (n *Reporter) Away() []mesh.SeenPeer {
 	forgotten := n.placement.ForgottenVoters()
 	all := slices.DeleteFunc(append(n.mesh.Seen.Away(n.mesh.View()), n.neverSeen()...), func(p mesh.SeenPeer) bool {
+		if n.mesh.Seen.IsRetired(p.ID) {
+			return true
+		}
 		if p.Weight == 0 || time.Since(p.Gone) > awayCounts || slices.ContainsFunc(forgotten, func(v store.Voter) bool { return v.Peer == p.ID }) {
 			return true
 		}
