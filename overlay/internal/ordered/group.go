@@ -388,6 +388,10 @@ func (g *group) step(ctx context.Context) error {
 		return err
 	}
 	if g.isStateDue(saveAfter) {
+		if !g.n.ownRoom().writes { // a write that fails would stop reads too, and the log has these changes
+			g.unsaved = time.Now()
+			return nil
+		}
 		if err := g.save(ctx, nil); err != nil {
 			return err
 		}
