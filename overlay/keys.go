@@ -80,7 +80,7 @@ func (n *Node) Namespace(ctx context.Context, name string) (Namespace, error) {
 	return n.calls.Namespace(ctx, name)
 }
 
-// SetNamespace changes the settings W, R and TTL of a namespace to those of ns, and Replicas unless that is 0.
+// SetNamespace changes the settings W, R and TTL of a namespace to those of ns, and Replicas and Class unless they are zero.
 // [Node.ChangeNamespace] says what they do, and changes single ones.
 func (n *Node) SetNamespace(ctx context.Context, ns Namespace) (Receipt, error) {
 	return n.calls.SetNamespace(ctx, ns)

@@ -63,6 +63,7 @@ machines.`,
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&f.bytes, "bytes", 100, "size of each request, and of its answer")
+	takeSizes(flags, "bytes")
 	flags.IntSliceVar(&f.callers, "callers", []int{1, 64}, "`numbers` of concurrent callers to measure with, such as 1,64")
 	flags.StringSliceVar(&f.transports, "transports", []string{"tcp", "quic"}, "`transports` to measure")
 	flags.IntVar(&f.rounds, "rounds", 5, "measurements of each; the command shows their medians")

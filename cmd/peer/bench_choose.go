@@ -70,6 +70,7 @@ registers that it made, bench/...`,
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&load.ValueBytes, "value-bytes", 100, "size of your values")
+	takeSizes(flags, "value-bytes")
 	flags.Float64Var(&load.Rate, "rate", 100, "calls per second")
 	flags.Float64Var(&load.Reads, "reads", 0.5, "share of gets among them, from 0 to 1")
 	flags.DurationVar(&load.Duration, "duration", 20*time.Second, "how long to measure the ring, 1s to 10m")

@@ -52,10 +52,10 @@ ns set does.`,
 				return err
 			}
 			if len(f.w.list)+len(f.r.list) > 2 {
-				if !cmd.Flags().Changed("callers") {
+				if !c.isSet(cmd, "callers") {
 					f.callers = []int{16}
 				}
-				if !cmd.Flags().Changed("duration") {
+				if !c.isSet(cmd, "duration") {
 					f.duration = 8 * time.Second
 				}
 				return c.compareKV(cmd.Context(), f)
@@ -66,6 +66,7 @@ ns set does.`,
 	flags := cmd.Flags()
 	flags.IntVar(&f.peers, "peers", 0, "number of peers of a new ring; 0 uses the running peer")
 	flags.IntVar(&f.valueBytes, "value-bytes", 100, "size of the values")
+	takeSizes(flags, "value-bytes")
 	flags.IntSliceVar(&f.callers, "callers", []int{1, 16, 64}, "`numbers` of concurrent callers to measure with, such as 1,64")
 	flags.DurationVar(&f.duration, "duration", 2*time.Second, "length of each measurement")
 	flags.Var(f.w, "w", "replicas that a put waits for: one, quorum or all; or several of these, with commas, to compare them")

@@ -41,7 +41,7 @@ on as many cores as there are workers.`,
 		Example: "  peer bench uts --tree T1L --peers 2\n  peer bench uts --tree T3 --peers 8 --kill 2\n  peer bench uts --type 1 --shape 0 --depth 12 --branching 4 --root 34",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.resolve(cmd.Flags().Changed); err != nil {
+			if err := f.resolve(func(flag string) bool { return c.isSet(cmd, flag) }); err != nil {
 				return err
 			}
 			return c.benchUTS(cmd.Context(), f)

@@ -20,6 +20,7 @@ type console struct {
 	in       io.Reader
 	out, err io.Writer
 	getenv   func(string) string
+	environ  func() []string // lists the variables; may be nil
 
 	configured  bool          // configure has set the fields below
 	home        string        // folder of the peer, as an absolute path
@@ -38,7 +39,7 @@ type console struct {
 
 // newConsole returns a console for the process.
 func newConsole() *console {
-	return &console{in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv}
+	return &console{in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv, environ: os.Environ}
 }
 
 // print writes doc as one line of JSON with -o json. Otherwise it calls table, which writes the same for

@@ -25,7 +25,7 @@ its versions continue from there.`,
 		Example: "  peer del greeting\n  peer del leader --if-version 3\n  peer del leader --register",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			expects := cmd.Flags().Changed("if-version")
+			expects := c.isSet(cmd, "if-version")
 			switch {
 			case (register || expects) && w.value != "":
 				return usage("peer del", "--w does not go with registers: a majority of its replicas stores each change")

@@ -6,6 +6,7 @@
 //
 //	execute.go     runs the command tree, turns an error into two lines and an exit status
 //	settings.go    fills flags from PEER_ variables and from config.toml, and remembers who set what
+//	ignored.go     refuses or warns of flags that would do nothing
 //	console.go     where output goes and what it may look like
 //	waiting.go     says what a command waits for, when it has been silent for two seconds
 //	table.go       columns

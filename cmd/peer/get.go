@@ -26,7 +26,7 @@ is interrupted, run it again, and it resumes.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			g.key, g.level = args[0], client.Level(r.value)
-			g.part = cmd.Flags().Changed("offset") || cmd.Flags().Changed("length")
+			g.part = c.isSet(cmd, "offset") || c.isSet(cmd, "length")
 			if register {
 				if g.part || g.file != "" || g.level != "" {
 					return usage("peer get", "--register goes with neither --file, --offset, --length nor --r")
@@ -48,6 +48,7 @@ is interrupted, run it again, and it resumes.`,
 	cmd.Flags().BoolVar(&register, "register", false, "read the register of the key, which peer put --if-version sets")
 	cmd.Flags().Int64Var(&g.offset, "offset", 0, "start at this `byte`; a negative one counts from the end")
 	cmd.Flags().Int64Var(&g.length, "length", 0, "read at most so many `bytes`; 0 reads to the end")
+	takeSizes(cmd.Flags(), "offset", "length")
 	cmd.Flags().Var(r, "r", "replicas to wait for: one, quorum or all; the default is the namespace's setting, or else quorum")
 	return cmd
 }

@@ -22,6 +22,7 @@ const modelCommand = "peer netsim model"
 
 // modelFlags are the flags of `peer netsim model`. Most of them are fields of model.Settings.
 type modelFlags struct {
+	warySet   bool // --wary was set, and does not follow from --liars and --sybils
 	schedules int
 	rough     bool
 	trace     bool
@@ -136,6 +137,7 @@ GOGC or GOMEMLIMIT is set. The exit status is 5 if a history violated a check.`,
   peer netsim model --schedules 1 --seed 42 --trace`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.warySet = c.isSet(cmd, "wary")
 			if err := f.validate(cmd); err != nil {
 				return err
 			}
@@ -227,7 +229,7 @@ func (f *modelFlags) validate(cmd *cobra.Command) error {
 	} else {
 		f.Keys = 0
 	}
-	if !cmd.Flags().Changed("wary") {
+	if !f.warySet {
 		f.Wary = f.Liars > 0 || f.Sybils > 0
 	}
 	return f.validateRing()

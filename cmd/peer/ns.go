@@ -124,7 +124,7 @@ key, and never changes. With --n 1 a key is lost with its peer.`,
 		ns.Name = args[0]
 		var set []string
 		for _, name := range flags {
-			if !cmd.Flags().Changed(name) {
+			if !c.isSet(cmd, name) {
 				continue
 			}
 			if err := namespace.Check(ns, name); err != nil {

@@ -52,7 +52,7 @@ register is set again before.`,
 			if ttl < 0 {
 				return usage("peer put", "--ttl must not be negative, got %v", ttl)
 			}
-			if cmd.Flags().Changed("if-version") {
+			if c.isSet(cmd, "if-version") {
 				if w.value != "" || cmd.Flags().Changed("token") {
 					return usage("peer put", "--if-version goes with neither --w nor --token: each change of a register is at a majority, and has no lock")
 				}
@@ -83,7 +83,7 @@ register is set again before.`,
 				return err
 			}
 			opts := []client.PutOption{client.WithW(client.Level(w.value)), client.WithTTL(ttl), client.WithSize(size), client.WithToken(token)}
-			if cmd.Flags().Changed("ttl") && ttl == 0 {
+			if c.isSet(cmd, "ttl") && ttl == 0 {
 				opts = append(opts, client.WithoutTTL())
 			}
 			return with(cmd.Context(), func(ctx context.Context, cl *client.Client) error {

@@ -105,7 +105,7 @@ func (c *console) configure(cmd *cobra.Command, file bool) error {
 		return usage(cmd.CommandPath(), "--timeout must be more than 0, not %v", c.timeout)
 	}
 	c.watchSilence(cmd.CommandPath())
-	return nil
+	return c.checkIgnored(cmd)
 }
 
 // defaultHome returns ~/.chorus, or "" if the user has no home directory.

@@ -96,6 +96,16 @@ func (s *settings) origin(key string) string {
 	return originDefault
 }
 
+// settingKey returns the key of a flag that cmd declares, such as job.logs.raw.
+func settingKey(cmd *cobra.Command, flag string) string {
+	return strings.Join(append(strings.Fields(cmd.CommandPath())[1:], flag), ".")
+}
+
+// isSet reports whether a flag that cmd declares was set: on the command line, in the environment or in the config file.
+func (c *console) isSet(cmd *cobra.Command, flag string) bool {
+	return c.settings.origin(settingKey(cmd, flag)) != originDefault
+}
+
 // loadFile sets flags from a config file, except those that were on the command line.
 func (s *settings) loadFile(path string) error {
 	entries, err := readConfig(path)
@@ -189,8 +199,6 @@ func explainValue(f *pflag.Flag, text string, err error) error {
 		return fmt.Errorf("%q is not a list of whole numbers", text)
 	case "float64":
 		return fmt.Errorf("%q is not a number", text)
-	case "duration":
-		return fmt.Errorf("%q is not a duration such as 30s, 1h15m or 7d", text)
 	case "bool":
 		return fmt.Errorf("%q is neither true nor false", text)
 	default:

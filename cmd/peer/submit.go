@@ -101,7 +101,8 @@ busier than others.`,
 	flags.DurationVar(&f.deadline, "deadline", 0, "end the job after this time, even if tasks are left; 0 is never")
 	flags.BoolVar(&f.wait, "wait", true, "wait for the results")
 	flags.DurationVar(&f.limit, "limit", 0, "time limit of each attempt at a task; 0 is the default of the peer that runs it")
-	flags.Int64Var(&f.memory, "memory", 0, "memory limit of a WebAssembly task in bytes; 0 is the default of the peer that runs it")
+	flags.Int64Var(&f.memory, "memory", 0, "memory limit of a WebAssembly task in `bytes`, such as 512MiB; 0 is the default of the peer that runs it")
+	takeSizes(flags, "memory")
 	return cmd
 }
 
@@ -125,6 +126,10 @@ func (c *console) jobSpec(code string, f submitFlags) (client.JobSpec, error) {
 			return spec, err
 		}
 		spec.Code = client.Code{Module: module}
+	}
+	if spec.Code.Func != "" && spec.Memory != 0 {
+		c.warn("--memory does nothing for a function of Go, which shares the memory of the peer that runs it")
+		spec.Memory = 0
 	}
 	if f.each != "" {
 		spec.Each = f.each

@@ -154,7 +154,7 @@ of the compressed events at each replica.`,
 		Example: "  peer table keep clicks --age 7d\n  peer table keep clicks --size 1GiB --age 0",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			changed := cmd.Flags().Changed
+			changed := func(flag string) bool { return c.isSet(cmd, flag) }
 			if !changed("age") && !changed("size") {
 				return usage("peer table keep", "say what to keep: --age 7d, --size 1GiB or both")
 			}
@@ -195,7 +195,7 @@ json adds their positions. To resume later, pass the last position plus 1 to
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spec.Table = args[0]
-			counted := cmd.Flags().Changed("last")
+			counted := c.isSet(cmd, "last")
 			if counted && (spec.From != 0 || last < 0) {
 				return usage("peer table read", "--last takes a number of events, and goes without --from")
 			}

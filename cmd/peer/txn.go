@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/internal/units"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -196,7 +197,7 @@ func (w *txnWords) step(do string) (s client.Step, err error) {
 			if list, err = w.take(2, "put "+s.Key); err != nil {
 				return s, err
 			}
-			if s.TTL, err = parseDuration(list[1]); err != nil || s.TTL <= 0 {
+			if s.TTL, err = units.ParseDuration(list[1]); err != nil || s.TTL <= 0 {
 				return s, usage("peer txn", "put %s: ttl %q is not a duration such as 30s, 1h15m or 7d", s.Key, list[1])
 			}
 		}

@@ -57,6 +57,9 @@ With --registers the command prints changes of registers, which peer put
 				case err != nil:
 					return readError(file, err)
 				default:
+					if spec.Cursor != "" {
+						c.warn("--cursor does nothing, since %s has a cursor", file)
+					}
 					spec.Cursor = strings.TrimSpace(string(b))
 				}
 			}

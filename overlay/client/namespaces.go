@@ -59,11 +59,18 @@ func (c *Client) Namespaces(ctx context.Context, after string, limit int) ([]Nam
 	return list, err
 }
 
-// SetNamespace changes the settings W, R and TTL of a namespace to those of ns, and Replicas unless
-// that is 0. [Client.ChangeNamespace] changes single settings.
+// SetNamespace changes the settings W, R and TTL of a namespace to those of ns, and Replicas and Class unless
+// they are zero. [Client.ChangeNamespace] changes single settings.
 func (c *Client) SetNamespace(ctx context.Context, ns Namespace) (Receipt, error) {
 	if err := checkKey(ns.Name); err != nil {
 		return Receipt{}, err
+	}
+	if ns.Class != "" && ns.Class != ClassEventual { // older peers ignore the class in the call below
+		names := []string{"w", "r", "ttl", "class"}
+		if ns.Replicas != 0 {
+			names = append(names, "n")
+		}
+		return c.ChangeNamespace(ctx, ns, names...)
 	}
 	var r Receipt
 	_, err := c.call(ctx, wire.MethodCtlSetNamespace, ns, nil, &r)
@@ -71,7 +78,7 @@ func (c *Client) SetNamespace(ctx context.Context, ns Namespace) (Receipt, error
 }
 
 // ChangeNamespace changes the named settings of a namespace to what ns has; all others stay. Their names
-// are the flags of "peer ns set": "w", "r", "ttl", "n". All peers that can read the settings go by them
+// are the flags of "peer ns set": "w", "r", "ttl", "n", "class". All peers that can read the settings go by them
 // within 5 s, and by the number of replicas at once. A setting that the peer does not know is refused
 // with [CodeNotAvailable], and nothing is changed.
 func (c *Client) ChangeNamespace(ctx context.Context, ns Namespace, settings ...string) (Receipt, error) {
@@ -106,5 +113,6 @@ func (c *Client) ChangeNamespace(ctx context.Context, ns Namespace, settings ...
 			}
 		}
 	}
+	all.Class = "" // it stays as it is
 	return c.SetNamespace(ctx, all)
 }

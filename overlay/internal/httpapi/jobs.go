@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/units"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -23,12 +23,13 @@ const (
 	jobPart = 8 << 20
 )
 
-// jobDoc describes a job to submit. It is a client.JobSpec with times that people can write, and inputs that are text.
+// jobDoc describes a job to submit. It is a client.JobSpec with times and sizes that people can write, and inputs that are text.
 type jobDoc struct {
 	client.JobSpec
 	Texts    []string `json:"texts"`
 	Time     string   `json:"time"`
 	Deadline string   `json:"deadline"`
+	Memory   size     `json:"memory"`
 }
 
 // postJob submits a job, and answers with its ID.
@@ -41,12 +42,7 @@ func postJob(w http.ResponseWriter, r request) error {
 		defer end()
 	}
 	var doc jobDoc
-	in := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxSubmission))
-	in.DisallowUnknownFields()
-	err := in.Decode(&doc)
-	if err == nil && in.More() {
-		err = errors.New("something follows the job")
-	}
+	err := decodeStrictly(http.MaxBytesReader(w, r.Body, maxSubmission), &doc)
 	var long *http.MaxBytesError
 	switch {
 	case errors.As(err, &long):
@@ -86,6 +82,7 @@ func postJob(w http.ResponseWriter, r request) error {
 
 func (d jobDoc) spec() (client.JobSpec, error) {
 	spec := d.JobSpec
+	spec.Memory = int64(d.Memory)
 	for _, text := range d.Texts {
 		spec.Inputs = append(spec.Inputs, []byte(text))
 	}
@@ -97,8 +94,8 @@ func (d jobDoc) spec() (client.JobSpec, error) {
 			continue
 		}
 		var err error
-		if *t.to, err = time.ParseDuration(t.text); err != nil || *t.to <= 0 {
-			return spec, usage("take a time such as 90s or 24h", "submit: %s: %.40q is no time", t.name, t.text)
+		if *t.to, err = units.ParseDuration(t.text); err != nil || *t.to <= 0 {
+			return spec, usage("take a time such as 90s, 24h or 7d", "submit: %s: %.40q is no time", t.name, t.text)
 		}
 	}
 	return spec, nil
@@ -114,7 +111,7 @@ func getJob(w http.ResponseWriter, r request) error {
 		}
 	}
 	if text := r.query.Get("wait"); text != "" {
-		wait, err := time.ParseDuration(text)
+		wait, err := units.ParseDuration(text)
 		if err != nil || wait <= 0 || wait > maxWait {
 			return usage("take a time such as 30s, of up to 10m", "wait: %.40q", text)
 		}

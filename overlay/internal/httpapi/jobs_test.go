@@ -30,7 +30,7 @@ func TestJobs(t *testing.T) {
 		}
 		return job.Job
 	}
-	id := submit(`{"code":{"func":"upper/v1"},"inputs":["YQ=="],"texts":["b","c"],"time":"10s"}`)
+	id := submit(`{"code":{"func":"upper/v1"},"inputs":["YQ=="],"texts":["b","c"],"time":"10s","deadline":"1d"}`)
 	var job client.Job
 	for !job.Ended() {
 		if got := s.call("GET", "/v1/jobs/{job}?wait=1m", id); json.Unmarshal(got.body, &job) != nil || got.StatusCode != 200 {
@@ -56,6 +56,9 @@ func TestJobs(t *testing.T) {
 		t.Errorf("list: %d %s", got.StatusCode, got.body)
 	}
 
+	if got := s.call("PUT", "/v1/keys/{key}?ttl=1w", "k", "Authorization: Bearer "+writer, "v"); got.StatusCode != 200 {
+		t.Errorf("a time to live in weeks: %d %s", got.StatusCode, got.body)
+	}
 	for _, test := range []struct {
 		method, path, body string
 		status             int
@@ -66,6 +69,11 @@ func TestJobs(t *testing.T) {
 		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"],"retires":3}`, 400, client.CodeUsage},
 		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"]} {}`, 400, client.CodeUsage},
 		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"],"time":"soon"}`, 400, client.CodeUsage},
+		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"],"Texts":["y"]}`, 400, client.CodeUsage},
+		{"POST", "/v1/jobs", `{"code":{"func":"a/v1","func":"upper/v1"},"texts":["x"]}`, 400, client.CodeUsage},
+		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"],"memory":1024}`, 400, client.CodeUsage},
+		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"],"memory":"1GiB"}`, 400, client.CodeUsage},
+		{"POST", "/v1/jobs", `{"code":{"func":"upper/v1"},"texts":["x"],"memory":"0MiB"}`, 200, ""},
 		{"POST", "/v1/jobs", `{"code":`, 400, client.CodeUsage},
 		{"POST", "/v1/jobs", `{"code":{"func":"` + strings.Repeat("x", 17<<20) + `"}}`, 413, client.CodeValueTooLarge},
 		{"GET", "/v1/jobs/" + id + "?wait=1h", "", 400, client.CodeUsage},

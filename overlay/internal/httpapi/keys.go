@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/chorus-net/chorus/internal/units"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -153,9 +153,9 @@ func (r request) lifetime() ([]client.PutOption, error) {
 	if text == "" {
 		return nil, nil
 	}
-	ttl, err := time.ParseDuration(text)
+	ttl, err := units.ParseDuration(text)
 	if err != nil || ttl <= 0 {
-		return nil, usage("take a time such as 90s or 24h", "ttl: %.40q is no time", text)
+		return nil, usage("take a time such as 90s, 24h or 7d", "ttl: %.40q is no time", text)
 	}
 	return []client.PutOption{client.WithTTL(ttl)}, nil
 }

@@ -94,6 +94,8 @@ func checkSpec(spec *client.JobSpec, hasKept bool) error {
 		return mesh.Usage("submit: priority %d, want %d to %d", spec.Priority, -compute.MaxPriority, compute.MaxPriority)
 	case spec.Grant != "" && spec.Code.Func != "":
 		return mesh.Usage("submit: a namespace is granted to modules only; a function of Go uses the peer that runs it")
+	case spec.Memory != 0 && spec.Code.Func != "":
+		return mesh.Usage("submit: a memory limit is for modules only, so leave it out; a function of Go shares the memory of the peer that runs it")
 	case spec.Each != "" && (len(spec.Inputs) > 0 || hasKept):
 		return mesh.Usage("submit: both inputs and a prefix of keys are given")
 	case spec.Verify < 0 || spec.Verify > compute.MaxVerify:

@@ -61,6 +61,9 @@ func (n *Store) SetNamespace(ctx context.Context, ns client.Namespace) (client.R
 	if ns.Replicas != 0 {
 		names = append(names, "n")
 	}
+	if ns.Class != "" {
+		names = append(names, "class")
+	}
 	return n.ChangeNamespace(ctx, ns, names...)
 }
 

@@ -39,6 +39,10 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 	switch wasm := spec.Map.IsModule() || spec.Reduce.IsModule(); {
 	case wasm && spec.Func != "":
 		return nil, mesh.Usage("mapreduce: both a registered function and modules are named")
+	case !wasm && spec.Combine.IsModule():
+		return nil, mesh.Usage("mapreduce: a combine module goes with a map module and a reduce module")
+	case spec.Combine.Func != "":
+		return nil, mesh.Usage("mapreduce: combine names a function of Go, and has to be a module")
 	case wasm && !(spec.Map.IsModule() && spec.Reduce.IsModule()):
 		return nil, mesh.Usage("mapreduce: a map module and a reduce module are needed, and one of them is missing")
 	case wasm:

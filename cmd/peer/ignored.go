@@ -1,0 +1,131 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// checkIgnored makes sure that nothing which was asked of a command is dropped in silence. It is called when the settings
+// have been read.
+func (c *console) checkIgnored(cmd *cobra.Command) error {
+	if err := c.checkRepeated(cmd); err != nil {
+		return err
+	}
+	c.warnOfIdleFlags(cmd)
+	c.warnOfUnknownVariables(cmd)
+	return nil
+}
+
+// checkRepeated looks for flags that take one value and got different ones. If the values name things, such as files or
+// inputs, one of them would be left out, and that is an error. Otherwise the last one overrides the others, as scripts and
+// service files expect, with a warning.
+func (c *console) checkRepeated(cmd *cobra.Command) error {
+	again := pflag.NewFlagSet("", pflag.ContinueOnError)
+	again.AddFlagSet(cmd.Flags())
+	last := map[*pflag.Flag]string{}
+	var repeated []*pflag.Flag
+	err := again.ParseAll(c.args, func(f *pflag.Flag, value string) error { // which sets no flag
+		_, list := f.Value.(pflag.SliceValue)
+		if before, ok := last[f]; ok && before != value && !list && !slices.Contains(repeated, f) {
+			repeated = append(repeated, f)
+		}
+		last[f] = value
+		return nil
+	})
+	if err != nil {
+		return flagError(cmd, err)
+	}
+	for _, f := range repeated {
+		if f.Value.Type() == "string" && cmd.InheritedFlags().Lookup(f.Name) == nil && cmd.CommandPath() != "peer run" {
+			return usage(cmd.CommandPath(), "--%s takes one value, and was given different ones; run the command once for each", f.Name)
+		}
+		c.warn("--%s was given more than once; only the last value counts, %q", f.Name, last[f])
+	}
+	return nil
+}
+
+// idleFlags are flags of a command that do nothing while another one has a certain value.
+type idleFlags struct {
+	command string
+	flags   []string
+	other   string
+	is      func(value string) bool // the value of the other flag, as `peer config show` prints it
+	when    string                  // the same for people
+}
+
+// without returns the rule for flags that do nothing while another has its zero value.
+func without(command, other string, flags ...string) idleFlags {
+	return idleFlags{command, flags, other, isZero, "without --" + other}
+}
+
+// beside returns the rule for flags that do nothing when another is given.
+func beside(command, other string, flags ...string) idleFlags {
+	return idleFlags{command, flags, other, func(v string) bool { return !isZero(v) }, "with --" + other}
+}
+
+// while returns the rule for flags that do nothing while another has one of some values.
+func while(command, other string, values []string, flags ...string) idleFlags {
+	return idleFlags{command, flags, other, func(v string) bool { return slices.Contains(values, v) }, "with --" + other + " " + strings.Join(values, " or ")}
+}
+
+func isZero(value string) bool { return slices.Contains([]string{"", "0", "0s", "false"}, value) }
+
+// idleRules has the combinations that a command accepts although a flag does nothing in them. Commands refuse those that
+// contradict each other by themselves.
+func idleRules() []idleFlags {
+	return []idleFlags{
+		without("peer run", "metrics", "metrics-token"),
+		without("peer run", "etcd", "etcd-token", "etcd-cert", "etcd-key", "etcd-client-ca"),
+		without("peer run", "zookeeper", "zookeeper-token", "zookeeper-cert", "zookeeper-key", "zookeeper-client-ca"),
+		without("peer run", "http", "http-token", "http-host", "http-cert", "http-key"),
+		while("peer run", "http", []string{httpSocket}, "http-host", "http-cert", "http-key"),
+		beside("peer grant", "revoke", "expires"),
+		beside("peer watch", "cursor", "existing"),
+		beside("peer sql", "describe", "memory", "share-from", "move-from"),
+		while("peer job get", "output", []string{"json"}, "raw"),
+		without("peer bench lookup", "peers", "positions"),
+		while("peer bench task", "draws", []string{"0"}, "tasks", "mean", "shape", "most"),
+		while("peer bench uts", "type", []string{"0"}, "shape", "depth"),
+		while("peer bench uts", "type", []string{"1"}, "q", "m"),
+		beside(modelCommand, "schedules", "formed", "keys"),
+		without(modelCommand, "split", "rings"),
+		while(modelCommand, "regions", []string{"1"}, "region-delay"),
+		while(modelCommand, "workload", []string{"uts", "bag"}, "load"),
+		while(modelCommand, "workload", []string{"uts", "pareto", "bag"}, "formed", "keys", "liars", "sybils", "wary"),
+	}
+}
+
+// warnOfIdleFlags names the flags that do nothing in this call. A value from the config file or the environment is a default
+// for many calls, and is named for `peer run` only.
+func (c *console) warnOfIdleFlags(cmd *cobra.Command) {
+	for _, rule := range idleRules() {
+		if rule.command != cmd.CommandPath() || !rule.is(valueOf(cmd.Flags().Lookup(rule.other))) {
+			continue
+		}
+		for _, name := range rule.flags {
+			if cmd.Flags().Changed(name) || rule.command == "peer run" && c.isSet(cmd, name) {
+				c.warn("--%s does nothing %s", name, rule.when)
+			}
+		}
+	}
+}
+
+// warnOfUnknownVariables names the environment variables that begin like the settings of a command, and are none.
+func (c *console) warnOfUnknownVariables(cmd *cobra.Command) {
+	if c.environ == nil || !cmd.HasParent() {
+		return
+	}
+	prefix := (&setting{key: settingKey(cmd, "")}).env()
+	known := []string{lockTokenEnv}
+	for _, set := range c.settings.list {
+		known = append(known, set.env())
+	}
+	for _, variable := range c.environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, prefix) && !slices.Contains(known, name) {
+			c.warn("the variable %s is no setting%s", visible(name), didYouMean(name, known))
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package overlay
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// SetNamespace sets the class, or fails.
+func TestSetNamespaceClass(t *testing.T) {
+	n, cl := startAt(t, t.TempDir())
+	ctx := t.Context()
+	for name, p := range map[string]nodeOrClient{"node": n, "client": cl} {
+		for _, class := range []string{client.ClassOrdered, ""} { // the second leaves it as it is
+			if _, err := p.SetNamespace(ctx, Namespace{Name: name, Class: class}); err != nil {
+				t.Fatal(err)
+			}
+			if ns, err := p.Namespace(ctx, name); err != nil || ns.Class != client.ClassOrdered {
+				t.Errorf("%s, after class %q: %+v, %v", name, class, ns, err)
+			}
+		}
+		for _, class := range []string{client.ClassEventual, "sorted"} {
+			if _, err := p.SetNamespace(ctx, Namespace{Name: name, Class: class}); err == nil {
+				t.Errorf("%s: class %q for an ordered namespace is taken", name, class)
+			}
+		}
+	}
+}
+
+// Fields of a spec that would do nothing are refused.
+func TestIdleFieldsAreRefused(t *testing.T) {
+	n, _ := startAt(t, t.TempDir())
+	_, memory := n.Submit(t.Context(), JobSpec{Code: Code{Func: "echo"}, Inputs: [][]byte{nil}, Memory: 1 << 30})
+	_, combine := n.calls.MapReduce(t.Context(), client.MapReduceSpec{Func: "count/v1", Combine: Code{Hash: "00"}, Keys: []string{"k"}})
+	for word, err := range map[string]error{"memory": memory, "combine": combine} {
+		if err == nil || client.AsError(err).Code != client.CodeUsage || !strings.Contains(err.Error(), word) {
+			t.Errorf("%s: %v", word, err)
+		}
+	}
+}
