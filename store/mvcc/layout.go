@@ -20,6 +20,8 @@ import (
 //	d ID                      a namespace that was dropped, and has to be collected
 //	r CLIENT                  what a client asked for, see client
 //	a CLIENT SEQ              an answer that is too long to lie there
+//
+// Keys that begin with t are left to the driver, which keeps the ages of leases there.
 const (
 	atHeader  = 'h'
 	atSpace   = 'n'

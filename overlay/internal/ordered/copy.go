@@ -384,6 +384,9 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	if m.Applied() != h.StartIndex { // the log would go on behind another entry
 		return fmt.Errorf("the copy has applied %d, and not %d", m.Applied(), h.StartIndex)
 	}
+	if g.ages, err = loadAges(storage{g.shelf.disk, g.id, g.shelf.gen}, m, h.StartTerm); err != nil {
+		return err
+	}
 	writes := []disk.Write{g.shelf.encodeHead(h)}
 	for _, e := range s.Entries { // the leader may have sent some behind the copy already
 		writes = append(writes, encodeEntry(e))

@@ -26,6 +26,7 @@
 //	serve.go                   what a member answers
 //	elect.go                   when a member stands for election
 //	read.go, lease.go          linearizable reads; the clocks of leases
+//	ages.go, ages_disk.go      how long leases have lasted, for the next leader
 //	follow.go, tail.go         watches: following a log; telling the newest changes to all
 //	lock.go, turn.go           locks; telling a waiter that it is its turn
 //	later.go                   commands that wait for the write of another one
@@ -85,9 +86,12 @@
 //
 // # Leases
 //
-// The leader has the clocks. A new one gives each lease its full time again. A renewal is confirmed like a
-// read, by a majority, so that a deposed leader confirms none. The end of a lease is an entry that counts
-// only under the leader that wrote it.
+// The leader has the clocks. A renewal is confirmed like a read, by a majority, so that a deposed leader confirms none. The end
+// of a lease is an entry that counts only under the leader that wrote it.
+//
+// A new leader gives a key with a time to live the time that it has left, by the ages that each member keeps. A lease that has an
+// owner gets its full time again if the last leader may have renewed it. Otherwise it gets the time that it has left, and at
+// least a minute or its full time, whichever is shorter: its owner could not renew it while there was no leader.
 //
 // # Full disks and quotas
 //

@@ -95,6 +95,7 @@ type group struct {
 	later    []proposal // to be proposed with the next command, see proposeLater
 	reads    reads
 	leases   leases // of a leader
+	ages     ages   // of leases, at each member
 
 	// Writing: what waits for the next write, what is on its way, and what the disk has.
 	head    *raftlog.Head // has a newer term or commit index than the disk; nil: nothing waits
@@ -239,6 +240,10 @@ func (g *group) open(ctx context.Context) error {
 	}
 	log, err := raftlog.New(g.n.mesh.Self, c, saved, m.Applied())
 	if err != nil {
+		return err
+	}
+	term, _ := log.TermOf(m.Applied()) // New has checked that the log knows this entry
+	if g.ages, err = loadAges(storage{g.shelf.disk, g.id, g.shelf.gen}, m, term); err != nil {
 		return err
 	}
 	g.state.Lock()
@@ -387,6 +392,12 @@ func (g *group) step(ctx context.Context) error {
 	if err := g.collect(); err != nil {
 		return err
 	}
+	if g.backlog.due() <= 0 {
+		g.watchCopiers()
+	}
+	if g.ages.due() <= 0 {
+		g.saveClock()
+	}
 	if g.isStateDue(saveAfter) {
 		if !g.n.ownRoom().writes { // a write that fails would stop reads too, and the log has these changes
 			g.unsaved = time.Now()
@@ -395,9 +406,6 @@ func (g *group) step(ctx context.Context) error {
 		if err := g.save(ctx, nil); err != nil {
 			return err
 		}
-	}
-	if g.backlog.due() <= 0 {
-		g.watchCopiers()
 	}
 	return g.compact(ctx)
 }
@@ -414,7 +422,7 @@ func (g *group) pause() time.Duration {
 	if !g.unsaved.IsZero() {
 		next = saveAfter - time.Since(g.unsaved)
 	}
-	next = min(next, g.backlog.due())
+	next = min(next, g.backlog.due(), g.ages.due())
 	if g.litter {
 		next = min(next, collectPause)
 	}

@@ -27,7 +27,7 @@ func (g *group) due() error {
 			return raftlog.ErrBroken
 		}
 	}
-	if err := errors.Join(g.handOver(), g.yield(), g.follow(), g.expireLeases()); err != nil {
+	if err := errors.Join(g.handOver(), g.yield(), g.follow(), g.pledge(), g.expireLeases()); err != nil {
 		return err
 	}
 	if g.history.due(g.written) <= 0 {
@@ -156,7 +156,7 @@ func (g *group) stand() {
 		return
 	}
 	g.n.mesh.Group.Start(func() {
-		// An election would depose a leader that is well, and begin all leases anew.
+		// An election would depose a leader that is well, and prolong leases.
 		if suspect != 0 || !g.isLed(c) {
 			g.elect(suspect)
 		}

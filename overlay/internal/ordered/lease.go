@@ -19,13 +19,14 @@ type leaseKey struct {
 
 // leases are the clocks of a leader. They are monotonic: no change of the wall clock ends a lease.
 //
-// The machine has the leases themselves, the same at each member, and knows no time. A new leader begins all clocks anew
-// (loadLeases), and then follows the log (note). When the time of a lease is over it proposes an entry, and the lease ends
+// The machine has the leases themselves, the same at each member, and knows no time. A new leader sets the clocks by the
+// ages (loadLeases), and then follows the log (note). When the time of a lease is over it proposes an entry, and the lease ends
 // when that is applied.
 type leases struct {
-	known  bool // all leases of the machine are here; before that none is ended or renewed
-	clocks map[leaseKey]*leaseClock
-	order  leaseHeap
+	known   bool // all leases of the machine are here; before that none is ended or renewed
+	pledged bool // this leader has proposed its pledge, see ages
+	clocks  map[leaseKey]*leaseClock
+	order   leaseHeap
 }
 
 // leaseClock is the time of one lease.
@@ -43,11 +44,16 @@ func newLeases() leases { return leases{clocks: make(map[leaseKey]*leaseClock)} 
 
 func (l *leases) clear() { *l = newLeases() }
 
+// ttlOf returns the time to live of a lease. It stops at 100 years, so that sums of times do not overflow.
+func ttlOf(l mvcc.Lease) time.Duration {
+	return time.Duration(min(l.TTL, int64(100*365*24*time.Hour/time.Second))) * time.Second
+}
+
 // start has the time of a lease begin now.
 func (l *leases) start(ns string, lease mvcc.Lease) {
 	key := leaseKey{ns, lease.ID}
 	c := l.clocks[key]
-	ttl := time.Duration(min(lease.TTL, int64(100*365*24*time.Hour/time.Second))) * time.Second
+	ttl := ttlOf(lease)
 	if c == nil {
 		c = &leaseClock{leaseKey: key}
 		l.clocks[key] = c
@@ -61,6 +67,21 @@ func (l *leases) start(ns string, lease mvcc.Lease) {
 func (l *leases) renew(c *leaseClock) {
 	c.ends, c.unheard = time.Now().Add(c.ttl), false
 	heap.Fix(&l.order, c.at)
+}
+
+// renew has the time of a lease begin anew. If the other members have to hear of that, it proposes a notice. Then the renewal may
+// be confirmed only when the channel has an answer without an error. Otherwise the channel is nil.
+func (g *group) renew(c *leaseClock) (noticed chan answer) {
+	g.leases.renew(c)
+	if notice := g.ages.notice(c.leaseKey); notice != nil {
+		noticed = make(chan answer, 1)
+		if g.n.ownRoom().writes {
+			g.propose(notice, noticed)
+		} else { // a write that fails would stop reads too
+			noticed <- answer{err: raftlog.ErrBusy}
+		}
+	}
+	return noticed
 }
 
 // maxMoved is with how many leases a leader hands over to its callers at most, since it looks at all of them.
@@ -112,7 +133,7 @@ func (l *leases) next() time.Duration {
 	return min(time.Until(l.order[0].ends), time.Hour)
 }
 
-// loadLeases begins the clocks of all leases, once this leader has applied an entry of its own term and
+// loadLeases sets the clocks of all leases, once this leader has applied an entry of its own term and
 // so knows all that were granted.
 func (g *group) loadLeases() {
 	if !g.log.IsCurrent() {
@@ -122,7 +143,9 @@ func (g *group) loadLeases() {
 	defer g.state.RUnlock()
 	g.machine.Leases(func(ns string, l mvcc.Lease) bool {
 		g.leases.start(ns, l)
-		g.leases.clocks[leaseKey{ns, l.ID}].unheard = true
+		c := g.leases.clocks[leaseKey{ns, l.ID}]
+		c.ends, c.unheard = time.Now().Add(g.ages.left(c.leaseKey, l)), true
+		heap.Fix(&g.leases.order, c.at)
 		return true
 	})
 	g.leases.known = true

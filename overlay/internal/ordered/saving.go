@@ -50,7 +50,7 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 		batch := g.machine.Unsaved()
 		g.state.Unlock()
 		writes = slices.Grow(writes, len(batch.Changes))
-		for _, c := range batch.Changes {
+		for _, c := range slices.Concat(batch.Changes, g.ages.unsaved(batch.Index)) {
 			writes = append(writes, stateWrite(g.shelf.gen, c))
 		}
 		p.batch, g.unsaved = &batch, time.Time{}

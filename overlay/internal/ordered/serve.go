@@ -212,6 +212,7 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 	key := leaseKey{ns, int64(binary.BigEndian.Uint64(rest))}
 	type found struct {
 		ttl, left int64
+		noticed   chan answer // tells when the notice of the renewal is applied; nil: none is needed
 		err       error
 	}
 	to := make(chan found, 1)
@@ -227,14 +228,15 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 		case req.Op == wire.LogRenew && c.ending:
 			to <- found{err: raftlog.ErrBusy} // its end is in the log, so the caller waits until that is applied
 		default:
+			var noticed chan answer
 			if req.Op == wire.LogRenew {
-				g.leases.renew(c)
+				noticed = g.renew(c)
 			}
 			left := max(int64(time.Until(c.ends)/time.Second), 0)
 			if c.ending {
 				left = 0
 			}
-			to <- found{ttl: int64(c.ttl / time.Second), left: left}
+			to <- found{ttl: int64(c.ttl / time.Second), left: left, noticed: noticed}
 		}
 	})
 	var f found
@@ -243,6 +245,14 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 	case <-ctx.Done():
 		return wire.LogReply{}, ctx.Err()
 	}
+	if f.noticed != nil {
+		select {
+		case a := <-f.noticed:
+			f.err = a.err
+		case <-ctx.Done():
+			f.err = ctx.Err()
+		}
+	}
 	if errors.Is(f.err, mvcc.ErrLeaseNotFound) {
 		return refused(f.err), nil
 	} else if f.err != nil {
@@ -250,24 +260,30 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 	}
 	body := appendNumbers(nil, f.ttl, f.left)
 	if req.Op == wire.LogLease {
-		g.state.RLock()
-		defer g.state.RUnlock()
-		l, err := g.machine.Lease(ns, key.id)
-		if err != nil {
-			return refused(err), nil
+		return g.withKeys(body, key)
+	}
+	return wire.LogReply{Body: body}, nil
+}
+
+// withKeys completes the answer about a lease by the index of its grant, and its keys.
+func (g *group) withKeys(body []byte, key leaseKey) (wire.LogReply, error) {
+	g.state.RLock()
+	defer g.state.RUnlock()
+	l, err := g.machine.Lease(key.namespace, key.id)
+	if err != nil {
+		return refused(err), nil
+	}
+	keys, err := g.machine.LeaseKeys(key.namespace, key.id)
+	if err != nil {
+		return wire.LogReply{}, err
+	}
+	body = appendNumbers(body, int64(l.Granted))
+	for _, k := range keys {
+		if len(body) > maxLeaseKeys {
+			break
 		}
-		keys, err := g.machine.LeaseKeys(ns, key.id)
-		if err != nil {
-			return wire.LogReply{}, err
-		}
-		body = appendNumbers(body, int64(l.Granted))
-		for _, k := range keys {
-			if len(body) > maxLeaseKeys {
-				break
-			}
-			body = binary.AppendUvarint(body, uint64(len(k)))
-			body = append(body, k...)
-		}
+		body = binary.AppendUvarint(body, uint64(len(k)))
+		body = append(body, k...)
 	}
 	return wire.LogReply{Body: body}, nil
 }

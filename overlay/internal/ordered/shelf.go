@@ -20,8 +20,8 @@ import (
 //	h                       the head of the log, and the generation of the state
 //	l<slot, 2 bytes>        an entry, at its index modulo slots. So new entries take the place of old ones,
 //	                        and none has to be deleted
-//	s<generation, 1 byte>…  the state of the namespaces (package mvcc). A copy of another replica's
-//	                        state is written as the next generation, beside this one
+//	s<generation, 1 byte>…  the state of the namespaces (package mvcc), and the ages of its leases. A copy of
+//	                        another replica's state is written as the next generation, beside this one
 //	r<number, 4 bytes>      parts of a batch that is too large to be written at once
 //	R                       says that all parts of it are there
 //	d                       says that the log is damaged, and begins anew behind a copy, see refill.go

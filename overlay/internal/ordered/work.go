@@ -98,6 +98,7 @@ func (g *group) apply(entries []raftlog.Entry) error {
 			return err
 		}
 		g.leases.note(r.Leases)
+		g.ages.note(e, command, &r)
 		changed = changed || len(r.Events) > 0
 		g.turns.told(r.Events)
 		if to, ok := g.waiting[tag]; ok {

@@ -1,0 +1,152 @@
+package ordered
+
+import (
+	"bytes"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/raftlog"
+)
+
+// leaseGrace is the least time that a new leader gives the owner of a lease to renew it, unless the lease's time to live is shorter.
+const leaseGrace = time.Minute
+
+// ages tell for how long leases have not been renewed, at least. Each member keeps them, so that a new leader goes on where the
+// last one stopped. They cover the leases of keys with a time to live, and all others that last longer than leaseGrace.
+//
+// A member measures on its own monotonic clock, from the moment at which it applies the grant. That clock stands still while the
+// peer is down. So an age is never too high, whatever the wall clocks say.
+//
+// Renewals are not in the log. Instead a leader writes a notice before it confirms the first renewal of such a lease in its term,
+// and the lease's age begins anew with the next term. Leaders of earlier releases write no notices. So a leader that does says
+// so by an entry (a pledge), and after a term without one all ages begin anew. The leases of keys with a time to live are exempt
+// from that, since they have no owner who renews them.
+//
+// Neither entry changes the machine, in any release: a notice is an expiry of term 0, and a pledge has no command. The loop owns
+// the ages.
+type ages struct {
+	of      map[leaseKey]*age
+	term    uint64 // of the last entry that was applied
+	pledged bool   // the leader of that term writes notices
+
+	// The clock shows base at the time began.
+	base  time.Duration
+	began time.Time
+
+	dirty   map[leaseKey]bool // changed since the last save
+	changed time.Time         // when an age last began, or all were read
+	saved   time.Time         // when the clock was last saved
+}
+
+// age is what a member knows of the time of one lease.
+type age struct {
+	granted uint64        // index of the entry that granted the lease
+	since   time.Duration // the time of the clock at which the age began
+	ofKey   bool          // it is the time to live of a key, and nobody is known to have renewed it
+	renewed bool          // it may have been renewed in the present term
+}
+
+// pledgeSize is the size of a pledge: it has a tag, and no command.
+const pledgeSize = 8
+
+func (a *ages) now() time.Duration { return a.base + time.Since(a.began) }
+
+// set has an age saved. nil deletes it.
+func (a *ages) set(key leaseKey, to *age) {
+	if to == nil {
+		delete(a.of, key)
+	} else {
+		a.of[key] = to
+	}
+	a.dirty[key] = true
+}
+
+// note takes in an entry that the machine has applied, with its command and result.
+func (a *ages) note(e raftlog.Entry, command []byte, r *mvcc.Result) {
+	if e.Term != a.term {
+		a.beginTerm(e.Term)
+	}
+	a.pledged = a.pledged || len(e.Data) == pledgeSize
+	for _, l := range r.Leases {
+		key := leaseKey{l.Namespace, l.ID}
+		if ofKey := isOfKey(l.ID, r.Events); !l.Ended && (ofKey || ttlOf(l.Lease) > leaseGrace) {
+			a.set(key, &age{granted: l.Granted, since: a.now(), ofKey: ofKey})
+			a.changed = time.Now()
+		} else if a.of[key] != nil {
+			a.set(key, nil)
+		}
+	}
+	if !errors.Is(r.Err, mvcc.ErrStaleExpiry) {
+		return
+	}
+	if c, err := mvcc.DecodeCommand(command); err == nil && c.Expire != nil && c.Expire.Term == 0 {
+		key := leaseKey{c.Namespace, c.Expire.Lease}
+		if old := a.of[key]; old != nil {
+			a.set(key, &age{granted: old.granted, since: old.since, renewed: true})
+		}
+	}
+}
+
+// beginTerm has the ages begin anew whose leases the last leader may have renewed. A majority has voted for the next leader by
+// now, so the last one can confirm no renewal that was asked for later.
+func (a *ages) beginTerm(term uint64) {
+	for key, old := range a.of {
+		if old.renewed || !a.pledged && !old.ofKey {
+			a.set(key, &age{granted: old.granted, since: a.now()})
+			a.changed = time.Now()
+		}
+	}
+	a.term, a.pledged = term, false
+}
+
+// isOfKey reports whether the entry that granted a lease also put a key with it, other than that of a lock or a session.
+func isOfKey(lease int64, events []mvcc.Event) bool {
+	for i := range events {
+		if kv := &events[i].KV; kv.Lease == lease {
+			return !namesLease(kv.Key, lease)
+		}
+	}
+	return false
+}
+
+// namesLease reports whether a key ends with the ID of its lease in hex digits, as the keys of locks and of ZooKeeper's sessions do.
+func namesLease(key []byte, lease int64) bool {
+	return bytes.HasSuffix(key, strconv.AppendInt(nil, lease, 16))
+}
+
+// left returns how much time a new leader gives a lease.
+func (a *ages) left(key leaseKey, l mvcc.Lease) time.Duration {
+	ttl, known := ttlOf(l), a.of[key]
+	if known == nil || known.granted != l.Granted || known.renewed {
+		return ttl
+	}
+	left := ttl - (a.now() - known.since)
+	if known.ofKey {
+		return left
+	}
+	return max(left, min(ttl, leaseGrace))
+}
+
+// notice returns the command that has to be applied before a renewal of a lease is confirmed, or nil if none is needed.
+func (a *ages) notice(key leaseKey) []byte {
+	known := a.of[key]
+	if known == nil || known.renewed {
+		return nil
+	}
+	c := mvcc.Command{Namespace: key.namespace, Expire: &mvcc.Expiry{Lease: key.id, Granted: known.granted}}
+	return c.AppendTo(nil)
+}
+
+// pledge has a leader say that it writes notices, once in its term, and only if there are ages.
+func (g *group) pledge() error {
+	if g.leases.pledged || len(g.ages.of) == 0 || g.isFull() || !g.n.ownRoom().writes {
+		return nil
+	}
+	err := g.log.Propose(make([]byte, pledgeSize))
+	if g.leases.pledged = err == nil; errors.Is(err, raftlog.ErrBusy) {
+		return nil
+	}
+	return err
+}
