@@ -32,7 +32,7 @@ var (
 	decidedCalls = map[string]rpc.Role{
 		// A guest follows the ring's addresses and decrees, and sets its clock beside others'.
 		"ping": rpc.RoleRead, "ring.peers": rpc.RoleRead, "ring.decrees": rpc.RoleRead, "ring.clock": rpc.RoleRead,
-		"ring": rpc.RoleMember, "ring.plain": rpc.RoleMember, "ring.report": rpc.RoleMember,
+		"ring": rpc.RoleMember, "ring.plain": rpc.RoleMember, "ring.member": rpc.RoleMember, "ring.report": rpc.RoleMember,
 		"task": rpc.RoleMember, "task.load": rpc.RoleMember, "task.runs": rpc.RoleMember, "ring.times": rpc.RoleMember, "ring.findings": rpc.RoleMember, "task.owns": rpc.RoleMember, "task.hear": rpc.RoleMember, "task.live": rpc.RoleMember,
 		// Members alone write blocks and read them. Of a guest's run its member is the owner.
 		"blocks.read": rpc.RoleMember, "blocks.runs": rpc.RoleMember, "blocks.ended": rpc.RoleMember, "blocks.taken": rpc.RoleMember,

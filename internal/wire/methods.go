@@ -63,6 +63,7 @@ const (
 	MethodCopy   rpc.Method = 46 // a part of a copy of all ordered namespaces of a shard
 
 	MethodForward rpc.Method = 54 // pass MethodLog, MethodFollow or MethodPing on to a peer that the caller cannot reach
+	MethodMember  rpc.Method = 55 // whether a peer is a member of the ring yet
 	MethodAppend  rpc.Method = 58 // append events to a table, at the leader of its log
 	MethodLogRoom rpc.Method = 64 // how much room a member of logs has on its disk and in its quota
 

@@ -3,9 +3,11 @@ package access
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 
+	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -14,7 +16,28 @@ import (
 type dialFailures struct {
 	mu   sync.Mutex
 	seen map[string]string // the last reason by address
+
+	// Only for a check that need not wait for peers that are down, see giveUpOn.
+	awaited map[string]bool // addresses that have not failed yet
+	giveUp  context.CancelFunc
 }
+
+// giveUpOn has cancel called once each of the contacts has failed at all its addresses, so that nobody waits for peers that are
+// down. Addresses of QUIC do not count beside those of TCP: they stay silent where a port of TCP refuses the connection.
+func (f *dialFailures) giveUpOn(contacts []bootstrap.Contact, cancel context.CancelFunc) {
+	f.awaited, f.giveUp = make(map[string]bool), cancel
+	for _, c := range contacts {
+		addrs := c.Multiaddrs()
+		if slices.ContainsFunc(addrs, isTCP) {
+			addrs = slices.DeleteFunc(addrs, func(a string) bool { return !isTCP(a) })
+		}
+		for _, a := range addrs {
+			f.awaited[a] = true
+		}
+	}
+}
+
+func isTCP(addr string) bool { return strings.Contains(addr, "/tcp/") }
 
 // dialError is why an address did not answer, in one line.
 type dialError struct {
@@ -41,7 +64,11 @@ func (f *dialFailures) note(ctx context.Context, n *Access, addr string, err err
 	why, _, _ = strings.Cut(why, "\n")
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.seen[addr] != why {
+	if f.giveUp != nil { // the caller logs why nobody has answered
+		if delete(f.awaited, addr); len(f.awaited) == 0 {
+			f.giveUp()
+		}
+	} else if f.seen[addr] != why {
 		if f.seen == nil {
 			f.seen = make(map[string]string)
 		}

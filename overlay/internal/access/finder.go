@@ -54,6 +54,7 @@ func (f *Finder) checkRing(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
+	f.failures.giveUpOn(f.places.Contacts, cancel)
 	ring, err := f.askRing(ctx, f.places.Contacts)
 	var e *bootstrap.Error
 	switch {
@@ -85,6 +86,7 @@ func (f *Finder) checkPass(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
+	f.failures.giveUpOn(f.contacts, cancel)
 	refusal, err := f.showPass(ctx, f.contacts)
 	if refusal == nil && err != nil {
 		f.n.mesh.Log.Info("peers of the ring do not answer", "err", err)
@@ -283,6 +285,11 @@ func (f *Finder) askIn(ctx context.Context, contacts []bootstrap.Contact, r boot
 		for _, a := range c.Addrs {
 			each = append(each, bootstrap.Contact{ID: c.ID, Addrs: []string{a}})
 		}
+	}
+	if f.failures.giveUp != nil { // only a few are asked at a time, and those of QUIC would keep the others waiting
+		tcp := func(c bootstrap.Contact) bool { return isTCP(c.Addrs[0]) }
+		others := slices.DeleteFunc(slices.Clone(each), tcp)
+		each = append(slices.DeleteFunc(each, func(c bootstrap.Contact) bool { return !tcp(c) }), others...)
 	}
 	return bootstrap.Find(ctx, each, f.rng, func(ctx context.Context, c bootstrap.Contact) (bootstrap.Admission, error) {
 		a, err := f.Ask(ctx, c.Multiaddrs()[0], request)

@@ -19,8 +19,14 @@ const seatPoll = 10 * time.Millisecond
 
 // WaitSeated returns when this peer has its seats in the shards that the ring gives it, so that what
 // is written next has all its replicas. If there is much to copy, it returns after
-// seatTimeout, and the rest follows in the background.
+// seatTimeout, and the rest follows in the background. A peer that returns with seats does not wait: it may not
+// have heard of all shards, and would take those for shards that lack it.
 func (n *Placement) WaitSeated(ctx context.Context) {
+	for id := range n.replica.Shards.All() {
+		if n.mesh.Returning && n.replica.Shards.Config(id).IsVoter(n.mesh.Self) {
+			return
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, seatTimeout)
 	defer cancel()
 	for n.Unseated() && mesh.Sleep(ctx, seatPoll) {

@@ -40,6 +40,11 @@
 //     leaders of its shards give its seats to others. When none is left, the core says farewell to
 //     its neighbours.
 //
+// # After a power cut
+//
+// A peer that returns joins through a member. If those that it remembers are starting too, each begins a ring of its own at
+// once, and these merge. If nobody answers, the peer begins alone after 4 to 8 seconds.
+//
 // # After a network partition
 //
 // Each part of a split ring keeps to itself until one peer hears of one in another part. There are

@@ -3,6 +3,7 @@ package ring
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
@@ -12,6 +13,12 @@ import (
 // Enter makes this peer a member of the ring, by the peers of it that are known. It returns when one of them has let it in, or with
 // an error when ctx ends. The first peer of a ring, and one that comes back and knows nobody, begin alone.
 func (n *Membership) Enter(ctx context.Context, known []chord.PeerID, first bool) error {
+	var member chord.PeerID
+	if n.mesh.Returning && slices.ContainsFunc(known, n.mesh.Host.Connected) {
+		if member = n.findMember(ctx, known); member != "" {
+			known = append([]chord.PeerID{member}, slices.DeleteFunc(slices.Clone(known), func(id chord.PeerID) bool { return id == member })...)
+		}
+	}
 	err := n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output {
 		switch {
 		case first, n.mesh.Returning && len(known) == 0:
@@ -26,6 +33,11 @@ func (n *Membership) Enter(ctx context.Context, known []chord.PeerID, first bool
 		return fmt.Errorf("enter ring: %w", err)
 	}
 	defer n.mesh.Progress.Wait(n.mesh.Log, "a peer that lets this one into the ring", "known", len(known))()
+	if n.mesh.Returning && member == "" && !n.isMember() {
+		if err := n.startTogether(ctx, known); err != nil {
+			return fmt.Errorf("enter ring: %w", err)
+		}
+	}
 	select {
 	case <-n.Driver.Joined:
 		return nil

@@ -2,6 +2,7 @@ package ring
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
@@ -25,6 +26,8 @@ type Membership struct {
 
 	mesh    *mesh.Peer
 	replica *replica.Local
+
+	othersStart atomic.Bool // another peer was joining while this one was, see startTogether
 }
 
 // maxMessage bounds a message of a Chord core, in bytes.
@@ -62,6 +65,7 @@ func (n *Membership) Register(add rpc.Add) {
 	add(wire.MethodRing, rpc.Spec{Name: "ring", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 		return n.Driver.Receive(ctx, req)
 	})
+	add(wire.MethodMember, rpc.Spec{Name: "ring.member", Inline: true}, n.ServeMember)
 	if n.PlainChord {
 		add(wire.MethodChord, rpc.Spec{Name: "ring.plain", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 			return n.Plain.Receive(ctx, req)
