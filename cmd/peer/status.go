@@ -38,20 +38,17 @@ the others are about to join.`,
 				}
 				var why []string
 				if !isGuest(status) {
-					if health, err := healthFor(ctx, cl, status); err == nil { // an error means that the running peer has an older release
+					health, err := healthFor(ctx, cl, status)
+					if err == nil {
 						status.Unavailable, status.Problems, why = health.Unavailable, health.Problems, health.Why
+					} else if client.AsError(err).Code != client.CodeNotAvailable { // that is the answer of an older release
+						return err
 					}
 				}
 				if err := c.print(status, func(out io.Writer) { c.printStatus(out, status, why) }); err != nil {
 					return err
 				}
-				if status.UptimeS < ringStartTime.Seconds() {
-					return nil
-				}
-				if i := slices.IndexFunc(status.Problems, failsCalls); i >= 0 && status.Unavailable == nil {
-					return &client.Error{Code: client.CodeUnhealthy, Message: status.Problems[i].Detail, Fix: "peer doctor"}
-				}
-				return refuseUnavailable(status.Unavailable)
+				return refuseFailing(status)
 			})
 		},
 	}
@@ -68,6 +65,17 @@ func healthFor(ctx context.Context, cl *client.Client, s client.Status) (client.
 }
 
 func failsCalls(c client.Check) bool { return c.State == client.CheckFail }
+
+// refuseFailing returns the error for a ring in which calls fail, or nil if they work or the peer has only just started.
+func refuseFailing(s client.Status) error {
+	if s.UptimeS < ringStartTime.Seconds() {
+		return nil
+	}
+	if i := slices.IndexFunc(s.Problems, failsCalls); i >= 0 && s.Unavailable == nil {
+		return &client.Error{Code: client.CodeUnhealthy, Message: s.Problems[i].Detail, Fix: "peer doctor"}
+	}
+	return refuseUnavailable(s.Unavailable)
+}
 
 // refuseUnavailable returns the error for keys that cannot be used now, or nil if there are none.
 func refuseUnavailable(u *client.Unavailable) error {

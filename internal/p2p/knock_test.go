@@ -36,6 +36,21 @@ func TestKnock(t *testing.T) {
 	}
 }
 
+// A port that a dead peer shared with this one, or with another that runs, does not make the dead one seem halted.
+func TestKnockAtSharedPort(t *testing.T) {
+	a, b := start(t, nil), start(t, nil)
+	connect(t, a, b)
+	dead := idOf(t, newKey(t))
+	for _, lives := range []*p2p.Host{a, b} {
+		if got := a.Knock(t.Context(), dead, append(lives.Addrs(), refusingTCP)); got != p2p.KnockedRefused {
+			t.Errorf("beside %q: %d", lives.Addrs(), got)
+		}
+	}
+	if got := a.Knock(t.Context(), b.ID(), b.Addrs()); got != p2p.KnockedOpen {
+		t.Errorf("at a peer's own port: %d", got)
+	}
+}
+
 // Two connected hosts know of each other's packets, and how far it is to the other.
 func TestLines(t *testing.T) {
 	a, b := start(t, nil), start(t, nil)

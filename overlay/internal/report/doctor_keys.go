@@ -10,6 +10,7 @@ import (
 
 // checkCopies says whether all keys of the ring have their copies.
 func checkCopies(s client.Status, h client.Health) client.Check {
+	silent := slices.IndexFunc(h.Problems, func(c client.Check) bool { return c.Name == KindKeys })
 	switch {
 	case h.Unavailable != nil:
 		c := Broken("keys", h.Unavailable.Fix, "%s", placement.UnavailableText(h.Unavailable))
@@ -17,6 +18,8 @@ func checkCopies(s client.Status, h client.Health) client.Check {
 			c.Peers = append(c.Peers, cmp.Or(p.Name, p.ID))
 		}
 		return here(c, "")
+	case silent >= 0:
+		return h.Problems[silent]
 	case s.UnderReplicated > 0:
 		return here(Odd("keys", "peer peers (to see who is missing); copies are made by themselves after 30 s", "%d of %d keys here have too few copies", s.UnderReplicated, s.Keys), "peer peers")
 	case h.Lacking > 0:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -62,5 +63,24 @@ func TestLogProblems(t *testing.T) {
 		if wrong != (len(got) == 1) || wrong == s.logs[id].isWhole("c") || wrong && (string(got[0].State) != state || !strings.Contains(got[0].Detail, text)) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
 		}
+	}
+}
+
+// Peers that are still in the ring and do not answer are a failure when they are the majority of a shard.
+func TestSilentMajorityFails(t *testing.T) {
+	n, _ := openReporter(t)
+	joins(n, "b")
+	joins(n, "c")
+	voters := []store.Voter{n.mesh.Self, {Peer: "b", Incarnation: 1}, {Peer: "c", Incarnation: 1}}
+	if _, err := n.replica.Shards.Learn(t.Context(), 3, store.Config{Epoch: 9, Voters: voters}); err != nil {
+		t.Fatal(err)
+	}
+	silent := []heard{{Peer: chord.Peer{ID: "b"}, err: context.DeadlineExceeded}, {Peer: chord.Peer{ID: "c"}, err: context.DeadlineExceeded}}
+	if h := n.judge(Survey{peers: silent[:1]}); len(h.Problems) != 0 {
+		t.Errorf("one of three is silent: %+v", h.Problems)
+	}
+	h := n.judge(Survey{peers: silent})
+	if c := checkCopies(client.Status{}, h); len(h.Problems) != 1 || c.State != client.CheckFail || len(c.Peers) != 2 {
+		t.Errorf("two of three are silent: %+v, and the doctor says %+v", h.Problems, c)
 	}
 }

@@ -17,7 +17,7 @@ const olderReserve = 128 << 20
 
 // problems returns the Problems of the ring's health, those first that make calls fail.
 func (n *Reporter) problems(s Survey) []client.Check {
-	all := append(n.roomProblems(s), n.logProblems(s)...)
+	all := slices.Concat(n.silenceProblems(s), n.roomProblems(s), n.logProblems(s))
 	for _, p := range s.peers {
 		if p.report == nil {
 			continue
@@ -94,14 +94,40 @@ func (n *Reporter) roomProblems(s Survey) []client.Check {
 	}
 	slices.Sort(c.Peers)
 	c.Detail = fmt.Sprintf("the disk or the quota is full at %s, or the disk fails", someOf(c.Peers))
-	for id := range n.replica.Shards.All() {
-		config := n.replica.Shards.Config(id)
-		_, without := placement.MissingVoters(config, n.mesh.Present)
-		_, with := placement.MissingVoters(config, func(v store.Voter) bool { return n.mesh.Present(v) && !full[v.Peer] })
-		if with > 0 && without == 0 {
-			c.State, c.Detail = client.CheckFail, "new keys are refused: "+c.Detail
-			break
-		}
+	if n.needsOneOf(full) {
+		c.State, c.Detail = client.CheckFail, "new keys are refused: "+c.Detail
 	}
 	return []client.Check{atPeers(c, "")}
+}
+
+// silenceProblems names the peers that do not answer, if some shard has no majority without them. Once the ring has dropped them,
+// Health.Unavailable tells of it.
+func (n *Reporter) silenceProblems(s Survey) []client.Check {
+	silent := make(map[chord.PeerID]bool)
+	var names []string
+	for _, p := range s.peers {
+		if p.err != nil {
+			silent[p.ID], names = true, append(names, n.mesh.DisplayName(p.ID))
+		}
+	}
+	if len(silent) == 0 || !n.needsOneOf(silent) {
+		return nil
+	}
+	slices.Sort(names)
+	c := Broken(KindKeys, "start or continue these peers, or repair the network to them", "some keys have no majority of replicas that answer: %s did not", someOf(names))
+	c.Peers = names
+	return []client.Check{atPeers(c, "")}
+}
+
+// needsOneOf reports whether some shard has a majority of voters in the ring, and none without these peers.
+func (n *Reporter) needsOneOf(peers map[chord.PeerID]bool) bool {
+	for id := range n.replica.Shards.All() {
+		c := n.replica.Shards.Config(id)
+		_, lacksNow := placement.MissingVoters(c, n.mesh.Present)
+		_, lacksThen := placement.MissingVoters(c, func(v store.Voter) bool { return n.mesh.Present(v) && !peers[v.Peer] })
+		if lacksThen > 0 && lacksNow == 0 {
+			return true
+		}
+	}
+	return false
 }
