@@ -139,3 +139,20 @@ func TestHealthKnowsTables(t *testing.T) {
 	}
 	healthOf(t, n, "all is well again", func(h client.Health) bool { return h.Well })
 }
+
+// A quota that refuses the writes of an ordered namespace is a failure, although its last bytes are free.
+func TestHealthKnowsOrderedQuota(t *testing.T) {
+	t.Parallel()
+	n := joinTest(t, nil, Config{Quota: 1 << 20})
+	err := setOrdered(t.Context(), n, "app")
+	for i := 0; err == nil && i < 100; i++ {
+		_, err = n.Put(t.Context(), fmt.Sprint("app/", i), make([]byte, 70<<10))
+	}
+	wantCode(t, err, client.CodeQuotaExceeded)
+	if h, err := n.Health(t.Context()); err != nil || h.Well || len(h.Problems) != 1 || h.Problems[0].State != client.CheckFail {
+		t.Errorf("%+v, %v", h, err)
+	}
+	if d, err := n.Doctor(t.Context()); err != nil || checkNamed(t, d, "disk").State != client.CheckFail {
+		t.Errorf("the doctor says %+v, %v", d, err)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/raftlog"
 )
@@ -65,6 +66,7 @@ func (g *group) admit(ctx context.Context, c *mvcc.Command) error {
 		s = n.shortage(voters, adds, g.netGrowth(c))
 	}
 	if !own.writes || s.refuses && !g.isRepeated(ctx, c.ID) {
+		n.replica.Shortage.Note(disk.ErrFull) // for the health of the ring
 		return mvcc.ErrNoSpace
 	}
 	n.rooms.spend(voters, adds)

@@ -40,11 +40,10 @@ func (n *Reporter) problems(s Survey) []client.Check {
 // refusal returns why this peer refuses new keys, or "" if it takes them.
 func (n *Reporter) refusal() string {
 	d := n.replica.Disk
-	free, known := d.Free()
 	switch fault := d.Fault(); {
 	case fault != nil && !errors.Is(fault, disk.ErrFull): // the free space tells whether the disk is still full
 		return "the disk fails"
-	case known && free < d.Reserve():
+	case d.Room().Disk <= 0:
 		return "the disk is full"
 	case n.quotaUsedUp():
 		return "the quota is used up"
