@@ -209,6 +209,9 @@ func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
 	}
 	defer n.Close()
 	wantValues(t, n, map[string]string{"bank/a": "before"})
+	if s, err := n.Status(ctx); err != nil || s.ForcedShards != 0 {
+		t.Errorf("a restore counts as force in %d shards, %v", s.ForcedShards, err)
+	}
 	cfg.Create, cfg.Open, cfg.Peers = false, false, n.Addrs()
 	if old, err = Join(ctx, cfg); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,8 @@ const (
 	forceShift = 24
 	forcePlace = 23 // bits of the place: half of the range is left to follow
 	maxForces  = 1<<(32-forceShift) - 1
+	// A shard that is restored from a backup begins in the upper half of its range, at a place of so many bits.
+	restorePlace = 20
 )
 
 // Forces returns how often the chain up to c was continued by force.
@@ -64,6 +66,18 @@ func (c Config) Reopen(voters []Voter) (d Config, ok bool) {
 	}
 	return c.goOn(voters)
 }
+
+// Restore is Reopen for a shard that one peer has restored from a backup.
+func (c Config) Restore(by Voter) (d Config, ok bool) {
+	if d, ok = c.Reopen([]Voter{by}); ok {
+		d.Epoch = d.Epoch>>forceShift<<forceShift | 1<<forcePlace | d.Epoch&(1<<restorePlace-1)
+	}
+	return d, ok
+}
+
+// Restored reports whether the last of the Forces was a Restore. It is for what people are told: a shard that went on by
+// force can get there too, after millions of changes.
+func (c Config) Restored() bool { return c.Forces() > 0 && c.Epoch&(1<<forcePlace) != 0 }
 
 // goOn returns the configuration of the next range of epochs in which the first of some
 // peers is the only voter.

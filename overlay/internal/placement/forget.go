@@ -127,7 +127,7 @@ func (n *Placement) Forces() (forced []client.ForcedPeer, shards int) {
 		forced = append(forced, client.ForcedPeer{Peer: n.mesh.FormatID(f.Voter.Peer), By: n.mesh.FormatID(f.By), At: f.At, Done: f.Done})
 	}
 	for id := range n.replica.Shards.All() {
-		if n.replica.Shards.Config(id).Forces() > 0 {
+		if c := n.replica.Shards.Config(id); c.Forces() > 0 && !c.Restored() {
 			shards++
 		}
 	}

@@ -75,7 +75,7 @@ func (h *homeRestore) openLogs() (map[store.ShardID]*ordered.Home, error) {
 	}
 	homes := make(map[store.ShardID]*ordered.Home)
 	for id, revision := range highest {
-		c, _ := h.seats[id].Reopen([]store.Voter{h.self}) // as sit has it
+		c, _ := h.seats[id].Restore(h.self) // as sit has it
 		var err error
 		if homes[id], err = ordered.NewHome(h.disk, id, c, revision); err != nil {
 			return nil, mesh.DiskError(err)

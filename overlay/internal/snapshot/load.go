@@ -86,11 +86,11 @@ func (h *homeRestore) seat(content []byte) error {
 }
 
 // sit makes this peer the only voter of all shards. Each shard continues in an epoch above any that the
-// lost peers can have reached, see store.Config.Reopen.
+// lost peers can have reached, see store.Config.Restore.
 func (h *homeRestore) sit(ctx context.Context) error {
 	first := 0 // shards of bank 0; a backup has all of them
 	for id, was := range h.seats {
-		c, ok := was.Reopen([]store.Voter{h.self})
+		c, ok := was.Restore(h.self)
 		if !ok {
 			return fmt.Errorf("shard %d was forced too often to go on", id)
 		}
