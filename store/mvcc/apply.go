@@ -28,6 +28,7 @@ type change struct {
 	leases   []LeaseChange // for Result.Leases
 	leased   []leased      // which keys come to leases or leave them, in the order of the changes
 	bytes    int64         // by how much the namespace grows
+	restores bool          // each event is of a key that begins to exist, whatever its version
 
 	// path has for each transaction that is carried out, nested ones too, whether its comparisons held. decide fills it before
 	// the first change, and run follows it.
@@ -95,7 +96,9 @@ func (c *change) commit() []Event {
 	m.touch(sp, &sp.dirty)
 	for i := range c.events {
 		e := &c.events[i]
-		if by := e.births(); by != 0 {
+		if c.restores {
+			m.counted(sp, e.KV.Key, 1)
+		} else if by := e.births(); by != 0 {
 			m.counted(sp, e.KV.Key, by)
 		}
 		if e.Deleted {
@@ -115,19 +118,27 @@ func (c *change) transact(t *Txn) (TxnResult, error) {
 		}
 	}
 	for _, l := range t.Leases {
-		if c.lease(l.ID) != nil {
-			return TxnResult{}, refuse(ErrLeaseExists, "lease %d", l.ID)
+		if err := c.grant(l); err != nil {
+			return TxnResult{}, err
 		}
-		if len(c.sp.leases)+len(c.granted) >= MaxLeases {
-			return TxnResult{}, refusal{ErrTooManyLeases}
-		}
-		c.granted = append(c.granted, &lease{space: c.sp, id: l.ID, ttl: l.TTL, granted: c.m.header.applied + 1})
 	}
 	if err := c.decide(t); err != nil {
 		return TxnResult{}, err
 	}
 	path := c.path
 	return c.run(t, &path)
+}
+
+// grant notes a lease, which commit grants if a key has taken it.
+func (c *change) grant(l Lease) error {
+	if c.lease(l.ID) != nil {
+		return refuse(ErrLeaseExists, "lease %d", l.ID)
+	}
+	if len(c.sp.leases)+len(c.granted) >= MaxLeases {
+		return refusal{ErrTooManyLeases}
+	}
+	c.granted = append(c.granted, &lease{space: c.sp, id: l.ID, ttl: l.TTL, granted: c.m.header.applied + 1})
+	return nil
 }
 
 // decide finds out whether the comparisons of t hold, and then those of the transactions in the list that t carries out. As

@@ -265,6 +265,9 @@ func (m *Machine) do(c *Command, index, term uint64) (Result, error) {
 		res.Events, err = ch.expire(c.Expire, term)
 	case c.Guard != nil:
 		err = m.guard(sp, c.Guard)
+	case c.Restore != nil:
+		res, err = ch.restore(c.Restore)
+		sp = m.space(c.Namespace)
 	case c.Drop:
 		m.drop(sp)
 		sp = m.space(c.Namespace)

@@ -11,7 +11,8 @@ import (
 // Commands stay in logs, and all replicas have to read them alike. So whatever is added needs a new format, which older
 // releases refuse with ErrNewer: none may read a command as another one.
 const (
-	commandFormat = 1
+	commandFormat = 2 // the newest one. Only Restore has it, so that older releases read all other commands
+	firstFormat   = 1
 	flagID        = 0x80
 )
 
@@ -25,11 +26,20 @@ const (
 	kindDrop
 	kindMarker
 	kindJump
+	kindRestore
 )
+
+// formatOf returns the format of a kind of command.
+func formatOf(kind byte) byte {
+	if kind == kindRestore {
+		return commandFormat
+	}
+	return firstFormat
+}
 
 // AppendTo appends the encoding of c, which must pass Check, to b.
 func (c *Command) AppendTo(b []byte) []byte {
-	b = append(b, commandFormat, c.kind())
+	b = append(b, formatOf(c.kind()), c.kind())
 	if c.ID.Client != 0 {
 		b[len(b)-1] |= flagID
 		b = binary.BigEndian.AppendUint64(b, c.ID.Client)
@@ -67,6 +77,8 @@ func (c *Command) AppendTo(b []byte) []byte {
 		b = binary.AppendUvarint(b, c.Expire.Term)
 	case c.Guard != nil:
 		b = appendBytes(appendBytes(b, c.Guard.Prefix), c.Guard.Lock)
+	case c.Restore != nil:
+		b = c.Restore.appendTo(b)
 	}
 	return b
 }
@@ -89,6 +101,8 @@ func (c *Command) kind() byte {
 		return kindMarker
 	case c.Jump != 0:
 		return kindJump
+	case c.Restore != nil:
+		return kindRestore
 	}
 	return kindDrop
 }
@@ -122,6 +136,7 @@ func (c *Command) decode(b []byte) error {
 		}
 	}
 	kind &^= flagID
+	r.bad = r.bad || b[0] != formatOf(kind)
 	if kind != kindMarker && kind != kindJump {
 		c.Namespace = string(r.bytes())
 	}
@@ -149,6 +164,8 @@ func (c *Command) decode(b []byte) error {
 		c.Marker = r.uint()
 	case kindJump:
 		c.Jump = r.int()
+	case kindRestore:
+		c.Restore = r.restore()
 	default:
 		r.bad = true
 	}

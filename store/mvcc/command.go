@@ -31,6 +31,7 @@ type Command struct {
 	Drop    bool   // forgets the namespace with all that it has; its revisions begin again
 	Marker  uint64 // an epoch, see Machine.Epoch
 	Jump    int64  // all namespaces step forward by so many revisions, and what was before counts as compacted
+	Restore *Restore
 }
 
 // RequestID has a command count once, however often it stands in the log: when it comes again, it does nothing and
@@ -80,7 +81,7 @@ func (c *Command) Check() error {
 	set := 0
 	for _, is := range [...]bool{
 		c.Txn != nil, c.Compact != 0, c.Grant != nil, c.Revoke != 0, c.Expire != nil, c.Guard != nil, c.Drop, c.Marker != 0,
-		c.Jump != 0,
+		c.Jump != 0, c.Restore != nil,
 	} {
 		if is {
 			set++
@@ -102,6 +103,8 @@ func (c *Command) Check() error {
 		return c.Grant.check()
 	case c.Guard != nil:
 		return c.Guard.check()
+	case c.Restore != nil:
+		return c.Restore.check(c.Namespace)
 	case c.Txn != nil:
 		return c.Txn.check()
 	case c.Expire != nil && c.Expire.Lease == 0:

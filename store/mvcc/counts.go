@@ -186,7 +186,7 @@ func (m *Machine) births(sp *space, from, end []byte, since int64) (n int64, err
 			return false
 		}
 		if within(e.Key, from, end) {
-			n += births(e.deleted, e.Version)
+			n += births(e.deleted, e.before.revision == 0 || e.beforeEnded) // a restored key begins at any version
 		}
 		return true
 	})
@@ -194,14 +194,14 @@ func (m *Machine) births(sp *space, from, end []byte, since int64) (n int64, err
 }
 
 // births returns 1 for the event with which a key begins to exist, -1 for its deletion, and 0 for others.
-func births(deleted bool, version int64) int64 {
+func births(deleted, first bool) int64 {
 	switch {
 	case deleted:
 		return -1
-	case version == 1:
+	case first:
 		return 1
 	}
 	return 0
 }
 
-func (e *Event) births() int64 { return births(e.Deleted, e.KV.Version) }
+func (e *Event) births() int64 { return births(e.Deleted, e.KV.Version == 1) }

@@ -5,6 +5,7 @@
 //   - commands, [Command], with an encoding that says its format;
 //   - keys with all their versions since the last compaction, [Machine.Range] and [Machine.History];
 //   - leases, but not their clocks; tokens and guards of locks;
+//   - bringing keys back from a backup, [Restore];
 //   - the answers to commands that may come again, see [RequestID].
 //
 // It does not own the log, the disk, and who may do what. The driver under overlay/internal does.

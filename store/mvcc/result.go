@@ -28,6 +28,8 @@ type Result struct {
 
 	// Leases are those that the command has granted or ended. A repeated command has none, and no encoded result.
 	Leases []LeaseChange
+	// Skipped says that the revision may have gone on without events, so that watches have to look. It is not encoded either.
+	Skipped bool
 }
 
 // LeaseChange says that a lease was granted or has ended.

@@ -1,0 +1,259 @@
+package mvcc
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Restore is one step of bringing a namespace back from a backup.
+//
+// With a Stage the keys are collected in a hidden namespace, and RestorePublish puts that in the place of the real one. So
+// readers see all keys or none. Without a Stage the keys go straight into the namespace, where it lacks them.
+//
+// Earlier releases do not know this command, and stop at it with ErrNewer. The proposer asks the replicas first.
+type Restore struct {
+	Step  RestoreStep
+	Stage uint64 // a random number that all steps of one restore share; 0: there is no stage
+	// Revision is, for RestoreBegin, the lowest revision from which the namespace may go on. For RestorePublish it is the
+	// revision that the real namespace must still have.
+	Revision int64
+	Keys     []RestoredKey // of RestoreKeys, at most MaxRestoredKeys
+}
+
+// RestoreStep says what a Restore does.
+type RestoreStep byte
+
+// The steps of a restore. The numbers are in logs.
+const (
+	// RestoreBegin raises the revision. With a Stage it makes that stage, and drops all others of the namespace.
+	RestoreBegin RestoreStep = iota + 1
+	// RestoreKeys puts the keys that are missing. See Result.Restored.
+	RestoreKeys
+	// RestorePublish replaces the namespace by the stage. Earlier revisions count as compacted. The namespace keeps its
+	// leases, and none of its keys. Result.Succeeded is false if the namespace has changed, or has a guard or a leased key.
+	RestorePublish
+	// RestoreAbandon drops the stage, if it is there.
+	RestoreAbandon
+)
+
+// MaxRestoredKeys bounds the keys of one Restore.
+const MaxRestoredKeys = 2048
+
+// RestoredKey is a key as a backup has it. It gets a new mod revision.
+type RestoredKey struct {
+	Key, Value []byte
+	Create     int64 // its create revision; 0: that of the restore
+	Version    int64 // its count of changes; 0: 1
+	Lease      Lease // it is granted unless the namespace has one with this ID; ID 0: none
+}
+
+// Restored returns what became of the keys of a RestoreKeys: how many were put or have this value already, how many have
+// another value, and how many are missing under a guard.
+func (r *Result) Restored() (restored, kept, guarded int64) {
+	var counts [3]int64
+	for i, one := range r.Responses {
+		if i < len(counts) && one.Range != nil {
+			counts[i] = one.Range.Count
+		}
+	}
+	return counts[0], counts[1], counts[2]
+}
+
+// stageMark stands between the name of a namespace and the number of a stage. No real namespace has a slash in its name.
+const stageMark = "/restore-"
+
+// maxStageName is by how many bytes the name of a stage is longer than that of its namespace.
+const maxStageName = len(stageMark) + 16
+
+func (r *Restore) stageName(ns string) string {
+	return fmt.Sprintf("%s%s%016x", ns, stageMark, r.Stage)
+}
+
+func (r *Restore) check(ns string) error {
+	switch {
+	case r.Step < RestoreBegin || r.Step > RestoreAbandon, r.Stage == 0 && r.Step > RestoreKeys,
+		r.Revision < 0 || r.Revision > maxJump<<20, r.Step != RestoreKeys && len(r.Keys) > 0:
+		return fmt.Errorf("step %d of a restore: %w", r.Step, ErrBadCommand)
+	case len(ns)+maxStageName > MaxNamespace:
+		return fmt.Errorf("namespace of %d bytes: %w", len(ns), ErrTooLarge)
+	case len(r.Keys) > MaxRestoredKeys:
+		return fmt.Errorf("restore of %d keys: %w", len(r.Keys), ErrTooManyOps)
+	}
+	for i := range r.Keys {
+		k := &r.Keys[i]
+		err := checkKeys(k.Key, nil)
+		if err == nil && k.Lease.ID != 0 {
+			err = k.Lease.check()
+		}
+		if err == nil && (k.Create < 0 || k.Version < 0) {
+			err = fmt.Errorf("key %q with a negative number: %w", k.Key, ErrBadCommand)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Restore) appendTo(b []byte) []byte {
+	b = appendInt(binary.AppendUvarint(append(b, byte(r.Step)), r.Stage), r.Revision)
+	b = binary.AppendUvarint(b, uint64(len(r.Keys)))
+	for i := range r.Keys {
+		k := &r.Keys[i]
+		b = appendBytes(appendBytes(b, k.Key), k.Value)
+		if b = appendInt(appendInt(appendInt(b, k.Create), k.Version), k.Lease.ID); k.Lease.ID != 0 {
+			b = appendInt(b, k.Lease.TTL)
+		}
+	}
+	return b
+}
+
+// restore reads what Restore.appendTo wrote.
+func (r *reader) restore() *Restore {
+	out := &Restore{Step: RestoreStep(r.byte()), Stage: r.uint(), Revision: r.int()}
+	r.ops = MaxRestoredKeys + 1
+	out.Keys = list(r, 5, func(k *RestoredKey) {
+		k.Key, k.Value, k.Create, k.Version = r.bytes(), r.bytes(), r.int(), r.int()
+		if k.Lease.ID = r.int(); k.Lease.ID != 0 {
+			k.Lease.TTL = r.int()
+		}
+	})
+	return out
+}
+
+// restore carries out Command.Restore on the namespace of the change.
+func (c *change) restore(r *Restore) (res Result, err error) {
+	m, target := c.m, c.sp
+	if r.Stage != 0 {
+		name := r.stageName(target.name)
+		switch {
+		case r.Step == RestoreBegin:
+			for _, other := range m.Namespaces() {
+				if strings.HasPrefix(other, target.name+stageMark) {
+					m.drop(m.spaces[other])
+				}
+			}
+		case m.spaces[name] == nil && r.Step != RestoreAbandon:
+			return res, refuse(ErrKeyNotFound, "stage %q, which another restore has replaced", name)
+		}
+		c.sp = m.space(name)
+		c.revision = c.sp.revision + 1
+	}
+	res.Succeeded = true
+	switch r.Step {
+	case RestoreBegin:
+		m.born(c.sp)
+		m.raise(c.sp, max(r.Revision, target.revision))
+	case RestoreKeys:
+		if res.Responses, err = c.restoreKeys(r.Keys); err != nil {
+			return Result{}, err
+		}
+		if events := c.commit(); r.Stage == 0 {
+			res.Events = events
+		}
+	case RestorePublish:
+		res.Succeeded = target.revision == r.Revision && c.publish(target)
+	case RestoreAbandon:
+		m.drop(c.sp)
+	}
+	res.Skipped = r.Step == RestoreBegin || r.Step == RestorePublish
+	return res, nil
+}
+
+// raise has a namespace go on from a revision, unless it is there already. What was before counts as compacted.
+func (m *Machine) raise(sp *space, revision int64) {
+	if sp.revision < revision {
+		sp.revision = revision
+		m.cut(sp, revision)
+	}
+}
+
+// restoreKeys puts the keys that are missing, and returns the counts for Result.Restored.
+func (c *change) restoreKeys(keys []RestoredKey) ([]Response, error) {
+	m := c.m
+	c.restores = true
+	c.sp.holders = nil // a restored key can be older than the holder of a lock
+	var restored, kept, guarded int64
+	for i := range keys {
+		k := &keys[i]
+		key := m.memory.keep(append(appendSpace(m.memory.take(spaceKey+len(k.Key)), atCurrent, c.sp.id), k.Key...))
+		old, err := m.current(key)
+		if err == nil && old.live() {
+			err = m.fetch(c.sp.id, &old)
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case old.live() && bytes.Equal(old.Value, k.Value):
+			restored++
+		case old.live():
+			kept++
+		case c.allowed(k.Key) != nil:
+			guarded++
+		default:
+			if err := c.restoreKey(key, &old, k); err != nil {
+				return nil, err
+			}
+			restored++
+		}
+	}
+	return []Response{{Range: &RangeResult{Count: restored}}, {Range: &RangeResult{Count: kept}}, {Range: &RangeResult{Count: guarded}}}, nil
+}
+
+// restoreKey puts a key that is missing. key is that of the layout.
+func (c *change) restoreKey(key []byte, old *version, k *RestoredKey) error {
+	if k.Lease.ID != 0 && c.lease(k.Lease.ID) == nil {
+		if err := c.grant(k.Lease); err != nil {
+			return err
+		}
+	}
+	if err := c.moveLease(k.Key, 0, k.Lease.ID); err != nil {
+		return err
+	}
+	c.write(key, old, &version{KV: KV{
+		Key: key[spaceKey:], Value: k.Value, Create: min(cmp.Or(k.Create, c.revision), c.revision), Mod: c.revision,
+		Version: max(k.Version, 1), Lease: k.Lease.ID,
+	}}, false)
+	return nil
+}
+
+// publish puts the stage in the place of its namespace. It reports false if somebody would lose a guard or a leased key by that.
+func (c *change) publish(target *space) bool {
+	m, stage := c.m, c.sp
+	if len(target.guards) > 0 {
+		return false
+	}
+	for _, l := range target.leases {
+		if l.keys > 0 {
+			return false
+		}
+	}
+	m.drop(target)
+	// The records of both namespaces are saved in order, and the stage's has to come last: it gets the key of the other.
+	m.layers[1].put(append([]byte{atSpace}, stage.name...), nil)
+	m.dirty = slices.DeleteFunc(m.dirty, func(r record) bool { return r == record(stage) })
+	stage.dirty = false
+	delete(m.spaces, stage.name)
+	for _, id := range slices.Sorted(maps.Keys(stage.leases)) { // the clocks of leases go by the name of the namespace
+		l := stage.leases[id].public()
+		c.leases = append(c.leases, LeaseChange{Namespace: stage.name, Lease: l, Ended: true}, LeaseChange{Namespace: target.name, Lease: l})
+	}
+	stage.name = target.name
+	m.spaces[stage.name] = stage
+	for _, id := range slices.Sorted(maps.Keys(target.leases)) {
+		if stage.leases[id] != nil {
+			continue
+		}
+		l := *target.leases[id]
+		l.space, l.dirty = stage, false
+		stage.grant(&l)
+		m.touch(&l, &l.dirty)
+	}
+	m.raise(stage, max(stage.revision, target.revision+1)+1) // above the next revision that a watch waits for
+	return true
+}
