@@ -105,7 +105,7 @@ properties:
 	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/etcd ./overlay/internal/zookeeper
 
 # The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
-PIECES ?= properties ring store tasks mutants disk cluster ordered jobs floods datastore manual damages kills powerloss drills
+PIECES ?= properties ring store tasks mutants disk cluster ordered backups jobs floods datastore manual damages kills powerloss drills
 .PHONY: $(PIECES:%=soak-%)
 soak:
 	CHORUS_SEED=$(SEED) $(MAKE) -k $(PIECES:%=soak-%)
@@ -139,6 +139,9 @@ soak-ordered:
 	$(SOAK) ./store/raftlog -schedules $(SCHEDULES)
 	$(SOAK) ./netsim/cluster -run TestOrderedHistories -histories $(call scaled,1000)
 	$(SOAK) ./overlay -run 'TestPausedHolders|TestLocksUnderFaults' -holders $(call scaled,1000) -lock.rings $(call scaled,20)
+
+soak-backups:
+	$(SOAK) ./overlay -run TestBackupsUnderLoad -v -backup.count $(call scaled,100)
 
 soak-jobs:
 	$(SOAK) ./overlay -run TestMapReduceLostWork -mapreduce.kills $(call scaled,100)

@@ -127,6 +127,7 @@ type Config struct {
 	chunkTimes  blob.ChunkTimes  // of large values; zero: as they are for everybody
 	watchStall  time.Duration    // zero: a minute
 	engine      stream.Engine    // answers the questions of streams; nil: peer-sql
+	noSocket    bool             // the home gets no control socket, on which virtual time would wait for ever
 	markEvery   time.Duration    // between records of how far the disk has come; zero: a minute
 	outdated    bool             // the data in the home are older than what the peer has confirmed
 	core        chord.Config     // of the ring, but for what follows from the fields above

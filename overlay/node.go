@@ -301,7 +301,7 @@ func (n *Node) systemChanged(id store.ShardID, v store.View) {
 
 // openControl serves the control socket of the home.
 func (n *Node) openControl() (err error) {
-	if !n.replica.InFolder() {
+	if !n.replica.InFolder() || n.cfg.noSocket {
 		return nil
 	}
 	n.control.Socket, err = control.ServeSocket(n.mesh.Home.Dir(), n.control, n.mesh.Log)

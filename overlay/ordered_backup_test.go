@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -23,7 +24,7 @@ const (
 	photos = accounts / 8
 )
 
-// openBank makes an ordered namespace with accounts, a lease and a guard.
+// openBank makes an ordered namespace with accounts, a key with a time to live, a lock and a guard.
 func openBank(t *testing.T, n *Node) {
 	t.Helper()
 	ctx := t.Context()
@@ -43,6 +44,9 @@ func openBank(t *testing.T, n *Node) {
 		}
 	}
 	mustPut(t, n, "bank/session", "x", WithTTL(time.Hour))
+	if _, _, err := n.ordered.Lock(ctx, wire.ControlLock{Lock: "bank/door", Lease: 77, TTL: 3600, Do: wire.LockTry}, nil); err != nil {
+		t.Fatal(err)
+	}
 	mustPut(t, n, "bank/vault/gold", "7")
 	if err := n.Guard(ctx, "bank/vault/", "bank/key"); err != nil {
 		t.Fatal(err)
@@ -109,7 +113,7 @@ func TestOrderedBackup(t *testing.T) {
 	for _, n := range nodes {
 		file, sum := backUp(t, n, client.BackupOptions{})
 		files = append(files, file)
-		if o := sum.Ordered; o.Namespaces != 1 || o.Keys != accounts+photos+1 || o.Leased != 1 || o.Revisions["bank"] < 6 || sum.Keys != 0 {
+		if o := sum.Ordered; o.Namespaces != 1 || o.Keys != accounts+photos+2 || o.Leased != 1 || o.Revisions["bank"] < 6 || sum.Keys != 0 {
 			t.Errorf("the backup has %+v", sum.BackupTotals)
 		}
 		if told, err := client.CheckBackup(ctx, bytes.NewReader(file), client.RestoreOptions{}); err != nil || told.Ordered.Keys != sum.Ordered.Keys || told.Ordered.Leased != 1 {
@@ -129,7 +133,7 @@ func TestOrderedBackup(t *testing.T) {
 		}
 	}
 	_, done, err := nodes[1].Restore(ctx, bytes.NewReader(files[0]), client.RestoreOptions{Merge: true})
-	if err != nil || done.Keys+done.Kept != accounts+photos+2 || done.Kept < 2 || done.Guarded != 0 { // one more are the settings
+	if err != nil || done.Keys+done.Kept != accounts+photos+3 || done.Kept < 2 || done.Guarded != 0 { // one more are the settings
 		t.Errorf("restored %+v, %v", done, err)
 	}
 	if rec, err := nodes[2].Get(ctx, account(0)); err != nil || rec.Version != changed.Version {
@@ -146,7 +150,7 @@ func TestOrderedBackup(t *testing.T) {
 	for i, file := range files {
 		home := t.TempDir()
 		_, done, err := RestoreHome(ctx, bytes.NewReader(file), RestoreSpec{Home: home, NewRing: "again"})
-		if err != nil || done.Keys != accounts+photos+1 {
+		if err != nil || done.Keys != accounts+photos+2 {
 			t.Fatalf("restored %+v, %v", done, err)
 		}
 		again, err := Join(ctx, Config{Home: home, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
@@ -160,8 +164,8 @@ func TestOrderedBackup(t *testing.T) {
 		if sum := sumOf(t, again); sum != accounts*balance {
 			t.Errorf("backup %d has %d, not %d", i, sum, accounts*balance)
 		}
-		if _, err := again.Get(ctx, "bank/session"); !errors.Is(err, ErrNotFound) {
-			t.Errorf("a key with a lease: %v", err)
+		if _, err := again.Get(ctx, "bank/door/4d"); !errors.Is(err, ErrNotFound) {
+			t.Errorf("the key of a lock: %v", err)
 		}
 		if _, err := again.Put(ctx, "bank/vault/gold", []byte("0")); !errors.Is(err, client.ErrTokenLost) {
 			t.Errorf("a put without the guard's lock: %v", err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,14 +26,16 @@ func backupCommand(c *console) *cobra.Command {
 		Use:   "backup {FILE | -}",
 		Short: "Copy the whole ring, and this peer's identity, into one file",
 		Long: `Copy the whole ring into one file while the ring is in use: keys, large values,
-registers, ordered namespaces, settings and durable jobs. The file also gets
-this peer's identity and, if it is in this home, the key of the ring. So run the
-command at the peer that created the ring. Use - to write to standard output.
+registers, ordered namespaces, tables, streams, settings and durable jobs. The
+file also gets this peer's identity and, if it is in this home, the key of the
+ring. So run the command at the peer that created the ring. Use - to write to
+standard output.
 
 The backup has everything that was stored before the command began. Whoever can
 read it can read all keys and control the ring. The file has mode 0600, and
 --encrypt protects it with a passphrase. It gets its name only when it is
-complete and on disk.
+complete and on disk. If a table or a stream is not whole in it, the command
+fails, and names the file FILE.partial.
 
 peer restore FILE restores a backup. --check shows what a backup has, and
 whether it is complete.`,
@@ -86,9 +89,17 @@ func (c *console) backup(ctx context.Context, cl *client.Client, file string, fo
 		defer out.drop()
 		if sum, err = cl.Backup(ctx, out, o); err == nil {
 			err = out.keep()
+		} else if len(sum.Flaws) > 0 { // the rest may be needed, but must not pass for a whole backup, or replace one
+			out.name, out.force = file+".partial", true
+			if bad := out.keep(); bad != nil {
+				err = bad
+			} else {
+				c.warn("all else is in %s, which peer restore takes", out.name)
+			}
 		}
 	}
 	c.progress("")
+	c.warnNotes("not whole", sum.Flaws)
 	if err != nil {
 		return diskFull(file, err)
 	}
@@ -102,14 +113,29 @@ func (c *console) backup(ctx context.Context, cl *client.Client, file string, fo
 	if !sum.Open && !sum.RingKey {
 		c.warn("the key of ring %s is not in this backup: make one at the peer that has it, the one that made the ring. Without the key a restored ring takes no new inviters", sum.Ring)
 	}
-	if len(sum.Damaged) > 0 {
-		return &client.Error{
-			Code:    client.CodeValueDamaged,
-			Message: fmt.Sprintf("the backup lacks %s, of which no replica has all chunks, such as %q", count(len(sum.Damaged), "large value"), sum.Damaged[0]),
-			Fix:     "peer ring (to see who is missing), and back up again",
+	return lacksValues(sum)
+}
+
+// lacksValues returns the error about large values that a backup could not read, if there are any.
+func lacksValues(sum client.BackupSummary) error {
+	if len(sum.Damaged) == 0 {
+		return nil
+	}
+	return &client.Error{
+		Code:    client.CodeValueDamaged,
+		Message: fmt.Sprintf("the backup lacks %s, of which no replica has all chunks, such as %q", count(len(sum.Damaged), "large value"), sum.Damaged[0]),
+		Fix:     "peer ring (to see who is missing), and back up again",
+	}
+}
+
+// warnNotes prints a warning for each thing that a backup lacks or a restore has left out, with what to do.
+func (c *console) warnNotes(what string, notes []client.BackupNote) {
+	for _, n := range notes {
+		c.warn("%s: %s", what, visible(n.String()))
+		if n.Fix != "" {
+			fmt.Fprintf(c.err, "fix: %s\n", visible(n.Fix))
 		}
 	}
-	return nil
 }
 
 // warn prints a warning to stderr, also with -q. It is for what nobody should miss.
@@ -143,7 +169,7 @@ func (c *console) printBackup(out io.Writer, file, verb string, s client.BackupS
 		for _, p := range []struct {
 			n    int64
 			what string
-		}{{s.Large, "large value"}, {s.Registers, "register"}, {s.Jobs, "durable job"}} {
+		}{{s.Large, "large value"}, {s.Registers, "register"}, {s.Jobs, "durable job"}, {s.Tables, "table"}, {s.Streams, "stream"}} {
 			if p.n > 0 {
 				parts = append(parts, count(int(p.n), p.what))
 			}
@@ -152,7 +178,7 @@ func (c *console) printBackup(out io.Writer, file, verb string, s client.BackupS
 		if o := s.Ordered; o.Namespaces > 0 {
 			fmt.Fprintf(out, "%s in %s, %s", count(int(o.Keys), "key"), count(int(o.Namespaces), "ordered namespace"), byteCount(o.Bytes))
 			if o.Leased > 0 {
-				fmt.Fprintf(out, "; left out: %s with a lease", count(int(o.Leased), "key"))
+				fmt.Fprintf(out, "; left out: %s of locks and sessions", count(int(o.Leased), "key"))
 			}
 			fmt.Fprintln(out)
 		}
@@ -167,7 +193,8 @@ func (c *console) checkBackup(ctx context.Context, file, secret string) error {
 	}
 	defer in.Close()
 	sum, err := client.CheckBackup(ctx, in, client.RestoreOptions{Passphrase: c.oldPassphrase(secret, file == "-")})
-	if err != nil {
+	c.warnNotes("not whole", sum.Flaws)
+	if err = cmp.Or(err, lacksValues(sum)); err != nil {
 		return err
 	}
 	if err := c.printBackup(c.out, file, "whole:", sum); err != nil {

@@ -34,7 +34,8 @@ is stored.
 If a peer runs in the home, its ring gets what it lacks. Of two versions of a
 key the newer one wins, and a key that was deleted since the backup returns. A
 ring that has keys of its own needs --merge. If the command is interrupted, run
-it again with --merge.
+it again with --merge. A table, a stream or a tree of ZooKeeper comes back
+whole. If the ring has one of that name, it is left alone, and named.
 
 Otherwise the home must be new. It becomes the home of the first peer of the
 same ring, with all its keys, and peer run starts it. Use this for a ring whose
@@ -52,7 +53,7 @@ name, which is independent of the old one.`,
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&r.dry, "dry-run", false, "check the file and show what it has, without restoring it")
-	flags.StringVar(&r.prefix, "prefix", "", "restore only keys and registers that begin with `P`")
+	flags.StringVar(&r.prefix, "prefix", "", "restore only keys and registers that begin with `P`, and the tables and streams that it names")
 	flags.BoolVar(&r.merge, "merge", false, "add to a running ring that has keys of its own")
 	flags.StringVar(&r.ring, "new-ring", "", "in a new home: put the keys into a new, independent ring of this `name`")
 	flags.BoolVar(&r.identity, "identity", false, "in a new home: take the ID of the peer that made the backup; its own home must be lost for good")
@@ -91,7 +92,9 @@ func (c *console) restore(ctx context.Context, r restoreArgs) error {
 	}
 	switch {
 	case r.dry:
-		doc.BackupSummary, err = client.CheckBackup(ctx, in, o)
+		if doc.BackupSummary, err = client.CheckBackup(ctx, in, o); len(doc.Flaws) > 0 {
+			err = nil // a restore would bring back the rest
+		}
 	case doc.Into == "ring":
 		doc.BackupSummary, doc.Restored, err = cl.Restore(ctx, in, o)
 	case r.merge:
@@ -102,6 +105,8 @@ func (c *console) restore(ctx context.Context, r restoreArgs) error {
 		})
 	}
 	c.progress("")
+	c.warnNotes("not whole in the backup", doc.Flaws)
+	c.warnNotes("left alone", doc.LeftAlone)
 	if err != nil {
 		return err
 	}
@@ -114,12 +119,15 @@ func (c *console) printRestored(out io.Writer, r restoreArgs, doc restoreDoc) {
 		return
 	}
 	if doc.DryRun {
-		_ = c.printBackup(out, r.file, "whole:", doc.BackupSummary)
+		_ = c.printBackup(out, r.file, map[bool]string{true: "whole:", false: "not whole:"}[len(doc.Flaws) == 0], doc.BackupSummary)
 		fmt.Fprintf(out, "it would be restored into %s %s\n", map[string]string{"ring": "the running ring of", "home": "the new home"}[doc.Into], c.home)
 		return
 	}
 	d := doc.Restored
 	fmt.Fprintf(out, "restored %s and %s\n", count(int(d.Keys), "key"), count(int(d.Registers), "register"))
+	if d.Tables+d.Streams > 0 {
+		fmt.Fprintf(out, "among them %s and %s\n", count(int(d.Tables), "table"), count(int(d.Streams), "stream"))
+	}
 	for _, p := range []struct {
 		n    int64
 		what string

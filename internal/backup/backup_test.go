@@ -36,6 +36,7 @@ var ordered = []block{
 	{KindInfo, `{"ring":"demo"}`},
 	{KindLog, string(append(AppendShardNumber(nil, 512), "config"...))},
 	{KindOrdered, string(AppendOrdered(nil, Ordered{512, []byte("bank"), 300, AppendEntry(AppendEntry(nil, Entry{[]byte("ada"), []byte("7"), 299}), Entry{[]byte("eve"), nil, 4})}))},
+	{KindKeys, string(AppendOrdered(nil, Ordered{512, []byte("bank"), 300, AppendKey(nil, Key{Entry{[]byte("ivy"), []byte("8"), 298}, 5, 6, 7, 1800000000000})}))},
 	{KindGuards, string(AppendOrdered(nil, Ordered{512, []byte("bank"), 300, AppendEntry(nil, Entry{[]byte("a"), []byte("lock"), 0})}))},
 	{KindOrderedDone, string(AppendOrdered(nil, Ordered{512, []byte("bank"), 300, nil}))},
 	{KindEnd, `{"ordered":{"keys":2}}`},
@@ -234,9 +235,9 @@ func FuzzReader(f *testing.F) {
 				_, _ = ParseChunk(content)
 			case KindFile:
 				_, _, _ = ParseFile(content)
-			case KindOrdered, KindGuards, KindOrderedDone:
+			case KindOrdered, KindGuards, KindOrderedDone, KindKeys:
 				if o, err := ParseOrdered(content); err == nil {
-					for range o.Each() {
+					for range o.Keys(kind) {
 					}
 				}
 			default:

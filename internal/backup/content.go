@@ -91,13 +91,31 @@ type Ordered struct {
 	Shard     uint16
 	Namespace []byte
 	Revision  int64
-	Entries   []byte // see AppendEntry and Each
+	Entries   []byte // see AppendEntry and Each, or AppendKey and Keys
 }
 
 // Entry is a key of an ordered namespace, or a prefix that a lock guards.
 type Entry struct {
 	Key, Value []byte // of a guard: the prefix and the lock
 	Mod        int64  // the revision at which the key got its value; of a guard: 0
+}
+
+// Key is a key of an ordered namespace with all that clients can see of it. The numbers are 0 in blocks of other kinds than KindKeys.
+type Key struct {
+	Entry
+	Create  int64 // the revision at which it began to exist
+	Version int64 // how often it was put since
+	Lease   int64 // the ID of its lease; 0: it has no time to live
+	Expires int64 // when that ends, in milliseconds since 1970
+}
+
+// AppendKey appends a key to Ordered.Entries of a block of KindKeys.
+func AppendKey(b []byte, k Key) []byte {
+	b = AppendEntry(b, k.Entry)
+	for _, n := range [...]int64{k.Create, k.Version, k.Lease, k.Expires} {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	return b
 }
 
 // AppendOrdered appends the content of a block of an ordered namespace.
@@ -123,19 +141,32 @@ func ParseOrdered(content []byte) (o Ordered, err error) {
 	return o, err
 }
 
-// Each yields the entries. They share memory with o.
+// Each yields the entries of a block of another kind than KindKeys. They share memory with o.
 func (o *Ordered) Each() iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
+		for k, err := range o.Keys(KindOrdered) {
+			if !yield(k.Entry, err) {
+				return
+			}
+		}
+	}
+}
+
+// Keys yields the entries of a block of any kind. They share memory with o.
+func (o *Ordered) Keys(kind Kind) iter.Seq2[Key, error] {
+	return func(yield func(Key, error) bool) {
 		for rest := o.Entries; len(rest) > 0; {
-			var e Entry
+			var k Key
 			var err error
-			if e.Key, rest, err = cutItem(rest); err == nil {
-				e.Value, rest, err = cutItem(rest)
+			if k.Key, rest, err = cutItem(rest); err == nil {
+				k.Value, rest, err = cutItem(rest)
 			}
-			if err == nil {
-				e.Mod, rest, err = cutRevision(rest)
+			for i, to := range [...]*int64{&k.Mod, &k.Create, &k.Version, &k.Lease, &k.Expires} {
+				if err == nil && (i == 0 || kind == KindKeys) {
+					*to, rest, err = cutRevision(rest)
+				}
 			}
-			if !yield(e, err) || err != nil {
+			if !yield(k, err) || err != nil {
 				return
 			}
 		}

@@ -14,7 +14,7 @@
 // Integers are big-endian.
 //
 //	 0  magic, 8 bytes: 89 'C' 'H' 'O' 'R' 'U' 'S' 0a
-//	 8  format, 2 bytes: 1        10  flags: bit 0 encrypted    11  zero
+//	 8  format, 2 bytes: 2        10  flags: bit 0 encrypted    11  zero
 //	12  Argon2id: passes, 4 bytes; KiB of memory, 4 bytes; lanes, 1 byte; 3 zero
 //	24  salt, 32 bytes            56  zero, 4 bytes
 //	60  CRC-32C of all before
@@ -28,8 +28,8 @@
 // The number in the checksum tells a block that is missing, repeated or in another place. The last
 // block has kind [KindEnd], and nothing comes after it.
 //
-// A reader passes over blocks of a [Kind] that it does not know. Ordered namespaces have kinds of their own,
-// so earlier releases restore all else.
+// A reader passes over blocks of a [Kind] that it does not know. Format 2 has added [KindKeys] and [KindDeleted], which no
+// reader may pass over. Files of format 1 are still read.
 //
 // # Encryption
 //

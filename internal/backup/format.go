@@ -27,9 +27,12 @@ const (
 	// The blocks of ordered namespaces, see Ordered. Each namespace has its keys, then its guards, then its end. If it
 	// could not be read to its end at one revision, it begins again with a later one: what counts is the revision of the end.
 	KindLog         Kind = 7  // the configuration of a shard that has a log, like KindShard
-	KindOrdered     Kind = 8  // keys of an ordered namespace, see Ordered
+	KindOrdered     Kind = 8  // keys of an ordered namespace, with their values alone, see Entry
 	KindGuards      Kind = 9  // prefixes that are guarded, each with its lock
 	KindOrderedDone Kind = 10 // the namespace is whole
+	KindKeys        Kind = 11 // in place of KindOrdered: keys with all that clients can see of them, see Key
+
+	KindDeleted Kind = 12 // a JSON document: a table or a stream was deleted before all its parts were read
 )
 
 // MaxBlock is how many bytes the content of a block may have.
@@ -48,8 +51,8 @@ var (
 const (
 	// magic is the beginning of each backup file.
 	magic = "\x89CHORUS\n"
-	// format is the number of the file format.
-	format = 1
+	// format is the number of the file format. Format 1 is the same without KindKeys and KindDeleted.
+	format = 2
 	// headerSize is the length of the header, in bytes. It has: magic (8), format (2), flags (1), and, if
 	// the file is encrypted, passes, memory and lanes of the key derivation and the salt, then a CRC-32C of
 	// all before.

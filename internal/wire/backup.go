@@ -71,6 +71,27 @@ type (
 		// Ordered are the ordered namespaces, and Logs the configurations of the shards that can have some.
 		Ordered []string       `json:"ordered,omitempty"`
 		Logs    map[int][]byte `json:"logs,omitempty"`
+		Runs    bool           `json:"runs,omitempty"` // the peer knows MethodCtlRun
+	}
+	// ControlRun begins, renews or ends a backup or a restore. The answer has the ID.
+	ControlRun struct {
+		ID        uint64           `json:"id,omitempty"` // 0 begins one
+		Restore   bool             `json:"restore,omitempty"`
+		Revisions map[string]int64 `json:"revisions,omitempty"` // that a backup has yet to read, by namespace
+		End       bool             `json:"end,omitempty"`
+		Keys      int64            `json:"keys,omitempty"`    // at the end: how many were copied
+		Failure   string           `json:"failure,omitempty"` // at the end: the error, if there was one
+	}
+	// ControlRestoreNamespace is the request of each step that restores an ordered namespace, and the answer to the first.
+	ControlRestoreNamespace struct {
+		Run       uint64 `json:"run,omitempty"`
+		Namespace string `json:"namespace,omitempty"`
+		Revision  int64  `json:"revision,omitempty"` // in the backup
+		// Stage asks to hide the keys until they are published, if the namespace is vacant. In the answer, and with keys, it says
+		// that they are hidden.
+		Stage bool `json:"stage,omitempty"`
+		Merge bool `json:"merge,omitempty"` // otherwise keys will be added one by one
+		Tree  bool `json:"tree,omitempty"`  // the counters of a tree of ZooKeeper without nodes may be replaced
 	}
 	// ControlBackupOrdered asks for the next page of an ordered namespace, and is the answer, too. The body of the answer
 	// is one block of the backup file.
@@ -81,6 +102,10 @@ type (
 		After     []byte `json:"after,omitempty"`    // the key or prefix up to which the page before reached
 		More      bool   `json:"more,omitempty"`     // there are further pages
 		Leased    int    `json:"leased,omitempty"`   // keys that were left out, since they go with a lease
+		// Full asks for a block of the kind backup.KindKeys, with the keys that have a time to live. IsFull says that the answer
+		// has one: older peers send the kind backup.KindOrdered.
+		Full   bool `json:"full,omitempty"`
+		IsFull bool `json:"is_full,omitempty"`
 	}
 	// ControlBackupPage asks for the next page of a shard's records. With a Key it asks only for the record
 	// of that key. The body of the answer is one block of the backup file.
@@ -108,6 +133,7 @@ type (
 	ControlRestore struct {
 		RingID string `json:"ring_id"` // the ring from which the backup is
 		Merge  bool   `json:"merge,omitempty"`
+		Runs   bool   `json:"runs,omitempty"` // in the answer: the peer knows MethodCtlRun
 	}
 	// ControlRestoreBlock brings one block of the backup file, which is the body.
 	ControlRestoreBlock struct {

@@ -150,6 +150,12 @@ const (
 	MethodCtlMapReduceNext rpc.Method = 181 // bring parts of files that it reads, and get rows
 	MethodCtlMapReduceEnd  rpc.Method = 182
 
+	MethodCtlRun            rpc.Method = 183 // begin, renew or end a backup or a restore
+	MethodCtlRestoreBegin   rpc.Method = 184 // prepare an ordered namespace
+	MethodCtlRestoreKeys    rpc.Method = 185 // bring a block of its keys
+	MethodCtlRestorePublish rpc.Method = 186 // make them visible
+	MethodCtlBackedUp       rpc.Method = 187 // whether a backup holds what an ordered namespace refers to
+
 	MethodCtlAppend        rpc.Method = 190 // append events to a table
 	MethodCtlReadTable     rpc.Method = 191 // a page of its events
 	MethodCtlTableInfo     rpc.Method = 192

@@ -28,6 +28,13 @@ const (
 	LogTurn   LogOp = 13 // of MethodFollow: wait until nobody is before a waiter of a lock
 )
 
+// These are about backups. Any peer answers the first two, without asking another.
+const (
+	LogHold     LogOp = 20 // begin, renew or end the hold of a backup
+	LogRestores LogOp = 21 // nothing: does the member know mvcc.Restore?
+	LogHeld     LogOp = 22 // whether a backup has a hold
+)
+
 // LogRequest asks a member of a shard's Raft group. The shard, and the epoch by which the caller goes,
 // are in the header.
 type LogRequest struct {

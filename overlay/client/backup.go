@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -57,6 +58,13 @@ type BackupSummary struct {
 	// Damaged are keys whose large value could not be read, since a chunk is at none of its replicas: they are not in the
 	// backup. At most 100 are listed.
 	Damaged []string `json:"damaged,omitempty"`
+	// Tables and Streams count those in the backup. The totals count their keys, too.
+	Tables  int64 `json:"tables,omitempty"`
+	Streams int64 `json:"streams,omitempty"`
+	// Flaws are the tables and streams that are not whole in the file.
+	Flaws []BackupNote `json:"flaws,omitempty"`
+	// LeftAlone is what a restore has not brought back, since that would have harmed what the ring has.
+	LeftAlone []BackupNote `json:"left_alone,omitempty"`
 }
 
 // BackupOptions say how a backup is made. The zero value will do.
@@ -89,61 +97,111 @@ const (
 //
 // Every write that was acknowledged before the call is in the backup, unless it was overwritten or deleted since. Of
 // those made meanwhile some are, and of two on different keys maybe the later one alone. Writes at LevelSloppy count once they have been handed over.
-// Each ordered namespace is as it was at one revision, without the keys that go with a lease, as those of locks do.
+// Each ordered namespace is as it was at one revision, without the keys of locks and sessions. So is each table, with all events that
+// it kept then, and each stream fits its tables.
 //
-// It holds a few megabytes in memory. What it wrote before an error is no backup, and is refused as one.
+// The ring keeps old events until the backup has read them. If w takes less than 64 KiB in ten minutes, that hold lapses, and the
+// error has CodeLapsed. Backup checks what it has written. If a table or a stream is not whole, the error has CodeBadBackup, and the
+// summary has Flaws: the rest of the file can then be restored. What it wrote before any other error is no backup, and is refused as one.
+//
+// It holds a few megabytes in memory, and some 200 bytes for each batch of a table.
 func (c *Client) Backup(ctx context.Context, w io.Writer, o BackupOptions) (BackupSummary, error) {
 	var begin wire.ControlBackup
-	if _, err := c.call(ctx, wire.MethodCtlBackup, nil, nil, &begin); err != nil {
+	_, err := c.call(ctx, wire.MethodCtlBackup, nil, nil, &begin)
+	if err != nil {
 		return BackupSummary{}, err
 	}
-	b := &backupRun{c: c, o: o, shards: len(begin.Shards) + len(begin.Ordered)}
+	b := &backupRun{c: c, o: o, turn: make(chan struct{}, 1), shards: len(begin.Shards) + len(begin.Ordered)}
+	if b.run, ctx, err = c.beginRun(ctx, begin.Runs, false); err != nil {
+		return BackupSummary{}, err
+	}
+	if err := b.write(ctx, watchedWriter{w, b.run}, &begin); err != nil {
+		return BackupSummary{}, b.run.end(ctx, 0, err)
+	}
+	err = b.sum.flawed("back up again. If it comes again, the ring has this fault, too: see peer table ls and peer stream ls")
+	return b.sum, b.run.end(ctx, b.sum.Keys+b.sum.Ordered.Keys, err)
+}
+
+// write writes the file. What refers to other keys is read before them.
+func (b *backupRun) write(ctx context.Context, w io.Writer, begin *wire.ControlBackup) (err error) {
 	if err := json.Unmarshal(begin.Info, &b.sum.BackupInfo); err != nil {
-		return BackupSummary{}, fmt.Errorf("backup: %w", err)
+		return fmt.Errorf("backup: %w", err)
 	}
-	var err error
-	if b.w, err = backup.NewWriter(w, o.Passphrase); err != nil {
-		return BackupSummary{}, fmt.Errorf("write backup: %w", err)
-	}
-	if err = b.w.Block(backup.KindInfo, begin.Info); err != nil {
-		return BackupSummary{}, fmt.Errorf("write backup: %w", err)
+	if b.w, err = backup.NewWriter(w, b.o.Passphrase); err == nil {
+		err = b.w.Block(backup.KindInfo, begin.Info)
 	}
 	for _, name := range slices.Sorted(maps.Keys(begin.Files)) {
-		if err := b.w.Block(backup.KindFile, backup.AppendFile(nil, name, begin.Files[name])); err != nil {
-			return BackupSummary{}, fmt.Errorf("write backup: %w", err)
+		if err == nil {
+			err = b.w.Block(backup.KindFile, backup.AppendFile(nil, name, begin.Files[name]))
 		}
 	}
-	for _, prefix := range []string{jobRegisters, ""} { // what a register of a job speaks of is stored before it
+	if err != nil {
+		return fmt.Errorf("write backup: %w", err)
+	}
+	if err := b.ordered(ctx, begin.Ordered); err != nil {
+		return err
+	}
+	for _, prefix := range []string{jobRegisters, ""} {
 		if err := b.each(ctx, begin.Shards, prefix); err != nil {
-			return BackupSummary{}, err
+			return err
 		}
 	}
-	err = b.ordered(ctx, &begin)
-	if err != nil {
-		return BackupSummary{}, err
+	if err := b.newShards(ctx, begin.Shards); err != nil {
+		return err
 	}
-	totals, err := json.Marshal(b.sum.BackupTotals)
+	for range 2 { // a stream lacks its input only once that is known to be deleted
+		if err := b.noteDeleted(ctx); err != nil {
+			return err
+		}
+	}
+	b.sum.check(&b.has)
+	end, err := json.Marshal(backupEnd{b.sum.BackupTotals, b.sum.Damaged})
 	if err == nil {
-		err = b.w.Close(totals)
+		err = b.w.Close(end)
 	}
 	if err != nil {
-		return BackupSummary{}, fmt.Errorf("write backup: %w", err)
+		return fmt.Errorf("write backup: %w", err)
 	}
-	b.sum.FileBytes, b.sum.Encrypted = b.w.Written(), len(o.Passphrase) > 0
-	return b.sum, nil
+	b.sum.FileBytes, b.sum.Encrypted = b.w.Written(), len(b.o.Passphrase) > 0
+	return nil
+}
+
+// newShards copies the shards that the ring has got during the backup, and the configurations of all that have a log. The settings
+// in the file may name any of them.
+func (b *backupRun) newShards(ctx context.Context, copied []int) error {
+	var now wire.ControlBackup
+	if _, err := b.c.call(ctx, wire.MethodCtlBackup, nil, nil, &now); err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(now.Logs)) {
+		if err := b.block(backup.KindLog, append(backup.AppendShardNumber(nil, uint16(id)), now.Logs[id]...), BackupTotals{}); err != nil {
+			return err
+		}
+	}
+	added := slices.DeleteFunc(now.Shards, func(id int) bool { return slices.Contains(copied, id) })
+	b.shards += len(added)
+	return b.each(ctx, added, "")
 }
 
 // backupRun is a backup in the making.
 type backupRun struct {
 	c      *Client
 	o      BackupOptions
+	run    *peerRun
 	shards int
 
-	mu     sync.Mutex // guards what follows
+	turn   chan struct{} // holds a token while a goroutine uses what follows, which may take as long as the reader likes
 	w      *backup.Writer
 	sum    BackupSummary
 	spaces orderedSpaces
+	has    contents.Contents
 	done   int // shards and ordered namespaces
+}
+
+// takeTurn waits until no other goroutine writes. The caller calls done afterwards.
+func (b *backupRun) takeTurn() (done func()) {
+	b.turn <- struct{}{}
+	return func() { <-b.turn }
 }
 
 // each copies the records of all shards that begin with a prefix, some shards at a time.
@@ -198,8 +256,7 @@ func (b *backupRun) shard(ctx context.Context, shard int, prefix string) error {
 		ask.Part, more = part, part.More
 	}
 	if prefix == "" {
-		b.mu.Lock()
-		defer b.mu.Unlock()
+		defer b.takeTurn()()
 		b.done++
 		b.progress()
 	}
@@ -208,12 +265,11 @@ func (b *backupRun) shard(ctx context.Context, shard int, prefix string) error {
 
 // block writes a block that adds to the totals.
 func (b *backupRun) block(kind backup.Kind, content []byte, t BackupTotals) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	defer b.takeTurn()()
 	if err := b.w.Block(kind, content); err != nil {
 		return fmt.Errorf("write backup: %w", err)
 	}
-	if err := b.spaces.count(kind, content, &b.sum.Ordered); err != nil {
+	if err := errors.Join(b.spaces.count(kind, content, &b.sum.Ordered), b.has.Add(kind, content)); err != nil {
 		return err
 	}
 	b.sum.add(t)
@@ -221,143 +277,12 @@ func (b *backupRun) block(kind backup.Kind, content []byte, t BackupTotals) erro
 	return nil
 }
 
-// progress tells how far it is, under the lock.
+// progress tells how far it is. The caller has the turn.
 func (b *backupRun) progress() {
 	if b.o.Progress != nil {
 		keys := b.sum.Keys + b.sum.Ordered.Keys + b.spaces.underway()
 		b.o.Progress(BackupProgress{Part: float64(b.done) / float64(max(b.shards, 1)), Keys: keys, Bytes: b.w.Written()})
 	}
-}
-
-// records writes a page of records, and before it the chunks of its large values.
-func (b *backupRun) records(ctx context.Context, page []byte) error {
-	shard, items, err := backup.ShardNumber(page)
-	if err != nil {
-		return err
-	}
-	var t BackupTotals
-	var large []store.View
-	for raw, err := range backup.Items(items) {
-		var v store.View
-		if err == nil {
-			v, err = store.OpenRecord(raw)
-		}
-		if err != nil {
-			return fmt.Errorf("backup: the peer answered: %w", err)
-		}
-		if isValue(v) {
-			large = append(large, v)
-			continue
-		}
-		t.count(v)
-	}
-	if len(large) == 0 {
-		return b.block(backup.KindRecords, page, t)
-	}
-	small := backup.AppendShardNumber(nil, shard)
-	for raw, err := range backup.Items(items) {
-		if err != nil {
-			return fmt.Errorf("backup: the peer answered: %w", err)
-		}
-		if v, _ := store.OpenRecord(raw); !isValue(v) {
-			small = backup.AppendItem(small, raw)
-		}
-	}
-	if len(small) > 2 {
-		if err := b.block(backup.KindRecords, small, t); err != nil {
-			return err
-		}
-	}
-	for _, v := range large {
-		if err := b.large(ctx, shard, v); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// isValue reports whether a record lists the chunks of a large value.
-func isValue(v store.View) bool { return v.Large() && v.Class() == store.ClassEventual }
-
-// largeTries is how often a large value is read that is replaced meanwhile.
-const largeTries = 10
-
-// large writes the chunks of a large value, and then the record that lists them.
-func (b *backupRun) large(ctx context.Context, shard uint16, v store.View) error {
-	full := store.JoinKey(string(v.Namespace()), string(v.Key()))
-	for try := 1; ; try++ {
-		err := b.chunks(ctx, shard, full, v)
-		if err == nil {
-			var t BackupTotals
-			t.count(v)
-			return b.block(backup.KindRecords, backup.AppendItem(backup.AppendShardNumber(nil, shard), v.Raw()), t)
-		}
-		if e := (*Error)(nil); !errors.As(err, &e) || e.Code != CodeValueDamaged {
-			return err
-		}
-		// Its chunks are forgotten a while after it was replaced or deleted.
-		page, err := b.c.call(ctx, wire.MethodCtlBackupPage, wire.ControlBackupPage{Shard: int(shard), Key: []byte(full)}, nil, nil)
-		if err != nil || len(page) == 0 {
-			return err
-		}
-		_, items, err := backup.ShardNumber(page)
-		if err != nil {
-			return err
-		}
-		for raw, err := range backup.Items(items) {
-			if err != nil {
-				return err
-			}
-			now, err := store.OpenRecord(raw)
-			switch {
-			case err != nil:
-				return err
-			case !isValue(now):
-				return b.records(ctx, page)
-			case now.Version() == v.Version() || try == largeTries:
-				b.damaged(full)
-				return nil
-			}
-			v = now
-		}
-	}
-}
-
-func (b *backupRun) damaged(key string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.sum.Damaged) < maxDamagedValues {
-		b.sum.Damaged = append(b.sum.Damaged, key)
-	}
-}
-
-// chunks writes the chunks of a large value.
-func (b *backupRun) chunks(ctx context.Context, shard uint16, full string, v store.View) error {
-	m, err := chunk.ParseManifest(v.Value())
-	if err != nil {
-		return &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("back up %q: %v", full, err)}
-	}
-	r := chunk.NewReader(ctx, m, window, func(ctx context.Context, i int) ([]byte, error) {
-		from, to := m.Span(i)
-		return b.c.call(ctx, wire.MethodCtlBackupChunk, wire.ControlBackupChunk{Key: []byte(full), Hash: m.Hashes[i][:], Size: int(to - from)}, nil, nil)
-	})
-	defer r.Close()
-	block := backup.Chunk{Shard: shard, Key: []byte(full), Version: []byte(v.Version().String())}
-	room := make([]byte, chunk.Size)
-	for i := range m.Hashes {
-		from, to := m.Span(i)
-		block.Data = room[:to-from]
-		if _, err := io.ReadFull(r, block.Data); err != nil {
-			return err
-		}
-		if err := m.Check(i, block.Data); err != nil {
-			return &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("back up %q: %v", full, err)}
-		}
-		if err := b.block(backup.KindChunk, backup.AppendChunk(nil, block), BackupTotals{}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // count adds a record.

@@ -1,13 +1,14 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
@@ -16,7 +17,7 @@ type OrderedTotals struct {
 	Namespaces int64 `json:"namespaces"`
 	Keys       int64 `json:"keys"`
 	Bytes      int64 `json:"bytes"` // of all values
-	// Leased are the keys that go with a lease, as those of locks do. They are not in the backup.
+	// Leased are the keys of locks and sessions. They are not in the backup.
 	Leased int64 `json:"leased"`
 	// Revisions has the revision of each namespace, of 1000 at most.
 	Revisions map[string]int64 `json:"revisions,omitempty"`
@@ -25,21 +26,32 @@ type OrderedTotals struct {
 // orderedTries is how often an ordered namespace is read anew whose revision is gone before the last page.
 const orderedTries = 10
 
-// ordered copies the ordered namespaces, some at a time.
-func (b *backupRun) ordered(ctx context.Context, begin *wire.ControlBackup) error {
-	for _, id := range slices.Sorted(maps.Keys(begin.Logs)) {
-		if err := b.block(backup.KindLog, append(backup.AppendShardNumber(nil, uint16(id)), begin.Logs[id]...), BackupTotals{}); err != nil {
-			return err
+// ordered copies the ordered namespaces, some at a time. Streams and their tables are read at revisions that fit together, and all
+// others as they are when their turn comes.
+func (b *backupRun) ordered(ctx context.Context, names []string) error {
+	cut, err := b.cut(ctx, names)
+	if err != nil {
+		return err
+	}
+	b.shards -= len(names)
+	names = slices.DeleteFunc(slices.Clone(names), func(ns string) bool { _, has := cut[ns]; return has })
+	for ns, revision := range cut {
+		if revision != 0 {
+			names = slices.Insert(names, 0, ns)
 		}
 	}
-	return inParallel(ctx, begin.Ordered, func(ctx context.Context, ns string) error {
+	b.shards += len(names)
+	return inParallel(ctx, names, func(ctx context.Context, ns string) error {
+		defer b.run.hold(ns, 0)
 		for try := 1; ; try++ {
-			leased, err := b.space(ctx, ns)
-			if errors.Is(err, &Error{Code: CodeLapsed}) && try < orderedTries {
-				continue // another leader has compacted the revision, which it did not know to be in use
+			leased, err := b.space(ctx, ns, cut[ns])
+			if errors.Is(err, &Error{Code: CodeLapsed}) { // a replica that did not know of the hold has compacted the revision
+				if cut[ns] == 0 && try < orderedTries {
+					continue
+				}
+				return &Error{Code: CodeLapsed, Message: fmt.Sprintf("back up %q: the ring has not kept the revision that was being read", ns), Fix: "back up again"}
 			}
-			b.mu.Lock()
-			defer b.mu.Unlock()
+			defer b.takeTurn()()
 			b.sum.Ordered.Leased += leased
 			b.done++
 			b.progress()
@@ -48,34 +60,102 @@ func (b *backupRun) ordered(ctx context.Context, begin *wire.ControlBackup) erro
 	})
 }
 
-// space copies an ordered namespace: its keys as they are at one revision, its guards, and the block that says that it is
-// whole.
-func (b *backupRun) space(ctx context.Context, ns string) (leased int64, err error) {
-	ask := wire.ControlBackupOrdered{Namespace: ns}
-	for kind := backup.KindOrdered; kind <= backup.KindGuards; {
+// cut returns the revisions of the streams and their tables, see contents.Cut, and has the ring hold them.
+func (b *backupRun) cut(ctx context.Context, names []string) (cut map[string]int64, err error) {
+	if !slices.Contains(names, StreamsNamespace) {
+		return nil, nil
+	}
+	read := func(ns string, after []byte, revision int64) (backup.Ordered, bool, error) {
+		var next wire.ControlBackupOrdered
+		page, err := b.c.call(ctx, wire.MethodCtlBackupOrdered, wire.ControlBackupOrdered{Namespace: ns, Revision: revision, After: after}, nil, &next)
+		if errors.Is(err, &Error{Code: CodeWrongClass}) {
+			err = contents.ErrNoNamespace
+		}
+		if err != nil {
+			return backup.Ordered{}, false, err
+		}
+		o, err := backup.ParseOrdered(page)
+		return o, next.More, err
+	}
+	for range orderedTries {
+		if cut, err = contents.Cut(read); !errors.Is(err, &Error{Code: CodeLapsed}) {
+			break
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for ns, revision := range cut {
+		b.run.hold(ns, revision)
+	}
+	return cut, b.run.renew(ctx)
+}
+
+// space copies an ordered namespace: its keys as they are at a revision, or now if that is 0, its guards, and the block that says
+// that it is whole.
+func (b *backupRun) space(ctx context.Context, ns string, revision int64) (leased int64, err error) {
+	for ask := (wire.ControlBackupOrdered{Namespace: ns, Revision: revision, Full: true}); ; {
 		var next wire.ControlBackupOrdered
 		page, err := b.c.call(ctx, wire.MethodCtlBackupOrdered, ask, nil, &next)
 		if err != nil {
 			return 0, err
 		}
+		b.run.hold(ns, next.Revision)
 		o, err := backup.ParseOrdered(page)
 		if err == nil && len(o.Entries) > 0 {
-			err = b.block(kind, page, BackupTotals{})
-		}
-		leased += int64(next.Leased)
-		if ask = next; !ask.More {
-			kind++
-			ask.Guards, ask.After = true, nil
-		}
-		if err == nil && kind == backup.KindOrderedDone {
-			o.Entries = nil
-			err = b.block(kind, backup.AppendOrdered(nil, o), BackupTotals{})
+			err = b.block(kindOf(next), page, BackupTotals{})
 		}
 		if err != nil {
 			return 0, err
 		}
+		leased += int64(next.Leased)
+		if ask.Guards && !next.More {
+			o.Entries = nil
+			return leased, b.block(backup.KindOrderedDone, backup.AppendOrdered(nil, o), BackupTotals{})
+		}
+		if ask = next; !ask.More {
+			ask.Guards, ask.After = true, nil
+		}
 	}
-	return leased, nil
+}
+
+// noteDeleted takes the tables and streams out of the backup that lack parts because they were deleted meanwhile.
+func (b *backupRun) noteDeleted(ctx context.Context) error {
+	for _, flaw := range b.has.Check() {
+		root, block, ok := b.has.Root(flaw)
+		if !ok {
+			continue
+		}
+		var next wire.ControlBackupOrdered
+		ask := wire.ControlBackupOrdered{Namespace: root.Namespace, After: []byte(root.Key[:len(root.Key)-1]), Full: true}
+		page, err := b.c.call(ctx, wire.MethodCtlBackupOrdered, ask, nil, &next)
+		if err != nil {
+			return err
+		}
+		o, err := backup.ParseOrdered(page)
+		there := next.More && string(next.After) < root.Key // the page does not tell
+		for k, bad := range o.Keys(kindOf(next)) {
+			there, err = there || string(k.Key) == root.Key && k.Create == root.Create, cmp.Or(err, bad)
+		}
+		if err == nil && !there {
+			err = b.block(backup.KindDeleted, block, BackupTotals{})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// kindOf returns the kind of the block that comes with an answer.
+func kindOf(page wire.ControlBackupOrdered) backup.Kind {
+	switch {
+	case page.Guards:
+		return backup.KindGuards
+	case page.IsFull:
+		return backup.KindKeys
+	}
+	return backup.KindOrdered
 }
 
 // orderedSpaces are the ordered namespaces of which the end is not known yet. What a backup has of a namespace counts only if
@@ -86,7 +166,7 @@ type orderedSpace struct{ revision, keys, bytes int64 }
 
 // count takes in a block, and adds a namespace to the totals when it is whole.
 func (s *orderedSpaces) count(kind backup.Kind, content []byte, to *OrderedTotals) error {
-	if kind != backup.KindOrdered && kind != backup.KindOrderedDone {
+	if kind != backup.KindOrdered && kind != backup.KindKeys && kind != backup.KindOrderedDone {
 		return nil
 	}
 	o, err := backup.ParseOrdered(content)
@@ -102,14 +182,14 @@ func (s *orderedSpaces) count(kind backup.Kind, content []byte, to *OrderedTotal
 		has = &orderedSpace{revision: o.Revision}
 		(*s)[name] = has
 	}
-	for e, err := range o.Each() {
+	for e, err := range o.Keys(kind) {
 		if err != nil {
 			return err
 		}
 		has.keys++
 		has.bytes += int64(len(e.Value))
 	}
-	if kind == backup.KindOrdered {
+	if kind != backup.KindOrderedDone {
 		return nil
 	}
 	delete(*s, name)
@@ -131,47 +211,6 @@ func (s orderedSpaces) underway() (keys int64) {
 		keys += one.keys
 	}
 	return keys
-}
-
-// restoreOrdered are the ordered namespaces of a backup: for each the block that ends it.
-type restoreOrdered map[string][]byte
-
-// note keeps the end of a namespace.
-func (s restoreOrdered) note(content []byte) error {
-	o, err := backup.ParseOrdered(content)
-	if err == nil {
-		s[string(o.Namespace)] = slices.Clone(content)
-	}
-	return err
-}
-
-// has reports whether a block belongs to a whole namespace.
-func (s restoreOrdered) has(o backup.Ordered) bool {
-	end, err := backup.ParseOrdered(s[string(o.Namespace)])
-	return err == nil && end.Revision == o.Revision
-}
-
-// begin prepares the ring for the ordered namespaces.
-func (r *restoreRun) begin() error {
-	for _, ns := range slices.Sorted(maps.Keys(r.ordered)) {
-		r.send(wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(backup.KindOrderedDone), Prefix: []byte(r.o.Prefix)}, r.ordered[ns])
-	}
-	return r.wait()
-}
-
-// space sends a block of an ordered namespace. Guards come behind all keys, which they would keep out.
-func (r *restoreRun) space(kind backup.Kind, content []byte) error {
-	o, err := backup.ParseOrdered(content)
-	if err != nil || !r.ordered.has(o) {
-		return err
-	}
-	if kind == backup.KindGuards {
-		if err := r.wait(); err != nil {
-			return err
-		}
-	}
-	r.send(wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(kind), Prefix: []byte(r.o.Prefix)}, slices.Clone(content))
-	return context.Cause(r.ctx)
 }
 
 // checkOrdered compares what a backup has of ordered namespaces with what it should have.

@@ -1,16 +1,16 @@
 package client
 
 import (
-	"bufio"
+	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -20,7 +20,7 @@ import (
 type RestoreOptions struct {
 	// Passphrase is asked for once, if the file is encrypted.
 	Passphrase func() ([]byte, error)
-	// Prefix: only keys and registers that begin with it.
+	// Prefix: only keys and registers that begin with it, and all of each table, stream or tree of ZooKeeper that has such keys.
 	Prefix string
 	// Merge allows a ring that has keys of its own.
 	Merge bool
@@ -39,6 +39,9 @@ type Restored struct {
 	Jobs      int64 `json:"jobs"`      // durable ones, which a new home alone takes
 	// Guarded are keys of ordered namespaces that the ring lacks, and a lock guards: nobody writes them without its token.
 	Guarded int64 `json:"guarded,omitempty"`
+	// Tables and Streams are those that were restored. Keys counts their keys, too.
+	Tables  int64 `json:"tables,omitempty"`
+	Streams int64 `json:"streams,omitempty"`
 }
 
 // Add adds other counts.
@@ -51,109 +54,8 @@ func (r *Restored) Add(o Restored) {
 	r.Refused += o.Refused
 	r.Jobs += o.Jobs
 	r.Guarded += o.Guarded
-}
-
-// CheckBackup reads a backup to its end, and returns what is in it. One that was cut short, damaged or made by a newer
-// version is an error with CodeBadBackup, as is a wrong passphrase.
-func CheckBackup(ctx context.Context, r io.Reader, o RestoreOptions) (BackupSummary, error) {
-	return scanBackup(ctx, r, o, func(backup.Kind, []byte) error { return nil })
-}
-
-// scanBackup is CheckBackup, and calls fn with each block, whose content is valid until fn returns. Before it
-// has returned without an error, none of them is known to be part of a whole backup.
-func scanBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(backup.Kind, []byte) error) (sum BackupSummary, err error) {
-	defer func() {
-		if err = badBackup(err); err != nil && ctx.Err() != nil {
-			err = ctx.Err()
-		}
-	}()
-	b, err := backup.NewReader(bufio.NewReaderSize(r, 1<<20), o.Passphrase)
-	if err != nil {
-		return sum, err
-	}
-	sum.Encrypted = b.Encrypted()
-	var told BackupTotals
-	var spaces orderedSpaces
-	for first := true; ; first = false {
-		kind, content, err := b.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err == nil && first != (kind == backup.KindInfo) {
-			err = fmt.Errorf("%w: it does not begin with what it is", backup.ErrDamaged)
-		}
-		if err != nil {
-			return sum, err
-		}
-		switch kind {
-		case backup.KindInfo:
-			err = json.Unmarshal(content, &sum.BackupInfo)
-		case backup.KindEnd:
-			err = json.Unmarshal(content, &told)
-		case backup.KindRecords:
-			err = sum.countAll(content)
-		default:
-			err = spaces.count(kind, content, &sum.Ordered)
-		}
-		if err == nil {
-			err = fn(kind, content)
-		}
-		if err != nil {
-			return sum, err
-		}
-		sum.FileBytes = b.Offset()
-		if o.Progress != nil {
-			o.Progress(BackupProgress{Keys: sum.Keys + sum.Ordered.Keys + spaces.underway(), Bytes: sum.FileBytes})
-		}
-	}
-	if told.Keys != sum.Keys || told.Registers != sum.Registers || told.Bytes != sum.Bytes {
-		return sum, fmt.Errorf("%w: it holds %d keys, and should hold %d", backup.ErrDamaged, sum.Keys, told.Keys)
-	}
-	return sum, sum.checkOrdered(&told.Ordered)
-}
-
-// countAll counts the records of a block.
-func (t *BackupTotals) countAll(content []byte) error {
-	_, items, err := backup.ShardNumber(content)
-	if err != nil {
-		return err
-	}
-	var add BackupTotals
-	for raw, err := range backup.Items(items) {
-		var v store.View
-		if err == nil {
-			v, err = store.OpenRecord(raw)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", backup.ErrDamaged, err)
-		}
-		add.count(v)
-	}
-	t.add(add)
-	return nil
-}
-
-// badBackup gives the errors of a file their code.
-func badBackup(err error) error {
-	e := &Error{Code: CodeBadBackup}
-	switch {
-	case errors.Is(err, backup.ErrNoBackup):
-		e.Message = "the file is no backup"
-	case errors.Is(err, backup.ErrNewer):
-		e.Message, e.Fix = fmt.Sprintf("the backup cannot be read: %v", err), "the version of peer that made it, or a later one"
-	case errors.Is(err, backup.ErrCut), errors.Is(err, backup.ErrDamaged):
-		e.Message, e.Fix = fmt.Sprintf("the backup cannot be used: %v", err), "another copy of the file, or an earlier backup"
-	case errors.Is(err, backup.ErrEncrypted):
-		e.Message, e.Fix = "the backup is encrypted", "the same command with --passphrase-file FILE"
-	case errors.Is(err, backup.ErrPassphrase):
-		e.Message, e.Fix = "the backup was encrypted with another passphrase", "the same command with the right one"
-	default:
-		return err
-	}
-	return e
+	r.Tables += o.Tables
+	r.Streams += o.Streams
 }
 
 const (
@@ -166,60 +68,73 @@ const (
 // that was deleted since comes back. Registers are set if they have no value, and so are keys of ordered namespaces. Settings come first,
 // and stay as they are where there are some. Durable jobs and the files of the home are for a new home alone.
 //
-// The whole file is checked before anything is stored. If Restore breaks off, part of the keys is there; the same
-// call with Merge goes on.
+// A table, a stream or a tree of ZooKeeper comes back whole, or is left alone: the summary names it in LeftAlone then. What the file
+// itself lacks is in Flaws. Neither is an error.
+//
+// The whole file is checked before anything is stored. If Restore breaks off, part of the keys is there, but no part of a table,
+// a stream, a tree, or an ordered namespace that was empty. The same call with Merge goes on.
 func (c *Client) Restore(ctx context.Context, r io.ReadSeeker, o RestoreOptions) (BackupSummary, Restored, error) {
 	o.Passphrase = askOnce(o.Passphrase)
 	var settings [][]byte
-	ordered := make(restoreOrdered)
 	check := o
 	check.Progress = nil
-	sum, err := scanBackup(ctx, r, check, func(kind backup.Kind, content []byte) error {
-		switch kind {
-		case backup.KindRecords:
+	sum, has, err := checkBackup(ctx, r, check, func(kind backup.Kind, content []byte) error {
+		if kind == backup.KindRecords {
 			settings = appendSettings(settings, content)
-		case backup.KindOrderedDone:
-			return ordered.note(content)
-		default:
 		}
 		return nil
 	})
 	if err != nil {
 		return sum, Restored{}, err
 	}
-	if _, err := c.call(ctx, wire.MethodCtlRestore, wire.ControlRestore{RingID: sum.RingID, Merge: o.Merge}, nil, nil); err != nil {
+	var accepted wire.ControlRestore
+	if _, err := c.call(ctx, wire.MethodCtlRestore, wire.ControlRestore{RingID: sum.RingID, Merge: o.Merge}, nil, &accepted); err != nil {
 		return sum, Restored{}, err
 	}
 	if _, err := r.Seek(0, io.SeekStart); err != nil {
 		return sum, Restored{}, fmt.Errorf("read backup again: %w", err)
 	}
-	run := newRestoreRun(ctx, c, o)
-	run.ordered = ordered
+	run := &restoreRun{
+		c: c, o: o, has: has, chosen: has.Select(o.Prefix),
+		slots: make(chan struct{}, restoreBlocks), begun: make(map[string]struct{}), spaces: make(map[string]*restoreSpace),
+	}
+	if run.run, run.ctx, err = c.beginRun(ctx, accepted.Runs, true); err != nil {
+		return sum, Restored{}, err
+	}
+	err = run.restore(r, settings, sum.FileBytes)
+	sum.LeftAlone = run.left
+	return sum, run.done, run.run.end(run.ctx, run.done.Keys, err)
+}
+
+// restore stores what is chosen. What others refer to comes before them: settings, then plain and hidden keys, then tables, and last
+// the streams.
+func (r *restoreRun) restore(file io.Reader, settings [][]byte, size int64) error {
 	for _, block := range settings {
-		if err := run.wait(); err != nil { // in their order, before all keys
-			return sum, run.done, err
+		r.send(wire.MethodCtlRestoreBlock, wire.ControlRestoreBlock{Kind: uint8(backup.KindRecords), Settings: true}, block, &r.done)
+		if err := r.wait(); err != nil { // in their order
+			return err
 		}
-		run.send(wire.MethodCtlRestoreBlock, wire.ControlRestoreBlock{Kind: uint8(backup.KindRecords), Settings: true}, block)
 	}
-	err = run.wait()
-	if err == nil {
-		err = run.begin()
+	if err := r.beginSpaces(); err != nil {
+		return err
 	}
-	if err == nil {
-		read := o
-		read.Progress = func(p BackupProgress) {
-			if p.Part = float64(p.Bytes) / float64(max(sum.FileBytes, 1)); o.Progress != nil {
-				o.Progress(p)
-			}
+	if err := r.checkStreams(); err != nil {
+		return err
+	}
+	read := r.o
+	read.Progress = func(p BackupProgress) {
+		if p.Part = float64(p.Bytes) / float64(max(size, 1)); r.o.Progress != nil {
+			r.o.Progress(p)
 		}
-		_, err = scanBackup(run.ctx, r, read, run.block)
-		err = errors.Join(run.wait(), err)
 	}
-	if cause := context.Cause(run.ctx); cause != nil {
-		err = cause
+	_, err := scanBackup(r.ctx, file, read, r.block)
+	if err = cmp.Or(r.wait(), err); err != nil {
+		return err
 	}
-	run.cancel(nil)
-	return sum, run.done, err
+	if err := r.publish(); err != nil {
+		return err
+	}
+	return r.startStreams()
 }
 
 // appendSettings appends the records of settings in a block, as a block of their own.
@@ -249,30 +164,28 @@ func appendSettings(list [][]byte, content []byte) [][]byte {
 type restoreRun struct {
 	c      *Client
 	o      RestoreOptions
-	ctx    context.Context //nolint:containedctx // of one call of Restore
-	cancel context.CancelCauseFunc
+	run    *peerRun
+	ctx    context.Context //nolint:containedctx // of the run
 	slots  chan struct{}
 	chunks bool                // have been sent since records were
 	begun  map[string]struct{} // large values of which chunks were sent
 
-	ordered restoreOrdered
+	has    *contents.Contents
+	chosen *contents.Selection
+	spaces map[string]*restoreSpace
+	left   []BackupNote
 
-	mu   sync.Mutex
+	mu   sync.Mutex // guards done while blocks are under way
 	done Restored
-}
-
-func newRestoreRun(ctx context.Context, c *Client, o RestoreOptions) *restoreRun {
-	ctx, cancel := context.WithCancelCause(ctx)
-	return &restoreRun{c: c, o: o, ctx: ctx, cancel: cancel, slots: make(chan struct{}, restoreBlocks), begun: make(map[string]struct{})}
 }
 
 // block sends a block of the file, of which it keeps a copy.
 func (r *restoreRun) block(kind backup.Kind, content []byte) error {
-	doc := wire.ControlRestoreBlock{Kind: uint8(kind), Prefix: []byte(r.o.Prefix)}
+	doc := wire.ControlRestoreBlock{Kind: uint8(kind)}
 	switch kind {
 	case backup.KindChunk:
 		chunk, err := backup.ParseChunk(content)
-		if err != nil || !strings.HasPrefix(string(chunk.Key), r.o.Prefix) {
+		if err != nil || !r.chosen.Plain(string(chunk.Key)) {
 			return err
 		}
 		if _, has := r.begun[string(chunk.Key)]; !has {
@@ -282,7 +195,7 @@ func (r *restoreRun) block(kind backup.Kind, content []byte) error {
 			r.begun[string(chunk.Key)] = struct{}{}
 			doc.First = true
 		}
-		r.chunks = true
+		r.chunks, content = true, slices.Clone(content)
 	case backup.KindRecords:
 		if r.chunks { // the record that lists them comes after all
 			r.chunks = false
@@ -290,31 +203,62 @@ func (r *restoreRun) block(kind backup.Kind, content []byte) error {
 				return err
 			}
 		}
-	case backup.KindOrdered, backup.KindGuards:
+		var err error
+		if content, err = r.records(content); err != nil {
+			return err
+		}
+	case backup.KindOrdered, backup.KindKeys, backup.KindGuards:
 		return r.space(kind, content)
 	default:
 		return nil
 	}
-	r.send(wire.MethodCtlRestoreBlock, doc, append([]byte(nil), content...))
+	r.send(wire.MethodCtlRestoreBlock, doc, content, &r.done)
 	if doc.First {
 		return r.wait()
 	}
 	return context.Cause(r.ctx)
 }
 
-// send sends a block when there is a place.
-func (r *restoreRun) send(method rpc.Method, doc wire.ControlRestoreBlock, body []byte) {
+// records returns a copy of a block of records that has only the chosen ones, and those of the system, which the peer sorts out.
+func (r *restoreRun) records(content []byte) ([]byte, error) {
+	shard, items, err := backup.ShardNumber(content)
+	if err != nil {
+		return nil, err
+	}
+	out := backup.AppendShardNumber(make([]byte, 0, len(content)), shard)
+	for raw, err := range backup.Items(items) {
+		var v store.View
+		if err == nil {
+			v, err = store.OpenRecord(raw)
+		}
+		if err != nil {
+			return nil, err
+		}
+		ns, key := string(v.Namespace()), string(v.Key())
+		chosen := strings.HasPrefix(ns, "_") || r.chosen.Plain(store.JoinKey(ns, key))
+		if ns == store.RegisterNamespace {
+			chosen = strings.HasPrefix(key, "_") || strings.HasPrefix(key, r.o.Prefix)
+		}
+		if chosen {
+			out = backup.AppendItem(out, raw)
+		}
+	}
+	return out, nil
+}
+
+// send sends a block when there is a place, and adds to a count what became of it.
+func (r *restoreRun) send(method rpc.Method, doc any, body []byte, count *Restored) {
 	r.slots <- struct{}{}
 	go func() {
 		defer func() { <-r.slots }()
 		var done Restored
 		if _, err := r.c.call(r.ctx, method, doc, body, &done); err != nil {
-			r.cancel(err)
+			r.run.fail(err)
 			return
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.done.Add(done)
+		count.Add(done)
 	}()
 }
 

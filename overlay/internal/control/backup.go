@@ -36,10 +36,27 @@ func (n *Server) Backup(ctx context.Context, w io.Writer, o client.BackupOptions
 	return n.inProcess().Backup(ctx, w, o)
 }
 
+// BackedUp reports whether a backup may still need the plain keys to which an ordered namespace has referred. A guest asks a member.
+// One of an older release knows of no backup.
+func (n *Server) BackedUp(ctx context.Context, ns string) (held bool, err error) {
+	payload, err := wire.AppendControl(nil, wire.ControlName{ID: ns}, nil)
+	if err != nil {
+		return false, err
+	}
+	answer, err := n.LockConn().Call(ctx, rpc.Header{Method: wire.MethodCtlBackedUp}, payload)
+	if e := (*rpc.Error)(nil); errors.As(err, &e) && e.Code == rpc.CodeUnknownMethod {
+		return false, nil
+	}
+	if err == nil {
+		_, err = wire.ParseControl(answer, &held)
+	}
+	return held, err
+}
+
 // inProcess returns a client of this peer that makes backups and restores them without a socket. So
 // Node.Backup and the command line share one implementation, which is in package client.
 func (n *Server) inProcess() *client.Client {
-	return client.New(newInProcess(n.mesh.Ctx, NewHandlers(n.mesh.Ctx, n).backupMethods()))
+	return client.New(newInProcess(n.mesh.Ctx, NewHandlers(n.mesh.Ctx, n).methods()))
 }
 
 // inProcess is a connection to handlers in the same process.
@@ -92,7 +109,7 @@ func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err erro
 	if err != nil {
 		return doc, err
 	}
-	doc.Files = map[string][]byte{bootstrap.RingFile: about}
+	doc.Files, doc.Runs = map[string][]byte{bootstrap.RingFile: about}, true
 	for _, name := range homeFiles {
 		if n.mesh.Home == nil {
 			break

@@ -29,6 +29,9 @@ func (d *Handlers) lockMethods() []method {
 		answers(d, wire.MethodCtlGuards, rpc.Spec{Name: "guards", Role: rpc.RoleRead}, inTime(forward(func(ctx context.Context, in wire.ControlName) (any, error) {
 			return locks.GuardList(ctx, in.ID)
 		}))),
+		answers(d, wire.MethodCtlBackedUp, rpc.Spec{Name: "backedup", Role: rpc.RoleMember}, byName(func(ctx context.Context, ns string) (bool, error) {
+			return locks.BackedUp(ctx, ns)
+		})),
 	}
 	for i := range list {
 		handle := list[i].handle

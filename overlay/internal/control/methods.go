@@ -120,8 +120,8 @@ func (d *Handlers) chunkMethods() []method {
 	return list
 }
 
-// backupMethods are those by which a client makes a backup, and restores one. The peer keeps nothing
-// between two of these calls, so that a client may stop at any time.
+// backupMethods are those by which a client makes a backup, and restores one. A client may stop at any time:
+// what the peer keeps for it lapses.
 func (d *Handlers) backupMethods() []method {
 	const backs, restores = "make a backup", "restore a backup"
 	return []method{
@@ -132,5 +132,9 @@ func (d *Handlers) backupMethods() []method {
 		answers(d, wire.MethodCtlRestoreBlock, rpc.Spec{Name: "restoreblock", Role: rpc.RoleControl, MaxBytes: backup.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.RestoreBlock)),
 		answers(d, wire.MethodCtlBackupOrdered, rpc.Spec{Name: "backupordered", Role: rpc.RoleControl}, memberOnly(d.server, backs, d.backupOrdered)),
 		answers(d, wire.MethodCtlRestoreOrdered, rpc.Spec{Name: "restoreordered", Role: rpc.RoleControl, MaxBytes: backup.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.restoreOrdered)),
+		answers(d, wire.MethodCtlRun, rpc.Spec{Name: "run", Role: rpc.RoleControl, MaxBytes: MaxPutRequest}, memberOnly(d.server, backs, forward(d.run))),
+		answers(d, wire.MethodCtlRestoreBegin, rpc.Spec{Name: "restorebegin", Role: rpc.RoleControl}, memberOnly(d.server, restores, forward(d.beginNamespace))),
+		answers(d, wire.MethodCtlRestoreKeys, rpc.Spec{Name: "restorekeys", Role: rpc.RoleControl, MaxBytes: backup.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.restoreKeys)),
+		answers(d, wire.MethodCtlRestorePublish, rpc.Spec{Name: "restorepublish", Role: rpc.RoleControl}, memberOnly(d.server, restores, forward(d.publishNamespace))),
 	}
 }

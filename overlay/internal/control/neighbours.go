@@ -104,6 +104,8 @@ type Relay interface {
 type Snapshots interface {
 	Exporter
 	Restorer
+	Stager
+	Run(ctx context.Context, in wire.ControlRun) (wire.ControlRun, error)
 }
 
 // Exporter reads a backup page by page.
@@ -122,10 +124,18 @@ type Restorer interface {
 	RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (done client.Restored, err error)
 }
 
+// Stager restores an ordered namespace, so that all its keys appear at once.
+type Stager interface {
+	BeginNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (wire.ControlRestoreNamespace, error)
+	RestoreKeys(ctx context.Context, in wire.ControlRestoreNamespace, body []byte) (client.Restored, error)
+	PublishNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (bool, error)
+}
+
 // Locks carries out the calls about locks of ordered namespaces. It is package ordered.
 type Locks interface {
 	Lock(ctx context.Context, in wire.ControlLock, value []byte) (now wire.ControlLocked, holder []byte, err error)
 	Leader(ctx context.Context, in wire.ControlLeader) (now wire.ControlLed, value []byte, err error)
 	Guard(ctx context.Context, in wire.ControlGuard) error
 	GuardList(ctx context.Context, ns string) ([]wire.ControlGuard, error)
+	BackedUp(ctx context.Context, ns string) (bool, error)
 }

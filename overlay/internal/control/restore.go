@@ -22,8 +22,9 @@ func (n *Server) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreO
 // merge.
 func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, error) {
 	n := d.server
+	accepted := wire.ControlRestore{Runs: true}
 	if in.Merge {
-		return nil, nil
+		return accepted, nil
 	}
 	has, err := n.calls.List(ctx, "", "", 1)
 	if err != nil {
@@ -42,7 +43,7 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 		}
 	}
 	if len(has) == 0 {
-		return nil, nil
+		return accepted, nil
 	}
 	return nil, &client.Error{
 		Code:    client.CodeRingInUse,
@@ -69,4 +70,22 @@ func (d *Handlers) RestoreBlock(ctx context.Context, in wire.ControlRestoreBlock
 func (d *Handlers) restoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (any, []byte, error) {
 	done, err := d.server.snapshot.RestoreOrdered(ctx, in, body)
 	return done, nil, err
+}
+
+// restoreKeys stores a block of keys of an ordered namespace, with all that clients can see of them.
+func (d *Handlers) restoreKeys(ctx context.Context, in wire.ControlRestoreNamespace, body []byte) (any, []byte, error) {
+	done, err := d.server.snapshot.RestoreKeys(ctx, in, body)
+	return done, nil, err
+}
+
+func (d *Handlers) run(ctx context.Context, in wire.ControlRun) (wire.ControlRun, error) {
+	return d.server.snapshot.Run(ctx, in)
+}
+
+func (d *Handlers) beginNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (wire.ControlRestoreNamespace, error) {
+	return d.server.snapshot.BeginNamespace(ctx, in)
+}
+
+func (d *Handlers) publishNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (bool, error) {
+	return d.server.snapshot.PublishNamespace(ctx, in)
 }

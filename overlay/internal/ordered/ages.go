@@ -71,7 +71,8 @@ func (a *ages) note(e raftlog.Entry, command []byte, r *mvcc.Result) {
 	a.pledged = a.pledged || len(e.Data) == pledgeSize
 	for _, l := range r.Leases {
 		key := leaseKey{l.Namespace, l.ID}
-		if ofKey := isOfKey(l.ID, r.Events); !l.Ended && (ofKey || ttlOf(l.Lease) > leaseGrace) {
+		// A restore that is published has no events, and no leases but those of keys.
+		if ofKey := r.Skipped || isOfKey(l.ID, r.Events); !l.Ended && (ofKey || ttlOf(l.Lease) > leaseGrace) {
 			a.set(key, &age{granted: l.Granted, since: a.now(), ofKey: ofKey})
 			a.changed = time.Now()
 		} else if a.of[key] != nil {

@@ -253,7 +253,7 @@ func (n *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Com
 	for again := true; ; again = false {
 		end := n.number(id, &c.ID)
 		command := c.AppendTo(nil)
-		if len(command) > maxEntry {
+		if len(command) > maxEntry && (c.Restore == nil || len(command) > maxEntry+restoreRoom) {
 			end(0)
 			return mvcc.Result{Err: mvcc.ErrTooLarge}, nil
 		}

@@ -93,7 +93,7 @@ func (g *group) lookBack() error {
 	for _, ns := range g.machine.Namespaces() {
 		s, _ := g.machine.Status(ns)
 		h.see(ns, s.Revision)
-		to := min(max(h.old[ns], s.Revision-keep.Revisions), g.copies.oldest(ns, now))
+		to := min(max(h.old[ns], s.Revision-keep.Revisions), g.copies.oldest(ns, now), g.n.holds.oldest(ns, now))
 		// Each compaction is an entry: steps below a hundredth of what stays are not worth one.
 		if to > s.Compacted+max((s.Revision-to)/100, 1) {
 			list = append(list, mvcc.Command{Namespace: ns, Compact: to})

@@ -35,6 +35,8 @@
 //	refill.go                  copying the state of others in place of a damaged one
 //	health.go, glance.go       whether a leader serves and this replica is whole; what the logs hold here
 //	full.go, growth.go         which writes are refused for want of room; rooms.go has what the voters have told of theirs
+//	export.go, hold.go         pages for a backup; what stays until a backup has read it
+//	stage.go, restore.go       restoring keys: with their counts of changes, or beside members of an older release
 //	force.go                   going on without a majority
 //
 // # A change

@@ -2,7 +2,9 @@ package ordered
 
 import (
 	"context"
+	"errors"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +30,16 @@ func (n *Logs) Export(ctx context.Context, ns string, from []byte, revision int6
 		return page, clientError("back up", ns, err)
 	}
 	return mvcc.DecodeRangeResult(b)
+}
+
+// Expiry returns when the keys of a lease expire, at the latest. It is the zero time for the lease of a lock or of a session of
+// ZooKeeper, whose keys belong to a program that runs, and for one that has ended.
+func (n *Logs) Expiry(ctx context.Context, ns string, lease int64) (time.Time, error) {
+	_, left, keys, err := n.TimeToLive(ctx, ns, lease)
+	if errors.Is(err, mvcc.ErrLeaseNotFound) || slices.ContainsFunc(keys, func(key []byte) bool { return namesLease(key, lease) }) {
+		return time.Time{}, nil
+	}
+	return time.Now().Add(time.Duration(left+1) * time.Second), err // left is rounded down
 }
 
 // export answers Export.

@@ -15,10 +15,23 @@ const maxUpkeep = 1 << 10
 // growth returns how many bytes a command may add, at most. replaced returns what the present value of a key counts for; with
 // nil, no key has one.
 func growth(c *mvcc.Command, replaced func(key []byte) int64) int64 {
+	if c.Restore != nil {
+		return restoreGrowth(c.Restore, replaced)
+	}
 	if c.Txn == nil {
 		return 0
 	}
 	return txnGrowth(c.Txn, replaced)
+}
+
+// restoreGrowth is growth for a step of a restore, which adds only the keys that are missing.
+func restoreGrowth(r *mvcc.Restore, replaced func(key []byte) int64) (sum int64) {
+	for i := range r.Keys {
+		if k := &r.Keys[i]; r.Stage != 0 || replaced == nil || replaced(k.Key) == 0 {
+			sum += keySize(k.Key, k.Value)
+		}
+	}
+	return sum
 }
 
 // txnGrowth is growth for the list of a transaction that adds more.

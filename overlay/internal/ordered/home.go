@@ -2,9 +2,11 @@ package ordered
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -35,41 +37,33 @@ func NewHome(d *disk.Store, id store.ShardID, c store.Config, revision int64) (*
 	return h, nil
 }
 
-// do has the machine carry out the next entry of a log that nobody keeps.
-func (h *Home) do(c mvcc.Command) error {
+// apply has the machine carry out the next entry of a log that nobody keeps.
+func (h *Home) apply(c mvcc.Command) (mvcc.Result, error) {
 	r, err := h.machine.Apply(h.machine.Applied()+1, max(h.term, 1), c.AppendTo(nil))
-	if err == nil {
-		err = r.Err
+	if err = errors.Join(err, r.Err); err != nil {
+		return r, fmt.Errorf("restore %q: %w", c.Namespace, err)
 	}
-	if err != nil {
-		return fmt.Errorf("restore %q: %w", c.Namespace, err)
-	}
-	return nil
+	return r, nil
 }
 
-// Put restores keys of a namespace.
-func (h *Home) Put(ctx context.Context, ns string, entries []backup.Entry) error {
-	for len(entries) > 0 {
-		t, size := mvcc.Txn{}, 0
-		for len(entries) > 0 && len(t.Then) < mvcc.MaxOps && (size == 0 || size < restoreBytes) {
-			e := entries[0]
-			t.Then = append(t.Then, mvcc.Op{Put: &mvcc.Put{Key: e.Key, Value: e.Value}})
-			size += len(e.Key) + len(e.Value)
-			entries = entries[1:]
-		}
-		if err := h.do(mvcc.Command{Namespace: ns, Txn: &t}); err != nil {
-			return err
-		}
+// do is apply for a command without an answer.
+func (h *Home) do(c mvcc.Command) error {
+	_, err := h.apply(c)
+	return err
+}
+
+// Put restores keys of a namespace, and counts what became of them.
+func (h *Home) Put(ctx context.Context, ns string, keys []backup.Key) (client.Restored, error) {
+	done, err := restoreKeysBy(keys, func(r mvcc.Restore) (mvcc.Result, error) { return h.apply(mvcc.Command{Namespace: ns, Restore: &r}) })
+	if err != nil || h.machine.UnsavedBytes() < 4*saveBytes {
+		return done, err
 	}
-	if h.machine.UnsavedBytes() < 4*saveBytes {
-		return nil
-	}
-	return h.save(ctx, nil)
+	return done, h.save(ctx, nil)
 }
 
 // Guard restores guards of a namespace.
-func (h *Home) Guard(ns string, entries []backup.Entry) error {
-	for _, e := range entries {
+func (h *Home) Guard(ns string, guards []backup.Key) error {
+	for _, e := range guards {
 		if err := h.do(mvcc.Command{Namespace: ns, Guard: &mvcc.Guard{Prefix: e.Key, Lock: e.Value}}); err != nil {
 			return err
 		}

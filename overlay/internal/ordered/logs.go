@@ -32,6 +32,7 @@ type Logs struct {
 
 	tails  tails  // of the namespaces that are watched here
 	routes routes // to members that do not answer directly
+	holds  holds  // of backups
 
 	rooms rooms // of this peer and of other voters
 

@@ -48,6 +48,9 @@ func (n *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, e
 	if req.Op == wire.LogCopy && req.Member == n.mesh.Self.Incarnation && !c.IsMember(n.mesh.Self) {
 		return n.prepare(ctx, id, c, chord.PeerID(req.Body))
 	}
+	if req.Op == wire.LogHold || req.Op == wire.LogRestores {
+		return n.serveBackup(req)
+	}
 	if c.Epoch > epoch || !c.IsMember(n.mesh.Self) || req.Member != n.mesh.Self.Incarnation {
 		return wire.LogReply{Status: wire.LogReferral, Config: c}
 	}
@@ -192,6 +195,8 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 		return wire.LogReply{Body: appendNumbers(nil, ids...)}
 	case wire.LogExport:
 		return g.export(ns, rest)
+	case wire.LogHeld:
+		return g.n.holds.tell(time.Now())
 	case wire.LogGuards:
 		return g.guards(ns, rest)
 	default:

@@ -99,7 +99,7 @@ func (g *group) apply(entries []raftlog.Entry) error {
 		}
 		g.leases.note(r.Leases)
 		g.ages.note(e, command, &r)
-		changed = changed || len(r.Events) > 0
+		changed = changed || len(r.Events) > 0 || r.Skipped
 		g.turns.told(r.Events)
 		if to, ok := g.waiting[tag]; ok {
 			delete(g.waiting, tag)

@@ -5,7 +5,8 @@
 // (restore.go, write.go), and the making of a new home from a backup (home.go, load.go). Files with
 // "ordered" in their names do the same for ordered namespaces. The file's format is package
 // internal/backup's; package overlay/client writes and reads the file, and asks for one page or block
-// at a time. The peer keeps nothing between two of these calls, so a client may stop at any time.
+// at a time. Package internal/backup/contents knows which keys belong together. A client may stop at any
+// time: the peer knows its backup or restore as a run (runs.go), which lapses unless the client renews it.
 //
 // A backup has the keys of the peer and, where the peer has it, of the ring. Whoever reads the file
 // can read everything and rule the ring. So guests cannot make one, the command line writes it with
@@ -26,10 +27,12 @@
 // are stored before them. Expired and deleted keys are left out. A backup gives way to reads and
 // writes: while the peer serves any, it takes half of one processor.
 //
-// An ordered namespace is read from the leader of its log, page by page, all as of one revision. The leader
-// spares that from compaction meanwhile. If another one takes over and compacts it, the namespace begins
-// again in the file, with a later revision. Keys that go with a lease are left out: they belong to programs
-// that run.
+// Ordered namespaces are read before plain keys, because tables and streams refer to those. Each is read from
+// the leader of its log, page by page, all as of one revision. The members of all logs keep a hold for the
+// run: they spare those revisions from compaction, and tables do not delete batches or rows. If a revision
+// is compacted nevertheless, the namespace begins again in the file, with a later one. For a stream and its
+// tables, whose revisions have to fit together, the backup fails instead. Keys of locks and sessions are left
+// out: they belong to programs that run.
 //
 // # Restoring into a running ring
 //
@@ -37,6 +40,9 @@
 // If the key was deleted since, or its shard is settled beyond the version, the record gets the
 // next version after that. A write at the same time is newer still, and stays. Registers are set
 // only if they have no value, and so are keys of ordered namespaces. Durable jobs are left out.
+//
+// The keys of an ordered namespace that is vacant go into a hidden stage first (stage.go). One entry of the
+// log makes them visible, after all plain keys are stored. Tables and trees come back only that way.
 //
 // # Making a new home
 //

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/access"
@@ -42,10 +43,10 @@ func RestoreHome(ctx context.Context, r io.ReadSeeker, spec HomeSpec) (sum clien
 	// First check the whole backup, so that a damaged one does not leave half a home.
 	check := h.spec.RestoreOptions
 	check.Progress = nil
-	if sum, err = client.CheckBackup(ctx, r, check); err != nil {
+	if sum, err = client.CheckBackup(ctx, r, check); err != nil && len(sum.Flaws) == 0 {
 		return sum, done, err
 	}
-	if err := h.readFiles(r); err != nil {
+	if err := errors.Join(h.readFiles(r), h.choose(ctx, r, sum)); err != nil {
 		return sum, done, fmt.Errorf("read backup again: %w", err)
 	}
 	if h.home, err = bootstrap.OpenHome(spec.Home); err != nil {
@@ -81,6 +82,7 @@ type homeRestore struct {
 	passes int                            // how often the records of the backup were read
 
 	ordered map[string]backup.Ordered // where the ordered namespaces are, and their revisions
+	chosen  *contents.Selection       // nil if the backup has no ordered namespace, so that the prefix alone decides
 }
 
 // again opens the backup from its beginning.

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,11 +10,40 @@ import (
 	"slices"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/ordered"
 	"github.com/chorus-net/chorus/store"
 )
+
+// choose finds out which keys belong to the tables, trees and streams that are to be restored.
+func (h *homeRestore) choose(ctx context.Context, r io.ReadSeeker, sum client.BackupSummary) error {
+	if sum.Ordered.Namespaces == 0 && len(sum.Flaws) == 0 {
+		return nil
+	}
+	var has contents.Contents
+	err := h.eachBlock(ctx, r, func(kind backup.Kind, content []byte, _ int64) error { return has.Add(kind, content) })
+	has.Check() // the summary has the flaws
+	h.chosen = has.Select(h.spec.Prefix)
+	return err
+}
+
+// eachBlock reads the backup from its beginning. fn also gets how many bytes of it were read.
+func (h *homeRestore) eachBlock(ctx context.Context, r io.ReadSeeker, fn func(kind backup.Kind, content []byte, offset int64) error) error {
+	b, err := h.again(r)
+	for err == nil {
+		var kind backup.Kind
+		var content []byte
+		if kind, content, err = b.Next(); errors.Is(err, io.EOF) {
+			return ctx.Err()
+		}
+		if err = cmp.Or(err, ctx.Err()); err == nil {
+			err = fn(kind, content, b.Offset())
+		}
+	}
+	return err
+}
 
 // noteOrdered keeps the shard and the revision of an ordered namespace. content is the block by which the namespace ends
 // in the backup. A namespace that was begun again, at a later revision, has its end after the last attempt.
@@ -34,25 +64,33 @@ func (h *homeRestore) fillLogs(ctx context.Context, r io.ReadSeeker, sum client.
 	if err != nil {
 		return err
 	}
-	b, err := h.again(r)
+	err = h.eachBlock(ctx, r, func(kind backup.Kind, content []byte, offset int64) error {
+		h.progress(maxPasses-1, offset, sum)
+		if kind != backup.KindOrdered && kind != backup.KindKeys && kind != backup.KindGuards {
+			return nil
+		}
+		ns, keys, err := h.chosen.Keys(kind, content)
+		switch {
+		case len(keys) == 0:
+			return err
+		case kind == backup.KindGuards:
+			return homes[store.ShardID(h.ordered[ns.Name].Shard)].Guard(ns.Name, keys)
+		}
+		return h.put(ctx, homes, ns.Name, keys)
+	})
 	if err != nil {
 		return err
 	}
-	for {
-		kind, content, err := b.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err == nil && (kind == backup.KindOrdered || kind == backup.KindGuards) {
-			err = h.fillLog(ctx, homes, kind, content)
-		}
-		if err != nil {
+	for _, s := range h.chosen.Streams() {
+		if err := h.put(ctx, homes, contents.StreamsNamespace, s.Keys); err != nil {
 			return err
 		}
-		h.progress(maxPasses-1, b.Offset(), sum)
+		h.done.Streams++
+	}
+	for _, ns := range h.chosen.Namespaces() {
+		if ns.Table != nil {
+			h.done.Tables++
+		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(homes)) {
 		if err := homes[id].Close(ctx); err != nil {
@@ -84,21 +122,9 @@ func (h *homeRestore) openLogs() (map[store.ShardID]*ordered.Home, error) {
 	return homes, nil
 }
 
-// fillLog restores a block of an ordered namespace, unless it is of another revision than the namespace's end.
-func (h *homeRestore) fillLog(ctx context.Context, homes map[store.ShardID]*ordered.Home, kind backup.Kind, content []byte) error {
-	o, entries, err := orderedEntries(content, h.spec.Prefix)
-	if err != nil {
-		return err
-	}
-	ns := string(o.Namespace)
-	whole, has := h.ordered[ns]
-	if !has || whole.Revision != o.Revision || whole.Shard != o.Shard {
-		return nil
-	}
-	home := homes[store.ShardID(o.Shard)]
-	if kind == backup.KindGuards {
-		return home.Guard(ns, entries)
-	}
-	h.done.Keys += int64(len(entries))
-	return mesh.DiskError(home.Put(ctx, ns, entries))
+// put restores keys of an ordered namespace.
+func (h *homeRestore) put(ctx context.Context, homes map[store.ShardID]*ordered.Home, ns string, keys []backup.Key) error {
+	done, err := homes[store.ShardID(h.ordered[ns].Shard)].Put(ctx, ns, keys)
+	h.done.Add(done)
+	return mesh.DiskError(err)
 }

@@ -3,7 +3,6 @@ package snapshot
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -24,36 +23,21 @@ func (h *homeRestore) load(ctx context.Context, r io.ReadSeeker, sum client.Back
 	h.done, h.seats = client.Restored{}, make(map[store.ShardID]store.Config)
 	h.ordered = make(map[string]backup.Ordered)
 	h.passes++
-	b, err := h.again(r)
-	if err != nil {
-		return err
-	}
-	for {
-		kind, content, err := b.Next()
-		if errors.Is(err, io.EOF) {
-			return ctx.Err()
+	return h.eachBlock(ctx, r, func(kind backup.Kind, content []byte, offset int64) error {
+		defer h.progress(h.passes-1, offset, sum)
+		switch kind {
+		case backup.KindShard, backup.KindLog:
+			return h.seat(content)
+		case backup.KindOrderedDone:
+			return h.noteOrdered(content)
+		case backup.KindRecords:
+			return h.records(content, yield)
+		case backup.KindChunk:
+			return h.chunk(content, yield)
+		default:
+			return nil
 		}
-		if err == nil {
-			err = ctx.Err()
-		}
-		if err == nil {
-			switch kind {
-			case backup.KindShard, backup.KindLog:
-				err = h.seat(content)
-			case backup.KindOrderedDone:
-				err = h.noteOrdered(content)
-			case backup.KindRecords:
-				err = h.records(content, yield)
-			case backup.KindChunk:
-				err = h.chunk(content, yield)
-			default:
-			}
-		}
-		if err != nil {
-			return err
-		}
-		h.progress(h.passes-1, b.Offset(), sum)
-	}
+	})
 }
 
 // progress tells how far the restore is. It has passes behind it, and so many bytes of the next one.
@@ -152,10 +136,10 @@ func (h *homeRestore) wanted(ns, key string) bool {
 	case ns == store.RegisterNamespace && !strings.HasPrefix(key, "_"):
 		return strings.HasPrefix(key, prefix)
 	case ns == replica.LargeNamespace:
-		return strings.HasPrefix(key, prefix)
+		return h.plain(key)
 	case strings.HasPrefix(ns, "_"):
 		return true // settings, and the list of where the keys of namespaces are
-	case !strings.HasPrefix(store.JoinKey(ns, key), prefix):
+	case !h.plain(store.JoinKey(ns, key)):
 		return false
 	case store.IsOwned(ns) && h.spec.NewRing != "": // signed for the old ring
 		h.done.Refused++
@@ -165,6 +149,14 @@ func (h *homeRestore) wanted(ns, key string) bool {
 	return true
 }
 
+// plain reports whether a plain key is to be restored.
+func (h *homeRestore) plain(key string) bool {
+	if h.chosen == nil {
+		return strings.HasPrefix(key, h.spec.Prefix)
+	}
+	return h.chosen.Plain(key)
+}
+
 // chunk passes the record of a chunk of a large value to yield.
 func (h *homeRestore) chunk(content []byte, yield func(store.ShardID, []byte) error) error {
 	c, err := backup.ParseChunk(content)
@@ -172,7 +164,7 @@ func (h *homeRestore) chunk(content []byte, yield func(store.ShardID, []byte) er
 		return err
 	}
 	key := string(c.Key)
-	if ns, _ := store.SplitKey(key); !strings.HasPrefix(key, h.spec.Prefix) || store.IsOwned(ns) && h.spec.NewRing != "" {
+	if ns, _ := store.SplitKey(key); !h.plain(key) || store.IsOwned(ns) && h.spec.NewRing != "" {
 		return nil
 	}
 	version, err := store.ParseVersion(string(c.Version))

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"time"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/backup"
@@ -70,8 +71,38 @@ type Chunks interface {
 
 // Logs reads and restores ordered namespaces. It is package ordered.
 type Logs interface {
+	LogReader
+	Holder
+	Stager
+	Merger
+}
+
+// LogReader reads ordered namespaces.
+type LogReader interface {
 	Export(ctx context.Context, ns string, from []byte, revision int64) (mvcc.RangeResult, error)
 	Guards(ctx context.Context, ns string, after []byte) (list []mvcc.Guard, more bool, err error)
+	Expiry(ctx context.Context, ns string, lease int64) (time.Time, error)
+	Range(ctx context.Context, ns string, r mvcc.Range, serializable bool) (mvcc.RangeResult, error)
+}
+
+// Holder keeps what a backup has yet to read.
+type Holder interface {
+	Hold(ctx context.Context, backup uint64, shards []store.ShardID, revisions map[string]int64)
+	Release(ctx context.Context, backup uint64, shards []store.ShardID)
+}
+
+// Stager restores keys with all that clients can see of them, and can hide them until all are there.
+type Stager interface {
+	CanRestore(ctx context.Context, ns string) error
+	Vacant(ctx context.Context, ns, leftovers string) (vacant bool, revision int64, err error)
+	BeginRestore(ctx context.Context, ns string, stage uint64, now, was int64) error
+	RestoreKeys(ctx context.Context, ns string, stage uint64, keys []backup.Key) (client.Restored, error)
+	Publish(ctx context.Context, ns string, stage uint64, revision int64) (bool, error)
+	Abandon(ctx context.Context, ns string, stage uint64) error
+}
+
+// Merger restores by commands that all releases know.
+type Merger interface {
 	GoAbove(ctx context.Context, ns string, revision int64) error
 	Restore(ctx context.Context, ns string, entries []backup.Entry) (client.Restored, error)
 	RestoreGuards(ctx context.Context, ns string, entries []backup.Entry) error

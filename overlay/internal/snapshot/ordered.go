@@ -4,9 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
@@ -19,22 +23,31 @@ func (n *Snapshots) Ordered(ctx context.Context) (names []string, logs map[int][
 	if err != nil {
 		return nil, nil, err
 	}
+	shards, err := n.logShards(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	logs = make(map[int][]byte)
-	for bank := store.OrderedBank; bank <= store.MaxBank && store.CheckBank(bank, n.mesh.Ring.Shards) == nil; bank++ {
-		if first, err := n.kv.FirstConfigs(ctx, bank); err != nil {
+	for _, id := range shards {
+		c, err := n.kv.ConfigOf(ctx, id)
+		if err != nil {
 			return nil, nil, err
-		} else if first == nil {
-			continue
 		}
-		for _, id := range n.kv.ShardsOfBank(bank) {
-			c, err := n.kv.ConfigOf(ctx, id)
-			if err != nil {
-				return nil, nil, err
-			}
-			logs[int(id)] = c.AppendTo(nil)
-		}
+		logs[int(id)] = c.AppendTo(nil)
 	}
 	return banks.Ordered(), logs, nil
+}
+
+// logShards returns the shards that can have ordered namespaces.
+func (n *Snapshots) logShards(ctx context.Context) (shards []store.ShardID, err error) {
+	for bank := store.OrderedBank; bank <= store.MaxBank && store.CheckBank(bank, n.mesh.Ring.Shards) == nil; bank++ {
+		if first, err := n.kv.FirstConfigs(ctx, bank); err != nil {
+			return nil, err
+		} else if first != nil {
+			shards = append(shards, n.kv.ShardsOfBank(bank)...)
+		}
+	}
+	return shards, nil
 }
 
 // OrderedPage returns the next page of an ordered namespace, as a block of a backup.
@@ -43,7 +56,7 @@ func (n *Snapshots) OrderedPage(ctx context.Context, in wire.ControlBackupOrdere
 	if err != nil {
 		return in, nil, err
 	}
-	next = wire.ControlBackupOrdered{Namespace: in.Namespace, Guards: in.Guards, Revision: in.Revision}
+	next = wire.ControlBackupOrdered{Namespace: in.Namespace, Guards: in.Guards, Revision: in.Revision, Full: in.Full, IsFull: in.Full}
 	var entries []byte
 	if in.Guards {
 		var list []mvcc.Guard
@@ -61,12 +74,8 @@ func (n *Snapshots) OrderedPage(ctx context.Context, in wire.ControlBackupOrdere
 		var page mvcc.RangeResult
 		page, err = n.Logs.Export(ctx, in.Namespace, from, in.Revision)
 		next.Revision, next.More = page.Revision, page.More
-		for _, kv := range page.KVs {
-			if next.After = kv.Key; kv.Lease != 0 {
-				next.Leased++ // such a key goes with its lease, and is not kept
-				continue
-			}
-			entries = backup.AppendEntry(entries, backup.Entry{Key: kv.Key, Value: kv.Value, Mod: kv.Mod})
+		if err == nil {
+			entries, err = n.entriesOf(ctx, page.KVs, &next)
 		}
 	}
 	if err != nil {
@@ -77,8 +86,45 @@ func (n *Snapshots) OrderedPage(ctx context.Context, in wire.ControlBackupOrdere
 	}), nil
 }
 
-// RestoreOrdered restores a block of an ordered namespace. The one that ends the namespace in the backup comes first: it
-// prepares the ring.
+// entriesOf encodes the keys of a page, and notes in next up to which it reaches, and how many it leaves out.
+func (n *Snapshots) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.ControlBackupOrdered) (entries []byte, err error) {
+	var leases []int64
+	for _, kv := range kvs {
+		if next.Full && kv.Lease != 0 {
+			leases = append(leases, kv.Lease)
+		}
+	}
+	slices.Sort(leases)
+	leases = slices.Compact(leases)
+	ends := make([]time.Time, len(leases))
+	if err := n.mesh.Each(ctx, len(leases), func(ctx context.Context, i int) (err error) {
+		ends[i], err = n.Logs.Expiry(ctx, next.Namespace, leases[i])
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	for _, kv := range kvs {
+		next.After = kv.Key
+		k := backup.Key{Entry: backup.Entry{Key: kv.Key, Value: kv.Value, Mod: kv.Mod}, Create: kv.Create, Version: kv.Version, Lease: kv.Lease}
+		if i, found := slices.BinarySearch(leases, kv.Lease); found && !ends[i].IsZero() {
+			k.Expires = ends[i].UnixMilli()
+		}
+		switch {
+		case k.Lease != 0 && k.Expires == 0:
+			next.Leased++
+		case next.Full:
+			entries = backup.AppendKey(entries, k)
+		default:
+			entries = backup.AppendEntry(entries, k.Entry)
+		}
+	}
+	return entries, nil
+}
+
+// RestoreOrdered restores a block of an ordered namespace by plain puts, or its guards. The block that ends the namespace in the
+// backup comes first: it prepares the ring.
+//
+// Clients of older releases send the keys of all tables and trees this way. Those of a table or a tree that the ring has are dropped.
 func (n *Snapshots) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (done client.Restored, err error) {
 	o, entries, err := orderedEntries(body, string(in.Prefix))
 	if err != nil {
@@ -87,7 +133,13 @@ func (n *Snapshots) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBl
 	ns := string(o.Namespace)
 	switch backup.Kind(in.Kind) {
 	case backup.KindOrdered:
-		return n.Logs.Restore(ctx, ns, entries)
+		all := len(entries)
+		if prefix, used := n.inUse.Load(ns); used {
+			entries = slices.DeleteFunc(entries, func(e backup.Entry) bool { return strings.HasPrefix(string(e.Key), prefix.(string)) })
+		}
+		done, err = n.Logs.Restore(ctx, ns, entries)
+		done.Kept += int64(all - len(entries))
+		return done, err
 	case backup.KindGuards:
 		return done, n.Logs.RestoreGuards(ctx, ns, entries)
 	case backup.KindOrderedDone:
@@ -98,10 +150,34 @@ func (n *Snapshots) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBl
 		if err := n.makeOrdered(ctx, ns); err != nil {
 			return done, err
 		}
+		if err := n.noteUse(ctx, ns); err != nil {
+			return done, err
+		}
 		return done, n.Logs.GoAbove(ctx, ns, o.Revision)
 	default:
 		return done, fmt.Errorf("restore: a block of kind %d is not of an ordered namespace", in.Kind)
 	}
+}
+
+// noteUse notes the prefix of the keys of a namespace that belong to a table or a tree of the ring, if it has one.
+func (n *Snapshots) noteUse(ctx context.Context, ns string) error {
+	head, err := n.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(tablefmt.HeadKey[1:])}, false)
+	if err != nil {
+		return err
+	}
+	if len(head.KVs) > 0 {
+		if _, bad := tablefmt.ParseHead(head.KVs[0].Value); bad == nil {
+			n.inUse.Store(ns, "")
+			return nil
+		}
+	}
+	nodes, err := n.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(contents.TreeNodes + "/"), End: []byte(contents.TreeNodes + "0"), CountOnly: true}, false)
+	if nodes.Count > 0 {
+		n.inUse.Store(ns, contents.TreePrefix)
+	} else if err == nil {
+		n.inUse.Delete(ns)
+	}
+	return err
 }
 
 // orderedEntries reads a block, and returns those of its entries whose full keys begin with a prefix.

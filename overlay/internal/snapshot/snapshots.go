@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"sync"
+
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 )
@@ -13,11 +15,18 @@ type Snapshots struct {
 	kv      Store
 	blob    Chunks
 
+	runs runs
+	// inUse has the ordered namespaces whose table or tree a client of an older release must not restore, see RestoreOrdered.
+	inUse sync.Map
+
 	Exports exports
 	Logs    Logs
 }
 
 // New returns the part of a peer for backups.
 func New(mesh *mesh.Peer, replica *replica.Local, repair Repairer, kv Store, blob Chunks) *Snapshots {
-	return &Snapshots{mesh: mesh, replica: replica, repair: repair, kv: kv, blob: blob, Exports: exports{Turn: make(chan struct{}, 1)}}
+	return &Snapshots{
+		mesh: mesh, replica: replica, repair: repair, kv: kv, blob: blob,
+		runs: runs{list: make(map[uint64]*run)}, Exports: exports{Turn: make(chan struct{}, 1)},
+	}
 }

@@ -8,13 +8,13 @@ import (
 	"slices"
 
 	"github.com/chorus-net/chorus/compute/window"
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 const (
 	maxAppend = 1 << 20   // bytes of one append, with a line end for each event
 	maxEvent  = 511 << 10 // bytes of an event
-	maxParts  = 1 << 20   // appends of a step
 	maxAsked  = 64 << 20  // bytes of rows for which the engine is asked at once; one window may have more
 )
 
@@ -48,13 +48,13 @@ func (r *runner) append(ctx context.Context, table string, events [][]byte) erro
 			size += len(events[n]) + 1
 			n++
 		}
-		if n == 0 || len(events[0]) > maxEvent || part == maxParts {
+		if n == 0 || len(events[0]) > maxEvent || part == tablefmt.StepAppends {
 			return &client.Error{
 				Code: client.CodeValueTooLarge, Message: fmt.Sprintf("an answer has a row of %d bytes, and a table takes %d", len(events[0]), maxEvent),
 				Fix: "select less, such as count(*) instead of list(...)",
 			}
 		}
-		spec := client.AppendSpec{Table: table, Sender: "stream " + r.spec.ID, Number: r.batch*maxParts + part, Events: events[:n]}
+		spec := client.AppendSpec{Table: table, Sender: tablefmt.StreamSender(r.spec.ID), Number: r.batch*tablefmt.StepAppends + part, Events: events[:n]}
 		err := r.patiently(ctx, func(ctx context.Context) error {
 			_, err := r.tables.Append(ctx, spec)
 			return err

@@ -293,7 +293,7 @@ func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, 
 	if s.Sender == "" {
 		return events, r, nil
 	}
-	key := slotOf(s.Sender)
+	key := tablefmt.SlotOf(s.Sender)
 	slot, ok := t.slots[key]
 	if !ok {
 		if slot, ok = t.a.slots[key]; !ok {

@@ -103,8 +103,10 @@ func (ts *Tables) appendedBefore(ctx context.Context, table string, page []table
 
 // trimTable deletes what a table is not to keep. First it says that it does not keep the events, so that nobody looks for
 // them, and then it deletes them. Whoever comes next finds what a program left that died in between.
+//
+// Batches that were moved out of the log stay while a backup runs, which may have read the table when it still kept them.
 func (ts *Tables) trimTable(ctx context.Context, table string) error {
-	for {
+	for held := false; ; {
 		kept, version, err := ts.tableKept(ctx, table)
 		if err != nil {
 			return err
@@ -113,7 +115,11 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 		if err != nil {
 			return err
 		}
-		list, err := ts.batches(ctx, table, 0)
+		from := int64(0)
+		if held {
+			from = kept.First
+		}
+		list, err := ts.batches(ctx, table, from)
 		if err != nil {
 			return err
 		}
@@ -122,7 +128,13 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 			dead++
 		}
 		if dead > 0 {
-			if err := ts.deleteBatches(ctx, table, list[:dead], version, kept.Moved); err != nil {
+			if list[0].First() < kept.Moved {
+				held, err = ts.BackedUp(ctx, table)
+			}
+			if err == nil && !held {
+				err = ts.deleteBatches(ctx, table, list[:dead], version, kept.Moved)
+			}
+			if err != nil {
 				return err
 			}
 			continue

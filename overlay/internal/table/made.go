@@ -107,6 +107,9 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 	if !r.Succeeded {
 		return t, conflict
 	}
+	if held, bad := ts.BackedUp(ctx, t.Name); held || bad != nil {
+		return t, nil // a backup may need the old rows, so the next version deletes them
+	}
 	if err := ts.deleteRows(ctx, unneeded); err != nil {
 		return t, fmt.Errorf("table %q has its new rows, but old ones could not be deleted: %w", t.Name, err)
 	}

@@ -3,35 +3,18 @@ package table
 import (
 	"encoding/json"
 	"fmt"
-	"hash/fnv"
 
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-const (
-	// senderSlots is how many keys hold the senders, and slotSenders how many senders one has. The one that was quiet for
-	// longest makes room for a new one.
-	senderSlots = 256
-	slotSenders = 16
-)
+// slotSenders is how many senders one key has. The one that was quiet for longest makes room for a new one.
+const slotSenders = 16
 
-// sender is what a table remembers of a sender, in JSON.
-type sender struct {
-	Name   string `json:"name"`
-	Number uint64 `json:"number"` // of its last append
-	First  int64  `json:"first"`  // where that is
-	Next   int64  `json:"next"`
-}
+type sender = tablefmt.Sender
 
 // senders are those of one key, the one that appended last at the end.
 type senders []sender
-
-func slotOf(name string) string {
-	h := fnv.New32a()
-	h.Write([]byte(name))
-	return tablefmt.SenderKey + fmt.Sprintf("%02x", h.Sum32()%senderSlots)
-}
 
 func parseSenders(value []byte) (senders, error) {
 	var s senders

@@ -37,6 +37,8 @@ type Tables struct {
 
 	// InUse returns an error if a stream reads or writes a table, which Drop then refuses to delete.
 	InUse func(ctx context.Context, table string) error
+	// BackedUp reports whether a backup runs that may need batches or rows to which a table no longer refers.
+	BackedUp func(ctx context.Context, table string) (bool, error)
 
 	counters counters
 	waiting  atomic.Int64 // calls of Page that wait for events
@@ -54,6 +56,7 @@ func New(m *mesh.Peer, keys Keys, logs Logs) *Tables {
 		call: func(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
 			return m.Host.Call(ctx, to, h, payload)
 		},
+		BackedUp:  func(context.Context, string) (bool, error) { return false, nil },
 		appenders: make(map[string]*appender), failures: make(map[string]error),
 	}
 }

@@ -1,0 +1,217 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/tablefmt"
+	"github.com/chorus-net/chorus/internal/wire"
+)
+
+// restoreSpace is an ordered namespace that is being restored.
+type restoreSpace struct {
+	*contents.Namespace
+	staged bool         // its keys are hidden until they are published
+	hidden Restored     // what became of them; the lock of the run guards it
+	guards []backup.Key // they come after all keys, which they would keep out
+
+	// older says which peer is of an older release, if one is. The keys are then put one by one.
+	older string
+	last  []backup.Key // the key that makes a table of them, which is put last
+	lost  int          // keys with a time to live, which that way cannot bring back
+	vague bool         // keys lose their counts of changes
+}
+
+// beginSpaces prepares the ring for the ordered namespaces. A table or a tree whose namespace is in use is left alone.
+func (r *restoreRun) beginSpaces() error {
+	var list []*restoreSpace
+	for _, ns := range r.chosen.Namespaces() {
+		r.spaces[ns.Name] = &restoreSpace{Namespace: ns}
+		list = append(list, r.spaces[ns.Name])
+	}
+	if err := inParallel(r.ctx, list, r.beginSpace); err != nil {
+		return err
+	}
+	for _, s := range list {
+		if !r.chosen.Whole(s.Name) || s.staged {
+			continue
+		}
+		note, err := r.whyLeft(s)
+		if err != nil {
+			return err
+		}
+		r.left = append(r.left, note)
+		r.chosen.Leave(s.Name)
+	}
+	return nil
+}
+
+func (r *restoreRun) beginSpace(ctx context.Context, s *restoreSpace) error {
+	in := wire.ControlRestoreNamespace{
+		Run: r.run.id, Namespace: s.Name, Revision: s.Revision,
+		Stage: s.Table != nil || s.Name != StreamsNamespace && (s.Tree || s.Others),
+		Merge: s.Table == nil && (s.Others || !s.Tree), Tree: s.Tree && r.chosen.Whole(s.Name),
+	}
+	if s.older = "this peer is of an older release"; r.run.id != 0 {
+		var out wire.ControlRestoreNamespace
+		_, err := r.c.call(ctx, wire.MethodCtlRestoreBegin, in, nil, &out)
+		if !errors.Is(err, &Error{Code: CodeNotAvailable}) {
+			s.older, s.staged = "", out.Stage
+			return err
+		}
+		s.older = AsError(err).Message
+	}
+	if s.Table != nil {
+		keys, err := r.c.List(ctx, s.Name+"/", "", 1)
+		if s.staged = len(keys) == 0; err != nil || !s.staged {
+			return err
+		}
+	}
+	_, err := r.c.call(ctx, wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(backup.KindOrderedDone)}, s.block(backup.KindOrderedDone, nil), nil)
+	return err
+}
+
+// block returns the content of a block with some keys of the namespace.
+func (s *restoreSpace) block(kind backup.Kind, keys []backup.Key) []byte {
+	b := backup.AppendOrdered(nil, backup.Ordered{Shard: s.Shard, Namespace: []byte(s.Name), Revision: s.Revision})
+	for _, k := range keys {
+		if kind == backup.KindKeys {
+			b = backup.AppendKey(b, k)
+		} else {
+			b = backup.AppendEntry(b, k.Entry)
+		}
+	}
+	return b
+}
+
+// space sends the chosen keys of a block of an ordered namespace.
+func (r *restoreRun) space(kind backup.Kind, content []byte) error {
+	ns, keys, err := r.chosen.Keys(kind, slices.Clone(content))
+	if err != nil || len(keys) == 0 || r.spaces[ns.Name] == nil {
+		return err
+	}
+	switch s := r.spaces[ns.Name]; {
+	case kind == backup.KindGuards:
+		s.guards = append(s.guards, keys...)
+	case s.older != "":
+		r.sendOlder(backup.KindOrdered, s, slices.DeleteFunc(keys, s.holdBack))
+	case s.staged:
+		r.send(wire.MethodCtlRestoreKeys, wire.ControlRestoreNamespace{Run: r.run.id, Stage: true}, s.block(backup.KindKeys, keys), &s.hidden)
+	default:
+		r.send(wire.MethodCtlRestoreKeys, wire.ControlRestoreNamespace{Run: r.run.id}, s.block(backup.KindKeys, keys), &r.done)
+	}
+	return context.Cause(r.ctx)
+}
+
+// holdBack reports whether a key must not be sent now to peers of an older release.
+func (s *restoreSpace) holdBack(k backup.Key) bool {
+	s.vague = s.vague || k.Version != 0 && s.Table == nil
+	switch key := "/" + string(k.Key); {
+	case k.Lease != 0:
+		s.lost++
+	case s.Table != nil && (key == tablefmt.HeadKey || key == tablefmt.MadeKey):
+		s.last = append(s.last, k)
+	default:
+		return false
+	}
+	return true
+}
+
+// sendOlder sends keys or guards by the call that all releases know.
+func (r *restoreRun) sendOlder(kind backup.Kind, s *restoreSpace, keys []backup.Key) {
+	if len(keys) > 0 {
+		r.send(wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(kind)}, s.block(kind, keys), &r.done)
+	}
+}
+
+// publish makes the hidden keys of the namespaces visible, and then restores their guards. All other keys have been stored.
+func (r *restoreRun) publish() error {
+	for _, ns := range r.chosen.Namespaces() {
+		s := r.spaces[ns.Name]
+		if s.older == "" && s.staged {
+			var published bool
+			if _, err := r.c.call(r.ctx, wire.MethodCtlRestorePublish, wire.ControlRestoreNamespace{Run: r.run.id, Namespace: s.Name}, nil, &published); err != nil {
+				return err
+			}
+			if !published {
+				r.left = append(r.left, BackupNote{s.kind(), s.Name, "somebody has written to its namespace during the restore", "the same command with --merge"})
+				r.chosen.Leave(s.Name)
+				continue
+			}
+			r.done.Add(s.hidden)
+		}
+		if s.vague {
+			r.left = append(r.left, BackupNote{
+				"namespace", s.Name,
+				fmt.Sprintf("%s, so its keys came back without their counts of changes, and the %d with a time to live not at all", s.older, s.lost),
+				"update all peers, then the same command with --merge (brings the keys with a time to live)",
+			})
+		}
+		r.sendOlder(backup.KindOrdered, s, s.last)
+		if err := r.wait(); err != nil {
+			return err
+		}
+		r.sendOlder(backup.KindGuards, s, s.guards)
+		if err := r.wait(); err != nil {
+			return err
+		}
+		if s.Table != nil {
+			r.done.Tables++
+		}
+	}
+	return nil
+}
+
+// kind returns the BackupNote.Kind of what a namespace has.
+func (s *restoreSpace) kind() string {
+	switch {
+	case s.Table != nil:
+		return "table"
+	case s.Tree:
+		return "tree"
+	}
+	return "namespace"
+}
+
+// whyLeft says why a table or a tree is left alone.
+func (r *restoreRun) whyLeft(s *restoreSpace) (BackupNote, error) {
+	const elsewhere = "; or peer restore FILE --home NEW --new-ring NAME (to read it there)"
+	note := BackupNote{Kind: s.kind(), Name: s.Name}
+	if s.Table == nil {
+		note.Problem, note.Fix = "the namespace has nodes, sessions or other keys", "delete them and stop its clients, then the same command"+elsewhere
+		if s.older != "" {
+			note.Problem, note.Fix = s.older+", and cannot restore the versions of nodes", "update all peers, then the same command with --merge"
+		}
+		return note, nil
+	}
+	_, same, err := r.continues(s.Name)
+	if note.Problem = "the ring has this table already"; !same {
+		note.Problem = "the ring has other data under this name"
+		note.Fix = fmt.Sprintf("peer table drop %s, then the same command%s", s.Name, elsewhere)
+	}
+	return note, err
+}
+
+// continues reports whether the ring's table of a name is that of the backup, at the same point or a later one. It does not if the ring
+// no longer keeps the event by which that could be told.
+func (r *restoreRun) continues(name string) (info TableInfo, same bool, err error) {
+	t := r.has.Table(name)
+	if info, err = r.c.TableInfo(r.ctx, name); err == nil && t != nil && !t.Made && info.Next >= t.Next {
+		if same = t.First >= t.Next; !same {
+			for e, bad := range r.c.ReadTable(r.ctx, ReadTableSpec{Table: name, From: t.Next - 1}) {
+				same, err = bad == nil && t.EndsWith(e.Data), bad
+				break
+			}
+		}
+	}
+	for _, code := range []ErrorCode{CodeNotFound, CodeValueDamaged, CodeEventsGone, CodeNotAvailable, CodeBadKey} {
+		if errors.Is(err, &Error{Code: code}) {
+			err = nil
+		}
+	}
+	return info, same, err
+}
