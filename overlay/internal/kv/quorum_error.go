@@ -39,7 +39,11 @@ func (n *Store) shortfall(q *store.Quorum, why error) string {
 	fmt.Fprintf(&b, "%d of %d replicas are needed", need, of)
 	var first *failure
 	errors.As(why, &first)
-	told := n.appendMembers(&b, "; out of reach ", q, q.Failed(), first)
+	failed := "; out of reach "
+	if code, _ := mesh.LacksRoom(why); code != "" {
+		failed = "; not stored at "
+	}
+	told := n.appendMembers(&b, failed, q, q.Failed(), first)
 	n.appendMembers(&b, "; no answer from ", q, q.Awaited(), nil)
 	if q.Skewed() != 0 {
 		fmt.Fprintf(&b, "; the clock of this peer, or of some of them, is off by more than %v", store.DefaultSkew)
