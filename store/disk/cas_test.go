@@ -248,3 +248,33 @@ func TestManyRegistersWithLongKeys(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// On a full disk a register takes all that a read or a delete asks of it, and refuses to grow.
+func TestCASOnFullDisk(t *testing.T) {
+	m := NewMemoryDisk()
+	m.SetFree(60 << 20)
+	h := &home{t: t, o: Options{Engine: Memory, Memory: m, Shards: testShards}}
+	s := h.open()
+	defer s.Close()
+	const proposer, another = 1, 2
+	state := func(actor, version uint64, size int) store.CASState {
+		return store.CASState{Version: version, Dot: store.Dot{Actor: actor, Counter: version}, Value: make([]byte, size)}
+	}
+	for i, step := range []struct {
+		what  string
+		state store.CASState // zero: a prepare
+		want  error
+	}{
+		{"a promise", store.CASState{}, nil},
+		{"a first value", state(proposer, 1, 100), ErrFull},
+		{"what a read has found elsewhere", state(another, 1, 100), nil},
+		{"a value of the same size", state(proposer, 2, 100), nil},
+		{"a larger value", state(proposer, 3, 200), ErrFull},
+	} {
+		b := store.CASBallot{Epoch: 1, Ballot: store.Ballot{Counter: uint64(i + 1), Proposer: proposer}}
+		q := store.CASRequest{Namespace: store.RegisterNamespace, Key: "k", Ballot: b, Accept: step.state.Version > 0, State: step.state}
+		if r, err := h.askCAS(s, q); !errors.Is(err, step.want) || err == nil && r.Status != store.StatusOK {
+			t.Errorf("%s: %+v, %v", step.what, r, err)
+		}
+	}
+}

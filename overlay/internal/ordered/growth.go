@@ -1,9 +1,7 @@
 package ordered
 
 import (
-	"bytes"
 	"slices"
-	"strconv"
 
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -66,7 +64,7 @@ func isUpkeep(p *mvcc.Put, deletes bool) bool {
 		return false
 	case deletes && len(p.Value) == 0: // ZooKeeper counts a deleted child this way
 		return true
-	case p.Lease != 0 && bytes.HasSuffix(p.Key, strconv.AppendInt(nil, p.Lease, 16)): // a lock or a session
+	case p.Lease != 0 && namesLease(p.Key, p.Lease): // a lock or a session
 		return true
 	}
 	// Dropping a table, or its old events, first writes these two keys.

@@ -22,7 +22,7 @@ func TestEndIsProposedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := &group{log: members[voters[0]], leases: newLeases()}
+	g := &group{n: alone(t).n, log: members[voters[0]], leases: newLeases()}
 	if err := g.log.Campaign(); err != nil {
 		t.Fatal(err)
 	}

@@ -88,6 +88,7 @@ func newTestPeer(t *testing.T, shards int) *testPeer {
 		wire.MethodNodes:       replica.OnDisk(local, wire.ParseNodesRequest, (*replica.Server).Nodes, wire.AppendNodesReply),
 		wire.MethodLearn:       replica.Parked(replica.OnShards(local, p.Learn)),
 		wire.MethodFingerprint: replica.OnShards(local, local.Fingerprint),
+		wire.MethodConfig:      replica.OnShards(local, local.Config),
 	} {
 		calls.Handle(method, rpc.Spec{Name: fmt.Sprint("test.", method), Role: rpc.RoleMember, MaxBytes: 1 << 20}, handler)
 	}
@@ -197,8 +198,8 @@ func TestShardHoldsUpNoOther(t *testing.T) {
 			}
 		}
 	}
-	c.Epoch++
-	if err := b.replica.Server.Learn(t.Context(), 0, c); err != nil { // so that it refuses the first comparison
+	c = store.Config{Epoch: 2, Voters: []store.Voter{b.mesh.Self}}
+	if err := b.replica.Server.Learn(t.Context(), 0, c); err != nil { // so that the first comparison fails
 		t.Fatal(err)
 	}
 	shared := make([]store.ShardID, store.MaxInfos+1)
@@ -317,5 +318,27 @@ func TestStopWhileCatchingUp(t *testing.T) {
 	}
 	if synced := joining.Synced(0, joint); len(synced) > 0 {
 		t.Errorf("synchronised from %v", synced)
+	}
+}
+
+// A peer that has missed the end of its seat hears of it in the next round, also where there are no records to compare.
+func TestRoundLearnsConfigurations(t *testing.T) {
+	peers := newTestRing(t, 2, 4)
+	a, b := peers[0], peers[1]
+	stable := store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}
+	last := store.Config{Epoch: 3, Voters: []store.Voter{b.mesh.Self}}
+	for id, missed := range []store.Config{stable, stable.Joint(last.Voters)} {
+		if err := a.replica.Server.Learn(t.Context(), store.ShardID(id), missed); err != nil {
+			t.Fatal(err)
+		}
+		if err := b.replica.Server.Learn(t.Context(), store.ShardID(id), last); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.compareAll(t.Context())
+	for id := range store.ShardID(2) {
+		if c := a.replica.Shards.Config(id); !c.Equal(last) {
+			t.Errorf("shard %d has %+v", id, c)
+		}
 	}
 }

@@ -93,14 +93,17 @@ func (s *Stays) keepSaved(ctx context.Context, n *Local) {
 	if n.mesh.Home == nil {
 		return
 	}
+	failed := false // a full disk is logged once
 	for more := true; more; {
 		more = mesh.Sleep(ctx, min(max(s.stayOf(s.self)/staysPart, staysFirst), staysMost))
 		now := time.Now()
 		s.Mu.Lock()
 		book := s.Book.Clone(now) // others need the lock while the disk is slow
 		s.Mu.Unlock()
-		if err := n.mesh.Home.SaveStays(book, now); err != nil {
+		err := n.mesh.Home.SaveStays(book, now)
+		if err != nil && !failed {
 			n.mesh.Log.Warn("save how long peers have stayed", "err", err)
 		}
+		failed = err != nil
 	}
 }
