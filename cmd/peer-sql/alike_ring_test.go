@@ -37,10 +37,10 @@ func TestPartitionedTables(t *testing.T) {
 		cmd := exec.Command(filepath.Join(programs, "peer"), append(args, "--home", home)...)
 		cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
 		out, _ := cmd.CombinedOutput()
-		if !strings.HasPrefix(string(out), want) {
+		if !strings.HasPrefix(withoutWaiting(out), want) {
 			t.Errorf("%s: %s\nwant\n%s", strings.Join(args, " "), out, want)
 		}
-		return string(out)
+		return withoutWaiting(out)
 	}
 	run("error usage", "sql", "create table sales partitioned by (sale, region) as from 'sales*.csv'")
 	run("error bad-question: the table cannot be partitioned by nothing", "sql", "create table sales partitioned by (nothing) as from 'sales*.csv'")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -64,8 +65,13 @@ func peer(t *testing.T, folder string, args ...string) (out, wrong string) {
 	if err := cmd.Run(); err != nil && stderr.Len() == 0 {
 		t.Fatal(err)
 	}
-	return stdout.String(), stderr.String()
+	return stdout.String(), withoutWaiting(stderr.Bytes())
 }
+
+var waitingLine = regexp.MustCompile(`(?m)^waiting for .*\n`)
+
+// withoutWaiting returns an output without the lines that a command adds when the machine is slow.
+func withoutWaiting(out []byte) string { return string(waitingLine.ReplaceAll(out, nil)) }
 
 // files makes a folder with files, given as names and contents.
 func files(t *testing.T, all ...string) string {

@@ -78,7 +78,7 @@ func TestTablesOfTheRing(t *testing.T) {
 		cmd := exec.Command(filepath.Join(programs, "peer"), append(args, "--home", home)...)
 		cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
 		out, _ := cmd.CombinedOutput()
-		return string(out)
+		return withoutWaiting(out)
 	}
 	t.Log(run("append", "clicks", "clicks.jsonl"), run("put", "web/pages.csv", "--file", "pages.csv"))
 	for question, want := range map[string]string{
@@ -86,7 +86,7 @@ func TestTablesOfTheRing(t *testing.T) {
 		`select name, count(*) as n from clicks c join "web/" using (page) group by name order by n`: "name    n\nAccent  1\nBooks   2\n",
 		`with clicks as (select 1 as a) select * from clicks`:                                        "a\n1\n",
 		`select clicks.page from clicks limit 1`:                                                     "page\n/é\n",
-		`select * from nothing`:                                                                      "error bad-question: there is no table nothing\nfix: peer table ls --home " + home + "; the name of a file stands in single quotes: from 'nothing.csv'\n",
+		`select * from nothing`:                                                                      "error bad-question: there is no table nothing\nfix: peer table ls; the name of a file stands in single quotes: from 'nothing.csv' [at this peer, add --home " + home + "]\n",
 	} {
 		if got := run("sql", question); got != want {
 			t.Errorf("%s\n%s\nwant\n%s", question, got, want)
@@ -107,7 +107,7 @@ func TestMadeTable(t *testing.T) {
 		}
 		cmd := exec.Command(filepath.Join(programs, "peer"), append(args, "--home", home)...)
 		cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
-		if out, _ := cmd.CombinedOutput(); !strings.HasPrefix(string(out), want) {
+		if out, _ := cmd.CombinedOutput(); !strings.HasPrefix(withoutWaiting(out), want) {
 			t.Errorf("%s: %s\nwant\n%s", strings.Join(args, " "), out, want)
 		}
 	}

@@ -290,6 +290,7 @@ func (r *pageReader) do(s exampleStep) {
 
 // compare returns an error unless an output is what the page shows, or what the note expects in its place.
 func (r *pageReader) compare(s exampleStep, output string) error {
+	output = result{err: output}.remarks()
 	if s.prints != "" {
 		if !regexp.MustCompile(s.prints).MatchString(output) {
 			return fmt.Errorf("the output does not match %s:\n%s", s.prints, output)
