@@ -130,14 +130,33 @@ func checkKeys(prefix string) func(context.Context, caller, int) error {
 		if err == nil {
 			err = hasAll(names, n)
 		}
-		for i := 1; i <= n && err == nil; i++ {
-			var r client.Record
-			if r, err = at.Get(ctx, prefix+name(i)); errors.Is(err, client.ErrNotFound) || err == nil && string(r.Value) != name(i) {
+		if err != nil {
+			return err
+		}
+		return each(n, func(i int) error {
+			r, err := at.Get(ctx, prefix+name(i))
+			if errors.Is(err, client.ErrNotFound) || err == nil && string(r.Value) != name(i) {
 				return wrongf("item %d is %q", i, r.Value)
 			}
-		}
-		return err
+			return err
+		})
 	}
+}
+
+// each checks the items up to n, some at a time. It returns the errors of all.
+func each(n int, check func(i int) error) error {
+	const callers = 16
+	var wg sync.WaitGroup
+	errs := make([]error, callers)
+	for c := range callers {
+		wg.Go(func() {
+			for i := c + 1; i <= n && errs[c] == nil; i += callers {
+				errs[c] = check(i)
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
 }
 
 // deletedKeys remembers which keys were deleted.
@@ -262,13 +281,10 @@ func putHTTP(ctx context.Context, at caller, n int) error {
 }
 
 func checkHTTP(ctx context.Context, at caller, n int) error {
-	for i := 1; i <= n; i++ {
+	return each(n, func(i int) error {
 		value, err := at.request(ctx, http.MethodGet, keyURL(at, i), "")
-		if err := atLeast([]byte(value), err, i); err != nil {
-			return err
-		}
-	}
-	return nil
+		return atLeast([]byte(value), err, i)
+	})
 }
 
 func scrape(ctx context.Context, at caller, _ int) error {

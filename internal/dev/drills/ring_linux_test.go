@@ -237,6 +237,8 @@ func (r *ring) healed() {
 	r.t.Helper()
 	r.well()
 	r.goesOn()
+	r.stop()
+	defer r.start()
 	acked := r.account()
 	for _, s := range r.members {
 		if !s.Running() {

@@ -91,8 +91,9 @@ func newSite(t *testing.T, p *proctest.Peer, files secrets) *site {
 	}
 	p.Flags = s.flags(true)
 	s.web = &http.Client{Transport: &http.Transport{
-		TLSClientConfig: files.tls.Clone(),
-		DialContext:     func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) },
+		TLSClientConfig:     files.tls.Clone(),
+		MaxIdleConnsPerHost: 16,
+		DialContext:         func(ctx context.Context, _, addr string) (net.Conn, error) { return s.dial(ctx, addr) },
 	}}
 	conn, err := grpc.NewClient("passthrough:///"+s.etcdAddr, grpc.WithContextDialer(s.dial), grpc.WithTransportCredentials(credentials.NewTLS(files.tls)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}, MinConnectTimeout: callTime}))
