@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -28,14 +29,15 @@ func TestSetNamespaceClass(t *testing.T) {
 	}
 }
 
-// Fields of a spec that would do nothing are refused.
-func TestIdleFieldsAreRefused(t *testing.T) {
-	n, _ := startAt(t, t.TempDir())
-	_, memory := n.Submit(t.Context(), JobSpec{Code: Code{Func: "echo"}, Inputs: [][]byte{nil}, Memory: 1 << 30})
-	_, combine := n.calls.MapReduce(t.Context(), client.MapReduceSpec{Func: "count/v1", Combine: Code{Hash: "00"}, Keys: []string{"k"}})
-	for word, err := range map[string]error{"memory": memory, "combine": combine} {
-		if err == nil || client.AsError(err).Code != client.CodeUsage || !strings.Contains(err.Error(), word) {
-			t.Errorf("%s: %v", word, err)
-		}
+// Fields of a spec that would do nothing are refused, or named in the log where programs may rely on their being accepted.
+func TestIdleFieldsAreNamed(t *testing.T) {
+	var log lockedBuffer
+	n := joinTest(t, nil, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if _, err := n.Submit(t.Context(), JobSpec{Code: Code{Func: "echo"}, Inputs: [][]byte{nil}, Memory: 1 << 30}); err != nil || !strings.Contains(log.String(), "memory limit does nothing") {
+		t.Errorf("a memory limit for a function: %v, and the log has:\n%s", err, log.String())
+	}
+	_, err := n.calls.MapReduce(t.Context(), client.MapReduceSpec{Func: "count/v1", Combine: Code{Hash: "00"}, Keys: []string{"k"}})
+	if err == nil || client.AsError(err).Code != client.CodeUsage || !strings.Contains(err.Error(), "combine") {
+		t.Errorf("a combine module for a function: %v", err)
 	}
 }

@@ -253,7 +253,7 @@ type JobSpec struct {
 	Code   Code          `json:"code"`
 	Inputs [][]byte      `json:"inputs"`
 	Time   time.Duration `json:"time,omitempty"`   // limit of one attempt, 0: the default
-	Memory int64         `json:"memory,omitempty"` // of a module in bytes, 0: the default; refused for a function
+	Memory int64         `json:"memory,omitempty"` // of a module in bytes, 0: the default; for a function the peer logs that it does nothing
 	// Grant is the namespace whose keys a module may read and write; "": none.
 	Grant string `json:"grant,omitempty"`
 	// Keys says that each input is a key: its task runs at a peer that keeps the key,

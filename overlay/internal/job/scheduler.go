@@ -36,6 +36,8 @@ type Scheduler struct {
 
 	asked steal // the last request for tasks
 
+	idleMemory sync.Once // warns of a memory limit for a function of Go
+
 	mu     sync.Mutex
 	inputs map[compute.ID]*InputFile // of jobs that have not ended
 }

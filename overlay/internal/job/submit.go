@@ -54,6 +54,11 @@ func (n *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *Kept
 	if err := checkSpec(&spec, kept != nil); err != nil {
 		return id, err
 	}
+	if spec.Memory != 0 && spec.Code.Func != "" { // programs that set it have to keep working, so it is not refused
+		n.Scheduler.idleMemory.Do(func() {
+			n.mesh.Log.Warn("a job's memory limit does nothing for a function of Go, which shares the memory of its peer", "func", spec.Code.Func)
+		})
+	}
 	s := compute.Spec{
 		By: by, Inputs: spec.Inputs, Limits: compute.Limits{Time: spec.Time, Memory: spec.Memory, Grant: spec.Grant},
 		Priority: int8(spec.Priority), Verify: spec.Verify, MaxErrors: 1 + spec.Retries, Run: spec.Run, Step: spec.Step,
@@ -94,8 +99,6 @@ func checkSpec(spec *client.JobSpec, hasKept bool) error {
 		return mesh.Usage("submit: priority %d, want %d to %d", spec.Priority, -compute.MaxPriority, compute.MaxPriority)
 	case spec.Grant != "" && spec.Code.Func != "":
 		return mesh.Usage("submit: a namespace is granted to modules only; a function of Go uses the peer that runs it")
-	case spec.Memory != 0 && spec.Code.Func != "":
-		return mesh.Usage("submit: a memory limit is for modules only, so leave it out; a function of Go shares the memory of the peer that runs it")
 	case spec.Each != "" && (len(spec.Inputs) > 0 || hasKept):
 		return mesh.Usage("submit: both inputs and a prefix of keys are given")
 	case spec.Verify < 0 || spec.Verify > compute.MaxVerify:
