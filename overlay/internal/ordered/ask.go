@@ -79,18 +79,14 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 				clear(tried)
 			}
 		case r.Status == wire.LogElsewhere: // it does not lead, and may know who does
-			next, found = memberOf(c, r.Leader)
-			// A leader that has lost its majority still seems well to the members that it reaches. So each other member is
-			// asked once before a leader that has failed again and again.
 			tried[to] = true
-			_, others := n.untried(c, tried)
-			doubted := next.Incarnation == req.Suspect && failures > 1 && others
-			if found = found && next != to && !doubted; found {
+			if next, found = n.redirect(c, r.Leader, tried, failures > 1 && r.Leader == req.Suspect); found && next != to {
 				if tried[next] {
 					mesh.Sleep(ctx, retryPause) // it leads, and could not answer
 				}
 				delete(tried, next)
 			}
+			found = found && next != to
 		default:
 			if !local {
 				n.answered(at, to, time.Since(began))
@@ -121,6 +117,15 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 		}
 		to = next
 	}
+}
+
+// redirect returns the member that another one has named as the leader, and whether to ask it next. A leader that has lost its
+// majority still seems well to the members that it reaches. So one that has failed again and again comes after all others.
+func (n *Logs) redirect(c store.Config, leader uint64, tried map[store.Voter]bool, failing bool) (store.Voter, bool) {
+	if _, others := n.untried(c, tried); failing && others {
+		return store.Voter{}, false
+	}
+	return memberOf(c, leader)
 }
 
 // answered notes which leader has answered a request, and how long that took.
