@@ -12,7 +12,7 @@ import (
 
 // BenchmarkMetricsCost compares the rate of puts by 64 callers in a ring of three peers with metrics and in one without. The rings
 // take turns, so that a busy machine slows both alike. The peers with metrics are scraped after each tenth turn, within the time that
-// counts. The figure on/off is the ratio of the rates.
+// counts. The figure on/off is the ratio of the rates, and on/off-cpu that of the puts in a second of processor time.
 func BenchmarkMetricsCost(b *testing.B) {
 	const turn = 5000 // puts
 	value := make([]byte, 100)
@@ -28,10 +28,10 @@ func BenchmarkMetricsCost(b *testing.B) {
 	}
 	for _, class := range []string{client.ClassEventual, client.ClassOrdered} {
 		b.Run(class, func(b *testing.B) {
-			var took [2]time.Duration
+			var took, worked [2]time.Duration
 			for round := 0; b.Loop(); round++ {
 				for _, on := range []int{round % 2, 1 - round%2} {
-					began := time.Now()
+					began, work := time.Now(), processorTime()
 					err := atOnce(64, turn, func(i int) error {
 						_, err := rings[on][i%3].Put(b.Context(), fmt.Sprint(class, "/", i%1000), value)
 						return err
@@ -44,10 +44,11 @@ func BenchmarkMetricsCost(b *testing.B) {
 							n.Metrics().ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil))
 						}
 					}
-					took[on] += time.Since(began)
+					took[on], worked[on] = took[on]+time.Since(began), worked[on]+processorTime()-work
 				}
 			}
 			b.ReportMetric(took[0].Seconds()/took[1].Seconds(), "on/off")
+			b.ReportMetric(worked[0].Seconds()/worked[1].Seconds(), "on/off-cpu")
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/ipfs/go-cid"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/report"
 )
 
@@ -209,5 +210,28 @@ func TestMetricsKnowOrderedNamespaces(t *testing.T) {
 	}
 	if values["chorus_ordered_leads"] == "0" || values["process_open_fds"] == "" {
 		t.Errorf("it leads %q logs, and has %q open files", values["chorus_ordered_leads"], values["process_open_fds"])
+	}
+}
+
+// brokenFile is a backup file that cannot be written.
+type brokenFile struct{}
+
+func (brokenFile) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
+
+// Backups count by how they ended, and only one that succeeded sets the time of the last.
+func TestMetricsCountBackups(t *testing.T) {
+	t.Parallel()
+	const failed, done, last = `chorus_backup_runs_total{op="backup",result="error"}`, `chorus_backup_runs_total{op="backup",result="ok"}`, "chorus_backup_success_timestamp_seconds"
+	n := joinTest(t, nil, Config{Metrics: true})
+	mustPut(t, n, "k", "v")
+	if _, err := n.Backup(t.Context(), brokenFile{}, client.BackupOptions{}); err == nil {
+		t.Fatal("a backup that cannot be written succeeds")
+	}
+	if _, values := scrape(t, n); values[failed] != "1" || values[done] != "0" || values[last] != "0" {
+		t.Errorf("after a failure: %s failed, %s done, the last at %s", values[failed], values[done], values[last])
+	}
+	backUp(t, n, client.BackupOptions{})
+	if _, values := scrape(t, n); values[failed] != "1" || values[done] != "1" || values[last] == "0" {
+		t.Errorf("after a success: %s failed, %s done, the last at %s", values[failed], values[done], values[last])
 	}
 }

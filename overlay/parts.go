@@ -71,7 +71,7 @@ func newParts(cfg Config) *Node {
 	n.replica.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 	n.ordered.Marked, n.placement.IsMarked = n.placement.Touch, n.ordered.IsMarked
 	n.placement.LongestLog, n.placement.PrepareLog = n.ordered.Longest, n.ordered.Prepare
-	n.snapshot.Logs = n.ordered
+	n.snapshot.Logs, n.snapshot.Ended = n.ordered, n.report.CountBackup
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse

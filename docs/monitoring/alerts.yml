@@ -86,6 +86,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used nine tenths of its quota"
           fix: "peer run --quota, or another peer"
+      - alert: ChorusBackupFails
+        expr: increase(chorus_backup_runs_total{op="backup", result="error"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "a backup at {{ $labels.instance }} has failed"
+          fix: "the log of the peer says why; then peer backup again"
+      # This one is silent in a ring that has made no backup for a week.
+      - alert: ChorusBackupIsOld
+        expr: time() - max(max_over_time(chorus_backup_success_timestamp_seconds[7d]) > 0) > 2 * 24 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "the last backup is {{ $value | humanizeDuration }} old"
+          fix: "peer backup"
       - alert: ChorusPassEnds
         expr: chorus_pass_expires_timestamp_seconds - time() < 7 * 24 * 3600
         labels: {severity: warning}

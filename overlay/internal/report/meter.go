@@ -18,6 +18,8 @@ type Meter struct {
 	operations  *prometheus.HistogramVec // duration of puts, deletes, gets and transactions
 	clients     *prometheus.HistogramVec // duration of what clients of etcd and ZooKeeper have asked for
 	connections *prometheus.GaugeVec     // of these clients
+	backups     *prometheus.CounterVec   // backups and restores that have ended
+	backedUp    prometheus.Gauge         // when the last backup succeeded
 }
 
 // NewMeter returns a Meter. It must be made before the host, since libp2p registers its metrics with it.
@@ -41,7 +43,17 @@ func NewMeter() (*Meter, error) {
 	m.connections = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "chorus_client_connections", Help: "Open connections of clients of etcd and ZooKeeper.",
 	}, []string{"protocol"})
-	m.registry.MustRegister(m.operations, m.clients, m.connections)
+	m.backups = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "chorus_backup_runs_total", Help: "Backups and restores at this peer, by how they ended. One whose command died counts as an error.",
+	}, []string{"op", "result"})
+	for _, op := range []string{"backup", "restore"} { // an alert sees no increase in a series that begins at 1
+		m.backups.WithLabelValues(op, "ok")
+		m.backups.WithLabelValues(op, "error")
+	}
+	m.backedUp = prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "chorus_backup_success_timestamp_seconds", Help: "When the last backup at this peer succeeded. 0: none has since the peer was started.",
+	})
+	m.registry.MustRegister(m.operations, m.clients, m.connections, m.backups, m.backedUp)
 	return m, nil
 }
 
@@ -74,4 +86,19 @@ func (m *Meter) End(op string, began time.Time, err *error) {
 		result = "error"
 	}
 	m.operations.WithLabelValues(op, result).Observe(time.Since(began).Seconds())
+}
+
+// CountBackup counts a "backup" or a "restore" that has ended, if metrics are on.
+func (n *Reporter) CountBackup(op string, succeeded bool) {
+	if n.Meter == nil {
+		return
+	}
+	if !succeeded {
+		n.Meter.backups.WithLabelValues(op, "error").Inc()
+		return
+	}
+	n.Meter.backups.WithLabelValues(op, "ok").Inc()
+	if op == "backup" {
+		n.Meter.backedUp.SetToCurrentTime()
+	}
 }

@@ -142,6 +142,7 @@ func (n *Snapshots) watchRun(ctx context.Context, r *run) {
 		case <-time.After(ordered.HoldTime):
 			if n.runs.take(r) {
 				n.mesh.Log.Warn(r.what()+" lapsed: its command has died or stands still", "run", r.id, "took", time.Since(r.began).Round(time.Second))
+				n.Ended(r.what(), false)
 				n.cleanUp(ctx, r)
 			}
 			return
@@ -154,6 +155,7 @@ func (n *Snapshots) endRun(ctx context.Context, r *run, in wire.ControlRun) {
 		return
 	}
 	close(r.ended)
+	n.Ended(r.what(), in.Failure == "")
 	took := time.Since(r.began).Round(time.Millisecond)
 	if in.Failure == "" {
 		n.mesh.Log.Info(r.what()+" ended", "run", r.id, "took", took, "keys", in.Keys)

@@ -21,12 +21,14 @@ type Snapshots struct {
 
 	Exports exports
 	Logs    Logs
+	// Ended is told of each "backup" or "restore" that has succeeded, failed or lapsed.
+	Ended func(what string, succeeded bool)
 }
 
 // New returns the part of a peer for backups.
 func New(mesh *mesh.Peer, replica *replica.Local, repair Repairer, kv Store, blob Chunks) *Snapshots {
 	return &Snapshots{
-		mesh: mesh, replica: replica, repair: repair, kv: kv, blob: blob,
+		mesh: mesh, replica: replica, repair: repair, kv: kv, blob: blob, Ended: func(string, bool) {},
 		runs: runs{list: make(map[uint64]*run)}, Exports: exports{Turn: make(chan struct{}, 1)},
 	}
 }
