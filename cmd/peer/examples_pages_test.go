@@ -77,6 +77,7 @@ var examplePages = map[string]examplePage{
 	}},
 	"commands.md": {notes: map[string]exampleNote{
 		"timeout = ":                 notCommands,
+		"waiting for the peer":       notCommands,
 		"peer completion fish":       {leftOut: "it needs fish"},
 		"peer completion powershell": {leftOut: "it needs PowerShell"},
 	}},
