@@ -50,7 +50,7 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 	to, tried := n.first(id, c, local, &req)
 	at := paceOf{id, op == wire.LogDo}
 	patience := n.patience(ctx, at)
-	pause, failures := retryPause, 0
+	pause := retryPause
 	for why := error(nil); ; {
 		if err := ctx.Err(); err != nil {
 			return nil, nil, n.noLeader(ctx, verb, key, c, why)
@@ -64,7 +64,7 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 				return nil, nil, err
 			}
 			why = fmt.Errorf("%s: %s", n.mesh.DisplayName(to.Peer), mesh.Reason(err))
-			req.Suspect, failures = to.Incarnation, failures+1
+			req.Suspect = to.Incarnation
 			patience = min(2*patience, maxTryTime)
 			n.mu.Lock()
 			n.silent[id] = to
@@ -79,14 +79,13 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 				clear(tried)
 			}
 		case r.Status == wire.LogElsewhere: // it does not lead, and may know who does
-			tried[to] = true
-			if next, found = n.redirect(c, r.Leader, tried, failures > 1 && r.Leader == req.Suspect); found && next != to {
+			next, found = memberOf(c, r.Leader)
+			if found = found && next != to; found {
 				if tried[next] {
 					mesh.Sleep(ctx, retryPause) // it leads, and could not answer
 				}
 				delete(tried, next)
 			}
-			found = found && next != to
 		default:
 			if !local {
 				n.answered(at, to, time.Since(began))
@@ -117,15 +116,6 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 		}
 		to = next
 	}
-}
-
-// redirect returns the member that another one has named as the leader, and whether to ask it next. A leader that has lost its
-// majority still seems well to the members that it reaches. So one that has failed again and again comes after all others.
-func (n *Logs) redirect(c store.Config, leader uint64, tried map[store.Voter]bool, failing bool) (store.Voter, bool) {
-	if _, others := n.untried(c, tried); failing && others {
-		return store.Voter{}, false
-	}
-	return memberOf(c, leader)
 }
 
 // answered notes which leader has answered a request, and how long that took.
