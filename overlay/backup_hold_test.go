@@ -114,6 +114,28 @@ func TestBackupHoldsEvents(t *testing.T) {
 	})
 }
 
+// A namespace is read at one revision although that takes longer than the ring keeps revisions.
+func TestBackupHoldsRevision(t *testing.T) {
+	skipVirtualTime(t)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, n := t.Context(), overlaytest.Start(t, 1, noWorkers).Nodes()[0]
+		must(n.ChangeNamespace(ctx, overlay.Namespace{Name: "app", Class: client.ClassOrdered}, "class"))(t)
+		var last overlay.Receipt
+		for i := range 3 {
+			last = must(n.Put(ctx, fmt.Sprint("app/", i), make([]byte, 200<<10)))(t)
+		}
+		file := &hookedFile{before: func(size int) {
+			for range size >> 14 { // a page takes twelve minutes
+				n.Put(ctx, "app/busy", nil)
+				time.Sleep(time.Minute)
+			}
+		}}
+		if sum := must(n.Backup(ctx, file, client.BackupOptions{}))(t); fmt.Sprint(sum.Ordered.Revisions["app"]) != last.Version {
+			t.Errorf("the backup began at revision %s, and has %v", last.Version, sum.Ordered.Revisions)
+		}
+	})
+}
+
 func TestBackupWhoseReaderStalls(t *testing.T) {
 	inLogsRing(t, func(t *testing.T, r *logsRing) {
 		file, _, err := r.backUp(func() {

@@ -97,3 +97,26 @@ func TestBackupByPipe(t *testing.T) {
 		t.Errorf("the key came back as %q", got)
 	}
 }
+
+// What is not whole in a file, and what a restore leaves alone, is named. A backup that is not whole does not get the name of one.
+func TestBackupNamesWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	p := startPeers(t, "ada")[0]
+	const gaps, missing = "../../overlay/testdata/format1.backup", "table gaps: the events 2 to 2 are missing"
+	p.by("", "{}").ok("append", "clicks")
+	r := p.run("restore", "--merge", gaps)
+	for _, want := range []string{missing, "peer table read gaps --from 3", "left alone: table clicks: the ring has other data under this name"} {
+		if r.code != 0 || !strings.Contains(r.err, want) {
+			t.Errorf("restore exits with %d, and does not say %q:\n%s", r.code, want, r.err)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "ring")
+	for _, args := range [][]string{{"backup", file}, {"backup", "--check", file + ".partial"}} {
+		if r := p.run(args...); r.code == 0 || !strings.Contains(r.err, "error bad-backup: the backup is not whole: "+missing) {
+			t.Errorf("%s exits with %d:\n%s", args, r.code, r.err)
+		}
+	}
+	if _, err := os.Stat(file); err == nil {
+		t.Error("a backup that is not whole has got its name")
+	}
+}

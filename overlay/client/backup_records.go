@@ -20,29 +20,20 @@ func (b *backupRun) records(ctx context.Context, page []byte) error {
 	}
 	var t BackupTotals
 	var large []store.View
+	small := backup.AppendShardNumber(make([]byte, 0, len(page)), shard)
 	for raw, err := range backup.Items(items) {
 		var v store.View
 		if err == nil {
 			v, err = store.OpenRecord(raw)
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			return fmt.Errorf("backup: the peer answered: %w", err)
-		}
-		if isValue(v) {
+		case b.has.Needless(v):
+		case isValue(v):
 			large = append(large, v)
-			continue
-		}
-		t.count(v)
-	}
-	if len(large) == 0 {
-		return b.block(backup.KindRecords, page, t)
-	}
-	small := backup.AppendShardNumber(nil, shard)
-	for raw, err := range backup.Items(items) {
-		if err != nil {
-			return fmt.Errorf("backup: the peer answered: %w", err)
-		}
-		if v, _ := store.OpenRecord(raw); !isValue(v) {
+		default:
+			t.count(v)
 			small = backup.AppendItem(small, raw)
 		}
 	}

@@ -113,6 +113,22 @@ func ownerOf(ns string) string {
 	return ""
 }
 
+// tableOf returns the table whose batches or rows a plain namespace has, or nil.
+func (c *Contents) tableOf(ns string) *Table {
+	owner := ownerOf(ns)
+	if t := c.Table(owner); t != nil && t.Made == (ns+"/" == owner+tablefmt.RowsKey) {
+		return t
+	}
+	return nil
+}
+
+// Needless reports whether a plain key is a batch or rows to which its table does not refer. It may be called beside an Add of
+// records or chunks, once all ordered namespaces are there.
+func (c *Contents) Needless(v store.View) bool {
+	t := c.tableOf(string(v.Namespace()))
+	return t != nil && !t.parts[store.JoinKey(string(v.Namespace()), string(v.Key()))]
+}
+
 // addOrdered takes in a block of an ordered namespace. A namespace that begins again at another revision forgets what came before.
 func (c *Contents) addOrdered(kind backup.Kind, content []byte) error {
 	o, err := backup.ParseOrdered(content)
@@ -139,6 +155,7 @@ func (c *Contents) addOrdered(kind backup.Kind, content []byte) error {
 	if kind == backup.KindOrderedDone {
 		if ns.table.exists() {
 			ns.Table = &ns.table
+			ns.Table.findParts(name)
 		}
 		delete(c.open, name)
 		c.spaces[name] = ns

@@ -89,9 +89,8 @@ func (s *Selection) Plain(key string) bool {
 		return false
 	}
 	ns, _ := store.SplitKey(key)
-	owner := ownerOf(ns)
-	if t := s.c.Table(owner); t != nil && t.Made == strings.HasPrefix(key, owner+tablefmt.RowsKey) {
-		return s.Whole(owner) && t.parts[key]
+	if t := s.c.tableOf(ns); t != nil {
+		return s.Whole(ownerOf(ns)) && t.parts[key]
 	}
 	joined := s.files[key]
 	if slices.ContainsFunc(joined, func(one *Stream) bool { return s.streams[one.Name] }) {

@@ -28,8 +28,9 @@ type Table struct {
 	last       [sha256.Size]byte // hash of the last event
 	senders    map[string]uint64 // the last number of each stream that appends
 
+	parts map[string]bool // the plain keys that belong to it
+
 	// Check sets these.
-	parts   map[string]bool // the plain keys that belong to it
 	newKept []byte          // replaces kept, if the first events are missing
 	useless bool            // it is not restored, since it was deleted or has no rows
 }
@@ -86,6 +87,22 @@ func (t *Table) exists() bool {
 	return grows || t.Made || t.kept != nil && len(t.batches) > 0
 }
 
+// findParts notes the plain keys to which the table refers.
+func (t *Table) findParts(name string) {
+	t.parts = make(map[string]bool)
+	if t.Made {
+		for _, key := range append(t.answers, t.rows) {
+			t.parts[key] = true
+		}
+	}
+	kept, _ := tablefmt.ParseKept(t.kept) // check names the damage
+	for _, b := range t.batches {
+		if b.moved && b.Last >= kept.First {
+			t.parts[name+b.Moved("")] = true
+		}
+	}
+}
+
 // EndsWith reports whether an event is the last one of the table.
 func (t *Table) EndsWith(event []byte) bool { return sha256.Sum256(event) == t.last }
 
@@ -100,12 +117,8 @@ const maxGaps = 100
 
 // check returns what the table lacks, if anything. has are the plain keys of the backup.
 func (t *Table) check(name string, has map[string]int64) (problem, fix string) {
-	t.parts = make(map[string]bool)
 	if t.Made {
-		for _, key := range append(t.answers, t.rows) { // a refresh computes again what it lacks of the answers
-			t.parts[key] = true
-		}
-		if _, there := has[t.rows]; !there {
+		if _, there := has[t.rows]; !there { // a refresh computes again what it lacks of the answers
 			t.useless = true
 			return "its rows are missing, so it is not restored", "run its query again"
 		}
@@ -139,8 +152,7 @@ func (t *Table) check(name string, has map[string]int64) (problem, fix string) {
 	return problem, cmp.Or(fix, fmt.Sprintf("peer table read %s (begins at %d)", name, t.First))
 }
 
-// gaps returns the events from First to Next that cannot be read, and whether batches overlap or lie behind the end. It notes the
-// moved batches as parts.
+// gaps returns the events from First to Next that cannot be read, and whether batches overlap or lie behind the end.
 func (t *Table) gaps(name string, has map[string]int64) (gaps []gap, twice bool) {
 	lacks := func(g gap) {
 		if n := len(gaps); n > 0 && gaps[n-1].last+1 == g.first {
@@ -156,11 +168,7 @@ func (t *Table) gaps(name string, has map[string]int64) (gaps []gap, twice bool)
 		}
 		twice = twice || next > t.First && b.First() < next
 		lacks(gap{first: next, last: b.First() - 1})
-		key := name + b.Moved("")
-		if b.moved {
-			t.parts[key] = true
-		}
-		if b.damaged || b.moved && has[key] != b.Size {
+		if b.damaged || b.moved && has[name+b.Moved("")] != b.Size {
 			lacks(gap{max(next, b.First()), b.Last, b.Size})
 		}
 		next = b.Last + 1
