@@ -133,7 +133,6 @@ type (
 	ControlRestore struct {
 		RingID string `json:"ring_id"` // the ring from which the backup is
 		Merge  bool   `json:"merge,omitempty"`
-		Runs   bool   `json:"runs,omitempty"` // in the answer: the peer knows MethodCtlRun
 	}
 	// ControlRestoreBlock brings one block of the backup file, which is the body.
 	ControlRestoreBlock struct {

@@ -33,12 +33,13 @@ type peerRun struct {
 	revisions map[string]int64 // that the backup has yet to read, by namespace
 }
 
-// beginRun begins a run, and renews it until end is called. The context that it returns ends when the run lapses. known says that the
-// peer knows runs.
+// beginRun begins a run, and renews it until end is called. The context that it returns ends when the run lapses. known is false if the
+// peer has said that it knows no runs.
 func (c *Client) beginRun(ctx context.Context, known, restore bool) (*peerRun, context.Context, error) {
 	var begun wire.ControlRun
 	if known {
-		if _, err := c.call(ctx, wire.MethodCtlRun, wire.ControlRun{Restore: restore}, nil, &begun); err != nil {
+		_, err := c.call(ctx, wire.MethodCtlRun, wire.ControlRun{Restore: restore}, nil, &begun)
+		if err != nil && !errors.Is(err, &Error{Code: CodeNotAvailable}) {
 			return nil, nil, err
 		}
 	}

@@ -87,8 +87,7 @@ func (c *Client) Restore(ctx context.Context, r io.ReadSeeker, o RestoreOptions)
 	if err != nil {
 		return sum, Restored{}, err
 	}
-	var accepted wire.ControlRestore
-	if _, err := c.call(ctx, wire.MethodCtlRestore, wire.ControlRestore{RingID: sum.RingID, Merge: o.Merge}, nil, &accepted); err != nil {
+	if _, err := c.call(ctx, wire.MethodCtlRestore, wire.ControlRestore{RingID: sum.RingID, Merge: o.Merge}, nil, nil); err != nil {
 		return sum, Restored{}, err
 	}
 	if _, err := r.Seek(0, io.SeekStart); err != nil {
@@ -98,7 +97,7 @@ func (c *Client) Restore(ctx context.Context, r io.ReadSeeker, o RestoreOptions)
 		c: c, o: o, has: has, chosen: has.Select(o.Prefix),
 		slots: make(chan struct{}, restoreBlocks), begun: make(map[string]struct{}), spaces: make(map[string]*restoreSpace),
 	}
-	if run.run, run.ctx, err = c.beginRun(ctx, accepted.Runs, true); err != nil {
+	if run.run, run.ctx, err = c.beginRun(ctx, true, true); err != nil {
 		return sum, Restored{}, err
 	}
 	err = run.restore(r, settings, sum.FileBytes)

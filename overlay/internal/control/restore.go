@@ -22,9 +22,8 @@ func (n *Server) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreO
 // merge.
 func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, error) {
 	n := d.server
-	accepted := wire.ControlRestore{Runs: true}
 	if in.Merge {
-		return accepted, nil
+		return nil, nil
 	}
 	has, err := n.calls.List(ctx, "", "", 1)
 	if err != nil {
@@ -43,7 +42,7 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 		}
 	}
 	if len(has) == 0 {
-		return accepted, nil
+		return nil, nil
 	}
 	return nil, &client.Error{
 		Code:    client.CodeRingInUse,
