@@ -31,8 +31,8 @@ type Table struct {
 	parts map[string]bool // the plain keys that belong to it
 
 	// Check sets these.
-	newKept []byte          // replaces kept, if the first events are missing
-	useless bool            // it is not restored, since it was deleted or has no rows
+	newKept []byte // replaces kept, if the first events are missing
+	useless bool   // it is not restored, since it was deleted or has no rows
 }
 
 type batch struct {
