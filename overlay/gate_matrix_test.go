@@ -42,7 +42,7 @@ var (
 		"store.watch": rpc.RoleMember, "store.config": rpc.RoleMember, "store.learn": rpc.RoleMember, "store.fingerprint": rpc.RoleMember,
 		"store.export": rpc.RoleMember, "store.sample": rpc.RoleMember,
 		"log.raft": rpc.RoleMember, "log.ask": rpc.RoleMember, "log.follow": rpc.RoleMember, "log.copy": rpc.RoleMember, "log.forward": rpc.RoleMember,
-		"log.room": rpc.RoleMember,
+		"log.room": rpc.RoleMember, "table.append": rpc.RoleMember,
 
 		// What a member does on behalf of guests.
 		"guest.get": rpc.RoleRead, "guest.open": rpc.RoleRead, "guest.getchunk": rpc.RoleRead, "guest.list": rpc.RoleRead, "guest.register": rpc.RoleRead,
@@ -55,9 +55,15 @@ var (
 		"guest.put": rpc.RoleMember, "guest.del": rpc.RoleMember, "guest.swap": rpc.RoleMember, "guest.setnamespace": rpc.RoleMember, "guest.changenamespace": rpc.RoleMember,
 		"guest.begin": rpc.RoleMember, "guest.putchunk": rpc.RoleMember, "guest.commit": rpc.RoleMember, "guest.lookup": rpc.RoleMember,
 		"guest.txn": rpc.RoleMember, "guest.lock": rpc.RoleMember, "guest.guard": rpc.RoleMember, "guest.leader": rpc.RoleRead, "guest.guards": rpc.RoleRead,
+		"guest.backedup": rpc.RoleMember,
 	}
 	// Of the control socket, what no peer may call.
-	ownersCalls = []string{"backup", "backupchunk", "backupordered", "backuppage", "doctor", "forget", "forget.all", "forget.plan", "grant", "health", "inputs", "invite", "leave", "overview", "peers", "ping", "restore", "restoreblock", "restoreordered", "revoke", "rotate", "runs", "sample", "status", "submitinputs", "times"}
+	ownersCalls = []string{
+		"backup", "backupchunk", "backupordered", "backuppage", "doctor", "forget", "forget.all", "forget.plan", "grant", "health", "inputs", "invite", "leave", "overview", "peers", "ping", "restore", "restoreblock", "restoreordered", "revoke", "rotate", "runs", "sample", "status", "submitinputs", "times",
+		"run", "restorebegin", "restorekeys", "restorepublish",
+		// A guest carries these out by itself, with calls on keys.
+		"append", "readtable", "tableinfo", "tables", "maketable", "keeptable", "droptable", "madetable", "makerows", "publish", "dropmadetable", "startstream", "streams", "stopstream",
+	}
 	// Of protocols, by the end of their names. Calls have roles of their own, and what
 	// libp2p tells of a peer is no secret to those who are let in. Those that peers behind NATs
 	// need are in internal/p2p TestGateMatrixOfRelays.

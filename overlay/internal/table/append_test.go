@@ -107,7 +107,7 @@ func TestDamagedSendersStopNoOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, ts := laid(t, 10, 0)
-		m.put("t"+slotOf("web"), []byte("oops"))
+		m.put("t"+tablefmt.SlotOf("web"), []byte("oops"))
 		named := one("t")
 		named.Sender, named.Number = "web", 1
 		group := []*appending{newAppending(t.Context(), named, named.Events), newAppending(t.Context(), one("t"), named.Events)}
