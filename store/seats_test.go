@@ -157,7 +157,7 @@ func TestEldersKeepTheMajority(t *testing.T) {
 		moves += w.total.moves
 	}
 	t.Logf("%d moves", moves)
-	if moves < int(*seatSeeds) {
+	if moves < *seatSeeds {
 		t.Error("hardly anything moved")
 	}
 }

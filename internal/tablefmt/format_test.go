@@ -67,7 +67,6 @@ func TestTableFormat(t *testing.T) {
 	if k, err := ParseKept([]byte(kept)); err != nil || text(k) != kept {
 		t.Errorf("what is kept is written as %s, %v", text(k), err)
 	}
-
 }
 
 func FuzzBatch(f *testing.F) {

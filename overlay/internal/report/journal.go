@@ -200,9 +200,9 @@ func (j *journal) namespacesIn(shards []string) string {
 
 // lookAtRoom notes when this peer begins to refuse new keys, and when it takes them again.
 func (j *journal) lookAtRoom(now time.Time) {
-	switch why := j.n.refusal(); {
-	case why == j.refusal:
-	case why == "":
+	switch why := j.n.refusal(); why {
+	case j.refusal:
+	case "":
 		j.refusal = why
 		j.room.note(now, "", news{level: slog.LevelInfo, message: "this peer has room again, and takes new keys"})
 	default:

@@ -62,6 +62,7 @@ func batchEvents(table string, b tablefmt.Batch, value []byte) ([][]byte, error)
 }
 
 func putHead(table string, h tablefmt.Head) client.Step { return putJSON(table+tablefmt.HeadKey, h) }
+
 func putKept(table string, k tablefmt.Kept) client.Step { return putJSON(table+tablefmt.KeptKey, k) }
 
 func putJSON(key string, v any) client.Step {
