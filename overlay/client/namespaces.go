@@ -72,6 +72,11 @@ func (c *Client) SetNamespace(ctx context.Context, ns Namespace) (Receipt, error
 		}
 		return c.ChangeNamespace(ctx, ns, names...)
 	}
+	return c.setNamespace(ctx, ns)
+}
+
+// setNamespace sends all settings at once, which peers of every release take.
+func (c *Client) setNamespace(ctx context.Context, ns Namespace) (Receipt, error) {
 	var r Receipt
 	_, err := c.call(ctx, wire.MethodCtlSetNamespace, ns, nil, &r)
 	return r, err
@@ -113,6 +118,5 @@ func (c *Client) ChangeNamespace(ctx context.Context, ns Namespace, settings ...
 			}
 		}
 	}
-	all.Class = "" // it stays as it is
-	return c.SetNamespace(ctx, all)
+	return c.setNamespace(ctx, all)
 }
