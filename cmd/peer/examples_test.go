@@ -153,6 +153,7 @@ func (r *pageReader) begin() {
 	if !r.page.ownRing {
 		ring := proctest.Start(t, 3, proctest.Config{
 			Binary: filepath.Join(bin, "peer"), Dir: filepath.Join(r.dir, "chorus"), Names: []string{"ada", "bob", "cyd"},
+			Setup: func(p *proctest.Peer) { p.Env = []string{"PATH=" + bin} }, // which has peer-sql
 		})
 		ring.Settle()
 		for _, p := range ring.Peers {

@@ -19,6 +19,7 @@ type Peer struct {
 	Binary     string
 	Listen     string   // the multiaddr at which it listens for peers
 	Flags      []string // further flags of `peer run`
+	Env        []string // further variables of its commands, as NAME=VALUE
 	Netns      string   // the network namespace in which it runs; empty: that of the test
 	Addr       string   // the multiaddr by which others join an open ring; Start sets it
 	ClientAddr string   // host:port for the clients of Config.Serve
@@ -46,6 +47,7 @@ func (p *Peer) Command(args ...string) *exec.Cmd {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = []string{"PEER_HOME=" + p.Home, "HOME=" + filepath.Dir(p.Home), "TMPDIR=" + os.TempDir(), "PATH=" + os.Getenv("PATH")}
+	cmd.Env = append(cmd.Env, p.Env...)
 	return cmd
 }
 
