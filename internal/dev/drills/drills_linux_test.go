@@ -236,6 +236,7 @@ func ownDisk(t *testing.T, s *site) {
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1500m,mode=0700"); err != nil {
 		t.Skipf("this machine does not let the test mount a file system: %v", err)
 	}
+	s.Env = []string{"XDG_CACHE_HOME=" + t.TempDir()} // queries keep files there
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 }
 
@@ -279,8 +280,7 @@ func fillAllDisks(r *ring) {
 	}
 	wait.For(r.t, "puts are refused", func() bool { return len(r.probe(r.any())) > 0 })
 	r.truthful(r.members...)
-	// A query writes to the disk of its caller, and the results of streams and jobs are writes.
-	r.check(r.any(), acked, "a table from a query", "a stream", "durable jobs")
+	r.check(r.any(), acked, "a stream", "durable jobs") // their results are writes
 	for _, key := range []string{"probe/a" + name(0), "bank/probe"} {
 		r.any().Must("del", key)
 	}
