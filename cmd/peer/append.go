@@ -117,7 +117,7 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 		stop()
 		if err != nil {
 			c.progress("")
-			return stoppedAfter(err, done)
+			return stoppedAfter(err, done, mayBeAppended(err, len(spec.Events)))
 		}
 		fresh := int64(0)
 		if !result.Repeated {
@@ -129,7 +129,7 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 	}
 	c.progress("")
 	if err := <-end; err != nil {
-		return stoppedAfter(err, done)
+		return stoppedAfter(err, done, 0)
 	}
 	return c.print(done, func(out io.Writer) {
 		text := fmt.Sprintf("appended %s to %s", count(int(done.Appended), "event"), done.Table)
@@ -143,13 +143,32 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 	})
 }
 
-// stoppedAfter adds to an error how much was appended before it.
-func stoppedAfter(err error, done appendedDoc) error {
-	e, n := client.AsError(err), done.Appended+done.Repeated
-	if e.Message += "; nothing was appended"; n > 0 {
-		e.Message = fmt.Sprintf("%v; appended before: %s", err, count(int(n), "event"))
+// mayBeAppended returns how many of the events of a failed append may still appear: all, unless the peer has refused them.
+func mayBeAppended(err error, events int) int {
+	switch client.AsError(err).Code {
+	case client.CodeUnknownOutcome, client.CodeTimeout, client.CodeQuorumLost, client.CodeNoAnswer, client.CodeClosed,
+		client.CodeInterrupted, client.CodeInternal:
+		return events
+	default:
+		return 0
 	}
-	return e
+}
+
+// stoppedAfter adds to an error how much was appended before it, and how many more events may have been.
+func stoppedAfter(err error, done appendedDoc, unknown int) error {
+	e, n := *client.AsError(err), int(done.Appended+done.Repeated)
+	switch {
+	case unknown > 0:
+		e.Message += fmt.Sprintf("; appended before: %s; the next %d may still appear", count(n, "event"), unknown)
+		if e.Code == client.CodeUnknownOutcome {
+			e.Fix = "if the command had --sender, run it again: each event counts once. Otherwise see first what is there: peer table read " + done.Table
+		}
+	case n > 0:
+		e.Message += "; appended before: " + count(n, "event")
+	default:
+		e.Message += "; nothing was appended"
+	}
+	return &e
 }
 
 // readEvents reads events into a channel. When that is closed, the other one has the error that ended it, or nil.

@@ -151,3 +151,17 @@ func TestTableDrop(t *testing.T) {
 		t.Errorf("the new table:\n%s", got)
 	}
 }
+
+// The command says that nothing was appended only if that is certain.
+func TestAppendSaysWhatMayAppear(t *testing.T) {
+	for code, want := range map[client.ErrorCode]string{
+		client.CodeUnknownOutcome: "why; appended before: 0 events; the next 2 may still appear",
+		client.CodeClosed:         "why; appended before: 0 events; the next 2 may still appear",
+		client.CodeDiskFull:       "why; nothing was appended",
+	} {
+		err := &client.Error{Code: code, Message: "why"}
+		if got := client.AsError(stoppedAfter(err, appendedDoc{Table: "clicks"}, mayBeAppended(err, 2))); got.Message != want || got.Code != code {
+			t.Errorf("%s: %+v, want %q", code, got, want)
+		}
+	}
+}

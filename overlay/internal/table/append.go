@@ -243,6 +243,7 @@ func (a *appender) nextGroup() []*appending {
 	}
 	group := slices.Clone(a.waiting[:n])
 	a.waiting = slices.Delete(a.waiting, 0, n)
+	a.trouble = nil
 	a.busy, a.full, a.expected = n > 0, len(a.waiting) > 0, math.MaxInt
 	return group
 }
