@@ -47,7 +47,7 @@ func (c *conn) change(ctx context.Context, ws []write) (results []done, revision
 			return results, revision, err
 		}
 	}
-	return nil, 0, codeThrottled
+	return nil, 0, codeTimeout
 }
 
 // try plans the writes and sends the transaction. It returns errContended if that did not hold. With guess the plan reads as
@@ -240,6 +240,9 @@ func (s *stat) rewind(by *write, later []write) {
 
 // refusals has the codes of errors that change nothing. After any other error the connection ends, since the client then
 // knows that the outcome is unknown.
+//
+// ZooKeeper has codes for a used quota and for throttling, but sends them only where an operator has turned these on. Clients such
+// as kazoo 2.8 do not know them, and hang when they get one.
 var refusals = []struct {
 	err  error
 	code code
@@ -248,11 +251,11 @@ var refusals = []struct {
 	{mvcc.ErrGuarded, codeNoAuth},
 	{mvcc.ErrTooLarge, codeBadArguments},
 	{mvcc.ErrTooManyOps, codeBadArguments},
-	{mvcc.ErrLeaseFull, codeQuotaExceeded},
-	{mvcc.ErrNoSpace, codeQuotaExceeded},
-	{&client.Error{Code: client.CodeQuotaExceeded}, codeQuotaExceeded},
-	{&client.Error{Code: client.CodeDiskFull}, codeQuotaExceeded},
-	{&client.Error{Code: client.CodeOverloaded}, codeThrottled},
+	{mvcc.ErrLeaseFull, codeSystemError},
+	{mvcc.ErrNoSpace, codeSystemError},
+	{&client.Error{Code: client.CodeQuotaExceeded}, codeSystemError},
+	{&client.Error{Code: client.CodeDiskFull}, codeSystemError},
+	{&client.Error{Code: client.CodeOverloaded}, codeTimeout},
 	{mvcc.ErrBadCommand, codeSystemError},
 	{mvcc.ErrDuplicateKey, codeSystemError},
 }

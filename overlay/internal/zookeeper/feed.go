@@ -184,7 +184,7 @@ func (c *conn) watch(path string, kinds watchKind) (watchKind, error) {
 	f := c.server.feed
 	if c.watched[path] == 0 {
 		if len(c.watched) >= maxWatches || f.count >= maxAllWatches {
-			return 0, codeThrottled
+			return 0, codeTimeout
 		}
 		f.count++
 	}

@@ -44,6 +44,7 @@ const (
 	codeInconsistent      code  = -2 // of the requests in a multi after the one that failed
 	codeMarshalling       code  = -5
 	codeUnimplemented     code  = -6
+	codeTimeout           code  = -7 // the server is too busy, and nothing was changed
 	codeBadArguments      code  = -8
 	codeNoNode            code  = -101
 	codeNoAuth            code  = -102
@@ -56,8 +57,6 @@ const (
 	codeAuthFailed        code  = -115
 	codeSessionMoved      code  = -118
 	codeNoWatcher         code  = -121
-	codeQuotaExceeded     code  = -125
-	codeThrottled         code  = -127
 	xidNotification       int32 = -1
 )
 
@@ -67,7 +66,7 @@ var codeNames = map[code]string{
 	codeBadVersion: "bad version", codeChildrenEphemeral: "no children for ephemerals", codeNodeExists: "node exists",
 	codeNotEmpty: "not empty", codeSessionExpired: "session expired", codeInvalidACL: "invalid access list",
 	codeAuthFailed: "authentication failed", codeSessionMoved: "session moved", codeNoWatcher: "no such watcher",
-	codeQuotaExceeded: "quota exceeded", codeThrottled: "throttled",
+	codeTimeout: "operation timeout",
 }
 
 func (c code) Error() string { return "ZooKeeper: " + codeNames[c] }
