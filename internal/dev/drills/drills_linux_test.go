@@ -240,53 +240,67 @@ func ownDisk(t *testing.T, s *site) {
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 }
 
-// fill has another program take all room on the disk of a peer, to the last byte. It returns the function that gives the room back.
-func (r *ring) fill(s *site) (free func()) {
+// ballast is the file by which another program takes the room on a peer's disk.
+func ballast(s *site) string { return filepath.Join(filepath.Dir(s.Home), "ballast") }
+
+// fill takes all room on the disks of some peers, but for so many bytes.
+func (r *ring) fill(left int64, sites ...*site) {
 	r.t.Helper()
-	ballast, err := os.Create(filepath.Join(filepath.Dir(s.Home), "ballast"))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	defer ballast.Close()
-	for size, step := int64(0), int64(256<<20); step >= 4096; {
-		if syscall.Fallocate(int(ballast.Fd()), 0, size, step) == nil {
-			size += step
-		} else {
-			step /= 2
+	for _, s := range sites {
+		f, err := os.OpenFile(ballast(s), os.O_WRONLY|os.O_CREATE, 0o600)
+		if err != nil {
+			r.t.Fatal(err)
 		}
-	}
-	return func() {
-		if err := os.Remove(ballast.Name()); err != nil {
-			r.t.Error(err)
+		var fs syscall.Statfs_t
+		size, err := f.Seek(0, io.SeekEnd)
+		for step := int64(256 << 20); step >= 4096 && err == nil; {
+			if err = syscall.Fstatfs(int(f.Fd()), &fs); int64(fs.Bavail*uint64(fs.Bsize))-step >= left && syscall.Fallocate(int(f.Fd()), 0, size, step) == nil {
+				size += step
+			} else {
+				step /= 2
+			}
+		}
+		if err := errors.Join(err, f.Close()); err != nil {
+			r.t.Fatal(err)
 		}
 	}
 }
 
+// free gives back the room that fill took.
+func (r *ring) free(sites ...*site) {
+	r.t.Helper()
+	for _, s := range sites {
+		if err := os.Remove(ballast(s)); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+}
+
+// fillOneDisk fills the leader's disk to the last byte.
 func fillOneDisk(r *ring) {
 	leader := r.leader()
-	free := r.fill(leader)
+	r.fill(0, leader)
 	r.without(leader)
 	r.truthful(leader)
 	r.check(leader, r.account())
-	free()
+	r.free(leader)
 	r.callAt(r.members)
 }
 
+// fillAllDisks fills all disks until peers refuse new data. They still have to read and delete. Then it takes the last byte, too.
+// Without any room an ordered namespace may stop, but nothing may be lost.
 func fillAllDisks(r *ring) {
 	acked := r.account()
-	var frees []func()
-	for _, s := range r.members {
-		frees = append(frees, r.fill(s))
-	}
+	r.fill(100<<20, r.members...)
 	wait.For(r.t, "puts are refused", func() bool { return len(r.probe(r.any())) > 0 })
 	r.truthful(r.members...)
 	r.check(r.any(), acked, "a stream", "durable jobs") // their results are writes
-	for _, key := range []string{"probe/a" + name(0), "bank/probe"} {
+	for _, key := range []string{"probe/a" + name(0), "bank/probe" + name(0)} {
 		r.any().Must("del", key)
 	}
-	for _, free := range frees {
-		free()
-	}
+	r.fill(0, r.members...)
+	r.truthful(r.members...)
+	r.free(r.members...)
 }
 
 // cutOneWay drops the packets from the leader to one other peer. Calls have to go on at all three.
