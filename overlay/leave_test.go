@@ -59,6 +59,25 @@ func TestLeaveAfterSeatsWereLost(t *testing.T) {
 	}
 }
 
+// A peer does not leave its shards to a full one. It can leave when that one has room again.
+func TestLeaveBesideFullDisk(t *testing.T) {
+	t.Parallel()
+	nodes := ringWithQuotas(t, 0, 0, 0)
+	a, b, c := nodes[0], nodes[1], nodes[2]
+	setFree(t, nearlyFull, b, c)
+	if err := b.Leave(t.Context()); err == nil || client.AsError(err).Code != client.CodeDiskFull || !strings.Contains(err.Error(), "no room at "+c.Name()) {
+		t.Fatalf("leave beside a full peer: %v", err)
+	}
+	if err := onlyVoters(nodes...); err != nil {
+		t.Fatal(err)
+	}
+	setFree(t, roomy, c)
+	if err := b.Leave(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	wait.Until(t, "a write succeeds", func() error { return errorOf(a.Put(t.Context(), "app/k", []byte("v"))) })
+}
+
 // When a leave ends, the peer that takes over has the whole of an ordered namespace.
 func TestLeaveHandsOverLogs(t *testing.T) {
 	t.Parallel()

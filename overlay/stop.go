@@ -100,7 +100,8 @@ func (n *Node) Kill() {
 // submitted here end with it, unless they are durable.
 //
 // If there is nobody to hand over to, the error is ErrLastPeer. It has the code client.CodeQuorumLost if nobody takes
-// the writes of level Sloppy that the peer keeps for others. After an error the peer goes on as a member. A later Join
+// the writes of level Sloppy that the peer keeps for others, and client.CodeDiskFull if writes would then depend on
+// a full peer. After an error the peer goes on as a member. A later Join
 // in the same home joins the ring again if Config.Peers tells where it is, and else fails.
 func (n *Node) Leave(ctx context.Context) error {
 	if _, err := n.leave.HandOver(ctx, false); err != nil {

@@ -29,7 +29,10 @@ Jobs that were submitted at this peer without --durable end with it. So the
 command is refused while there are unfinished ones. It is also refused while
 this peer stores writes for unreachable replicas (put --w sloppy) that no other
 peer can take. --force leaves in both cases: such writes then remain only in
-this home, where nobody finds them.`,
+this home, where nobody finds them.
+
+The command is refused, too, if writes would then depend on a peer whose disk or
+quota is full. With --force such writes fail until that peer has room.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
@@ -60,7 +63,7 @@ this home, where nobody finds them.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "leave even if jobs end with this peer, or writes that it stores for others are lost")
+	cmd.Flags().BoolVar(&force, "force", false, "leave even if jobs end with this peer, writes that it stores for others are lost, or other peers are full")
 	return cmd
 }
 

@@ -193,7 +193,8 @@ type Blocker struct {
 // LeaveSpec says how a peer is to leave.
 type LeaveSpec struct {
 	// Force has it leave although jobs that were submitted there end with it: those that
-	// are not durable; and although nobody takes the hints that it keeps.
+	// are not durable; although nobody takes the hints that it keeps; and although the
+	// peers that stay have no room for writes.
 	Force bool `json:"force,omitempty"`
 }
 

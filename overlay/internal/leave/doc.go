@@ -6,6 +6,8 @@
 // the caller gives up meanwhile, the peer announces its old weight and stays. Otherwise it gives tasks of other peers back to them,
 // which cannot be undone, and tells its neighbours.
 //
+// A leave that would make shards depend on a full peer is refused before it begins (room.go).
+//
 // While shards move, [Leaver.Waiting] says what they wait for. A leave that makes no progress for two minutes gives up, and its
 // error names the cause (progress.go).
 package leave

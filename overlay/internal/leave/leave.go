@@ -85,7 +85,8 @@ func (l *Leaver) refuseOpenJobs() error {
 }
 
 // HandOver gives all that others count on to other peers, and tells the neighbours that this peer leaves. Where nobody takes a
-// hint, it fails, or by force goes without it, and returns how many were lost. After an error the peer is a member as before.
+// hint, it fails, or by force goes without it, and returns how many were lost. Only by force does it leave shards to peers
+// without room. After an error the peer is a member as before.
 // Once tasks go back to their owners, the end of the context no longer stops it; the rest takes less than 3 seconds.
 func (l *Leaver) HandOver(ctx context.Context, force bool) (left client.Left, err error) {
 	if l.mesh.AsGuest {
@@ -93,6 +94,11 @@ func (l *Leaver) HandOver(ctx context.Context, force bool) (left client.Left, er
 	}
 	if l.mesh.View().Len() < 2 {
 		return left, ErrLastPeer
+	}
+	if !force {
+		if err := l.refuseWithoutRoom(ctx); err != nil {
+			return left, err
+		}
 	}
 	if left, err = l.prepare(ctx, force); err != nil {
 		return client.Left{}, errors.Join(err, l.stay())

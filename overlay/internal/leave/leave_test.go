@@ -306,6 +306,56 @@ func TestHeldUp(t *testing.T) {
 	})
 }
 
+func TestNeedsFullPeer(t *testing.T) {
+	ids := func(letters string) (peers []chord.PeerID) {
+		for _, r := range letters {
+			peers = append(peers, chord.PeerID(r))
+		}
+		return peers
+	}
+	for _, test := range []struct { // x leaves
+		voters, roomy, full string
+		want                bool
+	}{
+		{"xab", "ab", "", false},
+		{"xab", "a", "b", true},
+		{"xab", "", "ab", true},
+		{"xab", "ab", "c", false},
+		{"xab", "a", "bc", true},
+		{"xab", "c", "ab", false}, // full peers are replaced one by one
+		{"xabcd", "abc", "d", false},
+		{"xabcd", "ab", "cd", true},
+		{"xa", "", "a", true},
+		{"x", "", "a", true},
+		{"x", "a", "b", false},
+		{"x", "", "", false},
+	} {
+		var c store.Config
+		for _, p := range ids(test.voters) {
+			c.Voters = append(c.Voters, store.Voter{Peer: p})
+		}
+		if got := needsFullPeer(c, ids(test.roomy), ids(test.full)); got != test.want {
+			t.Errorf("%+v: got %t", test, got)
+		}
+	}
+}
+
+// Only a forced leave gives the last votes to a full peer.
+func TestOtherPeerIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, f := start(t)
+		f.taker = func() client.PeerReport { return client.PeerReport{Free: 1 << 20} }
+		if _, err := l.HandOver(t.Context(), false); codeOf(err) != client.CodeDiskFull {
+			t.Errorf("without force: %v", err)
+		}
+		f.is(member)
+		if _, err := l.HandOver(t.Context(), true); err != nil {
+			t.Errorf("by force: %v", err)
+		}
+		f.is(gone)
+	})
+}
+
 // A leave says what it waits for. It goes on while another peer copies, and gives up with the cause when nothing happens.
 func TestStalled(t *testing.T) {
 	const copyTime = 10 * time.Minute
@@ -328,6 +378,9 @@ func TestStalled(t *testing.T) {
 				began, told := time.Now(), ""
 				f.stuck, f.Replica.Policy.ReplaceAfter = true, time.Second
 				f.taker = func() client.PeerReport {
+					if f.now == member { // there is room when the leave begins
+						return client.PeerReport{Free: -1}
+					}
 					told = l.Waiting()
 					return test.taker(time.Since(began))
 				}

@@ -59,7 +59,7 @@ func (p *progress) notePeers(peers []client.PeerHealth, own int64) {
 func (p *progress) isFull(id string) bool {
 	return slices.ContainsFunc(p.peers, func(peer client.PeerHealth) bool {
 		r := peer.PeerReport
-		return peer.ID == id && r != nil && (r.Quota > 0 && r.Quota-r.Bytes < leastGain || r.Free >= 0 && r.Free < leastFree)
+		return peer.ID == id && r != nil && (r.Quota > 0 && r.Quota-r.Bytes <= min(leastGain, r.Quota/10) || r.Free >= 0 && r.Free < leastFree)
 	})
 }
 
