@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 
@@ -34,9 +35,11 @@ func BeginBackup(ctx context.Context, n *Node) error {
 // PublishRows makes the next version of a table as a query does.
 func PublishRows(ctx context.Context, n *Node, name string, rows []byte) error {
 	v, err := n.tables.NextVersion(ctx, name, false)
-	key := v.Prefix + rand.Text()
+	var sum tablefmt.RowsSum
+	_, _ = sum.Write(rows)
+	key := v.Prefix + rand.Text() + sum.Suffix()
 	if err == nil {
-		_, err = n.Put(ctx, key, rows)
+		_, err = n.PutStream(ctx, key, bytes.NewReader(rows))
 	}
 	if err == nil {
 		_, err = n.tables.Publish(ctx, client.MadeTable{Name: name, Key: key}, v)

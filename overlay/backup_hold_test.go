@@ -215,3 +215,40 @@ func TestBackupOfDroppedTable(t *testing.T) {
 		}
 	})
 }
+
+// A backup that meets an overwritten batch says how to save the other events, and how to make backups succeed again.
+func TestBackupSaysHowToMendEvents(t *testing.T) {
+	inLogsRing(t, func(t *testing.T, r *logsRing) {
+		must(r.Put(t.Context(), r.moved[1], []byte("something else than a batch")))(t)
+		_, _, err := r.backUp(func() {})
+		if !hasCode(err, client.CodeBadBackup) || !strings.Contains(client.AsError(err).Fix, "--from 25 behind the gap), then peer table drop logs") {
+			t.Fatalf("backup: %#v", err)
+		}
+		if first, last, err := readLogs(t, r.Node, 0); first != 1 || last != 12 || !hasCode(err, client.CodeValueDamaged) {
+			t.Errorf("before the gap the events from %d to %d can be read: %v", first, last, err)
+		}
+		if first, last, err := readLogs(t, r.Node, 25); first != 25 || last != logsCount || err != nil {
+			t.Errorf("behind the gap the events from %d to %d can be read: %v", first, last, err)
+		}
+		wait.NoError(t, r.DropTable(t.Context(), "logs"))
+		r.appendLogs(25, logsCount)
+		fileOf(t, r.Node)
+	})
+}
+
+// A backup finds one changed byte in the rows of a table, whether they are one value or many chunks.
+func TestBackupChecksRows(t *testing.T) {
+	inLogsRing(t, func(t *testing.T, r *logsRing) {
+		for name, size := range map[string]int{"small": 100, "large": 3 << 20} {
+			ctx, rows := t.Context(), bytes.Repeat([]byte("row"), size/3)
+			wait.NoError(t, overlay.PublishRows(ctx, r.Node, name, rows))
+			must(client.CheckBackup(ctx, bytes.NewReader(fileOf(t, r.Node)), client.RestoreOptions{}))(t)
+			rows[size/2]++
+			must(r.PutStream(ctx, must(r.TableInfo(ctx, name))(t).Made.Key, bytes.NewReader(rows)))(t)
+			if _, sum, err := r.backUp(func() {}); !hasCode(err, client.CodeBadBackup) || len(sum.Flaws) != 1 || sum.Flaws[0].Name != name {
+				t.Errorf("%s: %v", name, err)
+			}
+			wait.NoError(t, r.DropTable(ctx, name))
+		}
+	})
+}

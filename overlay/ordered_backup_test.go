@@ -133,7 +133,7 @@ func TestOrderedBackup(t *testing.T) {
 		}
 	}
 	_, done, err := nodes[1].Restore(ctx, bytes.NewReader(files[0]), client.RestoreOptions{Merge: true})
-	if err != nil || done.Keys+done.Kept != accounts+photos+3 || done.Kept < 2 || done.Guarded != 0 { // one more are the settings
+	if err != nil || done.Keys+done.Kept != accounts+photos+2 || done.Kept < 1 || done.Guarded != 0 {
 		t.Errorf("restored %+v, %v", done, err)
 	}
 	if rec, err := nodes[2].Get(ctx, account(0)); err != nil || rec.Version != changed.Version {

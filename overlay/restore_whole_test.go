@@ -66,6 +66,50 @@ func TestRestoreLeavesTableAlone(t *testing.T) {
 	})
 }
 
+// A restore names the keys that keep a table out. Once they are deleted, the table comes back.
+func TestRestoreNamesKeysInTheWay(t *testing.T) {
+	inLogsRing(t, func(t *testing.T, r *logsRing) {
+		ctx, file := t.Context(), fileOf(t, r.Node)
+		must(r.Put(ctx, "logs/a b", nil))(t)
+		must(r.Put(ctx, "logs/foo", nil))(t)
+		wait.NoError(t, r.DropTable(ctx, "logs"))
+		for _, c := range [][2]string{{"logs/a b", "peer del 'logs/a b', and so for each key that peer ls logs/ shows"}, {"logs/foo", "peer del logs/foo, then"}} {
+			sum, _, err := r.Restore(ctx, bytes.NewReader(file), client.RestoreOptions{Merge: true, Prefix: "logs/"})
+			if left := sum.LeftAlone; err != nil || len(left) != 1 || !strings.Contains(left[0].Problem, c[0]) || !strings.HasPrefix(left[0].Fix, c[1]) {
+				t.Fatalf("%#v, %v", left, err)
+			}
+			must(r.Delete(ctx, c[0]))(t)
+		}
+		merge(t, r.Node, file, "logs/")
+		if first, last, err := readLogs(t, r.Node, 0); first != 1 || last != logsCount || err != nil {
+			t.Errorf("the events from %d to %d can be read: %v", first, last, err)
+		}
+	})
+}
+
+// Right after a backup the ring has nothing other or newer than the file. A restore tells if nothing is under its prefix.
+func TestRestoreOfWhatTheRingHas(t *testing.T) {
+	inLogsRing(t, func(t *testing.T, r *logsRing) {
+		ctx := t.Context()
+		wait.NoError(t, overlay.PublishRows(ctx, r.Node, "daily", []byte("rows")))
+		must(r.Put(ctx, "photos/1", nil))(t)
+		file := fileOf(t, r.Node)
+		if left := merge(t, r.Node, file, ""); left != "[table daily: the ring has this table already table logs: the ring has this table already]" {
+			t.Errorf("left alone: %s", left)
+		}
+		for prefix, none := range map[string]bool{"": false, "pho": false, "logs/x": false, "photos/2": true, "nothing/": true} {
+			sum, done, err := r.Restore(ctx, bytes.NewReader(file), client.RestoreOptions{Merge: true, Prefix: prefix})
+			if err != nil || sum.NoMatch != none || done.Kept != 0 {
+				t.Errorf("prefix %q: no match: %t, %+v, %v", prefix, sum.NoMatch, done, err)
+			}
+		}
+		wait.NoError(t, overlay.PublishRows(ctx, r.Node, "daily", []byte("new rows")))
+		if left := merge(t, r.Node, file, "daily/"); left != "[table daily: the ring has other data under this name]" {
+			t.Errorf("after a refresh: %s", left)
+		}
+	})
+}
+
 // brokenFile fails after so many bytes when it is read for the second time.
 type brokenFile struct {
 	*bytes.Reader

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -118,5 +119,26 @@ func TestBackupNamesWhatIsMissing(t *testing.T) {
 	}
 	if _, err := os.Stat(file); err == nil {
 		t.Error("a backup that is not whole has got its name")
+	}
+}
+
+// The help knows each code that the manual names for backups, and says that a stalled backup has one of them.
+func TestBackupCodesInHelp(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/backup.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	help := (&shell{t: t, home: t.TempDir()}).ok("help", "exit-status")
+	_, table, _ := strings.Cut(string(page), "| code | means |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	rows := regexp.MustCompile("(?m)^\\| `([a-z-]+)`").FindAllStringSubmatch(table, -1)
+	for _, row := range rows {
+		if !strings.Contains(help, "  "+row[1]+" ") {
+			t.Errorf("there is no code %s", row[1])
+		}
+	}
+	if len(rows) == 0 || !regexp.MustCompile(string(client.CodeLapsed)+" .*backup").MatchString(help) {
+		t.Errorf("the manual has %d codes, and the help says:\n%s", len(rows), help)
 	}
 }

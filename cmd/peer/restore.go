@@ -110,6 +110,9 @@ func (c *console) restore(ctx context.Context, r restoreArgs) error {
 	if err != nil {
 		return err
 	}
+	if doc.NoMatch {
+		c.warn("the backup has nothing under the prefix %q", r.prefix)
+	}
 	return c.print(doc, func(out io.Writer) { c.printRestored(out, r, doc) })
 }
 

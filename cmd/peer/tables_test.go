@@ -46,3 +46,36 @@ func TestTablesOfAllKinds(t *testing.T) {
 		t.Errorf("these keys are left: %s", got)
 	}
 }
+
+// Queries and backups name a table whose rows were overwritten, and both ways to run its query again mend it.
+func TestOverwrittenRows(t *testing.T) {
+	t.Parallel()
+	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
+	ada := startPeers(t, "ada")[0]
+	ada.env = append(ada.env, path)
+	dir := t.TempDir()
+	csv, file := filepath.Join(dir, "x.csv"), filepath.Join(dir, "ring")
+	writeTestFile(t, csv, "id\n7\n")
+	create := []string{"sql", "create or replace table daily as from '" + csv + "'"}
+	ada.ok(create...)
+	for _, mend := range [][]string{{"table", "refresh", "daily"}, create} {
+		for key := range strings.FieldsSeq(ada.ok("ls", "daily.rows/")) {
+			ada.ok("put", key, "junk")
+		}
+		ada.run("sql", "from daily").fails(client.CodeValueDamaged, `table "daily" is damaged`, "peer table refresh daily")
+		if r := ada.run("backup", "--force", file); r.code == 0 || !strings.Contains(r.err, "fix: peer table refresh daily") {
+			t.Errorf("backup exits with %d:\n%s", r.code, r.err)
+		}
+		if r := ada.run("backup", "--check", file+".partial"); r.code == 0 || !strings.Contains(r.err, "not whole: table daily") {
+			t.Errorf("the check exits with %d:\n%s", r.code, r.err)
+		}
+		ada.ok(mend...)
+		if got := strings.Join(strings.Fields(ada.ok("sql", "from daily")), " "); got != "id 7" {
+			t.Errorf("after %s: %s", mend, got)
+		}
+		ada.ok("backup", "--force", file)
+	}
+	if r := ada.run("restore", "--merge", "--prefix", "nothing/", file); r.code != 0 || !strings.Contains(r.err, `nothing under the prefix "nothing/"`) {
+		t.Errorf("restore exits with %d:\n%s", r.code, r.err)
+	}
+}

@@ -9,5 +9,6 @@
 //	NAME/made        in place of all these, for a table that a query has made, see Made
 //
 // NAME is an ordered namespace. Its replicas carry all of it, and a new one copies it. So full batches move to keys NAME.events/...,
-// and rows lie under NAME.rows/. These namespaces are of class eventual, and spread over all peers.
+// and rows lie under NAME.rows/. These namespaces are of class eventual, and spread over all peers. A key of rows ends with the
+// checksum of its value, see RowsSum.
 package tablefmt

@@ -65,6 +65,8 @@ type BackupSummary struct {
 	Flaws []BackupNote `json:"flaws,omitempty"`
 	// LeftAlone is what a restore has not brought back, since that would have harmed what the ring has.
 	LeftAlone []BackupNote `json:"left_alone,omitempty"`
+	// NoMatch says that the file has nothing under RestoreOptions.Prefix.
+	NoMatch bool `json:"no_match,omitempty"`
 }
 
 // BackupOptions say how a backup is made. The zero value will do.
@@ -118,7 +120,12 @@ func (c *Client) Backup(ctx context.Context, w io.Writer, o BackupOptions) (Back
 	if err := b.write(ctx, watchedWriter{w, b.run}, &begin); err != nil {
 		return BackupSummary{}, b.run.end(ctx, 0, err)
 	}
-	err = b.sum.flawed("back up again. If it comes again, the ring has this fault, too: see peer table ls and peer stream ls")
+	for i, flaw := range b.sum.Flaws {
+		b.sum.Flaws[i].Fix = b.has.Mend(contents.Note(flaw))
+	}
+	if len(b.sum.Flaws) > 0 {
+		err = b.sum.flawed("back up again. If the fault stays, the ring has it too: " + b.sum.Flaws[0].Fix)
+	}
 	return b.sum, b.run.end(ctx, b.sum.Keys+b.sum.Ordered.Keys, err)
 }
 

@@ -43,12 +43,14 @@ func CheckBackup(ctx context.Context, r io.Reader, o RestoreOptions) (BackupSumm
 
 // checkBackup is scanBackup, and finds out which keys belong together. Flaws are no error.
 func checkBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(backup.Kind, []byte) error) (BackupSummary, *contents.Contents, error) {
-	has := new(contents.Contents)
+	has, found := new(contents.Contents), o.Prefix == ""
 	sum, err := scanBackup(ctx, r, o, func(kind backup.Kind, content []byte) error {
+		found = found || hasPrefix(kind, content, o.Prefix)
 		return errors.Join(has.Add(kind, content), fn(kind, content))
 	})
 	if err == nil {
 		sum.check(has)
+		sum.NoMatch = !found && !namesWhole(has, o.Prefix)
 	}
 	return sum, has, err
 }

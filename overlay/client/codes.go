@@ -115,7 +115,7 @@ var codes = map[ErrorCode]struct {
 	CodeJobsOpen:        {exitConflict, 409, "unfinished jobs would end if the peer left"},
 	CodeKeyTooLong:      {exitUsage, 400, "a key is longer than 1,024 bytes"},
 	CodeLagging:         {exitFailed, 503, "a watch was read too slowly for the number of changes"},
-	CodeLapsed:          {exitFailed, 410, "a watch or its cursor is so old that it may have missed deletes"},
+	CodeLapsed:          {exitFailed, 410, "a watch or its cursor is so old that it may have missed deletes, or a backup or a restore has stalled for too long"},
 	CodeLastPeer:        {exitConflict, 409, "the last peer of a ring cannot hand its keys over to another one"},
 	CodeNamespaceClosed: {exitTimeout, 503, "a change of the namespace's number of replicas has not finished"},
 	CodeNoAnswer:        {exitTimeout, 504, "no peer answered at the given addresses, or the called peer could not be reached"},

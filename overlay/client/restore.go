@@ -69,7 +69,7 @@ const (
 // and stay as they are where there are some. Durable jobs and the files of the home are for a new home alone.
 //
 // A table, a stream or a tree of ZooKeeper comes back whole, or is left alone: the summary names it in LeftAlone then. What the file
-// itself lacks is in Flaws. Neither is an error.
+// itself lacks is in Flaws. Neither is an error, nor is a prefix under which the file has nothing (NoMatch).
 //
 // The whole file is checked before anything is stored. If Restore breaks off, part of the keys is there, but no part of a table,
 // a stream, a tree, or an ordered namespace that was empty. The same call with Merge goes on.
@@ -87,7 +87,7 @@ func (c *Client) Restore(ctx context.Context, r io.ReadSeeker, o RestoreOptions)
 	if err != nil {
 		return sum, Restored{}, err
 	}
-	if _, err := c.call(ctx, wire.MethodCtlRestore, wire.ControlRestore{RingID: sum.RingID, Merge: o.Merge}, nil, nil); err != nil {
+	if _, err := c.call(ctx, wire.MethodCtlRestore, wire.ControlRestore{RingID: sum.RingID, Merge: o.Merge}, nil, nil); err != nil || sum.NoMatch {
 		return sum, Restored{}, err
 	}
 	if _, err := r.Seek(0, io.SeekStart); err != nil {

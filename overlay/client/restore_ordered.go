@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chorus-net/chorus/internal/backup"
 	"github.com/chorus-net/chorus/internal/backup/contents"
@@ -188,19 +189,46 @@ func (r *restoreRun) whyLeft(s *restoreSpace) (BackupNote, error) {
 		}
 		return note, nil
 	}
-	_, same, err := r.continues(s.Name)
-	if note.Problem = "the ring has this table already"; !same {
+	if _, same, err := r.continues(s.Name); err != nil || same {
+		note.Problem = "the ring has this table already"
+		return note, err
+	}
+	if _, err := r.c.TableInfo(r.ctx, s.Name); !errors.Is(err, ErrNotFound) {
 		note.Problem = "the ring has other data under this name"
 		note.Fix = fmt.Sprintf("peer table drop %s, then the same command%s", s.Name, elsewhere)
+		return note, nil
 	}
-	return note, err
+	keys, err := r.c.List(r.ctx, s.Name+"/", "", 2)
+	if err != nil || len(keys) == 0 {
+		note.Problem, note.Fix = "its namespace was in use when the restore began", "stop its clients, then the same command"+elsewhere
+		return note, err
+	}
+	note.Problem, note.Fix = fmt.Sprintf("the key %q is in the way", keys[0]), "peer del "+shellWord(keys[0])
+	if len(keys) > 1 {
+		note.Problem = fmt.Sprintf("the key %q and others are in the way", keys[0])
+		note.Fix += fmt.Sprintf(", and so for each key that peer ls %s shows", shellWord(s.Name+"/"))
+	}
+	note.Fix += ", then the same command" + elsewhere
+	return note, nil
+}
+
+// shellWord returns a key as one types it in a shell.
+func shellWord(key string) string {
+	if strings.ContainsAny(key, " \t\n!\"#$&'()*;<>?[\\]`{|}~") {
+		return "'" + strings.ReplaceAll(key, "'", `'\''`) + "'"
+	}
+	return key
 }
 
 // continues reports whether the ring's table of a name is that of the backup, at the same point or a later one. It does not if the ring
-// no longer keeps the event by which that could be told.
+// no longer keeps the event by which that could be told. A table that a query has made must be the same version.
 func (r *restoreRun) continues(name string) (info TableInfo, same bool, err error) {
 	t := r.has.Table(name)
-	if info, err = r.c.TableInfo(r.ctx, name); err == nil && t != nil && !t.Made && info.Next >= t.Next {
+	switch info, err = r.c.TableInfo(r.ctx, name); {
+	case err != nil || t == nil:
+	case info.Made != nil:
+		same = t.HasRows(info.Made.Key)
+	case !t.Made && info.Next >= t.Next:
 		if same = t.First >= t.Next; !same {
 			for e, bad := range r.c.ReadTable(r.ctx, ReadTableSpec{Table: name, From: t.Next - 1}) {
 				same, err = bad == nil && t.EndsWith(e.Data), bad

@@ -11,6 +11,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+
+	"github.com/chorus-net/chorus/internal/tablefmt"
 )
 
 // maxSaved bounds the values that SaveTable writes.
@@ -65,8 +67,8 @@ func SaveTable(ctx context.Context, from TableSource, name, folder string) ([]st
 func saveMade(ctx context.Context, from TableSource, t MadeTable, folder string) ([]string, error) {
 	file := filepath.Join(folder, t.Name+".parquet")
 	for {
-		err := saveValue(ctx, from, t.Key, file)
-		if errors.Is(err, ErrNotFound) {
+		err := saveRows(ctx, from, t.Key, file)
+		if errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) {
 			now, bad := from.TableInfo(ctx, t.Name)
 			if bad != nil {
 				return nil, bad
@@ -75,7 +77,14 @@ func saveMade(ctx context.Context, from TableSource, t MadeTable, folder string)
 				t = *now.Made
 				continue
 			}
-			err = &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("table %q is damaged: its rows are missing", t.Name), Fix: "peer table refresh " + t.Name}
+			why := "its rows are missing"
+			if errors.Is(err, ErrDamaged) {
+				why = AsError(err).Message
+			}
+			err = &Error{
+				Code: CodeValueDamaged, Message: fmt.Sprintf("table %q is damaged: %s", t.Name, why),
+				Fix: fmt.Sprintf("peer table refresh %s; or drop the table, and restore it from a backup", t.Name),
+			}
 		}
 		if err != nil {
 			return nil, err
@@ -103,7 +112,7 @@ func saveValues(ctx context.Context, from TableSource, prefix, folder string) (f
 				return nil, err
 			}
 			file := filepath.Join(dir, path.Base(key))
-			if err := saveValue(ctx, from, key, file); errors.Is(err, ErrNotFound) {
+			if err := saveValue(ctx, from, key, file, io.Discard); errors.Is(err, ErrNotFound) {
 				continue // it was deleted meanwhile
 			} else if err != nil {
 				return nil, err
@@ -116,14 +125,25 @@ func saveValues(ctx context.Context, from TableSource, prefix, folder string) (f
 	}
 }
 
-func saveValue(ctx context.Context, from TableSource, key, file string) error {
+// saveRows writes the rows of a made table, or the answer of a part, to a file. The error is [ErrDamaged] if the key has another value
+// than the one that was stored.
+func saveRows(ctx context.Context, from TableSource, key, file string) error {
+	var sum tablefmt.RowsSum
+	if err := saveValue(ctx, from, key, file, &sum); err != nil || sum.Fits(key) {
+		return err
+	}
+	return &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("the key %s, which had its rows, was overwritten", key)}
+}
+
+// saveValue writes a value to a file, and to sum.
+func saveValue(ctx context.Context, from TableSource, key, file string, sum io.Writer) error {
 	value, err := from.GetStream(ctx, key)
 	if err != nil {
 		return err
 	}
 	defer value.Close()
 	return writeFile(file, func(w *bufio.Writer) error {
-		_, err := io.Copy(w, value)
+		_, err := io.Copy(io.MultiWriter(w, sum), value)
 		return err
 	})
 }

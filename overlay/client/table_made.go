@@ -5,11 +5,13 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
@@ -57,7 +59,7 @@ func (c *Client) MakeRows(ctx context.Context, name string, anew bool) (*TableMa
 	return m, err
 }
 
-// Recall writes what a part has answered to a file, if it was kept.
+// Recall writes what a part has answered to a file, if it was kept and is not damaged.
 func (m *TableMaker) Recall(ctx context.Context, name, file string) (ok bool, err error) {
 	part := m.last.Prefix + name
 	at := slices.IndexFunc(m.last.Parts, func(key string) bool { return key == part || strings.HasPrefix(key, part+".") })
@@ -65,8 +67,8 @@ func (m *TableMaker) Recall(ctx context.Context, name, file string) (ok bool, er
 		return false, nil
 	}
 	key := m.last.Parts[at]
-	switch err := saveValue(ctx, m.c, key, file); {
-	case errors.Is(err, ErrNotFound):
+	switch err := saveRows(ctx, m.c, key, file); {
+	case errors.Is(err, ErrNotFound), errors.Is(err, ErrDamaged):
 		return false, nil
 	case err != nil:
 		return false, err
@@ -78,33 +80,42 @@ func (m *TableMaker) Recall(ctx context.Context, name, file string) (ok bool, er
 // Keep keeps what a part has answered for the next version. Its key is a new one each time, so that nobody deletes it who took it for
 // what an earlier version had.
 func (m *TableMaker) Keep(ctx context.Context, name, file string) error {
-	key := m.last.Prefix + name + "." + rand.Text()
-	if err := m.put(ctx, key, file); err != nil {
+	key, err := m.put(ctx, name+".", file)
+	if err != nil {
 		return err
 	}
 	m.kept, m.fresh = append(m.kept, key), m.fresh+1
 	return nil
 }
 
-func (m *TableMaker) put(ctx context.Context, key, file string) error {
+// put stores a file under a new key, whose name begins with start and ends with the file's checksum.
+func (m *TableMaker) put(ctx context.Context, start, file string) (key string, err error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer f.Close()
+	var sum tablefmt.RowsSum
+	if _, err := io.Copy(&sum, f); err != nil {
+		return "", err
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return "", err
+	}
+	key = m.last.Prefix + start + rand.Text() + sum.Suffix()
 	_, err = m.c.PutStream(ctx, key, f, WithoutTTL())
-	return err
+	return key, err
 }
 
 // Publish makes the rows of a Parquet file the table. Others see all of them from then on, or none if there is an error.
 func (m *TableMaker) Publish(ctx context.Context, t MadeTable, file string) (MadeTable, error) {
-	t.Name, t.Fresh, t.Key = m.name, m.fresh, m.last.Prefix+rand.Text()
+	t.Name, t.Fresh = m.name, m.fresh
 	stat, err := os.Stat(file)
 	if err != nil {
 		return t, err
 	}
 	t.Bytes = stat.Size()
-	if err := m.put(ctx, t.Key, file); err != nil {
+	if t.Key, err = m.put(ctx, "", file); err != nil {
 		return t, err
 	}
 	in := wire.ControlPublish[MadeTable]{Table: t, Version: wire.ControlTableVersion{Follows: m.last.Follows, Parts: m.kept}}

@@ -2,6 +2,7 @@ package contents
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +21,9 @@ type Contents struct {
 	parts   map[string]int64      // plain keys that a table or a stream may refer to, with the sizes of their values
 	chunks  map[string]int        // how many chunks have come of large values whose record has not, by key and version
 	lacking map[string]bool       // large values that lack chunks
+
+	sums        map[string]*tablefmt.RowsSum // of the chunks so far of large rows, by key and version
+	overwritten map[string]bool              // keys of rows whose values do not fit their checksums
 }
 
 // Namespace is an ordered namespace of a backup.
@@ -47,12 +51,17 @@ func (c *Contents) Add(kind backup.Kind, content []byte) error {
 		*c = Contents{
 			open: map[string]*Namespace{}, spaces: map[string]*Namespace{},
 			parts: map[string]int64{}, chunks: map[string]int{}, lacking: map[string]bool{},
+			sums: map[string]*tablefmt.RowsSum{}, overwritten: map[string]bool{},
 		}
 	}
 	switch kind {
 	case backup.KindChunk:
 		one, err := backup.ParseChunk(content)
-		c.chunks[string(one.Key)+"\x00"+string(one.Version)]++
+		of := string(one.Key) + "\x00" + string(one.Version)
+		if c.chunks[of]++; isRows(string(one.Key)) {
+			c.sums[of] = cmp.Or(c.sums[of], new(tablefmt.RowsSum))
+			_, _ = c.sums[of].Write(one.Data) // never fails
+		}
 		return err
 	case backup.KindRecords:
 		return c.addRecords(content)
@@ -96,8 +105,30 @@ func (c *Contents) addRecords(content []byte) error {
 		if part {
 			c.parts[key] = size
 		}
+		if isRows(key) {
+			c.checkRows(key, v)
+		}
 	}
 	return nil
+}
+
+// isRows reports whether a plain key may have rows of a table.
+func isRows(key string) bool {
+	ns, _ := store.SplitKey(key)
+	return strings.HasSuffix(ns+"/", tablefmt.RowsKey)
+}
+
+// checkRows compares rows with their checksum. The chunks of large ones have come before, in their order.
+func (c *Contents) checkRows(key string, v store.View) {
+	of := key + "\x00" + v.Version().String()
+	sum := c.sums[of]
+	if delete(c.sums, of); sum == nil {
+		sum = new(tablefmt.RowsSum)
+		_, _ = sum.Write(v.Value()) // never fails
+	}
+	if !sum.Fits(key) {
+		c.overwritten[key] = true
+	}
 }
 
 // hasParts reports whether the keys of a plain namespace may be parts of tables or streams.
@@ -181,11 +212,28 @@ func (c *Contents) Count() (tables, streams int64) {
 	return tables, int64(len(c.streams()))
 }
 
+// Mend returns what to do about a flaw that Check has named, if the ring has it too. Note.Fix is for those who restore the file.
+func (c *Contents) Mend(flaw Note) string {
+	switch t := c.Table(flaw.Name); {
+	case flaw.Kind == "stream":
+		return fmt.Sprintf("peer stream stop %s, and start it anew", flaw.Name)
+	case flaw.Kind != "table" || t == nil:
+		return "put the value again, or delete it"
+	case t.Made:
+		return "peer table refresh " + flaw.Name
+	case t.behind == 0:
+		return fmt.Sprintf("peer table drop %s, then restore it from an earlier backup", flaw.Name)
+	default:
+		return fmt.Sprintf("save the other events (peer table read %[1]s, and with --from %[2]d behind the gap), then peer table drop %[1]s, "+
+			"and append them again or restore an earlier backup", flaw.Name, t.behind)
+	}
+}
+
 // Check returns what is not whole, after the last block. It must be called before Select.
 func (c *Contents) Check() (flaws []Note) {
 	for _, name := range slices.Sorted(maps.Keys(c.spaces)) {
 		if t := c.Table(name); t != nil && !t.deleted {
-			if problem, fix := t.check(name, c.parts); problem != "" {
+			if problem, fix := t.check(name, c); problem != "" {
 				flaws = append(flaws, Note{"table", name, problem, fix})
 			}
 		}

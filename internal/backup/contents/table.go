@@ -33,6 +33,7 @@ type Table struct {
 	// Check sets these.
 	newKept []byte // replaces kept, if the first events are missing
 	useless bool   // it is not restored, since it was deleted or has no rows
+	behind  int64  // the position behind its first gap; 0: it has none
 }
 
 type batch struct {
@@ -103,6 +104,9 @@ func (t *Table) findParts(name string) {
 	}
 }
 
+// HasRows reports whether a query has made the table, and has stored its rows under this key. Each version has a key of its own.
+func (t *Table) HasRows(key string) bool { return t.Made && t.rows == key }
+
 // EndsWith reports whether an event is the last one of the table.
 func (t *Table) EndsWith(event []byte) bool { return sha256.Sum256(event) == t.last }
 
@@ -115,25 +119,30 @@ type gap struct {
 // maxGaps bounds the gaps of a table that are named.
 const maxGaps = 100
 
-// check returns what the table lacks, if anything. has are the plain keys of the backup.
-func (t *Table) check(name string, has map[string]int64) (problem, fix string) {
-	if t.Made {
-		if _, there := has[t.rows]; !there { // a refresh computes again what it lacks of the answers
+// check returns what the table lacks, if anything.
+func (t *Table) check(name string, c *Contents) (problem, fix string) {
+	if t.Made { // a refresh computes again the answers that are missing or damaged
+		if _, there := c.parts[t.rows]; !there {
 			t.useless = true
 			return "its rows are missing, so it is not restored", "run its query again"
+		}
+		if c.overwritten[t.rows] {
+			t.useless = true
+			return fmt.Sprintf("the key %s, which had its rows, was overwritten, so it is not restored", t.rows), "run its query again"
 		}
 		return "", ""
 	}
 	head, badHead := tablefmt.ParseHead(t.head)
 	kept, badKept := tablefmt.ParseKept(t.kept)
 	t.First, t.Next = kept.First, head.Next
-	gaps, twice := t.gaps(name, has)
+	gaps, twice := t.gaps(name, c.parts)
 	if badHead != nil || badKept != nil || twice {
 		return "its keys do not fit together", "peer table drop " + name
 	}
 	if len(gaps) == 0 {
 		return "", ""
 	}
+	t.behind = gaps[0].last + 1
 	var runs []string
 	for _, g := range gaps[:min(len(gaps), maxGaps)] {
 		runs = append(runs, fmt.Sprintf("%d to %d", g.first, g.last))

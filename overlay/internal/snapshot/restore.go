@@ -94,6 +94,9 @@ func (r *Restoring) Settings(ctx context.Context, v store.View) error {
 	if err != nil {
 		return err
 	}
+	if has.Version == v.Version().String() {
+		return nil // the ring has these very settings
+	}
 	if has.Version != "" {
 		r.count(client.Restored{Kept: 1})
 		return nil

@@ -54,6 +54,9 @@ func batchEvents(table string, b tablefmt.Batch, value []byte) ([][]byte, error)
 	if err == nil {
 		return events, nil
 	}
+	if errors.Is(err, tablefmt.ErrNewer) && int64(len(value)) != b.Size { // no release has written it
+		err = fmt.Errorf("its value has %d bytes instead of %d", len(value), b.Size)
+	}
 	e := client.AsError(badValue(table, b.Key, err))
 	if e.Code == client.CodeValueDamaged {
 		e.Fix = fmt.Sprintf("peer table read %s --from %d (goes on behind these events)", table, b.Next())
