@@ -18,6 +18,15 @@ func freeBytes(dir string) (int64, bool) {
 	return int64(st.Bavail) * blockSize(&st), true
 }
 
+// Capacity returns the size of the store's file system in bytes. It is 0 for Memory, and where the system does not tell.
+func (s *Store) Capacity() int64 {
+	var st unix.Statfs_t
+	if s.folder == nil || unix.Statfs(s.folder.dir, &st) != nil {
+		return 0
+	}
+	return int64(st.Blocks) * blockSize(&st)
+}
+
 // allocated returns how many bytes the files under dir take on the file system. Their lengths would not
 // tell that, since both Badgers keep files with holes.
 func allocated(dir string) (n int64, err error) {

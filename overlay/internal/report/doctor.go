@@ -26,8 +26,6 @@ const VisitTime = 2 * time.Second
 // The limits beyond which the doctor reports something.
 const (
 	maxVisited = maxReports         // peers that are asked
-	diskWarns  = 1 << 30            // free bytes on the disk below which it warns
-	diskFails  = 256 << 20          // free bytes below which it reports a failure; with about as few the disk refuses writes
 	filesWarn  = 1024               // number of files that the process may open, below which it warns
 	passWarns  = 7 * 24 * time.Hour // remaining time of this peer's pass below which it warns
 )
@@ -86,6 +84,7 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		speed = append(speed, Fine("speed", "no peer's disk, network or answers are slow beside the others, as %d peers measured", told))
 	}
 	checks = append(checks, speed...)
+	suggestLeave(checks, survey, n.mesh.Ring.Replicas)
 	sortChecks(checks)
 	n.nameRemedies(checks)
 	return client.Diagnosis{Checks: checks}, n.mesh.OrClosed(ctx.Err())
@@ -203,6 +202,7 @@ func (n *Reporter) ServeClock(context.Context, *rpc.Request) ([]byte, error) {
 func (n *Reporter) checkDisk() client.Check {
 	free, known := n.replica.Disk.Free()
 	quota, short := checkQuota(n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota, n.quotaUsedUp())
+	space := checkSpace(free, n.replica.Disk.Capacity(), n.replica.Disk.Reserve(), n.replica.Policy.Quota > 0)
 	fault := n.replica.Disk.Fault()
 	switch {
 	case fault != nil && !errors.Is(fault, disk.ErrFull): // free says that
@@ -214,17 +214,15 @@ func (n *Reporter) checkDisk() client.Check {
 		return Fine("disk", "this peer keeps its keys in memory: they are gone when it stops")
 	case !known:
 		return Fine("disk", "this system does not tell how much space is free")
-	case free < diskFails:
-		return here(Broken("disk", "free space, or move the keys to other peers: peer leave", "the disk is full: %d MiB are free, and with fewer than %d MiB the peer refuses writes", free>>20, n.replica.Disk.Reserve()>>20), "peer leave")
+	case space.State == client.CheckFail:
+		return space
 	case short:
 		return quota
 	case n.damagedSince() != "":
 		return here(Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
 			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", n.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
-	case free < diskWarns:
-		return here(Odd("disk", "free space, or bound what the peer keeps: peer run --quota SIZE", "the disk is nearly full: %d MiB are free", free>>20), "peer run --quota SIZE")
 	default:
-		return Fine("disk", "%.1f GiB are free", float64(free)/(1<<30))
+		return space
 	}
 }
 
