@@ -36,16 +36,16 @@ the others are about to join.`,
 				if err != nil {
 					return err
 				}
-				var why []string
+				var health client.Health
 				if !isGuest(status) {
-					health, err := healthFor(ctx, cl, status)
+					health, err = healthFor(ctx, cl, status)
 					if err == nil {
-						status.Unavailable, status.Problems, why = health.Unavailable, health.Problems, health.Why
+						status.Unavailable, status.Problems = health.Unavailable, health.Problems
 					} else if client.AsError(err).Code != client.CodeNotAvailable { // that is the answer of an older release
 						return err
 					}
 				}
-				if err := c.print(status, func(out io.Writer) { c.printStatus(out, status, why) }); err != nil {
+				if err := c.print(status, func(out io.Writer) { c.printStatus(out, status, health) }); err != nil {
 					return err
 				}
 				return refuseFailing(status)
@@ -98,13 +98,13 @@ func refuseUnavailable(u *client.Unavailable) error {
 func isGuest(s client.Status) bool { return s.Role == "submit" || s.Role == "read" }
 
 // printStatus prints the status of a member, and why all is not well, if so.
-func (c *console) printStatus(out io.Writer, s client.Status, why []string) {
+func (c *console) printStatus(out io.Writer, s client.Status, h client.Health) {
 	if isGuest(s) {
 		c.printGuest(out, s)
 		return
 	}
 	up := time.Duration(s.UptimeS * float64(time.Second)).Round(time.Second)
-	t := s.Tasks
+	t, why := s.Tasks, h.Why
 	for i := range why {
 		why[i] = visible(why[i])
 	}
@@ -112,7 +112,7 @@ func (c *console) printStatus(out io.Writer, s client.Status, why []string) {
 		"peer", nameOf(s)+"  "+s.ID,
 		"ring", fmt.Sprintf("%s, %s, %d of %d agree", s.Ring, count(s.Peers, "peer"), s.Agree, s.Of),
 		"trouble", strings.Join(why, "\n"+strings.Repeat(" ", len("functions  "))),
-		"keys", fmt.Sprintf("%d here, %d under-replicated", s.Keys, s.UnderReplicated),
+		"keys", keysLine(s, h.Lacking),
 		"keeps", keepsLine(s),
 		"deletes", c.deletesLine(s),
 		"hints", hintsLine(s),
@@ -155,6 +155,19 @@ func (c *console) guestsLine(s client.Status) string {
 		lines = append(lines, fmt.Sprintf("%s  %s  %s, since %s", peerNames{g.ID: g.Name}.name(g.ID), g.ID, g.Role, g.Since.Local().Format(time.DateTime)))
 	}
 	return strings.Join(lines, "\n"+strings.Repeat(" ", len("functions  ")))
+}
+
+// keysLine returns how many keys the peer stores, and how many lack a copy. inRing is that number for the whole ring. Other peers
+// may miss a replica before this one does.
+func keysLine(s client.Status, inRing int) string {
+	switch {
+	case inRing <= s.UnderReplicated:
+		return fmt.Sprintf("%d here, %d under-replicated", s.Keys, s.UnderReplicated)
+	case s.UnderReplicated == 0:
+		return fmt.Sprintf("%d here; %d under-replicated in the ring", s.Keys, inRing)
+	default:
+		return fmt.Sprintf("%d here, %d under-replicated; %d in the whole ring", s.Keys, s.UnderReplicated, inRing)
+	}
 }
 
 // diskReserve is how many bytes of its disk a peer leaves free. It refuses new keys beyond that, see

@@ -73,7 +73,7 @@ func (f *dialFailures) note(ctx context.Context, n *Access, addr string, err err
 			f.seen = make(map[string]string)
 		}
 		f.seen[addr] = why
-		n.mesh.Log.Warn("an address in --join does not answer: trying again", "addr", addr, "err", why)
+		n.mesh.Log.Warn("an address of the ring does not answer: trying again", "addr", addr, "err", why)
 	}
 	return &dialError{why, err}
 }

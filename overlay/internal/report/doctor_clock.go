@@ -52,7 +52,11 @@ func CheckClock(now time.Time, visits []Visit) client.Check {
 	if odds := oddClocks(visits, most); len(odds) > 0 {
 		return Odd("clock", "set the clocks of those machines (date -u shows them), and keep them by NTP", "clocks of other peers are wrong: %s", strings.Join(odds, ", "))
 	}
-	return Fine("clock", "within %v of those of %d peers", most.Abs().Round(time.Millisecond), len(ahead))
+	others := fmt.Sprintf("the clocks of %d other peers", len(ahead))
+	if len(ahead) == 1 {
+		others = "the clock of 1 other peer"
+	}
+	return Fine("clock", "it agrees with %s to within %v", others, max(most.Abs().Round(time.Millisecond), time.Millisecond))
 }
 
 // mostClocks returns how far the clocks of most peers are ahead of this machine's: the median. If there are

@@ -55,7 +55,8 @@ func TestDoctorNamesClocks(t *testing.T) {
 		{[]Visit{{Ahead: time.Hour}, {Ahead: time.Hour}}, "the clock here is 1h0m0s behind those of most peers"},
 		{[]Visit{{Ahead: -time.Hour}, {Ahead: -time.Hour}, {Ahead: -time.Hour}}, "the clock here is 1h0m0s ahead of those of most peers"},
 		{[]Visit{{Name: "ada", Err: replica.ErrNothing}, {Name: "bob", Ahead: time.Hour}}, "the clock here is 1h0m0s behind the clock of bob"},
-		{[]Visit{{Name: "ada", Ahead: 1500 * time.Millisecond, Unsure: time.Second}, {}, {}}, "within 0s of those of 3 peers"},
+		{[]Visit{{Name: "ada", Ahead: 1500 * time.Millisecond, Unsure: time.Second}, {}, {}}, "it agrees with the clocks of 3 other peers to within 1ms"},
+		{[]Visit{{Ahead: 20 * time.Millisecond}}, "it agrees with the clock of 1 other peer to within 20ms"},
 	} {
 		if got := CheckClock(now, tt.visits); !strings.Contains(got.Detail, tt.want) {
 			t.Errorf("%+v: %q, want %q", tt.visits, got.Detail, tt.want)
