@@ -14,7 +14,10 @@ func hasPrefix(kind backup.Kind, content []byte, prefix string) bool {
 	switch kind {
 	case backup.KindRecords:
 		_, items, _ := backup.ShardNumber(content)
-		for raw := range backup.Items(items) {
+		for raw, err := range backup.Items(items) {
+			if err != nil {
+				return false
+			}
 			if v, err := store.OpenRecord(raw); err == nil && strings.HasPrefix(userKey(v), prefix) {
 				return true
 			}
