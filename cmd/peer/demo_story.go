@@ -225,10 +225,11 @@ func (s *story) work(ctx context.Context) error {
 	for id, n := range job.ByPeer {
 		s.doc.ByPeer[s.named.name(id)] = n
 	}
+	// The job may end before every idle peer has had its turn to steal.
+	s.check(s.doc.ByPeer[busy.Name()] < job.Done, "no peer stole a task from %s", busy.Name())
 	ran := newTable("PEER", "TASKS\t", "")
 	for _, node := range s.ring.Nodes() {
 		n := s.doc.ByPeer[node.Name()]
-		s.check(n > 0, "%s ran no task", node.Name())
 		ran.row(node.Name(), n, strings.Repeat("#", (n+2)/4))
 	}
 	s.tell("%s is given %d tasks, and the idle peers steal from it; %s later all are done:", busy.Name(), storyTasks, took(began))
