@@ -59,6 +59,9 @@ func loggedRing(t *testing.T, size int) (*overlaytest.Ring, *logLines) {
 // The default log tells of peers that went, came back and left, of leaders and of lost majorities, in few lines. An idle ring adds
 // none.
 func TestLogTellsWhatHappened(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)
@@ -96,6 +99,9 @@ func TestLogTellsWhatHappened(t *testing.T) {
 
 // After all peers were down, the doctor and the log name the one that has not come back.
 func TestPeerThatNeverReturnsIsNamed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)

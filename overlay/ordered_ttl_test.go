@@ -11,6 +11,9 @@ import (
 
 // A key with a time to live ends on time, although its leader is killed and started again every few seconds.
 func TestOrderedTTLOutlastsLeaders(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const ttl, late = 30 * time.Second, 10 * time.Second
