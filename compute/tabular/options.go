@@ -32,6 +32,9 @@ type Options struct {
 	Text []string
 	// Bad takes the rows that do not fit, as they stand in their files. By default such a row is an error.
 	Bad func(row []byte) error
+	// Use tells what a query does with a column, given its name and its index in Table.Columns. Package sql sets it. If it is nil, there is
+	// no query, and all columns count as shown.
+	Use func(column string, index int) Use
 
 	block int // how many bytes of text one worker takes at a time; 0 is blockSize
 }

@@ -42,6 +42,9 @@ type Column struct {
 	Why  string // what decided the type
 	// Doubt says why the column must not be used before an option settles what its cells mean. Mostly it is nil.
 	Doubt *Error
+	// Unread is set for a column of text whose cells look like numbers, dates or times, but could not be read as such. It is the error
+	// of a query that uses the column by value: see [Use].
+	Unread *Error
 
 	sources []int // the number of the column in each file
 	own     []own // how each file writes the column, where they differ
