@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -16,7 +17,8 @@ type engine struct {
 	db   *sql.DB
 	show bool // the question is `describe` or `summarize`
 	tree string
-	laid bool // it can reach the files of a question, and no others
+	zone string // the time zone that checkZone has accepted
+	laid bool   // it can reach the files of a question, and no others
 	link *link
 }
 
@@ -55,6 +57,9 @@ func list(all []string) string {
 
 // parse says what the question needs. It refuses what is no question, before anything of it runs.
 func (e *engine) parse() (needs, error) {
+	if err := e.checkZone(); err != nil {
+		return needs{}, err
+	}
 	var version, tree string
 	if err := e.db.QueryRow("select version(), json_serialize_sql("+literal(e.ask.SQL)+")::varchar").Scan(&version, &tree); err != nil {
 		return needs{}, explain(err)
@@ -65,7 +70,7 @@ func (e *engine) parse() (needs, error) {
 	}
 	e.show, e.tree = q.show, tree
 	n := q.needs()
-	n.Engine = strings.TrimPrefix(version, "v")
+	n.Engine, n.Zones = strings.TrimPrefix(version, "v"), true
 	return n, nil
 }
 
@@ -107,7 +112,7 @@ func (e *engine) restrict(ctx context.Context, given inputs) error {
 		"set allowed_paths = "+list(files),
 		"set temp_directory = "+literal(filepath.Join(e.ask.Folder, "spilled")),
 		"set enable_external_access = false",
-		"set TimeZone = 'UTC'",
+		"set TimeZone = "+literal(cmp.Or(e.ask.TimeZone, "UTC")),
 		"set parquet_metadata_cache = true", // a question is bound several times before it is answered
 		fmt.Sprintf("set memory_limit = '%dB'", e.ask.Memory),
 		"set enable_profiling = 'no_output'",
@@ -166,26 +171,6 @@ func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
 	}
 	a.Rows, err = e.save(ctx, question, given.Out)
 	return a, err
-}
-
-// save writes the rows of a question to a file in the folder, and returns how many there are.
-func (e *engine) save(ctx context.Context, question, file string) (int64, error) {
-	options := map[string]string{
-		".cells":   `format csv, header false, force_quote *, nullstr 'NULL'`,
-		".csv":     "format csv, header",
-		".jsonl":   "format json",
-		".rows":    "format json, dateformat '%Y-%m-%dT00:00:00Z', timestampformat '%Y-%m-%dT%H:%M:%S.%fZ'",
-		".parquet": "format parquet, compression zstd",
-	}[filepath.Ext(file)]
-	if options == "" || file != filepath.Base(file) {
-		return 0, fmt.Errorf("rows cannot go to %q", file)
-	}
-	// The line end is there for questions that end with a comment.
-	result, err := e.db.ExecContext(ctx, fmt.Sprintf("copy (%s\n) to %s (%s)", question, literal(filepath.Join(e.ask.Folder, file)), options))
-	if err != nil {
-		return 0, explain(err)
-	}
-	return result.RowsAffected()
 }
 
 // columns returns the names and types that the rows will have.

@@ -15,6 +15,7 @@ type request struct {
 	Memory int64  `json:"memory"` // bytes
 
 	Functions []string `json:"functions"` // names of those that peer runs
+	TimeZone  string   `json:"time_zone"` // an IANA name; "" is UTC
 }
 
 // needs is what a question needs before it can be answered.
@@ -26,6 +27,7 @@ type needs struct {
 	All     bool     `json:"all"`              // it may work with any column
 	Again   bool     `json:"again"`            // it takes another text of the question; earlier releases do not
 	Calls   bool     `json:"calls"`            // it calls functions of peer; earlier releases do not
+	Zones   bool     `json:"zones"`            // it follows request.TimeZone; earlier releases do not
 }
 
 // place is a name and where it stands in the text, in bytes.

@@ -84,7 +84,7 @@ func idleRules() []idleFlags {
 		while("peer run", "http", []string{httpSocket}, "http-host", "http-cert", "http-key"),
 		beside("peer grant", "revoke", "expires"),
 		beside("peer watch", "cursor", "existing"),
-		beside("peer sql", "describe", "memory", "share-from", "move-from"),
+		beside("peer sql", "describe", "time-zone", "memory", "share-from", "move-from"),
 		while("peer job get", "output", []string{"json"}, "raw"),
 		without("peer bench lookup", "peers", "positions"),
 		while("peer bench task", "draws", []string{"0"}, "tasks", "mean", "shape", "most"),

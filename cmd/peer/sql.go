@@ -22,6 +22,7 @@ type sqlFlags struct {
 	explain  bool
 	out      string
 	bad      string
+	zone     string
 	durable  bool
 	wait     bool
 	memory   size
@@ -96,6 +97,7 @@ the flag that settles it.`,
 	flags.BoolVar(&f.explain, "explain", false, "show how the query would be divided among peers, without running it")
 	flags.StringVar(&f.out, "out", "", "write the rows to this `file`: .csv, .jsonl or .parquet")
 	flags.StringVar(&f.bad, "bad", "", "write rows that do not fit to this `file`, and continue without them")
+	flags.StringVar(&f.zone, "time-zone", "", "`name` of the zone in which days begin and times are printed, such as Europe/Berlin; UTC by default")
 	flags.BoolVar(&f.durable, "durable", false, "keep the query and its result in the ring, so that another peer continues if this one dies")
 	flags.BoolVar(&f.wait, "wait", true, "wait for the result; --wait=false needs --durable, and prints the ID of the job")
 	flags.StringArrayVar(&f.functions, "function", nil, "WebAssembly `module` that the query calls as a function: NAME=FILE.wasm; may be repeated")

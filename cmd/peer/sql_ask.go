@@ -21,7 +21,7 @@ import (
 
 // ask answers a question, and prints the rows or writes them to a file.
 func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
-	q := sql.Question{SQL: question, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1), Durable: f.durable}
+	q := sql.Question{SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1), Durable: f.durable}
 	var err error
 	if q.Out, err = c.formatOf(f.out); err != nil {
 		return err
@@ -141,6 +141,8 @@ func sqlError(err error) error {
 		out.Code, out.Fix = client.CodeDiskFull, "free some space, or name a folder on another disk by XDG_CACHE_HOME"
 	case sql.KindFunction:
 		out.Code, out.Fix = client.CodeTaskFailed, "correct the function, or leave such rows out of the question"
+	case sql.KindZone:
+		out.Code, out.Fix = client.CodeUsage, `name a zone such as --time-zone Europe/Berlin; peer sql "select name from pg_timezone_names()" lists them`
 	case sql.KindInternal:
 	}
 	return out
@@ -179,51 +181,6 @@ func copyFile(to io.Writer, name string) error {
 	defer in.Close()
 	_, err = io.Copy(to, in)
 	return err
-}
-
-// badRows writes rows that do not fit to a file.
-type badRows struct {
-	name string
-	file *os.File
-	w    *bufio.Writer
-	rows int
-}
-
-// openBad makes the file of --bad, or returns nil if there is no such flag.
-func openBad(name string) (*badRows, error) {
-	if name == "" {
-		return nil, nil
-	}
-	f, err := os.Create(name)
-	if err != nil {
-		return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write bad rows: %v", err)}
-	}
-	return &badRows{name: name, file: f, w: bufio.NewWriter(f)}, nil
-}
-
-func (b *badRows) add(row []byte) error {
-	b.rows++
-	_, err := b.w.Write(append(bytes.TrimSuffix(row, []byte{'\n'}), '\n'))
-	return err
-}
-
-// discard closes the file after an error.
-func (b *badRows) discard() {
-	if b != nil {
-		_ = b.file.Close()
-	}
-}
-
-// close finishes the file, and says how many rows are in it.
-func (b *badRows) close(c *console) error {
-	if b == nil {
-		return nil
-	}
-	if err := errors.Join(b.w.Flush(), b.file.Close()); err != nil {
-		return &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write bad rows: %v", err)}
-	}
-	fmt.Fprintf(c.err, "%s did not fit and did not count; see %s\n", count(b.rows, "row"), visible(b.name))
-	return nil
 }
 
 // printRowsJSON writes an answer as one document.

@@ -73,7 +73,7 @@ func (c *console) makeTable(ctx context.Context, statement string, f sqlFlags) (
 	if err != nil {
 		return true, err
 	}
-	t := client.MadeTable{Name: plainName(m[2]), Question: statement[len(m[0]):], Folder: folder, Setup: setup}
+	t := client.MadeTable{Name: plainName(m[2]), Question: sql.InZone(f.zone, statement[len(m[0]):]), Folder: folder, Setup: setup}
 	return true, c.fillTable(ctx, t, m[1] == "", f)
 }
 

@@ -106,7 +106,7 @@ func (c *console) explainQuestion(ctx context.Context, question string, f sqlFla
 	if err != nil {
 		return err
 	}
-	s, err := sql.Explain(ctx, sql.Question{Functions: functions.all, Tables: peers.table, SQL: question, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
+	s, err := sql.Explain(ctx, sql.Question{Functions: functions.all, Tables: peers.table, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
 	if err != nil {
 		return c.explainTimeout(sqlError(err))
 	}

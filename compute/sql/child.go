@@ -22,6 +22,7 @@ type (
 		Memory int64  `json:"memory"`
 
 		Functions []string `json:"functions,omitempty"`
+		TimeZone  string   `json:"time_zone,omitempty"`
 	}
 	needs struct {
 		Engine  string   `json:"engine"`
@@ -31,6 +32,7 @@ type (
 		All     bool     `json:"all"`
 		Again   bool     `json:"again"` // the engine takes another text of the question
 		Calls   bool     `json:"calls"` // it calls functions
+		Zones   bool     `json:"zones"` // it follows the time zone
 	}
 	place struct {
 		Name string `json:"name"`

@@ -25,10 +25,14 @@ type Plan struct {
 func Divide(ctx context.Context, q Question) (_ *Plan, why string, err error) {
 	var d division
 	q.division = &d
+	if err := q.takeZone(); err != nil {
+		return nil, "", err
+	}
 	a, err := Ask(ctx, q)
 	if err != nil {
 		return nil, "", err
 	}
+	d.inZone(q.TimeZone, "")
 	return d.Plan, d.Why, a.Close()
 }
 

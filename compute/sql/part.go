@@ -42,8 +42,12 @@ func (p Part) run(ctx context.Context, given inputs) (a answer, err error) {
 		_ = process.Prepare(p.Engine) // the next part mostly comes soon, and would else wait for its engine
 	}()
 	var need needs
-	if err := c.call(ctx, request{p.SQL, p.Folder, p.Memory, names(p.Functions)}, &need); err != nil {
+	zone, text := cutZone(p.SQL)
+	if err := c.call(ctx, request{SQL: text, Folder: p.Folder, Memory: p.Memory, Functions: names(p.Functions), TimeZone: zone}, &need); err != nil {
 		return a, err
+	}
+	if zone != "" && !need.Zones {
+		return a, errOld
 	}
 	for _, name := range need.Files {
 		t := input{Name: name, Files: p.Tables[name]}
@@ -68,15 +72,29 @@ var errOld = errors.New("peer-sql is of an earlier release than peer: build both
 
 // Version returns the version of the engine in a program peer-sql. folder is one that it may write to.
 func Version(ctx context.Context, engine, folder string) (string, error) {
-	c, err := start(ctx, engine, folder, nil)
+	all, err := Versions(ctx, engine, folder)
 	if err != nil {
 		return "", err
+	}
+	return all[0], nil
+}
+
+// Versions returns all values of Parts.Engine whose parts a program peer-sql can answer. The first is that of Version.
+func Versions(ctx context.Context, engine, folder string) ([]string, error) {
+	c, err := start(ctx, engine, folder, nil)
+	if err != nil {
+		return nil, err
 	}
 	defer c.end()
 	var need needs
 	err = c.call(ctx, request{SQL: "select 1", Folder: folder, Memory: defaultMemory}, &need)
-	if err == nil && !need.Again {
-		err = errOld
+	switch {
+	case err != nil:
+		return nil, err
+	case !need.Again:
+		return nil, errOld
+	case need.Zones:
+		return []string{need.Engine, need.Engine + withZones}, nil
 	}
-	return need.Engine, err
+	return []string{need.Engine}, nil
 }

@@ -106,6 +106,7 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 		s.Alone = "the engine found no plan: " + err.Error() // the question itself may still have an answer
 		return s, given, context.Cause(ctx)
 	}
+	engine = d.inZone(q.TimeZone, engine)
 	if d.Alike != nil {
 		rows, err := q.shareAlike(ctx, engine, folder, &s, given, d.Alike, divided)
 		if err == nil && s.Parts > 0 {

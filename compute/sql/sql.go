@@ -27,6 +27,9 @@ type Question struct {
 	Tables func(ctx context.Context, name, folder string) ([]string, error)
 	// Options settle what the files leave open. They count for all of them.
 	Options tabular.Options
+	// TimeZone is the IANA name of the zone in which days and months begin and times are written, such as "Europe/Berlin". The default is
+	// UTC, whatever zone the machine has. An unknown name is an *Error of KindZone.
+	TimeZone string
 	// Functions are those that SQL may call beside DuckDB's, by their names.
 	Functions map[string]Function
 	// Engine is the path of peer-sql. By default Find looks for it.
@@ -95,6 +98,7 @@ const (
 	KindMemory   Kind = "memory"   // it needs more memory
 	KindDisk     Kind = "disk"     // the disk of the cache is full
 	KindFunction Kind = "function" // one of Question.Functions has failed
+	KindZone     Kind = "zone"     // Question.TimeZone names no time zone
 	KindInternal Kind = "internal"
 )
 
@@ -228,6 +232,9 @@ func (q Question) withDefaults() (_ Question, err error) {
 	if q.Partitions != 0 && (q.Partitions < 2 || q.Partitions > mostDivided) {
 		return q, &Error{KindQuestion, fmt.Sprintf("a table has 2 to %d partitions, not %d", mostDivided, q.Partitions)}
 	}
+	if err := q.takeZone(); err != nil {
+		return q, err
+	}
 	if q.Engine == "" {
 		if q.Engine, err = Find(); err != nil {
 			return q, err
@@ -253,7 +260,8 @@ func (q Question) begin(ctx context.Context, text, folder string) (*child, needs
 	if err != nil {
 		return nil, need, err
 	}
-	if err = c.call(ctx, q.request(text, folder), &need); err == nil && len(q.Functions) > 0 && !need.Calls {
+	ask := q.request(text, folder)
+	if err = c.call(ctx, ask, &need); err == nil && (len(q.Functions) > 0 && !need.Calls || ask.TimeZone != "" && !need.Zones) {
 		err = errOld
 	}
 	if err != nil {
@@ -264,7 +272,8 @@ func (q Question) begin(ctx context.Context, text, folder string) (*child, needs
 }
 
 func (q Question) request(text, folder string) request {
-	return request{text, folder, cmp.Or(q.Memory, defaultMemory), names(q.Functions)}
+	zone, text := cutZone(text) // that of a plan
+	return request{SQL: text, Folder: folder, Memory: cmp.Or(q.Memory, defaultMemory), Functions: names(q.Functions), TimeZone: cmp.Or(zone, q.TimeZone)}
 }
 
 // readAll reads the tables that a question names.

@@ -22,13 +22,21 @@ func (s *Steps) RegisterSQL(program string, r *worker.Registry) error {
 	defer os.RemoveAll(folder)
 	ctx, cancel := context.WithTimeout(context.Background(), versionTime)
 	defer cancel()
-	version, err := sql.Version(ctx, program, folder)
+	versions, err := sql.Versions(ctx, program, folder)
 	if err != nil {
 		s.mesh.Log.Warn("this peer runs no SQL queries", "program", program, "err", err)
 		return nil
 	}
-	s.answerFunctions = func(r *worker.Registry) error { return r.Register(FunctionsFunc(version), s.AnswerBy(program)) }
-	return errors.Join(r.Register(QuestionFunc(version), s.AnswerBy(program)), r.Register(MovedFunc(version), s.MoveBy(program)))
+	s.answerFunctions = func(r *worker.Registry) (err error) {
+		for _, version := range versions {
+			err = errors.Join(err, r.Register(FunctionsFunc(version), s.AnswerBy(program)))
+		}
+		return err
+	}
+	for _, version := range versions {
+		err = errors.Join(err, r.Register(QuestionFunc(version), s.AnswerBy(program)), r.Register(MovedFunc(version), s.MoveBy(program)))
+	}
+	return err
 }
 
 // RegisterModules has this peer run WebAssembly modules as functions, in a MapReduce and, after RegisterSQL, in questions. It needs a sandbox.
