@@ -71,6 +71,7 @@ linters:
           allow:
             - $gostd
             - github.com/chorus-net/chorus/compute/shuffle
+            - github.com/chorus-net/chorus/internal/unpack
             - github.com/cespare/xxhash/v2
             - github.com/klauspost/compress
         # Heavy dependencies have one home each. bootstrap and overlay may name

@@ -71,6 +71,15 @@ func TestMapReduceInputs(t *testing.T) {
 	}
 	plain, empty := file(t, "a.txt", []byte("one two\r\ntwo")), file(t, "b.txt", nil)
 	gz, half := file(t, "c.gz", zipped(t, "two three\n")), file(t, "d.gz", zipped(t, strings.Repeat("many words ", 1000))[:40])
+	const zstd, utf16 = "\x28\xb5\x2f\xfd\x20\x08\x41\x00\x00fox fox\n", "\xff\xfe\xe9\x00 \x00a\x00\r\x00\n\x00a\x00"
+	zst, cutZst := file(t, "e.zst", []byte(zstd)), file(t, "f.zst", []byte(zstd[:12]))
+	wide, wideGz := file(t, "g.txt", []byte(utf16)), file(t, "h.gz", zipped(t, utf16))
+	parquet, noise := file(t, "i.txt", []byte("PAR1 rows")), file(t, "j.gz", zipped(t, "some \x00\x93 bytes"))
+	for key, value := range map[string]string{"packed/1": zstd, "packed/2": utf16, "pdf": "%PDF-1.7"} {
+		if _, err := a.Put(t.Context(), key, []byte(value)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, c := range []struct {
 		name, want, wrong string
 		in                Inputs
@@ -80,6 +89,15 @@ func TestMapReduceInputs(t *testing.T) {
 		{"a prefix", "do 1, la 4", "", Inputs{Prefix: "songs/"}},
 		{"keys and a file", "do 1, la 1, one 1, so 1, two 2", "", Inputs{Files: []string{plain}, Keys: []string{"songs/3", "tune"}}},
 		{"a large value", "word 300000", "", Inputs{Keys: []string{"long"}}},
+		{"zstd and UTF-16", "a 4, fox 2, é 2", "", Inputs{Files: []string{zst, wide, wideGz}}},
+		{"such values", "a 2, fox 2, é 1", "", Inputs{Prefix: "packed/"}},
+		{"two stars, and a file that matches twice", "one 1, two 2", "", Inputs{Files: []string{plain, filepath.Dir(filepath.Dir(plain)) + "/**/a.txt"}}},
+		{"all folders", "fox 2", "", Inputs{Files: []string{filepath.Dir(zst) + "/**/*.zst"}}},
+		{"half of a zstd file", "", "damaged zstd file", Inputs{Files: []string{cutZst}}},
+		{"Parquet", "", "i.txt\" is a Parquet file", Inputs{Files: []string{parquet}}},
+		{"Parquet as a whole", "PAR1 1, rows 1", "", Inputs{Files: []string{parquet}, Whole: true}},
+		{"binary data", "", "j.gz\" is binary data", Inputs{Files: []string{noise}}},
+		{"a binary value", "", "is a PDF document", Inputs{Keys: []string{"pdf"}}},
 		{"no inputs", "", "needs inputs", Inputs{}},
 		{"no such file", "", "no file matches", Inputs{Files: []string{filepath.Join(t.TempDir(), "*.txt")}}},
 		{"a folder", "", "is a folder", Inputs{Files: []string{filepath.Dir(plain)}}},

@@ -4,8 +4,12 @@ package shuffle
 type Format struct {
 	// Whole makes the whole input one record, instead of each line.
 	Whole bool `json:"whole,omitempty"`
-	// Gzip says that the input is compressed by gzip. [IsGzip] tells by its first bytes.
+	// Gzip says that the input is compressed, by gzip or by zstd: its first bytes tell which. One field stands for both, so that a
+	// release that cannot read zstd fails, and does not take the bytes for text.
 	Gzip bool `json:"gzip,omitempty"`
+	// UTF16 says that the input is text in UTF-16 with a byte-order mark. Its lines are returned in UTF-8. A compressed input needs no
+	// such setting.
+	UTF16 bool `json:"utf16,omitempty"`
 	// MaxRecord is the largest size of a record in bytes. The default is 16 MiB, the most is [MaxRecord].
 	MaxRecord int `json:"maxRecord,omitempty"`
 }
@@ -28,10 +32,10 @@ type CutOptions struct {
 }
 
 // Cut divides an input into pieces that can be read alone, and of which each record is in exactly one. They follow from the
-// size and the options, and so does what a job gives. What can be read from its beginning alone, a gzip file or a
-// whole one, is a single piece. An empty text has no pieces.
+// size and the options, and so does what a job gives. What can be read from its beginning alone is a single piece: a
+// compressed input, one in UTF-16, or a whole one. An empty text has no pieces.
 func Cut(size int64, o CutOptions) []Piece {
-	if o.Format.Whole || o.Format.Gzip {
+	if o.Format.Whole || o.Format.Gzip || o.Format.UTF16 {
 		return []Piece{{Length: size}}
 	}
 	if size <= 0 {

@@ -23,11 +23,14 @@ type lines struct {
 func yieldLines(in Input, p Piece, f Format, yield func(Record, error) bool) (int64, error) {
 	l := lines{at: p.Offset, end: p.Offset + p.Length}
 	size := in.Size - p.Offset
-	var err error
 	switch {
-	case f.Gzip:
-		l.at, l.end, size = 0, math.MaxInt64, maxRead
-		l.r, err = unpack(in, f)
+	case f.Gzip || f.UTF16:
+		u, err := open(in, f)
+		if err != nil {
+			return 0, err
+		}
+		defer u.content.Close()
+		l.r, l.at, l.end, size = u, 0, math.MaxInt64, maxRead
 	case l.at > 0:
 		l.at-- // this byte tells whether a line begins at the next one
 		size++
@@ -35,11 +38,12 @@ func yieldLines(in Input, p Piece, f Format, yield func(Record, error) bool) (in
 	default:
 		l.r = &section{in: in, at: l.at}
 	}
-	if err != nil || size <= 0 {
-		return l.at, err
+	if size <= 0 {
+		return l.at, nil
 	}
+	var err error
 	l.buffer = make([]byte, min(size+1, maxRead)) // with room to notice the end
-	if p.Offset == 0 || f.Gzip {
+	if p.Offset == 0 || f.Gzip || f.UTF16 {
 		err = l.dropMark()
 	} else {
 		err = l.dropLine()

@@ -1,14 +1,15 @@
 package shuffle
 
 import (
-	"bufio"
 	"bytes"
-	"compress/flate"
+	"cmp"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+
+	"github.com/chorus-net/chorus/internal/unpack"
 )
 
 // Input is what records are read from, a file for example.
@@ -20,7 +21,7 @@ type Input struct {
 
 // Record is one record of an input.
 type Record struct {
-	Offset int64  // where it begins in the input; of a gzip file, in what it unpacks to
+	Offset int64  // where it begins in the input; if that is compressed or UTF-16, in the text that it gives
 	Data   []byte // without the end of the line; valid until the next record
 }
 
@@ -62,9 +63,14 @@ func Records(in Input, p Piece, f Format) iter.Seq2[Record, error] {
 }
 
 func yieldWhole(in Input, f Format, yield func(Record, error) bool) error {
-	r, err := unpack(in, f)
-	if err != nil {
-		return err
+	var r io.Reader = &section{in: in}
+	if f.Gzip {
+		u, err := open(in, f)
+		if err != nil {
+			return err
+		}
+		defer u.content.Close()
+		r = u
 	}
 	b, err := io.ReadAll(io.LimitReader(r, int64(f.MaxRecord)+1))
 	if err != nil {
@@ -81,45 +87,56 @@ func tooLong(limit int) error {
 	return fmt.Errorf("%w: it has more than the %d bytes that are allowed", ErrTooLarge, limit)
 }
 
-// unpack returns what reads an input from its beginning.
-func unpack(in Input, f Format) (io.Reader, error) {
-	r := &section{in: in}
-	if !f.Gzip {
-		return r, nil
-	}
-	z, err := gzip.NewReader(bufio.NewReaderSize(r, int(min(in.Size, maxRead))))
-	if err != nil {
-		return nil, gzipError(err)
-	}
-	return &unpacker{z}, nil
+// unpacker reads an input that is compressed or in UTF-16. Its errors tell a damaged input from one that cannot be read.
+type unpacker struct {
+	file    section
+	content *unpack.Reader
+	r       io.Reader
 }
 
-// unpacker is a gzip.Reader whose errors tell a damaged file from one that cannot be read.
-type unpacker struct{ z *gzip.Reader }
+// open begins to read an input. The caller has to close the content.
+func open(in Input, f Format) (_ *unpacker, err error) {
+	u := &unpacker{file: section{in: in}}
+	u.content, err = unpack.Open(&u.file, int(min(in.Size, maxRead)))
+	if err == nil && f.Gzip && u.content.Compression == "" {
+		if err = gzip.ErrHeader; len(u.content.Head) < 3 {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	if err != nil {
+		u.content.Close()
+		return nil, u.explain(err)
+	}
+	if u.r = u.content.Bytes(); !f.Whole && u.content.Mark == "UTF-16" {
+		u.r = u.content.Text()
+	}
+	return u, nil
+}
 
 func (u *unpacker) Read(b []byte) (int, error) {
-	n, err := u.z.Read(b)
+	n, err := u.r.Read(b)
 	if err != nil && err != io.EOF { //nolint:errorlint // io.Reader returns it as it is
-		err = gzipError(err)
+		err = u.explain(err)
 	}
 	return n, err
 }
 
-func gzipError(err error) error {
-	var corrupt flate.CorruptInputError
+func (u *unpacker) explain(err error) error {
+	compression := cmp.Or(u.content.Compression, "gzip")
 	switch {
+	case u.file.failed != nil:
+		return u.file.failed
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w gzip file: it ends too early", ErrDamaged)
-	case errors.Is(err, gzip.ErrHeader), errors.Is(err, gzip.ErrChecksum), errors.As(err, &corrupt):
-		return fmt.Errorf("%w gzip file: %w", ErrDamaged, err)
+		return fmt.Errorf("%w %s file: it ends too early", ErrDamaged, compression)
 	}
-	return err
+	return fmt.Errorf("%w %s file: %w", ErrDamaged, compression, err)
 }
 
 // section reads an input from at on.
 type section struct {
-	in Input
-	at int64
+	in     Input
+	at     int64
+	failed error // why the input could not be read
 }
 
 func (s *section) Read(b []byte) (int, error) {
@@ -133,7 +150,8 @@ func (s *section) Read(b []byte) (int, error) {
 		return n, nil // an error comes again
 	}
 	if errors.Is(err, io.EOF) {
-		return 0, fmt.Errorf("the input ends after %d bytes instead of %d: it was changed meanwhile", s.at, s.in.Size)
+		err = fmt.Errorf("the input ends after %d bytes instead of %d: it was changed meanwhile", s.at, s.in.Size)
 	}
+	s.failed = err
 	return 0, err
 }

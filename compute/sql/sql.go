@@ -15,6 +15,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
 	"github.com/chorus-net/chorus/compute/tabular"
+	"github.com/chorus-net/chorus/internal/glob"
 )
 
 // Question is what Ask answers.
@@ -139,16 +140,17 @@ func Prepare() error {
 }
 
 // Match returns the files that a name stands for, in order: the one that has the name, or else those that match it as a
-// pattern of filepath.Match.
-func Match(name string) ([]string, error) {
-	if _, err := os.Stat(name); err == nil || !strings.ContainsAny(name, "*?[") {
-		return []string{name}, nil // opening it says what is wrong
+// pattern of filepath.Match, in which ** also stands for any number of folders. Wildcards pass over hidden names and the marker
+// files of Spark. A file that several links lead to counts once, and a folder that cannot be read is an error.
+func Match(name string) ([]string, error) { return match("", name) }
+
+// match is Match for names that are relative to a folder.
+func match(folder, name string) ([]string, error) {
+	files, err := glob.Files(folder, name)
+	if errors.Is(err, filepath.ErrBadPattern) {
+		err = &os.PathError{Op: "read", Path: name, Err: errors.Unwrap(err)}
 	}
-	files, err := filepath.Glob(name)
-	if err != nil || len(files) == 0 {
-		return nil, &os.PathError{Op: "read", Path: name, Err: os.ErrNotExist}
-	}
-	return files, nil
+	return files, err
 }
 
 // defaultMemory is Question.Memory.

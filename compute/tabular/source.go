@@ -3,6 +3,7 @@ package tabular
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -12,13 +13,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
-	"golang.org/x/text/encoding/unicode"
+	"github.com/chorus-net/chorus/internal/unpack"
 )
-
-// maxWindow bounds the memory that a zstd file may ask for.
-const maxWindow = 128 << 20
 
 // source reads a file as UTF-8 text with LF as the only line end, whatever it was saved as.
 type source struct {
@@ -41,19 +37,44 @@ func openSource(path string, o Options) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &source{path: path, file: f, sum: sha256.New(), close: func() {}}
+	s := &source{path: path, file: f, sum: sha256.New()}
 	s.raw = bufio.NewReaderSize(io.TeeReader(f, s.sum), 256<<10)
-	if err := s.unpack(); err == nil {
-		err = s.decode(o)
-		if err == nil {
-			return s, nil
-		}
-		s.Close()
-		return nil, s.explain(err)
-	} else {
+	if err := s.decode(s.raw, o); err != nil {
 		s.Close()
 		return nil, s.explain(err)
 	}
+	s.text = &lineEnds{r: s.text}
+	return s, nil
+}
+
+// Decode returns the text of a file or a pipe in UTF-8, as [Open] reads it: decompressed, and without a byte-order mark. Line ends stay
+// as they are. name is for errors, and of the options only Encoding counts. Decode waits for no more than the first bytes. Closing the
+// text does not close r.
+func Decode(r io.Reader, name string, o Options) (io.ReadCloser, error) {
+	s := &source{path: name}
+	if err := s.decode(r, o); err != nil {
+		s.close()
+		return nil, s.explain(err)
+	}
+	return decoded{s}, nil
+}
+
+// decoded is the text of a source without a file.
+type decoded struct{ s *source }
+
+// Read implements io.Reader.
+func (d decoded) Read(p []byte) (int, error) {
+	n, err := d.s.text.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = d.s.explain(err)
+	}
+	return n, err
+}
+
+// Close implements io.Closer.
+func (d decoded) Close() error {
+	d.s.close()
+	return nil
 }
 
 // Close closes the file.
@@ -70,83 +91,35 @@ func (s *source) hash() ([sha256.Size]byte, error) {
 	return [sha256.Size]byte(s.sum.Sum(nil)), nil
 }
 
-// unpack sets the text to what is in the file, unpacked.
-func (s *source) unpack() error {
-	head, err := s.raw.Peek(4)
-	if err != nil && !errors.Is(err, io.EOF) {
+// decode sets the text to the content of a file, in UTF-8.
+func (s *source) decode(file io.Reader, o Options) error {
+	r, err := unpack.Open(file, 256<<10)
+	if s.compression, s.close = r.Compression, r.Close; err != nil {
 		return err
 	}
-	switch {
-	case bytes.HasPrefix(head, []byte("\x1f\x8b")):
-		z, err := gzip.NewReader(s.raw)
-		if err != nil {
-			return err
-		}
-		s.text, s.compression = z, "gzip"
-	case bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")):
-		z, err := zstd.NewReader(s.raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderLowmem(true))
-		if err != nil {
-			return err
-		}
-		s.text, s.compression, s.close = z, "zstd", z.Close
-	default:
-		s.text = s.raw
+	if kind := r.Binary(); kind != nil {
+		return &Error{Problem: "the file is " + kind.Name + ", not text", Fix: kind.Fix}
 	}
-	return nil
-}
-
-// foreignKinds are files that hold no text, by their first bytes.
-var foreignKinds = []struct{ magic, name, fix string }{
-	{"PK\x03\x04", "a workbook or a zip archive", "save the sheet as CSV, or unpack the archive"},
-	{"\xd0\xcf\x11\xe0", "a workbook of an old format", "save the sheet as CSV"},
-	{"%PDF", "a PDF document", "export the table as CSV"},
-	{"BZh", "compressed by bzip2", "unpack it: bunzip2"},
-	{"\xfd7zXZ\x00", "compressed by xz", "unpack it: unxz"},
-	{"7z\xbc\xaf", "a 7z archive", "unpack it"},
-	{"SQLite format 3\x00", "a database of SQLite", "export the table as CSV"},
-	{"PAR1", "a Parquet file inside a compressed one", "unpack it"},
-	{"\x1f\x8b", "compressed twice", "unpack it"},
-	{"<!DOCTYPE", "a web page", "save the table as CSV"},
-	{"<html", "a web page", "save the table as CSV"},
-}
-
-// decode makes the text UTF-8 with equal line ends.
-func (s *source) decode(o Options) error {
-	text := bufio.NewReaderSize(s.text, 256<<10)
-	head, err := text.Peek(4096)
-	if err != nil && !errors.Is(err, io.EOF) {
+	if bytes.HasPrefix(r.Head, []byte("<!DOCTYPE")) || bytes.HasPrefix(r.Head, []byte("<html")) {
+		return &Error{Problem: "the file is a web page, not text", Fix: "save the table as CSV"}
+	}
+	s.text, s.encoding = r.Text(), cmp.Or(r.Mark, "UTF-8")
+	if r.Mark != "" {
+		s.utf8Mark, s.foreign = r.Mark == "UTF-8", r.Mark == "UTF-16"
+		return nil
+	}
+	switch e, err := encodingOf(o.Encoding); {
+	case err != nil:
 		return err
-	}
-	for _, kind := range foreignKinds {
-		if bytes.HasPrefix(head, []byte(kind.magic)) {
-			return &Error{Problem: "the file is " + kind.name + ", not text", Fix: kind.fix}
+	case e != nil:
+		s.text, s.encoding, s.foreign = e.NewDecoder().Reader(s.text), strings.ToLower(o.Encoding), true
+	case r.ManyZeros():
+		fix := "--encoding utf-16le"
+		if r.Head[0] == 0 {
+			fix = "--encoding utf-16be"
 		}
+		return &Error{Problem: "many bytes are 0, as in UTF-16 without a byte-order mark, or in a file that holds no text", Fix: fix}
 	}
-	s.encoding, s.text = "UTF-8", text
-	switch {
-	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
-		_, _ = text.Discard(3)
-		s.utf8Mark = true
-	case bytes.HasPrefix(head, []byte("\xff\xfe")), bytes.HasPrefix(head, []byte("\xfe\xff")):
-		s.encoding, s.foreign = "UTF-16", true
-		s.text = unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM).NewDecoder().Reader(text)
-	default:
-		e, err := encodingOf(o.Encoding)
-		if err != nil {
-			return err
-		}
-		if e != nil {
-			s.encoding, s.foreign = strings.ToLower(o.Encoding), true
-			s.text = e.NewDecoder().Reader(text)
-		} else if zeros := bytes.Count(head, []byte{0}); zeros > len(head)/4 {
-			fix := "--encoding utf-16le"
-			if head[0] == 0 {
-				fix = "--encoding utf-16be"
-			}
-			return &Error{Problem: "many bytes are 0, as in UTF-16 without a byte-order mark, or in a file that holds no text", Fix: fix}
-		}
-	}
-	s.text = &lineEnds{r: s.text}
 	return nil
 }
 
@@ -161,7 +134,7 @@ func (s *source) explain(err error) error {
 		return e
 	case errors.Is(err, io.ErrUnexpectedEOF) && s.compression != "":
 		return &Error{File: s.path, Problem: "the " + s.compression + " file is cut short: its end is missing", Fix: "copy the file again"}
-	case s.compression != "" || errors.Is(err, gzip.ErrHeader):
+	case s.compression != "":
 		return &Error{File: s.path, Problem: fmt.Sprintf("the compressed file is damaged: %v", err), Fix: "copy the file again"}
 	}
 	return err

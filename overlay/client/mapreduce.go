@@ -140,6 +140,9 @@ func parseRow(b []byte) (row MapReduceRow, rest []byte, err error) {
 //	defer run.Close()
 //	for row, err := range run.Rows(ctx) { ... }
 func (c *Client) MapReduce(ctx context.Context, spec MapReduceSpec) (*MapReduceRun, error) {
+	if err := spec.CheckFiles(); err != nil {
+		return nil, err
+	}
 	var id wire.ControlName
 	if _, err := c.call(ctx, wire.MethodCtlMapReduce, spec, nil, &id); err != nil {
 		return nil, err
@@ -148,7 +151,7 @@ func (c *Client) MapReduce(ctx context.Context, spec MapReduceSpec) (*MapReduceR
 	for len(r.rows) == 0 && !r.last {
 		if err := r.step(ctx); err != nil {
 			r.Close()
-			return nil, err
+			return nil, spec.explainZstd(err)
 		}
 	}
 	return r, nil

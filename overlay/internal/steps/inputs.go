@@ -2,9 +2,9 @@ package steps
 
 import (
 	"context"
-	"io"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
+	"github.com/chorus-net/chorus/internal/unpack"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -12,6 +12,9 @@ import (
 // Begin runs a MapReduce, and returns when its rows can be read. The caller must close
 // the Run.
 func (s *Steps) Begin(ctx context.Context, spec client.MapReduceSpec) (*Run, error) {
+	if err := spec.CheckFiles(); err != nil {
+		return nil, err
+	}
 	run, err := s.describe(ctx, &spec)
 	if err != nil {
 		return nil, err
@@ -56,7 +59,7 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 	}
 	for i := range spec.Files {
 		f := &spec.Files[i]
-		run.Inputs = append(run.Inputs, Input{Name: f.Name, Size: f.Size, Source: f, Format: shuffle.Format{Whole: spec.Whole, Gzip: f.Gzip}, Table: f.Table, Shared: f.Shared, Task: f.Task, Offer: f.Offer})
+		run.Inputs = append(run.Inputs, Input{Name: f.Name, Size: f.Size, Source: f, Format: shuffle.Format{Whole: spec.Whole, Gzip: f.Gzip, UTF16: f.UTF16}, Table: f.Table, Shared: f.Shared, Task: f.Task, Offer: f.Offer})
 	}
 	keys := spec.Keys
 	if spec.Prefix != "" {
@@ -88,14 +91,16 @@ func (s *Steps) findValues(ctx context.Context, keys []string, whole bool) ([]In
 			return err
 		}
 		defer value.Close()
-		var first [3]byte
-		n, err := io.ReadFull(value, first[:min(value.Record.Size, 3)])
+		lines, err := unpack.Examine(value)
 		if err != nil {
 			return err
 		}
+		if kind := lines.Binary; kind != nil && !whole {
+			return &client.Error{Code: client.CodeBadFile, Message: "the value of " + kind.Refusal(keys[i]), Fix: kind.Remedy()}
+		}
 		inputs[i] = Input{
 			Name: keys[i], Size: value.Record.Size, Version: value.Record.Version,
-			Format: shuffle.Format{Whole: whole, Gzip: shuffle.IsGzip(first[:n])},
+			Format: shuffle.Format{Whole: whole, Gzip: lines.Compression != "", UTF16: lines.UTF16},
 		}
 		return nil
 	})
