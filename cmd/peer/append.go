@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"os"
 	"time"
@@ -38,8 +37,8 @@ appended. From standard input, the events before such a line are appended, and
 the error names the line. Gzip files are decompressed.
 
 With --sender you can append the same input again, after an interruption or when
-it has grown: each event is stored once. The table recognises events by the
-sender's name, the first event of the input, and their place in the input.
+it has grown: each event is stored once. The input must begin with all that was
+appended from it before. Any other input is a new one, and is appended whole.
 Without --sender, the error outcome-unknown leaves open whether the last events
 were appended.`,
 		Example: "  peer append clicks events.jsonl\n  tail -n +1 -F events.jsonl | peer append clicks --sender web1\n  peer append clicks events.jsonl --sender web1",
@@ -98,18 +97,22 @@ type appendedDoc struct {
 func (c *console) append(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, name string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	events, end := readEvents(ctx, r, name)
-	done, sender := appendedDoc{Table: spec.Table}, spec.Sender
+	done := appendedDoc{Table: spec.Table}
+	if spec.Sender != "" {
+		again := newReplay(r)
+		defer again.close()
+		var err error
+		if spec.Sender, spec.Number, err = c.recognise(ctx, cl, spec, again, name); err != nil {
+			return stoppedAfter(err, done, 0)
+		}
+		r, done.Repeated = again.rewind(), int64(spec.Number)
+	}
+	events, end := readEvents(ctx, r, name, spec.Number)
 	for events != nil {
 		if spec.Events, events = gather(events); len(spec.Events) == 0 {
 			break
 		}
-		if sender != "" {
-			if spec.Number == 0 { // another input under the same name, such as the log of the next day, is not taken for this one
-				first := fnv.New64a()
-				first.Write(spec.Events[0])
-				spec.Sender = fmt.Sprintf("%s %016x", sender, first.Sum64())
-			}
+		if spec.Sender != "" {
 			spec.Number += uint64(len(spec.Events))
 		}
 		once, stop := context.WithTimeout(ctx, c.timeout)
@@ -171,12 +174,16 @@ func stoppedAfter(err error, done appendedDoc, unknown int) error {
 	return &e
 }
 
-// readEvents reads events into a channel. When that is closed, the other one has the error that ended it, or nil.
-func readEvents(ctx context.Context, r io.Reader, name string) (<-chan []byte, <-chan error) {
+// readEvents reads events into a channel, without the first skip ones. When that is closed, the other one has the error that ended
+// it, or nil.
+func readEvents(ctx context.Context, r io.Reader, name string, skip uint64) (<-chan []byte, <-chan error) {
 	events, end := make(chan []byte, 4096), make(chan error, 1)
 	go func() {
 		defer close(events)
 		in, err := newEventInput(r, name)
+		for ; err == nil && skip > 0; skip-- {
+			_, err = in.next()
+		}
 		for err == nil {
 			var e []byte
 			if e, err = in.next(); err == nil {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +23,8 @@ type eventInput struct {
 	r    *bufio.Reader
 	name string // of the input, for errors
 	line int    // number of the last line
+
+	refused bool // that line is no event
 }
 
 func newEventInput(r io.Reader, name string) (*eventInput, error) {
@@ -55,6 +58,7 @@ func (in *eventInput) next() ([]byte, error) {
 	for {
 		line, err := in.r.ReadSlice('\n')
 		if in.line++; errors.Is(err, bufio.ErrBufferFull) {
+			in.refused = true
 			return nil, &client.Error{
 				Code: client.CodeValueTooLarge, Message: fmt.Sprintf("%s: line %d is longer than an event may be, 511 KiB", in.name, in.line),
 				Fix: "put its large parts under keys, and the keys into the event",
@@ -62,7 +66,13 @@ func (in *eventInput) next() ([]byte, error) {
 		}
 		if line = bytes.TrimSpace(line); len(line) > 0 && (err == nil || errors.Is(err, io.EOF)) {
 			if why := client.EventFault(line); why != "" {
+				in.refused = true
 				return nil, in.fault(line, why)
+			}
+			if bytes.IndexByte(line, '\r') >= 0 { // the table stores such an event in this form
+				var compact bytes.Buffer
+				err := json.Compact(&compact, line)
+				return compact.Bytes(), err
 			}
 			return bytes.Clone(line), nil
 		}

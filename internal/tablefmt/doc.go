@@ -1,7 +1,7 @@
 // Package tablefmt has the format in which tables are stored: the names of their keys, and their values. It does no I/O. A peer
 // works on tables by package overlay/internal/table, and a client checks those in a backup file.
 //
-//	NAME/head        the next position, see Head
+//	NAME/head        the next position and a checksum of the events, see Head
 //	NAME/kept        what is kept, and for how long, see Kept
 //	NAME/e/...       a Batch of events each; the key has the position of its last event, so one List finds any position
 //	NAME/sender/NN   the last number of each recent sender, by a hash of its name

@@ -3,6 +3,8 @@ package tablefmt
 import (
 	"fmt"
 	"hash/fnv"
+	"math/bits"
+	"slices"
 )
 
 // Sender is what a table remembers of a sender. The value of a slot is a list of them, in JSON.
@@ -11,6 +13,47 @@ type Sender struct {
 	Number uint64 `json:"number"` // of its last append
 	First  int64  `json:"first"`  // where that is
 	Next   int64  `json:"next"`
+	// Input is set for a sender that counts its events. A peer of an earlier release drops it, and then it stays nil.
+	Input *Input `json:"input,omitempty"`
+}
+
+// Input describes all events of a sender, so that the same input can be told from another one that begins alike.
+type Input struct {
+	Start int64      `json:"start"` // position of the first event
+	Sum   EventSum   `json:"sum"`   // of all events
+	Marks []EventSum `json:"marks"` // of the first 1, 2, 4, 8, ... events
+}
+
+// InputWith returns the Input of the sender after more events, the first of which has the position at. It is nil if the events
+// before them are not described.
+func (s Sender) InputWith(events [][]byte, at int64) *Input {
+	in := Input{Start: at}
+	if s.Number > 0 {
+		if s.Input == nil {
+			return nil
+		}
+		in = *s.Input
+		in.Marks = slices.Clip(in.Marks)
+	}
+	for i, e := range events {
+		if in.Sum = in.Sum.With(e); bits.OnesCount64(s.Number+uint64(i)+1) == 1 {
+			in.Marks = append(in.Marks, in.Sum)
+		}
+	}
+	return &in
+}
+
+// SumOf returns the checksum of the sender's first n events, or false if that is not known.
+func (s Sender) SumOf(n uint64) (EventSum, bool) {
+	switch mark := bits.TrailingZeros64(n); {
+	case s.Input == nil:
+		return 0, false
+	case n == s.Number:
+		return s.Input.Sum, true
+	case n == 1<<mark && mark < len(s.Input.Marks):
+		return s.Input.Marks[mark], true
+	}
+	return 0, false
 }
 
 // SenderSlots is how many keys hold the senders.

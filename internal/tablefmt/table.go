@@ -32,6 +32,10 @@ type Head struct {
 	Next   int64 `json:"next"`   // position of the next event that comes
 	Bytes  int64 `json:"bytes"`  // of all batches that were ever appended
 	Weight int64 `json:"weight"` // of them: a measure of the work that they leave for compaction
+	// Sum is the checksum of the events since ID was drawn at random. By these a reader proves that its copy of the table is still
+	// right. An append by an earlier release drops both, and the next append by this one draws a new ID.
+	ID  uint64   `json:"id,omitempty"`
+	Sum EventSum `json:"sum,omitempty"`
 }
 
 // ParseHead reads the value of HeadKey.

@@ -318,13 +318,23 @@ func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, 
 		events = events[was.Number-before:]
 		r.Next = at + int64(len(events))
 	}
-	t.slots[key] = slot.with(sender{Name: s.Sender, Number: s.Number, First: r.First, Next: r.Next})
+	now := sender{Name: s.Sender, Number: s.Number, First: r.First, Next: r.Next}
+	if s.Counted && was.Number+uint64(len(events)) == s.Number {
+		now.Input = was.InputWith(events, at)
+	}
+	t.slots[key] = slot.with(now)
 	return events, r, nil
 }
 
 // cut puts events into batches, and the batches into the head.
 func (t *commit) cut(events [][]byte) {
 	t.mark = rand.Uint64()
+	if t.head.ID == 0 {
+		t.head.ID = t.mark
+	}
+	for _, e := range events {
+		t.head.Sum = t.head.Sum.With(e)
+	}
 	for len(events) > 0 {
 		n, size := 0, 0
 		for n < len(events) && (n == 0 || size+len(events[n]) < batchLines) {

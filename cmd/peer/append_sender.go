@@ -1,0 +1,155 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/chorus-net/chorus/internal/tablefmt"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// recognise finds out whether an input continues one that the sender has appended before. It returns the name under which the table
+// knows the input, or will, and how many of its events the table has.
+//
+// Each input has a name of its own: the sender's, a hash of the first event, and a checksum if another input has both already.
+func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, name string) (string, uint64, error) {
+	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: spec.Sender, name: name}
+	done := make(chan error, 1)
+	go func() { done <- m.run(ctx, r) }() // a pipe may stay silent for ever
+	select {
+	case err := <-done:
+		if err != nil {
+			return "", 0, err
+		}
+		return m.result()
+	case <-ctx.Done():
+		return "", 0, ctx.Err()
+	}
+}
+
+// inputMatch compares an input with the earlier ones of its sender that have the same first event.
+type inputMatch struct {
+	console             *console
+	client              *client.Client
+	table, sender, name string
+
+	base    string // the name of the first input with this first event
+	earlier []*earlierInput
+	read    uint64            // events of the input
+	sum     tablefmt.EventSum // of them
+}
+
+// run reads the input until no earlier one is in question any more.
+func (m *inputMatch) run(ctx context.Context, r io.Reader) error {
+	defer func() {
+		for _, e := range m.earlier {
+			e.close()
+		}
+	}()
+	in, err := newEventInput(r, m.name)
+	if err != nil {
+		return err
+	}
+	for open := m.earlier; m.read == 0 || len(open) > 0; open = slices.DeleteFunc(open, (*earlierInput).settled) {
+		event, err := in.next()
+		if errors.Is(err, io.EOF) || in.refused { // the second pass meets the bad line again, and reports it
+			return m.compareShort(ctx, open)
+		}
+		if err == nil && m.read == 0 {
+			err = m.findEarlier(ctx, event)
+			open = slices.Clone(m.earlier)
+		}
+		if err != nil {
+			return err
+		}
+		m.read, m.sum = m.read+1, m.sum.With(event)
+		for _, e := range open {
+			if err := e.compare(ctx, m.read, m.sum, event); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// compareShort settles the earlier inputs that are longer than this one.
+func (m *inputMatch) compareShort(ctx context.Context, open []*earlierInput) error {
+	for _, e := range open {
+		if err := e.compareShort(ctx, m.read, m.sum); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findEarlier reads what the table remembers of the sender's inputs with a first event, the oldest first.
+func (m *inputMatch) findEarlier(ctx context.Context, first []byte) error {
+	hash := fnv.New64a()
+	hash.Write(first)
+	m.base = fmt.Sprintf("%s %016x", m.sender, hash.Sum64())
+
+	ctx, cancel := context.WithTimeout(ctx, m.console.timeout)
+	defer cancel()
+	info, err := m.client.TableInfo(ctx, m.table)
+	if errors.Is(err, client.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	keys, err := m.client.List(ctx, m.table+tablefmt.SenderKey, "", tablefmt.SenderSlots)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		rec, err := m.client.Get(ctx, key)
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		var slot []tablefmt.Sender
+		_ = json.Unmarshal(rec.Value, &slot) // the append is refused if the key of its own name is damaged
+		for _, s := range slot {
+			if s.Name == m.base || strings.HasPrefix(s.Name, m.base+" ") {
+				m.earlier = append(m.earlier, &earlierInput{Sender: s, client: m.client, table: info})
+			}
+		}
+	}
+	slices.SortFunc(m.earlier, func(a, b *earlierInput) int { return cmp.Compare(a.Next, b.Next) })
+	return nil
+}
+
+// result returns the name of the input, and how many of its events the table has.
+func (m *inputMatch) result() (name string, known uint64, err error) {
+	if len(m.earlier) == 0 {
+		return cmp.Or(m.base, m.sender), 0, nil
+	}
+	for _, e := range m.earlier {
+		if n := min(e.Number, m.read); e.verdict == sameInput && n >= known {
+			name, known = e.Name, n
+		}
+	}
+	// A doubt about an older input does not count: the sender has gone on to another one since.
+	if last := m.earlier[len(m.earlier)-1]; last.verdict == unknownInput && min(last.Number, m.read) > known {
+		return "", 0, &client.Error{
+			Code: client.CodeConflict,
+			Message: fmt.Sprintf("%s begins like an input of which the sender %s has appended %s, and the table does not show whether it is the same",
+				m.name, m.sender, count(int(last.Number), "event")),
+			Fix: fmt.Sprintf("if it is a new input, give --sender another name; if it is the same, append only what follows its event %d, under another name", last.Number),
+		}
+	}
+	if known > 0 {
+		return name, known, nil
+	}
+	for sum := m.sum; ; sum++ {
+		name = fmt.Sprintf("%s %016x", m.base, uint64(sum))
+		if !slices.ContainsFunc(m.earlier, func(e *earlierInput) bool { return e.Name == name }) {
+			return name, 0, nil
+		}
+	}
+}

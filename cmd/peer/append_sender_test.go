@@ -1,0 +1,86 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// logOf returns a log with an event for each letter.
+func logOf(letters string) string {
+	var b strings.Builder
+	for _, c := range letters {
+		b.WriteString(`{"e":"` + string(c) + "\"}\n")
+	}
+	return b.String()
+}
+
+// appendLog appends a log under the sender web, from standard input or from a file.
+func (s shell) appendLog(table, letters string, asFile bool) result {
+	s.t.Helper()
+	if s.in = logOf(letters); !asFile {
+		return s.run("append", table, "--sender", "web")
+	}
+	file := filepath.Join(s.t.TempDir(), "log.jsonl")
+	if err := os.WriteFile(file, []byte(s.in), 0o600); err != nil {
+		s.t.Fatal(err)
+	}
+	return s.run("append", table, file, "--sender", "web")
+}
+
+// appendsLogs appends logs one after the other, and wants the table to have the events of a last one.
+func (s shell) appendsLogs(table, logs, want string) {
+	s.t.Helper()
+	for i, log := range strings.Fields(logs) {
+		if r := s.appendLog(table, log, i%2 == 0); r.code != 0 {
+			s.t.Errorf("%s: log %s: %s", table, log, r.err)
+		}
+	}
+	if got := s.ok("table", "read", table); got != logOf(strings.ReplaceAll(want, " ", "")) {
+		s.t.Errorf("%s: after %s the table has %q, want %s", table, logs, got, want)
+	}
+}
+
+// Logs that begin alike are told apart, and each is resumed where it was.
+func TestSenderTellsLogsApart(t *testing.T) {
+	t.Parallel()
+	ada := startPeers(t, "ada")[0]
+	ada.appendsLogs("days", "sab scdx sabe scdxy scdxy", "sab scdx e y")
+	ada.appendsLogs("middle", "sabcdez sabcxez", "sabcdez sabcxez")
+	ada.appendsLogs("shorter", "sabcde sab sabc sac", "sabcde sac")
+
+	// The events of another sender lie between, so the table cannot prove whose the third one is.
+	ada.appendsLogs("mixed", "sa x sabcde", "sa x bcde")
+	ada.appendLog("mixed", "sab", true).fails(client.CodeConflict, "6 events", "--sender", "nothing was appended")
+
+	// The checksums outlive the events.
+	ada.ok("table", "keep", "days", "--size", "1")
+	ada.ok("table", "keep", "days", "--size", "1GiB")
+	ada.appendsLogs("days", "sabef sabxf", "f sabxf")
+
+	in := ada.shell
+	in.in = logOf("sabefg") + "oops\n"
+	in.run("append", "days", "--sender", "web").fails(client.CodeBadFile, "line 7", "6 events")
+}
+
+// A log that an earlier release has begun is resumed, and is not taken for another one.
+func TestUpgradeSenders(t *testing.T) {
+	t.Parallel()
+	old := programs.Release(t, tablesRelease)
+	first := newShell(t)
+	first.binary = old
+	first.ok("init")
+	ada := first.start("--name", "ada")
+	for _, table := range []string{"same", "other", "gone"} {
+		ada.by(old, "").appendsLogs(table, "sab x sabc", "sab x c")
+	}
+	ada.by(old, "").ok("table", "keep", "gone", "--size", "1")
+	bela := newShell(t).start("--name", "bela", "--join", strings.TrimSpace(ada.ok("invite", "-q")))
+	bela.appendsLogs("same", "sabcd sabcde sab", "sab x c d e")
+	bela.appendsLogs("other", "sbac sabd sabcd", "sab x c sbac sabd d")
+	bela.appendLog("gone", "sabcd", true).fails(client.CodeConflict, "4 events", "--sender")
+}
