@@ -26,6 +26,9 @@ func Query[T any](ctx context.Context, n *Node, q sql.Question) iter.Seq2[T, err
 		q.Tables = func(ctx context.Context, name, folder string) ([]string, error) {
 			return client.SaveTable(ctx, n, name, folder)
 		}
+		q.Events = func(ctx context.Context, name, cache string) (int64, []string, error) {
+			return client.CacheEvents(ctx, n, name, cache)
+		}
 	}
 	return sql.Query[T](ctx, q)
 }

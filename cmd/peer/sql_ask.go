@@ -53,7 +53,7 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	peers := newQuestionPeers(c)
 	defer peers.close()
 	peers.leave = !f.wait
-	q.Peers, q.Tables = peers.answer, peers.table
+	q.Peers, q.Tables, q.Events = peers.answer, peers.table, peers.events
 	a, err := sql.Ask(ctx, q)
 	c.progress("")
 	var started startedError

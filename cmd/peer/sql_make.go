@@ -99,7 +99,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 				}
 				return sql.Match(name)
 			},
-			Tables: peers.table, Peers: peers.answer, ShareFrom: 1, Known: maker,
+			Tables: peers.table, Events: peers.events, Peers: peers.answer, ShareFrom: 1, Known: maker,
 		})
 		c.progress("")
 		if err != nil {

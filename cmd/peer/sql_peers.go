@@ -35,6 +35,14 @@ func (p *questionPeers) dial(ctx context.Context) (err error) {
 	return err
 }
 
+// events brings the cache's copy of a table of events up to date.
+func (p *questionPeers) events(ctx context.Context, name, cache string) (int64, []string, error) {
+	if err := p.dial(ctx); err != nil {
+		return 0, nil, err
+	}
+	return client.CacheEvents(ctx, p.client, name, cache)
+}
+
 // table writes a table of the ring into files.
 func (p *questionPeers) table(ctx context.Context, name, folder string) ([]string, error) {
 	if err := p.dial(ctx); err != nil {
@@ -106,7 +114,7 @@ func (c *console) explainQuestion(ctx context.Context, question string, f sqlFla
 	if err != nil {
 		return err
 	}
-	s, err := sql.Explain(ctx, sql.Question{Functions: functions.all, Tables: peers.table, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
+	s, err := sql.Explain(ctx, sql.Question{Functions: functions.all, Tables: peers.table, Events: peers.events, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
 	if err != nil {
 		return c.explainTimeout(sqlError(err))
 	}

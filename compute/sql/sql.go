@@ -26,6 +26,9 @@ type Question struct {
 	// Tables writes the rows of a table into files in a folder, and returns these. A name without quotes is such a table.
 	// By default there are none.
 	Tables func(ctx context.Context, name, folder string) ([]string, error)
+	// Events, if not nil, is asked before Tables. It keeps a table of events in the folder cache, and returns the position of the first
+	// event and the pieces for [tabular.OpenPieces]. For any other table it returns no pieces.
+	Events func(ctx context.Context, name, cache string) (first int64, pieces []string, err error)
 	// Options settle what the files leave open. They count for all of them.
 	Options tabular.Options
 	// TimeZone is the IANA name of the zone in which days and months begin and times are written, such as "Europe/Berlin". The default is
@@ -311,11 +314,7 @@ func Explain(ctx context.Context, q Question) (Shared, error) {
 
 // read returns a table that a question names, and the Parquet files that have its rows.
 func (q Question) read(ctx context.Context, name, folder string, need needs) (*tabular.Table, []string, error) {
-	paths, err := q.files(ctx, name)
-	if err != nil {
-		return nil, nil, err
-	}
-	t, err := tabular.Open(ctx, paths, q.Options, q.Cache)
+	t, err := q.open(ctx, name, q.Options)
 	if err != nil {
 		return nil, nil, err
 	}

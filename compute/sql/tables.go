@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/chorus-net/chorus/compute/tabular"
 )
 
 // quoteTables puts the names of tables into quotes, so that the engine takes them for files, and remembers which they are. Aliases
@@ -33,6 +35,24 @@ func (q Question) quoteTables(need needs, folder string) (Question, error) {
 		q.tables[t.Name] = true
 	}
 	return q, nil
+}
+
+// open examines the table that a name stands for.
+func (q Question) open(ctx context.Context, name string, o tabular.Options) (*tabular.Table, error) {
+	if q.tables[name] && q.Events != nil && (o.Format == "" || o.Format == "jsonl") {
+		first, pieces, err := q.Events(ctx, name, q.Cache)
+		if err != nil {
+			return nil, err
+		}
+		if len(pieces) > 0 {
+			return tabular.OpenPieces(ctx, name, first, pieces, o, q.Cache)
+		}
+	}
+	paths, err := q.files(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return tabular.Open(ctx, paths, o, q.Cache)
 }
 
 // files returns the files that a name stands for.

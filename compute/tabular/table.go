@@ -19,6 +19,7 @@ type Table struct {
 
 	options Options
 	scans   []*scan
+	pieces  []filePiece // set by OpenPieces
 }
 
 // File says how a file was read.

@@ -21,6 +21,9 @@ import (
 // Write returns a Parquet file for each file of the table, with its columns in their order and with their types.
 // It writes those that are not in the cache yet. A table of Parquet files is returned as it is.
 func (t *Table) Write(ctx context.Context, cache string) ([]string, error) {
+	if t.pieces != nil {
+		return t.writePieces(ctx, cache)
+	}
 	var paths []string
 	wrote := false
 	for i := range t.Files {
