@@ -43,6 +43,7 @@ func plainName(s string) string {
 
 // makeTable makes a table by the question that follows `create table NAME as`. It reports false if the statement is another one.
 func (c *console) makeTable(ctx context.Context, statement string, f sqlFlags) (bool, error) {
+	statement = sql.Bare(statement)
 	m := createTable().FindStringSubmatch(statement)
 	if m == nil {
 		return false, nil

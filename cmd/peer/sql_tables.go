@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -17,7 +18,7 @@ var aboutTables = sync.OnceValue(func() *regexp.Regexp {
 // withRingTables turns `show tables` into a query whose rows are the tables of the ring, and names the command for `drop table`. It
 // returns any other statement as it is.
 func (c *console) withRingTables(ctx context.Context, statement string) (query string, err error) {
-	m := aboutTables().FindStringSubmatch(statement)
+	m := aboutTables().FindStringSubmatch(sql.Bare(statement))
 	switch {
 	case m == nil:
 		return statement, nil
