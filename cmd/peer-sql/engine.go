@@ -20,6 +20,8 @@ type engine struct {
 	zone string // the time zone that checkZone has accepted
 	laid bool   // it can reach the files of a question, and no others
 	link *link
+
+	signatures map[string][][]string // the types of each function's arguments, once takes has read them
 }
 
 // open starts DuckDB. Without the first two settings it would look for unknown functions on the network, and without the last one
@@ -70,6 +72,11 @@ func (e *engine) parse() (needs, error) {
 	}
 	e.show, e.tree = q.show, tree
 	n := q.needs()
+	query, err := top(tree)
+	if err != nil {
+		return needs{}, err
+	}
+	n.Usage = trace(query, e.takes)
 	n.Engine, n.Zones = strings.TrimPrefix(version, "v"), true
 	return n, nil
 }

@@ -28,6 +28,8 @@ type needs struct {
 	Again   bool     `json:"again"`            // it takes another text of the question; earlier releases do not
 	Calls   bool     `json:"calls"`            // it calls functions of peer; earlier releases do not
 	Zones   bool     `json:"zones"`            // it follows request.TimeZone; earlier releases do not
+
+	Usage *usage `json:"usage"` // how it uses each column; earlier releases do not tell
 }
 
 // place is a name and where it stands in the text, in bytes.

@@ -27,11 +27,12 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	if folder, err := peers(); err == nil {
-		_ = os.RemoveAll(folder)
-	}
+	_ = os.RemoveAll(peersFolder)
 	os.Exit(code)
 }
+
+// peersFolder is "" until a test has needed peer.
+var peersFolder string
 
 // peers builds peer once, with this program beside it, and returns their folder.
 var peers = sync.OnceValues(func() (string, error) {
@@ -39,6 +40,7 @@ var peers = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	peersFolder = folder
 	self, err := os.Executable()
 	if err != nil {
 		return "", err

@@ -33,6 +33,8 @@ type (
 		Again   bool     `json:"again"` // the engine takes another text of the question
 		Calls   bool     `json:"calls"` // it calls functions
 		Zones   bool     `json:"zones"` // it follows the time zone
+
+		Usage *usage `json:"usage"` // nil from an engine of an earlier release
 	}
 	place struct {
 		Name string `json:"name"`

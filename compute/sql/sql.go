@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
@@ -237,6 +236,7 @@ func (q Question) withDefaults() (_ Question, err error) {
 	if q.Partitions != 0 && (q.Partitions < 2 || q.Partitions > mostDivided) {
 		return q, &Error{KindQuestion, fmt.Sprintf("a table has 2 to %d partitions, not %d", mostDivided, q.Partitions)}
 	}
+	q.SQL = Bare(q.SQL)
 	if err := q.takeZone(); err != nil {
 		return q, err
 	}
@@ -285,13 +285,19 @@ func (q Question) request(text, folder string) request {
 func (q Question) readAll(ctx context.Context, folder string, need needs) ([]input, error) {
 	var given []input
 	var tables []*tabular.Table
+	open := openTables{}
 	for _, name := range need.Files {
-		t, files, err := q.read(ctx, name, folder, need)
+		t, files, err := q.read(ctx, name, folder, need, open)
 		if err != nil {
 			return nil, err
 		}
 		tables = append(tables, t)
 		given = append(given, input{Name: name, Files: files})
+	}
+	for _, name := range need.Files { // only now is it known which columns a union matches by position
+		if err := need.refuse(name, open); err != nil {
+			return nil, err
+		}
 	}
 	for _, column := range q.Options.Text {
 		if !slices.ContainsFunc(tables, func(t *tabular.Table) bool { return t.Has(column) }) {
@@ -313,15 +319,15 @@ func Explain(ctx context.Context, q Question) (Shared, error) {
 }
 
 // read returns a table that a question names, and the Parquet files that have its rows.
-func (q Question) read(ctx context.Context, name, folder string, need needs) (*tabular.Table, []string, error) {
+func (q Question) read(ctx context.Context, name, folder string, need needs, open openTables) (*tabular.Table, []string, error) {
+	q.Options.Use = need.useOf(name, open)
 	t, err := q.open(ctx, name, q.Options)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, c := range t.Columns {
-		if c.Doubt != nil && (need.All || slices.Contains(need.Columns, strings.ToLower(c.Name))) {
-			return nil, nil, c.Doubt
-		}
+	open[name] = t
+	if err := need.refuse(name, open); err != nil {
+		return nil, nil, err
 	}
 	cache := q.Cache
 	if q.Options.Bad != nil {

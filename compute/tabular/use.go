@@ -8,7 +8,9 @@ type Use struct {
 	// Text is set for `like`, text functions, strptime and a cast to text. It is also set if the column is compared for equality with a
 	// text that is no plain number, date or time, such as '15-Jan-24'.
 	Text bool
-	// Value is set for `order by`, <, between, min, max, sum, arithmetic and summarize, and for every function or form that is not known.
+	// Order is set for `order by`, min, max and summarize, and for every function or form that the engine does not know.
+	Order bool
+	// Value is set for <, between, sum, arithmetic, date functions, and equality with a number or a date.
 	Value bool
 }
 
