@@ -11,7 +11,7 @@ import (
 // have different names, and an earlier release refuses the text instead of answering it in UTC.
 
 // withZones follows the version in Parts.Engine if a query has a time zone. Only peers that know zones take tasks of that name.
-const withZones = "+zones"
+const withZones = "-zones"
 
 // zoneStatement matches the beginning of a text that InZone returns.
 var zoneStatement = sync.OnceValue(func() *regexp.Regexp {
