@@ -110,6 +110,7 @@ the flag that settles it.`,
 	flags.StringVar(&o.Separator, "separator", "", "separator of cells: , ; | tab or none")
 	flags.StringVar(&o.Quote, "quote", "", "none if quotes have no special meaning in the file")
 	flags.StringVar(&o.Header, "header", "", "number of the `line` with the column names, or none")
+	flags.StringVar(&o.Totals, "totals", "", "rows of totals in a CSV file: skip leaves them out, count takes them as rows")
 	flags.StringVar(&o.Decimal, "decimal", "", "decimal separator: point or comma; settles numbers such as 1.234")
 	flags.StringVar(&o.Dates, "dates", "", "order of dates: dmy or mdy; settles dates such as 01/02/2024")
 	flags.StringArrayVar(&o.Null, "null", nil, "`text` that stands for a missing value, such as n/a; may be repeated")
@@ -152,6 +153,7 @@ type (
 		Table   string      `json:"table"`
 		Rows    int64       `json:"rows"`
 		Files   []fileDoc   `json:"files"`
+		Blank   []string    `json:"empty_files,omitempty"`
 		Columns []columnDoc `json:"columns"`
 	}
 	fileDoc struct {
@@ -159,6 +161,7 @@ type (
 		Format      string `json:"format"`
 		Rows        int64  `json:"rows"`
 		EmptyRows   int64  `json:"empty_rows"`
+		TotalRows   int64  `json:"rows_of_totals,omitempty"`
 		Compression string `json:"compression,omitempty"`
 		Encoding    string `json:"encoding,omitempty"`
 		Mark        bool   `json:"byte_order_mark,omitempty"`
@@ -176,10 +179,10 @@ type (
 
 // printTable shows how the files of a table read.
 func (c *console) printTable(name string, t *tabular.Table) error {
-	doc := tableDoc{Table: name}
+	doc := tableDoc{Table: name, Blank: t.Blank}
 	for _, f := range t.Files {
 		doc.Rows += f.Rows
-		doc.Files = append(doc.Files, fileDoc{f.Path, f.Format, f.Rows, f.Empty, f.Compression, f.Encoding, f.Mark, f.Separator, f.Header})
+		doc.Files = append(doc.Files, fileDoc{f.Path, f.Format, f.Rows, f.Empty, f.Totals, f.Compression, f.Encoding, f.Mark, f.Separator, f.Header})
 	}
 	for _, column := range t.Columns {
 		d := columnDoc{Name: column.Name, Type: column.Type.String(), Why: column.Why}
@@ -195,6 +198,9 @@ func (c *console) printTable(name string, t *tabular.Table) error {
 				break
 			}
 			fmt.Fprintln(out, visible(describeFile(f)))
+		}
+		if len(t.Blank) > 0 {
+			fmt.Fprintf(out, "%s, such as %s\n", count(len(t.Blank), "empty file"), visible(t.Blank[0]))
 		}
 		columns := newTable("COLUMN", "TYPE", "BECAUSE")
 		for _, d := range doc.Columns {
@@ -220,6 +226,7 @@ func describeFile(f tabular.File) string {
 		}
 	}
 	add(f.Empty > 0, "%s left out", count(int(f.Empty), "empty row"))
+	add(f.Totals > 0, "%s of totals left out", count(int(f.Totals), "row"))
 	add(true, "%s", map[string]string{"csv": "CSV", "jsonl": "JSON Lines", "lines": "lines of text", "parquet": "Parquet"}[f.Format])
 	add(f.Compression != "", "packed by %s", f.Compression)
 	add(f.Mark, "%s by its byte-order mark", f.Encoding)

@@ -134,6 +134,7 @@ type savedOptions struct {
 	Separator string   `json:"separator,omitempty"`
 	Quote     string   `json:"quote,omitempty"`
 	Header    string   `json:"header,omitempty"`
+	Totals    string   `json:"totals,omitempty"`
 	Decimal   string   `json:"decimal,omitempty"`
 	Dates     string   `json:"dates,omitempty"`
 	Null      []string `json:"null,omitempty"`
@@ -145,14 +146,14 @@ type savedOptions struct {
 
 func saveOptions(o tabular.Options) savedOptions {
 	return savedOptions{
-		Format: o.Format, Encoding: o.Encoding, Separator: o.Separator, Quote: o.Quote, Header: o.Header,
+		Format: o.Format, Encoding: o.Encoding, Separator: o.Separator, Quote: o.Quote, Header: o.Header, Totals: o.Totals,
 		Decimal: o.Decimal, Dates: o.Dates, Null: o.Null, Text: o.Text,
 	}
 }
 
 func (s savedOptions) options() tabular.Options {
 	return tabular.Options{
-		Format: s.Format, Encoding: s.Encoding, Separator: s.Separator, Quote: s.Quote, Header: s.Header,
+		Format: s.Format, Encoding: s.Encoding, Separator: s.Separator, Quote: s.Quote, Header: s.Header, Totals: s.Totals,
 		Decimal: s.Decimal, Dates: s.Dates, Null: s.Null, Text: s.Text,
 	}
 }

@@ -40,3 +40,25 @@ func BenchmarkCSV(b *testing.B) {
 		}
 	})
 }
+
+// The same number of cells of JSON takes the same time, however many names an object has.
+func BenchmarkWideJSON(b *testing.B) {
+	for _, names := range []int{40, 400, 4000} {
+		var row strings.Builder
+		for i := range names {
+			fmt.Fprintf(&row, `,"c%04d":%d`, i, i%997)
+		}
+		path := save(b, "wide.jsonl", strings.Repeat("{"+row.String()[1:]+"}\n", 600_000/names))
+		b.Run(fmt.Sprintf("names=%d", names), func(b *testing.B) {
+			for b.Loop() {
+				t, err := Open(b.Context(), []string{path}, Options{}, "")
+				if err == nil {
+					_, err = t.Write(b.Context(), b.TempDir())
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

@@ -98,27 +98,7 @@ func (c *cutter) next() (block, error) {
 			}
 		}
 		c.above = 0
-		c.line += int64(bytes.Count(b.text, []byte{'\n'}))
+		c.line += countLines(b.text)
 		return b, nil
-	}
-}
-
-// wholeLines is cutter.records for texts in which each line is a record.
-func wholeLines(text []byte) int { return bytes.LastIndexByte(text, '\n') + 1 }
-
-// wholeRows is cutter.records for tables with quotes: a line end counts where an even number of quotes stands before it.
-// This holds only in rows without stray quotes; whoever parses the rows refuses those.
-func wholeRows(text []byte) int {
-	quotes, end := bytes.Count(text, []byte{'"'}), len(text)
-	for {
-		at := bytes.LastIndexByte(text[:end], '\n')
-		if at < 0 {
-			return 0
-		}
-		quotes -= bytes.Count(text[at:end], []byte{'"'})
-		if quotes%2 == 0 {
-			return at + 1
-		}
-		end = at
 	}
 }

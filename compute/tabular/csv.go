@@ -40,26 +40,28 @@ type dialect struct {
 }
 
 // row appends the cells of the first row of a text, and returns them with what follows the row. After an error the rest begins at the next line.
+// A row ends with LF, CR LF or CR. Within quotes these are part of the cell.
 func (d dialect) row(text []byte, cells []cell) ([]cell, []byte, *rowError) {
 	rest := text
 	for {
 		c, after, wrong := d.cell(rest)
 		if wrong != nil {
 			wrong.cell = len(cells) + 1
-			return cells, nextLine(text), wrong
+			return cells, afterLine(text), wrong
 		}
 		cells = append(cells, c)
 		if len(after) == 0 {
 			return cells, nil, nil
 		}
-		rest = after[1:]
-		if after[0] == '\n' {
-			return cells, rest, nil
+		if isLineEnd(after[0]) {
+			return cells, afterLine(after), nil
 		}
+		rest = after[1:]
 	}
 }
 
 // cell returns the first cell of a text, and what follows it, which begins with a separator or a line end or is empty.
+// A quote within a cell that does not begin with one, such as the sign for inches, is a character like others.
 func (d dialect) cell(text []byte) (cell, []byte, *rowError) {
 	start := 0
 	for start < len(text) && text[start] == ' ' {
@@ -69,17 +71,8 @@ func (d dialect) cell(text []byte) (cell, []byte, *rowError) {
 		return d.quotedCell(text[start+1:])
 	}
 	i := start
-	for ; i < len(text); i++ {
-		c := text[i]
-		if c == '\n' || c == d.separator && c != 0 {
-			break
-		}
-		if c == '"' && d.quotes {
-			return cell{}, nil, &rowError{
-				problem: "a quote stands within a cell that does not begin with one: " + shown(string(line(text))),
-				fix:     "write the cell in quotes with \"\" for each quote in it, or --quote none if quotes have no meaning in this file",
-			}
-		}
+	for i < len(text) && !d.endsCell(text[i]) {
+		i++
 	}
 	c := cell{text: trim(text[start:i])}
 	if len(c.text) < i {
@@ -88,6 +81,9 @@ func (d dialect) cell(text []byte) (cell, []byte, *rowError) {
 	return c, text[i:], nil
 }
 
+// endsCell reports whether a byte outside of quotes is a separator or a line end.
+func (d dialect) endsCell(c byte) bool { return isLineEnd(c) || c == d.separator && c != 0 }
+
 // quotedCell is cell for a text after its opening quote.
 func (d dialect) quotedCell(text []byte) (cell, []byte, *rowError) {
 	var joined []byte
@@ -95,7 +91,7 @@ func (d dialect) quotedCell(text []byte) (cell, []byte, *rowError) {
 	for {
 		end := bytes.IndexByte(rest, '"')
 		if end < 0 {
-			return cell{}, nil, &rowError{problem: "a quote opens a cell and never ends: \"" + string(line(text)), fix: "end the cell with a quote, or --quote none if quotes have no meaning in this file", open: true}
+			return cell{}, nil, &rowError{problem: "a quote opens a cell and never ends: \"" + string(firstLine(text)), fix: "end the cell with a quote, or --quote none if quotes have no meaning in this file", open: true}
 		}
 		if end+1 < len(rest) && rest[end+1] == '"' {
 			joined = append(joined, rest[:end+1]...)
@@ -110,30 +106,14 @@ func (d dialect) quotedCell(text []byte) (cell, []byte, *rowError) {
 		for len(rest) > 0 && rest[0] == ' ' {
 			rest = rest[1:]
 		}
-		if len(rest) > 0 && rest[0] != '\n' && (rest[0] != d.separator || d.separator == 0) {
+		if len(rest) > 0 && !d.endsCell(rest[0]) {
 			return cell{}, nil, &rowError{
-				problem: "text follows the quote that ends a cell: " + shown("\""+string(value)+"\""+string(line(rest))),
+				problem: "text follows the quote that ends a cell: " + shown("\""+string(value)+"\""+string(firstLine(rest))),
 				fix:     "write \"\" for a quote within the cell, or --quote none if quotes have no meaning in this file",
 			}
 		}
 		return cell{text: value, kind: quoted}, rest, nil
 	}
-}
-
-// line returns a text up to its first line end.
-func line(text []byte) []byte {
-	if end := bytes.IndexByte(text, '\n'); end >= 0 {
-		return text[:end]
-	}
-	return text
-}
-
-// nextLine returns a text after its first line end.
-func nextLine(text []byte) []byte {
-	if end := bytes.IndexByte(text, '\n'); end >= 0 {
-		return text[end+1:]
-	}
-	return nil
 }
 
 // trim returns a text without blanks around it: spaces, tabs and no-break spaces.
@@ -151,18 +131,40 @@ func trim(text []byte) []byte {
 	return text
 }
 
-// wholeRowsAsRead is cutter.records for tables whose bad rows are set aside: it reads row by row, since a stray quote
-// makes the count of quotes useless.
-func (d dialect) wholeRowsAsRead(text []byte) int {
-	var cells []cell
+// wholeRows is cutter.records for tables. It agrees with row on where rows end, and looks only at quotes and line ends.
+// If a quote is still open after maxOpen bytes, its line counts as a row, which is bad.
+func (d dialect) wholeRows(text []byte, maxOpen int) int {
+	text = bytes.TrimSuffix(text, []byte{'\r'}) // an LF may follow
 	whole := 0
-	for rest := text; len(rest) > 0; {
-		_, after, wrong := d.row(rest, cells[:0])
-		if wrong != nil && wrong.open && len(rest) < maxRecord/2 || len(after) == 0 {
-			break // the row may go on behind the text
+	for at := 0; ; {
+		quote := bytes.IndexByte(text[at:], '"')
+		if quote < 0 || !d.quotes {
+			quote = len(text) - at
 		}
-		rest = after
-		whole = len(text) - len(rest)
+		quote += at
+		for i := quote; i > at; i-- {
+			if isLineEnd(text[i-1]) {
+				whole = i
+				break
+			}
+		}
+		if quote == len(text) {
+			return whole
+		}
+		at = quote + 1
+		if before := bytes.TrimRight(text[whole:quote], " "); len(before) > 0 && !d.endsCell(before[len(before)-1]) {
+			continue // the quote stands within a cell
+		}
+		_, after, wrong := d.quotedCell(text[at:])
+		if wrong == nil {
+			at = len(text) - len(after)
+			continue
+		}
+		after = afterLine(text[whole:])
+		if wrong.open && len(text)-whole < maxOpen || len(after) == 0 {
+			return whole // the row may go on behind the text
+		}
+		whole = len(text) - len(after)
+		at = whole
 	}
-	return whole
 }

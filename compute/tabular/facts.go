@@ -28,6 +28,8 @@ type facts struct {
 	Units int64
 	Unit  string
 
+	Naming naming `json:",omitzero"`
+
 	Seen [witnesses]witness
 }
 
@@ -53,6 +55,7 @@ const (
 	noZone
 	anyZone
 	noBool
+	twiceInObject
 	witnesses
 )
 
@@ -240,6 +243,8 @@ func (f *facts) merge(next *facts) {
 		{&f.Zone, &next.Zone},
 		{&f.Padded, &next.Padded},
 		{&f.Flush, &next.Flush},
+		{&f.Naming.Objects, &next.Naming.Objects},
+		{&f.Naming.Shared, &next.Naming.Shared},
 	} {
 		*p[0] += *p[1]
 	}

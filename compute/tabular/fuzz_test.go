@@ -23,19 +23,23 @@ func FuzzJSON(f *testing.F) {
 		var want map[string]json.RawMessage
 		err := json.Unmarshal(line, &want)
 		if wrong != nil {
-			if err == nil && want != nil && !twice(line, len(want)) {
+			if err == nil && want != nil {
 				t.Fatalf("%q is refused: %s", line, wrong.problem)
 			}
 			return
 		}
-		if len(bytes.TrimSpace(line)) == 0 {
+		if len(bytes.TrimSpace(line)) == 0 || err != nil && (bytes.Contains(line, []byte("NaN")) || bytes.Contains(line, []byte("Infinity"))) {
 			return
 		}
+		last := make(map[string]member) // encoding/json keeps the last value of a name
+		for _, m := range members {
+			last[string(m.name)] = m
+		}
 		// encoding/json replaces bytes that are not UTF-8, so that different names may become the same.
-		if err != nil || len(want) != len(members) && utf8.Valid(line) {
+		if err != nil || len(want) != len(last) && utf8.Valid(line) {
 			t.Fatalf("%q is taken: %d members, %v", line, len(members), err)
 		}
-		for _, m := range members {
+		for _, m := range last {
 			value, known := want[string(bytes.ToValidUTF8(m.name, []byte("\ufffd")))]
 			var text string
 			if known && m.value.kind == quoted && m.value.text != nil && json.Unmarshal(value, &text) == nil &&
@@ -44,31 +48,6 @@ func FuzzJSON(f *testing.F) {
 			}
 		}
 	})
-}
-
-// twice reports whether an object has a name more than once: it has more members than names.
-func twice(line []byte, names int) bool {
-	d := json.NewDecoder(bytes.NewReader(line))
-	depth, values := 0, 0
-	for {
-		token, err := d.Token()
-		if err != nil {
-			return values > 2*names
-		}
-		if delim, ok := token.(json.Delim); ok && (delim == '}' || delim == ']') {
-			depth--
-			continue
-		} else if ok {
-			if depth == 1 {
-				values++
-			}
-			depth++
-			continue
-		}
-		if depth == 1 {
-			values++
-		}
-	}
 }
 
 // A damaged Parquet file is an error, and costs no more memory than a file of its size may.

@@ -1,7 +1,6 @@
 package tabular
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 )
@@ -12,7 +11,7 @@ type member struct {
 	value cell
 }
 
-// jsonRow appends the members of the object that a line holds. A line of blanks has none.
+// jsonRow appends the members of the object that a text holds. A text of blanks has none. A name may come more than once.
 func jsonRow(text []byte, members []member) ([]member, *rowError) {
 	p := jsonParser{text: text}
 	p.blanks()
@@ -20,12 +19,11 @@ func jsonRow(text []byte, members []member) ([]member, *rowError) {
 		return members, nil
 	}
 	if text[p.at] == '[' {
-		return nil, &rowError{problem: "the line begins a list, and must be one object: {\"name\": value, ...}", fix: "jq -c '.[]' FILE > rows.jsonl"}
+		return nil, &rowError{problem: "the line begins a list, and must be one object: {\"name\": value, ...}", fix: "write each row as an object, or take --format lines"}
 	}
 	if !p.take('{') {
 		return nil, &rowError{problem: "the line is no JSON object: " + shown(string(text)), fix: "write each row as one object in one line, or take --format lines"}
 	}
-	start := len(members)
 	for first := true; ; first = false {
 		p.blanks()
 		if first && p.take('}') {
@@ -35,11 +33,6 @@ func jsonRow(text []byte, members []member) ([]member, *rowError) {
 		p.blanks()
 		if !ok || !p.take(':') {
 			return nil, p.wrong("a name in quotes and a colon")
-		}
-		for _, m := range members[start:] {
-			if bytes.Equal(m.name, name) {
-				return nil, &rowError{problem: "the object has two members " + shown(string(name)), fix: "keep one of them"}
-			}
 		}
 		p.blanks()
 		value, ok := p.value()
@@ -62,7 +55,7 @@ func jsonRow(text []byte, members []member) ([]member, *rowError) {
 	return members, nil
 }
 
-// jsonParser reads one line.
+// jsonParser reads one object.
 type jsonParser struct {
 	text []byte
 	at   int
@@ -78,7 +71,7 @@ func (p *jsonParser) wrong(want string) *rowError {
 }
 
 func (p *jsonParser) blanks() {
-	for p.at < len(p.text) && (p.text[p.at] == ' ' || p.text[p.at] == '\t' || p.text[p.at] == '\r' || p.text[p.at] == '\n') {
+	for p.at < len(p.text) && isJSONBlank(p.text[p.at]) {
 		p.at++
 	}
 }
@@ -137,7 +130,7 @@ func (p *jsonParser) value() (cell, bool) {
 		}
 		return cell{text: p.text[start:p.at], kind: jsonNested}, json.Valid(p.text[start:p.at])
 	default:
-		for p.at < len(p.text) && !bytes.ContainsRune([]byte(" \t\r\n,}]"), rune(p.text[p.at])) {
+		for p.at < len(p.text) && !endsWord(p.text[p.at]) {
 			p.at++
 		}
 		word := p.text[start:p.at]
@@ -146,6 +139,8 @@ func (p *jsonParser) value() (cell, bool) {
 			return cell{}, true
 		case string(word) == "true", string(word) == "false":
 			return cell{text: word, kind: jsonBool}, true
+		case string(word) == "NaN", string(word) == "Infinity", string(word) == "-Infinity":
+			return cell{text: word, kind: quoted}, true // JSON has no such words, but Python writes them
 		}
 		if !isJSONNumber(word) {
 			p.at = start
@@ -154,6 +149,12 @@ func (p *jsonParser) value() (cell, bool) {
 		return cell{text: word, kind: jsonNumber}, true
 	}
 }
+
+// isJSONBlank reports whether a byte is white space in JSON.
+func isJSONBlank(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
+
+// endsWord reports whether a byte may follow a number or a word such as true.
+func endsWord(c byte) bool { return c == ',' || c == '}' || c == ']' || isJSONBlank(c) }
 
 // nested passes over an object or a list. Whether that is valid is for the caller to check.
 func (p *jsonParser) nested() bool {

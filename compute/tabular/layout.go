@@ -3,6 +3,7 @@ package tabular
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -17,7 +18,13 @@ type layout struct {
 	// Titles is how many rows stand above the header.
 	Titles int      `json:",omitempty"`
 	Names  []string `json:",omitempty"` // as they stand in the header; columns of JSON are found on the way
-	why    string   // what decided the separator
+	// Trailing says that each row has a separator at its end, which the header does not have.
+	Trailing bool `json:",omitempty"`
+	// Spread says that the objects of JSON do not stand one in a line. They are in a list, or indented.
+	Spread bool `json:",omitempty"`
+
+	why     string // what decided the separator
+	unclear *Error // says that another line may be the header
 }
 
 // dialect returns how rows are parsed.
@@ -45,7 +52,9 @@ type candidate struct {
 	cells   int // of the header
 	rows    int // below the header
 	fitting int // of these, how many have as many cells
-	broken  *rowError
+	longer  int // how many have one more, which is empty
+	shorter int // how many have one less
+	strays  int // rows with a quote within a cell, as a wrong separator makes them
 }
 
 // share is how many rows fit, from 0 to 1.
@@ -62,9 +71,9 @@ func findLayout(sample []byte, o Options) (layout, error) {
 	separators := []string{",", ";", "tab", "|"}
 	why := ""
 	skip := int64(0)
-	if rest, ok := bytes.CutPrefix(sample, []byte("sep=")); ok && len(line(rest)) == 1 {
+	if rest, ok := bytes.CutPrefix(sample, []byte("sep=")); ok && len(firstLine(rest)) == 1 {
 		// Excel reads the separator from such a line.
-		sample, skip = nextLine(sample), 1
+		sample, skip = afterLine(sample), 1
 		separators, why = []string{strings.ReplaceAll(string(rest[0]), "\t", "tab")}, "the line sep="
 	}
 	if o.Separator != "" {
@@ -77,6 +86,9 @@ func findLayout(sample []byte, o Options) (layout, error) {
 	best, err := choose(all)
 	if err != nil {
 		return layout{}, err
+	}
+	if o.Header == "" {
+		best = belowTitles(sample, skip, best, o)
 	}
 	if best.why == "" {
 		best.why = "it gives each row " + counted(int64(best.cells), "cell")
@@ -98,7 +110,10 @@ func choose(all []candidate) (candidate, error) {
 		if a.Titles != b.Titles {
 			return a.Titles < b.Titles, false // it stands in an earlier row, which then is the header
 		}
-		return a.share() > b.share(), a.share() == b.share()
+		if a.share() == b.share() {
+			return a.strays < b.strays, a.strays == b.strays
+		}
+		return a.share() > b.share(), false
 	}
 	for i := range all {
 		c := &all[i]
@@ -138,22 +153,24 @@ func try(sample []byte, l layout, o Options) candidate {
 		var wrong *rowError
 		cells, after, wrong = d.row(rest, cells[:0])
 		here := number
-		number += int64(bytes.Count(rest[:len(rest)-len(after)], []byte{'\n'}))
+		number += countLines(rest[:len(rest)-len(after)])
 		rest = after
 		if at > here || wrong == nil && filled(cells) == 0 {
 			continue
 		}
 		if wrong != nil {
-			c.broken = wrong
+			if wrong.open && c.cells > 0 && len(sample) >= sampleSize/2 {
+				break // the sample may end within the cell
+			}
 			c.rows++
 			continue
 		}
+		if slices.ContainsFunc(cells, hasStrayQuote) {
+			c.strays++
+		}
 		switch {
 		case c.cells > 0:
-			c.rows++
-			if len(cells) == c.cells {
-				c.fitting++
-			}
+			c.count(cells)
 		case at == 0 && !none && isTitle(cells):
 			above = append(above, candidate{layout: layout{Header: here, Names: names(cells)}, cells: len(cells)})
 		default:
@@ -165,7 +182,37 @@ func try(sample []byte, l layout, o Options) candidate {
 		// There is nothing but rows of one cell, so the first is the header of one column.
 		c.Header, c.Names, c.cells, c.rows, c.fitting = above[0].Header, above[0].Names, above[0].cells, len(above)-1, len(above)-1
 	}
+	c.allowTrailing()
 	return c
+}
+
+// hasStrayQuote reports whether a cell without quotes around it has one within.
+func hasStrayQuote(c cell) bool { return c.kind == bare && bytes.IndexByte(c.text, '"') >= 0 }
+
+// count counts a row below the header.
+func (c *candidate) count(cells []cell) {
+	c.rows++
+	switch {
+	case len(cells) == c.cells:
+		c.fitting++
+	case len(cells) == c.cells+1 && len(cells[c.cells].text) == 0:
+		c.longer++
+	case len(cells) == c.cells-1:
+		c.shorter++
+	}
+}
+
+// allowTrailing accepts a separator at the end of each row but not of the header, or the other way round. It does not if some rows
+// have as many cells as the header, since the others may then have a separator within a cell, which shifts the cells after it.
+func (c *candidate) allowTrailing() {
+	switch {
+	case c.fitting > 0 || c.cells < 2:
+	case 2*c.longer > c.rows:
+		c.Trailing, c.fitting = true, c.longer
+	case 2*c.shorter > c.rows && c.cells > 2 && c.Names[c.cells-1] == "":
+		c.cells--
+		c.Names, c.fitting = c.Names[:c.cells], c.shorter
+	}
 }
 
 // take makes a row the header, or the first row if there is none.

@@ -22,6 +22,9 @@ type Options struct {
 	Quote string
 	// Header is the number of the line with the names of the columns, or "none". Lines above it are skipped.
 	Header string
+	// Totals says what becomes of rows of a CSV file that hold the sums of other rows: "skip" leaves them out, and "count" takes
+	// them as rows like others. By default they are an error.
+	Totals string
 	// Decimal is "point" or "comma": how numbers are written that read both ways, such as 1.234.
 	Decimal string
 	// Dates is "dmy" or "mdy": how dates are written that read both ways, such as 01/02/2024.
@@ -36,7 +39,8 @@ type Options struct {
 	// no query, and all columns count as shown.
 	Use func(column string, index int) Use
 
-	block int // how many bytes of text one worker takes at a time; 0 is blockSize
+	block int   // how many bytes of text one worker takes at a time; 0 is blockSize
+	size  int64 // how many bytes of a file are read; 0 is all
 }
 
 // formats are the values of Options.Format.
@@ -56,6 +60,7 @@ func (o Options) validate() error {
 		oneOf("format", o.Format, formats...),
 		oneOf("separator", o.Separator, ",", ";", "|", "tab", "none"),
 		oneOf("quote", o.Quote, "none"),
+		oneOf("totals", o.Totals, "skip", "count"),
 		oneOf("decimal", o.Decimal, "point", "comma"),
 		oneOf("dates", o.Dates, "dmy", "mdy"),
 	} {

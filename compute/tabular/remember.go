@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -16,12 +17,12 @@ import (
 // maxKept is how many bytes the folder of remembered files may have. Those that were used last stay.
 const maxKept = 20 << 30
 
-// remembered returns the scan of a file: from the cache if the same content was scanned with the same options before.
-func remembered(ctx context.Context, path, format string, o Options, cache string) (*scan, error) {
+// recall returns the scan of a file: from the cache if the same content was scanned with the same options before.
+func recall(ctx context.Context, path, format string, o Options, cache string) (*scan, error) {
 	if cache == "" || o.Bad != nil {
 		return scanFile(ctx, path, format, o)
 	}
-	hash, err := hashFile(ctx, path)
+	hash, err := hashFile(ctx, path, o.size)
 	if err != nil {
 		return nil, err
 	}
@@ -38,9 +39,6 @@ func remembered(ctx context.Context, path, format string, o Options, cache strin
 	if err != nil {
 		return nil, err
 	}
-	if s.Columns == nil {
-		s.Columns = make([]facts, len(s.Names))
-	}
 	b, err := json.Marshal(s)
 	if err != nil {
 		return nil, err
@@ -51,6 +49,12 @@ func remembered(ctx context.Context, path, format string, o Options, cache strin
 	})
 }
 
+// fingerprint returns the options that decide what a scan finds, as a text.
+func (o Options) fingerprint(format string) string {
+	const version = 3 // of what a scan holds, and of the rules by which it is made
+	return fmt.Sprintf("%d %q %q %q", version, []string{format, o.Encoding, o.Separator, o.Quote, o.Header, o.Totals}, o.Null, o.Text)
+}
+
 // keyOf returns a name for what was made of a content in one way.
 func keyOf(hash [32]byte, way string) string {
 	key := sha256.Sum256(append(hash[:], way...))
@@ -59,20 +63,20 @@ func keyOf(hash [32]byte, way string) string {
 
 // Hash returns a name for the content of a file.
 func Hash(ctx context.Context, path string) (string, error) {
-	sum, err := hashFile(ctx, path)
+	sum, err := hashFile(ctx, path, 0)
 	return hexOf(sum[:]), err
 }
 
-// hashFile returns the SHA-256 of a file.
-func hashFile(ctx context.Context, path string) (sum [32]byte, err error) {
+// hashFile returns the SHA-256 of so many bytes of a file, or of all if size is 0.
+func hashFile(ctx context.Context, path string, size int64) (sum [32]byte, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return sum, err
 	}
 	defer f.Close()
-	h := sha256.New()
+	h, r := sha256.New(), upTo(f, size)
 	for err == nil && ctx.Err() == nil {
-		_, err = io.CopyN(h, f, 64<<20)
+		_, err = io.CopyN(h, r, 64<<20)
 	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return sum, err

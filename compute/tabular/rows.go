@@ -20,17 +20,17 @@ type rowReader struct {
 	path    string
 	foreign bool // see source
 	null    []string
-	names   []string       // of the columns; those of JSON grow as they are met, unless fixed is set
-	index   map[string]int // of JSON
+	names   []string // of the columns; those of JSON grow as they are met, unless fixed is set
 	fixed   bool
 	bad     func(row []byte) // takes rows that cannot be read; nil if these are errors
-	empty   int64            // rows without any value
+	totals  []int64          // lines at which rows begin that are left out, in order
 
 	cells   []cell
-	members []member
+	blank   bool // the last row is an empty line, or has separators alone
+	objects      // of JSON
 }
 
-// read calls fn for each row of a block, with its number of line and its bytes. The cells are valid during the call.
+// read calls fn for each row of a block, with its number of line and its bytes. The cells are valid during the call. They are nil for an empty row.
 func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) error) error {
 	clean := utf8.Valid(b.text) && !(r.foreign && bytes.ContainsRune(b.text, utf8.RuneError))
 	line := b.line
@@ -38,16 +38,19 @@ func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) 
 		cells, after, wrong := r.row(rest)
 		raw := rest[:len(rest)-len(after)]
 		here := line
-		line += int64(bytes.Count(raw, []byte{'\n'}))
+		line += countLines(raw)
 		rest = after
-		if here <= r.Header || here <= r.Skip {
+		if r.Spread {
+			raw = bytes.TrimSuffix(raw, []byte{objectMark})
+		}
+		if b.long && (len(after) == 0 || wrong != nil && wrong.open) {
+			return r.tooLong(here, wrong)
+		}
+		if _, total := slices.BinarySearch(r.totals, here); total || here <= r.Header || here <= r.Skip || r.Spread && r.blank {
 			continue
 		}
 		if !clean && wrong == nil {
 			wrong = r.encoding(raw)
-		}
-		if wrong != nil && b.long && len(after) == 0 {
-			wrong = &rowError{problem: fmt.Sprintf("a row is longer than %d MiB: %s", maxRecord>>20, wrong.problem), fix: wrong.fix}
 		}
 		if wrong != nil {
 			if r.bad != nil {
@@ -56,12 +59,8 @@ func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) 
 			}
 			return &Error{File: r.path, Line: here, Cell: wrong.cell, Problem: wrong.problem, Fix: wrong.fix}
 		}
-		if filled(cells) == 0 && (r.Format != "lines") && !(len(cells) == 1 && cells[0].kind == quoted) {
-			r.empty++
-			if err := fn(here, nil, nil); err != nil {
-				return err
-			}
-			continue
+		if r.blank {
+			raw, cells = nil, nil
 		}
 		if err := fn(here, raw, cells); err != nil {
 			return err
@@ -70,20 +69,36 @@ func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) 
 	return nil
 }
 
-// row returns the cells of the first row of a text, and what follows it.
+// tooLong says that a row does not end. It cannot be set aside as a bad row, since the rows after it cannot be found.
+func (r *rowReader) tooLong(line int64, wrong *rowError) *Error {
+	e := &Error{File: r.path, Line: line, Problem: fmt.Sprintf("a row is longer than %d MiB", maxRecord>>20), Fix: "divide the row, or remove it"}
+	if wrong != nil && wrong.open {
+		e.Cell, e.Problem, e.Fix = wrong.cell, e.Problem+": "+wrong.problem, wrong.fix
+	}
+	return e
+}
+
+// row returns the cells of the first row of a text, and what follows it. It sets r.blank.
 func (r *rowReader) row(text []byte) ([]cell, []byte, *rowError) {
 	switch r.Format {
 	case "lines":
-		r.cells = append(r.cells[:0], cell{text: line(text), kind: quoted})
-		return r.cells, nextLine(text), nil
+		line, after, _ := bytes.Cut(text, []byte{'\n'})
+		r.cells = append(r.cells[:0], cell{text: line, kind: quoted})
+		return r.cells, after, nil
 	case "jsonl":
-		wrong := r.object(line(text))
-		return r.cells, nextLine(text), wrong
+		end := byte('\n')
+		if r.Spread {
+			end = objectMark
+		}
+		object, after, _ := bytes.Cut(text, []byte{end})
+		wrong := r.object(object)
+		return r.cells, after, wrong
 	}
 	cells, after, wrong := r.dialect().row(text, r.cells[:0])
 	r.cells = cells
-	if wrong == nil && len(cells) != len(r.names) && filled(cells) > 0 {
-		wrong = r.count(len(cells))
+	r.blank = filled(cells) == 0 && (len(cells) != 1 || cells[0].kind != quoted || len(r.names) > 1)
+	if wrong == nil && !r.blank {
+		cells, wrong = r.fit(cells)
 	}
 	for i := range cells {
 		if len(r.null) > 0 && slices.Contains(r.null, string(cells[i].text)) {
@@ -91,6 +106,17 @@ func (r *rowReader) row(text []byte) ([]cell, []byte, *rowError) {
 		}
 	}
 	return cells, after, wrong
+}
+
+// fit returns a cell for each column, or an error if the row has another number of them.
+func (r *rowReader) fit(cells []cell) ([]cell, *rowError) {
+	switch n := len(r.names); {
+	case !r.Trailing && len(cells) == n, r.Trailing && len(cells) == n+1 && len(cells[n].text) == 0:
+		return cells[:n], nil
+	case r.Trailing && len(cells) == n:
+		return cells, &rowError{problem: "the row has one cell less than the others, which end with a separator", fix: "correct the row, or set such rows aside with --bad FILE"}
+	}
+	return cells, r.count(len(cells))
 }
 
 // count says that a row has another number of cells than the header.
@@ -103,36 +129,6 @@ func (r *rowReader) count(cells int) *rowError {
 		problem: fmt.Sprintf("the row has %s, and %s", counted(int64(cells), "cell"), than),
 		fix:     "correct the row, or set such rows aside with --bad FILE; --header LINE if the names of the columns stand in another line, --separator if another character stands between cells",
 	}
-}
-
-// object sets the cells to the members of a JSON object.
-func (r *rowReader) object(text []byte) *rowError {
-	members, wrong := jsonRow(text, r.members[:0])
-	if wrong != nil {
-		return wrong
-	}
-	r.members = members
-	r.cells = slices.Grow(r.cells[:0], len(r.names))[:len(r.names)]
-	clear(r.cells)
-	for _, m := range members {
-		at, known := r.index[string(m.name)]
-		if !known {
-			if r.fixed {
-				return &rowError{problem: "the file has changed since it was examined"}
-			}
-			if len(r.names) == maxColumns {
-				return &rowError{problem: fmt.Sprintf("the objects have more than %d different names; a table may have as many columns", maxColumns), fix: "--format lines reads each object as a text"}
-			}
-			at = len(r.names)
-			r.names = append(r.names, string(m.name))
-			r.index[string(m.name)] = at
-			r.cells = append(r.cells, cell{})
-		}
-		if m.value.kind != quoted || !slices.Contains(r.null, string(m.value.text)) {
-			r.cells[at] = m.value
-		}
-	}
-	return nil
 }
 
 // encodings are those in which a cell is shown that is not UTF-8.
@@ -153,7 +149,7 @@ var encodings = []struct {
 func (r *rowReader) encoding(raw []byte) *rowError {
 	if r.foreign {
 		if bytes.ContainsRune(raw, utf8.RuneError) {
-			return &rowError{problem: "the row has bytes that the encoding of the file does not allow: " + shown(string(line(raw))), fix: "--encoding names another one"}
+			return &rowError{problem: "the row has bytes that the encoding of the file does not allow: " + shown(string(firstLine(raw))), fix: "--encoding names another one"}
 		}
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
+	"math"
 	"strings"
 )
 
@@ -21,15 +21,18 @@ type scan struct {
 	Empty       int64   // rows without any value
 	Columns     []facts // one for each name
 	Why         string  // what decided the separator
+	Totals      []int64 `json:",omitempty"` // lines of the rows of totals that are left out, in order
 
 	foreign bool
-	last    gapRow   // the last row
+	size    int64          // how many bytes of the file were read; 0 is all
+	index   map[string]int // of Names, while those of JSON are found
+	titles  []string       // the names of the columns in the table, if they depend on other files
+	hints   totalHints
 	repeats int64    // line of a row that repeats the header
 	gaps    []gapRow // rows that follow an empty one
 }
 
-// gapRow is a row that is looked at again when all are known: one that follows an empty row, where a second table may begin,
-// or the last, which may have totals.
+// gapRow is a row that follows an empty one, where a second table may begin. It is looked at again when all rows are known.
 type gapRow struct {
 	line  int64
 	cells []string
@@ -54,26 +57,47 @@ type piece struct {
 	repeats     int64
 	gaps        []gapRow
 	first       *gapRow // the first row of the block
-	last        gapRow
+	hints       totalHints
 	endsEmpty   bool
 }
 
 // scanFile reads a file, and proves what can be proven about its columns.
 func scanFile(ctx context.Context, path, format string, o Options) (*scan, error) {
-	s, err := openSource(path, o)
+	s, header, err := scanRows(ctx, path, format, o, nil)
+	if err != nil || s.Format != "csv" {
+		return s, err
+	}
+	totals, err := s.findTotals(ctx, path, o)
+	if err == nil && len(totals.lines) > 0 && o.Totals == "skip" {
+		s, header, err = scanRows(ctx, path, format, o, totals.lines) // their cells must not decide a type
+	}
 	if err != nil {
 		return nil, err
+	}
+	if err := s.check(path, header, o); err != nil {
+		return nil, cmp.Or(totals.refusal(path, o), err)
+	}
+	return s, totals.refusal(path, o)
+}
+
+// scanRows collects the facts of all rows but those that begin in some lines. It also returns the line of the header.
+func scanRows(ctx context.Context, path, format string, o Options, without []int64) (*scan, []byte, error) {
+	s, err := openSource(path, o)
+	if err != nil {
+		return nil, nil, err
 	}
 	defer s.Close()
 	c, l, header, err := s.begin(format, o)
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, nil, s.explain(err)
 	}
 	out := &scan{layout: l, Compression: s.compression, Encoding: s.encoding, Mark: s.utf8Mark || s.encoding == "UTF-16", Why: l.why, foreign: s.foreign}
+	out.Totals, out.Columns = without, make([]facts, len(l.Names))
+	start := *out // the workers must not read what merge writes
 	endsEmpty := false
 	err = inParallel(ctx, c.next, func(b block) (*piece, error) {
 		defer c.done(b)
-		return examine(out.reader(path, o), b, header)
+		return examine(start.reader(path, o), b, header)
 	}, func(p *piece) error {
 		if endsEmpty && p.first != nil && len(out.gaps) < maxGaps {
 			out.gaps = append(out.gaps, *p.first)
@@ -82,12 +106,12 @@ func scanFile(ctx context.Context, path, format string, o Options) (*scan, error
 		return out.merge(p)
 	})
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, nil, s.explain(err)
 	}
 	if out.Hash, err = s.hash(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return out, out.check(path, header, o)
+	return out, header, nil
 }
 
 // sampleSize is how many bytes at the beginning of a text show how its rows are written.
@@ -95,51 +119,60 @@ const sampleSize = 1 << 20
 
 // begin finds out how the rows of a text are written, and returns what cuts it into blocks, and the line of the header.
 func (s *source) begin(format string, o Options) (*cutter, layout, []byte, error) {
-	sample, err := io.ReadAll(io.LimitReader(s.text, sampleSize))
+	text := s.text
+	if format != "csv" { // in a table, the line ends within quotes stay as they are
+		text = &lineEnds{r: text}
+	}
+	sample, err := io.ReadAll(io.LimitReader(text, sampleSize))
 	if err != nil {
 		return nil, layout{}, nil, err
 	}
-	if len(sample) == 0 {
-		return nil, layout{}, nil, &Error{Problem: "the file is empty"}
-	}
-	c := &cutter{r: io.MultiReader(bytes.NewReader(sample), s.text), size: cmp.Or(o.block, s.blockSize()), records: wholeLines}
+	c := &cutter{r: io.MultiReader(bytes.NewReader(sample), text), size: cmp.Or(o.block, s.blockSize()), records: wholeLines}
 	if len(sample) < sampleSize { // that is all, so no block is longer
 		c.size = min(c.size, len(sample)+1)
 	}
-	l := layout{Format: format}
-	switch format {
-	case "lines":
-		l.Names = []string{"line"}
-	case "csv":
-		if o.Quote == "" {
-			c.records = wholeRows
-		}
-		if whole := c.records(sample); len(sample) == sampleSize && whole > 0 {
-			sample = sample[:whole]
-		}
-		if l, err = findLayout(sample, o); err == nil && o.Quote == "" && o.Bad != nil {
-			c.records = l.dialect().wholeRowsAsRead
-		}
+	switch {
+	case format == "lines":
+		return c, layout{Format: format, Names: []string{"line"}}, nil, nil
+	case format == "jsonl" && isSpread(sample):
+		c.r, c.records = &objectMarker{r: c.r}, wholeObjects
+		return c, layout{Format: format, Spread: true}, nil, nil
+	case format == "jsonl":
+		return c, layout{Format: format}, nil, nil
 	}
+	if end := bytes.LastIndexAny(sample, "\r\n"); len(sample) == sampleSize && end >= 0 {
+		sample = sample[:end+1]
+	}
+	l, err := findLayout(sample, o)
+	d, maxOpen := l.dialect(), math.MaxInt
+	if o.Bad != nil {
+		maxOpen = maxRecord / 2
+	}
+	c.records = func(text []byte) int { return d.wholeRows(text, maxOpen) }
 	rest := sample
 	for range max(l.Header-1, l.Skip) {
-		rest = nextLine(rest)
+		rest = afterLine(rest)
 	}
 	c.above = len(sample) - len(rest)
 	if l.Header == 0 {
 		return c, l, nil, err
 	}
-	return c, l, line(rest), err
+	return c, l, firstLine(rest), err
 }
 
 // reader returns a reader for rows of the file.
 func (s *scan) reader(path string, o Options) *rowReader {
-	r := &rowReader{layout: s.layout, path: path, foreign: s.foreign, null: o.Null, names: slices.Clone(s.Names)}
+	r := &rowReader{layout: s.layout, path: path, foreign: s.foreign, null: o.Null, totals: s.Totals}
 	if s.Format == "jsonl" {
-		r.index = make(map[string]int)
-		for i, name := range r.names {
-			r.index[name] = i
+		r.cells = []cell{} // an object without members is a row
+		if o.Bad != nil {
+			r.mustBeOnce = func(name string) bool { return o.Use == nil || o.Use(name, r.index[name]).Any() }
 		}
+		for _, name := range s.Names {
+			r.addName(name)
+		}
+	} else {
+		r.names = s.Names
 	}
 	if o.Bad != nil {
 		r.bad = func([]byte) {} // they are set aside when the rows are written
@@ -168,26 +201,24 @@ func examine(r *rowReader, b block, header []byte) (*piece, error) {
 					p.gaps = append(p.gaps, g)
 				}
 			}
-			if p.repeats == 0 && len(header) > 0 && bytes.Equal(bytes.TrimSuffix(raw, []byte{'\n'}), header) {
+			if p.repeats == 0 && len(header) > 0 && bytes.HasPrefix(raw, header) && len(firstLine(raw)) == len(header) {
 				p.repeats = line
 			}
-		}
-		if isTotal(cells) {
-			p.last.keep(line, cells)
-		} else {
-			p.last.line = 0
+			p.hints.add(line, raw, cells)
 		}
 		p.endsEmpty = false
-		if len(p.columns) < len(r.names) {
-			p.columns = append(p.columns, make([]facts, len(r.names)-len(p.columns))...)
-		}
-		if r.Format != "lines" {
+		switch r.Format {
+		case "csv":
 			for i, c := range cells {
 				p.columns[i].add(c, line)
 			}
+		case "jsonl":
+			p.columns = append(p.columns, make([]facts, len(r.names)-len(p.columns))...)
+			r.addFacts(p.columns, line)
 		}
 		return nil
 	})
+	p.hints.detach()
 	p.names = r.names
 	return p, err
 }
@@ -195,9 +226,7 @@ func examine(r *rowReader, b block, header []byte) (*piece, error) {
 // merge adds the next piece.
 func (s *scan) merge(p *piece) error {
 	s.Rows += p.rows
-	if p.rows > 0 {
-		s.last = p.last
-	}
+	s.hints.merge(&p.hints)
 	s.Empty += p.empty
 	if s.repeats == 0 {
 		s.repeats = p.repeats
@@ -212,13 +241,20 @@ func (s *scan) merge(p *piece) error {
 		}
 		return nil
 	}
+	if s.index == nil {
+		s.index = make(map[string]int)
+		for i, name := range s.Names {
+			s.index[name] = i
+		}
+	}
 	for i, name := range p.names {
-		at := slices.Index(s.Names, name)
-		if at < 0 {
+		at, known := s.index[name]
+		if !known {
 			if len(s.Names) == maxColumns {
 				return &Error{Problem: fmt.Sprintf("the objects have more than %d different names; a table may have as many columns", maxColumns), Fix: "--format lines reads each object as a text"}
 			}
 			at = len(s.Names)
+			s.index[name] = at
 			s.Names = append(s.Names, name)
 			s.Columns = append(s.Columns, facts{})
 		}
@@ -231,8 +267,9 @@ func (s *scan) merge(p *piece) error {
 
 // check looks for what only all rows together show: a header that is none, and a second table.
 func (s *scan) check(path string, header []byte, o Options) error {
-	if s.Format != "csv" {
-		return nil
+	if s.unclear != nil {
+		s.unclear.File = path
+		return s.unclear
 	}
 	if s.Header > 0 && s.repeats > 0 {
 		return &Error{File: path, Line: s.repeats, Problem: fmt.Sprintf("the header of line %d stands here again, so there are two tables in one file", s.Header), Fix: "make it two files, or remove the line"}
@@ -247,9 +284,6 @@ func (s *scan) check(path string, header []byte, o Options) error {
 		}
 	}
 	if err := s.checkGaps(path, types); err != nil {
-		return err
-	}
-	if err := s.checkTotal(path, types, o); err != nil {
 		return err
 	}
 	if s.Header == 0 || o.Header != "" || s.Rows == 0 {
@@ -293,37 +327,6 @@ func (s *scan) checkGaps(path string, types []verdict) error {
 		}
 		if words > 0 && others == 0 {
 			return &Error{File: path, Line: g.line, Problem: fmt.Sprintf("a second table begins below an empty row: %s", shown(strings.Join(g.cells, " "))), Fix: "make it two files"}
-		}
-	}
-	return nil
-}
-
-// totals are what spreadsheets write before the sums in their last row.
-var totals = []string{"total", "totals", "grand total", "sum", "gesamt", "summe", "insgesamt", "suma", "totale"}
-
-// isTotal reports whether a row may have the sums of those above it: it says so, and has no value in some column.
-func isTotal(cells []cell) bool {
-	at := slices.IndexFunc(cells, func(c cell) bool { return len(c.text) > 0 })
-	if at < 0 || len(cells[at].text) > 12 || filled(cells) == len(cells) && len(cells) > 2 {
-		return false
-	}
-	word := strings.ToLower(strings.TrimSuffix(string(cells[at].text), ":"))
-	return slices.Contains(totals, word)
-}
-
-// checkTotal refuses a last row with totals, as those would count twice.
-func (s *scan) checkTotal(path string, types []verdict, o Options) error {
-	if s.last.line == 0 || s.Rows < 2 {
-		return nil
-	}
-	at := slices.IndexFunc(s.last.cells, func(c string) bool { return c != "" })
-	name := columnNames(s)[at]
-	if slices.ContainsFunc(o.Text, func(text string) bool { return strings.EqualFold(text, name) }) {
-		return nil
-	}
-	for i, cell := range s.last.cells {
-		if cell != "" && i != at && types[i].Type.Name != text {
-			return &Error{File: path, Line: s.last.line, Column: name, Problem: fmt.Sprintf("the last row seems to have totals, which would count twice: %s", shown(strings.Join(s.last.cells, " "))), Fix: fmt.Sprintf("remove the line; or --text %s if it is a row like others", name)}
 		}
 	}
 	return nil

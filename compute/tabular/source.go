@@ -16,7 +16,7 @@ import (
 	"github.com/chorus-net/chorus/internal/unpack"
 )
 
-// source reads a file as UTF-8 text with LF as the only line end, whatever it was saved as.
+// source reads a file as UTF-8 text, whatever it was saved as.
 type source struct {
 	path        string
 	text        io.Reader
@@ -38,12 +38,11 @@ func openSource(path string, o Options) (*source, error) {
 		return nil, err
 	}
 	s := &source{path: path, file: f, sum: sha256.New()}
-	s.raw = bufio.NewReaderSize(io.TeeReader(f, s.sum), 256<<10)
+	s.raw = bufio.NewReaderSize(io.TeeReader(upTo(f, o.size), s.sum), 256<<10)
 	if err := s.decode(s.raw, o); err != nil {
 		s.Close()
 		return nil, s.explain(err)
 	}
-	s.text = &lineEnds{r: s.text}
 	return s, nil
 }
 

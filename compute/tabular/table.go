@@ -3,7 +3,6 @@ package tabular
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,8 @@ import (
 type Table struct {
 	Files   []File
 	Columns []Column
+	// Blank are the text files that have neither a row nor a header. They are not among Files.
+	Blank []string
 
 	options Options
 	scans   []*scan
@@ -33,6 +34,7 @@ type File struct {
 	Header      int64  // line with the names of the columns; 0 if there is none
 	Rows        int64
 	Empty       int64 // rows without any value, which do not count
+	Totals      int64 // rows of totals that Options.Totals leaves out
 	Why         string
 }
 
@@ -76,11 +78,18 @@ func Open(ctx context.Context, paths []string, o Options, cache string) (*Table,
 		if err != nil {
 			return nil, err
 		}
+		if s.Rows == 0 && (len(s.Names) == 0 || s.Format == "lines") {
+			t.Blank = append(t.Blank, path)
+			continue
+		}
 		t.scans = append(t.scans, s)
 		t.Files = append(t.Files, File{
 			Path: path, Format: s.Format, Compression: s.Compression, Encoding: s.Encoding, Mark: s.Mark,
-			Separator: s.Separator, Header: s.Header, Rows: s.Rows, Empty: s.Empty, Why: s.Why,
+			Separator: s.Separator, Header: s.Header, Rows: s.Rows, Empty: s.Empty, Totals: int64(len(s.Totals)), Why: s.Why,
 		})
+	}
+	if len(t.Files) == 0 {
+		return nil, &Error{File: paths[0], Problem: "the file is empty, so there is no column", Fix: "see whether the file was saved whole"}
 	}
 	if len(t.scans) == 0 {
 		return t, nil
@@ -121,6 +130,7 @@ func detect(path string, o Options) (string, error) {
 
 // join decides the names and types of the columns, over the rows of all files.
 func (t *Table) join() error {
+	t.nameMembers()
 	first := t.scans[0]
 	for i, name := range columnNames(first) {
 		t.Columns = append(t.Columns, Column{Name: name, sources: make([]int, len(t.scans))})
@@ -140,6 +150,7 @@ func (t *Table) join() error {
 	if t.Columns = kept; len(kept) == 0 {
 		return &Error{File: t.Files[0].Path, Problem: "there is no column with a name or a value", Fix: "see whether the file was saved whole"}
 	}
+	t.doubtMembers()
 	return nil
 }
 
@@ -250,44 +261,6 @@ func (t *Table) match(n int, s *scan) error {
 		t.Columns = append(t.Columns, c)
 	}
 	return nil
-}
-
-// columnNames returns the names of the columns of a file. SQL tells them apart without regard to case, so a name that
-// was there before gets a number. A column without a name is called column and its number, from 0.
-func columnNames(s *scan) []string {
-	seen := make(map[string]bool)
-	all := make([]string, len(s.Names))
-	for i, name := range s.Names {
-		if name == "" {
-			name = fmt.Sprintf("column%d", i)
-		}
-		free := name
-		for n := 1; seen[strings.ToLower(free)]; n++ {
-			free = fmt.Sprintf("%s_%d", name, n)
-		}
-		seen[strings.ToLower(free)] = true
-		all[i] = free
-	}
-	return all
-}
-
-// fingerprint returns the options that decide what a scan finds, as a text.
-func (o Options) fingerprint(format string) string {
-	b, err := json.Marshal(struct {
-		Version int // of what a scan holds
-		Format  string
-		Options struct {
-			Encoding, Separator, Quote, Header string
-			Null                               []string
-		}
-	}{2, format, struct {
-		Encoding, Separator, Quote, Header string
-		Null                               []string
-	}{o.Encoding, o.Separator, o.Quote, o.Header, o.Null}})
-	if err != nil {
-		panic(err) // there are only texts in it
-	}
-	return string(b)
 }
 
 // hexOf returns bytes as hexadecimal digits, for names of files.

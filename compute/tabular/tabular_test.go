@@ -25,6 +25,9 @@ func TestSpellings(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %+v: %v", seed, s, err)
 		}
+		for i := range table {
+			table[i].note = strings.ReplaceAll(table[i].note, "\n", s.lineEnd) // a line end in quotes stays as it is
+		}
 		if diff := cmp.Diff(want(table), rows); diff != "" {
 			t.Fatalf("seed %d: %+v: %s", seed, s, diff)
 		}
@@ -118,7 +121,7 @@ func TestRefusals(t *testing.T) {
 		{"short.csv", "a,b\n1,2\n3\n", Options{}, "line 3: the row has 1 cell, and the header in line 1 has 2", "--bad"},
 		{"long.csv", "a,b\n1,2\n3,4,5\n", Options{}, "line 3: the row has 3 cells", "--bad"},
 		{"open.csv", "a,b\n1,2\n3,\"4\n5,6\n", Options{}, "line 3, cell 2: a quote opens a cell and never ends", "--quote none"},
-		{"stray.csv", "a,b\n1,5\" pipe\n", Options{}, "line 2, cell 2: a quote stands within a cell", "--quote none"},
+		{"stray.csv", "a,b\n1,\"5\" pipe\n", Options{}, "line 2, cell 2: text follows the quote that ends a cell", "--quote none"},
 		{"word.csv", "a,b\nx,2\ny,three\nz,4\n", Options{}, `line 3, column b: "three" stands in a column of numbers`, "--text b"},
 		{"dates.csv", "a,b\nx,01/02/2024\ny,03/04/2024\n", Options{}, "read both ways", "--dates dmy"},
 		{"bothdates.csv", "a,b\nx,31/12/2024\ny,12/31/2024\n", Options{}, "has the month first", "2024-12-31"},
@@ -139,7 +142,7 @@ func TestRefusals(t *testing.T) {
 		{"cut.csv.zst", pack(t, "zstd", strings.Repeat("a,b\n1,2\n", 9))[:20], Options{}, "the zstd file is cut short", "copy"},
 		{"garbage.csv.gz", pack(t, "gzip", "a,b\n1,2\n") + "more than a header", Options{}, "damaged", "copy"},
 		{"cut.parquet", "PAR1 and so on, without an end", Options{}, "cut or damaged: its end is missing", "copy"},
-		{"list.json", "[{\"a\":1}]", Options{}, "the line begins a list", "jq"},
+		{"list.json", "[[1,2]]", Options{}, "the line begins a list", "as an object"},
 		{"cut.jsonl", "{\"a\":1}\n{\"a\":", Options{}, "line 2: the JSON is damaged", "--bad"},
 		{"twice.jsonl", "{\"a\":1,\"a\":2}", Options{}, "two members", ""},
 		{"x.csv", "a\n", Options{Separator: "::"}, `--separator is "::"`, ""},
@@ -269,11 +272,11 @@ func TestBadRows(t *testing.T) {
 		bad = append(bad, string(row))
 		return nil
 	}}
-	rows, err := load(t, o, save(t, "a.csv", "id,note\n1,x\n2\n3,\"y\nz\"\nfour,v\n5,a\"b\n6,\xff\n7,w\n8,\"open\n9,u\n"))
+	rows, err := load(t, o, save(t, "a.csv", "id,note\n1,x\n2\n3,\"y\nz\"\nfour,v\n5,\"a\"b\n6,\xff\n7,w\n8,\"open\n9,u\n"))
 	if diff := cmp.Diff([][]string{{"1", "x"}, {"3", "y\nz"}, {"7", "w"}, {"9", "u"}}, rows); diff != "" || err != nil {
 		t.Error(err, diff)
 	}
-	if diff := cmp.Diff([]string{"2\n", "four,v\n", "5,a\"b\n", "6,\xff\n", "8,\"open\n"}, bad); diff != "" {
+	if diff := cmp.Diff([]string{"2\n", "four,v\n", "5,\"a\"b\n", "6,\xff\n", "8,\"open\n"}, bad); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -119,7 +119,7 @@ func (t *Table) convert(ctx context.Context, file int, w io.Writer) error {
 	}
 	out := parquet.NewWriter(w, parquet.NewSchema("table", root), parquet.Compression(&snappy.Codec{}), parquet.PageBufferSize(256<<10))
 	was := t.scans[file]
-	s, err := openSource(t.Files[file].Path, t.options)
+	s, err := openSource(t.Files[file].Path, t.options.upTo(was.size))
 	if err != nil {
 		return err
 	}
