@@ -9,8 +9,9 @@
 // that is nearly all numbers or dates, or whose numbers or dates read both ways, has a doubt ([Column.Doubt]): others may be used.
 //
 // A text is cut into blocks that end with a row, so that several processors work on it and memory stays bounded whatever
-// the size of the file. Where quotes are balanced, a line end counts that has an even number of quotes before it.
-// Rows with stray quotes, for which that does not hold, are errors.
+// the size of the file. A file is read up to the size that it had when it was opened, so a program may go on appending to it.
+//
+// If a CSV file may have rows of totals, one more pass adds up its columns to find them: see [Options.Totals].
 //
 // The package reads files and starts goroutines that end before its functions return. It opens no connection.
 package tabular
