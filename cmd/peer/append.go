@@ -24,6 +24,7 @@ const (
 // appendCommand returns the command `peer append`.
 func appendCommand(c *console) *cobra.Command {
 	var sender string
+	var from eventSource
 	cmd := &cobra.Command{
 		Use:   "append TABLE [FILE]",
 		Short: "Append events to a table",
@@ -34,7 +35,8 @@ has synced all of them to disk.
 
 A file is checked first: if one of its lines is not a JSON object, nothing is
 appended. From standard input, the events before such a line are appended, and
-the error names the line. Gzip files are decompressed.
+the error names the line. The input may be compressed by gzip or zstd, and is in
+UTF-8 unless a byte-order mark or --encoding says otherwise.
 
 With --sender you can append the same input again, after an interruption or when
 it has grown: each event is stored once. The input must begin with all that was
@@ -44,33 +46,37 @@ were appended.`,
 		Example: "  peer append clicks events.jsonl\n  tail -n +1 -F events.jsonl | peer append clicks --sender web1\n  peer append clicks events.jsonl --sender web1",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in, name := c.in, "standard input"
-			if len(args) == 2 && args[1] != "-" {
-				name = args[1]
-				f, err := os.Open(name)
+			in := c.in
+			if from.name = "standard input"; len(args) == 2 && args[1] != "-" {
+				from.name = args[1]
+				f, err := os.Open(from.name)
 				if err != nil {
-					return readError(name, err)
+					return readError(from.name, err)
 				}
 				defer f.Close()
 				if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-					if err := checkEvents(cmd.Context(), f, name); err != nil {
+					if err := checkEvents(cmd.Context(), f, from); err != nil {
 						return err
 					}
 				}
 				in = f
 			}
 			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				return c.append(ctx, cl, client.AppendSpec{Table: args[0], Sender: sender, Counted: sender != ""}, in, name)
+				return c.append(ctx, cl, client.AppendSpec{Table: args[0], Sender: sender, Counted: sender != ""}, in, from)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&sender, "sender", "", "`name` of the sender; with it, events that were appended before are not added again")
+	cmd.Flags().StringVar(&from.encoding, "encoding", "", "encoding of an input that is not UTF-8, such as windows-1252")
 	return cmd
 }
 
 // checkEvents reads a file to its end, and then goes back to its beginning.
-func checkEvents(ctx context.Context, f *os.File, name string) error {
-	in, err := newEventInput(f, name)
+func checkEvents(ctx context.Context, f *os.File, from eventSource) error {
+	in, err := from.open(f)
+	if err == nil {
+		defer in.close()
+	}
 	for err == nil {
 		if err = ctx.Err(); err == nil {
 			_, err = in.next()
@@ -94,7 +100,7 @@ type appendedDoc struct {
 }
 
 // append appends the events of an input as they come.
-func (c *console) append(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, name string) error {
+func (c *console) append(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := appendedDoc{Table: spec.Table}
@@ -102,12 +108,12 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 		again := newReplay(r)
 		defer again.close()
 		var err error
-		if spec.Sender, spec.Number, err = c.recognise(ctx, cl, spec, again, name); err != nil {
+		if spec.Sender, spec.Number, err = c.recognise(ctx, cl, spec, again, from); err != nil {
 			return stoppedAfter(err, done, 0)
 		}
 		r, done.Repeated = again.rewind(), int64(spec.Number)
 	}
-	events, end := readEvents(ctx, r, name, spec.Number)
+	events, end := readEvents(ctx, r, from, spec.Number)
 	for events != nil {
 		if spec.Events, events = gather(events); len(spec.Events) == 0 {
 			break
@@ -176,11 +182,14 @@ func stoppedAfter(err error, done appendedDoc, unknown int) error {
 
 // readEvents reads events into a channel, without the first skip ones. When that is closed, the other one has the error that ended
 // it, or nil.
-func readEvents(ctx context.Context, r io.Reader, name string, skip uint64) (<-chan []byte, <-chan error) {
+func readEvents(ctx context.Context, r io.Reader, from eventSource, skip uint64) (<-chan []byte, <-chan error) {
 	events, end := make(chan []byte, 4096), make(chan error, 1)
 	go func() {
 		defer close(events)
-		in, err := newEventInput(r, name)
+		in, err := from.open(r)
+		if err == nil {
+			defer in.close()
+		}
 		for ; err == nil && skip > 0; skip-- {
 			_, err = in.next()
 		}

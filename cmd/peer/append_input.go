@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,15 +10,22 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // maxEventLine is up to how many bytes a line may have: a bit more than an event, for blanks.
 const maxEventLine = 600 << 10
 
-// eventInput reads events from lines as programs write them: with or without a byte-order mark, with any line ends, with
-// empty lines, plain or compressed by gzip.
+// eventSource says where events come from.
+type eventSource struct {
+	name     string // of the input, for errors
+	encoding string // see tabular.Options.Encoding
+}
+
+// eventInput reads events from lines as programs write them: compressed and encoded as files of SQL may be, with CRLF, and with empty lines.
 type eventInput struct {
+	text *tabular.Text
 	r    *bufio.Reader
 	name string // of the input, for errors
 	line int    // number of the last line
@@ -27,30 +33,23 @@ type eventInput struct {
 	refused bool // that line is no event
 }
 
-func newEventInput(r io.Reader, name string) (*eventInput, error) {
-	in := &eventInput{r: bufio.NewReaderSize(r, maxEventLine), name: name}
-	if in.begins("\x1f\x8b") {
-		z, err := gzip.NewReader(in.r)
-		if err != nil {
-			return nil, readError(name, err)
-		}
-		in.r = bufio.NewReaderSize(z, maxEventLine)
+// open begins to read an input. The caller has to close it.
+func (s eventSource) open(r io.Reader) (*eventInput, error) {
+	text, err := tabular.Decode(r, s.name, tabular.Options{Encoding: s.encoding})
+	if err != nil {
+		return nil, inputError(s.name, err)
 	}
-	if in.begins("\xff\xfe") || in.begins("\xfe\xff") || in.begins("{\x00") || in.begins("\x00{") {
-		return nil, &client.Error{
-			Code: client.CodeBadFile, Message: name + ": it is in UTF-16, and events are in UTF-8",
-			Fix: "iconv -f UTF-16 -t UTF-8 FILE | peer append TABLE",
-		}
-	}
-	if in.begins("\xef\xbb\xbf") {
-		_, _ = in.r.Discard(3) // they are there
-	}
-	return in, nil
+	return &eventInput{text: text, r: bufio.NewReaderSize(text, maxEventLine), name: s.name}, nil
 }
 
-func (in *eventInput) begins(with string) bool {
-	b, _ := in.r.Peek(len(with)) // an error comes again with the next read
-	return string(b) == with
+func (in *eventInput) close() { _ = in.text.Close() }
+
+// inputError says why an input cannot be read.
+func inputError(name string, err error) error {
+	if e := (*tabular.Error)(nil); errors.As(err, &e) {
+		return tableError(err)
+	}
+	return readError(name, err)
 }
 
 // next returns the next event. The error is io.EOF behind the last one.
@@ -65,7 +64,11 @@ func (in *eventInput) next() ([]byte, error) {
 			}
 		}
 		if line = bytes.TrimSpace(line); len(line) > 0 && (err == nil || errors.Is(err, io.EOF)) {
-			if why := client.EventFault(line); why != "" {
+			why := client.EventFault(line)
+			if in.text.Converted() && in.undecoded(line) {
+				why = "has bytes that its encoding does not allow"
+			}
+			if why != "" {
 				in.refused = true
 				return nil, in.fault(line, why)
 			}
@@ -77,12 +80,17 @@ func (in *eventInput) next() ([]byte, error) {
 			return bytes.Clone(line), nil
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
-			return nil, readError(in.name, err)
+			return nil, inputError(in.name, err)
 		}
 		if err != nil {
 			return nil, io.EOF
 		}
 	}
+}
+
+// undecoded reports whether a line had bytes that are no character.
+func (in *eventInput) undecoded(line []byte) bool {
+	return !utf8.Valid(line) || in.text.Converted() && bytes.ContainsRune(line, utf8.RuneError)
 }
 
 // fault says what is wrong with a line, and how files of other kinds become events.
@@ -93,8 +101,8 @@ func (in *eventInput) fault(line []byte, why string) error {
 	}
 	fix := "each line must be a JSON object, such as {\"page\":\"/\"}"
 	switch {
-	case !utf8.Valid(line):
-		fix = "iconv -f WINDOWS-1252 -t UTF-8 " + file + " | peer append TABLE, if it is in that encoding"
+	case in.undecoded(line):
+		fix = "--encoding names that of the input, such as --encoding windows-1252"
 	case line[0] == '[':
 		fix = "jq -c '.[]' " + file + " | peer append TABLE"
 	case line[0] == '{' && in.line == 1 && len(line) == 1:

@@ -19,8 +19,8 @@ import (
 // knows the input, or will, and how many of its events the table has.
 //
 // Each input has a name of its own: the sender's, a hash of the first event, and a checksum if another input has both already.
-func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, name string) (string, uint64, error) {
-	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: spec.Sender, name: name}
+func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource) (string, uint64, error) {
+	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: spec.Sender, from: from}
 	done := make(chan error, 1)
 	go func() { done <- m.run(ctx, r) }() // a pipe may stay silent for ever
 	select {
@@ -36,9 +36,10 @@ func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.
 
 // inputMatch compares an input with the earlier ones of its sender that have the same first event.
 type inputMatch struct {
-	console             *console
-	client              *client.Client
-	table, sender, name string
+	console       *console
+	client        *client.Client
+	table, sender string
+	from          eventSource
 
 	base    string // the name of the first input with this first event
 	earlier []*earlierInput
@@ -53,10 +54,11 @@ func (m *inputMatch) run(ctx context.Context, r io.Reader) error {
 			e.close()
 		}
 	}()
-	in, err := newEventInput(r, m.name)
+	in, err := m.from.open(r)
 	if err != nil {
 		return err
 	}
+	defer in.close()
 	for open := m.earlier; m.read == 0 || len(open) > 0; open = slices.DeleteFunc(open, (*earlierInput).settled) {
 		event, err := in.next()
 		if errors.Is(err, io.EOF) || in.refused { // the second pass meets the bad line again, and reports it
@@ -139,7 +141,7 @@ func (m *inputMatch) result() (name string, known uint64, err error) {
 		return "", 0, &client.Error{
 			Code: client.CodeConflict,
 			Message: fmt.Sprintf("%s begins like an input of which the sender %s has appended %s, and the table does not show whether it is the same",
-				m.name, m.sender, count(int(last.Number), "event")),
+				m.from.name, m.sender, count(int(last.Number), "event")),
 			Fix: fmt.Sprintf("if it is a new input, give --sender another name; if it is the same, append only what follows its event %d, under another name", last.Number),
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
+
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -60,15 +62,23 @@ func TestAppend(t *testing.T) {
 	if got := ada.ok("table", "read", "more"); got != "{\"a\":1}\n{\"a\":2}\n{\"a\":3}\n" {
 		t.Errorf("%s", got)
 	}
+	fast, _ := zstd.NewWriter(nil)
+	defer fast.Close()
+	ada.ok("append", "coded", write("zstd", string(fast.EncodeAll([]byte("\xff\xfe{\x00}\x00"), nil))))
+	ada.ok("append", "coded", write("latin", "{\"a\":\"caf\xe9\"}"), "--encoding", "windows-1252")
+	if got := ada.ok("table", "read", "coded"); got != "{}\n{\"a\":\"café\"}\n" {
+		t.Errorf("%s", got)
+	}
 	for text, words := range map[string][]string{
-		"{\"a\":1}\n\n{\"a\":":                   {"line 3", "no JSON object", "nothing was appended"},
-		"a,b\n1,2\n":                             {"line 1", "peer sql"},
-		"[{\"a\":1}]":                            {"line 1", "jq -c '.[]'"},
-		"{\n  \"a\": 1\n}\n":                     {"line 1", "jq -c ."},
-		"\xff\xfe{\x00}\x00":                     {"UTF-16", "iconv"},
-		"{\"a\":\"caf\xe9\"}":                    {"line 1", "UTF-8"},
-		packed.String()[:packed.Len()-9]:         {"unexpected EOF"},
-		"{\"a\":1}\n{\"a\":2}\n{\"a\":3} {}\n{}": {"line 3"},
+		"{\"a\":1}\n\n{\"a\":": {"line 3", "no JSON object", "nothing was appended"},
+		"a,b\n1,2\n":           {"line 1", "peer sql"},
+		"[{\"a\":1}]":          {"line 1", "jq -c '.[]'"},
+		"{\n  \"a\": 1\n}\n":   {"line 1", "jq -c ."},
+		"{\x00}\x00":           {"UTF-16", "--encoding utf-16le"},
+		"\xff\xfe{\x00\"\x00\x00\xd8\"\x00:\x001\x00}\x00": {"line 1", "encoding"},
+		"{\"a\":\"caf\xe9\"}":                              {"line 1", "UTF-8", "--encoding"},
+		packed.String()[:packed.Len()-9]:                   {"cut short"},
+		"{\"a\":1}\n{\"a\":2}\n{\"a\":3} {}\n{}":           {"line 3"},
 	} {
 		r := ada.run("append", "more", write("bad", text))
 		for _, word := range words {

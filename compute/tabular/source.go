@@ -49,20 +49,23 @@ func openSource(path string, o Options) (*source, error) {
 // Decode returns the text of a file or a pipe in UTF-8, as [Open] reads it: decompressed, and without a byte-order mark. Line ends stay
 // as they are. name is for errors, and of the options only Encoding counts. Decode waits for no more than the first bytes. Closing the
 // text does not close r.
-func Decode(r io.Reader, name string, o Options) (io.ReadCloser, error) {
+func Decode(r io.Reader, name string, o Options) (*Text, error) {
 	s := &source{path: name}
 	if err := s.decode(r, o); err != nil {
 		s.close()
 		return nil, s.explain(err)
 	}
-	return decoded{s}, nil
+	return &Text{s}, nil
 }
 
-// decoded is the text of a source without a file.
-type decoded struct{ s *source }
+// Text is what [Decode] returns.
+type Text struct{ s *source }
+
+// Converted reports whether the text had another encoding than UTF-8. Then U+FFFD in it marks bytes that the encoding does not allow.
+func (d *Text) Converted() bool { return d.s.foreign }
 
 // Read implements io.Reader.
-func (d decoded) Read(p []byte) (int, error) {
+func (d *Text) Read(p []byte) (int, error) {
 	n, err := d.s.text.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = d.s.explain(err)
@@ -71,7 +74,7 @@ func (d decoded) Read(p []byte) (int, error) {
 }
 
 // Close implements io.Closer.
-func (d decoded) Close() error {
+func (d *Text) Close() error {
 	d.s.close()
 	return nil
 }
