@@ -114,6 +114,7 @@ the flag that settles it.`,
 	flags.StringVar(&o.Decimal, "decimal", "", "decimal separator: point or comma; settles numbers such as 1.234")
 	flags.StringVar(&o.Dates, "dates", "", "order of dates: dmy or mdy; settles dates such as 01/02/2024")
 	flags.StringArrayVar(&o.Null, "null", nil, "`text` that stands for a missing value, such as n/a; may be repeated")
+	flags.StringArrayVar(&o.Types, "type", nil, "type of a `column`, as COLUMN=TYPE[:FORMAT], such as day=date:%d.%m.%y or amount=number; may be repeated")
 	flags.StringArrayVar(&o.Text, "text", nil, "`column` to read as text, whatever it looks like; may be repeated")
 	return cmd
 }
@@ -125,6 +126,12 @@ func openTable(ctx context.Context, pattern string, o tabular.Options, cache str
 		return nil, tableError(err)
 	}
 	t, err := tabular.Open(ctx, files, o, cache)
+	if err == nil {
+		err = o.CheckColumns(t)
+	}
+	if err == nil {
+		err = t.Check(ctx)
+	}
 	return t, tableError(err)
 }
 
@@ -173,7 +180,9 @@ type (
 		Type  string `json:"type"`
 		Why   string `json:"why"`
 		Doubt string `json:"doubt,omitempty"`
-		Fix   string `json:"fix,omitempty"`
+		// Unread says why a query cannot order, compare or sum by the column.
+		Unread string `json:"unread,omitempty"`
+		Fix    string `json:"fix,omitempty"`
 	}
 )
 
@@ -188,6 +197,8 @@ func (c *console) printTable(name string, t *tabular.Table) error {
 		d := columnDoc{Name: column.Name, Type: column.Type.String(), Why: column.Why}
 		if column.Doubt != nil {
 			d.Doubt, d.Fix = column.Doubt.Error(), column.Doubt.Fix
+		} else if column.Unread != nil && !column.Numeric {
+			d.Unread, d.Fix = column.Unread.Error(), column.Unread.Fix
 		}
 		doc.Columns = append(doc.Columns, d)
 	}
@@ -207,6 +218,8 @@ func (c *console) printTable(name string, t *tabular.Table) error {
 			why := d.Why
 			if d.Doubt != "" {
 				why = "in doubt: " + d.Doubt + "; " + d.Fix
+			} else if d.Unread != "" {
+				why = "in doubt as a value: " + d.Unread + "; " + d.Fix
 			}
 			columns.row(d.Name, d.Type, why)
 		}

@@ -139,6 +139,7 @@ type savedOptions struct {
 	Dates     string   `json:"dates,omitempty"`
 	Null      []string `json:"null,omitempty"`
 	Text      []string `json:"text,omitempty"`
+	Types     []string `json:"types,omitempty"`
 	// PartitionBy is the column by which the rows are divided, and Partitions the number of parts, if the statement has one.
 	PartitionBy string `json:"partition_by,omitempty"`
 	Partitions  int    `json:"partitions,omitempty"`
@@ -147,14 +148,14 @@ type savedOptions struct {
 func saveOptions(o tabular.Options) savedOptions {
 	return savedOptions{
 		Format: o.Format, Encoding: o.Encoding, Separator: o.Separator, Quote: o.Quote, Header: o.Header, Totals: o.Totals,
-		Decimal: o.Decimal, Dates: o.Dates, Null: o.Null, Text: o.Text,
+		Decimal: o.Decimal, Dates: o.Dates, Null: o.Null, Text: o.Text, Types: o.Types,
 	}
 }
 
 func (s savedOptions) options() tabular.Options {
 	return tabular.Options{
 		Format: s.Format, Encoding: s.Encoding, Separator: s.Separator, Quote: s.Quote, Header: s.Header, Totals: s.Totals,
-		Decimal: s.Decimal, Dates: s.Dates, Null: s.Null, Text: s.Text,
+		Decimal: s.Decimal, Dates: s.Dates, Null: s.Null, Text: s.Text, Types: s.Types,
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
@@ -299,12 +298,7 @@ func (q Question) readAll(ctx context.Context, folder string, need needs) ([]inp
 			return nil, err
 		}
 	}
-	for _, column := range q.Options.Text {
-		if !slices.ContainsFunc(tables, func(t *tabular.Table) bool { return t.Has(column) }) {
-			return nil, &tabular.Error{Problem: fmt.Sprintf("--text names %q, which is no column of the files", column)}
-		}
-	}
-	return given, nil
+	return given, q.Options.CheckColumns(tables...)
 }
 
 // Explain says how Ask would answer a question with Question.Peers, which it does not call. It reads the files.

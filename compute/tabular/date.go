@@ -1,8 +1,7 @@
 package tabular
 
 import (
-	"strconv"
-	"strings"
+	"bytes"
 	"time"
 )
 
@@ -11,110 +10,145 @@ type date struct {
 	iso, dmy, mdy bool // 2024-12-31, 2024/12/31 or 31 Dec 2024; 31.12.2024; 12/31/2024. Some are both of the latter.
 	clock         bool // a time of day follows
 	zone          bool // and its distance to UTC
+	short         bool // the year has two digits
+	weak          bool // it may also be a version such as 1.2.10, or begin with the year, such as 24-01-15
+	styled        bool // it has a short year, a weekday, or a time that is not as in ISO 8601 with up to six decimals
 	year          int
 	first, second int           // month and day, or in the order in which they stand
 	time          time.Duration // since midnight, in UTC if there is a zone; may be negative or above a day then
 }
 
+// maxDate is how many bytes a date with its time has at most.
+const maxDate = 64
+
 // parseDate reads a cell. ok is false if it is no date in any reading.
 func parseDate(b []byte) (d date, ok bool) {
-	if len(b) < 8 || len(b) > 40 {
+	if len(b) < len("1/2/24") || len(b) > maxDate {
 		return d, false
 	}
-	if named, ok := parseNamed(b); ok {
-		return named, true
-	}
-	if b[0] < '0' || b[0] > '9' {
-		return d, false
-	}
-	rest := b
-	number := func(least, most int) (int, bool) {
-		v, n := 0, 0
-		for n < len(rest) && n < most && rest[n] >= '0' && rest[n] <= '9' {
-			v = v*10 + int(rest[n]-'0')
-			n++
-		}
-		rest = rest[n:]
-		return v, n >= least
-	}
-	if isDigit(b[1]) && isDigit(b[2]) && isDigit(b[3]) && (b[4] == '-' || b[4] == '/') {
-		var ok1, ok2, ok3 bool
-		d.year, ok1 = number(4, 4)
-		separator := b[4]
-		rest = b[5:]
-		d.first, ok2 = number(1, 2)
-		if !ok1 || !ok2 || len(rest) == 0 || rest[0] != separator {
+	c := cursor(b)
+	if !d.readNumbers(&c) {
+		if c, d = cursor(b), (date{}); !d.readNamed(&c) {
 			return d, false
 		}
-		rest = rest[1:]
-		d.second, ok3 = number(1, 2)
-		d.iso = ok3 && exists(d.year, d.first, d.second)
-	} else {
-		var ok1, ok2, ok3 bool
-		d.first, ok1 = number(1, 2)
-		if !ok1 || len(rest) == 0 || rest[0] != '.' && rest[0] != '/' && rest[0] != '-' {
-			return d, false
-		}
-		separator := rest[0]
-		rest = rest[1:]
-		d.second, ok2 = number(1, 2)
-		if !ok2 || len(rest) == 0 || rest[0] != separator {
-			return d, false
-		}
-		rest = rest[1:]
-		d.year, ok3 = number(4, 4)
-		d.dmy = ok3 && exists(d.year, d.second, d.first)
-		d.mdy = ok3 && exists(d.year, d.first, d.second)
 	}
-	if !d.iso && !d.dmy && !d.mdy {
-		return d, false
-	}
-	if len(rest) == 0 {
+	d.styled = d.styled || d.short
+	if len(c) == 0 {
 		return d, true
 	}
-	d.clock = true
-	d.time, d.zone, ok = parseClock(rest)
-	return d, ok
+	if !c.take('T') && !c.take(' ') {
+		if d.styled = true; !c.take(',') && (d.short || !c.take(':')) { // Jan 15 10:00:00 has no year
+			return d, false
+		}
+	}
+	d.styled = c.blanks() || d.styled
+	d.weak = false
+	return d, d.readClock(&c) && d.readZone(&c) && len(c) == 0
 }
 
-func isDigit(c byte) bool { return c >= '0' && c <= '9' }
+// readNumbers reads a day of three numbers.
+func (d *date) readNumbers(c *cursor) bool {
+	a, sizeA := c.number(4)
+	if sizeA == 0 || sizeA == 3 || len(*c) == 0 {
+		return false
+	}
+	separator := (*c)[0]
+	if separator != '-' && separator != '/' && separator != '.' {
+		return false
+	}
+	c.take(separator)
+	b, sizeB := c.number(2)
+	if !c.take(separator) {
+		return false
+	}
+	last, size := c.number(4)
+	if sizeA == 4 {
+		d.year, d.first, d.second = a, b, last
+		d.iso = size <= 2 && exists(a, b, last)
+		d.styled = separator == '.'
+		// 2024.1.2 is more often a version.
+		return d.iso && (separator != '.' || sizeB == 2 && size == 2)
+	}
+	if d.first, d.second = a, b; !d.setYear(last, size) {
+		return false
+	}
+	d.dmy, d.mdy = exists(d.year, b, a), exists(d.year, a, b)
+	d.weak = d.short && (separator == '.' && (sizeA < 2 || sizeB < 2 || !d.dmy) || separator == '-' && sizeA == 2 && exists(2000+a, b, last))
+	return d.dmy || d.mdy
+}
 
-// months are the English names, which have their first three letters to themselves.
-var months = []string{"january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november", "december"}
+// setYear takes a year of two or four digits. As in POSIX, 69 to 99 are 1969 to 1999, and 00 to 68 are 2000 to 2068.
+func (d *date) setYear(year, digits int) bool {
+	const pivot = 69
+	d.year, d.short = year, digits == 2
+	if d.short && year < pivot {
+		d.year += 2000
+	} else if d.short {
+		d.year += 1900
+	}
+	return digits == 2 || digits == 4
+}
 
-// parseNamed reads dates that name the month: 31 Jan 2024, 31-Jan-2024, January 31, 2024.
-func parseNamed(b []byte) (d date, ok bool) {
-	letters := 0
-	for _, c := range b {
-		if c|0x20 >= 'a' && c|0x20 <= 'z' {
-			letters++
+// readNamed reads a day that names its month: 31 Jan 2024, 31-Jan-24, 2024-Jan-31, Wed, January 31st, 2024.
+func (d *date) readNamed(c *cursor) bool {
+	word := c.word()
+	if nameIn(weekdays, word) > 0 {
+		c.skip(" ,.")
+		d.styled, word = true, c.word()
+	}
+	if len(word) > 0 {
+		if d.first = nameIn(months, word); d.first == 0 {
+			return false
+		}
+		d.gap(c)
+	}
+	day, size := c.number(4)
+	if rest := *c; size == 0 {
+		return false
+	} else if ending := string(rest.word()); ending == "st" || ending == "nd" || ending == "rd" || ending == "th" {
+		*c, d.styled = rest, true
+	}
+	if d.gap(c); d.first == 0 {
+		if d.first = nameIn(months, c.word()); d.first == 0 {
+			return false
+		}
+		d.gap(c)
+	}
+	year, digits := c.number(4)
+	if size == 4 && len(word) == 0 {
+		day, size, year, digits, d.styled = year, digits, day, size, true
+	}
+	d.second = day
+	d.iso = size <= 2 && d.setYear(year, digits) && exists(d.year, d.first, day)
+	return d.iso
+}
+
+// gap passes over what stands between the parts of a day that names its month.
+func (d *date) gap(c *cursor) {
+	if !c.skip(" -,.") {
+		c.take('/')
+		d.styled = true
+	}
+}
+
+// The English names of months and weekdays, which have their first three letters to themselves.
+var (
+	months   = []string{"january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november", "december"}
+	weekdays = []string{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+)
+
+// nameIn returns the number of a name in a list, from 1, or 0. The first three letters of a name count too, and so does Sept.
+func nameIn(names []string, word []byte) int {
+	if len(word) < 3 {
+		return 0
+	}
+	for i, name := range names {
+		if word[0]|0x20 == name[0] && (len(word) == 3 || len(word) == len(name) || len(word) == 4 && name == "september") &&
+			bytes.EqualFold(word, []byte(name[:len(word)])) {
+			return i + 1
 		}
 	}
-	if letters < 3 || letters > 9 || len(b) > 20 {
-		return d, false
-	}
-	parts := strings.FieldsFunc(string(b), func(c rune) bool { return c == ' ' || c == '-' || c == ',' || c == '.' })
-	if len(parts) != 3 || len(parts[2]) != 4 {
-		return d, false
-	}
-	name, number := parts[1], parts[0]
-	if isDigit(number[0]) == isDigit(name[0]) {
-		return d, false
-	}
-	if isDigit(name[0]) {
-		name, number = number, name
-	}
-	name = strings.ToLower(name)
-	for i, month := range months {
-		if name == month || name == month[:3] {
-			d.first = i + 1
-		}
-	}
-	var wrong1, wrong2 error
-	d.second, wrong1 = strconv.Atoi(number)
-	d.year, wrong2 = strconv.Atoi(parts[2])
-	d.iso = wrong1 == nil && wrong2 == nil && len(number) <= 2 && exists(d.year, d.first, d.second)
-	return d, d.iso
+	return 0
 }
 
 // exists reports whether the calendar has a day.
@@ -125,95 +159,20 @@ func exists(year, month, day int) bool {
 	return day <= 28 || time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Day() == day
 }
 
-// parseClock reads what follows a day: " 14:05", "T14:05:09.25+02:00".
-func parseClock(b []byte) (t time.Duration, zone, ok bool) {
-	two := func(most int) (time.Duration, bool) {
-		if len(b) < 2 || b[0] < '0' || b[0] > '9' || b[1] < '0' || b[1] > '9' {
-			return 0, false
-		}
-		v := int(b[0]-'0')*10 + int(b[1]-'0')
-		b = b[2:]
-		return time.Duration(v), v <= most
-	}
-	if b[0] != ' ' && b[0] != 'T' {
-		return 0, false, false
-	}
-	b = b[1:]
-	hour, ok := two(23)
-	if !ok || len(b) == 0 || b[0] != ':' {
-		return 0, false, false
-	}
-	b = b[1:]
-	minute, ok := two(59)
-	if !ok {
-		return 0, false, false
-	}
-	t = hour*time.Hour + minute*time.Minute
-	if len(b) > 0 && b[0] == ':' {
-		b = b[1:]
-		second, ok := two(59)
-		if !ok {
-			return 0, false, false
-		}
-		t += second * time.Second
-		if len(b) > 1 && b[0] == '.' {
-			b = b[1:]
-			unit, digits := time.Second, 0
-			for ; len(b) > 0 && b[0] >= '0' && b[0] <= '9'; b = b[1:] {
-				unit /= 10
-				digits++
-				if digits > 6 && b[0] != '0' {
-					return 0, false, false // more than microseconds, which is what a column keeps
-				}
-				t += time.Duration(b[0]-'0') * unit
-			}
-			if digits == 0 {
-				return 0, false, false
-			}
-		}
-	}
-	if len(b) > 0 && b[0] == ' ' {
-		b = b[1:]
-		if len(b) == 0 {
-			return 0, false, false
-		}
-	}
-	if len(b) == 0 {
-		return t, false, true
-	}
-	if len(b) == 1 && b[0] == 'Z' || string(b) == "UTC" {
-		return t, true, true
-	}
-	sign := time.Duration(1)
-	switch b[0] {
-	case '+':
-	case '-':
-		sign = -1
-	default:
-		return 0, false, false
-	}
-	b = b[1:]
-	hours, ok := two(15)
-	if !ok {
-		return 0, false, false
-	}
-	var minutes time.Duration
-	if len(b) > 0 {
-		if b[0] == ':' {
-			b = b[1:]
-		}
-		if minutes, ok = two(59); !ok || len(b) > 0 {
-			return 0, false, false
-		}
-	}
-	return t - sign*(hours*time.Hour+minutes*time.Minute), true, true
-}
+// reads reports whether the date exists when it is read day first, or month first.
+func (d *date) reads(dayFirst bool) bool { return d.iso || dayFirst && d.dmy || !dayFirst && d.mdy }
 
-// micros returns microseconds since 1970, read day first or month first if it is no ISO date.
-func (d date) micros(dayFirst bool) int64 {
+// at returns the time, read day first or month first if the date does not show which.
+func (d *date) at(dayFirst bool) time.Time {
 	month, day := d.first, d.second
 	if !d.iso && dayFirst {
 		month, day = day, month
 	}
-	return time.Date(d.year, time.Month(month), day, 0, 0, 0, 0, time.UTC).UnixMicro() + d.time.Microseconds()
+	return time.Date(d.year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Add(d.time)
 }
+
+// hasNanos reports whether the time has digits beyond microseconds.
+func (d *date) hasNanos() bool { return d.time%time.Microsecond != 0 }
+
+// isFar reports whether an int64 of nanoseconds since 1970 may not reach the date.
+func (d *date) isFar() bool { return d.year < 1678 || d.year > 2261 }

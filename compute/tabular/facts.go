@@ -2,42 +2,64 @@ package tabular
 
 import (
 	"bytes"
+	"math/bits"
 	"strings"
-	"unicode"
 )
 
 // facts are what the cells of one column have in common. They add up: those of two pieces are those of the whole.
 type facts struct {
 	Cells int64 // that have a value
 
-	Point, Comma int64 // numbers, read with a decimal point or comma; those without either are both
-	Separated    int64 // numbers with a separator of decimals or thousands
-	Exponent     int64
-	Long, Huge   int64 // numbers that a float64, or an int64, does not hold exactly
-	Codes        int64 // digits that are no number, such as 007
-	// The most digits before and after the decimal separator.
-	PointInt, PointScale, CommaInt, CommaScale int
+	Point, Comma int64 `json:",omitempty"` // numbers, read with a decimal point or comma; those without either are both
+	// Of the numbers: those with a separator or a style, and those that are as the field of number with that name says.
+	Separated, Styled, Exponent, Negative, Long, Inexact, Huge, Infinite, Money int64 `json:",omitempty"`
 
-	Bools         int64
-	ISO, DMY, MDY int64 // dates; many are day first and month first
-	Clock, Zone   int64 // dates with a time of day, and with its distance to UTC
+	Zeros     int64 `json:",omitempty"` // numbers with a separator that end with 0
+	Plus      int64 `json:",omitempty"` // numbers that begin with +
+	Quoted    int64 `json:",omitempty"` // numbers in quotes; judge keeps this count for JSON only
+	Addresses int64 `json:",omitempty"` // numbers that are IPv4 addresses too
+	Codes     int64 `json:",omitempty"` // digits with leading zeros, such as 007
+	// The digits that numbers, codes and numbers with a unit have in each reading.
+	PointDigits, CommaDigits digits `json:",omitzero"`
 
-	Padded, Flush int64 // cells without quotes that begin with a blank, and that do not
+	// Units is how many cells are a number with a unit or currency, and Unit is the first of these.
+	Units int64  `json:",omitempty"`
+	Unit  string `json:",omitempty"`
 
-	// Units is how many cells are a number with Unit beside it.
-	Units int64
-	Unit  string
+	Bools, Times, Nested int64 `json:",omitempty"`
+	ISO, DMY, MDY        int64 `json:",omitempty"` // dates; many are day first and month first
+	// Of the dates: those that are as the field or method of date with that name says.
+	Clock, Zone, Short, StyledDates, Nanos, Far int64 `json:",omitempty"`
+
+	Looks, Missing, Versions int64 `json:",omitempty"` // other cells, by their look
+
+	Padded, Flush int64 `json:",omitempty"` // cells without quotes that begin with a blank, and that do not
 
 	Naming naming `json:",omitzero"`
 
 	Seen [witnesses]witness
+
+	shapes map[string]look // see lookOf
+}
+
+// digits has a bit for each number of digits that was seen before the decimal separator, and after it.
+type digits struct{ Ints, Scales uint64 }
+
+func (d *digits) add(ints, scale int) {
+	d.Ints |= 1 << min(uint(ints), 63)
+	d.Scales |= 1 << min(uint(scale), 63)
+}
+
+// most returns the largest numbers of digits.
+func (d *digits) most() (ints, scale int) {
+	return max(bits.Len64(d.Ints)-1, 0), max(bits.Len64(d.Scales)-1, 0)
 }
 
 // witness is the first cell of a kind.
 type witness struct {
 	File string `json:",omitempty"`
-	Line int64
-	Text string
+	Line int64  `json:",omitempty"`
+	Text string `json:",omitempty"`
 }
 
 // The kinds of cells of which the first is kept, to show it in messages.
@@ -48,21 +70,43 @@ const (
 	pointOnly
 	commaOnly
 	eitherDecimal
+	anyUnit
+	otherUnit // than that of anyUnit
 	noDate
 	dayFirst
 	monthFirst
 	eitherDate
+	weakDate
+	nanoDate
 	noZone
 	anyZone
+	noTime
 	noBool
+	anyValue  // a number, a date or a time
+	lookalike // looks like one
+	anyWord   // any other text
+	otherWord // than that of anyWord
 	twiceInObject
 	witnesses
 )
 
+// maxWitness is how many bytes of a cell are kept.
+const maxWitness = 200
+
 // see keeps a cell if it is the first of its kind.
 func (f *facts) see(kind int, line int64, text []byte) {
 	if w := &f.Seen[kind]; w.Line == 0 {
-		*w = witness{Line: line, Text: string(text[:min(len(text), 200)])}
+		w.Line, w.Text = line, string(text[:min(len(text), maxWitness)])
+	}
+}
+
+// has reports whether there is a cell of a kind.
+func (f *facts) has(kind int) bool { return f.Seen[kind].Line > 0 }
+
+// count adds one if a condition holds.
+func count(n *int64, holds bool) {
+	if holds {
+		*n++
 	}
 }
 
@@ -78,132 +122,164 @@ func (f *facts) add(c cell, line int64) {
 	} else if c.kind == bare {
 		f.Flush++
 	}
+	// Most dates have a minus after their year, and no number has.
+	if c.kind <= quoted && len(b) > 7 && b[4] == '-' && f.addDate(b, line) {
+		return
+	}
 	var n number
-	switch c.kind {
-	case bare, quoted:
-		n = parseNumber(b)
-	case jsonNumber:
+	if c.kind == jsonNumber {
 		n = parseJSONNumber(b)
-	default: // others are no numbers
+	} else if c.kind <= quoted {
+		n = parseNumber(b)
 	}
-	if n.plain && !n.huge {
-		// This is the most frequent kind, so it does without what follows.
-		f.Point++
-		f.Comma++
-		f.PointInt, f.CommaInt = max(f.PointInt, n.pointInt), max(f.CommaInt, n.commaInt)
-		if n.long {
-			f.Long++
-		}
+	if n.point || n.comma {
+		f.addNumber(&n, c, line)
+	} else if c.kind <= quoted && f.addDate(b, line) {
+		return
+	}
+	f.see(noDate, line, b)
+	if n.certain() {
+		f.see(anyValue, line, b)
+		f.see(noTime, line, b)
+		f.see(noBool, line, b)
 	} else {
-		f.addNumber(n, b, line)
+		f.addOther(c, n.code, line)
 	}
-	f.addDate(c, n, line)
+}
+
+func (f *facts) addNumber(n *number, c cell, line int64) {
+	b := c.text
+	if n.point && !n.infinite {
+		f.PointDigits.add(n.pointInt, n.pointScale)
+	}
+	if n.comma && !n.infinite {
+		f.CommaDigits.add(n.commaInt, n.commaScale)
+	}
+	count(&f.Negative, n.negative)
+	if n.long {
+		f.Long++
+		count(&f.Inexact, n.inexact)
+		count(&f.Huge, n.huge)
+		if n.huge || !n.plain {
+			f.see(hugeCell, line, b)
+		}
+	}
+	if n.certain() {
+		count(&f.Point, n.point)
+		count(&f.Comma, n.comma)
+		count(&f.Quoted, c.kind == quoted && !n.infinite)
+	}
+	if n.plain {
+		return // this is the most frequent kind
+	}
+	count(&f.Exponent, n.exponent)
+	switch {
+	case !n.comma:
+		f.see(pointOnly, line, b)
+	case !n.point:
+		f.see(commaOnly, line, b)
+		count(&f.Addresses, len(b) >= len("1.100.100.100") && isAddress(b))
+	case n.pointScale != n.commaScale:
+		f.see(eitherDecimal, line, b)
+	}
+	if len(n.unit) > 0 {
+		if f.Units++; f.Units == 1 {
+			f.Unit = unitOf(b)
+			f.see(anyUnit, line, b)
+		} else if string(n.unit) != f.Unit {
+			f.see(otherUnit, line, b)
+		}
+	}
+	if n.certain() {
+		f.Separated++
+		count(&f.Zeros, b[len(b)-1] == '0')
+		count(&f.Plus, b[0] == '+')
+		count(&f.Styled, n.styled)
+		count(&f.Infinite, n.infinite)
+		count(&f.Money, n.money)
+	}
+}
+
+// addDate counts a cell if it is a date.
+func (f *facts) addDate(b []byte, line int64) bool {
+	d, ok := parseDate(b)
+	if !ok {
+		return false
+	}
+	count(&f.ISO, d.iso)
+	count(&f.DMY, d.dmy)
+	count(&f.MDY, d.mdy)
+	switch {
+	case d.iso:
+	case !d.mdy:
+		f.see(dayFirst, line, b)
+	case !d.dmy:
+		f.see(monthFirst, line, b)
+	case d.first != d.second:
+		f.see(eitherDate, line, b)
+	}
+	count(&f.Clock, d.clock)
+	count(&f.Short, d.short)
+	count(&f.StyledDates, d.styled)
+	count(&f.Far, d.isFar())
+	if d.weak {
+		f.see(weakDate, line, b)
+	}
+	if d.hasNanos() {
+		f.Nanos++
+		f.see(nanoDate, line, b)
+	}
+	if d.zone {
+		f.Zone++
+		f.see(anyZone, line, b)
+	} else {
+		f.see(noZone, line, b)
+	}
+	f.see(anyValue, line, b)
+	f.see(noNumber, line, b)
+	f.see(noTime, line, b)
+	f.see(noBool, line, b)
+	return true
+}
+
+// addOther counts a cell that is neither a number nor a date.
+func (f *facts) addOther(c cell, code bool, line int64) {
+	b := c.text
+	f.see(noNumber, line, b)
+	count(&f.Nested, c.kind == jsonNested)
 	if isBool(c) {
 		f.Bools++
 	} else {
 		f.see(noBool, line, b)
 	}
-}
-
-func (f *facts) addNumber(n number, b []byte, line int64) {
-	switch {
-	case n.code:
+	if _, ok := parseTime(b); ok {
+		f.Times++
+		f.see(anyValue, line, b)
+		return
+	}
+	f.see(noTime, line, b)
+	if code && (b[0] == '0' || bytes.HasPrefix(b, []byte("-0"))) && isDigit(b[len(b)-1]) {
 		f.Codes++
 		f.see(codeCell, line, b)
 		return
-	case n.huge:
-		f.Huge++
-		f.see(hugeCell, line, b)
-	case n.long:
-		f.Long++
-		f.see(hugeCell, line, b)
 	}
-	if n.exponent {
-		f.Exponent++
+	l := likeText
+	if c.kind <= quoted {
+		l = lookOf(b, &f.shapes)
 	}
-	if n.point {
-		f.Point++
-		f.PointInt, f.PointScale = max(f.PointInt, n.pointInt), max(f.PointScale, n.pointScale)
-	}
-	if n.comma {
-		f.Comma++
-		f.CommaInt, f.CommaScale = max(f.CommaInt, n.commaInt), max(f.CommaScale, n.commaScale)
-	}
-	switch {
-	case !n.point && !n.comma:
-		f.see(noNumber, line, b)
-		if u := unitOf(b); u != "" && (f.Units == 0 || u == f.Unit) {
-			f.Units++
-			f.Unit = u
+	switch l {
+	case likeValue:
+		f.Looks++
+		f.see(lookalike, line, b)
+	case likeMissing:
+		f.Missing++
+	case likeVersion:
+		f.Versions++
+	case likeText:
+		if f.see(anyWord, line, b); !f.has(otherWord) && f.Seen[anyWord].Text != string(b[:min(len(b), maxWitness)]) {
+			f.see(otherWord, line, b)
 		}
-		return
-	case !n.comma:
-		f.see(pointOnly, line, b)
-	case !n.point:
-		f.see(commaOnly, line, b)
-	case !n.plain && !n.exponent:
-		f.see(eitherDecimal, line, b)
 	}
-	if !n.plain {
-		f.Separated++
-	}
-}
-
-func (f *facts) addDate(c cell, n number, line int64) {
-	if n.plain || c.kind > quoted {
-		f.see(noDate, line, c.text)
-		return
-	}
-	d, ok := parseDate(c.text)
-	if !ok {
-		f.see(noDate, line, c.text)
-		return
-	}
-	switch {
-	case d.iso:
-		f.ISO++
-	case d.dmy && d.mdy:
-		f.DMY++
-		f.MDY++
-		f.see(eitherDate, line, c.text)
-	case d.dmy:
-		f.DMY++
-		f.see(dayFirst, line, c.text)
-	default:
-		f.MDY++
-		f.see(monthFirst, line, c.text)
-	}
-	if d.clock {
-		f.Clock++
-	}
-	if d.zone {
-		f.Zone++
-		f.see(anyZone, line, c.text)
-	} else {
-		f.see(noZone, line, c.text)
-	}
-}
-
-// unitOf returns what stands beside a number in a cell, or "" if that is no unit: the sign of a currency before it, or
-// after it a sign such as % and €, or a blank and up to four letters such as kg and EUR.
-func unitOf(b []byte) string {
-	isNumber := func(c rune) bool { return c >= '0' && c <= '9' || c == '.' || c == ',' || c == '-' }
-	start := bytes.TrimLeftFunc(b, func(c rune) bool { return unicode.Is(unicode.Sc, c) || c == ' ' })
-	number := bytes.TrimRightFunc(start, func(c rune) bool { return !isNumber(c) })
-	unit := start[len(number):]
-	if len(start) < len(b) {
-		if len(unit) > 0 {
-			return ""
-		}
-		unit = b[:len(b)-len(start)]
-	}
-	if len(number) == 0 || len(unit) == 0 || len(unit) > 5 || unicode.IsLetter([]rune(string(unit))[0]) {
-		return ""
-	}
-	if n := parseNumber(number); !n.point && !n.comma {
-		return ""
-	}
-	return string(trim(unit))
 }
 
 // isBool reports whether a cell is true or false.
@@ -212,88 +288,35 @@ func isBool(c cell) bool {
 		(strings.EqualFold(string(c.text), "true") || strings.EqualFold(string(c.text), "false"))
 }
 
-// parseJSONNumber is parseNumber for JSON, which has no other reading and no codes.
-func parseJSONNumber(b []byte) number {
-	n := parseNumber(b)
-	if n.plain {
-		return n
+// counts returns all counts.
+func (f *facts) counts() [37]*int64 {
+	return [...]*int64{
+		&f.Cells, &f.Point, &f.Comma, &f.Separated, &f.Styled, &f.Exponent, &f.Negative, &f.Long, &f.Inexact, &f.Huge, &f.Infinite, &f.Money,
+		&f.Zeros, &f.Plus, &f.Quoted, &f.Addresses, &f.Codes, &f.Units, &f.Bools, &f.Times, &f.Nested, &f.ISO, &f.DMY, &f.MDY,
+		&f.Clock, &f.Zone, &f.Short, &f.StyledDates, &f.Nanos, &f.Far, &f.Looks, &f.Missing, &f.Versions, &f.Padded, &f.Flush,
+		&f.Naming.Objects, &f.Naming.Shared,
 	}
-	ints, scale, exponent, _, ok := reading([]byte(strings.TrimPrefix(string(b), "-")), '.', 0)
-	n = number{point: true, exponent: exponent || !ok, pointInt: ints, pointScale: scale}
-	n.long = !keepsDigits(b)
-	return n
 }
 
 // merge adds the facts of what follows in the same column.
 func (f *facts) merge(next *facts) {
-	for _, p := range [][2]*int64{
-		{&f.Cells, &next.Cells},
-		{&f.Point, &next.Point},
-		{&f.Comma, &next.Comma},
-		{&f.Separated, &next.Separated},
-		{&f.Exponent, &next.Exponent},
-		{&f.Long, &next.Long},
-		{&f.Huge, &next.Huge},
-		{&f.Codes, &next.Codes},
-		{&f.Bools, &next.Bools},
-		{&f.ISO, &next.ISO},
-		{&f.DMY, &next.DMY},
-		{&f.MDY, &next.MDY},
-		{&f.Clock, &next.Clock},
-		{&f.Zone, &next.Zone},
-		{&f.Padded, &next.Padded},
-		{&f.Flush, &next.Flush},
-		{&f.Naming.Objects, &next.Naming.Objects},
-		{&f.Naming.Shared, &next.Naming.Shared},
-	} {
-		*p[0] += *p[1]
+	if f.Units == 0 {
+		f.Unit = next.Unit
+	} else if f.Unit != next.Unit && !f.has(otherUnit) {
+		f.Seen[otherUnit] = next.Seen[anyUnit]
 	}
-	for _, p := range [][2]*int{
-		{&f.PointInt, &next.PointInt}, {&f.PointScale, &next.PointScale}, {&f.CommaInt, &next.CommaInt}, {&f.CommaScale, &next.CommaScale},
-	} {
-		*p[0] = max(*p[0], *p[1])
+	if f.has(anyWord) && !f.has(otherWord) && f.Seen[anyWord].Text != next.Seen[anyWord].Text {
+		f.Seen[otherWord] = next.Seen[anyWord]
 	}
-	switch {
-	case f.Units == 0:
-		f.Units, f.Unit = next.Units, next.Unit
-	case f.Unit == next.Unit:
-		f.Units += next.Units
+	more := next.counts()
+	for i, n := range f.counts() {
+		*n += *more[i]
 	}
+	f.PointDigits = digits{f.PointDigits.Ints | next.PointDigits.Ints, f.PointDigits.Scales | next.PointDigits.Scales}
+	f.CommaDigits = digits{f.CommaDigits.Ints | next.CommaDigits.Ints, f.CommaDigits.Scales | next.CommaDigits.Scales}
 	for i := range f.Seen {
-		if f.Seen[i].Line == 0 {
+		if !f.has(i) {
 			f.Seen[i] = next.Seen[i]
 		}
 	}
-}
-
-// own says that a file writes a column in another way than others.
-type own struct {
-	number   bool // the decimal separator is the other one
-	date     bool // dates do not begin with the year, and dayFirst tells more
-	dayFirst bool
-	padded   bool // a blank before each cell is no part of it
-}
-
-// contradicts reports whether there are cells that no one way of writing covers.
-func (f *facts) contradicts() bool {
-	has := func(kind int) bool { return f.Seen[kind].Line > 0 }
-	return has(pointOnly) && has(commaOnly) || has(dayFirst) && has(monthFirst) || f.ISO > 0 && f.DMY+f.MDY > 0
-}
-
-// normalize turns the facts of a file that proves how it writes numbers or dates into those of a file with a decimal point and
-// dates that begin with the year.
-func (f *facts) normalize() own {
-	var o own
-	has := func(kind int) bool { return f.Seen[kind].Line > 0 }
-	if has(commaOnly) && !has(pointOnly) {
-		o.number = true
-		f.Point, f.PointInt, f.PointScale, f.Comma, f.CommaInt, f.CommaScale = f.Comma, f.CommaInt, f.CommaScale, f.Point, f.PointInt, f.PointScale
-		f.Seen[pointOnly], f.Seen[commaOnly] = f.Seen[commaOnly], witness{}
-	}
-	if f.ISO == 0 && has(dayFirst) != has(monthFirst) {
-		o.date, o.dayFirst = true, has(dayFirst)
-		f.ISO, f.DMY, f.MDY = max(f.DMY, f.MDY), 0, 0
-		f.Seen[dayFirst], f.Seen[monthFirst], f.Seen[eitherDate] = witness{}, witness{}, witness{}
-	}
-	return o
 }

@@ -33,6 +33,12 @@ type Options struct {
 	Null []string
 	// Text names columns whose cells stay text, whatever they look like.
 	Text []string
+	// Types give columns their types, each as COLUMN=TYPE or COLUMN=TYPE:FORMAT. A cell that does not fit is an error of Table.Write.
+	// The types are text, boolean, number, integer, double, date, time, timestamp, timestamp_ns and timestamptz. The format of a number is
+	// "point" or "comma". That of a date or time is "dmy", "mdy" or one of strptime, such as %d.%m.%y.
+	Types []string
+	// Note, if not nil, is told where cells are read with a loss: times with a zone keep microseconds only.
+	Note func(*Error)
 	// Bad takes the rows that do not fit, as they stand in their files. By default such a row is an error.
 	Bad func(row []byte) error
 	// Use tells what a query does with a column, given its name and its index in Table.Columns. Package sql sets it. If it is nil, there is
@@ -68,6 +74,9 @@ func (o Options) validate() error {
 			return err
 		}
 	}
+	if _, err := o.rules(); err != nil {
+		return err
+	}
 	if _, _, err := o.headerLine(); err != nil {
 		return err
 	}
@@ -75,6 +84,14 @@ func (o Options) validate() error {
 		return err
 	}
 	return nil
+}
+
+// use returns what the query does with a column.
+func (o Options) use(column string, index int) Use {
+	if o.Use == nil {
+		return Use{Shown: true}
+	}
+	return o.Use(column, index)
 }
 
 // headerLine returns the line of the header, or 0. none is set if there is no header.

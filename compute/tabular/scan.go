@@ -305,11 +305,12 @@ func (s *scan) check(path string, header []byte, o Options) error {
 	return &Error{File: path, Line: s.Header, Problem: fmt.Sprintf("the first row reads like those below it: %s", shown(string(header))), Fix: fmt.Sprintf("--header none if it is a row, --header %d if it has the names of the columns", s.Header)}
 }
 
-// looksTyped reports whether a cell is a number, a date, or true or false.
+// looksTyped reports whether a cell is a number, a date, a time, or true or false.
 func looksTyped(c cell) bool {
 	n := parseNumber(c.text)
 	_, isDate := parseDate(c.text)
-	return n.point || n.comma || n.code || isDate || isBool(c)
+	_, isTime := parseTime(c.text)
+	return n.certain() && !n.infinite || n.code && !n.exponent || isDate || isTime || isBool(c)
 }
 
 // checkGaps looks for a second header below an empty row: texts in all columns that otherwise have numbers or dates.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/big"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -233,6 +234,18 @@ func (t Type) show(v parquet.Value) string {
 	switch {
 	case v.IsNull():
 		return "NULL"
+	case t.Name == decimal && t.Wide:
+		n := new(big.Int).SetBytes(v.ByteArray())
+		if n.Bit(127) == 1 {
+			n.Sub(n, new(big.Int).Lsh(big.NewInt(1), 128))
+		}
+		return new(big.Rat).SetFrac(n, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(t.Scale)), nil)).FloatString(t.Scale)
+	case t.Name == double:
+		return fmt.Sprint(v.Double())
+	case t.Name == timeOfDay:
+		return time.UnixMicro(v.Int64()).UTC().Format("15:04:05.999999")
+	case t.Name == timestampNS:
+		return time.Unix(0, v.Int64()).UTC().Format("2006-01-02 15:04:05.999999999")
 	case t.Name == decimal:
 		s := fmt.Sprintf("%0*d", t.Scale+1, max(v.Int64(), -v.Int64()))
 		s = s[:len(s)-t.Scale] + "." + s[len(s)-t.Scale:]

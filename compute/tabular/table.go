@@ -48,9 +48,11 @@ type Column struct {
 	// Unread is set for a column of text whose cells look like numbers, dates or times, but could not be read as such. It is the error
 	// of a query that uses the column by value: see [Use].
 	Unread *Error
+	// Numeric is set for a column of text that a query with Use.Value gets as numbers, such as amounts in the quotes of JSON.
+	Numeric bool
 
 	sources []int // the number of the column in each file
-	own     []own // how each file writes the column, where they differ
+	ways    []way // how each file writes the column
 }
 
 // Open examines files, which together are one table. It reads all rows. cache is a folder in which it remembers what it found;
@@ -131,97 +133,61 @@ func detect(path string, o Options) (string, error) {
 // join decides the names and types of the columns, over the rows of all files.
 func (t *Table) join() error {
 	t.nameMembers()
-	first := t.scans[0]
-	for i, name := range columnNames(first) {
-		t.Columns = append(t.Columns, Column{Name: name, sources: make([]int, len(t.scans))})
-		t.Columns[i].sources[0] = i
-	}
-	for n, s := range t.scans[1:] {
-		if err := t.match(n+1, s); err != nil {
+	places := make(map[string]int)
+	for n := range t.scans {
+		if err := t.match(n, places); err != nil {
 			return err
 		}
 	}
-	kept := t.Columns[:0]
-	for _, c := range t.Columns {
-		if t.settle(&c) {
-			kept = append(kept, c)
-		}
-	}
-	if t.Columns = kept; len(kept) == 0 {
+	if t.Columns = slices.DeleteFunc(t.Columns, t.isSpare); len(t.Columns) == 0 {
 		return &Error{File: t.Files[0].Path, Problem: "there is no column with a name or a value", Fix: "see whether the file was saved whole"}
+	}
+	rules, err := t.options.rules()
+	if err != nil {
+		return err
+	}
+	for i := range t.Columns {
+		t.settle(i, rules[strings.ToLower(t.Columns[i].Name)])
 	}
 	t.doubtMembers()
 	return nil
 }
 
-// settle decides the type of a column. It returns false if there is no such column: a separator at the end of each line
-// makes one without a name and without values.
-func (t *Table) settle(c *Column) bool {
-	parts := make([]facts, len(t.scans))
-	named, cells := false, int64(0)
+// isSpare reports whether a column has neither a name nor values. A separator at the end of each line makes such a column.
+func (t *Table) isSpare(c Column) bool {
 	for n, s := range t.scans {
-		if at := c.sources[n]; at >= 0 {
-			parts[n] = s.Columns[at]
-			for i := range parts[n].Seen {
-				parts[n].Seen[i].File = t.Files[n].Path
-			}
-			named = named || s.Names[at] != "" || s.Header == 0
-			cells += parts[n].Cells
+		if at := c.sources[n]; at >= 0 && (s.Names[at] != "" || s.Header == 0 || s.Columns[at].Cells > 0) {
+			return false
 		}
 	}
-	if !named && cells == 0 && len(t.Columns) > 1 {
-		return false
-	}
-	c.own = make([]own, len(t.scans))
-	v := verdict{Type: Type{Name: text}, why: "--text"}
-	switch {
-	case t.scans[0].Format == "lines":
-		v.why = "each line is a text"
-	case !slices.ContainsFunc(t.options.Text, func(name string) bool { return strings.EqualFold(name, c.Name) }):
-		all := merged(parts)
-		if !all.contradicts() {
-			v = all.decide(t.options)
-			break
-		}
-		// Each file may prove a way of its own.
-		for n := range parts {
-			c.own[n] = parts[n].normalize()
-		}
-		all = merged(parts)
-		if v = all.decide(t.options); v.Type.Name != text {
-			v.why = "each file shows in which way it writes them"
-		}
-	}
-	for n := range parts {
-		c.own[n].padded = parts[n].Padded > 0 && parts[n].Flush == 0
-	}
-	c.Type, c.Why, c.Doubt = v.Type, v.why, v.doubt
-	if c.Doubt != nil {
-		c.Doubt.Column = c.Name
-		c.Doubt.Fix = strings.ReplaceAll(c.Doubt.Fix, "--text COLUMN", "--text "+c.Name)
-	}
-	return true
+	return len(t.Columns) > 1
 }
 
-// merged returns the facts of all files together.
-func merged(parts []facts) facts {
-	var all facts
-	for i := range parts {
-		all.merge(&parts[i])
+// settle decides the type of a column.
+func (t *Table) settle(index int, given rule) {
+	c := &t.Columns[index]
+	c.ways = make([]way, len(t.scans))
+	j := judge{options: t.options, rule: given, use: t.options.use(c.Name, index)}
+	for n, s := range t.scans {
+		if at := c.sources[n]; at >= 0 {
+			c.ways[n] = j.add(s.Columns[at], t.Files[n].Path, s.Format)
+		}
 	}
-	return all
+	switch {
+	case t.scans[0].Format != "lines":
+		j.settle(c)
+	case given.kind != "" && given.kind != kindText:
+		c.Doubt = &Error{File: t.Files[0].Path, Problem: given.flag + " does not apply to lines of text", Fix: "--format csv --separator none reads a line as a cell"}
+		fallthrough
+	default:
+		c.Type, c.Why = Type{Name: text}, "each line is a text"
+	}
 }
 
 // typeIn returns the type of a column with the way in which a file writes it.
 func (c *Column) typeIn(file int) Type {
 	t := c.Type
-	t.padded = c.own[file].padded
-	if c.own[file].number {
-		t.comma = !t.comma
-	}
-	if c.own[file].date {
-		t.dayFirst = c.own[file].dayFirst
-	}
+	t.way = c.ways[file]
 	return t
 }
 
@@ -230,35 +196,33 @@ func (t *Table) Has(column string) bool {
 	return slices.ContainsFunc(t.Columns, func(c Column) bool { return strings.EqualFold(c.Name, column) })
 }
 
-// match finds the columns of a further file by their names, in whatever order they stand.
-func (t *Table) match(n int, s *scan) error {
-	all := columnNames(s)
-	used := 0
+// match finds the columns of a further file by their names, in whatever order they stand. places has the columns of the table by their
+// names in lower case. Only JSON may lack columns or add some.
+func (t *Table) match(n int, places map[string]int) error {
+	s := t.scans[n]
+	const fix = "name files with the same columns, or select from each and join them by `union all by name`"
+	known := len(t.Columns)
 	for i := range t.Columns {
-		c := &t.Columns[i]
-		at := slices.IndexFunc(all, func(name string) bool { return strings.EqualFold(name, c.Name) })
-		if c.sources[n] = at; at >= 0 {
-			used++
-		} else if s.Format != "jsonl" {
-			return &Error{File: t.Files[n].Path, Line: s.Header, Problem: fmt.Sprintf("there is no column %s, which %s has", shown(c.Name), t.Files[0].Path), Fix: "name files with the same columns, or select from each and join them by `union all by name`"}
-		}
+		t.Columns[i].sources[n] = -1
 	}
-	if used == len(all) {
+	for i, name := range columnNames(s) {
+		key := strings.ToLower(name)
+		if _, ok := places[key]; !ok {
+			places[key] = len(t.Columns)
+			t.Columns = append(t.Columns, Column{Name: name, sources: slices.Repeat([]int{-1}, len(t.scans))})
+		}
+		t.Columns[places[key]].sources[n] = i
+	}
+	if n == 0 || s.Format != "csv" && s.Format != "lines" {
 		return nil
 	}
-	for i, name := range all {
-		if slices.ContainsFunc(t.Columns, func(c Column) bool { return c.sources[n] == i }) {
-			continue
+	for i, c := range t.Columns {
+		if c.sources[n] < 0 {
+			other := slices.IndexFunc(c.sources, func(at int) bool { return at >= 0 })
+			return &Error{File: t.Files[n].Path, Line: s.Header, Problem: fmt.Sprintf("there is no column %s, which %s has", shown(c.Name), t.Files[other].Path), Fix: fix}
+		} else if i >= known {
+			return &Error{File: t.Files[n].Path, Line: s.Header, Problem: fmt.Sprintf("there is a column %s, which %s does not have", shown(c.Name), t.Files[0].Path), Fix: fix}
 		}
-		if s.Format != "jsonl" {
-			return &Error{File: t.Files[n].Path, Line: s.Header, Problem: fmt.Sprintf("there is a column %s, which %s does not have", shown(name), t.Files[0].Path), Fix: "name files with the same columns, or select from each and join them by `union all by name`"}
-		}
-		c := Column{Name: name, sources: make([]int, len(t.scans))}
-		for before := range n {
-			c.sources[before] = -1
-		}
-		c.sources[n] = i
-		t.Columns = append(t.Columns, c)
 	}
 	return nil
 }

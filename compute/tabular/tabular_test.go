@@ -168,7 +168,7 @@ func TestReadings(t *testing.T) {
 	}{
 		{"codes.csv", "id,n\n007,1\n12,2\n", Options{}, "VARCHAR BIGINT", "007 1|12 2"},
 		{"long.csv", "id,n\n12345678901234567890123,1\n5,2\n", Options{}, "VARCHAR BIGINT", "12345678901234567890123 1|5 2"},
-		{"digits.csv", "n,x\n0.1234567890123456789,a\n2.5,b\n", Options{}, "VARCHAR VARCHAR", "0.1234567890123456789 a|2.5 b"},
+		{"digits.csv", "n,x\n0.1234567890123456789,a\n2.5,b\n", Options{}, "DECIMAL(38,19) VARCHAR", "0.1234567890123456789 a|2.5000000000000000000 b"},
 		{"parts.csv", "part,n\n1E5,1\n2E7,2\n", Options{}, "VARCHAR BIGINT", "1E5 1|2E7 2"},
 		{"floats.csv", "x,n\n1e-05,1\n2.5,2\n", Options{}, "DOUBLE BIGINT", "1e-05 1|2.5 2"},
 		{"decimal.csv", "a;b\nx;1.234\n", Options{Decimal: "comma"}, "VARCHAR BIGINT", "x 1234"},
@@ -226,13 +226,13 @@ func TestSeveralFiles(t *testing.T) {
 	if diff := cmp.Diff([][]string{{"1234.50", "2024-12-31"}, {"7.25", "2024-12-30"}, {"1.50", "2024-12-29"}}, rows); diff != "" || err != nil {
 		t.Error(err, diff)
 	}
-	// What one file leaves open, another of the same kind proves; but not if files differ.
+	// What one file leaves open, a flag settles, and never another file.
 	open := save(t, "o.csv", "n,d\n1,01/02/2024\n")
-	rows, err = load(t, Options{}, open, american)
-	if diff := cmp.Diff([][]string{{"1.00", "2024-01-02"}, {"7.25", "2024-12-30"}}, rows); diff != "" || err != nil {
+	rows, err = load(t, Options{Dates: "dmy"}, open, american)
+	if diff := cmp.Diff([][]string{{"1.00", "2024-02-01"}, {"7.25", "2024-12-30"}}, rows); diff != "" || err != nil {
 		t.Error(err, diff)
 	}
-	if _, err = load(t, Options{}, german, american, open); err == nil || !strings.Contains(err.Error(), "o.csv") {
+	if _, err = load(t, Options{}, american, open); err == nil || !strings.Contains(err.Error(), "o.csv") {
 		t.Errorf("%v, want a doubt about o.csv", err)
 	}
 	if _, err := load(t, Options{}, a, save(t, "c.csv", "id,size\n1,2\n")); err == nil || !strings.Contains(err.Error(), `no column "amount"`) {

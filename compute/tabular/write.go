@@ -9,10 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress/snappy"
@@ -52,13 +50,25 @@ func (t *Table) Write(ctx context.Context, cache string) ([]string, error) {
 	return paths, nil
 }
 
+// Check returns an error for the first cell that does not fit a type of Options.Types. Write does so too, and Open does not.
+func (t *Table) Check(ctx context.Context) error {
+	if len(t.options.Types) == 0 {
+		return nil
+	}
+	for i := range t.scans {
+		if err := t.convert(ctx, i, io.Discard); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // schemaText returns what decides the Parquet file that becomes of a file.
 func (t *Table) schemaText(file int) string {
 	var b strings.Builder
-	b.WriteString("parquet 1")
+	b.WriteString("parquet 2")
 	for _, c := range t.Columns {
-		own := c.typeIn(file)
-		fmt.Fprintf(&b, "\n%q %v %v %v %v %d", c.Name, own, own.comma, own.dayFirst, own.padded, c.sources[file])
+		fmt.Fprintf(&b, "\n%q %#v %d", c.Name, c.typeIn(file), c.sources[file])
 	}
 	return b.String()
 }
@@ -88,27 +98,6 @@ func (s schema) Fields() []parquet.Field {
 		fields = append(fields, field{s.Group[c.Name], c.Name})
 	}
 	return fields
-}
-
-// node returns how Parquet keeps a type.
-func (t Type) node() parquet.Node {
-	switch t.Name {
-	case bigint:
-		return parquet.Leaf(parquet.Int64Type)
-	case decimal:
-		return parquet.Decimal(t.Scale, precision, parquet.Int64Type)
-	case double:
-		return parquet.Leaf(parquet.DoubleType)
-	case boolean:
-		return parquet.Leaf(parquet.BooleanType)
-	case day:
-		return parquet.Date()
-	case timestamp:
-		return parquet.TimestampAdjusted(parquet.Microsecond, false)
-	case timestampTZ:
-		return parquet.TimestampAdjusted(parquet.Microsecond, true)
-	}
-	return parquet.String()
 }
 
 // convert writes a file of the table as Parquet.
@@ -194,13 +183,13 @@ func (g *rowGroup) fill(r *rowReader, b block) error {
 		if cells == nil {
 			return nil
 		}
-		for i, column := range columns {
+		for i := range columns {
 			var c cell
-			if at := column.sources[g.file]; at >= 0 && at < len(cells) {
+			if at := columns[i].sources[g.file]; at >= 0 && at < len(cells) {
 				c = cells[at]
 			}
 			v, ok := types[i].value(c, r.Format == "lines")
-			if ok && r.bad != nil {
+			if ok && (r.bad != nil || types[i].given) {
 				ok = types[i].fits(c) // otherwise that is proven
 			}
 			if !ok && r.bad != nil {
@@ -208,8 +197,7 @@ func (g *rowGroup) fill(r *rowReader, b block) error {
 				return nil
 			}
 			if !ok {
-				// The first pass has proven that this cannot be.
-				return &Error{File: r.path, Line: line, Column: column.Name, Problem: fmt.Sprintf("%s is no %v: the file was changed while it was read", shown(string(c.text)), column.Type), Fix: "ask again once nobody writes to it"}
+				return columns[i].misfit(r.path, line, c.text)
 			}
 			row[i] = v
 		}
@@ -232,59 +220,4 @@ func (g *rowGroup) fill(r *rowReader, b block) error {
 		return err
 	}
 	return g.out.Flush()
-}
-
-// value returns a cell as a value of the type. ok is false if it is none. whole keeps an empty text apart from no value.
-func (t Type) value(c cell, whole bool) (v parquet.Value, ok bool) {
-	if len(c.text) == 0 {
-		if whole {
-			return parquet.ByteArrayValue([]byte{}), true
-		}
-		return parquet.NullValue(), true
-	}
-	point := byte('.')
-	if t.comma {
-		point = ','
-	}
-	switch t.Name {
-	case text:
-		if len(c.full) > 0 && t.padded {
-			return parquet.ByteArrayValue(bytes.TrimLeft(c.full, " ")), true
-		} else if len(c.full) > 0 {
-			return parquet.ByteArrayValue(c.full), true
-		}
-		return parquet.ByteArrayValue(c.text), true
-	case bigint:
-		n, ok := toInt(c.text)
-		if !ok {
-			n, ok = toDecimal(c.text, point, 0)
-		}
-		return parquet.Int64Value(n), ok
-	case decimal:
-		n, ok := toDecimal(c.text, point, t.Scale)
-		return parquet.Int64Value(n), ok
-	case double:
-		f, err := strconv.ParseFloat(string(normal(c.text, nil, point)), 64)
-		return parquet.DoubleValue(f), err == nil
-	case boolean:
-		return parquet.BooleanValue(c.text[0] == 't' || c.text[0] == 'T'), isBool(c)
-	}
-	d, ok := parseDate(c.text)
-	if !ok || !d.iso && (t.dayFirst && !d.dmy || !t.dayFirst && !d.mdy) {
-		return parquet.Value{}, false
-	}
-	micros := d.micros(t.dayFirst)
-	if t.Name == day {
-		return parquet.Int32Value(int32(micros / (24 * time.Hour).Microseconds())), !d.clock
-	}
-	return parquet.Int64Value(micros), d.zone == (t.Name == timestampTZ)
-}
-
-// fits reports whether a cell is a number in the reading of its column, if that has numbers.
-func (t Type) fits(c cell) bool {
-	if c.kind == jsonNumber || len(c.text) == 0 || t.Name != bigint && t.Name != decimal && t.Name != double {
-		return true
-	}
-	n := parseNumber(c.text)
-	return c.kind <= quoted && (t.comma && n.comma || !t.comma && n.point)
 }
