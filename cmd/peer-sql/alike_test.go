@@ -52,7 +52,7 @@ func (d *database) plannedAlike(t testing.TB, question string) *plan {
 // compareAlike answers a question by its plan, with a task for all parts whose number modulo tasks is the same, and whole.
 func (d *database) compareAlike(t testing.TB, question string, p *plan, ordered bool, partitions, tasks int) {
 	t.Helper()
-	want := d.rows(t, strings.TrimRight(question, ";"))
+	want := d.wholeRows(t, question, ordered)
 	answers := table{Name: parts}
 	for task := range tasks {
 		for _, of := range p.Alike {
@@ -76,7 +76,7 @@ func (d *database) compareAlike(t testing.TB, question string, p *plan, ordered 
 		d.do(t, fmt.Sprintf("copy (%s\n) to %s", p.Part, literal(answers.Files[task])))
 	}
 	d.view(t, answers)
-	if got := d.rows(t, p.Join); got != want && (ordered || sorted(got) != sorted(want)) {
+	if got := d.rows(t, p.Join); got != want {
 		t.Errorf("%s\nin %d parts of %v:\n%s\nwant:\n%s\npart: %s\njoin: %s", question, tasks, p.Alike, got, want, p.Part, p.Join)
 	}
 }

@@ -70,14 +70,14 @@ func (e *engine) divide(ctx context.Context, given inputs) (*division, error) {
 	}
 	d, err := e.plans(ctx, given, want)
 	if err == nil && d.Plan == nil && given.Whole {
-		d.Plan = e.onePart(given, want.Columns)
+		d.Plan = e.onePart(ctx, given, want.Columns)
 	}
 	return d, err
 }
 
 // plans looks for the plans of a question that has the columns of want.
 func (e *engine) plans(ctx context.Context, given inputs, want *answer) (*division, error) {
-	p, question, err := e.prepare(ctx, given)
+	p, question, err := e.prepare(ctx, given, want.Columns)
 	if err != nil {
 		return refusal(err)
 	}
@@ -113,8 +113,9 @@ func refusal(err error) (*division, error) {
 	return nil, err
 }
 
-// prepare returns a planner, and the question with one moment in the place of the time. The error says why it cannot be divided.
-func (e *engine) prepare(ctx context.Context, given inputs) (*planner, tree, error) {
+// prepare returns a planner, and the question with one moment in the place of the time and without ties. The error says why it cannot
+// be divided.
+func (e *engine) prepare(ctx context.Context, given inputs, want []column) (*planner, tree, error) {
 	if e.show {
 		return nil, nil, whole("it asks for what its columns are")
 	}
@@ -151,7 +152,8 @@ func (e *engine) prepare(ctx context.Context, given inputs) (*planner, tree, err
 	if len(given.Tables) == 0 {
 		return nil, nil, whole("it reads no file")
 	}
-	return p, question, nil
+	_, err = p.breakTies(question, want)
+	return p, question, err
 }
 
 // bySize returns the tables, the largest first, and the bytes of all.
@@ -285,7 +287,7 @@ func (p *planner) describe(query tree) ([]column, error) {
 
 // onePart returns the plan by which one task answers all of the question; nil if it reads no files, or asks what its columns are. Values
 // that Parquet would change travel as text, which DuckDB reads back as they were.
-func (e *engine) onePart(given inputs, want []column) *plan {
+func (e *engine) onePart(ctx context.Context, given inputs, want []column) *plan {
 	if e.show || len(given.Tables) == 0 {
 		return nil
 	}
@@ -299,9 +301,11 @@ func (e *engine) onePart(given inputs, want []column) *plan {
 		}
 		read[i] += " as " + name(c.Name)
 	}
+	given.Threads = 1 // the rows get the order that they have without peers
+	_, query := e.threads(ctx, given, want)
 	return &plan{
 		Table: given.Tables[0].Name, Most: 1,
-		Part: fmt.Sprintf("select %s from (%s\n) as %s(%s)", strings.Join(written, ", "), e.question(), parts, strings.Join(columns, ", ")),
+		Part: fmt.Sprintf("select %s from (%s\n) as %s(%s)", strings.Join(written, ", "), query, parts, strings.Join(columns, ", ")),
 		Join: fmt.Sprintf("select %s from %s", strings.Join(read, ", "), literal(parts)),
 	}
 }

@@ -102,7 +102,7 @@ func (d *database) prepared(t testing.TB, question string) (*planner, tree, *ans
 	if err != nil {
 		t.Fatalf("%s: %v", question, err)
 	}
-	p, tree, err := d.prepare(t.Context(), given)
+	p, tree, err := d.prepare(t.Context(), given, want.Columns)
 	return p, tree, want, err
 }
 
@@ -142,9 +142,9 @@ func (d *database) compare(t testing.TB, question string, p *plan, ordered bool,
 	if whole, part, join := d.reads(t, question), d.reads(t, p.Part), d.reads(t, p.Join); part != whole || join != parts {
 		t.Errorf("%s\nreads %s\npart reads %s\njoin reads %s", question, whole, part, join)
 	}
-	want := d.rows(t, strings.TrimRight(question, ";"))
+	want := d.wholeRows(t, question, ordered)
 	for _, n := range cuts {
-		if got := d.divided(t, p, n); got != want && (ordered || sorted(got) != sorted(want)) {
+		if got := d.divided(t, p, n); got != want {
 			t.Errorf("%s\nin %d parts:\n%s\nwant:\n%s\npart: %s\njoin: %s", question, n, got, want, p.Part, p.Join)
 		}
 	}
@@ -270,13 +270,13 @@ func TestOnePart(t *testing.T) {
 			from 'people.csv' order by id desc`,
 	} {
 		_, _, want, _ := d.prepared(t, question)
-		p := d.onePart(inputs{Tables: d.tables[:1]}, want.Columns)
+		p := d.onePart(t.Context(), inputs{Tables: d.tables[:1]}, want.Columns)
 		if strings.Contains(question, "people") {
 			p.Table = "people.csv"
 		}
 		d.compare(t, question, p, true, 1)
 	}
-	if d.onePart(inputs{}, nil) != nil {
+	if d.onePart(t.Context(), inputs{}, nil) != nil {
 		t.Error("a question without files has parts")
 	}
 }

@@ -12,6 +12,11 @@
 //
 //	{"engine": "1.5.6", "files": ["sales/*.csv"], "columns": ["amount"], "all": false}
 //
+// The field "usage" of that answer tells how the query uses each column, and which columns of files pass into its result. uses.go finds
+// that in the syntax tree:
+//
+//	{"uses": [{"table": "sales/*.csv", "column": "amount", "way": "value"}], "result": [{"name": "total"}]}
+//
 // peer may send another text of the question then, and gets what that needs. At last it says where the files are, as Parquet, and
 // where the rows shall go:
 //
@@ -78,9 +83,9 @@
 // question, or it groups by one, then the answer may also have a plan in "alike" that needs no first step. Each task gets the same parts of the
 // tables in its list "alike". With "split": P and "by", a column, peer-sql divides the rows of a question into such parts.
 //
-// The answer of join is that of the question: the same columns, and the same rows in the order that the question asks for.
-// Without `order by` the rows of one table keep their order, and groups come in any. Rows that `order by` leaves equal may
-// come in another order, and `limit` may choose others of them.
+// The answer of join is that of the question: the same columns, and the same rows in the same order. Without `order by` the rows
+// of one table keep their order. Groups, distinct rows and rows that `order by` leaves equal are ordered by all their columns, both in a
+// plan and in the whole query: see ties.go. A request without "threads" is a part, and runs as it is written.
 //
 // These are the rules:
 //

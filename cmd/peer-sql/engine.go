@@ -159,7 +159,7 @@ func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
 	if err := e.do(ctx, fmt.Sprintf("set threads = %d", threads), lock); err != nil {
 		return nil, err
 	}
-	a.Rows, err = e.save(ctx, question, given.Out)
+	err = e.saveExact(ctx, question, given, a)
 	if err == nil || threads == 1 || ctx.Err() != nil {
 		return a, err
 	}
@@ -176,8 +176,7 @@ func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
 	if err := e.lay(ctx, given); err != nil {
 		return nil, err
 	}
-	a.Rows, err = e.save(ctx, question, given.Out)
-	return a, err
+	return a, e.saveExact(ctx, question, given, a)
 }
 
 // columns returns the names and types that the rows will have.

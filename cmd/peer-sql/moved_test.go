@@ -79,9 +79,9 @@ func (d *database) byKey(t testing.TB, p *plan, partitions int) string {
 // compareMoved answers a question by its plan, in so many partitions, and whole.
 func (d *database) compareMoved(t testing.TB, question string, p *plan, ordered bool, partitions ...int) {
 	t.Helper()
-	want := d.rows(t, strings.TrimRight(question, ";"))
+	want := d.wholeRows(t, question, ordered)
 	for _, n := range partitions {
-		if got := d.byKey(t, p, n); got != want && (ordered || sorted(got) != sorted(want)) {
+		if got := d.byKey(t, p, n); got != want {
 			t.Errorf("%s\nin %d partitions:\n%s\nwant:\n%s\nmoves: %v\npart: %s\njoin: %s", question, n, got, want, p.Moves, p.Part, p.Join)
 		}
 	}

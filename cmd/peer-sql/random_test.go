@@ -190,8 +190,8 @@ func (g *grammar) joins() string {
 
 // after returns what follows the groups. The answer has so many columns.
 func (g *grammar) after(columns int) string {
-	if !g.total {
-		return ""
+	if !g.total { // ties and groups come in an order that the query leaves open
+		return g.pick("", "", fmt.Sprintf("order by %d", 1+g.IntN(columns))+g.pick("", " desc limit 5", " limit 9 offset 2"))
 	}
 	order := "order by all" + g.pick("", " desc", " nulls first")
 	if g.IntN(3) > 0 {

@@ -35,12 +35,15 @@ func (e *engine) threads(ctx context.Context, given inputs, want []column) (int,
 			}
 		}
 	}
-	if given.Threads > 0 && size >= threadsFrom {
+	if given.Threads == 0 {
+		return 1, e.question()
+	}
+	if size >= threadsFrom {
 		if text, err := e.steady(ctx, given, want); err == nil {
 			return max(1, min(given.Threads, int(e.ask.Memory/threadMemory))), text
 		}
 	}
-	return 1, e.question()
+	return 1, e.untied(ctx, given, want)
 }
 
 // steady returns a text of the question that has the same rows in the same order, however many threads answer it. The error says
@@ -52,21 +55,8 @@ func (e *engine) steady(ctx context.Context, given inputs, want []column) (strin
 	if e.show {
 		return "", whole("it asks for what its columns are")
 	}
-	p := &planner{engine: e, ctx: ctx}
-	for _, t := range given.Tables {
-		p.files = append(p.files, t.Name)
-	}
-	query, err := top(e.tree)
+	p, query, err := e.checked(ctx, given)
 	if err != nil {
-		return "", err
-	}
-	if query, err = p.stopClock(query, given); err != nil {
-		return "", err
-	}
-	if err := e.check(query); err != nil {
-		return "", err
-	}
-	if err := p.define(query); err != nil {
 		return "", err
 	}
 	m, err := modifiersOf(query)
@@ -91,25 +81,19 @@ func (e *engine) steady(ctx context.Context, given inputs, want []column) (strin
 	if err := p.settle(); err != nil {
 		return "", err
 	}
-	if err := m.within(query, want); err != nil {
-		return "", err
+	if oneRow(query) {
+		return e.question(), nil
 	}
-	if aggregates(query) || m.distinct || len(m.orders) > 0 {
-		if err := p.orderAll(query, m, want); err != nil {
-			return "", err
-		}
-		text, err := p.write(ctx, query, p.files)
+	if reorders(query) {
+		untied, err := orderAll(query, want)
 		if err != nil {
 			return "", err
 		}
-		got, err := p.columns(ctx, text)
-		if err != nil {
-			return "", err
+		spelled, err := p.orderSpellings(query, want)
+		if err != nil || !untied && !spelled {
+			return e.question(), err
 		}
-		if !slices.Equal(got.Columns, want) {
-			return "", whole("its columns would have other names")
-		}
-		return text, nil
+		return p.rewritten(query, want)
 	}
 	inside := clone(query)
 	inside["modifiers"] = []any{}
@@ -151,50 +135,32 @@ func (p *planner) settle() error {
 	return err
 }
 
-// orderAll has a query order its rows by all columns of the answer, after what it is ordered by.
-func (p *planner) orderAll(query tree, m modifiers, want []column) error {
-	orders, by := []any{}, map[int]bool{}
-	add := func(like tree, e any) {
-		orders = append(orders, tree{"type": like["type"], "null_order": like["null_order"], "expression": e})
+// orderSpellings has a query that is ordered by all its columns tell apart equal values that look different, such as 0.0 and -0.0. It reports
+// whether a column can have such values.
+func (p *planner) orderSpellings(query tree, want []column) (bool, error) {
+	m, err := modifiersOf(query)
+	if err != nil {
+		return false, err
 	}
+	var orders []any
 	for _, o := range m.orders {
-		if part(o, "expression")["class"] == "STAR" {
-			for i := range want {
-				add(o, number(count(i+1)))
-				by[i] = true
-			}
-			continue
-		}
-		at, _, err := position(o, query, want)
-		if err != nil {
-			return err
-		}
-		by[at] = true
 		orders = append(orders, o)
 	}
-	list, usual := items(query["select_list"]), tree{"type": "ORDER_DEFAULT", "null_order": "ORDER_DEFAULT"}
+	list := items(query["select_list"])
 	for i, c := range want {
 		if kind, _, _ := strings.Cut(c.Type, "("); slices.Contains(settled, kind) {
-			if !by[i] {
-				add(usual, number(count(i+1)))
-			}
 			continue
 		}
 		if len(list) != len(want) || m.distinct {
-			return whole("equal values of the type %s may look different", c.Type)
+			return false, whole("equal values of the type %s may look different", c.Type)
 		}
 		e, err := p.expression(p.ctx, "x::varchar")
 		if err != nil {
-			return err
+			return false, err
 		}
 		e["child"] = named(list[i], "")
-		add(usual, e)
+		orders = append(orders, ascending(e))
 	}
-	modifiers := slices.DeleteFunc(slices.Clone(items(query["modifiers"])), func(m any) bool { return text(m, "type") == "ORDER_MODIFIER" })
-	at := slices.IndexFunc(modifiers, func(m any) bool { return text(m, "type") == "LIMIT_MODIFIER" })
-	if at < 0 {
-		at = len(modifiers)
-	}
-	query["modifiers"] = slices.Insert(modifiers, at, any(tree{"type": "ORDER_MODIFIER", "orders": orders}))
-	return nil
+	setOrders(query, orders)
+	return len(orders) > len(m.orders), nil
 }
