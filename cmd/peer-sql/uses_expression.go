@@ -20,7 +20,7 @@ var (
 	// argExtremes return a cell of their first argument, which they choose by the order of the second one.
 	argExtremes = strings.Fields(`arg_max arg_max_null arg_min arg_min_null argmax argmin max_by min_by`)
 	// counters only tell values apart.
-	counters = strings.Fields(`approx_count_distinct count entropy hash histogram typeof`)
+	counters = strings.Fields(`approx_count_distinct entropy hash histogram`)
 	// trimmers take text, and return what still looks like the cell.
 	trimmers = strings.Fields(`trim ltrim rtrim`)
 	// textual functions take text, or turn their arguments into text.
@@ -62,13 +62,13 @@ func (t *tracer) expression(node any, v *visible) []origin {
 		return t.alike(results, v)
 	case class == "CAST" && text(e["cast_type"], "id") == "VARCHAR", kind == "ARRAY_SLICE":
 		t.note(t.below(e, v), asText)
-	case class == "CAST":
+	case class == "CAST", kind == "OPERATOR_IS_NULL", kind == "OPERATOR_IS_NOT_NULL":
 		t.note(t.below(e, v), cast)
 	case slices.Contains(equalities, kind):
 		t.note(t.alike(append([]any{e["left"], e["right"]}, items(e["children"])...), v), equated)
 	case class == "COMPARISON", class == "BETWEEN", class == "CONJUNCTION", kind == "OPERATOR_NOT":
 		t.note(t.below(e, v), byValue)
-	case kind == "OPERATOR_IS_NULL", kind == "OPERATOR_IS_NOT_NULL", kind == "GROUPING_FUNCTION":
+	case kind == "GROUPING_FUNCTION":
 		t.note(t.below(e, v), equated)
 	case kind == "OPERATOR_COALESCE":
 		return t.alike(items(e["children"]), v)
@@ -189,6 +189,8 @@ func (t *tracer) call(e tree, v *visible) []origin {
 func (t *tracer) argument(function string, i int) (w way, passes bool) {
 	in := func(list []string) bool { return slices.Contains(list, function) }
 	switch {
+	case function == "count", function == "typeof":
+		return cast, false
 	case function == "mode":
 		return equated, true
 	case in(keepers), in(argExtremes) && i == 0:

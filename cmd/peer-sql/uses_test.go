@@ -26,7 +26,7 @@ func TestUses(t *testing.T) {
 	}
 	defer e.close()
 	for query, want := range map[string]string{
-		"select k, count(v) from 'f' where x = y group by k":                                 "| f.k:equal f.k:shown f.v:equal f.x:equal f.y:equal",
+		"select k, count(v) from 'f' where x = y group by k":                                 "| f.k:equal f.k:shown f.v:cast f.x:equal f.y:equal",
 		"select strptime(d, '%d'), v::int, x::varchar from 'f' where k like 'a%'":            "| f.d:text f.k:text f.v:cast f.x:text",
 		"select 1 from 'f' where d = '15-Jan-24' and v in ('1.10') and x = 1":                "f.x:value | f.d:equal f.d:text f.v:equal f.x:equal",
 		"select 1 from 'f' where d = '2024-01-15' or v between 1 and 2":                      "f.d:value f.v:value",

@@ -3,8 +3,8 @@ package tabular
 // Use says what a query does with a column: see [Options.Use]. The zero value means that the query does not read the column.
 type Use struct {
 	Shown bool // its cells appear in the result as they are
-	Equal bool // it is grouped, counted, tested for null or compared for equality
-	Cast  bool // it is cast to a type other than text
+	Equal bool // it is grouped, made distinct or compared for equality
+	Cast  bool // it is counted, tested for null, or cast to a type other than text
 	// Text is set for `like`, text functions, strptime and a cast to text. It is also set if the column is compared for equality with a
 	// text that is no plain number, date or time, such as '15-Jan-24'.
 	Text bool
