@@ -14,6 +14,10 @@ type adder struct {
 	names  []string
 	asText []bool // for each column: Options.Text names it
 	found  totalRows
+	// weak is how many of the rows found may have their sums by chance. They count only if sure is set: another row proves that the file has totals.
+	weak   int
+	sure   bool
+	strict bool // such rows are taken as ordinary ones
 
 	// These describe the rows so far, without those of totals. sums[n] begins after the last row of totals of level n or higher.
 	sums    [levels][]sum
@@ -45,9 +49,18 @@ type evidence struct {
 	terms           int // the largest number of terms in their sums
 }
 
-func newAdder(names, text []string) *adder {
+// proof says how sure it is that a row has totals.
+type proof uint8
+
+const (
+	noProof proof = iota
+	weakProof
+	fullProof
+)
+
+func newAdder(names, text []string, strict bool) *adder {
 	n := len(names)
-	a := &adder{names: names, filled: make([]int, n), largest: make([]float64, n), before: make([][]byte, n), below: make([]sum, n), amounts: make([]amount, n)}
+	a := &adder{names: names, strict: strict, filled: make([]int, n), largest: make([]float64, n), before: make([][]byte, n), below: make([]sum, n), amounts: make([]amount, n)}
 	for i := range a.sums {
 		a.sums[i] = make([]sum, n)
 	}
@@ -57,11 +70,11 @@ func newAdder(names, text []string) *adder {
 	return a
 }
 
-// take looks at the next row. last says that no later row has an amount, and ordinary that the row is known to have no totals.
-func (a *adder) take(line int64, cells []cell, last, ordinary bool) {
+// take looks at the next row. last says that no later row has an amount.
+func (a *adder) take(line int64, cells []cell, last bool) {
 	row := suspect{totalRow: totalRow{line: line, last: last}, amounts: a.amounts}
 	row.label, row.at = rowLabel(cells)
-	numbers := false
+	numbers, ordinary := false, false
 	for i, c := range cells {
 		if a.amounts[i] = (amount{}); !a.asText[i] {
 			a.amounts[i] = amountOf(c.text)
@@ -76,7 +89,7 @@ func (a *adder) take(line int64, cells []cell, last, ordinary bool) {
 		switch {
 		case !inTyped:
 			// For a column of words, --text can only mean that the label is such a word.
-			row.column, ordinary = a.names[row.at], ordinary || a.asText[row.at]
+			row.column, ordinary = a.names[row.at], a.asText[row.at]
 		case !a.asText[row.at]:
 			row.gaps++
 		}
@@ -134,10 +147,15 @@ func (a *adder) note(row totalRow) {
 func (a *adder) isTotal(row *suspect, cells []cell) bool {
 	for level, sums := range a.sums {
 		e := a.compare(row, sums, cells)
-		if e.matched == 0 || !a.proves(e, row, cells) {
+		p := a.judge(e, row, cells)
+		switch {
+		case p == noProof, p == weakProof && a.strict:
 			continue
+		case p == weakProof:
+			a.weak++
+		default:
+			a.sure = true
 		}
-		row.weak = !row.last && row.label != sureTotal && (row.label == noLabel && e.digits < 5 || row.gaps == 0 && e.digits < 3)
 		for _, lower := range a.sums[:min(level+1, levels-1)] {
 			clear(lower)
 		}
@@ -177,20 +195,32 @@ func (a *adder) compare(row *suspect, sums []sum, cells []cell) evidence {
 // solid reports whether the amounts that differ from their sums leave no doubt. A row of totals may have averages or shares in some columns.
 func (e evidence) solid() bool { return e.missed == 0 || e.digits >= 3 && e.terms >= 2 }
 
-// proves reports whether it is no chance that some amounts of a row equal the sums above it. The less the row says
+// judge says whether it is more than chance that some amounts of a row equal the sums above it. The less the row says
 // about itself, the more digits and terms it takes: 1, 2, 3 and 10, 20, 30 are ordinary data.
-func (a *adder) proves(e evidence, row *suspect, cells []cell) bool {
+func (a *adder) judge(e evidence, row *suspect, cells []cell) proof {
 	more := len(a.found.lines) > 0 // the file has such rows
-	switch row.label {
-	case sureTotal:
-		return true
-	case maybeTotal:
-		return row.gaps > 0 || e.solid() && (more || row.last || e.terms >= 2 && e.digits >= 2)
-	case nearTotal, average:
-		return e.solid() && (more || row.gaps > 0 || e.terms >= 2 && e.digits >= 3)
-	case noLabel:
+	full := false
+	switch {
+	case e.matched == 0:
+		return noProof
+	case row.label == sureTotal, row.label == maybeTotal && row.gaps > 0:
+		return fullProof
+	case !e.solid():
+		return noProof
+	case row.label == noLabel:
+		return a.judgeUnlabelled(e, row, cells)
+	case e.terms >= 2:
+		full = more || row.gaps > 0 || e.digits >= 3
 	}
-	words, dates := 0, 0 // cells that are no amounts, and differ from the row above
+	if full || row.label == maybeTotal && row.last {
+		return fullProof
+	}
+	return weakProof
+}
+
+// judgeUnlabelled is judge for a row without a known label.
+func (a *adder) judgeUnlabelled(e evidence, row *suspect, cells []cell) proof {
+	words, dates := 0, 0 // cells that are no amounts, without those that repeat the key of the group
 	for i, c := range cells {
 		if len(c.text) > 0 && row.amounts[i].digits == 0 && (row.gaps == 0 || !bytes.Equal(c.text, a.before[i])) {
 			words++
@@ -200,10 +230,24 @@ func (a *adder) proves(e evidence, row *suspect, cells []cell) bool {
 		}
 	}
 	if row.gaps == 0 || words > 0 {
-		return row.last && dates == 0 && e.missed == 0 && (e.terms >= 3 && e.digits >= 5 || e.terms >= 2 && e.matched >= 2 && e.digits >= 6)
+		// The row reads like others, so only its digits tell.
+		long := e.digits >= 5 && (e.terms >= 3 || row.gaps > 0) || e.digits >= 6 && e.matched >= 2
+		if row.last && dates == 0 && e.missed == 0 && e.terms >= 2 && long {
+			return fullProof
+		}
+		return noProof
 	}
-	counter := row.amounts[0].digits > 0 && !bytes.Equal(cells[0].text, a.before[0]) && (e.terms < 3 || e.missed > 0) // the first cell numbers the rows
-	return !counter && e.solid() && (more || e.terms >= 2 && e.digits+row.gaps+min(e.terms-2, 1) >= 3 || len(a.before[0]) > 0 && e.digits >= 4 && row.gaps >= 2)
+	switch {
+	case row.amounts[0].digits > 0 && !bytes.Equal(cells[0].text, a.before[0]) && (e.terms < 3 || e.missed > 0):
+		return noProof // the first cell is the number of the row
+	case e.terms < 2:
+		if row.last && e.digits >= 4 && row.gaps >= 2 {
+			return fullProof
+		}
+	case e.digits >= 5, e.digits+row.gaps+min(e.terms-2, 1) >= 3 && (row.last || len(a.found.lines) > 0):
+		return fullProof
+	}
+	return weakProof
 }
 
 // checkHeading looks whether the last row with a label has the sums of the rows that have followed it.
@@ -212,8 +256,9 @@ func (a *adder) checkHeading() {
 	if a.heading = nil; row == nil {
 		return
 	}
-	if e := a.compare(row, a.below, nil); e.matched > 0 && e.terms >= 2 && e.solid() && (e.digits >= 2 || len(a.found.lines) > 0) {
+	if e := a.compare(row, a.below, nil); e.matched > 0 && e.terms >= 2 && e.solid() && (e.digits >= 2 || a.sure) {
 		a.note(row.totalRow)
+		a.sure = true
 		if a.found.unclear.line == row.line {
 			a.found.unclear = totalRow{}
 		}

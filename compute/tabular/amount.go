@@ -14,7 +14,7 @@ type amount struct {
 	digits int        // how unlikely it is that a sum has this value by chance; 0 if the cell is no amount
 }
 
-// amountOf reads a cell such as -1,200.50, "1 200,50 EUR" or ($5.00).
+// amountOf reads a cell such as -1,200.50, "1 200,50 EUR" or ($5.00), or hours and minutes such as 38:30.
 func amountOf(text []byte) amount {
 	start := bytes.IndexFunc(text, isDigitRune)
 	if start < 0 || len(text) > 40 {
@@ -28,6 +28,12 @@ func amountOf(text []byte) amount {
 		return amount{}
 	}
 	a := digitsOf(text[start:end])
+	if hours, minutes, ok := bytes.Cut(text, []byte{':'}); ok && len(minutes) == 2 {
+		if h, m := digitsOf(hours), digitsOf(minutes); h.digits > 0 && m.digits > 0 {
+			v := 60*h.value[0] + m.value[0]
+			return amount{value: [2]float64{v, v}, unit: h.unit, digits: h.digits + 1}
+		}
+	}
 	if bytes.ContainsAny(text[:start], "-(−") || bytes.ContainsAny(text[end:], "-") {
 		a.value[0], a.value[1] = -a.value[0], -a.value[1]
 	}

@@ -45,6 +45,7 @@ func belowTitles(sample []byte, skip int64, c candidate, o Options) candidate {
 		case areTitles(rows[:k], rows[k], proofs):
 			below.Titles = c.Titles + k
 			return below
+		case !mayBeHeader(rows[k], c.Names, proofs, o):
 		case k == 1 || proofs > 1 && !slices.ContainsFunc(rows[1:k], func(r sampleRow) bool { return filled(r.cells) == len(rows[k].cells) }):
 			c.unclear = &Error{
 				Line:    line,
@@ -55,6 +56,32 @@ func belowTitles(sample []byte, skip int64, c candidate, o Options) candidate {
 		return c
 	}
 	return c
+}
+
+// usualNames are frequent names of columns that hold numbers or dates.
+var usualNames = []string{
+	"amount", "qty", "quantity", "price", "value", "count", "cost", "revenue", "balance", "date", "day", "time", "year", "id",
+	"betrag", "menge", "preis", "datum", "montant", "prix", "importe", "precio", "fecha",
+}
+
+// mayBeHeader reports whether a row with words in columns of numbers is more likely a header than a row with bad cells.
+// above has the texts of the first row, and proofs is the result of namedColumns.
+func mayBeHeader(row sampleRow, above []string, proofs int, o Options) bool {
+	among := func(list []string) func(string) bool {
+		return func(name string) bool {
+			return slices.ContainsFunc(list, func(other string) bool { return strings.EqualFold(name, other) })
+		}
+	}
+	switch {
+	case slices.ContainsFunc(above, among(o.Text)): // the user knows the first row as the header
+		return false
+	case slices.ContainsFunc(above, among(usualNames)):
+		return proofs > 1 && o.Bad == nil
+	case slices.ContainsFunc(names(row.cells), among(usualNames)):
+		return true
+	}
+	wordy := slices.ContainsFunc(above, func(name string) bool { return strings.ContainsAny(name, " 0123456789") })
+	return o.Bad == nil && (proofs > 1 || row.afterGap || wordy)
 }
 
 // firstRows returns some rows of a sample that have a value, from the candidate's header on.

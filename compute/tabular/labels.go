@@ -90,7 +90,7 @@ func rowLabel(cells []cell) (label, int) {
 		if len(c.text) == 0 {
 			continue
 		}
-		if values++; values > 2 && len(c.text) > longest {
+		if values++; values > 2 && len(c.text) > longest || isDigitRune(rune(c.text[0])) && isDigitRune(rune(c.text[len(c.text)-1])) {
 			continue
 		}
 		if kind := totalLabel(c.text); kind > nearTotal || kind == nearTotal && values <= 2 {

@@ -107,6 +107,9 @@ func choose(all []candidate) (candidate, error) {
 	var best *candidate
 	tie := false
 	better := func(a, b *candidate) (yes, same bool) {
+		if whole := func(c *candidate) bool { return c.rows > 0 && c.fitting == c.rows }; whole(a) && b.share() < 0.5 || whole(b) && a.share() < 0.5 {
+			return whole(a), false // the other separator stands in a title
+		}
 		if a.Titles != b.Titles {
 			return a.Titles < b.Titles, false // it stands in an earlier row, which then is the header
 		}

@@ -73,6 +73,7 @@ func TestCellsOfCSV(t *testing.T) {
 		// A separator ends each row, or only the header.
 		{"a,b,c\nx,1,,\ny,2,z,\n", "a b c|x 1 NULL|y 2 z"},
 		{"a,b,\nx,1\ny,2\n", "a b|x 1|y 2"},
+		{"a,b,\nx,1,\n\fa,b\ny,2\n\fa,b,,\nz,3,,\n", "a b|x 1|y 2|z 3"},
 		{"a,b\nx,1,\ny,2,\nz,3,4\n", "line 4: the row has 3 cells"},
 		{"name,city,note\nDoe, Jo,Rome,\nRoe, Al,Oslo,\nBo,Bern,hi\n", "line 2: the row has 4 cells"},
 		// Parts without rows.
@@ -89,11 +90,13 @@ func TestTitles(t *testing.T) {
 		{",Sales report,\n" + table, rows},
 		{"Account:,12345\nFrom:,2024-01-01\n\n" + table, rows},
 		{"Sales,ACME,Confidential\n\n" + table, rows},
+		{"Sales, March\n" + strings.ReplaceAll(table, ",", ";"), rows},
 		{"Report\nMade by,Ada\n" + table, rows},
 		{"Sales,ACME,Confidential\n" + table, "line 2: this row has words where all rows below it have numbers or dates, so line 1 may be a title"},
 		{"Sales,Q1\nregion,amount\nWest,1\n", "line 2: this row has words"},
 		// These have no title.
 		{"name,n\nAda,n/a\nBob,2\n", "name n?|Ada n/a|Bob 2"},
+		{"name,n\nAda,absent\nBob,2\n", "name n?|Ada absent|Bob 2"},
 		{"name,ticket\nAda,PC\nBob,2\nCy,PC\n", "name ticket|Ada PC|Bob 2|Cy PC"},
 		{",a,b\nx,1,2\ny,4,4\n", "column0 a b|x 1 2|y 4 4"},
 	})

@@ -217,6 +217,9 @@ func (t *Table) match(n int, places map[string]int) error {
 		return nil
 	}
 	for i, c := range t.Columns {
+		if (c.sources[n] < 0 || i >= known) && t.isSpare(c) {
+			continue
+		}
 		if c.sources[n] < 0 {
 			other := slices.IndexFunc(c.sources, func(at int) bool { return at >= 0 })
 			return &Error{File: t.Files[n].Path, Line: s.Header, Problem: fmt.Sprintf("there is no column %s, which %s has", shown(c.Name), t.Files[other].Path), Fix: fix}

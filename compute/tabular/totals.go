@@ -87,7 +87,6 @@ type totalRow struct {
 	text   string
 	column string // of its label, if --text makes it a row like others
 	last   bool
-	weak   bool // it does not count unless the file has other such rows
 }
 
 // findTotals returns the rows of totals of a CSV file.
@@ -96,41 +95,42 @@ func (s *scan) findTotals(ctx context.Context, path string, o Options) (totalRow
 	if o.Totals == "count" || s.Rows < 2 || !suspect && !s.hints.labelled {
 		return totalRows{}, nil
 	}
-	found, err := s.addUp(ctx, path, o, last, 0)
-	if err == nil && len(found.lines) == 1 && found.first.weak {
-		found, err = s.addUp(ctx, path, o, last, found.first.line)
+	a := newAdder(columnNames(s), o.Text, false)
+	err := s.addUp(ctx, path, o, a, last)
+	if err == nil && a.weak > 0 && !a.sure {
+		a = newAdder(columnNames(s), o.Text, true)
+		err = s.addUp(ctx, path, o, a, last)
 	}
-	return found, err
+	a.checkHeading()
+	slices.Sort(a.found.lines)
+	return a.found, err
 }
 
-// addUp reads the rows in their order, and compares each with the sums of others. The row in the line chance counts as one like others.
-func (s *scan) addUp(ctx context.Context, path string, o Options, last, chance int64) (totalRows, error) {
+// addUp gives an adder all rows in their order. last is the line of the last row that has an amount.
+func (s *scan) addUp(ctx context.Context, path string, o Options, a *adder, last int64) error {
 	src, err := openSource(path, o)
 	if err != nil {
-		return totalRows{}, err
+		return err
 	}
 	defer src.Close()
 	c, _, _, err := src.begin(s.Format, o)
 	if err != nil {
-		return totalRows{}, src.explain(err)
+		return src.explain(err)
 	}
-	a := newAdder(columnNames(s), o.Text)
 	r := s.reader(path, o)
 	err = inParallel(ctx, c.next, func(b block) (block, error) { return b, nil }, func(b block) error {
 		defer c.done(b)
 		return r.read(b, func(line int64, _ []byte, cells []cell) error {
 			if cells != nil {
-				a.take(line, cells, line == last, line == chance)
+				a.take(line, cells, line == last)
 			}
 			return nil
 		})
 	})
 	if err != nil {
-		return totalRows{}, src.explain(err)
+		return src.explain(err)
 	}
-	a.checkHeading()
-	slices.Sort(a.found.lines)
-	return a.found, nil
+	return nil
 }
 
 // refusal returns the error for a file with these rows, or nil if there are none or an option settles them.

@@ -31,7 +31,13 @@ func TestTotals(t *testing.T) {
 		"region,city,n|West,a,10|West,b,20|>West Total,,30|North,c,5|>North Total,,5|>Grand Total,,35",
 		"year,city,n|2023,a,10|2023,b,21|>2023,,31|2024,c,5|2024,d,8|>2024,,13|>,,44",
 		"k,n|a,1|b,2|>Subtotal,3|c,4|d,4|>Subtotal,8|>Total,11|e,5|f,1|>Subtotal,6|>Total,6|>Grand total,17",
+		"region,city,n|West,a,10|>West,,10|North,b,5|North,c,7|>North,,12|>,,22",
+		"k,n|a,10|>a Total,10|b,5|c,7|>b Total,12|>Grand Total,22",
+		"k,n|a,5|,5|b,7|>Total,17",
+		"day,hours|2024-01-01,8:15|2024-01-02,7:50|>Total,16:05",
+		"region,city,amount|West,a,100.50|North,b,200.25|>Yekun,,300.75",
 		// These have none.
+		"k,n|a,1|,1|b,1|,1",
 		"company,stations,sales|Shell,3,100.50|BP,7,200.25|Total,9,250.00",
 		"company,rank,sales|Shell,1,100.50|BP,2,200.25|Total,3,50.00",
 		"company,sales|Shell,100|BP,200|Total,150",
