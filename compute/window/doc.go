@@ -16,11 +16,28 @@
 //
 //   - If the events reach the end of the table as it was at some time T, the mark is T less the allowed delay. Whatever
 //     is appended later than that and belongs before the mark had its delay. So a quiet table closes its windows.
-//   - While there is more to read, such as after a pause, the mark follows the times of the events, less the delay. What
+//   - Unless [Stream.Whole] is set, the mark also follows the times of the events, less the delay, while there is more to read. What
 //     counts is the median of the last 63, and not the greatest: as long as fewer than half of them are wrong, they close
-//     nothing early.
+//     nothing early. This rule needs a backlog that is in the order of its times.
 //
 // Neither rule lets the mark come nearer to the clock than the delay.
+//
+// # A backlog in any order
+//
+// With [Stream.Whole], a backlog may have more rows than there is room for. The stream then keeps the rows of the earliest windows, and
+// notes where the others are in the table. Once it has given those windows, it reads the rows of the next ones again:
+//
+//	for s.More() {
+//		if s.Lacks() {
+//			w, fits, err := s.Reload(read)
+//			if !fits {
+//				s.Skip(w.End) // this window alone has too many rows
+//			}
+//		}
+//		out, err := s.Step(now, nil, false)
+//	}
+//
+// So a backlog that consists of a few sorted runs is read about twice. One in random order is read once for each Room of its rows.
 //
 // # Events that are kept apart
 //
@@ -32,4 +49,5 @@
 //
 // [State] is small, since it has no events. It says from which position the table has to be read to have those of the
 // open windows again, and [Resume] sorts them in as they were: an event that was kept apart before is kept out again.
+// With [State.Given] a stream reads the table from its start, and continues an earlier one without giving a window twice.
 package window

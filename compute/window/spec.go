@@ -1,6 +1,7 @@
 package window
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -13,6 +14,12 @@ type Spec struct {
 	Every time.Duration `json:"every,omitempty"`
 	// Delay is how much later than its time an event may be appended.
 	Delay time.Duration `json:"delay"`
+	// Months and EveryMonths take the place of Size and Every in windows of whole months.
+	Months      int `json:"months,omitempty"`
+	EveryMonths int `json:"every_months,omitempty"`
+	// Zone is where windows of whole days or months begin at midnight, so that a day may have 23 or 25 hours. The default is UTC. Other
+	// windows do not depend on it.
+	Zone *time.Location `json:"-"`
 }
 
 // The limits of a Spec.
@@ -21,12 +28,17 @@ const (
 	maxSize    = 366 * 24 * time.Hour
 	maxDelay   = 366 * 24 * time.Hour
 	maxOverlap = 1440 // a day, every minute
+	maxMonths  = 12
 )
 
 // Check returns an error that says which limit a Spec passes.
 func (s Spec) Check() error {
 	every := s.every()
 	switch {
+	case s.Delay < 0 || s.Delay > maxDelay:
+		return fmt.Errorf("a delay of %v: it is at least 0 and at most 366 days", s.Delay)
+	case s.Months != 0 || s.EveryMonths != 0:
+		return s.checkMonths()
 	case s.Size < minSize || s.Size > maxSize:
 		return fmt.Errorf("a window of %v: it has at least %v and at most 366 days", s.Size, minSize)
 	case every < minSize || every > s.Size:
@@ -35,8 +47,18 @@ func (s Spec) Check() error {
 		return fmt.Errorf("a window of %v every %v: an event would be in more than %d windows", s.Size, every, maxOverlap)
 	case s.Size%time.Microsecond != 0 || every%time.Microsecond != 0:
 		return fmt.Errorf("a window of %v every %v: both are whole microseconds", s.Size, every)
-	case s.Delay < 0 || s.Delay > maxDelay:
-		return fmt.Errorf("a delay of %v: it is at least 0 and at most 366 days", s.Delay)
+	}
+	return nil
+}
+
+func (s Spec) checkMonths() error {
+	switch {
+	case s.Size != 0 || s.Every != 0:
+		return errors.New("a window and its interval are both whole months, or neither is")
+	case s.Months < 1 || s.Months > maxMonths:
+		return fmt.Errorf("a window of %d months: it has 1 to %d", s.Months, maxMonths)
+	case s.EveryMonths < 0 || s.EveryMonths > s.Months:
+		return fmt.Errorf("a window of %d months every %d: the second is at least 1 and at most the first", s.Months, s.EveryMonths)
 	}
 	return nil
 }
@@ -48,38 +70,9 @@ func (s Spec) every() time.Duration {
 	return s.Every
 }
 
-// origin is where windows are counted from: Monday, 3 January 2000, UTC. So a week begins on Monday, and the windows are those of
-// DuckDB's time_bucket.
-var origin = time.Date(2000, time.January, 3, 0, 0, 0, 0, time.UTC).UnixMicro()
-
-// grid computes with windows by their numbers. Window k begins at origin + k*every. All times are microseconds since 1970.
-type grid struct{ size, every, delay int64 }
-
-func (s Spec) grid() grid {
-	return grid{s.Size.Microseconds(), s.every().Microseconds(), s.Delay.Microseconds()}
-}
-
-func (g grid) start(k int64) int64 { return origin + k*g.every }
-func (g grid) end(k int64) int64   { return g.start(k) + g.size }
-
-// last returns the last window that a time is in.
-func (g grid) last(t int64) int64 { return floorDiv(t-origin, g.every) }
-
-// first returns the first window that a time is in.
-func (g grid) first(t int64) int64 { return floorDiv(t-g.size-origin, g.every) + 1 }
-
-// open returns the first window that ends after the mark.
-func (g grid) open(mark int64) int64 {
-	if mark == NoMark {
-		return -1 << 62 / g.every
-	}
-	return floorDiv(mark-g.size-origin, g.every) + 1
-}
-
-func floorDiv(a, b int64) int64 {
-	q := a / b
-	if a%b < 0 {
-		q--
-	}
-	return q
+// Has reports whether there is a window with this start and this end, in microseconds since 1970. The Spec must pass Check.
+func (s Spec) Has(start, end int64) bool {
+	g := s.grid()
+	k := g.last(start)
+	return g.start(k) == start && g.end(k) == end
 }

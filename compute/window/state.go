@@ -23,6 +23,12 @@ type State struct {
 	Times []int64 `json:"times,omitempty"`
 	// Limits tell how far ahead events could be when they were read, in rising order.
 	Limits []Limit `json:"limits,omitempty"`
+	// Horizon is the time from which on rows were left out for lack of room. It is nil if none were.
+	Horizon *int64 `json:"horizon,omitempty"`
+	// Given is set in a stream that continues an earlier one. Windows that end at this time or before are not given, except for those
+	// that start at a time in Again.
+	Given *int64  `json:"given,omitempty"`
+	Again []int64 `json:"again,omitempty"`
 }
 
 // Limit is the greatest time that events could have from a position on.
@@ -37,6 +43,17 @@ func (s *Stream) State() State {
 	if s.mark != NoMark {
 		st.Begun, st.Mark, st.Want = true, s.mark, s.want
 	}
+	if s.horizon != never {
+		horizon := s.grid.start(s.horizon)
+		st.Horizon = &horizon
+	}
+	if s.given > s.grid.open(s.mark) {
+		given := s.grid.end(s.given - 1)
+		st.Given = &given
+	}
+	for _, k := range s.again {
+		st.Again = append(st.Again, s.grid.start(k))
+	}
 	return st
 }
 
@@ -50,7 +67,20 @@ func Resume(spec Spec, st State) (*Stream, error) {
 	if st.From > st.Next || st.From < 0 || len(st.Times) > recent {
 		return nil, errors.New("resume a stream: its state is damaged")
 	}
-	s.next, s.refill = st.Next, st.From
+	s.next, s.refill, s.from = st.Next, st.From, st.From
+	if st.Horizon != nil {
+		s.horizon = s.grid.last(*st.Horizon)
+	}
+	if st.Given != nil {
+		s.given = s.grid.open(*st.Given)
+	}
+	for _, start := range st.Again {
+		if k := s.grid.last(start); k < s.given {
+			s.again = append(s.again, k)
+		}
+	}
+	slices.Sort(s.again)
+	s.again = slices.Compact(s.again)
 	if st.Begun {
 		s.mark, s.want = st.Mark, max(st.Mark, st.Want)
 	}
@@ -66,14 +96,19 @@ func (s *Stream) Refill(events []Event) error {
 			return fmt.Errorf("refill a stream: event %d comes where %d to %d must", e.Position, s.refill, s.next-1)
 		}
 		s.refill = e.Position + 1
-		// The mark only rises, so a window that is open now was open when this event was read first.
-		if e.Time <= s.limitAt(e.Position) && s.grid.end(s.grid.last(e.Time)) > s.mark {
-			if err := s.insert(e); err != nil {
-				return err
-			}
+		if err := s.insertAgain(e); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// insertAgain sorts in an event as it was when it was read first. The mark only rises, so a window that is open now was open then.
+func (s *Stream) insertAgain(e Event) (err error) {
+	if e.Time <= s.limitAt(e.Position) {
+		_, _, err = s.insert(e)
+	}
+	return err
 }
 
 // limitAt returns the limit that an event had when it was read first.

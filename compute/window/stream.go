@@ -1,6 +1,7 @@
 package window
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -65,6 +66,9 @@ type Stream struct {
 	Room int64
 	// Most is how many windows a step returns at most. The others are returned by the next steps. The default is 256.
 	Most int
+	// Whole makes a backlog count whole, in whatever order it is: windows are complete only after a step that reaches the end of the
+	// table. Rows for which there is no room are then left out instead of being an error, and [Stream.Reload] reads them again.
+	Whole bool
 
 	grid   grid
 	next   int64 // position of the next event
@@ -77,6 +81,13 @@ type Stream struct {
 	panes  map[int64][]Event // events of open windows, by the last window that they are in
 	held   int64             // bytes of them
 	due    int64             // end of the first window that is open and has events, or less
+
+	from    int64           // position before which no open window needs an event
+	horizon int64           // the first pane whose rows were left out, as were those of all later ones; never: none
+	spans   map[int64]*span // where the events of open windows are, by position/spanEvents
+
+	given int64   // the first window that an earlier stream has not given
+	again []int64 // earlier ones that are given all the same, in rising order
 }
 
 // New returns a stream that begins at position 0.
@@ -84,7 +95,11 @@ func New(spec Spec) (*Stream, error) {
 	if err := spec.Check(); err != nil {
 		return nil, err
 	}
-	return &Stream{Room: room, Most: most, grid: spec.grid(), mark: NoMark, want: NoMark, panes: make(map[int64][]Event), due: never}, nil
+	g := spec.grid()
+	return &Stream{
+		Room: room, Most: most, grid: g, mark: NoMark, want: NoMark, panes: make(map[int64][]Event), due: never,
+		horizon: never, spans: make(map[int64]*span), given: g.open(NoMark),
+	}, nil
 }
 
 // Step takes in the events that come next. If end is set, they reach the end of the table as it was at the time now, or
@@ -94,6 +109,9 @@ func (s *Stream) Step(now time.Time, events []Event, end bool) (Output, error) {
 	clock := now.UnixMicro()
 	limit := s.limit(clock)
 	s.advance(s.want, &out)
+	if s.Whole {
+		s.times, s.sorted = nil, nil
+	}
 	for _, e := range events {
 		if e.Position < s.next {
 			return out, fmt.Errorf("event %d comes again: the next is %d", e.Position, s.next)
@@ -103,17 +121,17 @@ func (s *Stream) Step(now time.Time, events []Event, end bool) (Output, error) {
 			out.Apart = append(out.Apart, Apart{e, Ahead})
 			continue
 		}
-		last, open := s.grid.last(e.Time), s.grid.open(s.mark)
+		open, all, err := s.insert(e)
 		switch {
-		case last < open:
+		case err != nil:
+			return out, err
+		case open == 0:
 			out.Apart = append(out.Apart, Apart{e, Late})
-		case s.grid.first(e.Time) < open:
+		case open < all:
 			out.Apart = append(out.Apart, Apart{e, Partly})
 		}
-		if last >= open {
-			if err := s.insert(e); err != nil {
-				return out, err
-			}
+		if s.Whole {
+			continue
 		}
 		s.note(e.Time)
 		if len(s.sorted) == recent {
@@ -130,6 +148,7 @@ func (s *Stream) Step(now time.Time, events []Event, end bool) (Output, error) {
 func (s *Stream) Pass(position int64) { s.next = max(s.next, position) }
 
 // More reports whether windows are complete that the last step had no room for. Another step returns them, also without events.
+// If [Stream.Lacks] is true as well, Reload has to come first.
 func (s *Stream) More() bool { return s.want > s.mark && s.want >= s.due }
 
 // Due returns the time at which the next window can be complete, if the table is quiet. It is zero if no window is open. It
@@ -144,7 +163,7 @@ func (s *Stream) Due() time.Time {
 // limit returns the greatest time that events can have which are read now. It rises in steps, of which the state keeps those that
 // open windows need.
 func (s *Stream) limit(clock int64) int64 {
-	step := (s.grid.size + s.grid.delay + ahead) / steps
+	step := (s.grid.length() + s.grid.delay + ahead) / steps
 	limit := floorDiv(clock+s.grid.delay+ahead, step)*step + step
 	if n := len(s.limits); n > 0 && s.limits[n-1].Time >= limit {
 		return s.limits[n-1].Time
@@ -164,6 +183,13 @@ func (s *Stream) forget() (from int64) {
 	for _, p := range s.panes {
 		from = min(from, p[0].Position)
 	}
+	if s.horizon != never {
+		for _, sp := range s.spans {
+			from = min(from, sp.from)
+		}
+	}
+	from = max(from, s.from)
+	s.from = from
 	for len(s.limits) > 1 && s.limits[1].Position <= from {
 		s.limits = s.limits[1:]
 	}
@@ -182,21 +208,54 @@ func (s *Stream) note(t int64) {
 	s.sorted = slices.Insert(s.sorted, at, t)
 }
 
-// insert adds an event to the open windows.
-func (s *Stream) insert(e Event) error {
-	if s.held += int64(len(e.Row)) + cost; s.held > s.Room {
-		return fmt.Errorf("%w: more than %d MiB", ErrFull, s.Room>>20)
+// insert adds an event to its open windows, if it has any. It returns how many of its windows are open, and how many it has.
+func (s *Stream) insert(e Event) (open, all int64, err error) {
+	first, last := s.grid.first(e.Time), s.grid.last(e.Time)
+	k, open := s.wanted(max(first, s.grid.open(s.mark)), last)
+	if all = last - first + 1; open == 0 {
+		return 0, all, nil
 	}
-	last := s.grid.last(e.Time)
+	s.due = min(s.due, s.grid.end(k))
+	s.index(e)
+	if last >= s.horizon {
+		return open, all, nil
+	}
 	s.panes[last] = append(s.panes[last], e)
-	s.due = min(s.due, s.grid.end(max(s.grid.first(e.Time), s.grid.open(s.mark))))
-	return nil
+	if s.held += int64(len(e.Row)) + cost; s.held > s.Room {
+		if !s.Whole {
+			return open, all, fmt.Errorf("%w: more than %d MiB", ErrFull, s.Room>>20)
+		}
+		s.makeRoom()
+	}
+	return open, all, nil
+}
+
+// wanted returns the first of the windows from one to another that are to be given, and how many these are.
+func (s *Stream) wanted(from, to int64) (first, n int64) {
+	first = max(from, s.given)
+	n = max(to-first+1, 0)
+	i, _ := slices.BinarySearch(s.again, from)
+	if j, _ := slices.BinarySearch(s.again, to+1); j > i {
+		return s.again[i], n + int64(j-i)
+	}
+	return first, n
+}
+
+// drop removes the rows of a pane.
+func (s *Stream) drop(pane int64) {
+	for _, e := range s.panes[pane] {
+		s.held -= int64(len(e.Row)) + cost
+	}
+	delete(s.panes, pane)
 }
 
 // advance moves the mark, and returns the windows that are complete with that. Once the output has enough, the mark stays behind.
 func (s *Stream) advance(mark int64, out *Output) {
 	s.want = max(s.want, mark)
 	mark = s.want
+	if s.horizon != never && mark >= s.due {
+		mark = min(mark, s.grid.start(s.horizon))
+	}
 	if mark <= s.mark || len(out.Complete) > 0 && s.enough(out) {
 		return
 	}
@@ -209,6 +268,9 @@ func (s *Stream) advance(mark int64, out *Output) {
 	for _, pane := range slices.Sorted(maps.Keys(s.panes)) {
 		// A window has the events of its own pane and of later ones. So those of this pane are in windows up to it.
 		for k = max(k, s.earliest(pane)); k <= pane && k < open; k++ {
+			if _, n := s.wanted(k, k); n == 0 {
+				continue
+			}
 			w := s.window(k)
 			if len(w.Events) == 0 {
 				continue
@@ -222,14 +284,24 @@ func (s *Stream) advance(mark int64, out *Output) {
 			s.due = min(s.due, s.grid.end(max(open, s.earliest(pane))))
 		}
 	}
-	for pane, events := range s.panes {
+	if s.horizon != never {
+		s.due = min(s.due, s.grid.end(max(open, s.earliest(s.horizon))))
+	}
+	s.release()
+}
+
+// release forgets what only complete windows need.
+func (s *Stream) release() {
+	open := s.grid.open(s.mark)
+	for pane := range s.panes {
 		if pane < open {
-			for _, e := range events {
-				s.held -= int64(len(e.Row)) + cost
-			}
-			delete(s.panes, pane)
+			s.drop(pane)
 		}
 	}
+	begins := s.grid.start(open)
+	maps.DeleteFunc(s.spans, func(_ int64, sp *span) bool { return sp.latest < begins })
+	done, _ := slices.BinarySearch(s.again, open)
+	s.again = s.again[done:]
 }
 
 // enough reports whether an output has as many windows, or events in them, as one may have.
@@ -260,7 +332,9 @@ func (s *Stream) window(k int64) Window {
 		}
 	}
 	if panes > 1 {
-		slices.SortFunc(w.Events, func(a, b Event) int { return int(a.Position - b.Position) })
+		slices.SortFunc(w.Events, byPosition)
 	}
 	return w
 }
+
+func byPosition(a, b Event) int { return cmp.Compare(a.Position, b.Position) }
