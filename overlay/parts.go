@@ -75,7 +75,7 @@ func newParts(cfg Config) *Node {
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse
-	n.tables.BackedUp = n.control.BackedUp
+	n.tables.BackedUp, n.tables.Dropped = n.control.BackedUp, n.streams.Dropped
 	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
 	n.report.Leaving, n.placement.Away = n.leave.Waiting, n.report.Away
 	n.mesh.Halt = n.halt

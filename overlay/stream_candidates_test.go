@@ -131,6 +131,7 @@ func TestStreamReplacedUnseen(t *testing.T) {
 	if err := n.StopStream(ctx, spec.Into); err != nil {
 		t.Fatal(err)
 	}
+	wait.NoError(t, n.DropTable(ctx, spec.Into)) // it has the windows of another table
 	spec.Question = "select page, count(*) as n from visits group by page, window(200 ms)"
 	if _, err := n.StartStream(ctx, spec); err != nil {
 		t.Fatal(err)

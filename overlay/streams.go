@@ -18,6 +18,9 @@ type (
 
 // StartStream adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
 // is wrong with the question shows in Streams. The error is ErrConflict if there is a stream of the name.
+//
+// If Into has results, the stream continues after the last of their windows, and counts the windows again that were set aside. The query
+// and its settings may differ from before. The error is ErrConflict if its table, its column of time or its windows differ.
 func (n *Node) StartStream(ctx context.Context, s StreamSpec) (StreamInfo, error) {
 	return n.streams.Start(ctx, s)
 }
@@ -27,7 +30,7 @@ func (n *Node) Streams(ctx context.Context) ([]StreamInfo, error) {
 	return n.streams.List(ctx)
 }
 
-// StopStream ends a stream. Its tables stay. Windows that are not complete are lost. The error is ErrNotFound if there is no
+// StopStream ends a stream. Its tables stay, and StartStream continues it. The error is ErrNotFound if there is no
 // stream of the name.
 func (n *Node) StopStream(ctx context.Context, name string) error {
 	return n.streams.Stop(ctx, name)

@@ -41,7 +41,8 @@ func (counter) Answer(_ context.Context, _ client.StreamSpec, _ *livesql.Questio
 		}
 		var rows [][]byte
 		for _, page := range slices.Sorted(maps.Keys(pages)) {
-			rows = append(rows, fmt.Appendf(nil, `{"window_start":%q,"page":%q,"n":%d}`, time.UnixMicro(w.Start).UTC().Format(time.RFC3339Nano), page, pages[page]))
+			start, end := time.UnixMicro(w.Start).UTC().Format(time.RFC3339Nano), time.UnixMicro(w.End).UTC().Format(time.RFC3339Nano)
+			rows = append(rows, fmt.Appendf(nil, `{"window_start":%q,"window_end":%q,"page":%q,"n":%d}`, start, end, page, pages[page]))
 		}
 		all = append(all, rows)
 	}

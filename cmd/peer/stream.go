@@ -42,7 +42,12 @@ one continues it. Peers need the program peer-sql for that.
 In the query, window(1 minute) sets the length of a window, and window(1 minute,
 every 10 seconds) makes windows overlap. Windows use the time in the event. The
 result of a window appears once, --delay after the window's end. Later events go
-to a separate table, with the reason.
+to a separate table, with the reason. A window on which the query fails is set
+aside, and later ones appear.
+
+If the table after --into has results, the stream continues after them, and
+counts the windows again that were set aside. So you can stop a stream, mend its
+query or its flags, and run it again: no window appears twice.
 
 Names in single quotes are files, which are read once, when the stream begins.`,
 		Example: "  peer stream run \"select page, count(*) as n from clicks group by page, window(1 minute)\" --into counts\n  peer table read counts --follow",
@@ -56,6 +61,9 @@ Names in single quotes are files, which are read once, when the stream begins.`,
 				}
 				return c.print(info, func(out io.Writer) {
 					fmt.Fprintf(out, "the stream %s runs; peer table read %[1]s --follow shows its answers\n", visible(info.Into))
+					if info.Continues {
+						fmt.Fprintln(out, "it continues after the last window of that table; earlier results stay as they are")
+					}
 				})
 			})
 		},
@@ -67,6 +75,7 @@ Names in single quotes are files, which are read once, when the stream begins.`,
 	flags.DurationVar(&spec.Delay, "delay", spec.Delay, "how long after its time an event may arrive")
 	flags.StringVar(&spec.Time, "time", "", "`column` with the time of an event; default: the only column with times")
 	flags.StringArrayVar(&spec.Text, "text", nil, "`column` to read as text, whatever it looks like; may be repeated")
+	flags.StringVar(&spec.TimeZone, "time-zone", "", "time `zone` in which days, weeks and months begin, such as Europe/Berlin; default: UTC")
 	return cmd
 }
 
@@ -77,25 +86,21 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 		return info, liveError(err)
 	}
 	spec.Table, spec.Into = q.Table, cmp.Or(spec.Into, q.Table+"_windows")
-	if q.Table == spec.Into || q.Table == spec.LateTable() {
+	if q.Table == spec.Into || q.Table == spec.LateTable() || q.Table == spec.FailedTable() {
 		return info, usage("peer stream run", "--into and --late name other tables than the one that is read")
 	}
-	var first [][]byte
-	for e, err := range cl.ReadTable(ctx, client.ReadTableSpec{Table: q.Table}) {
-		if errors.Is(err, client.ErrNotFound) {
-			return info, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no table %s", q.Table), Fix: "peer append " + q.Table + " FILE (makes it)"}
-		}
-		if err != nil {
-			return info, err
-		}
-		if first = append(first, e.Data); len(first) == 1000 {
-			break
-		}
+	if err := q.Configure(spec.TimeZone, tabular.Options{Text: spec.Text, Null: spec.Null, Dates: spec.Dates, Decimal: spec.Decimal}); err != nil {
+		return info, liveError(err)
+	}
+	first, last, err := sampleEvents(ctx, cl, q.Table)
+	if err != nil {
+		return info, err
 	}
 	columns, err := live.Learn(q, first, spec.Time, spec.Text)
 	if err != nil {
 		return info, liveError(err)
 	}
+	spec.Time = columns.Time
 	folder, err := os.MkdirTemp("", "peer-stream-")
 	if err != nil {
 		return info, err
@@ -111,7 +116,11 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 			return info, tableError(err)
 		}
 	}
-	err = q.Prove(ctx, live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}, columns, first)
+	err = q.Prove(ctx, live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}, columns, append(first, last...))
+	if values := new(live.Misfit); errors.As(err, &values) {
+		c.note("the query fails on some events, and their windows will be set aside: %s", visible(values.Problem))
+		err = nil
+	}
 	if errors.Is(err, sql.ErrNoEngine) {
 		c.note("peer-sql is not installed here, so the query was not checked; peer stream ls shows whether it runs")
 		err = nil
@@ -130,6 +139,35 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 		}
 	}
 	return info, err
+}
+
+// sampleEvents returns the first events of a table, from which a stream learns its columns, and the last ones, which may have further columns.
+func sampleEvents(ctx context.Context, cl *client.Client, table string) (first, last [][]byte, err error) {
+	const most = 1000
+	read := func(from int64) (list [][]byte, err error) {
+		for e, err := range cl.ReadTable(ctx, client.ReadTableSpec{Table: table, From: from}) {
+			if err != nil {
+				return nil, err
+			}
+			if list = append(list, e.Data); len(list) == most {
+				break
+			}
+		}
+		return list, nil
+	}
+	first, err = read(0)
+	if errors.Is(err, client.ErrNotFound) {
+		err = &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no table %s", table), Fix: "peer append " + table + " FILE (makes it)"}
+	}
+	if err != nil || len(first) < most {
+		return first, nil, err
+	}
+	info, err := cl.TableInfo(ctx, table)
+	if err != nil {
+		return nil, nil, err
+	}
+	last, err = read(min(max(info.Next-most, info.First+most), info.Next))
+	return first, last, err
 }
 
 // upload puts files into the ring, for whichever peer runs a stream. It returns their keys, also after an error.
@@ -161,45 +199,6 @@ func liveError(err error) error {
 	return sqlError(err)
 }
 
-// streamListCommand returns the command `peer stream ls`.
-func streamListCommand(c *console) *cobra.Command {
-	return &cobra.Command{
-		Use:   "ls",
-		Short: "List streams and their errors",
-		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				list, err := cl.Streams(ctx)
-				if err != nil {
-					return err
-				}
-				return c.print(list, func(out io.Writer) {
-					t := newTable("STREAM", "PEER", "COMPLETE UP TO", "QUESTION")
-					for _, s := range list {
-						complete := ""
-						if !s.Note.Mark.IsZero() {
-							complete = s.Note.Mark.Format(time.RFC3339)
-						}
-						t.row(s.Into, cmp.Or(s.Note.Peer, "none yet"), complete, s.Question)
-					}
-					t.write(c, out)
-					for _, s := range list {
-						switch {
-						case s.Note.Problem != "":
-							fmt.Fprintf(out, "%s is stuck: %s\n", visible(s.Into), visible(s.Note.Problem))
-							if s.Note.Fix != "" {
-								fmt.Fprintf(out, "fix: %s\n", visible(c.advice(s.Note.Fix)))
-							}
-						case s.Note.Peer == "":
-							fmt.Fprintf(out, "%s does not run yet; it takes a peer that has the program peer-sql\n", visible(s.Into))
-						}
-					}
-				})
-			})
-		},
-	}
-}
-
 // streamStopCommand returns the command `peer stream stop`.
 func streamStopCommand(c *console) *cobra.Command {
 	return &cobra.Command{
@@ -213,7 +212,9 @@ func streamStopCommand(c *console) *cobra.Command {
 				}
 				return c.print(struct {
 					Stopped string `json:"stopped"`
-				}{args[0]}, func(out io.Writer) { fmt.Fprintf(out, "%s has ended; its tables stay\n", visible(args[0])) })
+				}{args[0]}, func(out io.Writer) {
+					fmt.Fprintf(out, "%s has ended; its tables stay, and peer stream run continues it\n", visible(args[0]))
+				})
 			})
 		},
 	}

@@ -10,12 +10,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql"
-	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/window"
 )
 
@@ -58,6 +56,9 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 		return nil, err
 	}
 	ask := sql.Question{SQL: q.sql(columns, present, windows), Engine: e.Path, Cache: folder, Memory: e.Memory, Out: "jsonl"}
+	if q.Spec.Zone != nil {
+		ask.TimeZone = q.Spec.Zone.String()
+	}
 	ask.Files = func(name string) ([]string, error) {
 		if name == eventsName {
 			return []string{file}, nil
@@ -77,7 +78,7 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 		return nil, err
 	}
 	defer a.Close()
-	return readAnswer(a.File, windows)
+	return q.readAnswer(a.File, windows)
 }
 
 // writeEvents writes the rows of windows as JSON Lines, with the number of the window in each. It tells which columns have values.
@@ -119,7 +120,7 @@ func (q *Question) sql(columns *Columns, present []bool, windows []window.Window
 	if q.place > 0 && len(windows) > 1 {
 		var starts, ends []string
 		for _, w := range windows {
-			starts, ends = append(starts, instant(w.Start)), append(ends, instant(w.End))
+			starts, ends = append(starts, q.instant(w.Start)), append(ends, q.instant(w.End))
 		}
 		return q.inOnePass(list.String(), starts, ends)
 	}
@@ -129,7 +130,7 @@ func (q *Question) sql(columns *Columns, present []bool, windows []window.Window
 			b.WriteString("union all ")
 		}
 		fmt.Fprintf(&b, "select %d as %s, * from (%s%s as (select %s%s as %s, %s as %s from '%s' where %s::BIGINT = %d)%s\n)\n", i, mark,
-			q.before, name(q.Table), list.String(), instant(w.Start), startColumn, instant(w.End), endColumn, eventsName, mark, i, q.after)
+			q.before, name(q.Table), list.String(), q.instant(w.Start), startColumn, q.instant(w.End), endColumn, eventsName, mark, i, q.after)
 	}
 	return b.String()
 }
@@ -137,11 +138,16 @@ func (q *Question) sql(columns *Columns, present []bool, windows []window.Window
 // name writes the name of a table or a column in SQL.
 func name(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
 
-// instant writes a time in SQL.
-func instant(micros int64) string { return fmt.Sprintf("make_timestamp(%d::BIGINT)", micros) }
+// instant writes a time in SQL. In a query with a time zone it has a zone, too.
+func (q *Question) instant(micros int64) string {
+	if q.Spec.Zone != nil {
+		return fmt.Sprintf("timezone('UTC', make_timestamp(%d::BIGINT))", micros)
+	}
+	return fmt.Sprintf("make_timestamp(%d::BIGINT)", micros)
+}
 
 // readAnswer reads the rows of all windows.
-func readAnswer(file string, windows []window.Window) ([][][]byte, error) {
+func (q *Question) readAnswer(file string, windows []window.Window) ([][][]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err
@@ -153,10 +159,10 @@ func readAnswer(file string, windows []window.Window) ([][][]byte, error) {
 	for {
 		line, err := in.ReadBytes('\n')
 		if total += int64(len(line)); total > maxAnswer {
-			return nil, &sql.Error{Kind: sql.KindMemory, Text: fmt.Sprintf("the answer for a window has more than %d MiB", maxAnswer>>20)}
+			return nil, errLargeAnswer
 		}
 		if line = bytes.TrimSpace(line); len(line) > 0 {
-			at, row, err := answerRow(line, windows)
+			at, row, err := q.answerRow(line, windows)
 			if err != nil {
 				return nil, err
 			}
@@ -172,7 +178,7 @@ func readAnswer(file string, windows []window.Window) ([][][]byte, error) {
 }
 
 // answerRow returns the window of a row, and the row with the window's time.
-func answerRow(line []byte, windows []window.Window) (at int, row []byte, err error) {
+func (q *Question) answerRow(line []byte, windows []window.Window) (at int, row []byte, err error) {
 	list, err := members(line)
 	if err != nil {
 		return 0, nil, fmt.Errorf("read the engine's answer: %w", err)
@@ -194,11 +200,11 @@ func answerRow(line []byte, windows []window.Window) (at int, row []byte, err er
 		return 0, nil, fmt.Errorf("read the engine's answer: there is no window %d", at)
 	}
 	w := windows[at]
-	return at, fmt.Appendf(nil, `{"%s":"%s","%s":"%s"%s}`, startColumn, clock(w.Start), endColumn, clock(w.End), rest), nil
+	return at, fmt.Appendf(nil, `{"%s":"%s","%s":"%s"%s}`, startColumn, q.clock(w.Start), endColumn, q.clock(w.End), rest), nil
 }
 
 // clock writes a time as JSON has it.
-func clock(micros int64) string { return time.UnixMicro(micros).UTC().Format(time.RFC3339Nano) }
+func (q *Question) clock(micros int64) string { return q.Local(micros).Format(time.RFC3339Nano) }
 
 // mustQuote writes a text as JSON. That cannot fail.
 func mustQuote(s string) []byte {
@@ -207,34 +213,4 @@ func mustQuote(s string) []byte {
 		panic(err)
 	}
 	return b
-}
-
-// Prove asks the question of sample events, so that what is wrong with it shows before it begins. The error is a *live.Error for what
-// the engine refuses.
-func (q *Question) Prove(ctx context.Context, e Engine, columns *Columns, events [][]byte) error {
-	w := window.Window{Start: 0, End: q.Spec.Size.Microseconds()}
-	trial := Columns{Time: columns.Time, List: slices.Clone(columns.List)}
-	for i, event := range events {
-		if row, err := trial.Take(q, event); err == nil {
-			w.Events = append(w.Events, window.Event{Position: int64(i), Row: row.Cells})
-		}
-	}
-	if len(w.Events) == 0 {
-		w.Events = []window.Event{{}}
-	}
-	_, err := q.Answer(ctx, e, &trial, []window.Window{w})
-	return explain(err)
-}
-
-// explain names the table's columns where the engine speaks of a question that nobody wrote.
-func explain(err error) error {
-	var bad *sql.Error
-	var file *tabular.Error
-	switch {
-	case errors.As(err, &bad) && (bad.Kind == sql.KindQuestion || bad.Kind == sql.KindRefused):
-		return &Error{bad.Text, "correct the question"}
-	case errors.As(err, &file):
-		return &Error{file.Error(), file.Fix}
-	}
-	return err
 }

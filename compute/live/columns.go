@@ -40,7 +40,10 @@ type Columns struct {
 const maxColumns = 1000
 
 // Misfit tells why an event cannot be used.
-type Misfit struct{ Problem string }
+type Misfit struct {
+	Problem string
+	Timed   bool // the event has a time, which Take returns beside the error
+}
 
 // Error implements error.
 func (m *Misfit) Error() string { return m.Problem }
@@ -56,7 +59,7 @@ type Row struct {
 func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 	list, err := members(event)
 	if err != nil {
-		return r, &Misfit{err.Error()}
+		return r, &Misfit{Problem: err.Error()}
 	}
 	timed := false
 	var changed []Column // copies, until all values have been seen
@@ -65,14 +68,14 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 	for _, m := range list {
 		if m.name == c.Time {
 			if r.Time, timed = timeOf(m.value); !timed {
-				return r, &Misfit{fmt.Sprintf("%s is %.60s, and must be a time such as \"2026-01-31T12:00:00Z\"", c.Time, m.value)}
+				return r, &Misfit{Problem: fmt.Sprintf("%s is %.60s, and must be a time such as \"2026-01-31T12:00:00Z\"", c.Time, m.value)}
 			}
 		}
 		if !q.Uses(m.name) || bytes.Equal(m.value, []byte("null")) || bytes.Equal(m.value, []byte(`""`)) {
 			continue
 		}
 		if slices.ContainsFunc(changed, func(c Column) bool { return strings.EqualFold(c.Name, m.name) }) {
-			return r, &Misfit{fmt.Sprintf("it has two columns %.60s", m.name)}
+			return r, &Misfit{Problem: fmt.Sprintf("it has two columns %.60s", m.name)}
 		}
 		at, col := c.find(m.name)
 		if at == len(c.List) {
@@ -80,11 +83,11 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 			added++
 		}
 		if at >= maxColumns {
-			return r, &Misfit{fmt.Sprintf("it has a further column %.60s, and there are %d already", m.name, maxColumns)}
+			return r, &Misfit{Problem: fmt.Sprintf("it has a further column %.60s, and there are %d already", m.name, maxColumns)}
 		}
 		value := m.value
 		if !col.fit(value) {
-			return r, &Misfit{fmt.Sprintf("%s is %.60s, in a column of kind %s", m.name, value, col.Kind)}
+			return r, &Misfit{Problem: fmt.Sprintf("%s is %.60s, in a column of kind %s", m.name, value, col.Kind)}
 		}
 		if col.Kind == kindJSON || value[0] == '{' || value[0] == '[' {
 			if value, err = json.Marshal(string(value)); err != nil {
@@ -95,7 +98,7 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 		r.Cells = fmt.Appendf(r.Cells, `,"%d":%s`, at, value)
 	}
 	if !timed {
-		return r, &Misfit{fmt.Sprintf("it has no column %s, which must have its time", c.Time)}
+		return r, &Misfit{Problem: fmt.Sprintf("it has no column %s, which must have its time", c.Time)}
 	}
 	for i, at := range places {
 		if at >= len(c.List) {

@@ -262,8 +262,8 @@ func TestAnswer(t *testing.T) {
 		}
 		var got []string
 		for i, rows := range answers {
-			start := clock(out.Complete[i].Start)
-			prefix := fmt.Sprintf(`{"window_start":"%s","window_end":"%s",`, start, clock(out.Complete[i].End))
+			start := q.clock(out.Complete[i].Start)
+			prefix := fmt.Sprintf(`{"window_start":"%s","window_end":"%s",`, start, q.clock(out.Complete[i].End))
 			if len(rows) > 0 {
 				got = append(got, start[11:19])
 			}

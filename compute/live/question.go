@@ -3,10 +3,9 @@ package live
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
+	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/window"
 )
 
@@ -21,6 +20,7 @@ type Question struct {
 	place         int    // of `from`, if several windows can be asked in one pass; else 0
 	onePass       string // what follows the rows then
 	names         map[string]bool
+	options       tabular.Options // how values are read
 }
 
 // Error tells what is wrong with a question, and what to do.
@@ -62,6 +62,16 @@ func Parse(sql string) (*Question, error) {
 	return q, nil
 }
 
+// Configure sets the time zone of the query, such as "Europe/Berlin" or "" for UTC, and how its values are read. It is called before the query
+// gets events. The error is an *Error.
+func (q *Question) Configure(zone string, o tabular.Options) (err error) {
+	if q.Spec.Zone, err = loadZone(zone); err != nil {
+		return err
+	}
+	q.options = o
+	return nil
+}
+
 // call is where window(...) stands.
 type call struct{ from, to int }
 
@@ -93,63 +103,6 @@ func (q *Question) windows(list []token) (calls []call, err error) {
 		return nil, &Error{"the question has no window", "add one to the groups: group by page, window(1 minute)"}
 	}
 	return calls, nil
-}
-
-// readSpec reads what stands in window(...): 1 minute, or 1 minute, every 10 seconds.
-func readSpec(list []token) (s window.Spec, err error) {
-	wrong := &Error{"window(...) does not say how long a window is", "window(1 minute), or window(1 minute, every 10 seconds)"}
-	var rest []token
-	var ok bool
-	if s.Size, rest, ok = duration(list); !ok {
-		return s, wrong
-	}
-	if len(rest) > 0 && rest[0].is(",") {
-		rest = rest[1:]
-		if len(rest) == 0 {
-			return s, wrong
-		}
-	}
-	if len(rest) > 0 {
-		if !rest[0].is("every") {
-			return s, wrong
-		}
-		if s.Every, rest, ok = duration(rest[1:]); !ok || len(rest) > 0 {
-			return s, wrong
-		}
-		if s.Every == s.Size {
-			s.Every = 0
-		}
-	}
-	if err := s.Check(); err != nil {
-		return s, &Error{err.Error(), wrong.Fix}
-	}
-	return s, nil
-}
-
-// units are the words behind a number of a duration, in the singular.
-var units = map[string]time.Duration{
-	"ms": time.Millisecond, "millisecond": time.Millisecond,
-	"s": time.Second, "sec": time.Second, "second": time.Second,
-	"m": time.Minute, "min": time.Minute, "minute": time.Minute,
-	"h": time.Hour, "hour": time.Hour,
-	"d": 24 * time.Hour, "day": 24 * time.Hour,
-	"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-}
-
-// duration reads a number and its unit.
-func duration(list []token) (d time.Duration, rest []token, ok bool) {
-	if len(list) < 2 || list[0].kind != number || list[1].kind != word {
-		return 0, nil, false
-	}
-	n, err := strconv.ParseInt(list[0].text, 10, 32)
-	unit := units[list[1].text]
-	if unit == 0 {
-		unit = units[strings.TrimSuffix(list[1].text, "s")]
-	}
-	if d = time.Duration(n) * unit; err != nil || unit == 0 || n <= 0 || d/unit != time.Duration(n) {
-		return 0, nil, false
-	}
-	return d, list[2:], true
 }
 
 // columns notes which columns the question may work with. Names of functions and keywords among them do no harm.

@@ -151,6 +151,12 @@ func (s *Stream) Pass(position int64) { s.next = max(s.next, position) }
 // If [Stream.Lacks] is true as well, Reload has to come first.
 func (s *Stream) More() bool { return s.want > s.mark && s.want >= s.due }
 
+// Wants reports whether an event with this time would count in a window that is yet to be given.
+func (s *Stream) Wants(t int64) bool {
+	_, n := s.wanted(max(s.grid.first(t), s.grid.open(s.mark)), s.grid.last(t))
+	return n > 0
+}
+
 // Due returns the time at which the next window can be complete, if the table is quiet. It is zero if no window is open. It
 // may be too early, but never too late.
 func (s *Stream) Due() time.Time {

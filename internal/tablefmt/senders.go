@@ -3,6 +3,7 @@ package tablefmt
 import (
 	"fmt"
 	"hash/fnv"
+	"strings"
 	"math/bits"
 	"slices"
 )
@@ -72,3 +73,10 @@ const StepAppends = 1 << 20
 
 // StreamSender returns the name by which the stream with an ID appends.
 func StreamSender(id string) string { return "stream " + id }
+
+// FailedWindows returns the table in which a stream lists the windows that it has set aside. A long name of the stream is cut, since the name
+// of a table has 200 bytes at most.
+func FailedWindows(stream string) string {
+	const suffix = "_failed_windows"
+	return strings.ToValidUTF8(stream[:min(len(stream), 200-len(suffix))], "") + suffix
+}

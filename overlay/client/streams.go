@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
@@ -14,6 +15,7 @@ import (
 //	streams/NAME/state   where the stream is; package stream has its form
 //	streams/NAME/note    the StreamNote
 //	streams/NAME/run     the lock of the peer that runs the stream
+//	streams/NAME/stopped the spec and the state of a stream that was stopped, until it is continued or its table is dropped
 const StreamsNamespace = "streams"
 
 // StreamSpec says what a stream does: it asks a question of each window of a table that grows, for ever.
@@ -34,6 +36,14 @@ type StreamSpec struct {
 	Time string `json:"time,omitempty"`
 	// Text names columns that are text, whatever their first values look like.
 	Text []string `json:"text,omitempty"`
+	// Types, Null, Dates and Decimal say how values are read, like the fields of tabular.Options with these names.
+	Types   []string `json:"types,omitempty"`
+	Null    []string `json:"null,omitempty"`
+	Dates   string   `json:"dates,omitempty"`
+	Decimal string   `json:"decimal,omitempty"`
+	// TimeZone is a name such as "Europe/Berlin". Days, weeks and months begin at midnight there, and times without a zone are
+	// local times there. The default is UTC.
+	TimeZone string `json:"time_zone,omitempty"`
 	// Files has the keys for each name in single quotes: their values are Parquet files with the rows. StopStream deletes the keys.
 	Files map[string][]string `json:"files,omitempty"`
 	// ID tells the stream from others of the same name. StartStream sets it.
@@ -45,6 +55,14 @@ type StreamNote struct {
 	Peer string    `json:"peer"` // name of the one that runs it
 	Next int64     `json:"next"` // position of the next event that it reads
 	Mark time.Time `json:"mark,omitzero"`
+	// Late is how many events the stream has put into its table of late events.
+	Late int64 `json:"late"`
+	// Failed is how many windows are set aside because the query failed on their events, see [StreamSpec.FailedTable]. Cause says
+	// why the last one failed.
+	Failed int64  `json:"failed"`
+	Cause  string `json:"cause,omitempty"`
+	// Lost is how many events the table deleted while the stream was stopped, although open windows may have needed them.
+	Lost int64 `json:"lost,omitempty"`
 	// Problem and Fix say what keeps the stream from going on. It tries again by itself.
 	Problem string `json:"problem,omitempty"`
 	Fix     string `json:"fix,omitempty"`
@@ -58,6 +76,8 @@ type StreamInfo struct {
 	Behind int64 `json:"behind,omitempty"`
 	// Damaged says that a key of the stream cannot be parsed. Note.Problem says which, and the spec may have Into alone.
 	Damaged bool `json:"damaged,omitempty"`
+	// Continues says that Into had results already, so that the stream goes on after them. Only StartStream sets it.
+	Continues bool `json:"continues,omitempty"`
 }
 
 // LateTable returns Late, or its default.
@@ -68,11 +88,18 @@ func (s StreamSpec) LateTable() string {
 	return s.Into + "_late"
 }
 
-// StreamKey returns the key of a part of a stream: "spec", "state", "note" or "run".
+// FailedTable returns the table that lists the windows which were set aside, each with its cause: Into with "_failed_windows" behind it.
+// It is made when there is such a window.
+func (s StreamSpec) FailedTable() string { return tablefmt.FailedWindows(s.Into) }
+
+// StreamKey returns the key of a part of a stream: "spec", "state", "note", "run" or "stopped".
 func StreamKey(name, part string) string { return StreamsNamespace + "/" + name + "/" + part }
 
 // StartStream adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
 // is wrong with the question shows in [Client.Streams]. The error is [ErrConflict] if there is a stream of the name.
+//
+// If Into has results, the stream continues after the last of their windows, and counts the windows again that were set aside. The query
+// and its settings may differ from before. The error is [ErrConflict] if its table, its column of time or its windows differ.
 func (c *Client) StartStream(ctx context.Context, s StreamSpec) (info StreamInfo, err error) {
 	if err = cmp.Or(checkTable(s.Into), checkTable(s.Late)); err == nil {
 		_, err = c.call(ctx, wire.MethodCtlStartStream, s, nil, &info)
@@ -86,7 +113,7 @@ func (c *Client) Streams(ctx context.Context) (list []StreamInfo, err error) {
 	return list, err
 }
 
-// StopStream ends a stream, also a damaged one. Its tables stay. Windows that are not complete are lost. The error is [ErrNotFound]
+// StopStream ends a stream, also a damaged one. Its tables stay, and StartStream continues it. The error is [ErrNotFound]
 // if there is no stream of the name.
 func (c *Client) StopStream(ctx context.Context, name string) error {
 	return c.callNamed(ctx, wire.MethodCtlStopStream, name, nil)

@@ -95,9 +95,9 @@ func (c *Contents) streams() []*Stream {
 // empty if an earlier release has started the stream without saying it.
 func (s *Stream) Input() (table string, from int64) { return s.spec.Table, s.state.Windows.From }
 
-// Outputs returns the tables to which the stream appends: that of its results, and that of late events.
+// Outputs returns the tables to which the stream appends: those of its results, of late events and of failed windows.
 func (s *Stream) Outputs() []string {
-	return []string{s.spec.Into, cmp.Or(s.spec.Late, s.spec.Into+"_late")}
+	return []string{s.spec.Into, cmp.Or(s.spec.Late, s.spec.Into+"_late"), tablefmt.FailedWindows(s.spec.Into)}
 }
 
 // Slot returns the key of a table, behind its name, that has the number of the stream's last append.

@@ -44,6 +44,8 @@ type holding struct {
 	items    int   // keys, namespaces, tables or streams
 	bytes    int64 // of their keys and values
 	events   int64 // that were appended to the tables, or read by the streams
+	late     int64 // events that the streams could not count
+	failed   int64 // windows that the streams have set aside
 	problems []client.Check
 }
 

@@ -18,6 +18,8 @@ var (
 	bytesDesc    = prometheus.NewDesc("chorus_state_bytes", "Size of their keys and values. Tables and streams are a part of the ordered namespaces.", []string{"kind"}, nil)
 	eventsDesc   = prometheus.NewDesc("chorus_state_events", "Events that were ever appended to these tables, and read by these streams.", []string{"kind"}, nil)
 	failingDesc  = prometheus.NewDesc("chorus_state_failing", "Of these tables and streams, those that are damaged or stuck.", []string{"kind"}, nil)
+	lateDesc     = prometheus.NewDesc("chorus_stream_late_events", "Events that these streams have put into their tables of late events.", nil, nil)
+	asideDesc    = prometheus.NewDesc("chorus_stream_failed_windows", "Windows that these streams have set aside, and not counted since.", nil, nil)
 	blockedDesc  = prometheus.NewDesc("chorus_store_unavailable_shards", "Shards of this peer whose majority of replicas is away.", nil, nil)
 	lostDesc     = prometheus.NewDesc("chorus_store_unavailable_keys", "Keys that this peer holds in these shards. They can be neither read nor written.", nil, nil)
 	refusesDesc  = prometheus.NewDesc("chorus_store_refuses_keys", "1 if this peer refuses new keys, since its disk or its quota is full, or its disk fails.", nil, nil)
@@ -38,6 +40,7 @@ var replicaStates = map[wire.ReplicaState]string{
 func (stateCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		itemsDesc, bytesDesc, eventsDesc, failingDesc, blockedDesc, lostDesc, refusesDesc, replicasDesc, leadsDesc, changesDesc, copiesDesc, entriesDesc,
+		lateDesc, asideDesc,
 	} {
 		ch <- d
 	}
@@ -61,6 +64,10 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- gaugeOf(bytesDesc, h.bytes, kind)
 		ch <- gaugeOf(eventsDesc, h.events, kind)
 		ch <- gaugeOf(failingDesc, failing, kind)
+		if kind == KindStreams {
+			ch <- gaugeOf(lateDesc, h.late)
+			ch <- gaugeOf(asideDesc, h.failed)
+		}
 	}
 	var away client.Unavailable
 	if u := n.placement.Unavailable(n.shardsHere()); u != nil {

@@ -23,7 +23,7 @@ type streamKeys struct {
 	damage    error
 }
 
-// lookAtStreams finds the streams that are stuck or damaged, or that no peer runs.
+// lookAtStreams finds the streams that are stuck or damaged, that no peer runs, or that have set windows aside.
 func (n *Reporter) lookAtStreams(spaces []ordered.Local) (h holding) {
 	var streams []streamKeys
 	for _, s := range spaces {
@@ -37,6 +37,7 @@ func (n *Reporter) lookAtStreams(spaces []ordered.Local) (h holding) {
 			continue
 		}
 		h.items, h.events = h.items+1, h.events+max(s.note.Next-1, 0)
+		h.late, h.failed = h.late+s.note.Late, h.failed+s.note.Failed
 		var c client.Check
 		switch stop := "peer stream stop " + s.name; {
 		case s.damage != nil:
@@ -52,6 +53,9 @@ func (n *Reporter) lookAtStreams(spaces []ordered.Local) (h holding) {
 			if idle[s.name] > takeOverTime {
 				c.State = client.CheckFail
 			}
+		case s.note.Failed > 0:
+			fix := fmt.Sprintf("mend the query or its flags: %s, then peer stream run counts these windows again", stop)
+			c = here(Odd(KindStreams, fix, "stream %q has failed windows (%d) and late events (%d); the last cause: %s", s.name, s.note.Failed, s.note.Late, s.note.Cause), stop)
 		default:
 			continue
 		}

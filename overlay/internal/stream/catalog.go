@@ -31,13 +31,14 @@ const (
 )
 
 // parts are the keys of a stream, but for its lock.
-var parts = []string{"spec", "state", "note"}
+var parts = []string{"spec", "state", "note", "stopped"}
 
 // Start adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
-// is wrong with the question shows in [Catalog.List]. The error is [client.ErrConflict] if there is a stream of the name.
+// is wrong with the question shows in [Catalog.List]. The error is [client.ErrConflict] if there is a stream of the name, or if
+// this one cannot continue the results that its table has.
 func (c *Catalog) Start(ctx context.Context, s client.StreamSpec) (client.StreamInfo, error) {
 	s = named(s)
-	for _, name := range []string{s.Into, s.LateTable()} {
+	for _, name := range outputs(s) {
 		if err := table.CheckName(name); err != nil {
 			return client.StreamInfo{}, err
 		}
@@ -45,7 +46,7 @@ func (c *Catalog) Start(ctx context.Context, s client.StreamSpec) (client.Stream
 	if len(s.Question) == 0 || len(s.Question) > maxQuestion || s.Delay < 0 {
 		return client.StreamInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("stream %q: a question has 1 to %d bytes, and a delay is not negative", s.Into, maxQuestion)}
 	}
-	if s.Into == s.LateTable() {
+	if s.Into == s.LateTable() || s.Late == s.FailedTable() {
 		return client.StreamInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("stream %q: late events need a table of their own", s.Into), Fix: "take another name for one of the tables"}
 	}
 	if s.Into == client.StreamsNamespace || s.LateTable() == client.StreamsNamespace {
@@ -54,7 +55,16 @@ func (c *Catalog) Start(ctx context.Context, s client.StreamSpec) (client.Stream
 	if err := c.openStreams(ctx); err != nil {
 		return client.StreamInfo{}, err
 	}
-	if _, err := c.tables.Make(ctx, s.Into); err != nil {
+	out, err := c.tables.Make(ctx, s.Into)
+	if err != nil {
+		return client.StreamInfo{}, err
+	}
+	running := &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("stream %q: there is one of this name", s.Into), Fix: "peer stream stop " + s.Into}
+	if _, _, err := c.spec(ctx, s.Into); err == nil {
+		return client.StreamInfo{}, running
+	}
+	continues, err := c.continues(ctx, s, out)
+	if err != nil {
 		return client.StreamInfo{}, err
 	}
 	s.ID = fmt.Sprintf("%016x", rand.Uint64())
@@ -64,13 +74,18 @@ func (c *Catalog) Start(ctx context.Context, s client.StreamSpec) (client.Stream
 	}
 	key := client.StreamKey(s.Into, "spec")
 	r, err := c.keys.Txn(ctx, client.Txn{
-		If:   []client.Condition{{Key: key, Missing: true}},
-		Then: []client.Step{{Do: "put", Key: key, Value: value}, {Do: "delete", Key: client.StreamKey(s.Into, "state")}, {Do: "delete", Key: client.StreamKey(s.Into, "note")}},
+		If: []client.Condition{{Key: key, Missing: true}},
+		Then: []client.Step{
+			{Do: "put", Key: key, Value: value},
+			// The format keeps peers of earlier releases from running the stream.
+			{Do: "put", Key: client.StreamKey(s.Into, "state"), Value: fmt.Appendf(nil, `{"format":%d}`, stateFormat)},
+			{Do: "delete", Key: client.StreamKey(s.Into, "note")},
+		},
 	})
 	if err == nil && !r.Succeeded {
-		err = &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("stream %q: there is one of this name", s.Into), Fix: "peer stream stop " + s.Into}
+		err = running
 	}
-	return client.StreamInfo{StreamSpec: s}, err
+	return client.StreamInfo{StreamSpec: s, Continues: continues}, err
 }
 
 // openStreams makes the namespace of streams, unless there is one.
@@ -92,13 +107,12 @@ func (c *Catalog) openStreams(ctx context.Context) error {
 	return err
 }
 
-// list is List without StreamInfo.Behind.
-func (c *Catalog) list(ctx context.Context) ([]client.StreamInfo, error) {
+// names returns the names of the streams that have a key for a part, in their order.
+func (c *Catalog) names(ctx context.Context, part string) (names []string, err error) {
 	const page = 1000
-	list := []client.StreamInfo{}
 	ns, err := c.keys.Namespace(ctx, client.StreamsNamespace)
 	if err != nil || ns.Class != client.ClassOrdered {
-		return list, err
+		return nil, err
 	}
 	for after := ""; ; {
 		keys, err := c.keys.List(ctx, client.StreamsNamespace+"/", after, page)
@@ -107,21 +121,34 @@ func (c *Catalog) list(ctx context.Context) ([]client.StreamInfo, error) {
 		}
 		for _, key := range keys {
 			after = key
-			if name, ok := strings.CutSuffix(strings.TrimPrefix(key, client.StreamsNamespace+"/"), "/spec"); ok && table.CheckName(name) == nil {
-				info, err := c.stream(ctx, name)
-				if errors.Is(err, client.ErrNotFound) {
-					continue // it was stopped meanwhile
-				}
-				if err != nil {
-					return nil, err
-				}
-				list = append(list, info)
+			if name, ok := strings.CutSuffix(strings.TrimPrefix(key, client.StreamsNamespace+"/"), "/"+part); ok && table.CheckName(name) == nil {
+				names = append(names, name)
 			}
 		}
 		if len(keys) < page {
-			return list, nil
+			return names, nil
 		}
 	}
+}
+
+// list is List without StreamInfo.Behind.
+func (c *Catalog) list(ctx context.Context) ([]client.StreamInfo, error) {
+	names, err := c.names(ctx, "spec")
+	if err != nil {
+		return nil, err
+	}
+	list := []client.StreamInfo{}
+	for _, name := range names {
+		info, err := c.stream(ctx, name)
+		if errors.Is(err, client.ErrNotFound) {
+			continue // it was stopped meanwhile
+		}
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, info)
+	}
+	return list, nil
 }
 
 func noStream(name string) error {
@@ -201,7 +228,7 @@ func (c *Catalog) InUse(ctx context.Context, name string) error {
 	for _, s := range list {
 		does := ""
 		switch {
-		case name == s.Into || name == s.LateTable():
+		case slices.Contains(outputs(s.StreamSpec), name):
 			does = "writes"
 		case name == s.Table || s.Table == "" && strings.Contains(strings.ToLower(s.Question), strings.ToLower(name)):
 			does = "reads"
@@ -225,36 +252,4 @@ func CheckWrite(key string) error {
 		Code: client.CodeBadKey, Message: fmt.Sprintf("key %.80q: the ring keeps its streams under such keys, and a direct write would damage one", key),
 		Fix: "take a key in another namespace; peer stream stop " + name + " ends a stream",
 	}
-}
-
-// Stop ends a stream. Its tables stay. Windows that are not complete are lost. The error is [client.ErrNotFound] if there is no stream of
-// the name.
-func (c *Catalog) Stop(ctx context.Context, name string) error {
-	if err := table.CheckName(name); err != nil {
-		return err
-	}
-	if ns, err := c.keys.Namespace(ctx, client.StreamsNamespace); err != nil {
-		return err
-	} else if ns.Class != client.ClassOrdered {
-		return noStream(name)
-	}
-	s, _, err := c.spec(ctx, name)
-	if err != nil && !errors.Is(err, client.ErrDamaged) {
-		return err
-	}
-	var steps []client.Step
-	for _, part := range parts {
-		steps = append(steps, client.Step{Do: "delete", Key: client.StreamKey(name, part)})
-	}
-	if _, err := c.keys.Txn(ctx, client.Txn{Then: steps}); err != nil {
-		return err
-	}
-	for _, keys := range s.Files {
-		for _, key := range keys {
-			if _, err := c.keys.Delete(ctx, key); err != nil {
-				return fmt.Errorf("stream %q has ended, but a file that it joined is still there: %w", name, err)
-			}
-		}
-	}
-	return nil
 }

@@ -32,6 +32,9 @@ const (
 
 // Driver runs streams at this peer. It imports nothing of how a question is answered.
 type Driver struct {
+	// Room bounds the rows that a stream holds in memory, in bytes. The default is that of package window. It is set before Start.
+	Room int64
+
 	mesh    *mesh.Peer
 	replica *replica.Local
 	ring    Ring
@@ -280,7 +283,7 @@ func (d *Driver) hold(ctx context.Context, name string, c *candidate, l *client.
 		return err
 	}
 	r := &runner{ring: d.ring, tables: d.catalog.tables, spec: spec, version: version, token: l.Token(), peer: d.mesh.Name(), engine: d.engine}
-	r.clock = d.clock.now
+	r.clock, r.log, r.room = d.clock.now, d.mesh.Log, d.Room
 	c.spec.Store(&r.spec)
 	err = r.run(ctx)
 	if errors.Is(err, errStopped) {
@@ -289,9 +292,10 @@ func (d *Driver) hold(ctx context.Context, name string, c *candidate, l *client.
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	note := client.StreamNote{Peer: r.peer, Next: r.next}
+	note := r.noted
+	note.Peer = r.peer
 	note.Problem, note.Fix = noteOf(err)
-	if bad := r.put(ctx, client.Step{}, note); errors.Is(bad, errStopped) {
+	if bad := r.put(ctx, note); errors.Is(bad, errStopped) {
 		return bad
 	}
 	if lasting(err) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chorus-net/chorus/compute/window"
 	"github.com/chorus-net/chorus/internal/tablefmt"
@@ -16,28 +17,55 @@ const (
 	maxAppend = 1 << 20   // bytes of one append, with a line end for each event
 	maxEvent  = 511 << 10 // bytes of an event
 	maxAsked  = 64 << 20  // bytes of rows for which the engine is asked at once; one window may have more
+	// logEvery is the shortest time between two lines of the log about the late events and failed windows of a stream.
+	logEvery = 10 * time.Minute
 )
 
-// answer asks the question of windows. The rows come in the order of the windows.
-func (r *runner) answer(ctx context.Context, windows []window.Window) (rows [][]byte, err error) {
-	for len(windows) > 0 {
-		n, size := 0, 0
-		for n < len(windows) && (n == 0 || size < maxAsked) {
-			for _, e := range windows[n].Events {
-				size += len(e.Row)
+// results are what a step gives.
+type results struct {
+	late     [][]byte // events, each with its reason
+	outcomes []outcome
+}
+
+// publish appends the results of a step to the tables of the stream, and counts them.
+func (r *runner) publish(ctx context.Context, res results) error {
+	var rows, listed [][]byte
+	p, failed := r.progress, 0
+	for _, o := range res.outcomes {
+		at, again := slices.BinarySearch(p.Aside, o.Start)
+		if p.Aside = p.Aside[at:]; again {
+			p.Aside, p.Failed = p.Aside[1:], p.Failed-1
+		}
+		if o.failure != nil {
+			p.Failed, p.Cause, failed = p.Failed+1, o.cause(), failed+1
+		}
+		if o.failure != nil || again {
+			line, err := o.entry(r.question)
+			if err != nil {
+				return err
 			}
-			n++
+			listed = append(listed, line)
 		}
-		answers, err := r.engine.Answer(ctx, r.spec, r.question, r.columns, windows[:n])
-		if err != nil {
-			return nil, err
+		if rows = append(rows, o.rows...); len(o.rows) > 0 && (p.Last == nil || o.End > *p.Last) {
+			p.Last = &o.End
 		}
-		for _, list := range answers {
-			rows = append(rows, list...)
-		}
-		windows = windows[n:]
 	}
-	return rows, nil
+	if p.Late += int64(len(res.late)); p.Failed == 0 {
+		p.Cause = ""
+	}
+	for i, events := range [][][]byte{rows, res.late, listed} {
+		if err := r.append(ctx, outputs(r.spec)[i], events); err != nil {
+			return err
+		}
+	}
+	if r.progress = p; len(res.late)+len(listed) > 0 {
+		r.saved = time.Time{} // so that the note has the new counts soon
+	}
+	if len(res.late)+failed > 0 && time.Since(r.logged) > logEvery {
+		r.logged = time.Now()
+		r.log.Warn("a stream has late events or failed windows", "stream", r.spec.Into, "late", p.Late, "failed", p.Failed, "cause", p.Cause)
+	}
+	return nil
 }
 
 // append appends the events that a step gives to a table. What was appended before is not appended again.
@@ -74,7 +102,7 @@ const reasonColumn = "late_because"
 func apart(list []client.TableEvent, late []window.Apart, bad []unfit) (events [][]byte) {
 	for _, a := range late {
 		at, _ := slices.BinarySearchFunc(list, a.Event.Position, func(e client.TableEvent, p int64) int { return int(e.Position - p) })
-		bad = append(bad, unfit{list[at], string(a.Reason)})
+		bad = append(bad, unfit{event: list[at], why: string(a.Reason)})
 	}
 	slices.SortFunc(bad, func(a, b unfit) int { return int(a.event.Position - b.event.Position) })
 	for _, u := range bad {

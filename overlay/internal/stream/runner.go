@@ -1,12 +1,16 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/live"
+	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/window"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -36,8 +40,11 @@ type runner struct {
 	peer     string // name of this one
 	clock    func() time.Time
 	engine   Engine
+	log      *slog.Logger
+	room     int64 // see Driver.Room
 	question *live.Question
 
+	progress
 	windows *window.Stream
 	columns *live.Columns
 	batch   uint64
@@ -45,27 +52,43 @@ type runner struct {
 	events  chan client.TableEvent
 	failure error // why there are no more events; set before events is closed
 	saved   time.Time
-	dirty   bool      // there is more to save
-	due     time.Time // of the windows for which the engine was prepared
+	noted   client.StreamNote // of the last state that was loaded or saved
+	logged  time.Time         // when the log last told of late events or failed windows
+	dirty   bool              // there is more to save
+	due     time.Time         // of the windows for which the engine was prepared
 }
 
 // run runs the stream until its context ends, the stream is stopped, or something is wrong.
 func (r *runner) run(ctx context.Context) error {
-	var err error
-	if r.question, err = Question(r.spec); err != nil {
-		return err
-	}
 	st, err := r.load(ctx)
-	if err == nil && st.Format == 0 {
-		st, err = r.begin(ctx)
-	}
 	if err != nil {
 		return err
 	}
+	r.noted = st.note(r.peer)
+	if err := r.study(ctx); err != nil {
+		return err
+	}
+	if st.Batch == 0 {
+		if st, err = r.begin(ctx); err != nil {
+			return err
+		}
+	}
+	return r.resume(ctx, st, r.follow)
+}
+
+// study reads the query of the stream.
+func (r *runner) study(ctx context.Context) (err error) {
+	r.question, err = Question(r.spec)
+	return err
+}
+
+// resume goes on from a state: it reads the events of the open windows again, repeats the step that was under way, and calls then.
+func (r *runner) resume(ctx context.Context, st state, then func(context.Context) error) (err error) {
 	if r.windows, err = window.Resume(r.question.Spec, st.Windows); err != nil {
 		return err
 	}
-	r.columns, r.batch, r.next = &st.Columns, st.Batch, st.Windows.From
+	r.windows.Whole, r.windows.Room = st.Format != firstFormat, cmp.Or(r.room, r.windows.Room)
+	r.columns, r.batch, r.next, r.progress = &st.Columns, st.Batch, st.Windows.From, st.progress
 	r.events = make(chan client.TableEvent, readAhead)
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
@@ -75,7 +98,7 @@ func (r *runner) run(ctx context.Context) error {
 	}()
 	go func() {
 		defer close(done)
-		r.read(ctx, r.next)
+		r.read(ctx, st.Windows.From)
 	}()
 	if err := r.refill(ctx, st.Windows.Next); err != nil {
 		return err
@@ -85,7 +108,15 @@ func (r *runner) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.follow(ctx)
+	r.windows.Whole = true        // only now, since a repeated step has to give the windows that it gave the first time
+	if st.Format == firstFormat { // which did not count late events
+		late, err := r.tables.Info(ctx, r.spec.LateTable())
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			return err
+		}
+		r.Late = max(late.Next-1, 0)
+	}
+	return then(ctx)
 }
 
 // Question reads the question of a stream.
@@ -94,11 +125,17 @@ func Question(s client.StreamSpec) (*live.Question, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.Spec.Delay = s.Delay; q.Table == s.Into || q.Table == s.LateTable() {
+	if q.Spec.Delay = s.Delay; slices.Contains(outputs(s), q.Table) {
 		return nil, &live.Error{Problem: fmt.Sprintf("the question follows the table %s, which the stream writes", q.Table), Fix: "write the answers into another table"}
+	}
+	if err := q.Configure(s.TimeZone, tabular.Options{Text: s.Text, Null: s.Null, Dates: s.Dates, Decimal: s.Decimal}); err != nil {
+		return nil, err
 	}
 	return q, q.Spec.Check()
 }
+
+// outputs returns the tables that a stream writes.
+func outputs(s client.StreamSpec) []string { return []string{s.Into, s.LateTable(), s.FailedTable()} }
 
 // named sets the table that a stream reads, if its question is right.
 func named(s client.StreamSpec) client.StreamSpec {
@@ -106,105 +143,6 @@ func named(s client.StreamSpec) client.StreamSpec {
 		s.Table = q.Table
 	}
 	return s
-}
-
-// begin returns the state of a stream that has read nothing. Its first events tell which columns there are.
-func (r *runner) begin(ctx context.Context) (st state, err error) {
-	var first [][]byte
-	from := int64(0)
-	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table}) {
-		if err != nil {
-			return st, err
-		}
-		if from == 0 {
-			from = e.Position
-		}
-		if first = append(first, e.Data); len(first) == samples {
-			break
-		}
-	}
-	if from == 0 {
-		info, err := r.tables.Info(ctx, r.question.Table)
-		if err != nil {
-			return st, err
-		}
-		from = info.Next
-	}
-	columns, err := live.Learn(r.question, first, r.spec.Time, r.spec.Text)
-	if err != nil {
-		return st, err
-	}
-	st = state{Format: stateFormat, Batch: 1, Columns: *columns, Windows: window.State{From: from, Next: from}}
-	return st, r.save(ctx, st)
-}
-
-// read hands on the events of the table from a position on, as they come.
-func (r *runner) read(ctx context.Context, from int64) {
-	defer close(r.events)
-	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table, From: from, Follow: true}) {
-		if err != nil {
-			r.failure = err
-			return
-		}
-		select {
-		case r.events <- e:
-		case <-ctx.Done():
-			r.failure = ctx.Err()
-			return
-		}
-	}
-	r.failure = errors.New("the table ended")
-}
-
-// take returns the next events, up to a position that the table has. There are at most maxStep.
-func (r *runner) take(ctx context.Context, to int64) (list []client.TableEvent, err error) {
-	for r.next < to && len(list) < maxStep {
-		select {
-		case e, ok := <-r.events:
-			if !ok {
-				return nil, r.failure
-			}
-			list = append(list, e)
-			r.next = e.Position + 1
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-	return list, nil
-}
-
-// refill reads the events of the open windows again.
-func (r *runner) refill(ctx context.Context, to int64) error {
-	for r.next < to {
-		list, err := r.take(ctx, to)
-		if err != nil {
-			return err
-		}
-		rows, _ := r.rows(list)
-		if err := r.windows.Refill(rows); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// unfit is an event that the question cannot use.
-type unfit struct {
-	event client.TableEvent
-	why   string
-}
-
-// rows returns the events as windows have them, and those that do not fit.
-func (r *runner) rows(list []client.TableEvent) (rows []window.Event, bad []unfit) {
-	for _, e := range list {
-		row, err := r.columns.Take(r.question, e.Data)
-		if err != nil {
-			bad = append(bad, unfit{e, err.Error()})
-			continue
-		}
-		rows = append(rows, window.Event{Position: e.Position, Time: row.Time, Row: row.Cells})
-	}
-	return rows, bad
 }
 
 // repeat does the step again that was under way when the state was saved.
@@ -238,17 +176,15 @@ func (r *runner) follow(ctx context.Context) error {
 			if err := r.step(ctx, list, step{To: r.next, Now: now.UnixMicro(), End: r.next >= info.Next}, false); err != nil {
 				return err
 			}
-			for r.windows.More() {
-				if err := r.step(ctx, nil, step{To: r.next, Now: now.UnixMicro()}, false); err != nil {
-					return err
-				}
-			}
-		}
-		if r.dirty && time.Since(r.saved) > saveEvery {
-			if err := r.save(ctx, r.snapshot()); err != nil {
+			if err := r.drain(ctx, now); err != nil {
 				return err
 			}
-			r.dirty = false
+			if r.dirty && time.Since(r.saved) > saveEvery {
+				if err := r.save(ctx, r.snapshot()); err != nil {
+					return err
+				}
+				r.dirty = false
+			}
 		}
 		pause := lookEvery
 		if due := r.windows.Due(); !due.IsZero() {
@@ -267,18 +203,44 @@ func (r *runner) follow(ctx context.Context) error {
 	}
 }
 
+// drain gives the windows that are complete, and that the last step had no room for.
+func (r *runner) drain(ctx context.Context, now time.Time) error {
+	for r.windows.More() {
+		s := step{To: r.next, Now: now.UnixMicro()}
+		if r.windows.Lacks() {
+			w, fits, err := r.windows.Reload(func(from, to int64) ([]window.Event, error) { return r.reread(ctx, from, to) })
+			if err != nil {
+				return err
+			}
+			if !fits {
+				s.Skip = &bounds{w.Start, w.End}
+			}
+		}
+		if err := r.step(ctx, nil, s, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // step takes in events, and appends what they give. again says that the state before it is saved.
-func (r *runner) step(ctx context.Context, list []client.TableEvent, s step, again bool) error {
+func (r *runner) step(ctx context.Context, list []client.TableEvent, s step, again bool) (err error) {
 	before := r.snapshot()
 	before.Step = &s
 	rows, bad := r.rows(list)
-	out, err := r.windows.Step(time.UnixMicro(s.Now), rows, s.End)
-	if err != nil {
+	bad = slices.DeleteFunc(bad, r.knownUnfit)
+	var out window.Output
+	var res results
+	if s.Skip != nil {
+		r.windows.Skip(s.Skip.End)
+		res.outcomes = []outcome{{bounds: *s.Skip, from: before.Windows.From, failure: tooManyRows(r.windows.Room)}}
+	} else if out, err = r.windows.Step(time.UnixMicro(s.Now), rows, s.End); err != nil {
 		return err
 	}
 	r.windows.Pass(s.To)
 	r.dirty = r.dirty || len(list) > 0
-	if len(out.Complete)+len(out.Apart)+len(bad) == 0 {
+	res.late = apart(list, slices.DeleteFunc(out.Apart, r.knownApart), bad)
+	if len(out.Complete)+len(res.late)+len(res.outcomes) == 0 {
 		return nil
 	}
 	saved := make(chan error, 1)
@@ -287,17 +249,15 @@ func (r *runner) step(ctx context.Context, list []client.TableEvent, s step, aga
 	} else {
 		go func() { saved <- r.save(ctx, before) }()
 	}
-	answers, err := r.answer(ctx, out.Complete)
+	answered, err := r.answer(ctx, out.Complete)
 	if bad := <-saved; bad != nil {
 		return bad
 	}
 	if err != nil {
 		return err
 	}
-	if err := r.append(ctx, r.spec.LateTable(), apart(list, out.Apart, bad)); err != nil {
-		return err
-	}
-	if err := r.append(ctx, r.spec.Into, answers); err != nil {
+	res.outcomes = append(res.outcomes, answered...)
+	if err := r.publish(ctx, res); err != nil {
 		return err
 	}
 	r.batch++

@@ -43,7 +43,7 @@ func (ts *Tables) Drop(ctx context.Context, name string) error {
 		return fmt.Errorf("delete table %q: %w", name, err)
 	}
 	ts.forgetFailure(name)
-	return nil
+	return ts.Dropped(ctx, name)
 }
 
 // dropEvents deletes all events of a table that there are.

@@ -37,6 +37,8 @@ type Tables struct {
 
 	// InUse returns an error if a stream reads or writes a table, which Drop then refuses to delete.
 	InUse func(ctx context.Context, table string) error
+	// Dropped is told that Drop has deleted a table of events.
+	Dropped func(ctx context.Context, table string) error
 	// BackedUp reports whether a backup runs that may need batches or rows to which a table no longer refers.
 	BackedUp func(ctx context.Context, table string) (bool, error)
 
@@ -53,6 +55,7 @@ type Tables struct {
 func New(m *mesh.Peer, keys Keys, logs Logs) *Tables {
 	return &Tables{
 		mesh: m, keys: keys, logs: logs, InUse: func(context.Context, string) error { return nil },
+		Dropped: func(context.Context, string) error { return nil },
 		call: func(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
 			return m.Host.Call(ctx, to, h, payload)
 		},
