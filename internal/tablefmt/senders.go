@@ -3,9 +3,9 @@ package tablefmt
 import (
 	"fmt"
 	"hash/fnv"
-	"strings"
 	"math/bits"
 	"slices"
+	"strings"
 )
 
 // Sender is what a table remembers of a sender. The value of a slot is a list of them, in JSON.

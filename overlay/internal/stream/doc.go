@@ -1,10 +1,14 @@
 // Package stream runs the streams of a ring: questions that are asked of each window of a table that grows, for ever.
 //
-//	catalog.go  the list of streams: starting, listing, stopping
+//	catalog.go  the list of streams: starting and listing
+//	stop.go     stopping, and what remains for a stream that continues
 //	driver.go   which of them this peer runs
-//	runner.go   one stream: reading, windows, answers
+//	begin.go    the first state of a stream
+//	runner.go   one stream: its steps
+//	input.go    reading its table
 //	state.go    what another peer needs to go on
-//	output.go   answers and late events, as appends
+//	answer.go   the rows of windows, or why they failed
+//	output.go   rows, late events and failed windows, as appends
 //	engine.go   answers by the program peer-sql
 //	clock.go    the time, when this machine's clock is wrong
 //
@@ -30,4 +34,16 @@
 // The answers of a step that have more than 1 MiB take several appends. A reader may see some of them earlier than others. If a
 // peer dies between them, each row still counts once, provided that the question gives the same rows in the same order again:
 // one with random() does not.
+//
+// # Failed windows
+//
+// If the query fails by the events of a step, the runner asks for half of its windows at a time, until it has those that fail. It appends them
+// to the table of failed windows, with the numbers of the step. Any other error ends the runner, and the step is repeated.
+//
+// # Continuing
+//
+// The results say which windows have appeared, so a stream continues whatever has stopped the one before it. It reads its table from
+// the start, and gives the windows after the last result and those that failed. Stop keeps the last state under the key "stopped". From that
+// the next stream takes the counts, the position up to which late events are listed, and the step that was under way. It finishes that
+// step first, by the old query and with the old numbers. It cannot do so for a query that joins files, since Stop deletes them.
 package stream
