@@ -7,6 +7,8 @@
 //
 //	{"sql": "select ...", "folder": "/tmp/x", "memory": 1073741824}
 //
+// It may add "time_zone", an IANA name. An answer with "zones": true says that the engine follows it.
+//
 // The answer tells what the question needs. Files are names in single quotes. The columns that it works with are listed,
 // or all is set:
 //
@@ -23,10 +25,11 @@
 //	{"tables": [{"name": "sales/*.csv", "files": ["/home/ada/.cache/chorus/1.parquet"]}], "out": "rows.csv", "threads": 2}
 //
 // The ending of that name says how the rows are written: .csv, .jsonl, .parquet, .cells for CSV without a header in which each
-// value stands in quotes and a missing one is NULL without them, or .rows for .jsonl with times as in RFC 3339.
+// value stands in quotes and a missing one is NULL without them, or .rows for .jsonl with times as in RFC 3339. save.go
+// converts the values that DuckDB would change in these formats.
 //
 // The answer has the columns and the number of rows, which are in the folder then. Instead of either answer there may
-// be {"error": "...", "kind": "refused"}, where kind is "question", "refused", "memory", "disk", "function" or "internal".
+// be {"error": "...", "kind": "refused"}, where kind is "question", "refused", "memory", "disk", "function", "zone" or "internal".
 //
 // # Functions
 //

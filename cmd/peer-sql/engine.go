@@ -212,7 +212,7 @@ func explain(err error) error {
 	}
 	kind := "question"
 	switch {
-	case strings.Contains(text, "No space left on device"), strings.Contains(text, "failed to offload data block"):
+	case strings.Contains(strings.ToLower(text), "no space left on device"), strings.Contains(text, "failed to offload data block"):
 		kind = "disk"
 	case strings.HasPrefix(text, "Out of Memory"):
 		kind = "memory"

@@ -16,7 +16,7 @@ var overflow = sync.OnceValue(func() *regexp.Regexp {
 
 // saveExact is save. If decimals overflow, it runs the query again with 38 digits in all decimal columns, and updates the columns of a.
 func (e *engine) saveExact(ctx context.Context, query string, given inputs, a *answer) (err error) {
-	if a.Rows, err = e.save(ctx, query, given.Out); err == nil || !overflow().MatchString(err.Error()) {
+	if err = e.save(ctx, query, given.Out, a); err == nil || !overflow().MatchString(err.Error()) {
 		return err
 	}
 	if widened, wrong := e.widen(ctx, given.Tables); wrong != nil || !widened {
@@ -30,8 +30,7 @@ func (e *engine) saveExact(ctx context.Context, query string, given inputs, a *a
 		return err
 	}
 	a.Columns = wide.Columns
-	a.Rows, err = e.save(ctx, query, given.Out)
-	return err
+	return e.save(ctx, query, given.Out, a)
 }
 
 // widen gives 38 digits to the decimal columns of tables. It reports whether there are any.

@@ -25,6 +25,7 @@ type console struct {
 	configured  bool          // configure has set the fields below
 	home        string        // folder of the peer, as an absolute path
 	json        bool          // the flag -o json
+	output      string        // the flag -o
 	quiet       bool          // the flag -q
 	timeout     time.Duration // the flag --timeout, for a call to the running peer
 	noTimeLimit bool          // --timeout has its default, so commands that wait for a job have no time limit

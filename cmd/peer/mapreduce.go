@@ -20,6 +20,8 @@ type mapReduceFlags struct {
 	whole  bool
 	out    string
 
+	formulas formulas
+
 	durable, wait bool
 
 	limit                     time.Duration
@@ -59,7 +61,7 @@ copied into the ring first.`,
 				if !f.wait {
 					return c.startMapReduce(ctx, cl, spec)
 				}
-				return c.mapReduce(ctx, cl, spec, f.out)
+				return c.mapReduce(ctx, cl, spec, f.out, f.formulas)
 			})
 		},
 	}
@@ -73,6 +75,7 @@ copied into the ring first.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "also read the value of this key; may be repeated")
 	flags.BoolVar(&f.whole, "whole", false, "treat each file or value as one record, instead of each line")
 	flags.StringVar(&f.out, "out", "", "write the rows to this `file`: CSV, or JSON Lines if it ends in .jsonl")
+	f.formulas.addFlag(flags)
 	flags.BoolVar(&f.durable, "durable", false, "keep the job and its rows in the ring, so that another peer continues if this one dies")
 	flags.BoolVar(&f.wait, "wait", true, "wait for the rows; --wait=false needs --durable, and prints the ID of the job")
 	flags.DurationVar(&f.limit, "limit", 0, "time limit of each attempt at a task; 0 is the default of the peer that runs it")
@@ -123,8 +126,13 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 }
 
 // mapReduce runs a MapReduce and writes its rows.
-func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.MapReduceSpec, path string) error {
-	out, err := c.newRowWriter(path)
+func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.MapReduceSpec, path string, f formulas) error {
+	for _, file := range spec.Files {
+		if err := spareInputs("out", path, file.Name); err != nil {
+			return err
+		}
+	}
+	out, err := c.newRowWriter(path, f)
 	if err != nil {
 		return err
 	}
@@ -156,6 +164,7 @@ func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.
 	if err := out.finish(); err != nil {
 		return err
 	}
+	out.formulas.tell(c, path)
 	s := run.Stats()
 	again := ""
 	if s.Again > 0 {

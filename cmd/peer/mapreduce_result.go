@@ -13,6 +13,7 @@ import (
 // mapReduceResultCommand returns the command `peer mapreduce result`.
 func mapReduceResultCommand(c *console) *cobra.Command {
 	var out string
+	var f formulas
 	cmd := &cobra.Command{
 		Use:   "result ID",
 		Short: "Wait for a durable MapReduce, and write its rows",
@@ -27,11 +28,12 @@ peer job cancel accept the same ID.`,
 				if err != nil {
 					return err
 				}
-				return c.mapReduce(ctx, cl, client.MapReduceSpec{Job: id}, out)
+				return c.mapReduce(ctx, cl, client.MapReduceSpec{Job: id}, out, f)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write the rows to this `file`: CSV, or JSON Lines if it ends in .jsonl")
+	f.addFlag(cmd.Flags())
 	return cmd
 }
 

@@ -96,7 +96,11 @@ func (c *console) configure(cmd *cobra.Command, file bool) error {
 	if flags.Changed("home") {
 		c.homeFlag = home
 	}
-	c.json = flags.Lookup("output").Value.String() == "json"
+	c.output = flags.Lookup("output").Value.String()
+	if own := cmd.Flags().Lookup("output"); own != nil && (own.Changed || own.Value.String() != own.DefValue) { // peer sql has its own
+		c.output = own.Value.String()
+	}
+	c.json = c.output == "json"
 	c.quiet, _ = flags.GetBool("quiet")
 	c.timeout, _ = flags.GetDuration("timeout")
 	c.noTimeLimit = c.settings.origin("timeout") == originDefault

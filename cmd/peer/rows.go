@@ -2,10 +2,12 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"unicode/utf8"
@@ -19,14 +21,18 @@ type rowWriter struct {
 	path string   // "": standard output
 	file *os.File // nil: standard output
 	buf  *bufio.Writer
-	csv  *csv.Writer // nil: JSON Lines
+	csv  *csv.Writer // writes to line; nil: JSON Lines
+	line bytes.Buffer
+	to   io.Writer // takes each line of CSV to buf
 	json *json.Encoder
 	rows int
+
+	formulas formulas
 }
 
 // newRowWriter returns a writer to a file or, if the path is "", to standard output.
-func (c *console) newRowWriter(path string) (*rowWriter, error) {
-	w := &rowWriter{path: path}
+func (c *console) newRowWriter(path string, f formulas) (*rowWriter, error) {
+	w := &rowWriter{path: path, formulas: f}
 	to := c.out
 	if path != "" {
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
@@ -39,13 +45,27 @@ func (c *console) newRowWriter(path string) (*rowWriter, error) {
 		w.file, to = file, file
 	}
 	w.buf = bufio.NewWriterSize(to, 64<<10)
+	var asCSV, asJSON io.Writer = w.buf, w.buf
+	if path == "" {
+		asCSV, asJSON = c.guardCSV(w.buf), c.guardJSON(w.buf)
+	}
 	if strings.HasSuffix(path, ".jsonl") || path == "" && c.json {
-		w.json = json.NewEncoder(w.buf)
+		w.json = json.NewEncoder(asJSON)
 		w.json.SetEscapeHTML(false)
 		return w, nil
 	}
-	w.csv = csv.NewWriter(w.buf)
-	return w, w.failed(w.csv.Write([]string{"key", "value"}))
+	w.csv, w.to = csv.NewWriter(&w.line), asCSV
+	return w, w.writeCSV("key", "value")
+}
+
+// writeCSV writes a row of CSV by one call, as a terminalGuard needs it.
+func (w *rowWriter) writeCSV(key, value string) error {
+	w.line.Reset()
+	if err := w.csv.WriteAll([][]string{{w.formulas.cell(key), w.formulas.cell(value)}}); err != nil {
+		return err
+	}
+	_, err := w.to.Write(w.line.Bytes())
+	return w.failed(err)
 }
 
 // write writes a row.
@@ -53,7 +73,7 @@ func (w *rowWriter) write(row client.MapReduceRow) error {
 	w.rows++
 	key, value := string(row.Key), string(row.Value)
 	if w.csv != nil {
-		return w.failed(w.csv.Write([]string{key, value}))
+		return w.writeCSV(key, value)
 	}
 	if !utf8.ValidString(key) || !utf8.ValidString(value) {
 		return &client.Error{
@@ -68,9 +88,6 @@ func (w *rowWriter) write(row client.MapReduceRow) error {
 
 // finish writes what is left, and gives the file its name.
 func (w *rowWriter) finish() error {
-	if w.csv != nil {
-		w.csv.Flush()
-	}
 	if err := w.buf.Flush(); err != nil || w.file == nil {
 		return w.failed(err)
 	}

@@ -20,7 +20,7 @@ import (
 type sqlFlags struct {
 	describe string
 	explain  bool
-	out      string
+	file     string
 	bad      string
 	zone     string
 	durable  bool
@@ -31,13 +31,14 @@ type sqlFlags struct {
 	options  tabular.Options
 
 	functions []string
+	sqlOutput
 }
 
 // sqlCommand returns the command `peer sql`.
 func sqlCommand(c *console) *cobra.Command {
 	f := sqlFlags{memory: 1 << 30, share: 1 << 30, move: 256 << 20}
 	cmd := &cobra.Command{
-		Use:   "sql {QUESTION | --describe FILE}",
+		Use:   "sql {QUESTION | --file FILE | --describe FILE}",
 		Short: "Run an SQL query on files and tables",
 		Long: `Run an SQL query on files. A name in single quotes is a file, or several files
 with the same columns: CSV, JSON Lines, lines of text or Parquet, plain or
@@ -59,43 +60,22 @@ and total(key, list(value)) one text.
 "create table NAME partitioned by (COLUMN) as QUESTION" peers can join it, without
 moving rows, with another table that is partitioned by the joined column.
 
+Days begin and times are printed in UTC, unless --time-zone names another zone.
+
 Nothing is guessed. A column has a type if all its cells fit that type. If a row
 does not fit, or a file can be read in two ways, the error names the line and
 the flag that settles it.`,
-		Example: "  peer sql \"select region, sum(amount) from 'sales/*.csv' group by region\"\n  peer sql \"from 'log.txt.gz' where line like '%error%'\" --format lines --out errors.csv\n  peer sql \"select region, median(amount) from 'large/*.csv' group by region\" --durable --wait=false\n  peer sql --function words=words.wasm \"select w.key, count(*) from 'app.log', unnest(words(line)) as t(w) group by w.key\"\n  peer sql \"create table sales partitioned by (id) as from 'sales/*.csv'\"\n  peer sql --describe sales.csv",
+		Example: "  peer sql \"select region, sum(amount) from 'sales/*.csv' group by region\"\n  peer sql \"from 'log.txt.gz' where line like '%error%'\" --format lines --out errors.csv\n  peer sql \"select region, median(amount) from 'large/*.csv' group by region\" --durable --wait=false\n  peer sql --function words=words.wasm \"select w.key, count(*) from 'app.log', unnest(words(line)) as t(w) group by w.key\"\n  peer sql \"create table sales partitioned by (id) as from 'sales/*.csv'\"\n  peer sql --file report.sql --time-zone Europe/Berlin -o csv\n  peer sql --describe sales.csv",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case f.durable && (f.explain || f.describe != ""):
-				return usage("peer sql", "--durable goes with a question that is answered, not with --explain or --describe")
-			case !f.wait && !f.durable:
-				return usage("peer sql", "--wait=false leaves the answer in the ring, which takes --durable")
-			case !f.wait && f.out != "":
-				return usage("peer sql", "--wait=false writes no rows; leave --out to: peer sql result")
-			case len(args) == 1 && f.explain && f.describe+f.out+f.bad == "":
-				return c.explainQuestion(cmd.Context(), args[0], f)
-			case f.explain:
-				return usage("peer sql", "--explain goes with a question alone, and --out or --bad with its answer")
-			case len(args) == 1 && f.describe == "":
-				return c.ask(cmd.Context(), args[0], f)
-			case f.describe == "" || len(args) == 1:
-				return usage("peer sql", "type a question, or --describe FILE")
-			case f.out+f.bad != "" || len(f.functions) > 0:
-				return usage("peer sql", "--out, --bad and --function go with a question, not with --describe")
-			}
-			t, err := openTable(cmd.Context(), f.describe, f.options, "")
-			if err != nil {
-				return err
-			}
-			return c.printTable(f.describe, t)
-		},
+		RunE:    func(cmd *cobra.Command, args []string) error { return c.runSQL(cmd.Context(), args, f) },
 	}
 	cmd.AddCommand(sqlResultCommand(c))
 	flags := cmd.Flags()
 	flags.SortFlags = false
+	flags.StringVarP(&f.file, "file", "f", "", "read the query from this `file`; - is standard input")
 	flags.StringVar(&f.describe, "describe", "", "show the columns, types, encoding, separator and header of this `file`, and how each was found")
 	flags.BoolVar(&f.explain, "explain", false, "show how the query would be divided among peers, without running it")
-	flags.StringVar(&f.out, "out", "", "write the rows to this `file`: .csv, .jsonl or .parquet")
+	f.addFlags(flags)
 	flags.StringVar(&f.bad, "bad", "", "write rows that do not fit to this `file`, and continue without them")
 	flags.StringVar(&f.zone, "time-zone", "", "`name` of the zone in which days begin and times are printed, such as Europe/Berlin; UTC by default")
 	flags.BoolVar(&f.durable, "durable", false, "keep the query and its result in the ring, so that another peer continues if this one dies")
@@ -117,6 +97,48 @@ the flag that settles it.`,
 	flags.StringArrayVar(&o.Types, "type", nil, "type of a `column`, as COLUMN=TYPE[:FORMAT], such as day=date:%d.%m.%y or amount=number; may be repeated")
 	flags.StringArrayVar(&o.Text, "text", nil, "`column` to read as text, whatever it looks like; may be repeated")
 	return cmd
+}
+
+// runSQL does what the arguments and flags of `peer sql` ask for.
+func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
+	if len(args) == 1 && args[0] == "-" && f.file == "" {
+		args, f.file = nil, "-"
+	}
+	if f.file != "" {
+		if len(args) > 0 || f.describe != "" {
+			return usage("peer sql", "--file has the query; leave the other query or --describe out")
+		}
+		query, err := c.readQuery(f.file)
+		if err != nil {
+			return err
+		}
+		args = []string{query}
+	}
+	switch {
+	case c.printsRows() && (f.explain || f.describe != "" || !f.wait):
+		return usage("peer sql", "-o %s is for the rows of a query, which --explain, --describe and --wait=false do not print", c.output)
+	case f.durable && (f.explain || f.describe != ""):
+		return usage("peer sql", "--durable goes with a question that is answered, not with --explain or --describe")
+	case !f.wait && !f.durable:
+		return usage("peer sql", "--wait=false leaves the answer in the ring, which takes --durable")
+	case !f.wait && f.out != "":
+		return usage("peer sql", "--wait=false writes no rows; leave --out to: peer sql result")
+	case len(args) == 1 && f.explain && f.describe+f.out+f.bad == "":
+		return c.explainQuestion(ctx, args[0], f)
+	case f.explain:
+		return usage("peer sql", "--explain goes with a question alone, and --out or --bad with its answer")
+	case len(args) == 1 && f.describe == "":
+		return c.ask(ctx, args[0], f)
+	case f.describe == "" || len(args) == 1:
+		return usage("peer sql", "type a question, or --describe FILE")
+	case f.out+f.bad != "" || len(f.functions) > 0:
+		return usage("peer sql", "--out, --bad and --function go with a question, not with --describe")
+	}
+	t, err := openTable(ctx, f.describe, f.options, "")
+	if err != nil {
+		return err
+	}
+	return c.printTable(f.describe, t)
 }
 
 // openTable examines the files that a pattern names.

@@ -1,18 +1,10 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/chorus-net/chorus/compute/sql"
@@ -23,15 +15,17 @@ import (
 func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	q := sql.Question{SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1), Durable: f.durable}
 	var err error
-	if q.Out, err = c.formatOf(f.out); err != nil {
-		return err
-	}
 	if made, err := c.makeTable(ctx, question, f); made {
 		return err
 	}
+	if err := cmp.Or(f.choose(c), f.spare(f.file)); err != nil {
+		return err
+	}
+	q.Out, q.Files = f.format, f.match
 	if q.SQL, err = c.withRingTables(ctx, question); err != nil {
 		return err
 	}
+	printing := ctx // has no time limit, since a reader such as less takes its time
 	if !c.noTimeLimit {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -43,7 +37,7 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 		return err
 	}
 	q.Functions = functions.all
-	bad, err := openBad(f.bad)
+	bad, err := openBad(f.bad, f.formulas.escape)
 	if err != nil {
 		return err
 	}
@@ -75,47 +69,28 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	case report == nil && !peers.began.IsZero() && !c.json:
 		c.note("answered here after all: %s", visible(cmp.Or(a.Shared.Unmoved, a.Shared.Alone)))
 	}
-	return c.giveRows(a, f.out, report)
+	return c.giveRows(printing, a, &f.sqlOutput, report)
 }
 
-// formatOf returns how the engine writes the rows that go to a file, or to standard output if it is "".
-func (c *console) formatOf(file string) (string, error) {
-	switch format, known := outFormats[strings.ToLower(filepath.Ext(file))]; {
-	case file == "" && c.json:
-		return "jsonl", nil
-	case file == "":
-		return "cells", nil
-	case !known:
-		return "", usage("peer sql", "--out %s: the name must end with .csv, .jsonl or .parquet, which says what is written", file)
-	default:
-		return format, nil
+// match returns the files that a name in a query stands for. It refuses those that the command would replace.
+func (f *sqlFlags) match(name string) ([]string, error) {
+	if f.file == "-" && (name == "-" || name == "/dev/stdin") {
+		return nil, usage("peer sql", "standard input has the query, so it cannot have rows too; name a file after --file")
 	}
-}
-
-// giveRows prints an answer, or writes it to a file.
-func (c *console) giveRows(a *sql.Answer, file string, report *stepReport) error {
-	switch {
-	case file != "":
-		if err := moveFile(a.File, file); err != nil {
-			return &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write %s: %v", file, err)}
-		}
-		return c.print(struct {
-			File   string      `json:"file"`
-			Rows   int64       `json:"rows"`
-			Shared *stepReport `json:"shared,omitempty"`
-		}{file, a.Rows, report}, func(out io.Writer) {
-			if !c.quiet {
-				fmt.Fprintf(out, "%s in %s\n", count(int(a.Rows), "row"), visible(file))
-			}
-		})
-	case c.json:
-		return printRowsJSON(c.out, a, report)
+	files, err := sql.Match(name)
+	if err != nil {
+		return nil, err
 	}
-	return c.printRows(a)
+	return files, f.spare(files...)
 }
 
-// outFormats are what --out writes, by the ending of the name.
-var outFormats = map[string]string{".csv": "csv", ".jsonl": "jsonl", ".ndjson": "jsonl", ".parquet": "parquet"}
+// spare returns an error if --out or --bad names one of some files that the command reads.
+func (f *sqlFlags) spare(inputs ...string) error {
+	if f.out != "" && filepath.Clean(f.out) == filepath.Clean(f.bad) {
+		return usage("peer sql", "--out and --bad name the same file")
+	}
+	return cmp.Or(spareInputs("out", f.out, inputs...), spareInputs("bad", f.bad, inputs...))
+}
 
 // sqlError gives an error of package sql its code and its fix.
 func sqlError(err error) error {
@@ -146,136 +121,4 @@ func sqlError(err error) error {
 	case sql.KindInternal:
 	}
 	return out
-}
-
-// moveFile moves a file, also to another disk. Under its new name it is there whole or not at all, with the rights that
-// new files of the user have.
-func moveFile(from, to string) error {
-	part := fmt.Sprintf("%s.%d.part", to, os.Getpid())
-	out, err := os.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
-	if err != nil {
-		return err
-	}
-	info, err := out.Stat()
-	if err == nil {
-		if os.Rename(from, part) == nil {
-			err = errors.Join(os.Chmod(part, info.Mode()), out.Close())
-		} else {
-			err = errors.Join(copyFile(out, from), out.Close())
-		}
-	}
-	if err == nil {
-		err = os.Rename(part, to)
-	}
-	if err != nil {
-		_ = os.Remove(part)
-	}
-	return err
-}
-
-func copyFile(to io.Writer, name string) error {
-	in, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer in.Close()
-	_, err = io.Copy(to, in)
-	return err
-}
-
-// printRowsJSON writes an answer as one document.
-func printRowsJSON(w io.Writer, a *sql.Answer, report *stepReport) error {
-	f, err := os.Open(a.File)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	columns, err := json.Marshal(a.Columns)
-	if err != nil {
-		return err
-	}
-	out := bufio.NewWriter(w)
-	fmt.Fprintf(out, `{"columns":%s,"rows":[`, columns)
-	in := bufio.NewReader(f)
-	for first := true; ; first = false {
-		line, err := in.ReadBytes('\n')
-		if line = bytes.TrimSpace(line); len(line) > 0 {
-			if !first {
-				_ = out.WriteByte(',') // Flush returns what went wrong
-			}
-			_, _ = out.Write(line)
-		}
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-	}
-	_ = out.WriteByte(']')
-	if report != nil {
-		steps, err := json.Marshal(report)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, `,"shared":%s`, steps)
-	}
-	fmt.Fprintln(out, "}")
-	return out.Flush()
-}
-
-// alignedRows is how many rows decide the width of the columns. Later rows that are wider stand out.
-const alignedRows = 1000
-
-// printRows prints an answer as a table.
-func (c *console) printRows(a *sql.Answer) error {
-	f, err := os.Open(a.File)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	in := csv.NewReader(bufio.NewReader(f))
-	in.FieldsPerRecord = len(a.Columns)
-	out := bufio.NewWriter(c.out)
-	titles := make([]string, len(a.Columns))
-	for i, column := range a.Columns {
-		titles[i] = visible(column.Name)
-		if isNumber(column.Type) {
-			titles[i] += "\t"
-		}
-	}
-	t := newTable(titles...)
-	printed := false
-	for {
-		cells, err := in.Read()
-		if err == nil {
-			t.row(slices.Collect(func(yield func(any) bool) {
-				for _, cell := range cells {
-					if !yield(cell) {
-						return
-					}
-				}
-			})...)
-		} else if !errors.Is(err, io.EOF) {
-			return err
-		}
-		if len(t.rows) == alignedRows || err != nil {
-			if !printed {
-				t.write(c, out)
-			} else {
-				t.writeRows(out)
-			}
-			printed, t.rows = true, nil
-		}
-		if err != nil {
-			break
-		}
-	}
-	return out.Flush()
-}
-
-// isNumber reports whether a type of SQL is one of numbers, which stand at the right of their columns.
-func isNumber(name string) bool {
-	name, _, _ = strings.Cut(name, "(")
-	return slices.Contains([]string{"DECIMAL", "DOUBLE", "FLOAT", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT", "UHUGEINT"}, name)
 }

@@ -6,40 +6,54 @@ import (
 	"errors"
 	"fmt"
 	"os"
-
-	"github.com/chorus-net/chorus/overlay/client"
+	"path/filepath"
+	"slices"
+	"strings"
 )
 
-// badRows writes rows that do not fit to a file.
+// badRows writes rows that do not fit to a file. That gets its name at the end, when it is known to be none of the inputs.
 type badRows struct {
-	name string
-	file *os.File
-	w    *bufio.Writer
-	rows int
+	name     string
+	file     *os.File // in the folder for temporary files
+	w        *bufio.Writer
+	rows     int
+	formulas *formulas // nil if the name is not that of a CSV file
 }
 
-// openBad makes the file of --bad, or returns nil if there is no such flag.
-func openBad(name string) (*badRows, error) {
+// openBad prepares the file of --bad, or returns nil if there is no such flag. escape is --escape-formulas.
+func openBad(name string, escape bool) (*badRows, error) {
 	if name == "" {
 		return nil, nil
 	}
-	f, err := os.Create(name)
-	if err != nil {
-		return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write bad rows: %v", err)}
+	if err := checkTarget(name); err != nil {
+		return nil, err
 	}
-	return &badRows{name: name, file: f, w: bufio.NewWriter(f)}, nil
+	f, err := os.CreateTemp("", "chorus-bad-")
+	if err != nil {
+		return nil, writeError(os.TempDir(), err)
+	}
+	b := &badRows{name: name, file: f, w: bufio.NewWriter(f)}
+	if slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name))) {
+		b.formulas = &formulas{escape: escape}
+	}
+	return b, nil
 }
 
 func (b *badRows) add(row []byte) error {
 	b.rows++
-	_, err := b.w.Write(append(bytes.TrimSuffix(row, []byte{'\n'}), '\n'))
+	row = append(bytes.TrimSuffix(row, []byte{'\n'}), '\n')
+	if b.formulas != nil { // the rows come from files with any separators
+		return b.formulas.copy(b.w, newCellReader(bytes.NewReader(row), ",;|\t"), nil)
+	}
+	_, err := b.w.Write(row)
 	return err
 }
 
-// discard closes the file after an error.
+// discard removes the rows after an error.
 func (b *badRows) discard() {
 	if b != nil {
 		_ = b.file.Close()
+		_ = os.Remove(b.file.Name())
 	}
 }
 
@@ -48,9 +62,16 @@ func (b *badRows) close(c *console) error {
 	if b == nil {
 		return nil
 	}
+	defer b.discard()
 	if err := errors.Join(b.w.Flush(), b.file.Close()); err != nil {
-		return &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write bad rows: %v", err)}
+		return writeError(b.file.Name(), err)
+	}
+	if err := moveFile(b.file.Name(), b.name); err != nil {
+		return writeError(b.name, err)
 	}
 	fmt.Fprintf(c.err, "%s did not fit and did not count; see %s\n", count(b.rows, "row"), visible(b.name))
+	if b.formulas != nil {
+		b.formulas.tell(c, b.name)
+	}
 	return nil
 }

@@ -51,8 +51,8 @@ func (c *console) makeTable(ctx context.Context, statement string, f sqlFlags) (
 	if f.durable {
 		return true, usage("peer sql", "--durable goes with a question, not with create table, whose rows stay in the ring anyway")
 	}
-	if f.out+f.bad != "" {
-		return true, usage("peer sql", "--out and --bad go with a question that prints its rows, not with create table")
+	if f.out+f.bad != "" || c.printsRows() {
+		return true, usage("peer sql", "--out, --bad, -o csv and -o jsonl go with a question that prints its rows, not with create table")
 	}
 	if len(f.functions) > 0 {
 		return true, usage("peer sql", "--function goes with a question that prints its rows, not with create table, which a refresh asks again without it")

@@ -23,16 +23,18 @@ func sqlResultCommand(c *console) *cobra.Command {
 		Use:   "result ID",
 		Short: "Wait for a durable query, and print its result",
 		Long: `Wait for the result of a query that was started with --durable, and print it as
-peer sql does. Any peer of the ring has it, for a week. peer job show and peer
-job cancel accept the same ID.`,
+peer sql does, in the time zone of the query.
+
+Any peer of the ring has it, for a week. peer job show and peer job cancel
+accept the same ID.`,
 		Example: "  peer sql result 62a20cf3f3ccb2783d36999600637ea6 --out large.parquet",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			q := sql.Question{Memory: int64(f.memory)}
-			var err error
-			if q.Out, err = c.formatOf(f.out); err != nil {
+			err := f.choose(c)
+			if err != nil {
 				return err
 			}
+			q := sql.Question{Memory: int64(f.memory), Out: f.format}
 			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				peers := newQuestionPeers(c)
 				if peers.job.id, err = fullID(ctx, cl, args[0]); err != nil {
@@ -52,11 +54,11 @@ job cancel accept the same ID.`,
 				if !c.json {
 					report.tell(c, "row")
 				}
-				return c.giveRows(a, f.out, report)
+				return c.giveRows(cmd.Context(), a, &f.sqlOutput, report)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&f.out, "out", "", "write the rows to this `file`: .csv, .jsonl or .parquet")
+	f.addFlags(cmd.Flags())
 	cmd.Flags().Var(&f.memory, "memory", "memory limit of the engine; it uses temporary files beyond that")
 	return cmd
 }

@@ -3,8 +3,8 @@ package sql
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +16,10 @@ import (
 
 // Query answers a question and yields its rows as values of T: a struct with a field for each column, by the rules of
 // encoding/json, or a map[string]any. Dates and times become a time.Time, and a missing value the zero one, or nil for a
-// pointer. Question.Out has no meaning here. After an error there are no more rows.
+// pointer. A blob fits a []byte, an interval without months a time.Duration, and NaN and infinity a float. A json.Number or a *big.Int
+// keeps all digits of a number. A value of the type any gets a float64, or a json.Number if that would lose digits.
+//
+// Question.Out has no meaning here. After an error there are no more rows.
 func Query[T any](ctx context.Context, q Question) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
@@ -37,12 +40,12 @@ func Query[T any](ctx context.Context, q Question) iter.Seq2[T, error] {
 			return
 		}
 		defer f.Close()
-		in := bufio.NewReader(f)
+		in, d := bufio.NewReader(f), newDecoder(reflect.TypeFor[T](), a.Columns)
 		for {
 			line, err := in.ReadBytes('\n')
-			if len(bytes.TrimSpace(line)) > 0 {
+			if line = bytes.TrimSpace(line); len(line) > 0 {
 				var row T
-				if wrong := json.Unmarshal(line, &row); wrong != nil {
+				if wrong := d.decode(line, reflect.ValueOf(&row).Elem(), ""); wrong != nil {
 					yield(none, fmt.Errorf("read a row into %T: %w", row, wrong))
 					return
 				}
@@ -71,12 +74,9 @@ func fit(t reflect.Type, columns []Column) error {
 		missing[strings.ToLower(c.Name)] = true
 	}
 	for _, f := range reflect.VisibleFields(t) {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if !f.IsExported() || f.Anonymous || name == "-" {
-			continue
-		}
+		name := columnOf(f)
 		if name == "" {
-			name = f.Name
+			continue
 		}
 		if name = strings.ToLower(name); !missing[name] {
 			return fmt.Errorf("the question has no column %s for the field %s of %v", name, f.Name, t)
@@ -89,4 +89,13 @@ func fit(t reflect.Type, columns []Column) error {
 		}
 	}
 	return nil
+}
+
+// columnOf returns the name of the column that a field takes, or "" if it takes none.
+func columnOf(f reflect.StructField) string {
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	if !f.IsExported() || f.Anonymous || name == "-" {
+		return ""
+	}
+	return cmp.Or(name, f.Name)
 }

@@ -43,12 +43,12 @@ func cutZone(text string) (zone, query string) {
 
 // takeZone moves a zone from the text of the query to Question.TimeZone, which is "" for UTC afterwards.
 func (q *Question) takeZone() error {
-	zone, query := cutZone(q.SQL)
+	zone, query := cutZone(Bare(q.SQL))
 	if zone != "" {
 		if q.TimeZone != "" && !strings.EqualFold(zone, q.TimeZone) {
 			return &Error{KindZone, fmt.Sprintf("the query sets the time zone %s, but is asked in %s", zone, q.TimeZone)}
 		}
-		q.TimeZone, q.SQL = zone, query
+		q.TimeZone, q.SQL = zone, Bare(query)
 	}
 	if isUTC(q.TimeZone) {
 		q.TimeZone = ""

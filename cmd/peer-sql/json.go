@@ -1,0 +1,105 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"math"
+	"os"
+)
+
+// jsonMark begins a string that holds a JSON value, until mendJSON puts that value in its place. It is random, so no cell has it.
+var jsonMark = rand.Text()
+
+// mendJSON rewrites a file of JSON Lines that DuckDB wrote, so that it follows RFC 8259: see appendMended.
+func mendJSON(path string) error {
+	from, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := os.Create(path + ".mended")
+	if err != nil {
+		return explain(err)
+	}
+	in, out := bufio.NewScanner(from), bufio.NewWriterSize(to, 256<<10)
+	in.Buffer(make([]byte, 256<<10), math.MaxInt)
+	var line []byte
+	for err == nil && in.Scan() {
+		line = append(appendMended(line[:0], in.Bytes()), '\n')
+		_, err = out.Write(line)
+	}
+	if err := errors.Join(in.Err(), out.Flush(), to.Close()); err != nil {
+		return explain(err)
+	}
+	return os.Rename(to.Name(), path)
+}
+
+// appendMended appends what DuckDB takes for JSON as true JSON. NaN, Infinity and -Infinity become strings, .5 becomes 0.5, and a string that
+// begins with jsonMark becomes the value that it holds.
+func appendMended(to, text []byte) []byte {
+	for len(text) > 0 {
+		n := 1
+		switch c := text[0]; {
+		case c == '"':
+			for n < len(text) && text[n] != '"' {
+				if text[n] == '\\' {
+					n++
+				}
+				n++
+			}
+			n = min(n+1, len(text))
+			to = appendString(to, text[:n])
+		case endsWord(c):
+			to = append(to, c)
+		default:
+			for n < len(text) && !endsWord(text[n]) {
+				n++
+			}
+			to = appendWord(to, text[:n])
+		}
+		text = text[n:]
+	}
+	return to
+}
+
+// endsWord reports whether a byte cannot be part of a number or of a word such as null.
+func endsWord(c byte) bool {
+	return c <= ' ' || c == ',' || c == ':' || c == '[' || c == ']' || c == '{' || c == '}' || c == '"'
+}
+
+// appendWord appends a number or a word.
+func appendWord(to, word []byte) []byte {
+	rest, negative := bytes.CutPrefix(word, []byte("-"))
+	sign := string(word[:len(word)-len(rest)])
+	switch {
+	case len(rest) == 0 || rest[0] >= '0' && rest[0] <= '9':
+	case rest[0] == '.':
+		return append(append(to, sign+"0"...), rest...)
+	case bytes.EqualFold(rest, []byte("nan")):
+		return append(to, `"NaN"`...)
+	case bytes.EqualFold(rest, []byte("inf")), bytes.EqualFold(rest, []byte("infinity")):
+		if negative {
+			return append(to, `"-Infinity"`...)
+		}
+		return append(to, `"Infinity"`...)
+	}
+	return append(to, word...)
+}
+
+// appendString appends a string with its quotes, or the value that it holds. A value that is no JSON stays a string: a Parquet file
+// can call any text JSON.
+func appendString(to, quoted []byte) []byte {
+	if !bytes.HasPrefix(quoted[1:], []byte(jsonMark)) {
+		return append(to, quoted...)
+	}
+	plain := append([]byte{'"'}, quoted[1+len(jsonMark):]...)
+	var held string
+	out := bytes.NewBuffer(to)
+	if json.Unmarshal(plain, &held) != nil || json.Compact(out, appendMended(nil, []byte(held))) != nil {
+		return append(to, plain...)
+	}
+	return out.Bytes()
+}

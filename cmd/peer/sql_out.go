@@ -1,0 +1,215 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/chorus-net/chorus/compute/sql"
+)
+
+// sqlOutput says where the rows of a query go, and in which format.
+type sqlOutput struct {
+	out      string // the flag --out; "" for standard output, once choose was called
+	formulas formulas
+	format   string // as sql.Question.Out; choose sets it
+}
+
+// addFlags declares the flags of the output. Its -o stands in for the global one, and has more values.
+func (o *sqlOutput) addFlags(flags *pflag.FlagSet) {
+	flags.VarP(newChoice("table", "json", "csv", "jsonl"), "output", "o", "format of the rows on standard output: table, json, csv or jsonl")
+	flags.StringVar(&o.out, "out", "", "write the rows to this `file`: .csv, .jsonl or .parquet; - is standard output, as with -o csv")
+	o.formulas.addFlag(flags)
+}
+
+// outFormats are what --out writes, by the ending of the name.
+var outFormats = map[string]string{".csv": "csv", ".jsonl": "jsonl", ".ndjson": "jsonl", ".parquet": "parquet"}
+
+// choose sets the format, and refuses flags that contradict each other.
+func (o *sqlOutput) choose(c *console) error {
+	shown := map[string]string{"table": "cells", "json": "jsonl", "csv": "csv", "jsonl": "jsonl"}
+	if o.out == "-" || o.out == "/dev/stdout" {
+		o.out, shown["table"] = "", "csv"
+	}
+	if o.out == "" {
+		o.format = shown[c.output]
+		return nil
+	}
+	switch o.format = outFormats[strings.ToLower(filepath.Ext(o.out))]; {
+	case o.format == "":
+		return usage("peer sql", "--out %s: the name must end with .csv, .jsonl or .parquet, which says what is written", o.out)
+	case c.printsRows() && c.output != o.format:
+		return usage("peer sql", "-o %s is for standard output, and --out %s takes its format from the name; leave one of them out", c.output, o.out)
+	}
+	return checkTarget(o.out)
+}
+
+// printsRows reports whether -o names a format that only rows have.
+func (c *console) printsRows() bool { return c.output == "csv" || c.output == "jsonl" }
+
+// giveRows prints an answer, or writes it to a file.
+func (c *console) giveRows(ctx context.Context, a *sql.Answer, o *sqlOutput, report *stepReport) error {
+	if o.out != "" {
+		return c.saveRows(a, o, report)
+	}
+	rows, err := os.Open(a.File)
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	defer context.AfterFunc(ctx, func() { _ = rows.Close() })()
+	_ = a.Close() // now, since a closed pipe ends the process at once; the open file stays readable
+	out := bufio.NewWriterSize(c.out, 64<<10)
+	switch {
+	case o.format == "cells":
+		err = c.printRows(out, rows, a.Columns)
+	case o.format == "csv":
+		err = o.formulas.copy(c.guardCSV(out), newCellReader(rows, ","), numberColumns(a.Columns))
+	case c.json:
+		err = printRowsJSON(c.guardJSON(out), rows, a.Columns, report)
+	default:
+		err = copyLines(c.guardJSON(out), rows, "", "\n")
+	}
+	if errors.Is(err, os.ErrClosed) && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if failed := out.Flush(); failed != nil {
+		return writeError("standard output", failed)
+	}
+	o.formulas.tell(c, "")
+	return err
+}
+
+// saveRows writes an answer to the file of --out.
+func (c *console) saveRows(a *sql.Answer, o *sqlOutput, report *stepReport) (err error) {
+	file := a.File
+	if o.format == "csv" {
+		if file, err = o.formulas.check(file, numberColumns(a.Columns)); err != nil {
+			return tableError(err)
+		}
+	}
+	if err := moveFile(file, o.out); err != nil {
+		return writeError(o.out, err)
+	}
+	o.formulas.tell(c, o.out)
+	return c.print(struct {
+		File   string      `json:"file"`
+		Rows   int64       `json:"rows"`
+		Shared *stepReport `json:"shared,omitempty"`
+	}{o.out, a.Rows, report}, func(out io.Writer) {
+		if !c.quiet {
+			fmt.Fprintf(out, "%s in %s\n", count(int(a.Rows), "row"), visible(o.out))
+		}
+	})
+}
+
+// check looks for formulas in a CSV file. It returns that file, or with --escape-formulas a copy beside it.
+func (f *formulas) check(name string, numbers []bool) (string, error) {
+	in, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer in.Close()
+	cells := newCellReader(in, ",")
+	if !f.escape {
+		return name, f.copy(io.Discard, cells, numbers)
+	}
+	escaped, err := os.Create(name + ".escaped")
+	if err != nil {
+		return "", err
+	}
+	out := bufio.NewWriterSize(escaped, 64<<10)
+	return escaped.Name(), errors.Join(f.copy(out, cells, numbers), out.Flush(), escaped.Close())
+}
+
+// printRowsJSON writes JSON Lines as one document.
+func printRowsJSON(out io.Writer, rows io.Reader, columns []sql.Column, report *stepReport) error {
+	head, err := json.Marshal(columns)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, `{"columns":%s,"rows":[`, head)
+	if err := copyLines(out, rows, ",", ""); err != nil {
+		return err
+	}
+	fmt.Fprint(out, "]")
+	if report != nil {
+		steps, err := json.Marshal(report)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, `,"shared":%s`, steps)
+	}
+	_, err = fmt.Fprintln(out, "}")
+	return err
+}
+
+// copyLines writes each line by one call, with a text between the lines and another one after each.
+func copyLines(out io.Writer, from io.Reader, between, after string) error {
+	in := bufio.NewScanner(from)
+	in.Buffer(make([]byte, 64<<10), math.MaxInt)
+	var line []byte
+	for before := ""; in.Scan(); before = between {
+		line = append(append(append(line[:0], before...), in.Bytes()...), after...)
+		if _, err := out.Write(line); err != nil {
+			return err
+		}
+	}
+	return in.Err()
+}
+
+// alignedRows is how many rows decide the width of the columns. Later rows that are wider stand out.
+const alignedRows = 1000
+
+// printRows prints rows in the format "cells" as a table.
+func (c *console) printRows(out io.Writer, rows io.Reader, columns []sql.Column) error {
+	titles := make([]string, len(columns))
+	for i, number := range numberColumns(columns) {
+		if titles[i] = visible(columns[i].Name); number {
+			titles[i] += "\t"
+		}
+	}
+	t := newTable(titles...)
+	write := func(w io.Writer) { t.write(c, w) }
+	in, cells := newCellReader(rows, ","), make([]any, 0, len(columns))
+	for in.next() {
+		if cells = append(cells, in.text()); !in.endsRow() {
+			continue
+		}
+		if len(cells) != len(columns) {
+			return fmt.Errorf("the engine wrote %d cells for %d columns", len(cells), len(columns))
+		}
+		t.row(cells...)
+		if cells = cells[:0]; len(t.rows) == alignedRows {
+			write(out)
+			write, t.rows = t.writeRows, nil
+		}
+	}
+	write(out)
+	return in.Err()
+}
+
+// numberTypes are the types of SQL whose values are numbers.
+var numberTypes = []string{
+	"DECIMAL", "DOUBLE", "FLOAT", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT", "UHUGEINT", "BIGNUM",
+}
+
+// numberColumns reports for each column whether it holds numbers.
+func numberColumns(columns []sql.Column) []bool {
+	numbers := make([]bool, len(columns))
+	for i, c := range columns {
+		name, _, _ := strings.Cut(c.Type, "(")
+		numbers[i] = slices.Contains(numberTypes, name)
+	}
+	return numbers
+}
