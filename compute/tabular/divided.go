@@ -166,7 +166,7 @@ func (d *Divided) Cut(n int) (_ [][]*io.SectionReader, err error) {
 	}
 	all := make([][]*io.SectionReader, n)
 	add := func(part int, groups []format.RowGroup, from, to int64) error {
-		s, err := newSlice(d.path, d.changed, d.meta, groups, from, to)
+		s, err := newSlice(d.path, d.changed, d.meta, groups, from, to, Constants{})
 		all[part] = append(all[part], s)
 		return err
 	}

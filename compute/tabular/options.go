@@ -44,6 +44,12 @@ type Options struct {
 	// Use tells what a query does with a column, given its name and its index in Table.Columns. Package sql sets it. If it is nil, there is
 	// no query, and all columns count as shown.
 	Use func(column string, index int) Use
+	// Only, if not nil, has the names in lower case of all columns that a query may read, and says that it finds none by its place.
+	// Parquet files may then differ in their other columns without being copied. Package sql sets it.
+	Only map[string]bool
+	// Progress, if not nil, is told how many bytes of a file have been read, each time that the file is read. It is called by one goroutine
+	// at a time.
+	Progress func(path string, bytes int64)
 
 	block int   // how many bytes of text one worker takes at a time; 0 is blockSize
 	size  int64 // how many bytes of a file are read; 0 is all

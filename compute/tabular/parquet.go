@@ -5,72 +5,117 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/encoding/thrift"
+	"github.com/parquet-go/parquet-go/format"
 )
 
 // maxFooter is how many bytes the description at the end of a Parquet file may have.
 const maxFooter = 64 << 20
 
-// addParquet checks a Parquet file and adds it to the table.
-func (t *Table) addParquet(path string) (err error) {
-	damaged := func(format string, args ...any) error {
-		return &Error{File: path, Problem: "the Parquet file is cut or damaged: " + fmt.Sprintf(format, args...), Fix: "copy the file again"}
+// damaged is deferred where a Parquet file is read, since some damages make the library panic.
+func damaged(path string, err *error) {
+	if p := recover(); p != nil {
+		*err = damage(path, "%v", p)
 	}
+}
+
+// damage returns the error for a Parquet file that cannot be read.
+func damage(path, format string, args ...any) error {
+	return &Error{File: path, Problem: "the Parquet file is cut or damaged: " + fmt.Sprintf(format, args...), Fix: "copy the file again"}
+}
+
+// describe reads and checks the description of a Parquet file.
+func describe(path string) (_ *format.FileMetaData, _ os.FileInfo, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	// A damaged size would make the library ask for as much memory, so sizes are checked first.
 	var tail [8]byte
 	if info.Size() < 12 {
-		return damaged("it has %d bytes", info.Size())
+		return nil, nil, damage(path, "it has %d bytes", info.Size())
 	}
 	if _, err := f.ReadAt(tail[:], info.Size()-8); err != nil {
-		return err
+		return nil, nil, err
 	}
-	if string(tail[4:]) != "PAR1" {
-		return damaged("its end is missing")
+	if string(tail[4:]) != magic {
+		return nil, nil, damage(path, "its end is missing")
 	}
-	if size := int64(binary.LittleEndian.Uint32(tail[:4])); size > info.Size()-12 || size > maxFooter {
-		return damaged("the description at its end claims %d bytes", size)
+	size := int64(binary.LittleEndian.Uint32(tail[:4]))
+	if size > info.Size()-12 || size > maxFooter {
+		return nil, nil, damage(path, "the description at its end claims %d bytes", size)
 	}
-	defer func() {
-		if p := recover(); p != nil {
-			err = damaged("%v", p)
-		}
-	}()
-	p, err := parquet.OpenFile(f, info.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
-	if err != nil {
-		return damaged("%v", err)
+	footer := make([]byte, size)
+	if _, err := f.ReadAt(footer, info.Size()-8-size); err != nil {
+		return nil, nil, err
 	}
+	defer damaged(path, &err)
+	m := new(format.FileMetaData)
+	if err := thrift.NewDecoder(new(thrift.CompactProtocol).NewReaderFromBytes(footer)).Decode(m); err != nil {
+		return nil, nil, damage(path, "%v", err)
+	}
+	if m.EncryptionAlgorithm.Value != nil {
+		return nil, nil, encrypted(path)
+	}
+	return m, info, checkGroups(path, m, info.Size())
+}
+
+// encrypted returns the error for a Parquet file that needs a key.
+func encrypted(path string) error {
+	return &Error{File: path, Problem: "the Parquet file is encrypted", Fix: "write it again without encryption"}
+}
+
+// checkGroups returns an error if the row groups of a file with so many bytes do not fit its size or its columns. It sets the number of
+// rows, which some writers leave at 0.
+func checkGroups(path string, m *format.FileMetaData, size int64) error {
+	if len(m.Schema) == 0 {
+		return damage(path, "it has no list of columns")
+	}
+	_, leaves := subtree(m.Schema, 0)
 	rows := int64(0)
-	for i, g := range p.Metadata().RowGroups {
-		rows += g.NumRows
-		for _, c := range g.Columns {
-			start := c.MetaData.DataPageOffset
-			if at := c.MetaData.DictionaryPageOffset; at > 0 {
-				start = min(start, at)
-			}
-			if size := c.MetaData.TotalCompressedSize; start < 4 || size < 0 || start > info.Size()-size || g.NumRows < 0 {
-				return damaged("part %d has columns outside of the file", i+1)
+	for i := range m.RowGroups {
+		g := &m.RowGroups[i]
+		if g.NumRows == 0 { // its columns may lie nowhere
+			continue
+		}
+		if rows += g.NumRows; g.NumRows < 0 || len(g.Columns) != leaves {
+			return damage(path, "part %d has %d rows and %d of %d columns", i+1, g.NumRows, len(g.Columns), leaves)
+		}
+		for j := range g.Columns {
+			c := &g.Columns[j].MetaData
+			if start := startOf(c); start < 4 || c.TotalCompressedSize < 0 || start > size-c.TotalCompressedSize {
+				return damage(path, "part %d has columns outside of the file", i+1)
 			}
 		}
 	}
-	if rows != p.NumRows() {
-		return damaged("its parts have %d rows, and it claims %d", rows, p.NumRows())
+	if m.NumRows != rows && m.NumRows != 0 {
+		return damage(path, "its parts have %d rows, and it claims %d", rows, m.NumRows)
 	}
-	var columns []Column
-	for _, field := range p.Root().Columns() {
-		columns = append(columns, Column{Name: field.Name(), Type: Type{Name: field.String()}, Why: "the file says so"})
-	}
-	if len(t.Files) == 0 {
-		t.Columns = columns
-	}
-	t.Files = append(t.Files, File{Path: path, Format: "parquet", Rows: rows})
+	m.NumRows = rows
 	return nil
+}
+
+// startOf returns where the pages of a column begin.
+func startOf(c *format.ColumnMetaData) int64 {
+	if c.DictionaryPageOffset > 0 {
+		return min(c.DataPageOffset, c.DictionaryPageOffset)
+	}
+	return c.DataPageOffset
+}
+
+// subtree returns where the element of a schema and its descendants end, and how many columns of values they have. It panics if the
+// schema is cut short.
+func subtree(schema []format.SchemaElement, at int) (end, leaves int) {
+	end = at
+	for left := 1; left > 0; end++ {
+		children := max(0, int(schema[end].NumChildren.V))
+		if left += children - 1; children == 0 && end > 0 {
+			leaves++
+		}
+	}
+	return end, leaves
 }

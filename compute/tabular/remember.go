@@ -22,7 +22,7 @@ func recall(ctx context.Context, path, format string, o Options, cache string) (
 	if cache == "" || o.Bad != nil {
 		return scanFile(ctx, path, format, o)
 	}
-	hash, err := hashFile(ctx, path, o.size)
+	hash, err := hashFile(ctx, path, o)
 	if err != nil {
 		return nil, err
 	}
@@ -63,18 +63,18 @@ func keyOf(hash [32]byte, way string) string {
 
 // Hash returns a name for the content of a file.
 func Hash(ctx context.Context, path string) (string, error) {
-	sum, err := hashFile(ctx, path, 0)
+	sum, err := hashFile(ctx, path, Options{})
 	return hexOf(sum[:]), err
 }
 
-// hashFile returns the SHA-256 of so many bytes of a file, or of all if size is 0.
-func hashFile(ctx context.Context, path string, size int64) (sum [32]byte, err error) {
+// hashFile returns the SHA-256 of a file, as far as the options have it read.
+func hashFile(ctx context.Context, path string, o Options) (sum [32]byte, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return sum, err
 	}
 	defer f.Close()
-	h, r := sha256.New(), upTo(f, size)
+	h, r := sha256.New(), io.TeeReader(upTo(f, o.size), &meter{tell: o.tell, path: path})
 	for err == nil && ctx.Err() == nil {
 		_, err = io.CopyN(h, r, 64<<20)
 	}

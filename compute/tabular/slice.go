@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
 )
@@ -18,41 +17,17 @@ import (
 // file, with a description of their own at the end, and nothing is written. A file of one row group cannot be cut.
 //
 // A reader fails if the file was changed since.
-func Slices(path string, size int64) ([]*io.SectionReader, error) { return cutFile(path, size, false) }
+func Slices(path string, size int64) ([]*io.SectionReader, error) {
+	return cutFile(path, size, false, Constants{})
+}
 
 // KeptSlices is Slices for a file in the cache of [Table.Write]. Such a file never changes. Its time is when it was used last, by
 // any process.
 func KeptSlices(path string, size int64) ([]*io.SectionReader, error) {
-	return cutFile(path, size, true)
+	return cutFile(path, size, true, Constants{})
 }
 
-// damaged is deferred where a Parquet file is read, since some damages make the library panic.
-func damaged(path string, err *error) {
-	if p := recover(); p != nil {
-		*err = &Error{File: path, Problem: fmt.Sprintf("the Parquet file is damaged: %v", p), Fix: "copy the file again"}
-	}
-}
-
-// describe reads the description of a Parquet file.
-func describe(path string) (_ *format.FileMetaData, _ os.FileInfo, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer damaged(path, &err)
-	p, err := parquet.OpenFile(f, info.Size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
-	if err != nil {
-		return nil, nil, err
-	}
-	return p.Metadata(), info, nil
-}
-
-func cutFile(path string, size int64, kept bool) (_ []*io.SectionReader, err error) {
+func cutFile(path string, size int64, kept bool, added Constants) (_ []*io.SectionReader, err error) {
 	defer damaged(path, &err)
 	meta, info, err := describe(path)
 	if err != nil {
@@ -63,7 +38,7 @@ func cutFile(path string, size int64, kept bool) (_ []*io.SectionReader, err err
 		changed = time.Time{}
 	}
 	var all []*io.SectionReader
-	for groups := meta.RowGroups; len(groups) > 0; {
+	for groups := slices.DeleteFunc(meta.RowGroups, func(g format.RowGroup) bool { return g.NumRows == 0 }); len(groups) > 0; {
 		n, start, end := 0, int64(0), int64(0)
 		for n < len(groups) {
 			from, to := extent(&groups[n])
@@ -76,13 +51,17 @@ func cutFile(path string, size int64, kept bool) (_ []*io.SectionReader, err err
 			end = to
 			n++
 		}
-		s, err := newSlice(path, changed, meta, groups[:n], start, end)
+		s, err := newSlice(path, changed, meta, groups[:n], start, end, added)
 		if err != nil {
 			return nil, err
 		}
 		all, groups = append(all, s), groups[n:]
 	}
-	if len(all) < 2 {
+	if len(all) == 0 && len(added.values) > 0 {
+		s, err := newSlice(path, changed, meta, nil, int64(len(magic)), int64(len(magic)), added)
+		return []*io.SectionReader{s}, err
+	}
+	if len(all) < 2 && len(added.values) == 0 {
 		if path, err = filepath.Abs(path); err != nil {
 			return nil, err
 		}
@@ -96,10 +75,7 @@ func cutFile(path string, size int64, kept bool) (_ []*io.SectionReader, err err
 func extent(g *format.RowGroup) (from, to int64) {
 	for i := range g.Columns {
 		m := &g.Columns[i].MetaData
-		start := m.DataPageOffset
-		if m.DictionaryPageOffset > 0 {
-			start = min(start, m.DictionaryPageOffset)
-		}
+		start := startOf(m)
 		if i == 0 || start < from {
 			from = start
 		}
@@ -123,10 +99,15 @@ type Slice struct {
 }
 
 // newSlice returns some row groups of a file as a file.
-func newSlice(path string, changed time.Time, meta *format.FileMetaData, groups []format.RowGroup, from, to int64) (*io.SectionReader, error) {
+func newSlice(path string, changed time.Time, meta *format.FileMetaData, groups []format.RowGroup, from, to int64, added Constants) (*io.SectionReader, error) {
 	m := *meta
 	m.RowGroups, m.NumRows = nil, 0
 	addGroups(&m, groups, int64(len(magic))-from)
+	doubtNulls(&m)
+	pages, err := added.addTo(&m, int64(len(magic))+to-from)
+	if err != nil {
+		return nil, err
+	}
 	footer, err := footerOf(&m)
 	if err != nil {
 		return nil, fmt.Errorf("describe a part of %s: %w", path, err)
@@ -134,7 +115,7 @@ func newSlice(path string, changed time.Time, meta *format.FileMetaData, groups 
 	if path, err = filepath.Abs(path); err != nil {
 		return nil, err
 	}
-	s := &Slice{Path: path, Changed: changed, From: from, To: to, Head: []byte(magic), Footer: footer}
+	s := &Slice{Path: path, Changed: changed, From: from, To: to, Head: []byte(magic), Footer: append(pages, footer...)}
 	return io.NewSectionReader(s, 0, s.size()), nil
 }
 
@@ -147,17 +128,34 @@ func addGroups(m *format.FileMetaData, groups []format.RowGroup, shift int64) {
 		}
 		m.NumRows += g.NumRows
 		for j := range g.Columns {
-			c := &g.Columns[j]
-			c.FileOffset = 0
-			// Indexes and filters lie behind all row groups, and are left out.
-			c.OffsetIndexOffset, c.OffsetIndexLength, c.ColumnIndexOffset, c.ColumnIndexLength = 0, 0, 0, 0
-			c.MetaData.BloomFilterOffset, c.MetaData.BloomFilterLength, c.MetaData.IndexPageOffset = 0, 0, 0
-			c.MetaData.DataPageOffset += shift
-			if c.MetaData.DictionaryPageOffset > 0 {
-				c.MetaData.DictionaryPageOffset += shift
-			}
+			moveChunk(&g.Columns[j], shift)
 		}
 		m.RowGroups = append(m.RowGroups, g)
+	}
+}
+
+// moveChunk describes a column of a row group as lying so many bytes further back.
+func moveChunk(c *format.ColumnChunk, shift int64) {
+	c.FileOffset = 0
+	// Indexes and filters lie behind all row groups, and are left out.
+	c.OffsetIndexOffset, c.OffsetIndexLength, c.ColumnIndexOffset, c.ColumnIndexLength = 0, 0, 0, 0
+	c.MetaData.BloomFilterOffset, c.MetaData.BloomFilterLength, c.MetaData.IndexPageOffset = 0, 0, 0
+	c.MetaData.DataPageOffset += shift
+	if c.MetaData.DictionaryPageOffset > 0 {
+		c.MetaData.DictionaryPageOffset += shift
+	}
+}
+
+// doubtNulls keeps a description from claiming that columns without statistics have no nulls. The library writes a count of 0 where the
+// file had none, and the engine would trust it. It takes a negative count as unknown.
+func doubtNulls(m *format.FileMetaData) {
+	for i := range m.RowGroups {
+		for j := range m.RowGroups[i].Columns {
+			s := &m.RowGroups[i].Columns[j].MetaData.Statistics
+			if s.NullCount == 0 && len(s.Max)+len(s.MaxValue) == 0 {
+				s.NullCount = -1
+			}
+		}
 	}
 }
 

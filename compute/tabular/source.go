@@ -38,7 +38,7 @@ func openSource(path string, o Options) (*source, error) {
 		return nil, err
 	}
 	s := &source{path: path, file: f, sum: sha256.New()}
-	s.raw = bufio.NewReaderSize(io.TeeReader(upTo(f, o.size), s.sum), 256<<10)
+	s.raw = bufio.NewReaderSize(io.TeeReader(upTo(f, o.size), io.MultiWriter(s.sum, &meter{tell: o.tell, path: path})), 256<<10)
 	if err := s.decode(s.raw, o); err != nil {
 		s.Close()
 		return nil, s.explain(err)
@@ -200,4 +200,25 @@ func formatOf(path string) string {
 		return "lines"
 	}
 	return ""
+}
+
+// meter counts the bytes that are read of a file.
+type meter struct {
+	tell  func(path string, bytes int64)
+	path  string
+	bytes int64
+}
+
+// Write implements io.Writer.
+func (m *meter) Write(p []byte) (int, error) {
+	m.bytes += int64(len(p))
+	m.tell(m.path, m.bytes)
+	return len(p), nil
+}
+
+// tell calls Progress, if there is one.
+func (o Options) tell(path string, bytes int64) {
+	if o.Progress != nil {
+		o.Progress(path, bytes)
+	}
 }

@@ -20,7 +20,8 @@ type Table struct {
 
 	options Options
 	scans   []*scan
-	pieces  []filePiece // set by OpenPieces
+	parquet *parquetTable // nil if the files are text
+	pieces  []filePiece   // set by OpenPieces
 }
 
 // File says how a file was read.
@@ -94,10 +95,10 @@ func Open(ctx context.Context, paths []string, o Options, cache string) (*Table,
 		return nil, &Error{File: paths[0], Problem: "the file is empty, so there is no column", Fix: "see whether the file was saved whole"}
 	}
 	if len(t.scans) == 0 {
-		return t, nil
+		return t, t.joinParquet()
 	}
 	if len(t.scans) < len(t.Files) {
-		return nil, &Error{File: t.Files[0].Path, Problem: "some files of the table are Parquet, and others are not", Fix: "name those of one kind, such as '*.parquet'"}
+		return nil, t.mixed()
 	}
 	return t, t.join()
 }
@@ -122,6 +123,8 @@ func detect(path string, o Options) (string, error) {
 	switch {
 	case isParquet:
 		return "parquet", nil
+	case string(magic[:]) == "PARE" && format != "csv" && format != "lines":
+		return "", encrypted(path)
 	case format == "parquet":
 		return "", &Error{File: path, Problem: "the file does not begin as a Parquet file does: it is damaged or something else"}
 	case format == "":

@@ -17,7 +17,8 @@ import (
 )
 
 // Write returns a Parquet file for each file of the table, with its columns in their order and with their types.
-// It writes those that are not in the cache yet. A table of Parquet files is returned as it is.
+// It writes those that are not in the cache yet. A Parquet file is returned as it is, unless it differs from the table in a column
+// that the query uses: see [Options.Only].
 func (t *Table) Write(ctx context.Context, cache string) ([]string, error) {
 	if t.pieces != nil {
 		return t.writePieces(ctx, cache)
@@ -26,7 +27,11 @@ func (t *Table) Write(ctx context.Context, cache string) ([]string, error) {
 	wrote := false
 	for i := range t.Files {
 		if t.Files[i].Format == "parquet" {
-			paths = append(paths, t.Files[i].Path)
+			path, made, err := t.joinedFile(ctx, i, cache)
+			if err != nil {
+				return nil, err
+			}
+			paths, wrote = append(paths, path), wrote || made
 			continue
 		}
 		name := filepath.Join(cache, keyOf(t.scans[i].Hash, t.options.fingerprint(t.Files[i].Format)+t.schemaText(i))+".parquet")
