@@ -55,7 +55,7 @@ func (d *database) add(t testing.TB, name string, questions ...string) {
 // view has a table read its files.
 func (d *database) view(t testing.TB, v table) {
 	t.Helper()
-	d.do(t, fmt.Sprintf("create or replace view %s as %s", name(v.Name), v.rows()))
+	d.do(t, fmt.Sprintf("create or replace view %s as %s", name(v.Name), v.rows("")))
 }
 
 // rows returns the answer to a question, and its columns.

@@ -31,6 +31,14 @@
 // The answer has the columns and the number of rows, which are in the folder then. Instead of either answer there may
 // be {"error": "...", "kind": "refused"}, where kind is "question", "refused", "memory", "disk", "function", "zone" or "internal".
 //
+// # Columns from paths
+//
+// A table may come with "paths": a Parquet file that has a row for each of its files, with the values of folders such as year=2024, and
+// with the name of the file. Before the last step peer then sends the tables with "bind": true. The answer says which of these columns the query
+// gets, and may have a text of the query in which * leaves out the name of the file:
+//
+//	{"folders": true, "filename": true, "sql": "SELECT * EXCLUDE (filename) FROM ..."}
+//
 // # Functions
 //
 // The first document may have the names of functions that peer runs: {"functions": ["words"], ...}. DuckDB calls them like its own. While peer

@@ -76,7 +76,7 @@ func (e *engine) parse() (needs, error) {
 	if err != nil {
 		return needs{}, err
 	}
-	n.Usage = trace(query, e.takes)
+	n.Usage, n.Star = trace(query, e.takes), hasStar(query)
 	n.Engine, n.Zones = strings.TrimPrefix(version, "v"), true
 	return n, nil
 }
@@ -103,7 +103,11 @@ func (e *engine) layOpen(ctx context.Context, given inputs) error {
 	}
 	var views []string
 	for _, t := range given.Tables {
-		views = append(views, "create or replace view "+name(t.Name)+" as "+t.rows())
+		added, err := e.pathColumns(ctx, t.Paths)
+		if err != nil {
+			return err
+		}
+		views = append(views, "create or replace view "+name(t.Name)+" as "+t.rows(added))
 	}
 	return e.do(ctx, views...)
 }

@@ -28,6 +28,8 @@ type needs struct {
 	Again   bool     `json:"again"`            // it takes another text of the question; earlier releases do not
 	Calls   bool     `json:"calls"`            // it calls functions of peer; earlier releases do not
 	Zones   bool     `json:"zones"`            // it follows request.TimeZone; earlier releases do not
+	Binds   bool     `json:"binds"`            // it takes inputs.Bind and table.Paths, and tells Star; earlier releases do not
+	Star    bool     `json:"star"`             // the query has a *
 
 	Usage *usage `json:"usage"` // how it uses each column; earlier releases do not tell
 }
@@ -43,6 +45,7 @@ type inputs struct {
 	Tables []table `json:"tables"`
 	Out    string  `json:"out"`    // name of a file in the folder
 	Divide bool    `json:"divide"` // the answer shall be a division, and not rows
+	Bind   bool    `json:"bind"`   // the answer shall say which columns from paths the query gets: see paths.go
 	Move   int64   `json:"move"`   // with Divide: a table of so many bytes is too large to go to all tasks; 0: none is
 	Whole  bool    `json:"whole"`  // with Divide: a question that cannot be divided has a plan with one part
 	Split  int     `json:"split"`  // the rows go to so many partitions by their first column: see engine.split
@@ -59,6 +62,7 @@ type table struct {
 	// Columns are those of a table without files, which has no rows.
 	Columns []column `json:"columns,omitempty"`
 	Key     string   `json:"key,omitempty"` // the column by which its rows are divided into parts: see alike.go
+	Paths   *paths   `json:"paths,omitempty"`
 }
 
 // answer describes the rows.
@@ -130,13 +134,25 @@ func serve(l *link) error {
 		if err != nil {
 			return err
 		}
-		need.Again, need.Calls = true, true
+		need.Again, need.Calls, need.Binds = true, true, true
 		if err := l.say(need, nil); err != nil {
 			return err
 		}
 		given.inputs = inputs{}
 		if err := l.next(&given); err != nil {
 			return err
+		}
+		if given.Bind {
+			b, err := e.bind(context.Background(), given.inputs)
+			if given.inputs = (inputs{}); err == nil {
+				err = l.say(b, nil)
+			}
+			if err == nil {
+				err = l.next(&given)
+			}
+			if err != nil {
+				return err
+			}
 		}
 		if given.Divide {
 			d, err := e.divide(context.Background(), given.inputs)

@@ -11,10 +11,10 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// rows returns the question that a table stands for.
-func (t *table) rows() string {
+// rows returns the question that a table stands for. added follows the columns of its files.
+func (t *table) rows(added string) string {
 	if len(t.Files) > 0 || len(t.Columns) == 0 {
-		return fmt.Sprintf("select * from read_parquet(%s, hive_partitioning = false)", list(t.Files))
+		return fmt.Sprintf("select *%s from read_parquet(%s, hive_partitioning = false)", added, list(t.Files))
 	}
 	all := make([]string, len(t.Columns))
 	for i, c := range t.Columns {

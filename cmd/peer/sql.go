@@ -31,6 +31,7 @@ type sqlFlags struct {
 	options  tabular.Options
 
 	functions []string
+	stdin     io.Reader // has the rows of '-'; nil if it had the query, and for a refresh
 	sqlOutput
 }
 
@@ -104,6 +105,9 @@ func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
 	if len(args) == 1 && args[0] == "-" && f.file == "" {
 		args, f.file = nil, "-"
 	}
+	if f.file != "-" {
+		f.stdin = c.in
+	}
 	if f.file != "" {
 		if len(args) > 0 || f.describe != "" {
 			return usage("peer sql", "--file has the query; leave the other query or --describe out")
@@ -134,27 +138,12 @@ func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
 	case f.out+f.bad != "" || len(f.functions) > 0:
 		return usage("peer sql", "--out, --bad and --function go with a question, not with --describe")
 	}
-	t, err := openTable(ctx, f.describe, f.options, "")
-	if err != nil {
-		return err
+	f.options.Progress = c.reading()
+	t, err := sql.Describe(ctx, sql.Question{Options: f.options, Stdin: f.stdin}, f.describe)
+	if c.progress(""); err != nil {
+		return tableError(err)
 	}
 	return c.printTable(f.describe, t)
-}
-
-// openTable examines the files that a pattern names.
-func openTable(ctx context.Context, pattern string, o tabular.Options, cache string) (*tabular.Table, error) {
-	files, err := sql.Match(pattern)
-	if err != nil {
-		return nil, tableError(err)
-	}
-	t, err := tabular.Open(ctx, files, o, cache)
-	if err == nil {
-		err = o.CheckColumns(t)
-	}
-	if err == nil {
-		err = t.Check(ctx)
-	}
-	return t, tableError(err)
 }
 
 // tableError gives an error of package tabular its code and its fix.

@@ -21,7 +21,7 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	if err := cmp.Or(f.choose(c), f.spare(f.file)); err != nil {
 		return err
 	}
-	q.Out, q.Files = f.format, f.match
+	q.Out, q.Allow = f.format, f.allow
 	if q.SQL, err = c.withRingTables(ctx, question); err != nil {
 		return err
 	}
@@ -48,6 +48,7 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	defer peers.close()
 	peers.leave = !f.wait
 	q.Peers, q.Tables, q.Events = peers.answer, peers.table, peers.events
+	q.Stdin, q.Options.Progress = f.stdin, c.reading()
 	a, err := sql.Ask(ctx, q)
 	c.progress("")
 	var started startedError
@@ -72,16 +73,12 @@ func (c *console) ask(ctx context.Context, question string, f sqlFlags) error {
 	return c.giveRows(printing, a, &f.sqlOutput, report)
 }
 
-// match returns the files that a name in a query stands for. It refuses those that the command would replace.
-func (f *sqlFlags) match(name string) ([]string, error) {
-	if f.file == "-" && (name == "-" || name == "/dev/stdin") {
-		return nil, usage("peer sql", "standard input has the query, so it cannot have rows too; name a file after --file")
+// allow returns an error if the command cannot read the files that a name in a query stands for, or would replace one of them.
+func (f *sqlFlags) allow(files []string) error {
+	if f.file == "-" && (files[0] == "-" || files[0] == "/dev/stdin") {
+		return usage("peer sql", "standard input has the query, so it cannot have rows too; name a file after --file")
 	}
-	files, err := sql.Match(name)
-	if err != nil {
-		return nil, err
-	}
-	return files, f.spare(files...)
+	return f.spare(files...)
 }
 
 // spare returns an error if --out or --bad names one of some files that the command reads.

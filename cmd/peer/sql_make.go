@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -92,14 +91,11 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		began := time.Now()
 		peers := newQuestionPeers(c)
 		peers.client = cl
+		options := saved.options()
+		options.Progress = c.reading()
 		a, err := sql.Ask(ctx, sql.Question{
-			SQL: t.Question, Options: saved.options(), PartitionBy: saved.PartitionBy, Partitions: saved.Partitions, Memory: int64(f.memory), Out: "parquet",
-			Files: func(name string) ([]string, error) {
-				if !filepath.IsAbs(name) {
-					name = filepath.Join(t.Folder, name)
-				}
-				return sql.Match(name)
-			},
+			SQL: t.Question, Options: options, PartitionBy: saved.PartitionBy, Partitions: saved.Partitions, Memory: int64(f.memory), Out: "parquet",
+			Folder: t.Folder, Stdin: f.stdin,
 			Tables: peers.table, Events: peers.events, Peers: peers.answer, ShareFrom: 1, Known: maker,
 		})
 		c.progress("")

@@ -114,8 +114,9 @@ func (c *console) explainQuestion(ctx context.Context, question string, f sqlFla
 	if err != nil {
 		return err
 	}
-	s, err := sql.Explain(ctx, sql.Question{Functions: functions.all, Tables: peers.table, Events: peers.events, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
-	if err != nil {
+	f.options.Progress = c.reading()
+	s, err := sql.Explain(ctx, sql.Question{Stdin: f.stdin, Functions: functions.all, Tables: peers.table, Events: peers.events, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
+	if c.progress(""); err != nil {
 		return c.explainTimeout(sqlError(err))
 	}
 	doc := struct {

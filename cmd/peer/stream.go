@@ -108,11 +108,7 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	defer os.RemoveAll(folder)
 	files := make(map[string][]string)
 	for _, name := range q.Files {
-		t, err := openTable(ctx, name, tabular.Options{}, folder)
-		if err != nil {
-			return info, err
-		}
-		if files[name], err = t.Write(ctx, folder); err != nil {
+		if _, files[name], err = sql.Copy(ctx, sql.Question{Stdin: c.in}, name, folder); err != nil {
 			return info, tableError(err)
 		}
 	}

@@ -64,7 +64,7 @@ func (in *inputs) findDivided() map[string]*tabular.Divided {
 	all := make(map[string]*tabular.Divided)
 	for i := range in.Tables {
 		t := &in.Tables[i]
-		if len(t.Files) != 1 {
+		if len(t.Files) != 1 || t.Paths != nil {
 			continue
 		}
 		if d := tabular.OpenDivided(t.Files[0]); d != nil {
@@ -112,8 +112,8 @@ func (q Question) shareAlike(ctx context.Context, engine, folder string, s *Shar
 			cut[t.Name] = all
 			continue
 		}
-		for _, name := range t.Files {
-			pieces, err := q.slices(name, 1<<62)
+		for file := range t.Files {
+			pieces, err := q.slices(t, file, 1<<62)
 			if err != nil {
 				return nil, err
 			}
@@ -121,7 +121,7 @@ func (q Question) shareAlike(ctx context.Context, engine, folder string, s *Shar
 			if q.Known == nil {
 				continue
 			}
-			id, err := q.identify(ctx, name)
+			id, err := q.identify(ctx, t, file)
 			if err != nil {
 				return nil, err
 			}

@@ -33,6 +33,8 @@ type (
 		Again   bool     `json:"again"` // the engine takes another text of the question
 		Calls   bool     `json:"calls"` // it calls functions
 		Zones   bool     `json:"zones"` // it follows the time zone
+		Binds   bool     `json:"binds"` // it takes inputs.Bind and input.Paths, and tells Star
+		Star    bool     `json:"star"`  // the query has a *
 
 		Usage *usage `json:"usage"` // nil from an engine of an earlier release
 	}
@@ -44,6 +46,7 @@ type (
 		Tables  []input `json:"tables"`
 		Out     string  `json:"out"`
 		Divide  bool    `json:"divide,omitempty"`
+		Bind    bool    `json:"bind,omitempty"`
 		Move    int64   `json:"move,omitempty"`
 		Whole   bool    `json:"whole,omitempty"`
 		Split   int     `json:"split,omitempty"`
@@ -56,6 +59,9 @@ type (
 		Files   []string `json:"files"`
 		Columns []Column `json:"columns,omitempty"` // of a table without files
 		Key     string   `json:"key,omitempty"`     // the column by which its rows are divided: see alike.go
+		Paths   *paths   `json:"paths,omitempty"`
+
+		hasIndex bool // it has a column file_index
 	}
 	answer struct {
 		Columns []Column `json:"columns"`

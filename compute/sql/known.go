@@ -38,20 +38,17 @@ type piece struct {
 // isKept reports whether a Parquet file is in the cache.
 func (q Question) isKept(file string) bool { return filepath.Dir(file) == filepath.Clean(q.Cache) }
 
-// slices cuts a Parquet file into smaller ones.
-func (q Question) slices(file string, size int64) ([]*io.SectionReader, error) {
-	if q.isKept(file) {
-		return tabular.KeptSlices(file, size)
-	}
-	return tabular.Slices(file, size)
+// slices cuts a Parquet file of a table into smaller ones, which also have the columns that follow from its path.
+func (q Question) slices(t input, file int, size int64) ([]*io.SectionReader, error) {
+	return t.Paths.of(file).Slices(t.Files[file], size, q.isKept(t.Files[file]))
 }
 
-// identify returns a name for the content of a Parquet file. Those in the cache have such names.
-func (q Question) identify(ctx context.Context, file string) (string, error) {
-	if q.isKept(file) {
-		return filepath.Base(file), nil
+// identify returns a name for the rows of a Parquet file of a table. Files in the cache have such names.
+func (q Question) identify(ctx context.Context, t input, file int) (id string, err error) {
+	if id = filepath.Base(t.Files[file]); !q.isKept(t.Files[file]) {
+		id, err = tabular.Hash(ctx, t.Files[file])
 	}
-	return tabular.Hash(ctx, file)
+	return id + t.Paths.of(file).String(), err
 }
 
 // askKnown returns the answers of all parts. It asks peers for those that are not remembered.

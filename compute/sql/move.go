@@ -76,13 +76,13 @@ func (q Question) shareMoved(ctx context.Context, engine, folder string, s *Shar
 	var moved int64
 	for _, t := range given.Tables {
 		moves := slices.ContainsFunc(plan.Moves, func(m Move) bool { return m.Table == t.Name })
-		for _, name := range t.Files {
+		for file := range t.Files {
 			size := int64(1) << 62
 			to := parts.Whole
 			if moves {
 				size, to = pieceBytes(s.Bytes), parts.Moved
 			}
-			pieces, err := q.slices(name, size)
+			pieces, err := q.slices(t, file, size)
 			if err != nil {
 				return nil, err
 			}

@@ -251,13 +251,13 @@ func (q Question) cut(ctx context.Context, engine, folder string, s *Shared, giv
 		if q.Known != nil {
 			cut = leastPart // pieces must not change because another file does
 		}
-		for _, name := range t.Files {
-			pieces, err := q.slices(name, cut)
+		for file := range t.Files {
+			pieces, err := q.slices(t, file, cut)
 			if err != nil {
 				return parts, nil, nil, err
 			}
 			if q.Known != nil {
-				id, err := q.identify(ctx, name)
+				id, err := q.identify(ctx, t, file)
 				if err != nil {
 					return parts, nil, nil, err
 				}

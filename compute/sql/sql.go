@@ -5,22 +5,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
 	"github.com/chorus-net/chorus/compute/tabular"
-	"github.com/chorus-net/chorus/internal/glob"
 )
 
 // Question is what Ask answers.
 type Question struct {
 	SQL string
-	// Files returns the files that a name in single quotes stands for. The default is Match.
+	// Files returns the files that a name in single quotes stands for. By default Match finds them, pipes are read to their
+	// end, and the paths give further columns: one for each folder such as year=2024, and filename if the query names it.
 	Files func(name string) ([]string, error)
+	// Folder is where relative names are looked up if Files is nil. The default is the working directory.
+	Folder string
+	// Stdin has the rows that the name '-' stands for, if Files is nil. Without it that name is an error.
+	Stdin io.Reader
+	// Allow, if not nil, gets the files that each name stands for, if Files is nil. Its error ends the query before they are read.
+	Allow func(files []string) error
 	// Tables writes the rows of a table into files in a folder, and returns these. A name without quotes is such a table.
 	// By default there are none.
 	Tables func(ctx context.Context, name, folder string) ([]string, error)
@@ -63,7 +71,8 @@ type Question struct {
 	Partitions  int
 
 	tables map[string]bool // names that are tables
-	folder string          // for their files
+	folder string          // for their files, and all else that lasts as long as the query
+	saved  saved
 
 	division *division // Divide wants this instead of rows
 	explain  bool      // Explain wants to know how it would be answered
@@ -145,15 +154,6 @@ func Prepare() error {
 // files of Spark. A file that several links lead to counts once, and a folder that cannot be read is an error.
 func Match(name string) ([]string, error) { return match("", name) }
 
-// match is Match for names that are relative to a folder.
-func match(folder, name string) ([]string, error) {
-	files, err := glob.Files(folder, name)
-	if errors.Is(err, filepath.ErrBadPattern) {
-		err = &os.PathError{Op: "read", Path: name, Err: errors.Unwrap(err)}
-	}
-	return files, err
-}
-
 // defaultMemory is Question.Memory.
 const defaultMemory = 1 << 30
 
@@ -166,8 +166,9 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	if err != nil {
 		return nil, err
 	}
+	q.folder, q.saved = folder, saved{}
 	defer func() {
-		if err != nil {
+		if err = q.saved.rename(err); err != nil {
 			_ = os.RemoveAll(folder)
 		}
 	}()
@@ -177,7 +178,7 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	}
 	defer func() { c.end() }()
 	if len(need.Tables) > 0 {
-		if q, err = q.quoteTables(need, folder); err != nil {
+		if q, err = q.quoteTables(need); err != nil {
 			return nil, err
 		}
 		if need.Again {
@@ -195,7 +196,10 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 		}
 	}
 	given := inputs{Out: "rows." + q.Out}
-	if given.Tables, err = q.readAll(ctx, folder, need); err != nil {
+	if given.Tables, err = q.readAll(ctx, need); err != nil {
+		return nil, err
+	}
+	if q.SQL, err = q.bindPaths(ctx, c, need, given.Tables); err != nil {
 		return nil, err
 	}
 	if q.division != nil {
@@ -244,9 +248,6 @@ func (q Question) withDefaults() (_ Question, err error) {
 			return q, err
 		}
 	}
-	if q.Files == nil {
-		q.Files = Match
-	}
 	if q.Cache == "" {
 		dir, err := os.UserCacheDir()
 		if err != nil {
@@ -281,17 +282,17 @@ func (q Question) request(text, folder string) request {
 }
 
 // readAll reads the tables that a question names.
-func (q Question) readAll(ctx context.Context, folder string, need needs) ([]input, error) {
+func (q Question) readAll(ctx context.Context, need needs) ([]input, error) {
 	var given []input
 	var tables []*tabular.Table
 	open := openTables{}
 	for _, name := range need.Files {
-		t, files, err := q.read(ctx, name, folder, need, open)
+		t, in, err := q.read(ctx, name, need, open)
 		if err != nil {
 			return nil, err
 		}
 		tables = append(tables, t)
-		given = append(given, input{Name: name, Files: files})
+		given = append(given, in)
 	}
 	for _, name := range need.Files { // only now is it known which columns a union matches by position
 		if err := need.refuse(name, open); err != nil {
@@ -313,30 +314,18 @@ func Explain(ctx context.Context, q Question) (Shared, error) {
 }
 
 // read returns a table that a question names, and the Parquet files that have its rows.
-func (q Question) read(ctx context.Context, name, folder string, need needs, open openTables) (*tabular.Table, []string, error) {
-	q.Options.Use = need.useOf(name, open)
+func (q Question) read(ctx context.Context, name string, need needs, open openTables) (*tabular.Table, input, error) {
+	q.Options.Use, q.Options.Only = need.useOf(name, open), need.only()
 	t, err := q.open(ctx, name, q.Options)
 	if err != nil {
-		return nil, nil, err
+		return nil, input{}, err
 	}
 	open[name] = t
 	if err := need.refuse(name, open); err != nil {
-		return nil, nil, err
+		return nil, input{}, err
 	}
-	cache := q.Cache
-	if q.Options.Bad != nil {
-		cache = folder // the bad rows are found anew each time, so the others are not worth keeping
-	}
-	files, err := t.Write(ctx, cache)
-	if err != nil {
-		return nil, nil, err
-	}
-	for i := range files {
-		if files[i], err = filepath.Abs(files[i]); err != nil {
-			return nil, nil, err
-		}
-	}
-	return t, files, nil
+	in, err := q.write(ctx, name, t, slices.Contains(need.Columns, fileColumn))
+	return t, in, err
 }
 
 // newFolder makes a folder for one question. It removes those that processes left behind which were killed.

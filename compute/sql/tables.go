@@ -13,9 +13,9 @@ import (
 
 // quoteTables puts the names of tables into quotes, so that the engine takes them for files, and remembers which they are. Aliases
 // stay as they are: both forms give a table its own name.
-func (q Question) quoteTables(need needs, folder string) (Question, error) {
+func (q Question) quoteTables(need needs) (Question, error) {
 	slices.SortFunc(need.Tables, func(a, b place) int { return b.At - a.At }) // the last one first, as places move
-	q.tables, q.folder = make(map[string]bool), folder
+	q.tables = make(map[string]bool)
 	for _, t := range need.Tables {
 		missing := fmt.Sprintf("there is no table %s; the name of a file stands in single quotes: from '%s.csv'", t.Name, t.Name)
 		written := t.Name
@@ -52,13 +52,17 @@ func (q Question) open(ctx context.Context, name string, o tabular.Options) (*ta
 	if err != nil {
 		return nil, err
 	}
-	return tabular.Open(ctx, paths, o, q.Cache)
+	cache := q.Cache
+	if len(paths) > 0 {
+		cache = q.cacheFor(paths[0])
+	}
+	return tabular.Open(ctx, paths, o, cache)
 }
 
 // files returns the files that a name stands for.
 func (q Question) files(ctx context.Context, name string) ([]string, error) {
 	if !q.tables[name] {
-		return q.Files(name)
+		return q.find(ctx, name)
 	}
 	folder, err := os.MkdirTemp(q.folder, "table-")
 	if err != nil {

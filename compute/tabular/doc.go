@@ -13,5 +13,8 @@
 //
 // If a CSV file may have rows of totals, one more pass adds up its columns to find them: see [Options.Totals].
 //
+// Parquet files of one table may differ in their columns. [Table.Write] replaces those that do by copies with the columns of the table,
+// or refuses a column whose values would change.
+//
 // The package reads files and starts goroutines that end before its functions return. It opens no connection.
 package tabular

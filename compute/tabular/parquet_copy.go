@@ -138,7 +138,7 @@ func (c *copier) convert(group, leaf int, from storedColumn, to storedType, e *f
 			if !ok {
 				return nil, &Error{
 					File: path, Column: from.name, Problem: fmt.Sprintf("%s is %s here, and would change as %s, the type of the table", change.show(v), from.kind.name, to.name),
-					Fix: "write all files with a type that holds their values, with at most 38 digits; or leave the column out of the query",
+					Fix: "write all files with a type that holds their values, with at most 38 digits; or select only other columns, by their names",
 				}
 			}
 		}

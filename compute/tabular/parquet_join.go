@@ -120,7 +120,7 @@ func (t *Table) joinParquet() error {
 	for i := range p.columns {
 		j, c := &p.columns[i], &t.Columns[i]
 		if j.kind = j.kind.readable(); j.kind.wide && j.refusal == nil {
-			j.refusal = &Error{File: t.Files[j.first].Path, Column: c.Name, Problem: fmt.Sprintf("%s has decimals of more than %d digits, which cannot be read", j.kind.name, maxPrecision), Fix: "write them with fewer digits, or as text"}
+			j.refusal = &Error{File: t.Files[j.first].Path, Column: c.Name, Problem: fmt.Sprintf("%s has decimals of more than %d digits, which cannot be read", j.kind.name, widePrecision), Fix: "write them with fewer digits, or as text"}
 		}
 		c.Type, c.Doubt = Type{Name: j.kind.name, Scale: j.kind.scale}, j.refusal
 		if j.kind.name != j.theirs {
@@ -146,18 +146,18 @@ func (t *Table) widen(i, file int, c storedColumn) {
 	}
 }
 
-// way says what becomes of a column of a file in its copy.
-type way uint8
+// treatment says what becomes of a column of a file in its copy.
+type treatment uint8
 
 const (
-	copiedAsIs way = iota // its pages are copied
-	converted             // its values get the type of the table
-	allNulls              // the file has no values for it
+	copiedAsIs treatment = iota // its pages are copied
+	converted                   // its values get the type of the table
+	allNulls                    // the file has no values for it
 )
 
 // origin says how a column of a copy is made.
 type origin struct {
-	way    way
+	way    treatment
 	column int // of the file
 }
 

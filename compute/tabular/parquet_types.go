@@ -26,9 +26,6 @@ const (
 	textFamily
 )
 
-// maxPrecision is how many digits the decimals of the engine have at most.
-const maxPrecision = 38
-
 // storedType is the type of a column of a Parquet file.
 type storedType struct {
 	name   string // as SQL calls it; the engine reads two columns of one name as the same type
@@ -37,7 +34,7 @@ type storedType struct {
 	whole, scale int           // digits before and after the point, at most
 	unsigned     bool          // of a whole number
 	unit         time.Duration // of a date or a timestamp; 0 for INT96
-	wide         bool          // it is or has a decimal of more than maxPrecision digits, which the engine would misread
+	wide         bool          // it is or has a decimal of more than widePrecision digits, which the engine would misread
 }
 
 // The types that columns become when they are joined, beside decimals.
@@ -46,7 +43,7 @@ var (
 	storedDouble    = storedType{name: double, family: floatFamily}
 	storedText      = storedType{name: text, family: textFamily}
 	storedTimestamp = storedType{name: timestamp, family: timeFamily, unit: time.Microsecond}
-	storedNanos     = storedType{name: "TIMESTAMP_NS", family: timeFamily, unit: time.Nanosecond}
+	storedNanos     = storedType{name: timestampNS, family: timeFamily, unit: time.Nanosecond}
 )
 
 func intType(bits int8, signed bool) storedType {
@@ -66,7 +63,7 @@ func intType(bits int8, signed bool) storedType {
 }
 
 func decimalType(precision, scale int) storedType {
-	return storedType{name: fmt.Sprintf("DECIMAL(%d,%d)", precision, scale), family: decimalFamily, whole: precision - scale, scale: scale, wide: precision > maxPrecision}
+	return storedType{name: fmt.Sprintf("DECIMAL(%d,%d)", precision, scale), family: decimalFamily, whole: precision - scale, scale: scale, wide: precision > widePrecision}
 }
 
 // typeOf returns the type of a column, given as its element of the schema with all descendants.
@@ -150,7 +147,7 @@ func leafType(e *format.SchemaElement) storedType {
 		case l.Unit.Value.Duration() == time.Nanosecond:
 			return storedType{name: "TIME_NS"}
 		}
-		return storedType{name: "TIME"}
+		return storedType{name: timeOfDay}
 	case *format.Float16Type:
 		return storedType{name: "FLOAT", family: floatFamily}
 	case nil:
@@ -173,7 +170,7 @@ func oldType(e *format.SchemaElement) storedType {
 	case c == deprecated.Date:
 		return storedType{name: day, family: timeFamily, unit: 24 * time.Hour}
 	case c == deprecated.TimeMillis || c == deprecated.TimeMicros:
-		return storedType{name: "TIME"}
+		return storedType{name: timeOfDay}
 	case c == deprecated.TimestampMillis:
 		return storedType{name: timestamp, family: timeFamily, unit: time.Millisecond}
 	case c == deprecated.TimestampMicros:
@@ -257,7 +254,7 @@ func (t storedType) readable() storedType {
 	if t.family != decimalFamily || !t.wide {
 		return t
 	}
-	return decimalType(maxPrecision, min(t.scale, max(precision, maxPrecision-t.whole)))
+	return decimalType(widePrecision, min(t.scale, max(precision, widePrecision-t.whole)))
 }
 
 // element returns the element of a schema for a type that commonType has made.
