@@ -65,7 +65,12 @@ Days begin and times are printed in UTC, unless --time-zone names another zone.
 
 Nothing is guessed. A column has a type if all its cells fit that type. If a row
 does not fit, or a file can be read in two ways, the error names the line and
-the flag that settles it.`,
+the flag that settles it. A column that looks like numbers, dates or times and
+cannot be read is an error where the query orders, compares or sums by it.
+
+--type COLUMN=TYPE[:FORMAT] gives a column its type: text, boolean, number,
+integer, double, date, time, timestamp, timestamp_ns or timestamptz. The format
+of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 		Example: "  peer sql \"select region, sum(amount) from 'sales/*.csv' group by region\"\n  peer sql \"from 'log.txt.gz' where line like '%error%'\" --format lines --out errors.csv\n  peer sql \"select region, median(amount) from 'large/*.csv' group by region\" --durable --wait=false\n  peer sql --function words=words.wasm \"select w.key, count(*) from 'app.log', unnest(words(line)) as t(w) group by w.key\"\n  peer sql \"create table sales partitioned by (id) as from 'sales/*.csv'\"\n  peer sql --file report.sql --time-zone Europe/Berlin -o csv\n  peer sql --describe sales.csv",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return c.runSQL(cmd.Context(), args, f) },
@@ -102,6 +107,7 @@ the flag that settles it.`,
 
 // runSQL does what the arguments and flags of `peer sql` ask for.
 func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
+	f.options.Note = c.noteCell
 	if len(args) == 1 && args[0] == "-" && f.file == "" {
 		args, f.file = nil, "-"
 	}
@@ -144,6 +150,11 @@ func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
 		return tableError(err)
 	}
 	return c.printTable(f.describe, t)
+}
+
+// noteCell tells the user about cells that are read with a loss.
+func (c *console) noteCell(e *tabular.Error) {
+	c.note("note: %s; %s", visible(e.Error()), visible(e.Fix))
 }
 
 // tableError gives an error of package tabular its code and its fix.

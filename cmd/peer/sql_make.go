@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -92,7 +93,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		peers := newQuestionPeers(c)
 		peers.client = cl
 		options := saved.options()
-		options.Progress = c.reading()
+		options.Progress, options.Note = c.reading(), c.noteCell
 		a, err := sql.Ask(ctx, sql.Question{
 			SQL: t.Question, Options: options, PartitionBy: saved.PartitionBy, Partitions: saved.Partitions, Memory: int64(f.memory), Out: "parquet",
 			Folder: t.Folder, Stdin: f.stdin,
@@ -141,7 +142,14 @@ type savedOptions struct {
 	Partitions  int    `json:"partitions,omitempty"`
 }
 
+// needsNewer stands among the columns of --text if a table has options that older releases do not know. Their refresh then fails,
+// and shows this text, where it would otherwise read the files in another way.
+const needsNewer = "(this table was made with --type or --totals: refresh it with a newer peer)"
+
 func saveOptions(o tabular.Options) savedOptions {
+	if len(o.Types) > 0 || o.Totals != "" {
+		o.Text = append(slices.Clone(o.Text), needsNewer)
+	}
 	return savedOptions{
 		Format: o.Format, Encoding: o.Encoding, Separator: o.Separator, Quote: o.Quote, Header: o.Header, Totals: o.Totals,
 		Decimal: o.Decimal, Dates: o.Dates, Null: o.Null, Text: o.Text, Types: o.Types,
@@ -149,6 +157,7 @@ func saveOptions(o tabular.Options) savedOptions {
 }
 
 func (s savedOptions) options() tabular.Options {
+	s.Text = slices.DeleteFunc(slices.Clone(s.Text), func(column string) bool { return column == needsNewer })
 	return tabular.Options{
 		Format: s.Format, Encoding: s.Encoding, Separator: s.Separator, Quote: s.Quote, Header: s.Header, Totals: s.Totals,
 		Decimal: s.Decimal, Dates: s.Dates, Null: s.Null, Text: s.Text, Types: s.Types,

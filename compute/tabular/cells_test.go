@@ -153,6 +153,7 @@ func TestUseChoosesReading(t *testing.T) {
 		{"+44|+49", Use{Shown: true}, "VARCHAR +44|+49"},
 		{"+44|+5", Use{Order: true}, "BIGINT 44|5"},
 		{"1/15/2024 9:05", Use{Text: true}, "unread: ...as text"},
+		{"15 Jan 2024 10:00", Use{Text: true}, "unread: ...as text"},
 		{"-$5.00", Use{Text: true}, "unread: ...as text"},
 		{"1/15/2024 09:05", Use{Text: true}, "TIMESTAMP 2024-01-15 09:05:00"},
 		{nanos, Use{Shown: true}, "unread: ...--type v=timestamptz"},

@@ -12,7 +12,7 @@ type date struct {
 	zone          bool // and its distance to UTC
 	short         bool // the year has two digits
 	weak          bool // it may also be a version such as 1.2.10, or begin with the year, such as 24-01-15
-	styled        bool // it has a short year, a weekday, or a time that is not as in ISO 8601 with up to six decimals
+	styled        bool // it has more than a four-digit year, a month, a day and a time as in ISO 8601: see judge.unlessText
 	year          int
 	first, second int           // month and day, or in the order in which they stand
 	time          time.Duration // since midnight, in UTC if there is a zone; may be negative or above a day then
@@ -31,6 +31,7 @@ func parseDate(b []byte) (d date, ok bool) {
 		if c, d = cursor(b), (date{}); !d.readNamed(&c) {
 			return d, false
 		}
+		d.styled = d.styled || len(c) > 0
 	}
 	d.styled = d.styled || d.short
 	if len(c) == 0 {
@@ -97,7 +98,7 @@ func (d *date) readNamed(c *cursor) bool {
 		d.styled, word = true, c.word()
 	}
 	if len(word) > 0 {
-		if d.first = nameIn(months, word); d.first == 0 {
+		if !d.setMonth(word) {
 			return false
 		}
 		d.gap(c)
@@ -109,7 +110,7 @@ func (d *date) readNamed(c *cursor) bool {
 		*c, d.styled = rest, true
 	}
 	if d.gap(c); d.first == 0 {
-		if d.first = nameIn(months, c.word()); d.first == 0 {
+		if !d.setMonth(c.word()) {
 			return false
 		}
 		d.gap(c)
@@ -121,6 +122,13 @@ func (d *date) readNamed(c *cursor) bool {
 	d.second = day
 	d.iso = size <= 2 && d.setYear(year, digits) && exists(d.year, d.first, day)
 	return d.iso
+}
+
+// setMonth takes the name of a month.
+func (d *date) setMonth(name []byte) bool {
+	d.first = nameIn(months, name)
+	d.styled = d.styled || d.first == int(time.September) && len(name) == len("Sept")
+	return d.first > 0
 }
 
 // gap passes over what stands between the parts of a day that names its month.

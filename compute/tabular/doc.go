@@ -7,6 +7,10 @@
 // Nothing is guessed. A type counts if every cell of the column has it, over all rows of all files. A file that reads in
 // two ways, or has a row that does not fit, is an [Error] that names line, cell and the option that settles it. A column
 // that is nearly all numbers or dates, or whose numbers or dates read both ways, has a doubt ([Column.Doubt]): others may be used.
+// A column that only looks like numbers, dates or times is text, and must not be used by value ([Column.Unread]).
+//
+// Each file settles its own decimal sign and order of dates. Where cells may be text or values, such as "1.10" in JSON, the query's
+// use of the column decides ([Options.Use]). [Options.Types] overrule all this.
 //
 // A text is cut into blocks that end with a row, so that several processors work on it and memory stays bounded whatever
 // the size of the file. A file is read up to the size that it had when it was opened, so a program may go on appending to it.

@@ -73,7 +73,7 @@ func mayBeHeader(row sampleRow, above []string, proofs int, o Options) bool {
 		}
 	}
 	switch {
-	case slices.ContainsFunc(above, among(o.Text)): // the user knows the first row as the header
+	case slices.ContainsFunc(above, among(o.textColumns())): // the user knows the first row as the header
 		return false
 	case slices.ContainsFunc(above, among(usualNames)):
 		return proofs > 1 && o.Bad == nil

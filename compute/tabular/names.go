@@ -126,7 +126,7 @@ func (t *Table) doubtMembers() {
 
 // doubtMember gives a column a doubt, unless it has one or is read as text.
 func (t *Table) doubtMember(c *Column, file int, line int64, problem, fix string) {
-	if c.Doubt == nil && !slices.ContainsFunc(t.options.Text, func(name string) bool { return strings.EqualFold(name, c.Name) }) {
+	if c.Doubt == nil && !slices.ContainsFunc(t.options.textColumns(), func(name string) bool { return strings.EqualFold(name, c.Name) }) {
 		c.Doubt = &Error{File: t.Files[file].Path, Line: line, Column: c.Name, Problem: problem, Fix: fmt.Sprintf("%s; or --text %s to take the column as it is", fix, c.Name)}
 	}
 }

@@ -114,6 +114,17 @@ func (o Options) rules() (map[string]rule, error) {
 	return all, nil
 }
 
+// textColumns returns the columns that Text or Types make text.
+func (o Options) textColumns() []string {
+	all := slices.Clone(o.Text)
+	for _, flag := range o.Types {
+		if r, err := parseRule(flag); err == nil && r.kind == kindText {
+			all = append(all, r.column)
+		}
+	}
+	return all
+}
+
 // TypeOf returns the type and the format that Types or Text give a column, such as "date" and "%d.%m.%y", or "" for none.
 func (o Options) TypeOf(column string) (kind, format string, err error) {
 	all, err := o.rules()

@@ -298,7 +298,7 @@ func (s *scan) check(path string, header []byte, o Options) error {
 	// The header differs from the cells below it in some column, or it is a row like them.
 	cells, _, _ := s.dialect().row(header, nil)
 	for i, c := range cells {
-		if i < len(types) && len(c.text) > 0 && (types[i].Type.Name != text || types[i].doubt != nil) && !looksTyped(c) {
+		if i < len(types) && len(c.text) > 0 && (types[i].Type.Name != text || types[i].doubt != nil) && !looksLike(c, types[i].Type) {
 			return nil
 		}
 	}
@@ -311,6 +311,13 @@ func looksTyped(c cell) bool {
 	_, isDate := parseDate(c.text)
 	_, isTime := parseTime(c.text)
 	return n.certain() && !n.infinite || n.code && !n.exponent || isDate || isTime || isBool(c)
+}
+
+// looksLike is looksTyped for a cell above a column of a type. Dates and times above numbers are names, as in a timetable.
+func looksLike(c cell, t Type) bool {
+	_, isDate := parseDate(c.text)
+	_, isTime := parseTime(c.text)
+	return looksTyped(c) && (kindOf(t) != kindNumber || !isDate && !isTime)
 }
 
 // checkGaps looks for a second header below an empty row: texts in all columns that otherwise have numbers or dates.

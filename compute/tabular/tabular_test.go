@@ -187,6 +187,7 @@ func TestReadings(t *testing.T) {
 		{"trailing.csv", "a,b,\nx,1,\n", Options{}, "VARCHAR BIGINT", "x 1"},
 		{"blanks.csv", "a,b,c\n x, 1, \"q\"\ny , 2,  \n", Options{}, "VARCHAR BIGINT VARCHAR", " x 1 q|y  2 NULL"},
 		{"spaced.csv", "a, b, c\nx, y, 1\nz, v w , 2\n", Options{}, "VARCHAR VARCHAR BIGINT", "x y 1|z v w  2"},
+		{"slots.csv", "room,9:00,1/22/20\nA,1,2\n", Options{}, "VARCHAR BIGINT BIGINT", "A 1 2"},
 		{"one.csv", "name\nAda\nBob\n", Options{}, "VARCHAR", "Ada|Bob"},
 		{"bool.csv", "a,b\ntrue,1\nFalse,2\n", Options{}, "BOOLEAN BIGINT", "true 1|false 2"},
 		{"rows.jsonl", `{"a":1,"b":"x"}` + "\n\n" + `{"b":"y\u00e9\n","c":{"d":[1]}}`, Options{}, "BIGINT VARCHAR VARCHAR", "1 x NULL|NULL yé\n {\"d\":[1]}"},

@@ -95,10 +95,10 @@ func (s *scan) findTotals(ctx context.Context, path string, o Options) (totalRow
 	if o.Totals == "count" || s.Rows < 2 || !suspect && !s.hints.labelled {
 		return totalRows{}, nil
 	}
-	a := newAdder(columnNames(s), o.Text, false)
+	a := newAdder(columnNames(s), o.textColumns(), false)
 	err := s.addUp(ctx, path, o, a, last)
 	if err == nil && a.weak > 0 && !a.sure {
-		a = newAdder(columnNames(s), o.Text, true)
+		a = newAdder(columnNames(s), o.textColumns(), true)
 		err = s.addUp(ctx, path, o, a, last)
 	}
 	a.checkHeading()
