@@ -75,6 +75,10 @@ Names in single quotes are files, which are read once, when the stream begins.`,
 	flags.DurationVar(&spec.Delay, "delay", spec.Delay, "how long after its time an event may arrive")
 	flags.StringVar(&spec.Time, "time", "", "`column` with the time of an event; default: the only column with times")
 	flags.StringArrayVar(&spec.Text, "text", nil, "`column` to read as text, whatever it looks like; may be repeated")
+	flags.StringArrayVar(&spec.Types, "type", nil, "type of a `column`, as COLUMN=TYPE[:FORMAT], such as day=date:%d.%m.%y or amount=number; may be repeated")
+	flags.StringArrayVar(&spec.Null, "null", nil, "`text` that stands for a missing value, such as n/a; may be repeated")
+	flags.StringVar(&spec.Dates, "dates", "", "order of dates: dmy or mdy; settles dates such as 01/02/2024")
+	flags.StringVar(&spec.Decimal, "decimal", "", "decimal separator: point or comma; settles numbers such as 1.234")
 	flags.StringVar(&spec.TimeZone, "time-zone", "", "time `zone` in which days, weeks and months begin, such as Europe/Berlin; default: UTC")
 	return cmd
 }
@@ -89,18 +93,10 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	if q.Table == spec.Into || q.Table == spec.LateTable() || q.Table == spec.FailedTable() {
 		return info, usage("peer stream run", "--into and --late name other tables than the one that is read")
 	}
-	if err := q.Configure(spec.TimeZone, tabular.Options{Text: spec.Text, Null: spec.Null, Dates: spec.Dates, Decimal: spec.Decimal}); err != nil {
-		return info, liveError(err)
+	options := tabular.Options{Text: spec.Text, Types: spec.Types, Null: spec.Null, Dates: spec.Dates, Decimal: spec.Decimal}
+	if err := q.Configure(spec.TimeZone, options); err != nil {
+		return info, &client.Error{Code: client.CodeUsage, Message: err.Error(), Fix: client.AsError(liveError(err)).Fix}
 	}
-	first, last, err := sampleEvents(ctx, cl, q.Table)
-	if err != nil {
-		return info, err
-	}
-	columns, err := live.Learn(q, first, spec.Time, spec.Text)
-	if err != nil {
-		return info, liveError(err)
-	}
-	spec.Time = columns.Time
 	folder, err := os.MkdirTemp("", "peer-stream-")
 	if err != nil {
 		return info, err
@@ -112,17 +108,9 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 			return info, tableError(err)
 		}
 	}
-	err = q.Prove(ctx, live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}, columns, append(first, last...))
-	if values := new(live.Misfit); errors.As(err, &values) {
-		c.note("the query fails on some events, and their windows will be set aside: %s", visible(values.Problem))
-		err = nil
-	}
-	if errors.Is(err, sql.ErrNoEngine) {
-		c.note("peer-sql is not installed here, so the query was not checked; peer stream ls shows whether it runs")
-		err = nil
-	}
-	if err != nil {
-		return info, liveError(err)
+	engine := live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}
+	if spec.Time, err = c.proveStream(ctx, cl, spec, q, engine); err != nil {
+		return info, err
 	}
 	if spec.Files, err = upload(ctx, cl, files); err == nil {
 		info, err = cl.StartStream(ctx, spec)
@@ -135,6 +123,31 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 		}
 	}
 	return info, err
+}
+
+// proveStream runs the query of a stream on some events of its table. It returns the column that has their time.
+func (c *console) proveStream(ctx context.Context, cl *client.Client, spec client.StreamSpec, q *live.Question, engine live.Engine) (string, error) {
+	first, last, err := sampleEvents(ctx, cl, q.Table)
+	if err != nil {
+		return "", err
+	}
+	if err := q.Study(ctx, engine); err != nil && !errors.Is(err, sql.ErrNoEngine) {
+		return "", liveError(err)
+	}
+	columns, err := live.Learn(q, first, spec.Time, spec.Text)
+	if err != nil {
+		return "", liveError(err)
+	}
+	var values *live.Misfit
+	switch err := q.Prove(ctx, engine, columns, append(first, last...)); {
+	case errors.As(err, &values):
+		c.note("the query fails on some events, and their windows will be set aside: %s", visible(values.Problem))
+	case errors.Is(err, sql.ErrNoEngine):
+		c.note("peer-sql is not installed here, so the query was not checked; peer stream ls shows whether it runs")
+	case err != nil:
+		return "", liveError(err)
+	}
+	return columns.Time, nil
 }
 
 // sampleEvents returns the first events of a table, from which a stream learns its columns, and the last ones, which may have further columns.

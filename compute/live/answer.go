@@ -10,10 +10,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/window"
 )
 
@@ -37,6 +41,13 @@ const (
 // Answer asks the question of each window. The rows of a window are JSON objects that begin with its window_start and
 // window_end. The Row of an event is Row.Cells, by the same columns.
 func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windows []window.Window) ([][][]byte, error) {
+	if q.use == nil {
+		studied := *q
+		if err := studied.Study(ctx, e); err != nil {
+			return nil, err
+		}
+		q = &studied
+	}
 	if q.place == 0 && len(windows) > maxApart {
 		first, err := q.Answer(ctx, e, columns, windows[:maxApart])
 		if err != nil {
@@ -51,11 +62,10 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 	}
 	defer os.RemoveAll(folder)
 	file := filepath.Join(folder, "events.jsonl")
-	present, err := writeEvents(file, windows, len(columns.List))
-	if err != nil {
+	if err := writeEvents(file, columns, windows); err != nil {
 		return nil, err
 	}
-	ask := sql.Question{SQL: q.sql(columns, present, windows), Engine: e.Path, Cache: folder, Memory: e.Memory, Out: "jsonl"}
+	ask := sql.Question{SQL: q.sql(columns, windows), Options: q.readAs(columns), Engine: e.Path, Cache: folder, Memory: e.Memory, Out: "jsonl"}
 	if q.Spec.Zone != nil {
 		ask.TimeZone = q.Spec.Zone.String()
 	}
@@ -68,12 +78,11 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 		}
 		return e.Files(name)
 	}
-	for i, there := range present {
-		if there {
-			ask.Options.Text = append(ask.Options.Text, fmt.Sprint(i)) // the question has the type of each
-		}
-	}
 	a, err := sql.Ask(ctx, ask)
+	if cell := new(tabular.Error); errors.As(err, &cell) && cell.File == file {
+		// Nobody knows this file or its lines, and a stream has no flag --bad.
+		return nil, &tabular.Error{Column: cell.Column, Problem: lineNumber.ReplaceAllString(cell.Problem, `"`), Fix: badFlag.ReplaceAllString(cell.Fix, "")}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -81,41 +90,67 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 	return q.readAnswer(a.File, windows)
 }
 
-// writeEvents writes the rows of windows as JSON Lines, with the number of the window in each. It tells which columns have values.
-func writeEvents(name string, windows []window.Window, columns int) ([]bool, error) {
+// These are parts of the errors of package tabular.
+var (
+	lineNumber = regexp.MustCompile(`" in line \d+`)
+	badFlag    = regexp.MustCompile(`, --bad FILE[^,;]*`)
+)
+
+// hidden reports whether a column of the events is left out, because the stream has one of its name or SQL cannot name it.
+func (c Column) hidden() bool {
+	return slices.Contains([]string{startColumn, endColumn, mark, ""}, strings.ToLower(c.Name))
+}
+
+// writeEvents writes the rows of windows as JSON Lines, with the number of the window in each. The examples of the columns come last, with the
+// number -1.
+func writeEvents(name string, columns *Columns, windows []window.Window) error {
 	f, err := os.Create(name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
 	out := bufio.NewWriterSize(f, 64<<10)
-	present, left := make([]bool, columns), columns
+	names := make(map[string][]byte) // by the numbers of the columns
+	for at, c := range columns.List {
+		if !c.hidden() {
+			names[strconv.Itoa(at)] = fmt.Appendf(nil, ",%s:", mustQuote(c.Name))
+		}
+	}
+	var object, line []byte
 	for i, w := range windows {
 		for _, e := range w.Events {
-			fmt.Fprintf(out, "{%q:%d%s}\n", mark, i, e.Row)
-			for at := 0; left > 0 && at < columns; at++ {
-				if !present[at] && bytes.Contains(e.Row, fmt.Appendf(nil, `,"%d":`, at)) {
-					present[at] = true
-					left--
+			object = append(append(append(object[:0], `{"":0`...), e.Row...), '}')
+			cells, err := members(object)
+			if err != nil {
+				return fmt.Errorf("event %d: %w", e.Position, err)
+			}
+			line = strconv.AppendInt(append(line[:0], `{"`+mark+`":`...), int64(i), 10)
+			for _, m := range cells {
+				if name := names[m.name]; name != nil {
+					line = append(append(line, name...), m.value...)
 				}
+			}
+			line = append(line, "}\n"...)
+			_, _ = out.Write(line) // Flush returns the error
+		}
+	}
+	for at, c := range columns.List {
+		for _, value := range append(c.examples(), []byte("null")) {
+			if name := names[strconv.Itoa(at)]; name != nil {
+				fmt.Fprintf(out, "{%q:-1%s%s}\n", mark, name, value)
 			}
 		}
 	}
-	return present, errors.Join(out.Flush(), f.Close())
+	return errors.Join(out.Flush(), f.Close())
 }
 
-// sql returns the question for some windows: each is asked by itself, and the answers come together.
-func (q *Question) sql(columns *Columns, present []bool, windows []window.Window) string {
+// sql returns the query for some windows: each is asked by itself, and the answers come together.
+func (q *Question) sql(columns *Columns, windows []window.Window) string {
 	var list strings.Builder
-	for i, c := range columns.List {
-		source := "null"
-		if present[i] {
-			source = fmt.Sprintf("%q", fmt.Sprint(i))
+	for _, c := range columns.List {
+		if !c.hidden() {
+			list.WriteString(name(c.Name) + ", ")
 		}
-		if c.Name == startColumn || c.Name == endColumn {
-			continue
-		}
-		fmt.Fprintf(&list, "%s::%s as %s, ", source, c.sqlType(), name(c.Name))
 	}
 	if q.place > 0 && len(windows) > 1 {
 		var starts, ends []string

@@ -8,32 +8,27 @@ import (
 	"strings"
 )
 
-// The kinds of columns.
-const (
-	kindBool    = "boolean"
-	kindNumber  = "number"
-	kindText    = "text"
-	kindInstant = "instant" // a time with its zone
-	kindTime    = "time"
-	kindDate    = "date"
-	kindJSON    = "json" // objects and lists
-)
-
-// Column is what is known of a column.
+// Column is what a stream remembers of a column, so that package tabular gives it the same type in each window.
 type Column struct {
 	Name string `json:"name"`
+	// Kind is "number", "boolean", "date", "time", "instant" or "clock" if the column takes only such values. With any other kind
+	// it takes all values.
 	Kind string `json:"kind"`
-	// Digits before and behind the point that numbers have at most. Float means that some have an exponent.
+	// Digits before and behind the point that numbers without quotes have at most. Float means that some have an exponent.
 	Whole int  `json:"whole,omitempty"`
 	Scale int  `json:"scale,omitempty"`
 	Float bool `json:"float,omitempty"`
+	// Examples are some other values of the column, in JSON, one a line.
+	Examples string `json:"examples,omitempty"`
 }
 
-// Columns are the columns that a question works with. They are part of what a stream saves. The first value of a column
-// decides its kind, and whatever fits once fits for ever: so whoever reads the events again comes to the same.
+// Columns are the columns that a query works with. They are part of what a stream saves. The first values of a column
+// decide its kind, and whatever fits once fits for ever: so whoever reads the events again comes to the same.
 type Columns struct {
-	Time string   `json:"time"` // the column with the event's time
-	List []Column `json:"list,omitempty"`
+	Time string `json:"time"` // the column with the event's time
+	// Dates is "dmy" or "mdy" if the first events have shown in which order that column has the day and the month.
+	Dates string   `json:"dates,omitempty"`
+	List  []Column `json:"list,omitempty"`
 }
 
 // maxColumns bounds the columns that `select *` can have.
@@ -48,7 +43,7 @@ type Misfit struct {
 // Error implements error.
 func (m *Misfit) Error() string { return m.Problem }
 
-// Row is an event as a question wants it.
+// Row is an event as a query wants it.
 type Row struct {
 	Time int64 // microseconds since 1970
 	// Cells are members of a JSON object, with a comma before each. The name of a member is the number of its column.
@@ -61,21 +56,28 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 	if err != nil {
 		return r, &Misfit{Problem: err.Error()}
 	}
-	timed := false
+	at := slices.IndexFunc(list, func(m member) bool { return m.name == c.Time })
+	if at < 0 {
+		at = slices.IndexFunc(list, func(m member) bool { return strings.EqualFold(m.name, c.Time) })
+	}
+	if at < 0 {
+		return r, &Misfit{Problem: fmt.Sprintf("it has no column %s, which must have its time", c.Time)}
+	}
+	if r.Time, err = q.timeOf(c, list[at].value); err != nil {
+		return r, err
+	}
+	misfit := func(format string, args ...any) (Row, error) {
+		return Row{Time: r.Time}, &Misfit{Problem: fmt.Sprintf(format, args...), Timed: true}
+	}
 	var changed []Column // copies, until all values have been seen
 	var places []int     // of them
 	added := 0           // of which so many are new
 	for _, m := range list {
-		if m.name == c.Time {
-			if r.Time, timed = timeOf(m.value); !timed {
-				return r, &Misfit{Problem: fmt.Sprintf("%s is %.60s, and must be a time such as \"2026-01-31T12:00:00Z\"", c.Time, m.value)}
-			}
-		}
-		if !q.Uses(m.name) || bytes.Equal(m.value, []byte("null")) || bytes.Equal(m.value, []byte(`""`)) {
+		if !q.Uses(m.name) || q.isNull(m.value) {
 			continue
 		}
 		if slices.ContainsFunc(changed, func(c Column) bool { return strings.EqualFold(c.Name, m.name) }) {
-			return r, &Misfit{Problem: fmt.Sprintf("it has two columns %.60s", m.name)}
+			return misfit("it has two columns %.60s", m.name)
 		}
 		at, col := c.find(m.name)
 		if at == len(c.List) {
@@ -83,29 +85,19 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 			added++
 		}
 		if at >= maxColumns {
-			return r, &Misfit{Problem: fmt.Sprintf("it has a further column %.60s, and there are %d already", m.name, maxColumns)}
+			return misfit("it has a further column %.60s, and there are %d already", m.name, maxColumns)
 		}
-		value := m.value
-		if !col.fit(value) {
-			return r, &Misfit{Problem: fmt.Sprintf("%s is %.60s, in a column of kind %s", m.name, value, col.Kind)}
+		if col.Kind == "" {
+			col = q.learn(col.Name, [][]byte{m.value})
 		}
-		if col.Kind == kindJSON || value[0] == '{' || value[0] == '[' {
-			if value, err = json.Marshal(string(value)); err != nil {
-				return r, err
-			}
+		if !q.fit(&col, m.value) {
+			return misfit("%s is %.60s, in a column of kind %s", m.name, m.value, col.Kind)
 		}
 		changed, places = append(changed, col), append(places, at)
-		r.Cells = fmt.Appendf(r.Cells, `,"%d":%s`, at, value)
-	}
-	if !timed {
-		return r, &Misfit{Problem: fmt.Sprintf("it has no column %s, which must have its time", c.Time)}
+		r.Cells = fmt.Appendf(r.Cells, `,"%d":%s`, at, m.value)
 	}
 	for i, at := range places {
-		if at >= len(c.List) {
-			c.List = append(c.List, changed[i])
-		} else {
-			c.List[at] = changed[i]
-		}
+		c.put(at, changed[i])
 	}
 	return r, nil
 }
@@ -125,134 +117,66 @@ func (c *Columns) find(name string) (int, Column) {
 	return len(c.List), Column{Name: name}
 }
 
-// fit reports whether a value can be in the column, and widens the column if need be.
-func (c *Column) fit(value []byte) bool {
-	kind, n := kindOf(value)
-	if c.Kind == "" {
-		c.Kind = kind
+// put sets the column at a place that find has returned.
+func (c *Columns) put(at int, col Column) {
+	if at >= len(c.List) {
+		c.List = append(c.List, col)
+	} else {
+		c.List[at] = col
 	}
-	switch {
-	case c.Kind == kindText || c.Kind == kindJSON:
+}
+
+// isNull reports whether a JSON value stands for no value.
+func (q *Question) isNull(value []byte) bool {
+	if bytes.Equal(value, []byte("null")) || bytes.Equal(value, []byte(`""`)) {
 		return true
-	case c.Kind == kindDate && kind == kindTime:
-		c.Kind = kindTime
-	case c.Kind == kindTime && kind == kindDate:
-	case c.Kind != kind:
-		return false
 	}
-	c.Whole, c.Scale, c.Float = max(c.Whole, n.Whole), max(c.Scale, n.Scale), c.Float || n.Float
-	return true
+	var text string
+	return len(q.options.Null) > 0 && value[0] == '"' && json.Unmarshal(value, &text) == nil && slices.Contains(q.options.Null, text)
 }
 
-// kindOf returns the kind of a value, and the digits of a number.
-func kindOf(value []byte) (kind string, n Column) {
-	switch value[0] {
-	case '{', '[':
-		return kindJSON, n
-	case 't', 'f':
-		return kindBool, n
-	case '"':
-		if _, kind, ok := parseTime(string(value[1 : len(value)-1])); ok {
-			return kind, n
-		}
-		return kindText, n
-	}
-	digits := bytes.TrimPrefix(value, []byte("-"))
-	whole, rest, _ := bytes.Cut(digits, []byte("."))
-	n.Float = bytes.ContainsAny(value, "eE")
-	n.Whole, n.Scale = len(whole), len(rest)
-	return kindNumber, n
+// sample has the values of some events, by column.
+type sample struct {
+	names  []string            // in the order in which they came first
+	values map[string][][]byte // by the name in lower case
 }
 
-// sqlType returns the type that SQL gives the column. Numbers with up to four decimals are exact, as in package tabular.
-func (c Column) sqlType() string {
-	const money, long, longest = 4, 18, 38
-	switch c.Kind {
-	case kindBool:
-		return "BOOLEAN"
-	case kindInstant:
-		return "TIMESTAMP WITH TIME ZONE"
-	case kindTime:
-		return "TIMESTAMP"
-	case kindDate:
-		return "DATE"
-	case kindNumber:
-	default:
-		return "VARCHAR"
-	}
-	digits := c.Whole + c.Scale
-	switch {
-	case c.Float || c.Scale > money || digits > longest:
-		return "DOUBLE"
-	case c.Scale == 0 && digits <= long:
-		return "BIGINT"
-	case c.Scale == 0:
-		return "HUGEINT"
-	case digits <= long:
-		return fmt.Sprintf("DECIMAL(%d,%d)", long, c.Scale)
-	}
-	return fmt.Sprintf("DECIMAL(%d,%d)", longest, c.Scale)
-}
-
-// Learn returns the columns of a question after some events of its table. It finds the column that has the time, if that is not given: the only one
-// that is a time in all events. Columns of mixed kinds become text, as do those in texts.
-func Learn(q *Question, events [][]byte, timeColumn string, texts []string) (*Columns, error) {
-	c := &Columns{Time: timeColumn}
-	seen := map[string]string{} // kinds by name
-	var order []string
+func (q *Question) sample(events [][]byte) sample {
+	s := sample{values: make(map[string][][]byte)}
 	for _, e := range events {
-		list, err := members(e)
-		if err != nil {
-			continue
-		}
+		list, _ := members(e) // Take says what is wrong with such an event
 		for _, m := range list {
-			if bytes.Equal(m.value, []byte("null")) || bytes.Equal(m.value, []byte(`""`)) {
+			key := strings.ToLower(m.name)
+			known := s.values[key] != nil
+			if q.isNull(m.value) || !known && len(s.names) == maxColumns {
 				continue
 			}
-			kind, _ := kindOf(m.value)
-			was, known := seen[m.name]
-			switch {
-			case !known && len(order) < maxColumns:
-				order = append(order, m.name)
-				seen[m.name] = kind
-			case known && was != kind && (was == kindDate || was == kindTime) && (kind == kindDate || kind == kindTime):
-				seen[m.name] = kindTime
-			case known && was != kind:
-				seen[m.name] = kindText
+			if s.values[key] = append(s.values[key], m.value); !known {
+				s.names = append(s.names, m.name)
 			}
 		}
 	}
+	return s
+}
+
+// Learn returns the columns of a query after some events of its table. It finds the column that has the time, if that is not given: the only one
+// that is a time in all events. The columns in texts are text, whatever their values look like.
+func Learn(q *Question, events [][]byte, timeColumn string, texts []string) (c *Columns, err error) {
+	s := q.sample(events)
 	if timeColumn == "" {
-		var times []string
-		for _, name := range order {
-			if k := seen[name]; k == kindInstant || k == kindTime {
-				times = append(times, name)
-			}
+		if timeColumn, err = q.findTime(s); err != nil {
+			return nil, err
 		}
-		switch {
-		case len(order) == 0:
-			return nil, &Error{"the table has no events yet, so the column with their time is not known", "--time COLUMN"}
-		case len(times) == 0:
-			return nil, &Error{"no column of the table is a time", "--time COLUMN, which may also have seconds or milliseconds since 1970"}
-		case len(times) > 1:
-			return nil, &Error{fmt.Sprintf("several columns are times: %s", strings.Join(times, ", ")), "--time " + times[0]}
-		}
-		c.Time = times[0]
 	}
-	for _, name := range order {
+	c = &Columns{Time: timeColumn, Dates: q.findOrder(timeColumn, s.values[strings.ToLower(timeColumn)])}
+	for _, name := range s.names {
 		if q.Uses(name) {
-			if _, old := c.find(name); old.Kind == "" {
-				c.List = append(c.List, Column{Name: name, Kind: seen[name]})
-			}
+			c.List = append(c.List, q.learn(name, s.values[strings.ToLower(name)]))
 		}
 	}
 	for _, name := range texts {
 		at, col := c.find(name)
-		if col.Kind = kindText; at == len(c.List) {
-			c.List = append(c.List, col)
-		} else {
-			c.List[at] = col
-		}
+		c.put(at, Column{Name: col.Name, Kind: kindGivenText})
 	}
 	return c, nil
 }

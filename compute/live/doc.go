@@ -10,9 +10,13 @@
 //
 // # Types
 //
-// Nobody knows the rows that will come, so [Columns] fixes the type of a column by its first value, as JSON has it. Strings
-// are text or times. Numbers may get more digits later. An event with a value that does not fit is kept apart: one sender with
-// "n/a" for a number must not stop the question. Columns that the question does not name are passed over.
+// The events of windows go to package sql as a file of JSON Lines, so package tabular gives the columns their types, as for the whole table.
+// A window has only some values of a column, however. So [Columns] keeps a few examples of each, which are read with every window and
+// are in none. Columns that the query does not name are passed over.
+//
+// One sender with "n/a" for a number must not stop the query. If the first values of a column have a type and the query would fail on a
+// word among them, then the column takes only values of that kind, and [Columns.Take] keeps other events apart. Any other doubt fails
+// the window: see [Failure].
 //
 // The package keeps nothing and starts no goroutine. The engine runs as a child process while it answers.
 package live

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"math"
-	"strconv"
-	"time"
 )
 
 // member is a name and its value in a JSON object, as it stands there.
@@ -117,65 +114,4 @@ func passValue(b []byte, at int) int {
 		}
 	}
 	return -1
-}
-
-// The ways to write a time. Those without a zone are in UTC.
-var layouts = []struct {
-	layout string
-	kind   string
-}{
-	{time.RFC3339Nano, kindInstant},
-	{"2006-01-02 15:04:05.999999999Z07:00", kindInstant},
-	{"2006-01-02T15:04:05.999999999", kindTime},
-	{"2006-01-02 15:04:05.999999999", kindTime},
-	{"2006-01-02", kindDate},
-}
-
-// parseTime reads the text of a time.
-func parseTime(s string) (t time.Time, kind string, ok bool) {
-	if len(s) < len("2006-01-02") || len(s) > 40 || !isDigit(s[0]) || s[4] != '-' {
-		return t, "", false
-	}
-	for _, l := range layouts {
-		if t, err := time.Parse(l.layout, s); err == nil && t.Year() > 0 {
-			return t, l.kind, true
-		}
-	}
-	return t, "", false
-}
-
-// unixTime reads a number of seconds, milliseconds, microseconds or nanoseconds since 1970. Its size tells which: seconds
-// reach up to the year 5138, and milliseconds begin in 1973.
-func unixTime(number []byte) (micros int64, ok bool) {
-	f, err := strconv.ParseFloat(string(number), 64)
-	if err != nil {
-		return 0, false
-	}
-	switch size := math.Abs(f); {
-	case size < 1e11:
-		return int64(math.Round(f * 1e6)), true
-	case size < 1e14:
-		return int64(math.Round(f * 1e3)), true
-	case size < 1e17:
-		return int64(f), true
-	case size < 9e18:
-		return int64(f / 1e3), true
-	}
-	return 0, false
-}
-
-// timeOf returns the time in a value, in microseconds since 1970.
-func timeOf(value []byte) (micros int64, ok bool) {
-	if len(value) == 0 {
-		return 0, false
-	}
-	if value[0] != '"' {
-		return unixTime(value)
-	}
-	var s string
-	if json.Unmarshal(value, &s) != nil {
-		return 0, false
-	}
-	t, _, ok := parseTime(s)
-	return t.UnixMicro(), ok
 }

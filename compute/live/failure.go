@@ -38,11 +38,21 @@ func isError(e *sql.Error, class string) bool { return strings.HasPrefix(e.Text,
 // the engine refuses. It wraps a *Misfit if only some values of the events are the cause, so that other windows may succeed.
 func (q *Question) Prove(ctx context.Context, e Engine, columns *Columns, events [][]byte) error {
 	w := window.Window{Start: 0, End: q.Spec.Size.Microseconds()}
-	trial := Columns{Time: columns.Time, List: slices.Clone(columns.List)}
+	trial := Columns{Time: columns.Time, Dates: columns.Dates, List: slices.Clone(columns.List)}
+	var untimed *Misfit
 	for i, event := range events {
+		var m *Misfit
 		if row, err := trial.Take(q, event); err == nil {
 			w.Events = append(w.Events, window.Event{Position: int64(i), Row: row.Cells})
+		} else if errors.As(err, &m) && !m.Timed && untimed == nil {
+			untimed = m
 		}
+	}
+	if len(w.Events) == 0 && untimed != nil {
+		return &Error{"no event of the table can be counted: " + untimed.Problem, "name the column with --time COLUMN, and its format with --type COLUMN=timestamp:FORMAT"}
+	}
+	if err := q.checkTypes(&trial); err != nil {
+		return err
 	}
 	if len(w.Events) == 0 {
 		w.Events = []window.Event{{}}
@@ -58,7 +68,12 @@ func (q *Question) Prove(ctx context.Context, e Engine, columns *Columns, events
 		}
 		return refusal
 	case errors.As(err, &file):
-		return &Error{file.Error(), file.Fix}
+		refusal := &Error{file.Error(), file.Fix}
+		// Without the events only the examples are left. If these do not fail the query, other windows may succeed.
+		if _, err := q.Answer(ctx, e, &trial, []window.Window{{Events: []window.Event{{}}}}); err == nil {
+			return valueError{refusal}
+		}
+		return refusal
 	}
 	return err
 }

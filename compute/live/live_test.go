@@ -47,6 +47,8 @@ func TestParse(t *testing.T) {
 		{"select count(*) from clicks group by window()", "how long"},
 		{"select count(*) from clicks group by window(0 minutes)", "how long"},
 		{"select count(*) from clicks group by window(1 fortnight)", "how long"},
+		{"select count(*) from clicks group by window(1 month, every 1 day)", "both whole months"},
+		{"select count(*) from clicks group by window(2 years)", "1 to 12"},
 		{"select count(*) from clicks group by window(1 minute, 10 seconds)", "how long"},
 		{"select count(*) from clicks group by window(1 minute, every 2 minutes)", "at most the first"},
 		{"select window(1 minute) from clicks group by window(2 minutes)", "two kinds"},
@@ -137,29 +139,15 @@ func TestColumns(t *testing.T) {
 	}
 	var types []string
 	for _, col := range c.List {
-		types = append(types, col.Name+" "+col.sqlType())
+		types = append(types, col.Name+" "+col.Kind)
 	}
-	want := `t TIMESTAMP WITH TIME ZONE, page VARCHAR, n DECIMAL(18,3), mixed VARCHAR, day DATE, code VARCHAR, new BOOLEAN, list VARCHAR, esc"aped VARCHAR`
+	want := `t instant, page text, n number, mixed text, day date, code given text, new boolean, list json, esc"aped text`
 	if got := strings.Join(types, ", "); got != want {
 		t.Errorf("types %s\nwant  %s", got, want)
 	}
 	for _, sample := range [][][]byte{nil, {[]byte(`{"a":1}`)}, {[]byte(`{"a":"2026-01-01 10:00:00","b":"2026-01-01 10:00:00"}`)}} {
 		if c, err := Learn(q, sample, "", nil); err == nil {
 			t.Errorf("%s: the time is in %q", sample, c.Time)
-		}
-	}
-}
-
-func TestTimes(t *testing.T) {
-	want := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	for _, text := range []string{`"2026-01-02T03:04:05Z"`, `"2026-01-02T04:04:05+01:00"`, `"2026-01-02 03:04:05"`, fmt.Sprint(want.Unix()), fmt.Sprint(want.UnixMilli()), fmt.Sprint(want.UnixMicro()), fmt.Sprint(want.UnixNano())} {
-		if got, ok := timeOf([]byte(text)); !ok || got != want.UnixMicro() {
-			t.Errorf("%s: %d %v, want %d", text, got, ok, want.UnixMicro())
-		}
-	}
-	for _, text := range []string{``, `"soon"`, `"2026-02-30T00:00:00Z"`, `true`, `{}`, `1e99`, `""`} {
-		if got, ok := timeOf([]byte(text)); ok {
-			t.Errorf("%s is %d", text, got)
 		}
 	}
 }

@@ -20,7 +20,14 @@ type Question struct {
 	place         int    // of `from`, if several windows can be asked in one pass; else 0
 	onePass       string // what follows the rows then
 	names         map[string]bool
-	options       tabular.Options // how values are read
+
+	// Configure sets these. The keys are names of columns in lower case.
+	options tabular.Options
+	types   map[string]string             // the entries of Options.Types
+	readers map[string]tabular.TimeReader // of the columns that these make dates or times
+	times   tabular.TimeReader            // of other columns
+
+	use func(column string, index int) tabular.Use // nil until Study
 }
 
 // Error tells what is wrong with a question, and what to do.
@@ -60,16 +67,6 @@ func Parse(sql string) (*Question, error) {
 	q.findTogether(list, r)
 	q.rewrite(sql, list, calls)
 	return q, nil
-}
-
-// Configure sets the time zone of the query, such as "Europe/Berlin" or "" for UTC, and how its values are read. It is called before the query
-// gets events. The error is an *Error.
-func (q *Question) Configure(zone string, o tabular.Options) (err error) {
-	if q.Spec.Zone, err = loadZone(zone); err != nil {
-		return err
-	}
-	q.options = o
-	return nil
 }
 
 // call is where window(...) stands.

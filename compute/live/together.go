@@ -84,5 +84,5 @@ func isWindow(item []token) bool {
 func (q *Question) inOnePass(columns string, starts, ends []string) string {
 	at := func(list []string) string { return "([" + strings.Join(list, ", ") + "])[" + mark + "::BIGINT + 1]" }
 	return q.before + name(q.Table) + " as (select " + columns + mark + "::BIGINT as " + mark + ", " + at(starts) + " as " + startColumn + ", " + at(ends) + " as " + endColumn +
-		" from '" + eventsName + "')" + q.onePass
+		" from '" + eventsName + "' where " + mark + " >= 0)" + q.onePass
 }

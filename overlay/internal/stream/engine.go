@@ -87,6 +87,15 @@ func (*DuckDB) Prepare() {
 	_ = sql.Prepare() // otherwise Answer starts it
 }
 
+// study has the engine tell a query how it uses its columns.
+func (d *DuckDB) study(ctx context.Context, q *live.Question) error {
+	folder, err := d.open()
+	if err != nil {
+		return err
+	}
+	return q.Study(ctx, live.Engine{Folder: folder})
+}
+
 // Answer implements Engine.
 func (d *DuckDB) Answer(ctx context.Context, s client.StreamSpec, q *live.Question, c *live.Columns, windows []window.Window) ([][][]byte, error) {
 	folder, err := d.open()

@@ -78,8 +78,13 @@ func (r *runner) run(ctx context.Context) error {
 
 // study reads the query of the stream.
 func (r *runner) study(ctx context.Context) (err error) {
-	r.question, err = Question(r.spec)
-	return err
+	if r.question, err = Question(r.spec); err != nil {
+		return err
+	}
+	if e, ok := r.engine.(*DuckDB); ok { // no other engine knows SQL
+		return e.study(ctx, r.question)
+	}
+	return nil
 }
 
 // resume goes on from a state: it reads the events of the open windows again, repeats the step that was under way, and calls then.
@@ -128,7 +133,7 @@ func Question(s client.StreamSpec) (*live.Question, error) {
 	if q.Spec.Delay = s.Delay; slices.Contains(outputs(s), q.Table) {
 		return nil, &live.Error{Problem: fmt.Sprintf("the question follows the table %s, which the stream writes", q.Table), Fix: "write the answers into another table"}
 	}
-	if err := q.Configure(s.TimeZone, tabular.Options{Text: s.Text, Null: s.Null, Dates: s.Dates, Decimal: s.Decimal}); err != nil {
+	if err := q.Configure(s.TimeZone, tabular.Options{Text: s.Text, Types: s.Types, Null: s.Null, Dates: s.Dates, Decimal: s.Decimal}); err != nil {
 		return nil, err
 	}
 	return q, q.Spec.Check()

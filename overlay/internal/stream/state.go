@@ -97,7 +97,7 @@ func (r *runner) load(ctx context.Context) (st state, err error) {
 func (r *runner) snapshot() state {
 	return state{
 		Format: stateFormat, Batch: r.batch, Windows: r.windows.State(), progress: r.progress,
-		Columns: live.Columns{Time: r.columns.Time, List: slices.Clone(r.columns.List)},
+		Columns: live.Columns{Time: r.columns.Time, Dates: r.columns.Dates, List: slices.Clone(r.columns.List)},
 	}
 }
 
