@@ -36,7 +36,11 @@ func (e *engine) saveExact(ctx context.Context, query string, given inputs, a *a
 // widen gives 38 digits to the decimal columns of tables. It reports whether there are any.
 func (e *engine) widen(ctx context.Context, tables []table) (widened bool, err error) {
 	for _, t := range tables {
-		has, err := e.columns(ctx, t.rows())
+		added, err := e.pathColumns(ctx, t.Paths)
+		if err != nil {
+			return false, err
+		}
+		has, err := e.columns(ctx, t.rows(added))
 		if err != nil {
 			return false, err
 		}
@@ -46,7 +50,7 @@ func (e *engine) widen(ctx context.Context, tables []table) (widened bool, err e
 				has.Columns[i].Type, widened = "DECIMAL(38,"+scale, true
 			}
 		}
-		if err := e.do(ctx, "create or replace view "+name(t.Name)+" as "+withTypes(t.rows(), has.Columns)); err != nil {
+		if err := e.do(ctx, "create or replace view "+name(t.Name)+" as "+withTypes(t.rows(added), has.Columns)); err != nil {
 			return false, err
 		}
 	}
