@@ -84,6 +84,9 @@ func (a *adder) take(line int64, cells []cell, last bool) {
 			row.gaps++
 		}
 	}
+	if row.label != noLabel && row.gaps == 0 && bytes.Equal(cells[row.at].text, a.before[row.at]) {
+		row.label = noLabel // it is the name of several rows
+	}
 	if row.label != noLabel {
 		inTyped := a.rows > 0 && len(a.before[row.at]) > 0 && looksTyped(cell{text: a.before[row.at]})
 		switch {
@@ -193,7 +196,7 @@ func (a *adder) compare(row *suspect, sums []sum, cells []cell) evidence {
 }
 
 // solid reports whether the amounts that differ from their sums leave no doubt. A row of totals may have averages or shares in some columns.
-func (e evidence) solid() bool { return e.missed == 0 || e.digits >= 3 && e.terms >= 2 }
+func (e evidence) solid() bool { return e.missed == 0 || e.digits >= 2+e.missed && e.terms >= 2 }
 
 // judge says whether it is more than chance that some amounts of a row equal the sums above it. The less the row says
 // about itself, the more digits and terms it takes: 1, 2, 3 and 10, 20, 30 are ordinary data.
@@ -203,7 +206,7 @@ func (a *adder) judge(e evidence, row *suspect, cells []cell) proof {
 	switch {
 	case e.matched == 0:
 		return noProof
-	case row.label == sureTotal, row.label == maybeTotal && row.gaps > 0:
+	case row.label == sureTotal, row.label == maybeTotal && row.gaps > 0 && e.missed <= e.matched:
 		return fullProof
 	case !e.solid():
 		return noProof

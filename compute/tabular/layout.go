@@ -143,8 +143,20 @@ func choose(all []candidate) (candidate, error) {
 	return *best, nil
 }
 
-// try reads the first rows with one separator.
+// try reads the first rows with one separator. A first row with a quote within a cell is the header only if the rows below it fit as
+// well as they do with the next one: it is more often a title.
 func try(sample []byte, l layout, o Options) candidate {
+	c := tryFrom(sample, l, o, true)
+	if c.strays > 0 && o.Header == "" {
+		if other := tryFrom(sample, l, o, false); other.cells > 1 && (other.share() > c.share() || c.share() < 0.5) {
+			return other
+		}
+	}
+	return c
+}
+
+// tryFrom is try. strays says whether the header may have a quote within a cell.
+func tryFrom(sample []byte, l layout, o Options, strays bool) candidate {
 	c := candidate{layout: l}
 	d := l.dialect()
 	at, none, _ := o.headerLine()
@@ -169,7 +181,9 @@ func try(sample []byte, l layout, o Options) candidate {
 			continue
 		}
 		if slices.ContainsFunc(cells, hasStrayQuote) {
-			c.strays++
+			if c.strays++; c.cells == 0 && !strays {
+				continue
+			}
 		}
 		switch {
 		case c.cells > 0:

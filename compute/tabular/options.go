@@ -37,7 +37,8 @@ type Options struct {
 	// The types are text, boolean, number, integer, double, date, time, timestamp, timestamp_ns and timestamptz. The format of a number is
 	// "point" or "comma". That of a date or time is "dmy", "mdy" or one of strptime, such as %d.%m.%y.
 	Types []string
-	// Note, if not nil, is told where cells are read with a loss: times with a zone keep microseconds only.
+	// Note, if not nil, is told where a file is read with a loss: times with a zone keep microseconds only, and rows of CSV without any
+	// value do not count.
 	Note func(*Error)
 	// Bad takes the rows that do not fit, as they stand in their files. By default such a row is an error.
 	Bad func(row []byte) error

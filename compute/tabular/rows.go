@@ -26,8 +26,9 @@ type rowReader struct {
 	totals  []int64          // lines at which rows begin that are left out, in order
 
 	cells   []cell
-	blank   bool // the last row is an empty line, or has separators alone
-	objects      // of JSON
+	blank   bool  // the last row is an empty line, or has separators alone
+	void    int64 // the line of the first blank row that has a cell for each column
+	objects       // of JSON
 }
 
 // read calls fn for each row of a block, with its number of line and its bytes. The cells are valid during the call. They are nil for an empty row.
@@ -60,6 +61,9 @@ func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) 
 			return &Error{File: r.path, Line: here, Cell: wrong.cell, Problem: wrong.problem, Fix: wrong.fix}
 		}
 		if r.blank {
+			if r.Format == "csv" && len(cells) >= len(r.names) && r.void == 0 {
+				r.void = here
+			}
 			raw, cells = nil, nil
 		}
 		if err := fn(here, raw, cells); err != nil {

@@ -91,6 +91,8 @@ func TestTitles(t *testing.T) {
 		{"Account:,12345\nFrom:,2024-01-01\n\n" + table, rows},
 		{"Sales,ACME,Confidential\n\n" + table, rows},
 		{"Sales, March\n" + strings.ReplaceAll(table, ",", ";"), rows},
+		{"# A list, made\n# \"today\"; by Ada\n# alone\n" + strings.ReplaceAll(table, ",", ";"), rows},
+		{"size 5\",n\nx,1\ny,2\n", "size 5\" n|x 1|y 2"},
 		{"Report\nMade by,Ada\n" + table, rows},
 		{"Sales,ACME,Confidential\n" + table, "line 2: this row has words where all rows below it have numbers or dates, so line 1 may be a title"},
 		{"Sales,Q1\nregion,amount\nWest,1\n", "line 2: this row has words"},
@@ -200,5 +202,18 @@ func TestGrowingFile(t *testing.T) {
 	grow("5\n")
 	if n := finishedLines(path, info); n != 8 {
 		t.Errorf("%d bytes count, want the 8 before the line that went on", n)
+	}
+}
+
+// A row of empty cells does not count, and the user is told. An empty line in a table of several columns is no row.
+func TestEmptyRowsAreNamed(t *testing.T) {
+	for content, want := range map[string]int64{"a,b\nx,1\n\n,\n": 4, "a\n1\n\n2\n": 3, "a,b\nx,1\n\n": 0} {
+		path, cache := save(t, "t.csv", content), t.TempDir()
+		for range 2 { // the second time, the scan comes from the cache
+			line := int64(0)
+			if _, err := Open(t.Context(), []string{path}, Options{Note: func(e *Error) { line = e.Line }}, cache); err != nil || line != want {
+				t.Errorf("%q: line %d is named, want %d: %v", content, line, want, err)
+			}
+		}
 	}
 }

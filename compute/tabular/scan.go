@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +20,7 @@ type scan struct {
 	Mark        bool    `json:",omitempty"` // the text begins with a byte-order mark
 	Rows        int64   // without the header, and without those that have no value
 	Empty       int64   // rows without any value
+	Void        int64   `json:",omitempty"` // the line of the first of these that has a cell for each column, and so may be a row of nulls
 	Columns     []facts // one for each name
 	Why         string  // what decided the separator
 	Totals      []int64 `json:",omitempty"` // lines of the rows of totals that are left out, in order
@@ -55,6 +57,7 @@ type piece struct {
 	columns     []facts
 	rows, empty int64
 	repeats     int64
+	void        int64
 	gaps        []gapRow
 	first       *gapRow // the first row of the block
 	hints       totalHints
@@ -112,6 +115,14 @@ func scanRows(ctx context.Context, path, format string, o Options, without []int
 		return nil, nil, err
 	}
 	return out, header, nil
+}
+
+// noteEmptyRows tells Options.Note of the first row of a table that does not count because all its cells are empty.
+func (t *Table) noteEmptyRows() {
+	if n := slices.IndexFunc(t.scans, func(s *scan) bool { return s.Void > 0 }); n >= 0 && t.options.Note != nil {
+		s := t.scans[n]
+		t.options.Note(&Error{File: t.Files[n].Path, Line: s.Void, Problem: fmt.Sprintf("a row without any value does not count; the file has %s", counted(s.Empty, "empty row"))})
+	}
 }
 
 // sampleSize is how many bytes at the beginning of a text show how its rows are written.
@@ -219,7 +230,7 @@ func examine(r *rowReader, b block, header []byte) (*piece, error) {
 		return nil
 	})
 	p.hints.detach()
-	p.names = r.names
+	p.names, p.void = r.names, r.void
 	return p, err
 }
 
@@ -228,6 +239,7 @@ func (s *scan) merge(p *piece) error {
 	s.Rows += p.rows
 	s.hints.merge(&p.hints)
 	s.Empty += p.empty
+	s.Void = cmp.Or(s.Void, p.void)
 	if s.repeats == 0 {
 		s.repeats = p.repeats
 	}

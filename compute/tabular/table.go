@@ -153,6 +153,7 @@ func (t *Table) join() error {
 		t.settle(i, rules[strings.ToLower(t.Columns[i].Name)])
 	}
 	t.doubtMembers()
+	t.noteEmptyRows()
 	return nil
 }
 

@@ -38,6 +38,7 @@ func TestTotals(t *testing.T) {
 		"region,city,amount|West,a,100.50|North,b,200.25|>Yekun,,300.75",
 		// These have none.
 		"k,n|a,1|,1|b,1|,1",
+		"f,a,b,c,n|Total,5,23,7,1|Sum,12,2,12,2|Total,7,25,8,3|Total,8,15,10,4",
 		"company,stations,sales|Shell,3,100.50|BP,7,200.25|Total,9,250.00",
 		"company,rank,sales|Shell,1,100.50|BP,2,200.25|Total,3,50.00",
 		"company,sales|Shell,100|BP,200|Total,150",
