@@ -75,6 +75,7 @@ func TestStylesAreRead(t *testing.T) {
 	for cells, want := range map[string]string{
 		"$1,200.00|-$5.00|($5.10)|$-1.00|$ (2.00)|7":       "DECIMAL(18,2) 1200.00|-5.00|-5.10|-1.00|-2.00|7.00",
 		"5.00-|+5.25|−1.5|(.5)|5.":                         "DECIMAL(18,2) -5.00|5.25|-1.50|-0.50|5.00",
+		"1.000e+00|2.500e+01":                              "DOUBLE 1|25",
 		"+5|-3":                                            "BIGINT 5|-3",
 		"1 200,50|2\u00a0000,00|3\u202f000\u202f000|-95,5": "DECIMAL(18,2) 1200.50|2000.00|3000000.00|-95.50",
 		"1'200.50|CHF 1’000.25|-3.10 CHF":                  "DECIMAL(18,2) 1200.50|1000.25|-3.10",
@@ -154,6 +155,7 @@ func TestUseChoosesReading(t *testing.T) {
 		{"+44|+5", Use{Order: true}, "BIGINT 44|5"},
 		{"1/15/2024 9:05", Use{Text: true}, "unread: ...as text"},
 		{"15 Jan 2024 10:00", Use{Text: true}, "unread: ...as text"},
+		{"+5%|-3%", Use{Text: true}, "unread: ...--type v=number"},
 		{"-$5.00", Use{Text: true}, "unread: ...as text"},
 		{"1/15/2024 09:05", Use{Text: true}, "TIMESTAMP 2024-01-15 09:05:00"},
 		{nanos, Use{Shown: true}, "unread: ...--type v=timestamptz"},

@@ -148,7 +148,8 @@ func (j *judge) infer(aside bool) verdict {
 	case f.Times == n, aside && 2*f.Times >= n:
 		return j.unlessText(verdict{Type: Type{Name: timeOfDay}, why: "all cells are times of day"})
 	case f.Units == n && !f.has(otherUnit):
-		return inDoubt(f.Seen[anyUnit].problem("--type COLUMN=number to leave the unit out; or --text COLUMN to take the cells as text", "has a unit beside its number, as all cells of the column"))
+		e := f.Seen[anyUnit].problem("--type COLUMN=number to leave the unit out; or --text COLUMN to take the cells as text", "has a unit beside its number, as all cells of the column")
+		return soften(inDoubt(e), j.options.Use != nil) // a query may show such cells, or take them apart
 	case 2*f.Bools >= n && aside:
 		return verdict{Type: Type{Name: boolean}, why: "most cells are true or false; rows with others are bad"}
 	case 2*f.Bools >= n:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 )
@@ -18,7 +19,7 @@ const (
 	likeVersion      // a version or an IP address
 )
 
-// The patterns see the shape of a cell: see shapeOf.
+// These regular expressions match the shape of a cell, or a part of it. For example, the shape of "3 Mai 2024" is "9 m 9999": see shapeOf.
 const (
 	signs     = `[-+<>=~≈≤≥±(\[ ]*`
 	groupsOf  = `(?:9+|9{1,3}(?:[,' _]9{2,3})*[,' _]999|9{1,3}(?:\.999)+)`
@@ -28,17 +29,26 @@ const (
 	namedOf   = `(?:9{1,4}h?[-/., ]*(?:h )?)?m[-/., ']*(?:h )?(?:9{1,4}h?(?:[-/., ]+99(?:99)?)?)?`
 )
 
+const (
+	numberShape = `'?` + signs + `(?:[$u] ?)?` + signs + `(?:` + groupsOf + `(?:[.,](?:9*|-))?|[.,]9+)(?:e[-+]?9+)?[ )\]]*(?:[$u%] ?){0,2}[-+*)\] ]*`
+	dateShape   = `[\['(]?(?:[wm][., ]+)?(?:` + numericOf + `|` + namedOf + `|99?\.?[- ]a\.?[- ]9999)` +
+		`(?:[-,:_ h]+(?:` + clockOf + `)` + zoneOf + `(?: 9999)?| ?z| h|[-+]99:99)?[\])]?`
+	timeShape   = `[-+]?(?:9+ u,? )?9{1,4}:99?(?::99)?(?:[.,]9+)?` + zoneOf + `|99?(?:\.99)? ?h|(?:9+ ?[uh] ?){2,4}`
+	periodShape = `99?[/.-]9999|9999[/-]9|h9[-/ ]9999`
+)
+
 var (
-	numberShape = regexp.MustCompile(`^'?` + signs + `(?:[$u] ?)?` + signs + `(?:` + groupsOf + `(?:[.,](?:9*|-))?|[.,]9+)(?:e[-+]?9+)?[ )\]]*(?:[$u%] ?){0,2}[-+*)\] ]*$`)
-	dateShape   = regexp.MustCompile(`^[\['(]?(?:[wm][., ]+)?(?:` + numericOf + `|` + namedOf + `|99?\.?[- ]a\.?[- ]9999)(?:[-,:_ h]+(?:` + clockOf + `)` + zoneOf + `(?: 9999)?| ?z| h|[-+]99:99)?[\])]?$`)
-	otherShape  = regexp.MustCompile(`^(?:[-+]?(?:9+ u,? )?9{1,4}:99?(?::99)?(?:[.,]9+)?` + zoneOf + `|99?(?:\.99)? ?h|99?[/.-]9999|9999[/-]9|h9[-/ ]9999|(?:9+ ?[uh] ?){2,4})$`)
-	dottedShape = regexp.MustCompile(`^9+(?:\.9+){2,}$`)
+	valueShapes = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(?:` + numberShape + `|` + dateShape + `|` + timeShape + `|` + periodShape + `)$`)
+	})
+	versionShapes = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^9+(?:\.9+){2,}$`) })
 )
 
 // words maps the words that may stand in a number or a date to their letter in a shape.
 var words = func() map[string]byte {
 	all := make(map[string]byte)
 	for letter, list := range map[byte]string{
+		// Months, weekdays, helping words of dates and times, and units.
 		'm': strings.Join(months, " ") + " jan feb mar apr jun jul aug sep sept oct nov dec januar februar märz mär mrz mai juni juli oktober okt dezember dez" +
 			" janvier janv février févr mars avril avr juin juillet juil août septembre octobre novembre décembre déc" +
 			" enero ene febrero marzo abril abr mayo junio julio agosto ago septiembre octubre noviembre diciembre dic",
@@ -71,9 +81,9 @@ func lookOf(b []byte, known *map[string]look) look {
 	if !seen {
 		text := string(shape)
 		switch {
-		case numberShape.MatchString(text), otherShape.MatchString(text), dateShape.MatchString(text):
+		case valueShapes().MatchString(text):
 			l = likeValue
-		case dottedShape.MatchString(text):
+		case versionShapes().MatchString(text):
 			l = likeVersion
 		}
 		const mostShapes = 256

@@ -126,7 +126,8 @@ func (n *number) read(all []byte, decimal, group byte) (ints, scale int, ok bool
 	}
 	power := 0 // digits of the exponent
 	if len(b) > 0 {
-		if len(b) < 2 || b[0]|0x20 != 'e' {
+		// No program writes thousands before an exponent, so 1.000e+00 has a decimal point.
+		if len(b) < 2 || b[0]|0x20 != 'e' || ints > countDigits(all) {
 			return 0, 0, false
 		}
 		signed := b[1] == '-' || b[1] == '+'
