@@ -121,7 +121,11 @@ func scanRows(ctx context.Context, path, format string, o Options, without []int
 func (t *Table) noteEmptyRows() {
 	if n := slices.IndexFunc(t.scans, func(s *scan) bool { return s.Void > 0 }); n >= 0 && t.options.Note != nil {
 		s := t.scans[n]
-		t.options.Note(&Error{File: t.Files[n].Path, Line: s.Void, Problem: fmt.Sprintf("a row without any value does not count; the file has %s", counted(s.Empty, "empty row"))})
+		t.options.Note(&Error{
+			File: t.Files[n].Path, Line: s.Void,
+			Problem: fmt.Sprintf("a row without any value does not count (the file has %s)", counted(s.Empty, "empty row")),
+			Fix:     "JSON and Parquet can hold rows of nulls",
+		})
 	}
 }
 
