@@ -70,6 +70,10 @@ func (e *engine) divide(ctx context.Context, given inputs) (*division, error) {
 	}
 	d, err := e.plans(ctx, given, want)
 	if err == nil && d.Plan == nil && given.Whole {
+		if at := slices.IndexFunc(want.Columns, func(c column) bool { return !parseType(c.Type).castsBack() }); at >= 0 {
+			d.Why = fmt.Sprintf("the column %s would not keep its type, %s; cast it to json or varchar", want.Columns[at].Name, want.Columns[at].Type)
+			return d, nil
+		}
 		d.Plan = e.onePart(ctx, given, want.Columns)
 	}
 	return d, err
@@ -296,7 +300,7 @@ func (e *engine) onePart(ctx context.Context, given inputs, want []column) *plan
 		columns[i] = fmt.Sprint("c", i)
 		written[i], read[i] = columns[i], columns[i]
 		if !inParquet(c.Type) {
-			written[i] = fmt.Sprintf("%s::varchar as %s", columns[i], columns[i])
+			written[i] = conversion{keys: true, scalar: textForParquet}.of(parseType(c.Type), columns[i], 0) + " as " + columns[i]
 			read[i] = fmt.Sprintf("%s::%s", columns[i], c.Type)
 		}
 		read[i] += " as " + name(c.Name)
@@ -308,6 +312,14 @@ func (e *engine) onePart(ctx context.Context, given inputs, want []column) *plan
 		Part: fmt.Sprintf("select %s from (%s\n) as %s(%s)", strings.Join(written, ", "), query, parts, strings.Join(columns, ", ")),
 		Join: fmt.Sprintf("select %s from %s", strings.Join(read, ", "), literal(parts)),
 	}
+}
+
+// textForParquet converts a value to text if Parquet would change it.
+func textForParquet(t valueType, value string, _ int) string {
+	if inParquet(t.name) || t.name == "DECIMAL" {
+		return value
+	}
+	return value + "::varchar"
 }
 
 // inParquet reports whether values of a type are the same after they were written as Parquet.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -76,6 +77,13 @@ func (t valueType) digits() (width, scale int) {
 	width, _ = strconv.Atoi(t.arguments[0]) // DuckDB wrote them
 	scale, _ = strconv.Atoi(t.arguments[1])
 	return width, scale
+}
+
+// castsBack reports whether a cast to the type restores a value whose parts were written as text. Text does not tell which member of
+// a union it was, and a struct without names has no type that SQL can write.
+func (t valueType) castsBack() bool {
+	return t.name != "UNION" && t.name != "VARIANT" &&
+		!slices.ContainsFunc(t.members, func(m member) bool { return !m.castsBack() || t.name == "STRUCT" && m.name == "" })
 }
 
 // conversion changes the values of a column before they are written, also those inside of lists, structs and maps.

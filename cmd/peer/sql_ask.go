@@ -78,6 +78,9 @@ func (f *sqlFlags) allow(files []string) error {
 	if f.file == "-" && (files[0] == "-" || files[0] == "/dev/stdin") {
 		return usage("peer sql", "standard input has the query, so it cannot have rows too; name a file after --file")
 	}
+	if files[0] == "-" {
+		files = []string{"/dev/stdin"} // the shell may have opened a file for it
+	}
 	return f.spare(files...)
 }
 
@@ -94,6 +97,9 @@ func sqlError(err error) error {
 	var e *sql.Error
 	if errors.Is(err, sql.ErrNoEngine) {
 		return &client.Error{Code: client.CodeNotAvailable, Message: err.Error(), Fix: "in the source tree, with a C++ compiler: make peer-sql; then put bin/peer-sql beside peer"}
+	}
+	if none := (*client.Error)(nil); errors.As(err, &none) && none.Code == client.CodeUnknownFunction {
+		return &client.Error{Code: none.Code, Message: none.Message, Fix: "start a peer that has peer and peer-sql of the same release as this command, or leave --durable out"}
 	}
 	if !errors.As(err, &e) {
 		return tableError(err)

@@ -42,8 +42,11 @@ func openBad(name string, escape bool) (*badRows, error) {
 func (b *badRows) add(row []byte) error {
 	b.rows++
 	row = append(bytes.TrimSuffix(row, []byte{'\n'}), '\n')
-	if b.formulas != nil { // the rows come from files with any separators
-		return b.formulas.copy(b.w, newCellReader(bytes.NewReader(row), ",;|\t"), nil)
+	if b.formulas != nil {
+		in := newCellReader(bytes.NewReader(row), ",;|\t") // the rows come from files with any separators
+		for row = nil; in.next(); {
+			row = append(row, b.formulas.raw(in)...)
+		}
 	}
 	_, err := b.w.Write(row)
 	return err

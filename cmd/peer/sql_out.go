@@ -74,7 +74,7 @@ func (c *console) giveRows(ctx context.Context, a *sql.Answer, o *sqlOutput, rep
 	case o.format == "cells":
 		err = c.printRows(out, rows, a.Columns)
 	case o.format == "csv":
-		err = o.formulas.copy(c.guardCSV(out), newCellReader(rows, ","), numberColumns(a.Columns))
+		_, err = copyCSV(c.guardCSV(out), rows, numberColumns(a.Columns), &o.formulas)
 	case c.json:
 		err = printRowsJSON(c.guardJSON(out), rows, a.Columns, report)
 	default:
@@ -94,8 +94,8 @@ func (c *console) giveRows(ctx context.Context, a *sql.Answer, o *sqlOutput, rep
 func (c *console) saveRows(a *sql.Answer, o *sqlOutput, report *stepReport) (err error) {
 	file := a.File
 	if o.format == "csv" {
-		if file, err = o.formulas.check(file, numberColumns(a.Columns)); err != nil {
-			return tableError(err)
+		if file, err = finishCSV(file, numberColumns(a.Columns), &o.formulas); err != nil {
+			return writeError(a.File, err)
 		}
 	}
 	if err := moveFile(file, o.out); err != nil {
@@ -111,25 +111,6 @@ func (c *console) saveRows(a *sql.Answer, o *sqlOutput, report *stepReport) (err
 			fmt.Fprintf(out, "%s in %s\n", count(int(a.Rows), "row"), visible(o.out))
 		}
 	})
-}
-
-// check looks for formulas in a CSV file. It returns that file, or with --escape-formulas a copy beside it.
-func (f *formulas) check(name string, numbers []bool) (string, error) {
-	in, err := os.Open(name)
-	if err != nil {
-		return "", err
-	}
-	defer in.Close()
-	cells := newCellReader(in, ",")
-	if !f.escape {
-		return name, f.copy(io.Discard, cells, numbers)
-	}
-	escaped, err := os.Create(name + ".escaped")
-	if err != nil {
-		return "", err
-	}
-	out := bufio.NewWriterSize(escaped, 64<<10)
-	return escaped.Name(), errors.Join(f.copy(out, cells, numbers), out.Flush(), escaped.Close())
 }
 
 // printRowsJSON writes JSON Lines as one document.

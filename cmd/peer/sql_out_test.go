@@ -76,7 +76,7 @@ func TestFormulasInCSV(t *testing.T) {
 	t.Parallel()
 	s, _, file := outputShell(t)
 	const query = `select unnest(['=1+1', '@a,"b"', '-2+3', '+49', e'\tx', '-5.5', 'a=b']) as "=name", '-inf'::double as n`
-	const rows = "%[1]s=name,n\n%[1]s=1+1,-inf\n\"%[1]s@a,\"\"b\"\"\",-inf\n%[1]s-2+3,-inf\n%[1]s+49,-inf\n%[1]s\tx,-inf\n-5.5,-inf\na=b,-inf\n"
+	const rows = "%[1]s=name,n\n%[1]s=1+1,-inf\n\"%[1]s@a,\"\"b\"\"\",-inf\n%[1]s-2+3,-inf\n%[1]s+49,-inf\n\"%[1]s\tx\",-inf\n-5.5,-inf\na=b,-inf\n"
 	out := file("out.csv", "")
 	if r := s.run("sql", query, "--out", out, "-q"); !strings.Contains(r.err, "6 cells") || !strings.Contains(r.err, "--escape-formulas") {
 		t.Errorf("%q, want a warning", r.err)
@@ -89,6 +89,19 @@ func TestFormulasInCSV(t *testing.T) {
 	}
 	s.ok("sql", "from '"+file("in.csv", "a;b\n1;2\n3;4\n-1,5;=x;y\n5;6\n")+"'", "--bad", out, "--escape-formulas")
 	wantContent(t, out, "-1,5;'=x;y\n")
+}
+
+// CSV does not say what its separator is, or whether spaces and empty lines count.
+func TestCSVReadsBack(t *testing.T) {
+	t.Parallel()
+	s, _, file := outputShell(t)
+	for _, query := range []string{`select unnest(['a|b', 'c|d']) as "x|y"`, `select unnest([' a', ' b;']) as x, 1 as y`, `select unnest([1, null, 2]) as x`} {
+		out := file("out.csv", "")
+		s.ok("sql", query, "--out", out)
+		if got, want := s.ok("sql", "from '"+out+"'", "-o", "jsonl"), s.ok("sql", query, "-o", "jsonl"); got != want {
+			t.Errorf("%s reads back as\n%swant\n%s", query, got, want)
+		}
+	}
 }
 
 func TestFormulasInRowsOfMapReduce(t *testing.T) {

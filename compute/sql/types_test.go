@@ -1,14 +1,17 @@
 package sql
 
 import (
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"math/big"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -96,11 +99,15 @@ func written(t *testing.T, q Question, format string) (file, content string) {
 	return a.File, string(b)
 }
 
-// typesQuery returns a query with a column for each of everyType. Its first row has the values, and its second one nulls.
-func typesQuery(t *testing.T) Question {
+// typesQuery returns a query with a column for each of everyType. Its first row has the values, and its second one nulls. It leaves
+// out the types in without.
+func typesQuery(t *testing.T, without ...string) Question {
 	t.Helper()
 	columns := []string{"id"}
 	for i, c := range everyType {
+		if kind, _, _ := strings.Cut(c.kind, "("); slices.Contains(without, kind) {
+			continue
+		}
 		value := fmt.Sprintf("(%s)::%s", c.sql, c.kind)
 		// unnest takes arrays, which case does not.
 		columns = append(columns, fmt.Sprintf("unnest([%s, null]) as c%d", value, i))
@@ -185,6 +192,32 @@ func TestEveryTypeReadsBack(t *testing.T) {
 		if rows != 2 {
 			t.Errorf("%s: %d rows, want 2", format, rows)
 		}
+	}
+}
+
+// The rows of a durable query pass through Parquet.
+func TestEveryTypeIsDurable(t *testing.T) {
+	q := typesQuery(t, "UNION", "VARIANT")
+	q.Files = question(t, "", "a\n1\n").Files
+	q.SQL += `, ['{"a":1.10}'::json] as list from 'a.csv'`
+	_, want := written(t, q, "jsonl")
+	q.Durable = true
+	q.Peers = func(ctx context.Context, p Parts) ([]string, error) {
+		table := filepath.Join(p.Folder, "table.parquet")
+		rows, err := io.ReadAll(p.Cut[0])
+		if err := errors.Join(err, os.WriteFile(table, rows, 0o600)); err != nil {
+			return nil, err
+		}
+		file, err := Part{SQL: p.SQL, Engine: q.Engine, Folder: p.Folder, Memory: defaultMemory, Tables: map[string][]string{p.Table: {table}}}.Answer(ctx)
+		part := filepath.Join(p.Folder, "part.parquet")
+		return []string{part}, errors.Join(err, os.Rename(file, part))
+	}
+	if _, got := written(t, q, "jsonl"); got != want {
+		t.Errorf("durable:\n%s\nwant\n%s", got, want)
+	}
+	q.SQL, q.Out = "select [5::variant] as v from 'a.csv'", "jsonl"
+	if _, err := Ask(t.Context(), q); err == nil || !strings.Contains(err.Error(), "cast it to json") {
+		t.Errorf("%v, want that a variant is refused", err)
 	}
 }
 

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+)
+
+// copyCSV copies the CSV that the engine wrote, and reports whether it changed anything. f sees the names and all cells but those of the
+// columns with numbers, where -inf is no formula. Cells that would read back in another way get quotes.
+func copyCSV(to io.Writer, from io.Reader, numbers []bool, f *formulas) (changed bool, err error) {
+	in := newCellReader(bufio.NewReaderSize(from, 64<<10), ",")
+	for in.next() {
+		written, cell := in.raw, in.cell()
+		if in.row == 0 || in.column >= len(numbers) || !numbers[in.column] {
+			written = f.raw(in)
+		}
+		if needsQuotes(cell, len(numbers) == 1) {
+			end := len(written) - (len(in.raw) - len(cell))
+			written = slices.Concat([]byte{'"'}, written[:end], []byte{'"'}, written[end:])
+		}
+		changed = changed || len(written) != len(in.raw)
+		if _, err := to.Write(written); err != nil {
+			return changed, err
+		}
+	}
+	return changed, in.Err()
+}
+
+// needsQuotes reports whether a reader that has to guess the format could misread a cell. It would split it at another separator, take a
+// first space for padding, or skip the empty line of a row whose only cell is null.
+func needsQuotes(cell []byte, only bool) bool {
+	if len(cell) == 0 {
+		return only
+	}
+	return cell[0] == ' ' || cell[0] != '"' && slices.ContainsFunc(cell, func(c byte) bool { return c == ';' || c == '|' || c == '\t' })
+}
+
+// finishCSV is copyCSV for a file. It returns that file if nothing changes, and else a copy beside it.
+func finishCSV(name string, numbers []bool, f *formulas) (string, error) {
+	in, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer in.Close()
+	if changed, err := copyCSV(io.Discard, in, numbers, f); err != nil || !changed {
+		return name, err
+	}
+	finished, err := os.Create(name + ".finished")
+	if err != nil {
+		return "", err
+	}
+	out := bufio.NewWriterSize(finished, 64<<10)
+	_, err = copyCSV(out, io.NewSectionReader(in, 0, math.MaxInt64), numbers, &formulas{escape: f.escape}) // f has counted them
+	return finished.Name(), errors.Join(err, out.Flush(), finished.Close())
+}
+
+// cellReader reads CSV cell by cell. Unlike encoding/csv it keeps all bytes, such as quotes, and CRLF inside of them.
+type cellReader struct {
+	*bufio.Scanner
+	ends        [256]bool // the separators and the line end
+	raw         []byte    // the cell, with its quotes and the separator or line end after it
+	ended       bool      // raw has such an end
+	row, column int       // of the cell, from 0
+}
+
+// newCellReader returns a reader for cells between which stands one of some separators.
+func newCellReader(from io.Reader, separators string) *cellReader {
+	r := &cellReader{Scanner: bufio.NewScanner(from), column: -1}
+	for _, c := range []byte(separators + "\n") {
+		r.ends[c] = true
+	}
+	r.Buffer(nil, math.MaxInt)
+	r.Split(r.split)
+	return r
+}
+
+// split is a bufio.SplitFunc.
+func (r *cellReader) split(data []byte, atEOF bool) (int, []byte, error) {
+	quoted := false
+	for i, c := range data {
+		if c == '"' && data[0] == '"' {
+			quoted = !quoted
+		} else if r.ends[c] && !quoted {
+			r.ended = true
+			return i + 1, data[:i+1], nil
+		}
+	}
+	if !atEOF || len(data) == 0 {
+		return 0, nil, nil
+	}
+	r.ended = false
+	return len(data), data, nil
+}
+
+// next moves to the next cell, and reports whether there is one.
+func (r *cellReader) next() bool {
+	if r.column++; r.endsRow() {
+		r.row, r.column = r.row+1, 0
+	}
+	more := r.Scan()
+	r.raw = r.Bytes()
+	return more
+}
+
+// endsRow reports whether the cell is the last of its line.
+func (r *cellReader) endsRow() bool { return r.ended && bytes.HasSuffix(r.raw, []byte{'\n'}) }
+
+// cell returns the cell with its quotes, and without what ends it.
+func (r *cellReader) cell() []byte {
+	switch {
+	case r.endsRow():
+		return bytes.TrimSuffix(r.raw[:len(r.raw)-1], []byte{'\r'})
+	case r.ended:
+		return r.raw[:len(r.raw)-1]
+	}
+	return r.raw
+}
+
+// text returns the text of the cell.
+func (r *cellReader) text() string {
+	text, quoted := strings.CutPrefix(string(r.cell()), `"`)
+	if !quoted {
+		return text
+	}
+	return strings.ReplaceAll(strings.TrimSuffix(text, `"`), `""`, `"`)
+}
