@@ -2,6 +2,7 @@ package tabular
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 
@@ -55,13 +56,70 @@ func describe(path string) (_ *format.FileMetaData, _ os.FileInfo, err error) {
 	}
 	defer damaged(path, &err)
 	m := new(format.FileMetaData)
-	if err := thrift.NewDecoder(new(thrift.CompactProtocol).NewReaderFromBytes(footer)).Decode(m); err != nil {
+	err = thrift.NewDecoder(new(thrift.CompactProtocol).NewReaderFromBytes(footer)).Decode(m)
+	if missing := (*thrift.MissingField)(nil); errors.As(err, &missing) {
+		if r, ok := new(thrift.CompactProtocol).NewReaderFromBytes(footer).(footerReader); ok {
+			m = new(format.FileMetaData)
+			err = thrift.NewDecoder(&valueAdder{footerReader: r}).Decode(m)
+		}
+	}
+	if err != nil {
 		return nil, nil, damage(path, "%v", err)
 	}
 	if m.EncryptionAlgorithm.Value != nil {
 		return nil, nil, encrypted(path)
 	}
 	return m, info, checkGroups(path, m, info.Size())
+}
+
+// footerReader is the library's reader for bytes in memory. The decoder skips unknown fields by its Discard.
+type footerReader interface {
+	thrift.Reader
+	Discard(n int) (int, error)
+}
+
+// valueAdder reads a description whose metadata has keys without values. Parquet allows that, and the library does not. So this adds an empty
+// text to each structure that ends with a text. For other structures that is a field which they do not have, or one that is empty anyway.
+type valueAdder struct {
+	footerReader
+	afterText bool // the last field was a text
+	added     bool // the last field was added, and the end of its structure comes next
+}
+
+// ReadField implements thrift.Reader.
+func (r *valueAdder) ReadField() (thrift.Field, error) {
+	if r.added {
+		r.added = false
+		return thrift.Field{Type: thrift.STOP}, nil
+	}
+	f, err := r.footerReader.ReadField()
+	r.added, r.afterText = err == nil && r.afterText && f.Type == thrift.STOP, f.Type == thrift.BINARY
+	if r.added {
+		return thrift.Field{ID: 1, Delta: true, Type: thrift.BINARY}, nil
+	}
+	return f, err
+}
+
+// ReadString implements thrift.Reader.
+func (r *valueAdder) ReadString() (string, error) {
+	b, err := r.ReadBytes()
+	return string(b), err
+}
+
+// ReadBytes implements thrift.Reader.
+func (r *valueAdder) ReadBytes() ([]byte, error) {
+	if r.added {
+		return nil, nil
+	}
+	return r.footerReader.ReadBytes()
+}
+
+// ReadLength implements thrift.Reader.
+func (r *valueAdder) ReadLength() (int, error) {
+	if r.added {
+		return 0, nil
+	}
+	return r.footerReader.ReadLength()
 }
 
 // encrypted returns the error for a Parquet file that needs a key.

@@ -24,6 +24,7 @@ type copier struct {
 	file    int
 	in      *os.File
 	size    int64
+	meta    *format.FileMetaData
 	decoded *parquet.File // nil until a column is converted
 	out     *pageWriter
 }
@@ -37,7 +38,7 @@ func (t *Table) copyParquet(ctx context.Context, w io.Writer, file int, origins 
 		return err
 	}
 	defer in.Close()
-	c := &copier{table: t, file: file, in: in, size: info.Size(), out: &pageWriter{w: w}}
+	c := &copier{table: t, file: file, in: in, size: info.Size(), meta: m, out: &pageWriter{w: w}}
 	c.out.write([]byte(magic))
 	own := spans(m)
 	to := *m
@@ -114,7 +115,12 @@ func (c *copier) keep(chunks []format.ColumnChunk, name string) []format.ColumnC
 func (c *copier) convert(group, leaf int, from storedColumn, to storedType, e *format.SchemaElement) (_ []format.ColumnChunk, err error) {
 	path := c.table.Files[c.file].Path
 	if c.decoded == nil {
-		if c.decoded, err = parquet.OpenFile(c.in, c.size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true)); err != nil {
+		// The library is stricter than describe, so it gets the description as that has understood it.
+		s := &Slice{Path: path, To: c.size}
+		if s.Footer, err = footerOf(c.meta); err == nil {
+			c.decoded, err = parquet.OpenFile(s, s.size(), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(256<<10))
+		}
+		if err != nil {
 			return nil, damage(path, "%v", err)
 		}
 	}

@@ -127,18 +127,29 @@ func TestParquetTypesJoin(t *testing.T) {
 	}
 }
 
-// Writers leave offsets at 0 in a row group without rows, and some do not count the rows of the file.
+// Writers leave offsets at 0 in a row group without rows, and some do not count the rows of the file, or have metadata without values.
 func TestParquetOddDescriptions(t *testing.T) {
 	empty := oneColumn(t, parquet.String(), func(m *format.FileMetaData) {
 		m.RowGroups = []format.RowGroup{{Columns: []format.ColumnChunk{{MetaData: format.ColumnMetaData{Type: format.ByteArray, DictionaryPageOffset: 4}}}}}
 	})
 	uncounted := oneColumn(t, parquet.Int(64), func(m *format.FileMetaData) { m.NumRows = 0 }, parquet.Int64Value(5))
+	content, err := os.ReadFile(oneColumn(t, parquet.Int(32), func(m *format.FileMetaData) {
+		m.KeyValueMetadata = []format.KeyValue{{Key: "key", Value: "v"}, {Key: "other", Value: "w"}}
+	}, parquet.Int32Value(6)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The key takes the three bytes of the field that had its value.
+	noValue := save(t, "v.parquet", strings.Replace(string(content), "\x03key\x18\x01v", "\x06keykey", 1))
+	if m, _, err := describe(noValue); err != nil || fmt.Sprint(m.KeyValueMetadata) != "[{keykey } {other w}]" {
+		t.Errorf("%+v, %v", m, err)
+	}
 	for path, want := range map[string]int64{empty: 0, uncounted: 1} {
 		if table, err := Open(t.Context(), []string{path}, Options{}, ""); err != nil || table.Files[0].Rows != want {
 			t.Errorf("%+v, %v; want %d rows", table, err, want)
 		}
 	}
-	if got := joinedValues(t, empty, uncounted); got != "BIGINT 5" {
+	if got := joinedValues(t, empty, uncounted, noValue); got != "BIGINT 5 6" {
 		t.Error(got)
 	}
 }
