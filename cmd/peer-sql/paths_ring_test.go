@@ -22,7 +22,7 @@ func TestDifferentFilesAtPeers(t *testing.T) {
 			t.Fatal(wrong)
 		}
 	}
-	const query = "select year, max(filename) as file, sum(amount) as total from 'p/**' join 'ids.csv' using (id) group by year order by year"
+	const query = "select year, max(p.filename) as file, sum(amount) as total from 'p/**' p join 'ids.csv' using (id) group by year order by year"
 	const want = "year,file,total\n2023,p/year=2023/[0].parquet,10.00\n2024,p/year=2024/[2].parquet,0.98\n"
 	for flags, step := range map[string]string{"": "", "--share-from 1": "answer", "--share-from 1 --move-from 1": "move", "--durable": "answer"} {
 		got, told := peer(t, folder, append(strings.Fields(flags), query, "--home", home, "-o", "csv")...)
