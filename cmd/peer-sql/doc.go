@@ -39,6 +39,11 @@
 //
 //	{"folders": true, "filename": true, "sql": "SELECT * EXCLUDE (filename) FROM ..."}
 //
+// # Files of earlier types
+//
+// A table of events may have files that were written before it got a column or a wider type. Then it comes with its "columns", and with "runs"
+// that say how many files in a row are alike, and which columns have values there: [{"files": 60, "filled": {"n": true}}, ...].
+//
 // # Functions
 //
 // The first document may have the names of functions that peer runs: {"functions": ["words"], ...}. DuckDB calls them like its own. While peer

@@ -28,6 +28,7 @@ type needs struct {
 	Again   bool     `json:"again"`            // it takes another text of the question; earlier releases do not
 	Calls   bool     `json:"calls"`            // it calls functions of peer; earlier releases do not
 	Zones   bool     `json:"zones"`            // it follows request.TimeZone; earlier releases do not
+	Runs    bool     `json:"runs"`             // it takes table.Runs; earlier releases do not
 	Binds   bool     `json:"binds"`            // it takes inputs.Bind and table.Paths, and tells Star; earlier releases do not
 	Star    bool     `json:"star"`             // the query has a *
 
@@ -61,7 +62,8 @@ type table struct {
 	Files []string `json:"files"`
 	// Columns are those of a table without files, which has no rows.
 	Columns []column `json:"columns,omitempty"`
-	Key     string   `json:"key,omitempty"` // the column by which its rows are divided into parts: see alike.go
+	Runs    []run    `json:"runs,omitempty"` // if any, the files differ, and are cast to Columns
+	Key     string   `json:"key,omitempty"`  // the column by which its rows are divided into parts: see alike.go
 	Paths   *paths   `json:"paths,omitempty"`
 }
 
@@ -134,7 +136,7 @@ func serve(l *link) error {
 		if err != nil {
 			return err
 		}
-		need.Again, need.Calls, need.Binds = true, true, true
+		need.Again, need.Calls, need.Binds, need.Runs = true, true, true, true
 		if err := l.say(need, nil); err != nil {
 			return err
 		}

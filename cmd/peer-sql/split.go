@@ -13,6 +13,9 @@ import (
 
 // rows returns the question that a table stands for. added follows the columns of its files.
 func (t *table) rows(added string) string {
+	if len(t.Runs) > 0 {
+		return t.castRuns()
+	}
 	if len(t.Files) > 0 || len(t.Columns) == 0 {
 		return fmt.Sprintf("select *%s from read_parquet(%s, hive_partitioning = false)", added, list(t.Files))
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
+	"github.com/chorus-net/chorus/compute/tabular"
 )
 
 // What the processes send each other; cmd/peer-sql has the same types.
@@ -34,6 +35,7 @@ type (
 		Calls   bool     `json:"calls"` // it calls functions
 		Zones   bool     `json:"zones"` // it follows the time zone
 		Binds   bool     `json:"binds"` // it takes inputs.Bind and input.Paths, and tells Star
+		Runs    bool     `json:"runs"`  // it takes input.Runs
 		Star    bool     `json:"star"`  // the query has a *
 
 		Usage *usage `json:"usage"` // nil from an engine of an earlier release
@@ -60,6 +62,10 @@ type (
 		Columns []Column `json:"columns,omitempty"` // of a table without files
 		Key     string   `json:"key,omitempty"`     // the column by which its rows are divided: see alike.go
 		Paths   *paths   `json:"paths,omitempty"`
+
+		// Runs, if any, say which files have other columns than Columns. uniform writes them anew with these.
+		Runs    []tabular.Run `json:"runs,omitempty"`
+		uniform *tabular.Table
 
 		hasIndex bool // it has a column file_index
 	}

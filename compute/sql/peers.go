@@ -87,6 +87,9 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 		s.Alone = "only this program has the function " + own
 		return s, given, nil
 	}
+	if err := q.makeUniform(ctx, given.Tables); err != nil {
+		return s, given, err
+	}
 	ask := given
 	ask.Divide, ask.Whole = true, q.Durable
 	if q.Known == nil && len(functions) == 0 { // what is remembered of a part follows from its files alone

@@ -176,7 +176,7 @@ func (q Question) write(ctx context.Context, name string, t *tabular.Table, with
 		cache = q.folder // the bad rows are found anew each time, so the others are not worth keeping
 	}
 	in.Name = name
-	if in.Files, err = t.Write(ctx, cache); err != nil {
+	if err = in.write(ctx, t, cache, q.casts); err != nil {
 		return in, err
 	}
 	for i := range in.Files {

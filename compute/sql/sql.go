@@ -74,6 +74,8 @@ type Question struct {
 	folder string          // for their files, and all else that lasts as long as the query
 	saved  saved
 
+	casts bool // the engine takes input.Runs
+
 	division *division // Divide wants this instead of rows
 	explain  bool      // Explain wants to know how it would be answered
 }
@@ -196,6 +198,7 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 		}
 	}
 	given := inputs{Out: "rows." + q.Out}
+	q.casts = need.Runs
 	if given.Tables, err = q.readAll(ctx, need); err != nil {
 		return nil, err
 	}

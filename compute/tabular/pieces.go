@@ -8,8 +8,9 @@ import (
 
 // filePiece is one of the files that together hold the rows of a table from OpenPieces.
 type filePiece struct {
-	path string
-	scan *scan
+	path  string
+	scan  *scan
+	above int64 // lines of the text before it
 }
 
 // OpenPieces is [Open] for one text in JSON Lines that lies in several files, such as a table of events. The columns have the types that
@@ -32,19 +33,25 @@ func OpenPieces(ctx context.Context, name string, first int64, paths []string, o
 			}
 			err = whole.merge(&piece{names: s.Names, columns: s.Columns, rows: s.Rows, empty: s.Empty})
 		}
-		if e := (*Error)(nil); errors.As(err, &e) {
-			if e.File = name; e.Line > 0 {
-				e.Line += above
-			}
-		}
+		p := filePiece{path, s, above}
 		if err != nil {
-			return nil, err
+			return nil, p.explain(name, err)
 		}
-		t.pieces = append(t.pieces, filePiece{path, s})
+		t.pieces = append(t.pieces, p)
 	}
 	t.scans = []*scan{whole}
 	t.Files = []File{{Path: name, Format: whole.Format, Encoding: whole.Encoding, Rows: whole.Rows, Empty: whole.Empty}}
 	return t, t.join()
+}
+
+// explain makes an error about the piece one about the whole text.
+func (p filePiece) explain(name string, err error) error {
+	if e := (*Error)(nil); errors.As(err, &e) {
+		if e.File = name; e.Line > 0 {
+			e.Line += p.above
+		}
+	}
+	return err
 }
 
 // shift adds to the numbers of all lines.
@@ -59,16 +66,25 @@ func (f *facts) shift(lines int64) {
 // writePieces is Write for a table from OpenPieces. It returns a Parquet file for each piece.
 func (t *Table) writePieces(ctx context.Context, cache string) (paths []string, err error) {
 	for _, p := range t.pieces {
-		s := *p.scan
-		s.Names = t.scans[0].Names // the columns refer to these
-		one := *t
-		one.pieces, one.scans, one.Files = nil, []*scan{&s}, slices.Clone(t.Files)
-		one.Files[0].Path = p.path
-		written, err := one.Write(ctx, cache)
+		written, err := t.writePiece(ctx, p, cache)
 		if err != nil {
 			return nil, err
 		}
 		paths = append(paths, written...)
 	}
 	return paths, nil
+}
+
+func (t *Table) writePiece(ctx context.Context, p filePiece, cache string) ([]string, error) {
+	written, err := t.only(p).Write(ctx, cache)
+	return written, p.explain(t.Files[0].Path, err)
+}
+
+// only returns a table with the same columns that has the rows of one piece.
+func (t *Table) only(p filePiece) *Table {
+	s, one := *p.scan, *t
+	s.Names, s.index = t.scans[0].Names, nil // the columns refer to these names
+	one.pieces, one.scans, one.Files = nil, []*scan{&s}, slices.Clone(t.Files)
+	one.Files[0].Path = p.path
+	return &one
 }

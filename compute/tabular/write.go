@@ -34,7 +34,7 @@ func (t *Table) Write(ctx context.Context, cache string) ([]string, error) {
 			paths, wrote = append(paths, path), wrote || made
 			continue
 		}
-		name := filepath.Join(cache, keyOf(t.scans[i].Hash, t.options.fingerprint(t.Files[i].Format)+t.schemaText(i))+".parquet")
+		name := t.cachedName(i, cache)
 		if t.options.Bad == nil {
 			if _, err := os.Stat(name); err == nil {
 				touch(name)
@@ -68,10 +68,18 @@ func (t *Table) Check(ctx context.Context) error {
 	return nil
 }
 
+// conversionVersion changes when a cell becomes another value than before, so that no typed copy in the cache is used again.
+const conversionVersion = "parquet 2"
+
+// cachedName returns the path of the Parquet file that becomes of a text file.
+func (t *Table) cachedName(file int, cache string) string {
+	return filepath.Join(cache, keyOf(t.scans[file].Hash, t.options.fingerprint(t.Files[file].Format)+t.schemaText(file))+".parquet")
+}
+
 // schemaText returns what decides the Parquet file that becomes of a file.
 func (t *Table) schemaText(file int) string {
 	var b strings.Builder
-	b.WriteString("parquet 2")
+	b.WriteString(conversionVersion)
 	for _, c := range t.Columns {
 		fmt.Fprintf(&b, "\n%q %#v %d", c.Name, c.typeIn(file), c.sources[file])
 	}
