@@ -123,6 +123,7 @@ func (t *tracer) alike(all []any, v *visible) []origin {
 			t.note(from, byValue)
 		case !plainText().MatchString(s):
 			t.note(from, asText)
+			t.note(from, equated) // a column of JSON must be plain text then, or the constant would have to be JSON too
 		}
 	}
 	return from

@@ -43,11 +43,12 @@ func TestCellsInQueries(t *testing.T) {
 	csv := saveCells(t, "f.csv", "t;amount;clock;nanos;zoned;long\n"+
 		"1/15/2024 9:05;($5.00);9:05;2024-01-15 10:00:00.123456789;2024-01-15T10:00:00.123456789Z;-9.3333333333333333\n"+
 		"12/13/2023 8:00;$1,200.00;10:30;2024-01-15 10:00:00.123456788;2024-01-15T11:00:00+02:00;123.3333333333333334\n")
-	json := saveCells(t, "f.jsonl", `{"v":"1.1","m":"9.5"}`+"\n"+`{"v":"1.10","m":"100.00"}`+"\n")
+	json := saveCells(t, "f.jsonl", `{"v":"1.1","m":"9.5","o":[1]}`+"\n"+`{"v":"1.10","m":"100.00"}`+"\n")
 	for query, want := range map[string]string{
 		"select max(t), sum(amount), max(clock), max(nanos), max(zoned), sum(long) from '" + csv + "'": "2024-01-15 09:05:00 1195.00 10:30:00 " +
 			"2024-01-15 10:00:00.123456789 2024-01-15 10:00:00.123456789+00 114.0000000000000001",
 		"select min(strptime(t, '%m/%d/%Y %H:%M')), count_if(amount like '($%') from '" + csv + "'": "2023-12-13 08:00:00 1",
+		"select v, coalesce(o, 'none') from '" + json + "' where v is not null":                     "1.1 [1] 1.10 none",
 		"select v, sum(m) as m from '" + json + "' group by v order by v":                           "1.1 9.50 1.10 100.00",
 	} {
 		_, rows, _ := strings.Cut(s.ok("sql", query), "\n")

@@ -143,6 +143,8 @@ func TestUseChoosesReading(t *testing.T) {
 		want  string
 	}{
 		{versions, Use{Shown: true}, "VARCHAR 1.1|1.10|1.2"},
+		{versions, Use{Shown: true, Cast: true}, "VARCHAR 1.1|1.10|1.2"},
+		{"+4930123456", Use{Shown: true, Cast: true}, "VARCHAR +4930123456"},
 		{versions, Use{Equal: true, Order: true}, "VARCHAR 1.1|1.10|1.2"},
 		{versions + `|"10.1"`, Use{Equal: true, Order: true}, "unread: ...--type v=number...--text v"},
 		{`"9.5"|"100.00"`, Use{Value: true}, "DECIMAL(18,2) 9.50|100.00"},

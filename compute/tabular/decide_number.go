@@ -125,7 +125,8 @@ func (j *judge) staysText() string {
 	case merges && use.Equal:
 	case use.Order && !(f.sortsAsText() && (use.Equal || use.Text || merges || scale == 0 && ints >= zip)):
 		return ""
-	case use.Cast && !use.Text:
+	case use.Cast && !use.Text && (!use.Shown && !use.Equal || scale > 0 && (j.numbers.way == "comma" || ints > 3)):
+		// Nobody sees the cells, or they may have separators that SQL cannot cast.
 		return ""
 	}
 	return reason
