@@ -98,7 +98,8 @@ func hideFileColumn(query tree, tables []table) (changed bool) {
 			return
 		}
 		from := part(node, "from_table")
-		for _, alias := range withFileColumn(from, tables) {
+		aliases, all := withFileColumn(from, tables)
+		for _, alias := range aliases {
 			for key, field := range node {
 				if key == "from_table" || key == "cte_map" {
 					continue
@@ -106,7 +107,7 @@ func hideFileColumn(query tree, tables []table) (changed bool) {
 				eachStar(field, func(star tree) {
 					switch of := text(star, "relation_name"); {
 					case star["expr"] != nil, of != "" && !strings.EqualFold(of, alias), slices.ContainsFunc(names(star["exclude_list"]), isFileColumn):
-					case of != "" || from["type"] == "BASE_TABLE":
+					case of != "" || all:
 						star["exclude_list"], changed = append(items(star["exclude_list"]), fileColumn), true
 					default: // another table of the join may have such a column of its own
 						star["qualified_exclude_list"] = append(items(star["qualified_exclude_list"]), tree{"catalog": "", "schema": "", "table": alias, "column": fileColumn})
@@ -121,15 +122,17 @@ func hideFileColumn(query tree, tables []table) (changed bool) {
 
 func isFileColumn(name string) bool { return strings.EqualFold(name, fileColumn) }
 
-// withFileColumn returns the aliases of the tables after `from` that get fileColumn from their paths.
-func withFileColumn(from tree, tables []table) []string {
+// withFileColumn returns the aliases of the tables after `from` that get fileColumn from their paths, and whether these are all tables.
+func withFileColumn(from tree, tables []table) (aliases []string, all bool) {
 	if from["type"] == "JOIN" {
-		return append(withFileColumn(part(from, "left"), tables), withFileColumn(part(from, "right"), tables)...)
+		left, allLeft := withFileColumn(part(from, "left"), tables)
+		right, allRight := withFileColumn(part(from, "right"), tables)
+		return append(left, right...), allLeft && allRight
 	}
 	if from["type"] == "BASE_TABLE" && slices.ContainsFunc(tables, func(t table) bool { return t.Name == text(from, "table_name") && t.Paths != nil && t.Paths.Filename }) {
-		return []string{cmp.Or(text(from, "alias"), text(from, "table_name"))}
+		return []string{cmp.Or(text(from, "alias"), text(from, "table_name"))}, true
 	}
-	return nil
+	return nil, false
 }
 
 // eachStar calls a function for each * of some expressions, but not for those of their subqueries.

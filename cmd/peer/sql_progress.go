@@ -27,6 +27,10 @@ func (c *console) reading() func(path string, bytes int64) {
 }
 
 func (r *reading) tell(now time.Time, path string, bytes int64) {
+	if path == "" {
+		r.show("")
+		return
+	}
 	if path != r.path || bytes <= r.bytes {
 		r.passes[path]++
 	}

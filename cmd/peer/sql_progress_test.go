@@ -31,8 +31,9 @@ func TestReadingProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	o.Progress("", 0)
 	half, all := "reading big.csv: 512.0 KiB of 1.0 MiB", "reading big.csv: 1.0 MiB of 1.0 MiB"
-	if want := []string{half, all, half + ", pass 2", all + ", pass 2"}; !slices.Equal(shown, want) {
+	if want := []string{half, all, half + ", pass 2", all + ", pass 2", ""}; !slices.Equal(shown, want) {
 		t.Errorf("%q, want %q", shown, want)
 	}
 }

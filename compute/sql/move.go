@@ -126,10 +126,13 @@ func (p Part) Split(ctx context.Context, partitions int) (files map[int][]string
 		if err != nil || n < 0 || n >= partitions {
 			return nil, 0, fmt.Errorf("the engine wrote %q where a partition was expected", f.Name())
 		}
-		if files[n], err = filepath.Glob(filepath.Join(dir, f.Name(), "*.parquet")); err != nil {
+		written, err := os.ReadDir(filepath.Join(dir, f.Name())) // not by a pattern: the folder's own name may look like one
+		if err != nil {
 			return nil, 0, err
 		}
-		slices.Sort(files[n])
+		for _, file := range written {
+			files[n] = append(files[n], filepath.Join(dir, f.Name(), file.Name()))
+		}
 	}
 	return files, a.Rows, nil
 }

@@ -131,6 +131,7 @@ func TestColumnsFromPaths(t *testing.T) {
 	wantRows(t, q, "select filename, * from 's/**' where filename not like '%2024%'",
 		"filename,v,year,city,open s/it's.csv,5,,, s/year=999/city=__HIVE_DEFAULT_PARTITION__/open=false/a.csv,1,999,,false", true)
 	wantRows(t, q, "select *, s.filename as f from 's/*.csv' s join 'own.csv' using (v)", "v,filename,f 5,mine,s/it's.csv", false)
+	wantRows(t, q, "from 's/*.csv' s, 's/it''s.csv' where s.filename > ''", "v,v_1 5,5", false)
 	wantRows(t, q, "select v % 2 as year, count(*) as filename from 's/**' group by year order by filename", "year,filename 1,3", false)
 	wantRows(t, q, "select day + 1 as next, v from 'p/**'", "next,v 2024-02-01,1 2024-02-02,2", true)
 	wantRows(t, q, `select max("on") from 'd/**'`, "error: d/on=01.02.2024: column on", false)

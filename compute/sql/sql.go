@@ -297,6 +297,9 @@ func (q Question) readAll(ctx context.Context, need needs) ([]input, error) {
 		tables = append(tables, t)
 		given = append(given, in)
 	}
+	if q.Options.Progress != nil {
+		q.Options.Progress("", 0)
+	}
 	for _, name := range need.Files { // only now is it known which columns a union matches by position
 		if err := need.refuse(name, open); err != nil {
 			return nil, err

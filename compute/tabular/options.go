@@ -49,7 +49,7 @@ type Options struct {
 	// Parquet files may then differ in their other columns without being copied. Package sql sets it.
 	Only map[string]bool
 	// Progress, if not nil, is told how many bytes of a file have been read, each time that the file is read. It is called by one goroutine
-	// at a time.
+	// at a time. Package sql calls it with the path "" once all files of a query are read.
 	Progress func(path string, bytes int64)
 
 	block int   // how many bytes of text one worker takes at a time; 0 is blockSize
