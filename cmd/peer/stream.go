@@ -103,12 +103,12 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	}
 	defer os.RemoveAll(folder)
 	files := make(map[string][]string)
+	engine := live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}
 	for _, name := range q.Files {
-		if _, files[name], err = sql.Copy(ctx, sql.Question{Stdin: c.in}, name, folder); err != nil {
-			return info, tableError(err)
+		if files[name], err = q.Copy(ctx, engine, name, c.in); err != nil {
+			return info, liveError(err)
 		}
 	}
-	engine := live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}
 	if spec.Time, err = c.proveStream(ctx, cl, spec, q, engine); err != nil {
 		return info, err
 	}

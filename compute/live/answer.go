@@ -62,7 +62,7 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 	}
 	defer os.RemoveAll(folder)
 	file := filepath.Join(folder, "events.jsonl")
-	if err := writeEvents(file, columns, windows); err != nil {
+	if err := q.writeEvents(file, columns, windows); err != nil {
 		return nil, err
 	}
 	ask := sql.Question{SQL: q.sql(columns, windows), Options: q.readAs(columns), Engine: e.Path, Cache: folder, Memory: e.Memory, Out: "jsonl"}
@@ -80,8 +80,8 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 	}
 	a, err := sql.Ask(ctx, ask)
 	if cell := new(tabular.Error); errors.As(err, &cell) && cell.File == file {
-		// Nobody knows this file or its lines, and a stream has no flag --bad.
-		return nil, &tabular.Error{Column: cell.Column, Problem: lineNumber.ReplaceAllString(cell.Problem, `"`), Fix: badFlag.ReplaceAllString(cell.Fix, "")}
+		// Nobody knows this file or its lines.
+		return nil, withoutBadFlag(tabular.Error{Column: cell.Column, Problem: lineNumber.ReplaceAllString(cell.Problem, `"`), Fix: cell.Fix})
 	}
 	if err != nil {
 		return nil, err
@@ -90,11 +90,8 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 	return q.readAnswer(a.File, windows)
 }
 
-// These are parts of the errors of package tabular.
-var (
-	lineNumber = regexp.MustCompile(`" in line \d+`)
-	badFlag    = regexp.MustCompile(`, --bad FILE[^,;]*`)
-)
+// lineNumber matches where an error of package tabular says that a cell stands.
+var lineNumber = regexp.MustCompile(`" in line \d+`)
 
 // hidden reports whether a column of the events is left out, because the stream has one of its name or SQL cannot name it.
 func (c Column) hidden() bool {
@@ -103,7 +100,7 @@ func (c Column) hidden() bool {
 
 // writeEvents writes the rows of windows as JSON Lines, with the number of the window in each. The examples of the columns come last, with the
 // number -1.
-func writeEvents(name string, columns *Columns, windows []window.Window) error {
+func (q *Question) writeEvents(name string, columns *Columns, windows []window.Window) error {
 	f, err := os.Create(name)
 	if err != nil {
 		return err
@@ -113,7 +110,7 @@ func writeEvents(name string, columns *Columns, windows []window.Window) error {
 	names := make(map[string][]byte) // by the numbers of the columns
 	for at, c := range columns.List {
 		if !c.hidden() {
-			names[strconv.Itoa(at)] = fmt.Appendf(nil, ",%s:", mustQuote(c.Name))
+			names[strconv.Itoa(at)] = fmt.Appendf(nil, ",%s:", mustQuote(q.stored(c)))
 		}
 	}
 	var object, line []byte
@@ -149,7 +146,7 @@ func (q *Question) sql(columns *Columns, windows []window.Window) string {
 	var list strings.Builder
 	for _, c := range columns.List {
 		if !c.hidden() {
-			list.WriteString(name(c.Name) + ", ")
+			list.WriteString(name(q.stored(c)) + " as " + name(c.Name) + ", ")
 		}
 	}
 	if q.place > 0 && len(windows) > 1 {

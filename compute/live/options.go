@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -45,9 +47,53 @@ func (q *Question) Configure(zone string, o tabular.Options) (err error) {
 
 // Study asks the engine how the query uses its columns, which has a say in their types. It is called before the query gets events.
 func (q *Question) Study(ctx context.Context, e Engine) (err error) {
-	text := fmt.Sprintf("select * from (%s%s as (select *, 0 as %s, 0 as %s from '%s')%s\n)", q.before, name(q.Table), startColumn, endColumn, eventsName, q.after)
-	q.use, err = sql.Uses(ctx, sql.Question{SQL: text, Engine: e.Path, Cache: e.Folder, Memory: e.Memory}, eventsName)
+	q.use, err = q.usesOf(ctx, e, eventsName)
 	return err
+}
+
+// usesOf returns how the query uses the columns of the events, or of a file that it joins.
+func (q *Question) usesOf(ctx context.Context, e Engine, table string) (func(string, int) tabular.Use, error) {
+	text := fmt.Sprintf("select * from (%s%s as (select *, 0 as %s, 0 as %s from '%s')%s\n)", q.before, name(q.Table), startColumn, endColumn, eventsName, q.after)
+	return sql.Uses(ctx, sql.Question{SQL: text, Engine: e.Path, Cache: e.Folder, Memory: e.Memory}, table)
+}
+
+// Copy reads the files that one of Question.Files stands for, and returns Parquet files with their rows, which it writes into the folder of the
+// engine. stdin is for the name "-". The error is a *tabular.Error if the query must not use a column as it does.
+func (q *Question) Copy(ctx context.Context, e Engine, name string, stdin io.Reader) (files []string, err error) {
+	o := q.options
+	if o.Use, err = q.usesOf(ctx, e, name); err != nil && !errors.Is(err, sql.ErrNoEngine) {
+		return nil, err
+	}
+	t, files, err := sql.Copy(ctx, sql.Question{Options: o, Stdin: stdin}, name, e.Folder)
+	if err != nil {
+		return nil, err
+	}
+	for i, c := range t.Columns {
+		switch {
+		case c.Doubt != nil && q.Uses(c.Name):
+			return nil, withoutBadFlag(*c.Doubt)
+		case c.Unread != nil && (o.Use == nil && q.Uses(c.Name) || o.Use != nil && byValue(o.Use(c.Name, i))):
+			return nil, withoutBadFlag(*c.Unread)
+		}
+	}
+	return files, nil
+}
+
+// badFlag matches the advice of package tabular to use --bad, which a stream does not have.
+var badFlag = regexp.MustCompile(`, --bad FILE[^,;]*`)
+
+func withoutBadFlag(e tabular.Error) *tabular.Error {
+	e.Fix = badFlag.ReplaceAllString(e.Fix, "")
+	return &e
+}
+
+// stored returns the name of a column in the file of events. One that has to stay text gets a name of its own, since Options.Text also holds
+// for the joined files.
+func (q *Question) stored(c Column) string {
+	if q.types[strings.ToLower(c.Name)] == "" && q.staysText(c, true) {
+		return "chorus text " + c.Name
+	}
+	return c.Name
 }
 
 // readAs returns the options by which package tabular reads the events of windows.
@@ -59,7 +105,7 @@ func (q *Question) readAs(columns *Columns) tabular.Options {
 		case flag != "":
 			o.Types = append(o.Types, flag)
 		case q.staysText(c, true):
-			o.Text = append(o.Text, c.Name)
+			o.Text = append(o.Text, q.stored(c))
 		}
 	}
 	return o

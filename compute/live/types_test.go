@@ -188,3 +188,24 @@ func TestValuesThatDoNotFit(t *testing.T) {
 		}
 	}
 }
+
+// A joined file is read by the flags of the stream, and a doubt in it is not lost in the copy.
+func TestCopy(t *testing.T) {
+	t.Parallel()
+	e := engine(t)
+	file := filepath.Join(t.TempDir(), "prices.csv")
+	if err := os.WriteFile(file, []byte("page,price\na,9\nb,100\nc,n/a\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, null := range [][]string{nil, {"n/a"}} {
+		q, err := Parse("select max(price) from clicks join '" + file + "' using (page) group by window(1 day)")
+		if err != nil || q.Configure("", tabular.Options{Null: null, Text: []string{"user"}}) != nil {
+			t.Fatal(err)
+		}
+		files, err := q.Copy(t.Context(), e, file, nil)
+		var doubt *tabular.Error
+		if null == nil && (!errors.As(err, &doubt) || doubt.Column != "price") || null != nil && (err != nil || len(files) != 1) {
+			t.Errorf("with --null %q: %q, %v", null, files, err)
+		}
+	}
+}
