@@ -119,11 +119,12 @@ func (j *judge) staysText() string {
 		return ""
 	}
 	const zip = 5 // digits
+	orderedAsText := f.sortsAsText() && (use.Equal || use.Text || merges || scale == 0 && ints >= zip)
 	switch {
 	case use.Value:
 		return ""
-	case merges && use.Equal:
-	case use.Order && !(f.sortsAsText() && (use.Equal || use.Text || merges || scale == 0 && ints >= zip)):
+	case merges && use.Equal: // groups must stay apart
+	case use.Order && !orderedAsText:
 		return ""
 	case use.Cast && !use.Text && (!use.Shown && !use.Equal || scale > 0 && (j.numbers.way == "comma" || ints > 3)):
 		// Nobody sees the cells, or they may have separators that SQL cannot cast.
