@@ -17,7 +17,7 @@ func TestApart(t *testing.T) {
 		list = append(list, client.TableEvent{Position: int64(i + 5), Data: []byte(data)})
 	}
 	late := []window.Apart{{Event: window.Event{Position: 6}, Reason: window.Late}, {Event: window.Event{Position: 8}, Reason: window.Ahead}}
-	got := apart(list, late, []unfit{{list[0], `"x" is odd`}, {list[2], "no time"}})
+	got := apart(list, late, []unfit{{event: list[0], why: `"x" is odd`}, {event: list[2], why: "no time"}})
 	want := []string{`{"late_because":"\"x\" is odd"}`, `{"a":1,"late_because":"late"}`, `{"a":{"b":2} ,"late_because":"no time"}`, large}
 	if len(got) != len(want) {
 		t.Fatalf("%d events, want %d", len(got), len(want))
