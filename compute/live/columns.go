@@ -91,7 +91,7 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 			col = q.learn(col.Name, [][]byte{m.value})
 		}
 		if !q.fit(&col, m.value) {
-			return misfit("%s is %.60s, in a column of kind %s", m.name, m.value, col.Kind)
+			return misfit("%s is %.60s, in a column of kind %s; --null %.60[2]s if it means that there is no value, or --type %[1]s=TYPE", m.name, m.value, col.Kind)
 		}
 		changed, places = append(changed, col), append(places, at)
 		r.Cells = fmt.Appendf(r.Cells, `,"%d":%s`, at, m.value)

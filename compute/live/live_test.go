@@ -122,7 +122,7 @@ func TestColumns(t *testing.T) {
 		{string(sample[1]), ""},
 		{`{"t":"2026-01-01T10:00:00Z","n":12.125,"code":7,"new":true,"list":[1,{"a":"}"}]}`, ""},
 		{` { "t" : "2026-01-01 10:00:00Z" , "n" : null , "page" : "" , "list":"x", "esc\"aped" : "a\\" } `, ""},
-		{`{"t":"2026-01-01T10:00:00Z","n":"n/a"}`, `n is "n/a", in a column of kind number`},
+		{`{"t":"2026-01-01T10:00:00Z","n":"n/a"}`, `n is "n/a", in a column of kind number; --null "n/a" if`},
 		{`{"t":"2026-01-01T10:00:00Z","N":3,"n":4}`, "two columns"},
 		{`{"t":"yesterday"}`, "must be a time"},
 		{`{"page":"a"}`, "no column t"},
