@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
@@ -69,7 +71,28 @@ func describe(path string) (_ *format.FileMetaData, _ os.FileInfo, err error) {
 	if m.EncryptionAlgorithm.Value != nil {
 		return nil, nil, encrypted(path)
 	}
+	mendSizes(m, info.Size()-8-size)
 	return m, info, checkGroups(path, m, info.Size())
+}
+
+// mendSizes corrects the sizes of columns in a file of parquet-mr before 1.3, which left out the header of the dictionary. A slice or a
+// copy would lack the last values. end is where the description begins.
+func mendSizes(m *format.FileMetaData, end int64) {
+	version, isMR := strings.CutPrefix(m.CreatedBy, "parquet-mr")
+	version = strings.TrimPrefix(version, " version ")
+	if !isMR || version != "" && !slices.Contains([]string{"1.0.", "1.1.", "1.2."}, version[:min(4, len(version))]) {
+		return
+	}
+	const maxHeader = 100
+	for _, g := range slices.Backward(m.RowGroups) {
+		for i := range slices.Backward(g.Columns) {
+			c := &g.Columns[i].MetaData
+			if gap := end - startOf(c) - c.TotalCompressedSize; gap > 0 && gap <= maxHeader {
+				c.TotalCompressedSize += gap
+			}
+			end = startOf(c)
+		}
+	}
 }
 
 // footerReader is the library's reader for bytes in memory. The decoder skips unknown fields by its Discard.

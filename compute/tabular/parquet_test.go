@@ -154,6 +154,17 @@ func TestParquetOddDescriptions(t *testing.T) {
 	}
 }
 
+// An old writer gave columns too small a size. They reach to whatever follows them.
+func TestParquetShortColumns(t *testing.T) {
+	m := &format.FileMetaData{CreatedBy: "parquet-mr version 1.2.8", RowGroups: []format.RowGroup{{Columns: []format.ColumnChunk{
+		{MetaData: format.ColumnMetaData{DataPageOffset: 4, TotalCompressedSize: 81}}, {MetaData: format.ColumnMetaData{DataPageOffset: 100, TotalCompressedSize: 85}},
+	}}}}
+	mendSizes(m, 200)
+	if from, to := extent(&m.RowGroups[0]); from != 4 || to != 200 || m.RowGroups[0].Columns[0].MetaData.TotalCompressedSize != 96 {
+		t.Errorf("%d to %d: %+v", from, to, m)
+	}
+}
+
 // Files are copied only for the columns that a query reads.
 func TestParquetCopiesOnlyIfNeeded(t *testing.T) {
 	paths := []string{oneColumn(t, parquet.Int(32), nil, parquet.Int32Value(1)), oneColumn(t, parquet.Int(64), nil, parquet.Int64Value(1))}
