@@ -146,13 +146,13 @@ func moveChunk(c *format.ColumnChunk, shift int64) {
 	}
 }
 
-// doubtNulls keeps a description from claiming that columns without statistics have no nulls. The library writes a count of 0 where the
-// file had none, and the engine would trust it. It takes a negative count as unknown.
+// doubtNulls keeps a description from claiming that a column has no nulls. The library reads a missing count as 0 and writes it so, and the
+// engine would trust it. The engine takes a negative count as unknown.
 func doubtNulls(m *format.FileMetaData) {
 	for i := range m.RowGroups {
 		for j := range m.RowGroups[i].Columns {
 			s := &m.RowGroups[i].Columns[j].MetaData.Statistics
-			if s.NullCount == 0 && len(s.Max)+len(s.MaxValue) == 0 {
+			if s.NullCount == 0 {
 				s.NullCount = -1
 			}
 		}
