@@ -118,17 +118,19 @@ func (e *engine) restrict(ctx context.Context, given inputs) error {
 	for _, t := range given.Tables {
 		files = append(files, t.Files...)
 	}
-	return e.do(ctx,
-		"set allowed_directories = "+list([]string{e.ask.Folder}),
-		"set allowed_paths = "+list(files),
-		"set temp_directory = "+literal(filepath.Join(e.ask.Folder, "spilled")),
+	settings := []string{
+		"set allowed_directories = " + list([]string{e.ask.Folder}),
+		"set allowed_paths = " + list(files),
+		"set temp_directory = " + literal(filepath.Join(e.ask.Folder, "spilled")),
 		"set enable_external_access = false",
-		"set TimeZone = "+literal(cmp.Or(e.ask.TimeZone, "UTC")),
+		"set TimeZone = " + literal(cmp.Or(e.ask.TimeZone, "UTC")),
 		"set parquet_metadata_cache = true", // a question is bound several times before it is answered
 		fmt.Sprintf("set memory_limit = '%dB'", e.ask.Memory),
-		"set enable_profiling = 'no_output'",
-		`set custom_profiling_settings = '{"`+spilled+`": "true"}'`,
-	)
+	}
+	if given.Threads == 0 && !given.Divide { // only parts report what they have spilled
+		settings = append(settings, "set enable_profiling = 'no_output'", `set custom_profiling_settings = '{"`+spilled+`": "true"}'`)
+	}
+	return e.do(ctx, settings...)
 }
 
 // do runs statements one after the other.

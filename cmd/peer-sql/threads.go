@@ -85,15 +85,7 @@ func (e *engine) steady(ctx context.Context, given inputs, want []column) (strin
 		return e.question(), nil
 	}
 	if reorders(query) {
-		untied, err := orderAll(query, want)
-		if err != nil {
-			return "", err
-		}
-		spelled, err := p.orderSpellings(query, want)
-		if err != nil || !untied && !spelled {
-			return e.question(), err
-		}
-		return p.rewritten(query, want)
+		return p.ordered(query, want)
 	}
 	inside := clone(query)
 	inside["modifiers"] = []any{}
@@ -133,6 +125,23 @@ func (p *planner) settle() error {
 		}
 	})
 	return err
+}
+
+// ordered returns a text of the query whose `order by` leaves no rows equal, unless they look the same.
+func (p *planner) ordered(query tree, want []column) (string, error) {
+	untied, err := orderAll(query, want)
+	if err != nil {
+		return "", err
+	}
+	spelled, err := p.orderSpellings(query, want)
+	if err != nil || !untied && !spelled {
+		return p.question(), err
+	}
+	text, err := p.write(p.ctx, query, p.files)
+	if err == nil && spelled { // an expression of the select list may not be valid in `order by`
+		_, err = p.columns(p.ctx, text)
+	}
+	return text, err
 }
 
 // orderSpellings has a query that is ordered by all its columns tell apart equal values that look different, such as 0.0 and -0.0. It reports

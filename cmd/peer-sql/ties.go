@@ -23,7 +23,7 @@ func (e *engine) untied(ctx context.Context, given inputs, want []column) string
 	if changed, err := p.breakTies(query, want); err != nil || !changed {
 		return e.question()
 	}
-	text, err := p.rewritten(query, want)
+	text, err := p.write(ctx, query, p.files)
 	if err != nil {
 		return e.question()
 	}
@@ -48,22 +48,6 @@ func (e *engine) checked(ctx context.Context, given inputs) (*planner, tree, err
 		return nil, nil, err
 	}
 	return p, query, p.define(query)
-}
-
-// rewritten returns the text of a changed query, if it still has the columns of want.
-func (p *planner) rewritten(query tree, want []column) (string, error) {
-	text, err := p.write(p.ctx, query, p.files)
-	if err != nil {
-		return "", err
-	}
-	got, err := p.columns(p.ctx, text)
-	if err != nil {
-		return "", err
-	}
-	if !slices.Equal(got.Columns, want) {
-		return "", whole("its columns would have other names")
-	}
-	return text, nil
 }
 
 // breakTies adds all columns to each `order by` that decides which rows the query has, or their order. It reports whether it added any.
@@ -154,6 +138,9 @@ func orderAll(query tree, want []column) (changed bool, err error) {
 		}
 		orders, by[at] = append(orders, o), true
 	}
+	if ordersByGroups(query, by) && len(items(query["select_list"])) == len(want) {
+		return false, nil
+	}
 	for i := range want {
 		if !by[i] {
 			orders, changed = append(orders, ascending(number(count(i+1)))), true
@@ -161,6 +148,19 @@ func orderAll(query tree, want []column) (changed bool, err error) {
 	}
 	setOrders(query, orders)
 	return changed, nil
+}
+
+// ordersByGroups reports whether all that a query groups by is among some items of its select list. If it is ordered by these, no two rows
+// are equal.
+func ordersByGroups(query tree, by map[int]bool) bool {
+	groups, sets, list := items(query["group_expressions"]), items(query["group_sets"]), items(query["select_list"])
+	return len(sets) == 1 && len(groups) > 0 && !slices.ContainsFunc(groups, func(g any) bool {
+		n, isPosition := positionOf(g)
+		if !isPosition {
+			n = 1 + same(g.(tree), list, make([]column, len(list)))
+		}
+		return n < 1 || !by[n-1]
+	})
 }
 
 // ascending returns an item of `order by`.

@@ -45,6 +45,8 @@ func TestTies(t *testing.T) {
 		"select x, id from 't' order by k",
 		"select id % 500 as g, count(*) as n from 't' group by g",
 		"select x, count(*) as n, first(id) as f from 't' group by x, k order by n limit 30",
+		"select id % 3 as k, count(*) as n from 't' group by k, id order by k",
+		"select k, x from 't' group by k, x order by x desc, 1",
 		"select distinct id % 300 as g, k from 't'",
 		"select sum(id) as s from (from 't' order by k limit 500)",
 		"with top as (select id, k from 't' order by k limit 500) select id + 1 as n from top where id > 9",
