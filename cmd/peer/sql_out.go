@@ -59,6 +59,12 @@ func (c *console) printsRows() bool { return c.output == "csv" || c.output == "j
 
 // giveRows prints an answer, or writes it to a file.
 func (c *console) giveRows(ctx context.Context, a *sql.Answer, o *sqlOutput, report *stepReport) error {
+	if o.format == "csv" || o.format == "jsonl" && (o.out != "" || !c.json) {
+		for _, doubt := range a.Doubts {
+			c.warn("%s; CSV and JSON Lines cannot mark a column as in doubt, so a query over the copy may compare it as text", visible(doubt.Error()))
+			fmt.Fprintf(c.err, "fix: write Parquet, which keeps the doubt; or %s\n", visible(doubt.Fix))
+		}
+	}
 	if o.out != "" {
 		return c.saveRows(a, o, report)
 	}

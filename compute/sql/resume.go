@@ -26,6 +26,10 @@ func Resume(ctx context.Context, q Question, fetch func(ctx context.Context, fol
 	if err != nil {
 		return nil, err
 	}
+	join, doubts, err := cutDoubts(join)
+	if err != nil {
+		return nil, err
+	}
 	c, _, err := q.begin(ctx, join, folder)
 	if err != nil {
 		return nil, err
@@ -36,5 +40,6 @@ func Resume(ctx context.Context, q Question, fetch func(ctx context.Context, fol
 	if err := c.call(ctx, given, &a); err != nil {
 		return nil, err
 	}
-	return &Answer{Columns: a.Columns, Rows: a.Rows, File: filepath.Join(folder, given.Out), Shared: Shared{Parts: len(files), Join: join}, folder: folder}, nil
+	done := &Answer{Columns: a.Columns, Rows: a.Rows, File: filepath.Join(folder, given.Out), Shared: Shared{Parts: len(files), Join: join}, folder: folder}
+	return done, done.keepDoubts(doubts, q.Out)
 }

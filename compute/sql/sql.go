@@ -94,6 +94,9 @@ type Answer struct {
 	Shared  Shared // how peers took part
 	// Partitions is into how many parts the rows are divided: see Question.PartitionBy.
 	Partitions int
+	// Doubts are about the columns of the result whose cells come unchanged from a column in doubt. Parquet keeps them in its metadata, so
+	// that a query over the copy is refused like one over the original. The other formats lose them.
+	Doubts []*tabular.Error
 
 	folder string
 }
@@ -199,7 +202,8 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	}
 	given := inputs{Out: "rows." + q.Out}
 	q.casts = need.Runs
-	if given.Tables, err = q.readAll(ctx, need); err != nil {
+	open := openTables{}
+	if given.Tables, err = q.readAll(ctx, need, open); err != nil {
 		return nil, err
 	}
 	if q.SQL, err = q.bindPaths(ctx, c, need, given.Tables); err != nil {
@@ -210,22 +214,14 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 		return &Answer{folder: folder}, c.call(ctx, given, q.division)
 	}
 	done := &Answer{File: filepath.Join(folder, given.Out), folder: folder}
+	doubts := need.carry(open)
 	if q.Peers != nil {
+		q.Peers = sendDoubts(q.Peers, doubts)
 		if done.Shared, given, err = q.share(ctx, c, need.Engine, folder, given); err != nil || q.explain {
 			return done, err
 		}
-		text := q.SQL
-		if done.Shared.Parts > 0 {
-			text = done.Shared.Join
-		}
-		// The engine that waited for the peers may have been killed meanwhile, for instance for lack of memory.
-		if s := &done.Shared; s.used || s.divided && c.call(ctx, q.request(text, folder), new(needs)) != nil {
-			next, _, err := q.begin(ctx, text, folder)
-			if err != nil {
-				return nil, err
-			}
-			c.end()
-			c = next
+		if c, err = q.afterPeers(ctx, c, done.Shared); err != nil {
+			return nil, err
 		}
 	}
 	given.Threads = runtime.GOMAXPROCS(0)
@@ -234,7 +230,28 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 		return nil, err
 	}
 	done.Columns, done.Rows = a.Columns, a.Rows
-	return done, q.partition(ctx, done)
+	if err := q.partition(ctx, done); err != nil {
+		return nil, err
+	}
+	return done, done.keepDoubts(doubts, q.Out)
+}
+
+// afterPeers returns an engine that has the text which is left to answer. It ends c if it returns another one, and returns c with an error.
+func (q Question) afterPeers(ctx context.Context, c *child, s Shared) (*child, error) {
+	text := q.SQL
+	if s.Parts > 0 {
+		text = s.Join
+	}
+	// The engine that waited for the peers may have been killed meanwhile, for instance for lack of memory.
+	if s.used || s.divided && c.call(ctx, q.request(text, q.folder), new(needs)) != nil {
+		next, _, err := q.begin(ctx, text, q.folder)
+		if err != nil {
+			return c, err
+		}
+		c.end()
+		c = next
+	}
+	return c, nil
 }
 
 // withDefaults fills in what the caller left out.
@@ -285,10 +302,9 @@ func (q Question) request(text, folder string) request {
 }
 
 // readAll reads the tables that a question names.
-func (q Question) readAll(ctx context.Context, need needs) ([]input, error) {
+func (q Question) readAll(ctx context.Context, need needs, open openTables) ([]input, error) {
 	var given []input
 	var tables []*tabular.Table
-	open := openTables{}
 	for _, name := range need.Files {
 		t, in, err := q.read(ctx, name, need, open)
 		if err != nil {
@@ -327,10 +343,14 @@ func (q Question) read(ctx context.Context, name string, need needs, open openTa
 		return nil, input{}, err
 	}
 	open[name] = t
-	if err := need.refuse(name, open); err != nil {
+	again := t.Reread()
+	if err := need.refuse(name, open); err != nil && len(again) == 0 {
 		return nil, input{}, err
 	}
 	in, err := q.write(ctx, name, t, slices.Contains(need.Columns, fileColumn))
+	if err == nil && len(again) > 0 {
+		in, err = q.reread(ctx, t, in, again)
+	}
 	return t, in, err
 }
 

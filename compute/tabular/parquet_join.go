@@ -92,7 +92,7 @@ func (t *Table) addParquet(path string) (err error) {
 	}
 	p.files = append(p.files, columns)
 	t.Files = append(t.Files, File{Path: path, Format: "parquet", Rows: m.NumRows})
-	return nil
+	return t.readDoubts(path, m)
 }
 
 // joinParquet decides the columns of a table of Parquet files: all that a file has, by their names. Files without rows count only if all are so.

@@ -18,6 +18,7 @@ type Table struct {
 	// Blank are the text files that have neither a row nor a header. They are not among Files.
 	Blank []string
 
+	doubts  []storedDoubt // of Parquet files
 	options Options
 	scans   []*scan
 	parquet *parquetTable // nil if the files are text
@@ -95,7 +96,9 @@ func Open(ctx context.Context, paths []string, o Options, cache string) (*Table,
 		return nil, &Error{File: paths[0], Problem: "the file is empty, so there is no column", Fix: "see whether the file was saved whole"}
 	}
 	if len(t.scans) == 0 {
-		return t, t.joinParquet()
+		err := t.joinParquet()
+		t.restoreDoubts()
+		return t, err
 	}
 	if len(t.scans) < len(t.Files) {
 		return nil, t.mixed()
