@@ -131,6 +131,10 @@ func (q *Question) fit(c *Column, value []byte) bool {
 			c.keep(value, examples)
 		}
 		return true
+	case kindBool:
+		if value[0] == 't' || value[0] == 'f' {
+			return true
+		}
 	case kindNumber:
 		if number {
 			whole, rest, _ := bytes.Cut(bytes.TrimPrefix(value, []byte("-")), []byte("."))
