@@ -141,6 +141,11 @@ func (r *report) add(e event) {
 func (r *report) ended(t test, failed bool, seconds float64) {
 	said := r.said[t]
 	delete(r.said, t)
+	// go test gives a test all that is printed after its verdict and before the next test speaks, such as the stacks of a crash.
+	if at := slices.IndexFunc(said, isVerdict); at >= 0 && !failed && t.name != "" {
+		pkg := test{pkg: t.pkg}
+		said, r.said[pkg] = said[:at+1], append(r.said[pkg], said[at+1:]...)
+	}
 	within := func(f test) bool { return f.pkg == t.pkg && (t.name == "" || strings.HasPrefix(f.name, t.name+"/")) }
 	if failed {
 		own := !slices.ContainsFunc(r.failed, within) // else a subtest, or a test of the package, has failed it
@@ -183,6 +188,12 @@ func (r *report) ended(t test, failed bool, seconds float64) {
 	if failed || r.verbose || t.name == "" {
 		r.print(said)
 	}
+}
+
+// isVerdict reports whether a line says that a test has passed or was skipped.
+func isVerdict(line string) bool {
+	line = strings.TrimLeft(line, " ")
+	return strings.HasPrefix(line, "--- PASS: ") || strings.HasPrefix(line, "--- SKIP: ")
 }
 
 func (r *report) print(said []string) {

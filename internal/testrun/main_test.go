@@ -16,6 +16,8 @@ var files = map[string]string{
 	"bad/a_test.go":   "package bad\nimport \"testing\"\nfunc TestGood(t *testing.T) { t.Log(\"all is well\") }\nfunc TestBad(t *testing.T) { t.Run(\"part\", func(t *testing.T) { t.Error(\"one is two\") }) }\n",
 	"panic/a_test.go": "package panic\nimport \"testing\"\nfunc TestPanic(t *testing.T) { var m map[int]int; m[1] = 2 }\n",
 	"exit/a_test.go":  "package exit\nimport (\"fmt\"; \"os\"; \"testing\")\nfunc TestMain(m *testing.M) { m.Run(); fmt.Println(\"something leaks\"); os.Exit(3) }\nfunc TestGood(t *testing.T) {}\n",
+	"crash/a_test.go": "package crash\nimport (\"testing\"; \"time\")\nvar c = make(chan int)\nfunc TestGood(t *testing.T) { t.Parallel(); <-c }\n" +
+		"func TestCrash(t *testing.T) { t.Parallel(); c <- 1; time.AfterFunc(100*time.Millisecond, func() { panic(\"out of the blue\") }); time.Sleep(time.Hour) }\n",
 	"skip/a_test.go":  "package skip\nimport \"testing\"\nfunc TestSkip(t *testing.T) { t.Skip(\"needs a browser\") }\n",
 	"build/a_test.go": "package build\nvar x int = \"text\"\n",
 }
@@ -132,13 +134,14 @@ func TestReport(t *testing.T) {
 		{"./good", false, []string{"ok  \texample.org/trial/good", "slowest packages:", "slowest tests:", "s  example.org/trial/good TestGood"}, []string{"well", "FAIL"}},
 		{"./good", false, []string{"(cached)", "0.0 s  example.org/trial/good\n"}, []string{"TestGood"}},
 		{"-v ./good", false, []string{"all is well"}, nil},
-		{"./...", true, []string{
+		{"./... -parallel=2", true, []string{
 			"one is two", "--- FAIL: TestBad/part", "  example.org/trial/bad TestBad/part\n",
 			"assignment to entry in nil map", "  example.org/trial/panic TestPanic\n",
 			"something leaks", "  example.org/trial/exit\n    | ", "    | something leaks\n",
 			`cannot use "text"`, "  example.org/trial/build\n",
 		}, []string{"all is well", "\n  example.org/trial/bad\n"}},
 		{"./skip", false, []string{"skipped:\n  example.org/trial/skip TestSkip\n    | needs a browser\n"}, nil},
+		{"./crash -parallel=2", true, []string{"    | panic: out of the blue\n"}, []string{"tried again"}},
 		{"./nowhere", true, nil, nil},
 		{"./bad", true, []string{"FAILED:\n  example.org/trial/bad TestBad/part\n"}, []string{"tried again"}},
 		{"./exit", true, []string{"FAILED:\n  example.org/trial/exit\n"}, []string{"tried again"}},
