@@ -41,8 +41,8 @@ keys, however many peers take part or fail.
 
 The functions are WebAssembly modules, or functions that Go programs of the ring
 registered under the name after --func. This command reads the files itself, as
-its user, and sends peers the parts that they process. Gzip files are
-decompressed.
+its user, and sends peers the parts that they process. Files may be compressed
+with gzip or zstd, and ** in a pattern stands for any number of folders.
 
 The rows go to the file after --out, or to standard output: as CSV, or as JSON
 Lines with -o json or a file name that ends in .jsonl. The file appears when it

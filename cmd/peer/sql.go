@@ -46,6 +46,10 @@ with the same columns: CSV, JSON Lines, lines of text or Parquet, plain or
 compressed with gzip or zstd. No peer needs to run. The engine is DuckDB, in a
 separate program, peer-sql.
 
+In a pattern, ** stands for any number of folders. '-' is standard input. A
+folder such as year=2024 gives its files a column, and the column filename has
+the name of each row's file.
+
 If a peer runs in the home and the files are large, all peers of its ring that
 have the engine share the work, provided that the rows stay the same.
 
