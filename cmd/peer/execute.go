@@ -17,8 +17,8 @@ import (
 // execute runs the command that args name, and returns the exit status of the process.
 func execute(ctx context.Context, args []string, c *console) int {
 	root := newRoot(c) // the flags of all commands are declared here
-	c.args = args
-	root.SetArgs(args)
+	c.args = shieldQuery(root, args)
+	root.SetArgs(c.args)
 	root.SetOut(c.out)
 	root.SetErr(c.err)
 	cmd, err := root.ExecuteContextC(ctx)
