@@ -60,7 +60,7 @@ func loggedRing(t *testing.T, size int) (*overlaytest.Ring, *logLines) {
 // none.
 func TestLogTellsWhatHappened(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestLogTellsWhatHappened(t *testing.T) {
 // After all peers were down, the doctor and the log name the one that has not come back.
 func TestPeerThatNeverReturnsIsNamed(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

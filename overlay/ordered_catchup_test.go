@@ -15,7 +15,7 @@ import (
 // keeps, and it catches up all the same.
 func TestOrderedCopyCatchesUp(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 // A key with a time to live ends on time, although its leader is killed and started again every few seconds.
 func TestOrderedTTLOutlastsLeaders(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // virtual, so what the test measures is waiting alone.
 func TestWritesSoonAfterPowerCut(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs a whole ring in virtual time, which is slow under the race detector")
+		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
 	for _, apart := range []time.Duration{0, 300 * time.Millisecond} {

@@ -1,6 +1,7 @@
 package drills
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -55,6 +57,8 @@ var drills = []drill{
 	{name: "all-disks-full", peers: 3, setup: ownDisk, run: fillAllDisks},
 	{name: "one-way-cut", peers: 3, wired: true, run: cutOneWay},
 	{name: "thin-line", peers: 3, wired: true, run: thinLine},
+	{name: "guest", peers: 3, run: readAtGuest},
+	{name: "stream-mended", peers: 3, run: mendStream},
 	{name: "last-release", peers: 3, setup: useLastRelease, run: upgrade},
 }
 
@@ -174,6 +178,56 @@ type slowWriter struct {
 func (w *slowWriter) Write(b []byte) (int, error) {
 	time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(w.rate))
 	return w.to.Write(b)
+}
+
+// readAtGuest checks all that a guest can read, while each member is down in turn.
+func readAtGuest(r *ring) {
+	invitation := strings.TrimSpace(r.members[0].Must("invite", "-q", "--role", "read"))
+	r.peers.Prepare()
+	guest := r.added
+	guest.Flags = nil // it has no listeners
+	wait.NoError(r.t, guest.Start("--join", invitation))
+	r.logs = append(r.logs, guest.Process)
+	for _, s := range r.members {
+		s.Kill()
+		r.callAt(r.others(s))
+		r.goesOn()
+		r.check(guest, r.account(), "HTTP", "etcd", "ZooKeeper", "metrics", "a lock", "durable jobs")
+		r.restart(s)
+		r.well()
+	}
+	r.callAt(r.members)
+}
+
+// mendStream continues the stream with a query that fails in some windows, and after the loss of all power with the first query again.
+func mendStream(r *ring) {
+	change := func(query string) {
+		r.any().Must("stream", "stop", "seen")
+		r.goesOn()
+		wait.NoError(r.t, runStream(r.any(), query))
+	}
+	failed := func() (windows int64) {
+		wait.Until(r.t, "the stream is listed", func() error {
+			return call(r.t.Context(), callTime, r.any(), func(ctx context.Context, at caller, _ int) error {
+				streams, err := at.Streams(ctx)
+				if err != nil || len(streams) != 1 {
+					return fmt.Errorf("%d streams: %w", len(streams), err)
+				}
+				windows = streams[0].Note.Failed
+				return nil
+			}, 0)
+		})
+		return windows
+	}
+	change(streamQuery + " and (case when n % 20 = 0 then 'x' else '1' end)::int = 1")
+	wait.For(r.t, "windows are set aside", func() bool { return failed() >= 2 })
+	cutPower(r)
+	r.goesOn()
+	change(streamQuery)
+	wait.For(r.t, "the windows are counted again", func() bool { return failed() == 0 })
+	r.stop()
+	r.kinds[slices.IndexFunc(r.kinds, func(k kind) bool { return k.name == "a stream" })].check = checkStream(true)
+	r.start()
 }
 
 func replaceByLeave(r *ring) {

@@ -66,7 +66,7 @@ func newKinds() []kind {
 		{"etcd", quick, putEtcd, checkEtcd},
 		{"ZooKeeper", quick, createNode, checkNodes},
 		{"a table", quick, appendEvent("clicks", 8<<10), checkEvents},
-		{"a stream", quick, appendEvent("visits", 0), checkStream},
+		{"a stream", quick, appendEvent("visits", 0), checkStream(false)},
 		{"a table from a query", 2 * slow, replaceTable, checkReplaced},
 		{"durable jobs", slow, jobs.submit, jobs.check},
 		{"metrics", slow, scrape, scrape},
@@ -402,21 +402,27 @@ func checkEvents(ctx context.Context, at caller, n int) error {
 }
 
 // checkStream checks that each event is in a window or late, and only once. An event that is missing may still come.
-func checkStream(ctx context.Context, at caller, n int) error {
-	counted, err := events(ctx, at, "seen")
-	late, lateErr := events(ctx, at, "seen_late")
-	if err := errors.Join(err, lateErr); err != nil {
-		return err
+// A stream that was continued may count an event that it had listed as late.
+func checkStream(continued bool) func(context.Context, caller, int) error {
+	return func(ctx context.Context, at caller, n int) error {
+		counted, err := events(ctx, at, "seen")
+		late, lateErr := events(ctx, at, "seen_late")
+		if err := errors.Join(err, lateErr); err != nil {
+			return err
+		}
+		if continued {
+			late = slices.DeleteFunc(late, func(name string) bool { return slices.Contains(counted, name) })
+		}
+		names := slices.Sorted(slices.Values(slices.Concat(counted, late)))
+		if unique := slices.Compact(slices.Clone(names)); len(unique) < len(names) {
+			return wrongf("%d events came out of the stream twice", len(names)-len(unique))
+		}
+		if err := hasAll(names, n); err != nil {
+			streams, _ := at.Streams(ctx)
+			return fmt.Errorf("%v: %+v", err, streams)
+		}
+		return nil
 	}
-	names := slices.Sorted(slices.Values(slices.Concat(counted, late)))
-	if unique := slices.Compact(slices.Clone(names)); len(unique) < len(names) {
-		return wrongf("%d events came out of the stream twice", len(names)-len(unique))
-	}
-	if err := hasAll(names, n); err != nil {
-		streams, _ := at.Streams(ctx)
-		return fmt.Errorf("%v: %+v", err, streams)
-	}
-	return nil
 }
 
 func replaceTable(ctx context.Context, at caller, n int) error {

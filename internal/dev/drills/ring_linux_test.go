@@ -63,12 +63,15 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 		r.peers.Settle()
 	}
 	r.start()
-	wait.Until(t, "the stream starts", func() error {
-		_, err := first.Run("stream", "run", streamQuery, "--into", "seen", "--delay", "1s", "--time", "time")
-		return err
-	})
+	wait.Until(t, "the stream starts", func() error { return runStream(first, streamQuery) })
 	r.goesOn()
 	return r
+}
+
+// runStream starts or continues the stream of the workload.
+func runStream(at *site, query string) error {
+	_, err := at.Run("stream", "run", query, "--into", "seen", "--delay", "1s", "--time", "time")
+	return err
 }
 
 // add has a new peer join.
