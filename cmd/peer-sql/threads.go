@@ -39,7 +39,6 @@ func (e *engine) threads(ctx context.Context, given inputs, want []column) (int,
 		return 1, e.question()
 	}
 	if size >= threadsFrom {
-		useHugePages()
 		if text, err := e.steady(ctx, given, want); err == nil {
 			return max(1, min(given.Threads, int(e.ask.Memory/threadMemory))), text
 		}
