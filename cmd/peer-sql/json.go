@@ -6,12 +6,34 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"io"
 	"math"
 	"os"
 )
 
 // jsonMark begins a string that holds a JSON value, until mendJSON puts that value in its place. It is random, so no cell has it.
 var jsonMark = rand.Text()
+
+// hasNonFinite reports whether a file has the words that DuckDB writes for NaN and infinity. Most have not, and need no rewriting.
+func hasNonFinite(path string) (bool, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	buffer := make([]byte, 256<<10)
+	for at := int64(0); ; at += int64(len(buffer) - len("Infinity")) { // a word may lie across the end
+		n, err := f.ReadAt(buffer, at)
+		switch {
+		case bytes.Contains(buffer[:n], []byte("NaN")), bytes.Contains(buffer[:n], []byte("Infinity")):
+			return true, nil
+		case errors.Is(err, io.EOF):
+			return false, nil
+		case err != nil:
+			return false, err
+		}
+	}
+}
 
 // mendJSON rewrites a file of JSON Lines that DuckDB wrote, so that it follows RFC 8259: see appendMended.
 func mendJSON(path string) error {

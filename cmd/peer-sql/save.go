@@ -34,7 +34,13 @@ func (e *engine) save(ctx context.Context, query, file string, a *answer) error 
 	if err != nil {
 		return explain(err)
 	}
-	if a.Rows, err = result.RowsAffected(); err != nil || !w.mend {
+	if a.Rows, err = result.RowsAffected(); err != nil {
+		return err
+	}
+	if !w.mend && w.floats {
+		w.mend, err = hasNonFinite(path)
+	}
+	if err != nil || !w.mend {
 		return err
 	}
 	return mendJSON(path)
@@ -58,6 +64,7 @@ type writer struct {
 	format string // a key of formats
 	zoned  bool   // the time zone is not UTC
 	mend   bool   // query has met a type for which the file needs mendJSON
+	floats bool   // it has met one that needs it only for NaN and infinity
 }
 
 // query returns the query whose rows are written.
@@ -124,7 +131,7 @@ func (w *writer) exactOffset(t valueType, value string) string {
 func (w *writer) forJSON(t valueType, value string, depth int) string {
 	switch t.name {
 	case "FLOAT", "DOUBLE":
-		w.mend = true
+		w.floats = true
 	case "JSON", "VARIANT":
 		w.mend = true
 		return fmt.Sprintf("(%s || case when %s is not null then %[2]s::json::varchar end)", literal(jsonMark), value)

@@ -12,18 +12,22 @@ import (
 type way string
 
 const (
-	shown   way = "shown"
-	equated way = "equal"
-	cast    way = "cast"
-	asText  way = "text"
-	byOrder way = "order"
-	byValue way = "value"
+	shown    way = "shown"
+	equated  way = "equal"
+	cast     way = "cast"
+	asText   way = "text"
+	byOrder  way = "order"
+	byValue  way = "value"
+	asNumber way = "number"
+	mixed    way = "mixed"
 )
 
 // use says that a query uses some columns in one way.
 type use struct {
 	origin
 	Way way `json:"way"`
+	// Bound is the text that byValue compares the columns with, if that is all it does.
+	Bound string `json:"bound,omitempty"`
 }
 
 // usage tells what a query does with the columns of its files.
@@ -54,11 +58,18 @@ func trace(query tree, takes func(string, int) way) *usage {
 }
 
 // note records a use of columns.
-func (t *tracer) note(from []origin, w way) {
+func (t *tracer) note(from []origin, w way) { t.noteBound(from, w, "") }
+
+// noteBound is note with use.Bound.
+func (t *tracer) noteBound(from []origin, w way, bound string) {
 	for _, o := range from {
-		u := use{o, w}
-		if o.guessed && w == byValue {
-			u.Way = byOrder
+		u := use{o, w, bound}
+		switch {
+		case o.guessed && w == asNumber:
+			continue
+		case o.guessed && w == byValue: // the alphabet must not serve instead
+			t.note([]origin{o}, mixed)
+			u.Way, u.Bound = byOrder, ""
 		}
 		u.guessed = false
 		t.uses[fmt.Sprintf("%#v", u)] = u
@@ -84,6 +95,7 @@ func (t *tracer) query(node tree, outer *visible) relation {
 		if node["setop_all"] != true || !strings.HasPrefix(text(node, "setop_type"), "UNION") {
 			t.note(out.all(), equated)
 		}
+		t.note(out.all(), mixed)
 		v.tables = slices.Concat(out, right)
 	case "RECURSIVE_CTE_NODE":
 		name := text(node, "cte_name")
@@ -95,6 +107,7 @@ func (t *tracer) query(node tree, outer *visible) relation {
 				break
 			}
 		}
+		t.note(out.all(), mixed)
 	default:
 		return t.opaque(node, v)
 	}
@@ -112,6 +125,7 @@ func (t *tracer) opaque(node tree, v *visible) relation {
 		from = united(from, v.resolve(names(below["column_names"])))
 	})
 	t.note(from, byOrder)
+	t.note(from, mixed)
 	return unknown(from)
 }
 
@@ -329,6 +343,7 @@ func (t *tracer) pivot(node tree, outer *visible) relation {
 			cells = united(cells, v.resolve([]string{text(value, "value")}))
 		}
 	})
+	t.note(cells, mixed)
 	out := slices.Concat(unknown(nil), v.tables)
 	for _, name := range names(node["unpivot_names"]) {
 		out = append(out, slot{Name: strings.ToLower(name), From: cells})

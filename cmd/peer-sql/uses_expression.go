@@ -28,6 +28,8 @@ var (
 		lower regexp_extract regexp_full_match regexp_matches regexp_replace replace starts_with string_agg string_split strptime to_json try_strptime upper`)
 	// cutters take a text and then numbers.
 	cutters = strings.Fields(`left right substr substring split_part`)
+	// arithmetic has those of the numeric functions that are mostly used for numbers.
+	arithmetic = strings.Fields(`+ - * / // % abs avg mean median quantile quantile_cont quantile_disc round sum`)
 	// numeric functions take numbers, dates or times.
 	numeric = strings.Fields(`+ - * / // % abs avg count_if countif date_add date_diff date_part date_trunc datediff day fdiv fmod hour mean median month
 		quantile quantile_cont quantile_disc round round_even strftime sum time_bucket year`)
@@ -59,24 +61,33 @@ func (t *tracer) expression(node any, v *visible) []origin {
 			t.note(t.expression(part(check, "when_expr"), v), byValue)
 			results = append(results, part(check, "then_expr"))
 		}
-		return t.alike(results, v)
-	case class == "CAST" && text(e["cast_type"], "id") == "VARCHAR", kind == "ARRAY_SLICE":
+		return t.either(results, v)
+	case class == "CAST" && slices.Contains([]string{"VARCHAR", "INTERVAL"}, text(e["cast_type"], "id")), kind == "ARRAY_SLICE": // only a text casts to an interval
 		t.note(t.below(e, v), asText)
 	case class == "CAST", kind == "OPERATOR_IS_NULL", kind == "OPERATOR_IS_NOT_NULL":
 		t.note(t.below(e, v), cast)
 	case slices.Contains(equalities, kind):
 		t.note(t.alike(append([]any{e["left"], e["right"]}, items(e["children"])...), v), equated)
-	case class == "COMPARISON", class == "BETWEEN", class == "CONJUNCTION", kind == "OPERATOR_NOT":
+	case class == "COMPARISON":
+		t.compare(e["left"], []any{e["right"]}, v)
+	case class == "BETWEEN":
+		t.compare(e["input"], []any{e["lower"], e["upper"]}, v)
+	case class == "CONJUNCTION", kind == "OPERATOR_NOT":
 		t.note(t.below(e, v), byValue)
 	case kind == "GROUPING_FUNCTION":
 		t.note(t.below(e, v), equated)
 	case kind == "OPERATOR_COALESCE":
-		return t.alike(items(e["children"]), v)
-	case class == "COLLATE", kind == "OPERATOR_TRY", kind == "ARRAY_EXTRACT", kind == "STRUCT_EXTRACT", kind == "ARRAY_CONSTRUCTOR":
+		return t.either(items(e["children"]), v)
+	case class == "COLLATE", kind == "OPERATOR_TRY", kind == "ARRAY_EXTRACT", kind == "STRUCT_EXTRACT":
 		return t.below(e, v)
+	case kind == "ARRAY_CONSTRUCTOR":
+		from := t.below(e, v)
+		t.note(from, mixed)
+		return from
 	default:
 		from := guessed(t.below(e, v))
 		t.note(from, byOrder)
+		t.note(from, mixed)
 		return from
 	}
 	return nil
@@ -106,6 +117,35 @@ var (
 	plainText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(-?\d+(\.\d+)?|\d\d?:\d\d(:\d\d(\.\d+)?)?)$`) })
 	dateText  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\d{4}-\d\d-\d\d($|[ T]\d)`) })
 )
+
+// compare follows an expression that is compared with others by its order.
+func (t *tracer) compare(e any, others []any, v *visible) {
+	from := t.expression(e, v)
+	for _, other := range others {
+		value := part(other, "value")
+		bound, isText := value["value"].(string)
+		if text(other, "class") != "CONSTANT" {
+			bound = ""
+			t.note(t.expression(other, v), byValue)
+		} else if !isText {
+			t.note(from, asNumber)
+		}
+		t.noteBound(from, byValue, bound)
+	}
+}
+
+// either is alike for expressions of which any may become the result.
+func (t *tracer) either(all []any, v *visible) []origin {
+	from := t.alike(all, v)
+	values := slices.DeleteFunc(slices.Clone(all), func(e any) bool { return part(e, "value")["is_null"] == true })
+	if len(values) > 1 {
+		t.note(from, mixed)
+	}
+	if slices.ContainsFunc(values, func(e any) bool { _, whole := positionOf(e); return whole }) { // as in coalesce(v, 0)
+		t.note(from, asNumber)
+	}
+	return from
+}
 
 // alike follows expressions that must have one type, and returns the columns that they pass on. A constant among them shows what the query
 // takes these columns for.
@@ -164,9 +204,10 @@ func (t *tracer) call(e tree, v *visible) []origin {
 	t.note(t.below(e["partitions"], v), equated)
 	t.note(t.below([]any{e["filter"], e["filter_expr"], e["start_expr"], e["end_expr"], e["offset_expr"]}, v), byValue)
 	if slices.Contains(choosers, name) {
-		return t.alike(arguments, v)
+		return t.either(arguments, v)
 	}
 	passed := t.expression(e["default_expr"], v)
+	t.note(passed, mixed)
 	for i, argument := range arguments {
 		from := t.expression(argument, v)
 		if len(from) == 0 {
@@ -175,6 +216,12 @@ func (t *tracer) call(e tree, v *visible) []origin {
 		w, passes := t.argument(name, i)
 		if w != "" {
 			t.note(from, w)
+		}
+		if slices.Contains(arithmetic, name) {
+			t.note(from, asNumber)
+		}
+		if passes && (e["default_expr"] != nil || len(arguments) > 1 && w == byOrder) { // as in greatest(a, b)
+			t.note(from, mixed)
 		}
 		if e["distinct"] == true {
 			t.note(from, equated)

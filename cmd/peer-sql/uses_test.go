@@ -31,6 +31,7 @@ func TestUses(t *testing.T) {
 		"select 1 from 'f' where d = '15-Jan-24' and v in ('1.10') and x = 1":                "f.x:value | f.d:equal f.d:text f.v:equal f.x:equal",
 		"select 1 from 'f' where d = '2024-01-15' or v between 1 and 2":                      "f.d:value f.v:value",
 		"select sum(a), max(b), stddev(c), levenshtein(d, 'x'), list_sort(list(e)) from 'f'": "f.a:value f.b:order f.c:value f.e:order",
+		"select sum(a), b::interval, coalesce(c, d) from 'f' where e > 1":                    "f.a:value f.e:value | f.a:number f.b:text f.c:mixed f.c:shown f.d:mixed f.d:shown f.e:number",
 		"select max(v) + 1 from 'f'":                                                         "f.v:order f.v:value",
 		"select v as w from 'f' order by w":                                                  "f.v:order",
 		"select v as w from 'f' where w > 1":                                                 "f.v:value f.w:value",

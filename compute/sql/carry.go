@@ -25,6 +25,7 @@ type carried struct {
 	Source  string         `json:"source"` // the name of the column in doubt
 	Doubt   *tabular.Error `json:"doubt,omitempty"`
 	Unread  *tabular.Error `json:"unread,omitempty"`
+	Form    string         `json:"form,omitempty"`
 	Numeric bool           `json:"numeric,omitempty"`
 }
 
@@ -44,6 +45,9 @@ func (n needs) carry(open openTables) []carried {
 				for _, o := range s.From {
 					if name, ok := o.match(table, strings.ToLower(c.Name), index, open); ok {
 						to := carried{Numbered: i > 0, Source: c.Name, Doubt: c.Doubt, Unread: c.Unread, Numeric: c.Numeric}
+						if n.Usage != nil && !n.useOf(table, open)(c.Name, index).Mixed {
+							to.Form = c.Form
+						}
 						to.At, to.Name = locate(result, i, name)
 						all = append(all, to)
 					}
@@ -88,7 +92,12 @@ func (a *Answer) keepDoubts(all []carried, out string) error {
 		for _, c := range all {
 			if column.Type == "VARCHAR" && c.reaches(a.Columns, i) {
 				one := tabular.Column{Name: c.Source, Doubt: c.Doubt, Unread: c.Unread}.CopiedAs(name)
-				found = tabular.Column{Name: name, Doubt: cmp.Or(found.Doubt, one.Doubt), Unread: cmp.Or(found.Unread, one.Unread), Numeric: found.Numeric || c.Numeric}
+				if found.Name != "" && found.Form != c.Form {
+					c.Form = ""
+				}
+				found = tabular.Column{
+					Name: name, Doubt: cmp.Or(found.Doubt, one.Doubt), Unread: cmp.Or(found.Unread, one.Unread), Form: c.Form, Numeric: found.Numeric || c.Numeric,
+				}
 			}
 		}
 		if found.Name != "" {

@@ -66,6 +66,9 @@ func (d *decoder) decode(raw []byte, v reflect.Value, kind string) error {
 		return d.decode(raw, v.Elem(), kind)
 	case v.Kind() == reflect.Interface && v.NumMethod() == 0:
 		return d.decodeAny(raw, v, kind)
+	case v.Kind() == reflect.String && kind == "JSON" && raw[0] != '"':
+		v.SetString(string(raw))
+		return nil
 	case raw[0] == '"':
 		var text string
 		if json.Unmarshal(raw, &text) == nil && setFromText(text, v, kind) {

@@ -12,6 +12,8 @@ import (
 	"os"
 	"reflect"
 	"strings"
+
+	"github.com/chorus-net/chorus/compute/tabular"
 )
 
 // Query answers a question and yields its rows as values of T: a struct with a field for each column, by the rules of
@@ -19,11 +21,14 @@ import (
 // pointer. A blob fits a []byte, an interval without months a time.Duration, and NaN and infinity a float. A json.Number or a *big.Int
 // keeps all digits of a number. A value of the type any gets a float64, or a json.Number if that would lose digits.
 //
+// A field of the type string gets a cell as the file has it, such as 9:05 or -$5.00, unless the query needs the value of
+// that column, and a nested object as its JSON text. A field for numbers also takes numbers in the quotes of JSON.
+//
 // Question.Out has no meaning here. After an error there are no more rows.
 func Query[T any](ctx context.Context, q Question) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		var none T
-		q.Out = "rows"
+		q.Out, q.fields = "rows", plainFields(reflect.TypeFor[T]())
 		a, err := Ask(ctx, q)
 		if err != nil {
 			yield(none, err)
@@ -89,6 +94,50 @@ func fit(t reflect.Type, columns []Column) error {
 		}
 	}
 	return nil
+}
+
+// plainFields returns the kinds of the fields of a struct that have a predeclared type, or a pointer to one, by the names of their columns.
+func plainFields(t reflect.Type) map[string]reflect.Kind {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	kinds := make(map[string]reflect.Kind)
+	for _, f := range reflect.VisibleFields(t) {
+		if f.Type.Kind() == reflect.Pointer {
+			f.Type = f.Type.Elem()
+		}
+		if name := columnOf(f); name != "" && f.Type.PkgPath() == "" && !strings.Contains(f.Tag.Get("json"), ",string") {
+			kinds[strings.ToLower(name)] = f.Type.Kind()
+		}
+	}
+	return kinds
+}
+
+// useInGo is useOf for a query whose rows fill the fields of a struct. The field that a column passes into tells what its cells are taken for.
+func (n needs) useInGo(table string, open openTables, fields map[string]reflect.Kind) func(string, int) tabular.Use {
+	useOf := n.useOf(table, open)
+	if len(fields) == 0 || n.Usage == nil {
+		return useOf
+	}
+	return func(column string, index int) tabular.Use {
+		u := useOf(column, index)
+		for _, s := range n.Usage.Result {
+			for _, o := range s.From {
+				name, ok := o.match(table, strings.ToLower(column), index, open)
+				if !s.Star {
+					name = s.Name
+				}
+				switch kind := fields[name]; {
+				case !ok:
+				case kind == reflect.String:
+					u.Text = u.Text || !u.Order && !u.Value
+				case kind >= reflect.Int && kind <= reflect.Float64:
+					u.Value, u.Bounds = true, ""
+				}
+			}
+		}
+		return u
+	}
 }
 
 // columnOf returns the name of the column that a field takes, or "" if it takes none.

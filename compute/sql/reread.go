@@ -83,7 +83,7 @@ func rejudged(old, c tabular.Column, o tabular.Options, table string) tabular.Co
 			_ = inRow(e, table) // it changes e
 		}
 	}
-	old.Type, old.Doubt, old.Unread, old.Numeric = c.Type, c.Doubt, c.Unread, c.Numeric
+	old.Type, old.Doubt, old.Unread, old.Form, old.Numeric = c.Type, c.Doubt, c.Unread, c.Form, c.Numeric
 	return old
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"slices"
 	"time"
@@ -73,6 +74,8 @@ type Question struct {
 	tables map[string]bool // names that are tables
 	folder string          // for their files, and all else that lasts as long as the query
 	saved  saved
+
+	fields map[string]reflect.Kind // of the struct that Query fills, by the names of their columns in lower case
 
 	casts bool // the engine takes input.Runs
 
@@ -337,7 +340,7 @@ func Explain(ctx context.Context, q Question) (Shared, error) {
 
 // read returns a table that a question names, and the Parquet files that have its rows.
 func (q Question) read(ctx context.Context, name string, need needs, open openTables) (*tabular.Table, input, error) {
-	q.Options.Use, q.Options.Only = need.useOf(name, open), need.only()
+	q.Options.Use, q.Options.Only = need.useInGo(name, open, q.fields), need.only()
 	t, err := q.open(ctx, name, q.Options)
 	if err != nil {
 		return nil, input{}, err

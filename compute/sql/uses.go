@@ -17,7 +17,8 @@ type (
 	}
 	use struct {
 		origin
-		Way string `json:"way"`
+		Way   string `json:"way"`
+		Bound string `json:"bound"`
 	}
 	origin struct {
 		Table  string   `json:"table"`
@@ -64,9 +65,10 @@ func (n needs) mentions(column string) bool {
 func (n needs) useOf(table string, open openTables) func(string, int) tabular.Use {
 	return func(column string, index int) (u tabular.Use) {
 		if n.Usage == nil { // an engine of an earlier release only tells which columns a query names
-			return tabular.Use{Shown: true, Equal: n.mentions(column), Order: n.mentions(column)}
+			return tabular.Use{Shown: true, Equal: n.mentions(column), Order: n.mentions(column), Mixed: n.mentions(column)}
 		}
 		column = strings.ToLower(column)
+		var bounds []string
 		for _, one := range n.Usage.Uses {
 			if _, ok := one.match(table, column, index, open); !ok {
 				continue
@@ -81,10 +83,17 @@ func (n needs) useOf(table string, open openTables) func(string, int) tabular.Us
 			case "text":
 				u.Text = true
 			case "value":
-				u.Value = true
+				u.Value, bounds = true, append(bounds, one.Bound)
+			case "number":
+				u.Number = true
+			case "mixed":
+				u.Mixed = true
 			default: // "order", or a way of a later release
 				u.Order = true
 			}
+		}
+		if !slices.Contains(bounds, "") {
+			u.Bounds = strings.Join(bounds, "\n")
 		}
 		return u
 	}
@@ -100,7 +109,7 @@ func (n needs) refuse(table string, open openTables) error {
 		switch u := useOf(c.Name, i); {
 		case c.Doubt != nil && (n.mentions(c.Name) || u.Order || u.Value):
 			return c.Doubt
-		case c.Unread != nil && (u.Order || u.Value):
+		case c.Refuses(u):
 			return c.Unread
 		}
 	}

@@ -19,6 +19,7 @@ const doubtsKey = "chorus.doubts"
 type storedDoubt struct {
 	Column  string `json:"column"`
 	Numeric bool   `json:"numeric,omitempty"` // see Column
+	Form    string `json:"form,omitempty"`    // see Column
 	// Refuse is "use" for Column.Doubt and "value" for Column.Unread. The other fields are those of that error.
 	Refuse  string `json:"refuse,omitempty"`
 	File    string `json:"file,omitempty"`
@@ -27,7 +28,7 @@ type storedDoubt struct {
 	Fix     string `json:"fix,omitempty"`
 }
 
-// CopiedAs returns what a copy of the column has to remember, if the copy has another name: Doubt, Unread and Numeric.
+// CopiedAs returns what a copy of the column has to remember, if the copy has another name: Doubt, Unread, Form and Numeric.
 func (c Column) CopiedAs(name string) Column {
 	flags := strings.NewReplacer("--text "+shellWord(c.Name), "--text "+shellWord(name), "--type "+shellWord(c.Name), "--type "+shellWord(name))
 	renamed := func(e *Error) *Error {
@@ -36,10 +37,10 @@ func (c Column) CopiedAs(name string) Column {
 		}
 		return &Error{File: e.File, Line: e.Line, Column: name, Problem: e.Problem, Fix: flags.Replace(e.Fix)}
 	}
-	return Column{Name: name, Type: Type{Name: text}, Doubt: renamed(c.Doubt), Unread: renamed(c.Unread), Numeric: c.Numeric}
+	return Column{Name: name, Type: Type{Name: text}, Doubt: renamed(c.Doubt), Unread: renamed(c.Unread), Form: c.Form, Numeric: c.Numeric}
 }
 
-// WriteDoubts adds Doubt, Unread and Numeric of some columns to the metadata of a Parquet file, in place. [Open] restores them, so that
+// WriteDoubts adds Doubt, Unread, Form and Numeric of some columns to the metadata of a Parquet file, in place. [Open] restores them, so that
 // a copy of a column in doubt is in doubt too. Other programs read the file as before.
 func WriteDoubts(path string, columns []Column) error {
 	all := make([]storedDoubt, len(columns))
@@ -50,7 +51,7 @@ func WriteDoubts(path string, columns []Column) error {
 		} else if c.Unread != nil {
 			refuse, e = "value", c.Unread
 		}
-		all[i] = storedDoubt{c.Name, c.Numeric, refuse, e.File, e.Line, strings.TrimSuffix(e.Problem, copiedNote), e.Fix}
+		all[i] = storedDoubt{c.Name, c.Numeric, c.Form, refuse, e.File, e.Line, strings.TrimSuffix(e.Problem, copiedNote), e.Fix}
 	}
 	list, err := json.Marshal(all)
 	if err != nil {
@@ -118,10 +119,15 @@ func (t *Table) restoreDoubts() {
 			delete(byName, name)
 		}
 	}
+	files := make(map[[2]string]int) // in which a column has a form
 	for _, d := range t.doubts {
 		c := byName[strings.ToLower(d.Column)]
 		if c == nil || c.Type.Name != text { // another program has changed the column, and kept the metadata
 			continue
+		}
+		key := [2]string{c.Name, d.Form}
+		if files[key]++; files[key] == len(t.Files) {
+			c.Form = d.Form
 		}
 		e := &Error{File: d.File, Line: d.Line, Column: c.Name, Problem: d.Problem + copiedNote, Fix: d.Fix}
 		switch c.Numeric = c.Numeric || d.Numeric; {

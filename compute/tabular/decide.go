@@ -109,6 +109,9 @@ func (j *judge) settle(c *Column) {
 		j.options.Note(v.note)
 	}
 	c.Type, c.Why, c.Doubt, c.Unread, c.Numeric = v.Type, v.why, v.doubt, v.unread, v.numeric
+	if c.Unread != nil && !j.use.Mixed {
+		c.Form = j.all.orderedForm()
+	}
 }
 
 // shellWord returns a name as it has to be typed in a flag.
@@ -129,10 +132,13 @@ func (j *judge) infer(aside bool) verdict {
 		numbers = 0 // NaN also stands for a missing text
 	}
 	switch {
+	case n == 0 && j.use.Number && !j.use.Text:
+		return verdict{Type: Type{Name: bigint}, why: "it has no values, and the query takes it for numbers"}
 	case n == 0:
 		return plainText("it has no values")
 	case f.Nested == n:
-		return verdict{Type: Type{Name: text, nested: !j.use.Equal}, why: "all cells are JSON objects or lists"}
+		// SQL would take each text that meets a JSON value for JSON too.
+		return verdict{Type: Type{Name: text, nested: !j.use.Equal && !j.use.Mixed && !j.use.Value}, why: "all cells are JSON objects or lists"}
 	case f.Bools == n:
 		return verdict{Type: Type{Name: boolean}, why: "all cells are true or false"}
 	case f.Addresses > 0 && f.Addresses == numbers && j.options.Decimal != "comma":
@@ -168,7 +174,8 @@ func soften(v verdict, mayBeText bool) verdict {
 
 // unlessText returns the verdict, unless the query uses the cells as text. It is for styles that SQL cannot cast, which queries take apart themselves.
 func (j *judge) unlessText(v verdict) verdict {
-	if !j.use.Text {
+	ownSpelling := j.use.Value && v.Type.Name != timeOfDay && j.use.alphabetServes(j.all.orderedForm()) // as in day >= '2024.01.15'
+	if !j.use.Text && !ownSpelling {
 		return v
 	}
 	return unreadText(j.all.Seen[anyValue].problem("--type COLUMN="+kindOf(v.Type)+" to use the column by value only, or --text COLUMN to use it as text only",

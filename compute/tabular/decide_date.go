@@ -83,7 +83,7 @@ func (j *judge) inferNanos(v verdict) verdict {
 	case j.use.Value:
 		v.note = j.cutNanos()
 		return v
-	case j.use.Order:
+	case j.use.Order && !j.use.alphabetServes(j.all.orderedForm()):
 		return verdict{Type: Type{Name: text, utc: true}, why: fmt.Sprintf("%v has nanoseconds, so the times are ordered as texts in UTC", w)}
 	}
 	v = plainText("%v has nanoseconds and a zone; it is a %s where a query calculates with it", w, timestampTZ)

@@ -123,7 +123,7 @@ func (j *judge) staysText() string {
 	switch {
 	case use.Value:
 		return ""
-	case merges && use.Equal: // groups must stay apart
+	case merges && use.Equal && (f.Exponent > 0 || f.PointDigits.Shorter&f.PointDigits.Scales != 0): // groups must stay apart
 	case use.Order && !orderedAsText:
 		return ""
 	case use.Cast && !use.Text && (!use.Shown && !use.Equal || scale > 0 && (j.numbers.way == "comma" || ints > 3)):

@@ -35,6 +35,10 @@ type facts struct {
 
 	Padded, Flush int64 `json:",omitempty"` // cells without quotes that begin with a blank, and that do not
 
+	// Form is that of the first cell, and Formed how many cells have it: see addForm. Numbers and the usual dates do not count.
+	Form   string `json:",omitempty"`
+	Formed int64  `json:",omitempty"`
+
 	Naming naming `json:",omitzero"`
 
 	Seen [witnesses]witness
@@ -43,11 +47,28 @@ type facts struct {
 }
 
 // digits has a bit for each number of digits that was seen before the decimal separator, and after it.
-type digits struct{ Ints, Scales uint64 }
+// Shorter has one for each number of decimals that a number has without some of its last zeros.
+type digits struct{ Ints, Scales, Shorter uint64 }
 
 func (d *digits) add(ints, scale int) {
 	d.Ints |= 1 << min(uint(ints), 63)
 	d.Scales |= 1 << min(uint(scale), 63)
+}
+
+// addZeros notes the zeros at the end of a number with so many decimals.
+func (d *digits) addZeros(b []byte, scale int) {
+	end := len(b)
+	for end > 0 && !isDigit(b[end-1]) {
+		end--
+	}
+	for ; scale > 0 && end > 0 && b[end-1] == '0'; end-- {
+		scale--
+		d.Shorter |= 1 << min(uint(scale), 63)
+	}
+}
+
+func (d *digits) merge(next digits) {
+	*d = digits{d.Ints | next.Ints, d.Scales | next.Scales, d.Shorter | next.Shorter}
 }
 
 // most returns the largest numbers of digits.
@@ -123,7 +144,7 @@ func (f *facts) add(c cell, line int64) {
 		f.Flush++
 	}
 	// Most dates have a minus after their year, and no number has.
-	if c.kind <= quoted && len(b) > 7 && b[4] == '-' && f.addDate(b, line) {
+	if c.kind <= quoted && len(b) > 7 && b[4] == '-' && f.addDate(c, line) {
 		return
 	}
 	var n number
@@ -134,7 +155,7 @@ func (f *facts) add(c cell, line int64) {
 	}
 	if n.point || n.comma {
 		f.addNumber(&n, c, line)
-	} else if c.kind <= quoted && f.addDate(b, line) {
+	} else if c.kind <= quoted && f.addDate(c, line) {
 		return
 	}
 	f.see(noDate, line, b)
@@ -172,6 +193,8 @@ func (f *facts) addNumber(n *number, c cell, line int64) {
 	if n.plain {
 		return // this is the most frequent kind
 	}
+	f.PointDigits.addZeros(b, n.pointScale)
+	f.CommaDigits.addZeros(b, n.commaScale)
 	count(&f.Exponent, n.exponent)
 	switch {
 	case !n.comma:
@@ -201,10 +224,14 @@ func (f *facts) addNumber(n *number, c cell, line int64) {
 }
 
 // addDate counts a cell if it is a date.
-func (f *facts) addDate(b []byte, line int64) bool {
+func (f *facts) addDate(c cell, line int64) bool {
+	b := c.text
 	d, ok := parseDate(b)
 	if !ok {
 		return false
+	}
+	if d.styled || len(b) > len("2024-01-15 10:00:00.123456Z") {
+		f.addForm(c)
 	}
 	count(&f.ISO, d.iso)
 	count(&f.DMY, d.dmy)
@@ -246,6 +273,7 @@ func (f *facts) addDate(b []byte, line int64) bool {
 func (f *facts) addOther(c cell, code bool, line int64) {
 	b := c.text
 	f.see(noNumber, line, b)
+	f.addForm(c)
 	count(&f.Nested, c.kind == jsonNested)
 	if isBool(c) {
 		f.Bools++
@@ -308,12 +336,15 @@ func (f *facts) merge(next *facts) {
 	if f.has(anyWord) && !f.has(otherWord) && f.Seen[anyWord].Text != next.Seen[anyWord].Text {
 		f.Seen[otherWord] = next.Seen[anyWord]
 	}
+	if f.Cells == 0 || f.Form == next.Form {
+		f.Form, f.Formed = next.Form, f.Formed+next.Formed
+	}
 	more := next.counts()
 	for i, n := range f.counts() {
 		*n += *more[i]
 	}
-	f.PointDigits = digits{f.PointDigits.Ints | next.PointDigits.Ints, f.PointDigits.Scales | next.PointDigits.Scales}
-	f.CommaDigits = digits{f.CommaDigits.Ints | next.CommaDigits.Ints, f.CommaDigits.Scales | next.CommaDigits.Scales}
+	f.PointDigits.merge(next.PointDigits)
+	f.CommaDigits.merge(next.CommaDigits)
 	for i := range f.Seen {
 		if !f.has(i) {
 			f.Seen[i] = next.Seen[i]

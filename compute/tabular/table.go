@@ -50,6 +50,9 @@ type Column struct {
 	// Unread is set for a column of text whose cells look like numbers, dates or times, but could not be read as such. It is the error
 	// of a query that uses the column by value: see [Use].
 	Unread *Error
+	// Form may be set beside Unread if the alphabet orders the cells by their values, since they all have one form such as 99:99.
+	// See [Column.Refuses].
+	Form string
 	// Numeric is set for a column of text that a query with Use.Value gets as numbers, such as amounts in the quotes of JSON.
 	Numeric bool
 

@@ -12,7 +12,13 @@ type Use struct {
 	Order bool
 	// Value is set for <, between, sum, arithmetic, date functions, and equality with a number or a date.
 	Value bool
+	// Bounds has the texts that the column is compared with, one a line, if nothing else has set Value.
+	Bounds string
+	// Number is set beside Value for sums, arithmetic and comparisons with a number.
+	Number bool
+	// Mixed is set if its cells meet other values in one column, as in a union, coalesce or case.
+	Mixed bool
 }
 
 // Any reports whether the query reads the column at all.
-func (u Use) Any() bool { return u != Use{} }
+func (u Use) Any() bool { return u != Use{Mixed: u.Mixed} }
