@@ -3,6 +3,7 @@ package tabular
 import (
 	"bytes"
 	"math"
+	"strconv"
 	"unicode"
 )
 
@@ -14,7 +15,7 @@ type amount struct {
 	digits int        // how unlikely it is that a sum has this value by chance; 0 if the cell is no amount
 }
 
-// amountOf reads a cell such as -1,200.50, "1 200,50 EUR" or ($5.00), or hours and minutes such as 38:30.
+// amountOf reads a cell such as -1,200.50, 1.2e+03, "1 200,50 EUR" or ($5.00), or hours and minutes such as 38:30.
 func amountOf(text []byte) amount {
 	start := bytes.IndexFunc(text, isDigitRune)
 	if start < 0 || len(text) > 40 {
@@ -28,6 +29,13 @@ func amountOf(text []byte) amount {
 		return amount{}
 	}
 	a := digitsOf(text[start:end])
+	if at := bytes.IndexAny(text[start:end], "eE"); at > 0 {
+		if power, err := strconv.Atoi(string(text[start+at+1 : end])); err == nil && text[start+at+1] < '0' { // without a sign it may be a code
+			a = digitsOf(bytes.ReplaceAll(text[start:start+at], []byte(","), []byte(".")))
+			v, unit := a.value[0]*math.Pow10(power), a.unit[0]*math.Pow10(power)
+			a.value, a.unit = [2]float64{v, v}, [2]float64{unit, unit}
+		}
+	}
 	if hours, minutes, ok := bytes.Cut(text, []byte{':'}); ok && len(minutes) == 2 {
 		if h, m := digitsOf(hours), digitsOf(minutes); h.digits > 0 && m.digits > 0 {
 			v := 60*h.value[0] + m.value[0]

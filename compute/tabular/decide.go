@@ -143,6 +143,8 @@ func (j *judge) infer(aside bool) verdict {
 		return verdict{Type: Type{Name: boolean}, why: "all cells are true or false"}
 	case f.Addresses > 0 && f.Addresses == numbers && j.options.Decimal != "comma":
 		return plainText("%v is an IP address", f.Seen[anyValue])
+	case f.Addresses > 0 && f.Addresses == numbers: // the option may be meant for another column
+		return unreadText(f.Seen[anyValue].problem("--type COLUMN=number:comma if the column has numbers, or --text COLUMN", "may be an IP address or a number"))
 	case f.Versions > 0 && dates > 0 && dates == f.Short && (4*f.Versions >= n || f.has(weakDate)):
 		return plainText("%v is like a version", f.Seen[noDate])
 	case 2*dates >= n && dates > f.Codes:

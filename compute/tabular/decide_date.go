@@ -88,6 +88,7 @@ func (j *judge) inferNanos(v verdict) verdict {
 	}
 	v = plainText("%v has nanoseconds and a zone; it is a %s where a query calculates with it", w, timestampTZ)
 	v.unread = w.problem("--type COLUMN=timestamptz reads times to the microsecond", "was kept as text, since a time with a zone cannot keep nanoseconds")
+	v.numeric = true // so a copy of the column is read in the same way
 	return v
 }
 

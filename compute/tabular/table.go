@@ -53,7 +53,7 @@ type Column struct {
 	// Form may be set beside Unread if the alphabet orders the cells by their values, since they all have one form such as 99:99.
 	// See [Column.Refuses].
 	Form string
-	// Numeric is set for a column of text that a query with Use.Value gets as numbers, such as amounts in the quotes of JSON.
+	// Numeric is set for a column of text that a query with Use.Value gets as numbers or times, such as amounts in the quotes of JSON.
 	Numeric bool
 
 	sources []int // the number of the column in each file

@@ -104,7 +104,13 @@ func (t *Type) fits(c cell) bool {
 		return true
 	}
 	n := parseNumber(c.text)
-	return c.kind <= quoted && (t.comma && n.comma || !t.comma && n.point) && (t.given || n.certain())
+	return c.kind <= quoted && (t.comma && n.comma || !t.comma && n.point) && (t.given && !isDebit(c.text) || n.certain())
+}
+
+// isDebit reports whether an amount ends with the mark of a debit. That is a sign, and must not be dropped like a unit.
+func isDebit(b []byte) bool {
+	mark := b[max(0, len(b)-len(" DR")):]
+	return bytes.EqualFold(mark, []byte(" DR")) || bytes.EqualFold(mark, []byte(" DB")) && mark[1] == 'D' // dB is a unit
 }
 
 // misfit returns the error for a cell that does not have the type of its column.
