@@ -105,7 +105,7 @@ properties:
 	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/etcd ./overlay/internal/zookeeper
 
 # The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
-PIECES ?= properties ring store tasks mutants disk cluster ordered backups jobs floods datastore manual damages kills powerloss drills
+PIECES ?= properties ring store tasks mutants disk cluster ordered backups jobs floods datastore manual spellings damages kills powerloss drills
 .PHONY: $(PIECES:%=soak-%)
 soak:
 	CHORUS_SEED=$(SEED) $(MAKE) -k $(PIECES:%=soak-%)
@@ -155,6 +155,10 @@ soak-datastore:
 
 soak-manual:
 	$(SOAK) ./cmd/peer -run 'TestExamples/(peer-sql|measure)' -v -examples.long
+
+# Needs a C++ compiler.
+soak-spellings: peer-sql
+	$(SOAK) ./cmd/peer -run TestSpellings -v -spellings $(call scaled,10000)
 
 soak-damages:
 	$(SOAK) ./cmd/peer -run TestDamages -v -damages $(call scaled,200)
