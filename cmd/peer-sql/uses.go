@@ -294,6 +294,8 @@ func (t *tracer) table(node tree, v *visible) relation {
 		if query := part(node, "query"); query != nil {
 			if columns := t.query(query, v); node["show_type"] != "DESCRIBE" {
 				t.note(columns.all(), byOrder)
+			} else {
+				t.note(columns.all(), shown)
 			}
 		}
 	case "PIVOT":

@@ -60,7 +60,7 @@ func TestUses(t *testing.T) {
 		"select v.round() from 'f'":                                                          "f.v:value",
 		"summarize 'f.csv'":                                                                  "f.csv.*:order",
 		"summarize select * exclude (v) from 'f'":                                            "f.*-v:order",
-		"describe from 'f'":               "|",
+		"describe from 'f'":               "| f.*:shown",
 		"select count(*) from (from 'f')": "|",
 
 		"with recursive r(a, b) as (select v, w from 'f' union select b, a from r) select max(a) from r": "f.v:order f.w:order",

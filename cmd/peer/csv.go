@@ -12,15 +12,18 @@ import (
 )
 
 // copyCSV copies the CSV that the engine wrote, and reports whether it changed anything. f sees the names and all cells but those of the
-// columns with numbers, where -inf is no formula. Cells that would read back in another way get quotes.
+// columns with numbers, where -inf is no formula. Cells that would read back in another way get quotes, and so does the last cell of a
+// row of nulls, which would be skipped as empty.
 func copyCSV(to io.Writer, from io.Reader, numbers []bool, f *formulas) (changed bool, err error) {
 	in := newCellReader(bufio.NewReaderSize(from, 64<<10), ",")
+	nulls := false // the row has nothing else so far
 	for in.next() {
 		written, cell := in.raw, in.cell()
+		nulls = len(cell) == 0 && (nulls || in.column == 0)
 		if in.row == 0 || in.column >= len(numbers) || !numbers[in.column] {
 			written = f.raw(in)
 		}
-		if needsQuotes(cell, len(numbers) == 1) {
+		if needsQuotes(cell) || nulls && in.column == len(numbers)-1 {
 			end := len(written) - (len(in.raw) - len(cell))
 			written = slices.Concat([]byte{'"'}, written[:end], []byte{'"'}, written[end:])
 		}
@@ -32,11 +35,11 @@ func copyCSV(to io.Writer, from io.Reader, numbers []bool, f *formulas) (changed
 	return changed, in.Err()
 }
 
-// needsQuotes reports whether a reader that has to guess the format could misread a cell. It would split it at another separator, take a
-// first space for padding, or skip the empty line of a row whose only cell is null.
-func needsQuotes(cell []byte, only bool) bool {
+// needsQuotes reports whether a reader that has to guess the format could misread a cell. It would split it at another separator, or take a
+// first space for padding.
+func needsQuotes(cell []byte) bool {
 	if len(cell) == 0 {
-		return only
+		return false
 	}
 	return cell[0] == ' ' || cell[0] != '"' && slices.ContainsFunc(cell, func(c byte) bool { return c == ';' || c == '|' || c == '\t' })
 }
@@ -48,6 +51,9 @@ func finishCSV(name string, numbers []bool, f *formulas) (string, error) {
 		return "", err
 	}
 	defer in.Close()
+	if isPlainCSV(io.NewSectionReader(in, 0, math.MaxInt64)) {
+		return name, nil
+	}
 	if changed, err := copyCSV(io.Discard, in, numbers, f); err != nil || !changed {
 		return name, err
 	}
@@ -58,6 +64,44 @@ func finishCSV(name string, numbers []bool, f *formulas) (string, error) {
 	out := bufio.NewWriterSize(finished, 64<<10)
 	_, err = copyCSV(out, io.NewSectionReader(in, 0, math.MaxInt64), numbers, &formulas{escape: f.escape}) // f has counted them
 	return finished.Name(), errors.Join(err, out.Flush(), finished.Close())
+}
+
+// isPlainCSV reports whether copyCSV would surely find nothing in a text, and takes a fraction of its time. It does not follow quotes, and
+// so takes what comes after any comma, quote or line end for the start of a cell.
+func isPlainCSV(from io.Reader) bool {
+	in := bufio.NewScanner(from)
+	in.Buffer(make([]byte, 256<<10), math.MaxInt)
+	for in.Scan() {
+		line := in.Bytes()
+		quotes := bytes.IndexByte(line, '"') >= 0
+		// The scanner drops a carriage return at the end of a line, which may begin a cell in quotes.
+		if len(bytes.TrimLeft(line, ",")) == 0 || quotes && bytes.Count(line, []byte{'"'})%2 == 1 {
+			return false
+		}
+		for i, c := range line {
+			if !notable[c] {
+				continue
+			}
+			starts := i == 0 || line[i-1] == ',' || line[i-1] == '"'
+			if c == ';' || c == '|' || c == '\t' || starts && (c != '-' || quotes || !isNegative(line[i:])) {
+				return false
+			}
+		}
+	}
+	return in.Err() == nil
+}
+
+// notable has the characters that isPlainCSV looks for.
+var notable = [256]bool{';': true, '|': true, '\t': true, '\r': true, ' ': true, '=': true, '+': true, '-': true, '@': true}
+
+// isNegative reports whether a text begins with a cell that is a negative number.
+func isNegative(text []byte) bool {
+	cell, _, _ := bytes.Cut(text[1:], []byte(","))
+	whole, part, point := bytes.Cut(cell, []byte("."))
+	digits := func(b []byte) bool {
+		return len(b) > 0 && !slices.ContainsFunc(b, func(c byte) bool { return c < '0' || c > '9' })
+	}
+	return digits(whole) && (!point || digits(part))
 }
 
 // cellReader reads CSV cell by cell. Unlike encoding/csv it keeps all bytes, such as quotes, and CRLF inside of them.

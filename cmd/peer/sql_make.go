@@ -137,6 +137,8 @@ type savedOptions struct {
 	Null      []string `json:"null,omitempty"`
 	Text      []string `json:"text,omitempty"`
 	Types     []string `json:"types,omitempty"`
+	// Styles is set by the releases that read cells such as 9:05 and -$5.00 as values. The tables of older ones keep them as text.
+	Styles bool `json:"styles,omitempty"`
 	// PartitionBy is the column by which the rows are divided, and Partitions the number of parts, if the statement has one.
 	PartitionBy string `json:"partition_by,omitempty"`
 	Partitions  int    `json:"partitions,omitempty"`
@@ -152,7 +154,7 @@ func saveOptions(o tabular.Options) savedOptions {
 	}
 	return savedOptions{
 		Format: o.Format, Encoding: o.Encoding, Separator: o.Separator, Quote: o.Quote, Header: o.Header, Totals: o.Totals,
-		Decimal: o.Decimal, Dates: o.Dates, Null: o.Null, Text: o.Text, Types: o.Types,
+		Decimal: o.Decimal, Dates: o.Dates, Null: o.Null, Text: o.Text, Types: o.Types, Styles: true,
 	}
 }
 
@@ -160,7 +162,7 @@ func (s savedOptions) options() tabular.Options {
 	s.Text = slices.DeleteFunc(slices.Clone(s.Text), func(column string) bool { return column == needsNewer })
 	return tabular.Options{
 		Format: s.Format, Encoding: s.Encoding, Separator: s.Separator, Quote: s.Quote, Header: s.Header, Totals: s.Totals,
-		Decimal: s.Decimal, Dates: s.Dates, Null: s.Null, Text: s.Text, Types: s.Types,
+		Decimal: s.Decimal, Dates: s.Dates, Null: s.Null, Text: s.Text, Types: s.Types, KeepText: !s.Styles,
 	}
 }
 

@@ -61,6 +61,26 @@ func TestCellsInQueries(t *testing.T) {
 	}
 }
 
+func TestOlderTableKeepsItsText(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "f.jsonl")
+	if err := os.WriteFile(file, []byte(`{"t":"9:05","amount":"-$5.00","day":"2024-01-15"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for want, saved := range map[string]savedOptions{"VARCHAR VARCHAR DATE": {}, "TIME DECIMAL DATE": saveOptions(tabular.Options{})} {
+		table, err := tabular.Open(t.Context(), []string{file}, saved.options(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var types []string
+		for _, c := range table.Columns {
+			types = append(types, c.Type.Name)
+		}
+		if got := strings.Join(types, " "); got != want {
+			t.Errorf("%+v: %s, want %s", saved, got, want)
+		}
+	}
+}
+
 // An older release would refresh a table without its types, so it gets a column that it cannot find.
 func TestSavedTypesStopOlderReleases(t *testing.T) {
 	saved := saveOptions(tabular.Options{Text: []string{"zip"}, Types: []string{"day=date:dmy"}})

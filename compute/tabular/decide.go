@@ -138,7 +138,7 @@ func (j *judge) infer(aside bool) verdict {
 		return plainText("it has no values")
 	case f.Nested == n:
 		// SQL would take each text that meets a JSON value for JSON too.
-		return verdict{Type: Type{Name: text, nested: !j.use.Equal && !j.use.Mixed && !j.use.Value}, why: "all cells are JSON objects or lists"}
+		return verdict{Type: Type{Name: text, nested: !j.use.Equal && !j.use.Mixed && !j.use.Value && !j.options.KeepText}, why: "all cells are JSON objects or lists"}
 	case f.Bools == n:
 		return verdict{Type: Type{Name: boolean}, why: "all cells are true or false"}
 	case f.Addresses > 0 && f.Addresses == numbers && j.options.Decimal != "comma":
@@ -176,12 +176,17 @@ func soften(v verdict, mayBeText bool) verdict {
 
 // unlessText returns the verdict, unless the query uses the cells as text. It is for styles that SQL cannot cast, which queries take apart themselves.
 func (j *judge) unlessText(v verdict) verdict {
-	ownSpelling := j.use.Value && v.Type.Name != timeOfDay && j.use.alphabetServes(j.all.orderedForm()) // as in day >= '2024.01.15'
-	if !j.use.Text && !ownSpelling {
+	serves, why := j.use.alphabetServes(j.all.orderedForm()), "a query used it as such"
+	switch {
+	case j.use.Text:
+	case j.use.Value && serves && v.Type.Name != timeOfDay: // as in day >= '2024.01.15'
+	case j.options.KeepText && (serves || !j.byValue()):
+		why = "an older release made the table"
+	default:
 		return v
 	}
 	return unreadText(j.all.Seen[anyValue].problem("--type COLUMN="+kindOf(v.Type)+" to use the column by value only, or --text COLUMN to use it as text only",
-		"is a %v, and the column was read as text since a query used it as such", v.Type))
+		"is a %v, and the column was read as text since %s", v.Type, why))
 }
 
 // kindOf returns what --type calls a type.

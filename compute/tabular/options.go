@@ -37,6 +37,9 @@ type Options struct {
 	// The types are text, boolean, number, integer, double, date, time, timestamp, timestamp_ns and timestamptz. The format of a number is
 	// "point" or "comma". That of a date or time is "dmy", "mdy" or one of strptime, such as %d.%m.%y.
 	Types []string
+	// KeepText leaves those cells text that releases without Types did not read, such as 9:05, -$5.00 and nested JSON, unless the query
+	// needs their values. It has no flag: a table that such a release made is refreshed with it, and so keeps its rows.
+	KeepText bool
 	// Note, if not nil, is told where a file is read with a loss: times with a zone keep microseconds only, and rows of CSV without any
 	// value do not count.
 	Note func(*Error)

@@ -82,6 +82,13 @@ func (r *rowReader) tooLong(line int64, wrong *rowError) *Error {
 	return e
 }
 
+// marksNulls reports whether empty cells are a row of nulls as `peer sql` writes it: the last cell has quotes, and the first has none
+// unless it is the only one. The empty rows of a spreadsheet have no quotes, or have them in all cells.
+func (r *rowReader) marksNulls(cells []cell) bool {
+	n := len(cells)
+	return n > 0 && n >= len(r.names) && cells[n-1].kind == quoted && (n == 1 || cells[0].kind != quoted)
+}
+
 // row returns the cells of the first row of a text, and what follows it. It sets r.blank.
 func (r *rowReader) row(text []byte) ([]cell, []byte, *rowError) {
 	switch r.Format {
@@ -100,7 +107,7 @@ func (r *rowReader) row(text []byte) ([]cell, []byte, *rowError) {
 	}
 	cells, after, wrong := r.dialect().row(text, r.cells[:0])
 	r.cells = cells
-	r.blank = filled(cells) == 0 && (len(cells) != 1 || cells[0].kind != quoted || len(r.names) > 1)
+	r.blank = filled(cells) == 0 && !r.marksNulls(cells)
 	if wrong == nil && !r.blank {
 		cells, wrong = r.fit(cells)
 	}
