@@ -290,6 +290,7 @@ func (t *tracer) table(node tree, v *visible) relation {
 		out = t.query(part(part(node, "subquery"), "node"), v)
 	case "TABLE_FUNCTION", "EXPRESSION_LIST":
 		out = unknown(t.below(node, v))
+		t.note(out.all(), mixed)
 	case "SHOW_REF":
 		if query := part(node, "query"); query != nil {
 			if columns := t.query(query, v); node["show_type"] != "DESCRIBE" {
@@ -316,12 +317,16 @@ func (t *tracer) join(node tree, v *visible) relation {
 	for i, name := range using {
 		from, _ := both.named(strings.ToLower(name))
 		t.note(from, equated)
+		if node["join_type"] == "FULL" { // the common column has the cells of both sides
+			t.note(from, mixed)
+		}
 		if node["ref_type"] == "ASOF" && i == len(using)-1 {
 			t.note(from, byValue)
 		}
 	}
 	if node["ref_type"] == "NATURAL" {
 		t.note(both.all(), equated)
+		t.note(both.all(), mixed)
 	}
 	switch {
 	case node["join_type"] == "SEMI" || node["join_type"] == "ANTI":

@@ -220,7 +220,7 @@ func (t *tracer) call(e tree, v *visible) []origin {
 		if slices.Contains(arithmetic, name) {
 			t.note(from, asNumber)
 		}
-		if passes && (e["default_expr"] != nil || len(arguments) > 1 && w == byOrder) { // as in greatest(a, b)
+		if passes && (e["default_expr"] != nil || len(arguments) > 1 && w != "") { // as in greatest(a, b) and ltrim(a, '0')
 			t.note(from, mixed)
 		}
 		if e["distinct"] == true {

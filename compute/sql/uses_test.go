@@ -41,10 +41,12 @@ func TestOrdinaryQueriesAreAnswered(t *testing.T) {
 		"select count(*) from 'blank.csv' where v >= '2024-01-01'":                                                         "0",
 
 		// The alphabet would be wrong for these.
-		"select max(short) from 'times.csv'":                      "refused short",
-		"select count(*) from 'times.csv' where took > '9:00:00'": "refused took",
-		"select max(coalesce(took, '9:00:00')) from 'times.csv'":  "refused took",
-		"select max(t) from 'zones.csv' where t like '2024%'":     "refused t",
+		"select max(ltrim(took, '4')) from 'times.csv'":                                       "refused took",
+		"select max(took) from 'times.csv' full join (select '9:00:00' as took) using (took)": "refused took",
+		"select max(short) from 'times.csv'":                                                  "refused short",
+		"select count(*) from 'times.csv' where took > '9:00:00'":                             "refused took",
+		"select max(coalesce(took, '9:00:00')) from 'times.csv'":                              "refused took",
+		"select max(t) from 'zones.csv' where t like '2024%'":                                 "refused t",
 	} {
 		c.want(query, tabular.Options{}, want)
 	}
