@@ -241,7 +241,7 @@ func (a *adder) judgeUnlabelled(e evidence, row *suspect, cells []cell) proof {
 		return noProof
 	}
 	switch {
-	case row.amounts[0].digits > 0 && !bytes.Equal(cells[0].text, a.before[0]) && (e.terms < 3 || e.missed > 0):
+	case row.amounts[0].digits > 0 && !bytes.Equal(cells[0].text, a.before[0]) && (e.missed > 0 || e.terms < 2 || e.terms < 3 && e.digits+row.gaps < 4):
 		return noProof // the first cell is the number of the row
 	case e.terms < 2:
 		if row.last && e.digits >= 4 && row.gaps >= 2 {

@@ -55,6 +55,9 @@ func New(seed uint64, form Form) *Case {
 	asJSON := form >= Events || oneIn(r, 4)
 	mixed := form < Events && oneIn(r, 2)
 	c := &Case{Pattern: "in/**/part-*", r: r, table: newTable(r, form, asJSON && !mixed && form != Loose), comma: oneIn(r, 3)}
+	if form == Loose && c.amounts == thousandths { // a copy as CSV has points, and 1.234 reads both ways there too
+		c.comma, c.Demand = false, Settled
+	}
 	folders := form == Files && oneIn(r, 6)
 	columns := slices.DeleteFunc(slices.Clone(c.columns), func(name string) bool { return folders && name == "region" })
 	first := c.newStyle(columns, asJSON)
