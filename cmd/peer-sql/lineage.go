@@ -18,8 +18,16 @@ type origin struct {
 	Except []string `json:"except,omitempty"` // in lower case
 	// Via is the table whose names the columns have, since a union matches the two tables by position.
 	Via string `json:"via,omitempty"`
+	// Member says that the query has taken a member out of the cells, as in u.amount.
+	Member bool `json:"member,omitempty"`
+	// Group is the same for columns that a union has made one, or that are compared for equality. If it ends with a slash, the name or the
+	// position of each column belongs to it. Side is 0 in a union, and 1 or 2 in a comparison.
+	Group string `json:"group,omitempty"`
+	Side  int    `json:"side,omitempty"`
 
-	guessed bool // the query may mean other columns
+	guessed bool   // the query may mean other columns
+	wrapped bool   // the cells may be inside of a list or a struct that the query has made
+	textOf  string // the query has only the text of this member, as from u->>'amount'
 }
 
 // slot is a column of a table or a subquery, with the columns of files whose cells it passes on unchanged.
@@ -233,9 +241,15 @@ func (v *visible) resolve(ref []string) []origin {
 		for i := range len(ref) - 1 {
 			if table := scope.tables.of(strings.ToLower(ref[i])); len(table) > 0 {
 				from, _ := table.named(strings.ToLower(ref[i+1]))
+				if len(ref) > i+2 {
+					return members(from)
+				}
 				return from
 			}
 		}
+	}
+	if len(ref) > 1 {
+		return members(v.resolve(ref[:1]))
 	}
 	name := strings.ToLower(ref[0])
 	if from, sure := v.preferred.named(name); sure {

@@ -20,6 +20,9 @@ const (
 	byValue  way = "value"
 	asNumber way = "number"
 	mixed    way = "mixed"
+	asList   way = "list"
+	// byMemberText is byOrder for the text of the member that use.Bound names.
+	byMemberText way = "member text"
 )
 
 // use says that a query uses some columns in one way.
@@ -42,6 +45,8 @@ type usage struct {
 // with a remedy, and never changes the type of a column, so it cannot lead to another answer.
 type tracer struct {
 	uses map[string]use
+	// groups counts the unions and comparisons: see origin.Group.
+	groups int
 	// takes returns the way in which a function that is in no list uses an argument, from 0.
 	takes func(function string, argument int) way
 }
@@ -51,6 +56,9 @@ func trace(query tree, takes func(string, int) way) *usage {
 	t := &tracer{uses: map[string]use{}, takes: takes}
 	u := &usage{Result: t.query(query, nil)}
 	t.note(u.Result.all(), shown)
+	for i, s := range u.Result {
+		u.Result[i].From = slices.DeleteFunc(slices.Clone(s.From), func(o origin) bool { return o.textOf != "" })
+	}
 	for _, key := range slices.Sorted(maps.Keys(t.uses)) {
 		u.Uses = append(u.Uses, t.uses[key])
 	}
@@ -65,13 +73,20 @@ func (t *tracer) noteBound(from []origin, w way, bound string) {
 	for _, o := range from {
 		u := use{o, w, bound}
 		switch {
-		case o.guessed && w == asNumber:
+		case o.textOf != "" && w == byOrder && !o.guessed:
+			u.Way, u.Bound, u.Group, u.textOf = byMemberText, o.textOf, "", ""
+		case o.textOf != "":
+			continue
+		case o.guessed && w == asNumber, w == asList && (o.guessed || o.wrapped):
 			continue
 		case o.guessed && w == byValue: // the alphabet must not serve instead
 			t.note([]origin{o}, mixed)
 			u.Way, u.Bound = byOrder, ""
 		}
-		u.guessed = false
+		if o.guessed {
+			u.Member, u.Group = false, ""
+		}
+		u.guessed, u.wrapped = false, false
 		t.uses[fmt.Sprintf("%#v", u)] = u
 	}
 }
@@ -91,6 +106,9 @@ func (t *tracer) query(node tree, outer *visible) relation {
 		left, right := t.query(part(node, "left"), v), t.query(part(node, "right"), v)
 		if out = left.above(right); node["setop_type"] == "UNION_BY_NAME" {
 			out = slices.Concat(left, unknown(nil), right)
+		}
+		if strings.HasPrefix(text(node, "setop_type"), "UNION") {
+			out = t.stacked(out, node["setop_type"] == "UNION_BY_NAME")
 		}
 		if node["setop_all"] != true || !strings.HasPrefix(text(node, "setop_type"), "UNION") {
 			t.note(out.all(), equated)
@@ -315,8 +333,10 @@ func (t *tracer) join(node tree, v *visible) relation {
 	t.note(t.expression(node["condition"], &visible{tables: both, outer: v}), byValue)
 	using := names(node["using_columns"])
 	for i, name := range using {
-		from, _ := both.named(strings.ToLower(name))
-		t.note(from, equated)
+		a, _ := left.named(strings.ToLower(name))
+		b, _ := right.named(strings.ToLower(name))
+		from := united(a, b)
+		t.equate(a, b)
 		if node["join_type"] == "FULL" { // the common column has the cells of both sides
 			t.note(from, mixed)
 		}
@@ -325,7 +345,7 @@ func (t *tracer) join(node tree, v *visible) relation {
 		}
 	}
 	if node["ref_type"] == "NATURAL" {
-		t.note(both.all(), equated)
+		t.equateNames(left, right)
 		t.note(both.all(), mixed)
 	}
 	switch {

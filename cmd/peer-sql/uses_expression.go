@@ -66,6 +66,8 @@ func (t *tracer) expression(node any, v *visible) []origin {
 		t.note(t.below(e, v), asText)
 	case class == "CAST", kind == "OPERATOR_IS_NULL", kind == "OPERATOR_IS_NOT_NULL":
 		t.note(t.below(e, v), cast)
+	case slices.Contains(equalities, kind) && isReference(e["left"]) && isReference(e["right"]):
+		t.equate(t.expression(e["left"], v), t.expression(e["right"], v))
 	case slices.Contains(equalities, kind):
 		t.note(t.alike(append([]any{e["left"], e["right"]}, items(e["children"])...), v), equated)
 	case class == "COMPARISON":
@@ -78,12 +80,14 @@ func (t *tracer) expression(node any, v *visible) []origin {
 		t.note(t.below(e, v), equated)
 	case kind == "OPERATOR_COALESCE":
 		return t.either(items(e["children"]), v)
-	case class == "COLLATE", kind == "OPERATOR_TRY", kind == "ARRAY_EXTRACT", kind == "STRUCT_EXTRACT":
+	case class == "COLLATE", kind == "OPERATOR_TRY":
 		return t.below(e, v)
+	case kind == "ARRAY_EXTRACT", kind == "STRUCT_EXTRACT":
+		return t.extract(items(e["children"]), v)
 	case kind == "ARRAY_CONSTRUCTOR":
 		from := t.below(e, v)
 		t.note(from, mixed)
-		return from
+		return wrapped(from)
 	default:
 		from := guessed(t.below(e, v))
 		t.note(from, byOrder)
@@ -177,7 +181,7 @@ func (t *tracer) subquery(e tree, v *visible) []origin {
 		return from
 	case e["child"] == nil: // exists
 	case slices.Contains(equalities, text(e, "comparison_type")):
-		t.note(united(from, t.expression(e["child"], v)), equated)
+		t.equate(from, t.expression(e["child"], v))
 	default:
 		t.note(united(from, t.expression(e["child"], v)), byValue)
 	}
@@ -204,7 +208,7 @@ func (t *tracer) call(e tree, v *visible) []origin {
 	t.note(t.below(e["partitions"], v), equated)
 	t.note(t.below([]any{e["filter"], e["filter_expr"], e["start_expr"], e["end_expr"], e["offset_expr"]}, v), byValue)
 	if slices.Contains(choosers, name) {
-		return t.either(arguments, v)
+		return returned(name, t.either(arguments, v))
 	}
 	passed := t.expression(e["default_expr"], v)
 	t.note(passed, mixed)
@@ -213,6 +217,7 @@ func (t *tracer) call(e tree, v *visible) []origin {
 		if len(from) == 0 {
 			continue
 		}
+		from = t.passTo(name, from)
 		w, passes := t.argument(name, i)
 		if w != "" {
 			t.note(from, w)
@@ -228,9 +233,11 @@ func (t *tracer) call(e tree, v *visible) []origin {
 		}
 		if passes {
 			passed = united(passed, from)
+		} else if key, _ := part(arguments[len(arguments)-1], "value")["value"].(string); name == "->>" && key != "" {
+			passed = marked(from, func(o *origin) { o.textOf = key })
 		}
 	}
-	return passed
+	return returned(name, passed)
 }
 
 // argument returns the way in which a function uses an argument, if any, and whether it may pass its cells on.

@@ -184,7 +184,8 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { c.end() }()
+	open := openTables{}
+	defer func() { c.end(); err = need.advise(err, open) }()
 	if len(need.Tables) > 0 {
 		if q, err = q.quoteTables(need); err != nil {
 			return nil, err
@@ -205,7 +206,6 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	}
 	given := inputs{Out: "rows." + q.Out}
 	q.casts = need.Runs
-	open := openTables{}
 	if given.Tables, err = q.readAll(ctx, need, open); err != nil {
 		return nil, err
 	}
@@ -324,7 +324,10 @@ func (q Question) readAll(ctx context.Context, need needs, open openTables) ([]i
 			return nil, err
 		}
 	}
-	return given, q.Options.CheckColumns(tables...)
+	if err := q.Options.CheckColumns(tables...); err != nil {
+		return nil, err
+	}
+	return given, q.checkGroups(need, open)
 }
 
 // Explain says how Ask would answer a question with Question.Peers, which it does not call. It reads the files.

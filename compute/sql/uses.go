@@ -27,6 +27,9 @@ type (
 		Skip   int      `json:"skip"`
 		Except []string `json:"except"`
 		Via    string   `json:"via"`
+		Member bool     `json:"member"`
+		Group  string   `json:"group"`
+		Side   int      `json:"side"`
 	}
 	slot struct {
 		Name string   `json:"name"`
@@ -73,7 +76,14 @@ func (n needs) useOf(table string, open openTables) func(string, int) tabular.Us
 			if _, ok := one.match(table, column, index, open); !ok {
 				continue
 			}
+			if one.Member && one.Way != "cast" {
+				u.ShowsMember, u.UsesMember = u.ShowsMember || one.Way == "shown", u.UsesMember || one.Way != "shown"
+			}
 			switch one.Way {
+			case "member text":
+				u.OrderedMembers += one.Bound + "\n"
+			case "list":
+				u.List = true
 			case "shown":
 				u.Shown = true
 			case "equal":

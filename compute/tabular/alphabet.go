@@ -42,7 +42,7 @@ func (f *facts) addForm(c cell) {
 // orderedForms matches the forms that have their largest unit first: dates, times, durations, and one number before a word.
 var orderedForms = sync.OnceValue(func() *regexp.Regexp {
 	const clock = `(?:9+(?::9+){1,2}(?:[.,]9+)?|99h)(?: ?(?:Z|UTC|[A-Z]{2,4}T))?(?: ?[-+][\d:]+)?`
-	return regexp.MustCompile(`^(?:9999[-/.]99[-/.]99[ T_]` + clock + `|9999年99月99日|` + clock + `|9+ [a-z]{3,})$`)
+	return regexp.MustCompile(`^(?:9999[-/.]99[-/.]99[ T_]` + clock + `|9999年99月99日|` + clock + `|9+ [a-z]{3,}|P[9.YMWDTHS]+)$`)
 })
 
 // orderedForm returns the form that all cells have, if the alphabet orders them by their values. Otherwise it returns "".

@@ -99,6 +99,10 @@ func (j *judge) settle(c *Column) {
 	} else if v = j.infer(false); j.options.Bad != nil && (v.doubt != nil && j.use.Any() || v.unread != nil && j.byValue()) {
 		v = j.infer(true)
 	}
+	if w := j.all.Seen[notANumber]; w.Line > 0 && v.Type.Name == double && j.rule.kind == "" && (j.byValue() || j.use.Cast) {
+		v.note = w.problem("--null "+w.Text+" if it means that there is no value, --type COLUMN=double if it is a value", "counts as a value that is larger than all numbers")
+	}
+	c.traits = j.traits()
 	names := strings.NewReplacer("--text COLUMN", "--text "+shellWord(c.Name), "--type COLUMN", "--type "+shellWord(c.Name))
 	for _, e := range []*Error{v.doubt, v.unread, v.note} {
 		if e != nil {
@@ -138,7 +142,7 @@ func (j *judge) infer(aside bool) verdict {
 		return plainText("it has no values")
 	case f.Nested == n:
 		// SQL would take each text that meets a JSON value for JSON too.
-		return verdict{Type: Type{Name: text, nested: !j.use.Equal && !j.use.Mixed && !j.use.Value && !j.options.KeepText}, why: "all cells are JSON objects or lists"}
+		return j.checkNested(verdict{Type: Type{Name: text, nested: !j.use.Equal && !j.use.Mixed && !j.use.Value && !j.options.KeepText}, why: "all cells are JSON objects or lists"})
 	case f.Bools == n:
 		return verdict{Type: Type{Name: boolean}, why: "all cells are true or false"}
 	case f.Addresses > 0 && f.Addresses == numbers && j.options.Decimal != "comma":
@@ -218,6 +222,9 @@ func (j *judge) inferText(numbers int64) verdict {
 	switch {
 	case values == 0, values < others && (f.has(otherWord) || f.Versions+f.Codes+f.Nested > 0) && j.typed.Line == 0:
 		return plainText("%v is neither a number nor a date", first(f.Seen[anyWord], f.Seen[noNumber], f.Seen[noDate]))
+	case isDuration([]byte(f.Seen[lookalike].Text)):
+		return unreadText(f.Seen[lookalike].problem(`take the numbers out, as in regexp_extract(d, '([0-9.]+)S', 1)::double for the seconds of d; --text COLUMN if it is text`,
+			"looks like a duration, and cannot be read as one"))
 	case f.has(lookalike):
 		return unreadText(f.Seen[lookalike].problem(typeFix, "looks like a number, a date or a time, and cannot be read as one"))
 	case j.typed.Line > 0:

@@ -38,6 +38,9 @@ func (j *judge) addDates(f *facts) bool {
 	return order == "dmy"
 }
 
+// zoneFix is the remedy for a column that has times with and without a zone.
+const zoneFix = "--text COLUMN and a cast to timestamptz, with --time-zone NAME for the times that have no zone"
+
 // inferDate returns the type of a column that has mostly dates.
 func (j *judge) inferDate(aside bool) verdict {
 	f := &j.all
@@ -46,7 +49,7 @@ func (j *judge) inferDate(aside bool) verdict {
 		return inDoubt(j.dates.doubt)
 	case f.has(anyZone) && f.has(noZone):
 		w := f.Seen[noZone]
-		return inDoubt(w.problem("write all times with their distance to UTC, or none; or --text COLUMN", "has no time zone, and %s has one", f.Seen[anyZone].beside(w)))
+		return inDoubt(w.problem("write all times with their distance to UTC, or none; or "+zoneFix, "has no time zone, and %s has one", f.Seen[anyZone].beside(w)))
 	case f.ISO < f.Cells && !aside:
 		return inDoubt(stray(f.Seen[noDate], "dates"))
 	}

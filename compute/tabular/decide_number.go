@@ -124,6 +124,7 @@ func (j *judge) staysText() string {
 	case use.Value:
 		return ""
 	case merges && use.Equal && (f.Exponent > 0 || f.PointDigits.Shorter&f.PointDigits.Scales != 0): // groups must stay apart
+	case use.Shown && f.Plus > 0 && scale == 0 && ints >= phoneDigits: // phone numbers must keep their +
 	case use.Order && !orderedAsText:
 		return ""
 	case use.Cast && !use.Text && (!use.Shown && !use.Equal || scale > 0 && (j.numbers.way == "comma" || ints > 3)):
@@ -133,11 +134,13 @@ func (j *judge) staysText() string {
 	return reason
 }
 
+// phoneDigits is how many digits a phone number has at least.
+const phoneDigits = 8
+
 // sortsAsText reports whether the alphabet is the right order for the numbers of a column. It is if they have the same width, or are phone numbers.
 func (f *facts) sortsAsText() bool {
-	const phone = 8 // digits at least
 	ints, scale := f.PointDigits.most()
-	if f.Plus == f.Point && scale == 0 && bits.TrailingZeros64(f.PointDigits.Ints) >= phone {
+	if f.Plus == f.Point && scale == 0 && bits.TrailingZeros64(f.PointDigits.Ints) >= phoneDigits {
 		return true
 	}
 	return bits.OnesCount64(f.PointDigits.Ints) == 1 && ints < 63 && f.Negative+f.Exponent+f.Infinite == 0 &&

@@ -108,6 +108,7 @@ const (
 	anyWord   // any other text
 	otherWord // than that of anyWord
 	twiceInObject
+	notANumber
 	witnesses
 )
 
@@ -220,6 +221,9 @@ func (f *facts) addNumber(n *number, c cell, line int64) {
 		count(&f.Styled, n.styled)
 		count(&f.Infinite, n.infinite)
 		count(&f.Money, n.money)
+		if n.infinite && bytes.ContainsAny(b, "aA") {
+			f.see(notANumber, line, b)
+		}
 	}
 }
 

@@ -72,6 +72,9 @@ func lookOf(b []byte, known *map[string]look) look {
 	if isMissing(b) {
 		return likeMissing
 	}
+	if isDuration(b) {
+		return likeValue
+	}
 	var buffer [maxAmount]byte
 	shape, ok := shapeOf(b, buffer[:0])
 	if !ok {
@@ -96,6 +99,15 @@ func lookOf(b []byte, known *map[string]look) look {
 		return likeText
 	}
 	return l
+}
+
+var durations = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^P(?:\d+Y)?(?:\d+M)?(?:\d+W)?(?:\d+D)?(?:T(?:[\d.]+H)?(?:[\d.]+M)?(?:[\d.,]+S)?)?$`)
+})
+
+// isDuration reports whether a cell is a duration of ISO 8601, such as PT1H30M.
+func isDuration(b []byte) bool {
+	return len(b) > 2 && b[0] == 'P' && (b[1] == 'T' || isDigit(b[1])) && isLetter(b[len(b)-1]) && durations().Match(b)
 }
 
 // isCode reports whether a cell has the shape of a date or a number, and yet cannot be one: the sort code 40-47-84, the phone number

@@ -58,6 +58,7 @@ type Column struct {
 
 	sources []int // the number of the column in each file
 	ways    []way // how each file writes the column
+	traits  traits
 }
 
 // Open examines files, which together are one table. It reads all rows. cache is a folder in which it remembers what it found;

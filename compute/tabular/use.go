@@ -18,6 +18,13 @@ type Use struct {
 	Number bool
 	// Mixed is set if its cells meet other values in one column, as in a union, coalesce or case.
 	Mixed bool
+	// ShowsMember is set if a member such as u.amount appears in the result. UsesMember is set if the query does more with a member than
+	// to cast it or to pass it to a function for JSON.
+	ShowsMember, UsesMember bool
+	// OrderedMembers has the names or paths of the members by whose text the query orders, as in max(u->>'amount'), one a line.
+	OrderedMembers string
+	// List is set for len, unnest and an index such as v[1].
+	List bool
 }
 
 // Any reports whether the query reads the column at all.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/parquet-go/parquet-go"
+	"strings"
 )
 
 // value returns a cell as a value of the type. ok is false if it is none. whole keeps an empty text apart from no value.
@@ -124,6 +125,8 @@ func (c *Column) misfit(path string, line int64, cell []byte) *Error {
 	e.Fix = fmt.Sprintf("correct the cell or the type; or --null %s if it means that there is no value, --bad FILE to set such rows aside", shown(string(cell)))
 	if d, ok := c.Type.date(cell); ok && d.hasNanos() && c.Type.Name == timestamp {
 		e.Fix = "the type timestamp_ns keeps nanoseconds"
+	} else if ok && !d.zone && c.Type.Name == timestampTZ {
+		e.Fix = "in place of --type, use " + strings.Replace(zoneFix, "COLUMN", shellWord(c.Name), 1)
 	}
 	return e
 }
