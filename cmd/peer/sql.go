@@ -98,7 +98,7 @@ of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 	flags.StringVar(&o.Format, "format", "", "format of the files: csv, jsonl, lines or parquet; by default from their names")
 	flags.StringVar(&o.Encoding, "encoding", "", "encoding of a text that is not UTF-8, such as windows-1252")
 	flags.StringVar(&o.Separator, "separator", "", "separator of cells: , ; | tab or none")
-	flags.StringVar(&o.Quote, "quote", "", "none if quotes have no special meaning in the file")
+	flags.StringVar(&o.Quote, "quote", "", `none if quotes have no special meaning in the file, backslash if \" is a quote within a cell`)
 	flags.StringVar(&o.Header, "header", "", "number of the `line` with the column names, or none")
 	flags.StringVar(&o.Totals, "totals", "", "rows of totals in a CSV file: skip leaves them out, count takes them as rows")
 	flags.StringVar(&o.Decimal, "decimal", "", "decimal separator: point or comma; settles numbers such as 1.234")

@@ -38,8 +38,9 @@ type suspect struct {
 	totalRow
 	amounts []amount
 	label   label
-	at      int // the cell with the label
-	gaps    int // cells that are empty or have the label, where other rows have a value, a number or a date
+	top     bool // it is the first row
+	at      int  // the cell with the label
+	gaps    int  // cells that are empty or have the label, where other rows have a value, a number or a date
 }
 
 // evidence is the result of comparing a row with sums.
@@ -53,8 +54,9 @@ type evidence struct {
 type proof uint8
 
 const (
-	noProof proof = iota
-	weakProof
+	noProof    proof = iota
+	faintProof       // is worth a note, and no more
+	weakProof        // counts if another row proves that the file has totals
 	fullProof
 )
 
@@ -110,10 +112,13 @@ func (a *adder) take(line int64, cells []cell, last bool) {
 		return
 	}
 	a.add(cells)
-	if row.label > nearTotal {
-		row.text, row.amounts = joined(cells), slices.Clone(row.amounts)
-		a.seen, a.heading = string(cells[row.at].text), &row
+	if row.label != noLabel {
+		row.text, row.amounts, row.top = joined(cells), slices.Clone(row.amounts), a.rows == 1
+		a.heading = &row
 		clear(a.below)
+	}
+	if row.label > nearTotal {
+		a.seen = string(cells[row.at].text)
 		if a.found.unclear.line == 0 {
 			a.found.unclear = row.totalRow
 		}
@@ -152,7 +157,12 @@ func (a *adder) isTotal(row *suspect, cells []cell) bool {
 		e := a.compare(row, sums, cells)
 		p := a.judge(e, row, cells)
 		switch {
-		case p == noProof, p == weakProof && a.strict:
+		case p == noProof:
+			continue
+		case p == faintProof, p == weakProof && a.strict:
+			if e.terms >= 2 && a.found.possible.line == 0 {
+				a.found.possible = totalRow{line: row.line, text: joined(cells)}
+			}
 			continue
 		case p == weakProof:
 			a.weak++
@@ -165,8 +175,39 @@ func (a *adder) isTotal(row *suspect, cells []cell) bool {
 		a.found.unclear, a.heading = totalRow{}, nil
 		return true
 	}
-	// The sums in a last row may be out of date, or include rows that a filter hid. Then its form has to tell.
-	if !row.last || row.label != maybeTotal && row.label != sureTotal || a.asText[row.at] || string(cells[row.at].text) == a.seen {
+	if !row.last || row.label != maybeTotal && row.label != sureTotal {
+		return false
+	}
+	times, e := a.multiple(row, cells)
+	if !a.hasFormOfTotal(row, cells) && (times == 0 || e.digits < 3 || e.terms < 4) {
+		return false
+	}
+	if a.found.possible.line == row.line {
+		a.found.possible = totalRow{}
+	} else if a.compare(row, a.sums[levels-1], cells).matched == 0 {
+		a.found.unequal, a.found.times = totalRow{line: row.line, text: joined(cells)}, times
+	}
+	return true
+}
+
+// multiple returns how many times the rows above a row have its amounts, or 0. They have them twice in a pivot table, where each group
+// has a row of subtotals that looks like others.
+func (a *adder) multiple(row *suspect, cells []cell) (int, evidence) {
+	sums := make([]sum, len(cells))
+	for times := 2; times <= levels; times++ {
+		for i, s := range a.sums[levels-1] {
+			sums[i] = s.divided(times)
+		}
+		if e := a.compare(row, sums, cells); e.matched > 0 && e.terms > times && e.solid() {
+			return times, e
+		}
+	}
+	return 0, evidence{}
+}
+
+// hasFormOfTotal reports whether a last row has totals whatever its amounts are. They may be out of date, or include rows that a filter hid.
+func (a *adder) hasFormOfTotal(row *suspect, cells []cell) bool {
+	if a.asText[row.at] || string(cells[row.at].text) == a.seen {
 		return false
 	}
 	if len(cells) == 2 && row.gaps == 0 && row.label == maybeTotal {
@@ -198,6 +239,11 @@ func (a *adder) compare(row *suspect, sums []sum, cells []cell) evidence {
 // solid reports whether the amounts that differ from their sums leave no doubt. A row of totals may have averages or shares in some columns.
 func (e evidence) solid() bool { return e.missed == 0 || e.digits >= 2+e.missed && e.terms >= 2 }
 
+// isLong reports whether the sums have enough digits and terms to be no chance in a first or last row with a label.
+func (e evidence) isLong() bool {
+	return e.digits >= 3 && e.terms >= 2 || e.digits >= 2 && e.terms >= 3
+}
+
 // judge says whether it is more than chance that some amounts of a row equal the sums above it. The less the row says
 // about itself, the more digits and terms it takes: 1, 2, 3 and 10, 20, 30 are ordinary data.
 func (a *adder) judge(e evidence, row *suspect, cells []cell) proof {
@@ -213,7 +259,7 @@ func (a *adder) judge(e evidence, row *suspect, cells []cell) proof {
 	case row.label == noLabel:
 		return a.judgeUnlabelled(e, row, cells)
 	case e.terms >= 2:
-		full = more || row.gaps > 0 || e.digits >= 3
+		full = more || row.gaps > 0 || e.digits >= 3 || row.last && e.isLong()
 	}
 	if full || row.label == maybeTotal && row.last {
 		return fullProof
@@ -235,8 +281,12 @@ func (a *adder) judgeUnlabelled(e evidence, row *suspect, cells []cell) proof {
 	if row.gaps == 0 || words > 0 {
 		// The row reads like others, so only its digits tell.
 		long := e.digits >= 5 && (e.terms >= 3 || row.gaps > 0) || e.digits >= 6 && e.matched >= 2
-		if row.last && dates == 0 && e.missed == 0 && e.terms >= 2 && long {
+		switch {
+		case !row.last || dates > 0 || e.missed > 0 || e.terms < 2:
+		case long:
 			return fullProof
+		case e.isLong() && e.terms >= 3:
+			return faintProof
 		}
 		return noProof
 	}
@@ -259,7 +309,13 @@ func (a *adder) checkHeading() {
 	if a.heading = nil; row == nil {
 		return
 	}
-	if e := a.compare(row, a.below, nil); e.matched > 0 && e.terms >= 2 && e.solid() && (e.digits >= 2 || a.sure) {
+	switch e := a.compare(row, a.below, nil); {
+	case e.matched == 0 || e.terms < 2 || !e.solid():
+	case row.label == nearTotal && (!row.top || !e.isLong()), e.digits < 2 && !a.sure:
+		if a.found.possible.line == 0 && (row.top || e.isLong()) {
+			a.found.possible = row.totalRow
+		}
+	default:
 		a.note(row.totalRow)
 		a.sure = true
 		if a.found.unclear.line == row.line {

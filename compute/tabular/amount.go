@@ -15,8 +15,13 @@ type amount struct {
 	digits int        // how unlikely it is that a sum has this value by chance; 0 if the cell is no amount
 }
 
-// amountOf reads a cell such as -1,200.50, 1.2e+03, "1 200,50 EUR" or ($5.00), or hours and minutes such as 38:30.
+// amountOf reads a cell such as -1,200.50, 1.2e+03, "1 200,50 EUR", ($5.00) or "10 kg", or hours and minutes such as 38:30.
 func amountOf(text []byte) amount {
+	if bytes.ContainsFunc(text, unicode.IsLetter) {
+		if unit := parseNumber(text).unit; len(unit) > 0 {
+			text = bytes.Replace(text, unit, nil, 1)
+		}
+	}
 	start := bytes.IndexFunc(text, isDigitRune)
 	if start < 0 || len(text) > 40 {
 		return amount{}
@@ -124,6 +129,14 @@ func (s sum) is(a amount, rounded bool) bool {
 		}
 	}
 	return false
+}
+
+// divided returns the sum with each term divided by n.
+func (s sum) divided(n int) sum {
+	for i := range s.value {
+		s.value[i] /= float64(n)
+	}
+	return s
 }
 
 // hasMean reports whether an amount is the rounded mean of the terms.

@@ -37,6 +37,7 @@ type rowError struct {
 type dialect struct {
 	separator byte // 0 if a row is one cell
 	quotes    bool
+	backslash bool // within quotes, \" is a quote and \\ a backslash
 }
 
 // row appends the cells of the first row of a text, and returns them with what follows the row. After an error the rest begins at the next line.
@@ -92,6 +93,19 @@ func (d dialect) quotedCell(text []byte) (cell, []byte, *rowError) {
 		end := bytes.IndexByte(rest, '"')
 		if end < 0 {
 			return cell{}, nil, &rowError{problem: "a quote opens a cell and never ends: \"" + string(firstLine(text)), fix: "end the cell with a quote, or --quote none if quotes have no meaning in this file", open: true}
+		}
+		if d.backslash {
+			for at := bytes.IndexByte(rest[:end], '\\'); at >= 0; at = bytes.IndexByte(rest[:max(end, 0)], '\\') {
+				if next := rest[at+1]; next == '"' || next == '\\' {
+					joined = append(append(joined, rest[:at]...), next)
+				} else {
+					joined = append(joined, rest[:at+2]...)
+				}
+				rest, end = rest[at+2:], end-at-2
+			}
+			if end < 0 {
+				continue // the quote had a backslash before it
+			}
 		}
 		if end+1 < len(rest) && rest[end+1] == '"' {
 			joined = append(joined, rest[:end+1]...)

@@ -39,7 +39,7 @@ func belowTitles(sample []byte, skip int64, c candidate, o Options) candidate {
 		}
 		line := rows[k].line
 		o.Header = strconv.FormatInt(line, 10)
-		below := try(sample, layout{Format: c.Format, Separator: c.Separator, Quotes: c.Quotes, Skip: skip, why: c.why}, o)
+		below := try(sample, layout{Format: c.Format, Separator: c.Separator, Quotes: c.Quotes, Backslash: c.Backslash, Skip: skip, why: c.why}, o)
 		switch {
 		case below.share() < 0.5:
 		case areTitles(rows[:k], rows[k], proofs):

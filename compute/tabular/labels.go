@@ -26,7 +26,7 @@ var labels = func() map[string]label {
 		maybeTotal: "total,totals,sum,gesamt,summe,insgesamt,totaux,suma,totales,totale,totali,somma,totais," +
 			"totaal,summa,totalt,i alt,yhteensä,razem,ogółem,celkem,spolu,összesen,ukupno,skupaj,kokku,toplam,jumlah,tổng,σύνολο," +
 			"итого,всего,итог,сумма,разом,всього,общо,合计,总计,合計,總計,総計,計,합계,총계,المجموع,الإجمالي,סה\"כ,कुल,รวม",
-		sureTotal: "grand total,grand totals,subtotal,subtotals,sub total,sub-total,sum total,gesamtsumme,gesamtergebnis,gesamtbetrag,endsumme," +
+		sureTotal: "grand total,grand totals,subtotal,subtotals,sub total,sub-total,sum total,total result,gesamtsumme,gesamtergebnis,gesamtbetrag,endsumme," +
 			"zwischensumme,teilergebnis,total général,sous-total,total general,total geral,totale complessivo,totale generale,subtotale," +
 			"eindtotaal,subtotaal,totalsumma,delsumma,suma końcowa,genel toplam,ara toplam,tổng cộng,общий итог,小计,小計,소계",
 		average: "average,avg,mean,durchschnitt,mittelwert,moyenne,promedio,média,gemiddelde,среднее,平均",

@@ -12,6 +12,8 @@ type layout struct {
 	Format    string // "csv", "jsonl" or "lines"
 	Separator string `json:",omitempty"` // as Options.Separator has it
 	Quotes    bool   `json:",omitempty"`
+	// Backslash says that a backslash escapes a quote within quotes.
+	Backslash bool `json:",omitempty"`
 	// Header is the line with the names of the columns; 0 if there is none. Rows begin after it, or else after Skip lines.
 	Header int64 `json:",omitempty"`
 	Skip   int64 `json:",omitempty"`
@@ -29,7 +31,7 @@ type layout struct {
 
 // dialect returns how rows are parsed.
 func (l layout) dialect() dialect {
-	d := dialect{quotes: l.Quotes}
+	d := dialect{quotes: l.Quotes, backslash: l.Backslash}
 	switch l.Separator {
 	case "", "none":
 	case "tab":
@@ -67,7 +69,7 @@ func (c candidate) share() float64 {
 
 // findLayout finds the separator and the header of a table from the first block of its text.
 func findLayout(sample []byte, o Options) (layout, error) {
-	quotes := o.Quote == ""
+	quotes, backslash := o.Quote != "none", o.Quote == "backslash"
 	separators := []string{",", ";", "tab", "|"}
 	why := ""
 	skip := int64(0)
@@ -81,7 +83,7 @@ func findLayout(sample []byte, o Options) (layout, error) {
 	}
 	var all []candidate
 	for _, s := range separators {
-		all = append(all, try(sample, layout{Format: "csv", Separator: s, Quotes: quotes, Skip: skip, why: why}, o))
+		all = append(all, try(sample, layout{Format: "csv", Separator: s, Quotes: quotes, Backslash: backslash, Skip: skip, why: why}, o))
 	}
 	best, err := choose(all)
 	if err != nil {

@@ -18,7 +18,7 @@ type Options struct {
 	Encoding string
 	// Separator stands between cells: "," ";" "|" or "tab". "none" means that a line is one cell.
 	Separator string
-	// Quote is "none" if quotes are characters like others.
+	// Quote is "none" if quotes are characters like others, or "backslash" if \" stands for a quote within quotes, as Spark writes it.
 	Quote string
 	// Header is the number of the line with the names of the columns, or "none". Lines above it are skipped.
 	Header string
@@ -41,7 +41,7 @@ type Options struct {
 	// needs their values. It has no flag: a table that such a release made is refreshed with it, and so keeps its rows.
 	KeepText bool
 	// Note, if not nil, is told where a file is read with a loss: times with a zone keep microseconds only, and rows of CSV without any
-	// value do not count.
+	// value do not count. It is also told of rows that may be no data, such as a footer, and of a header that may be a row.
 	Note func(*Error)
 	// Bad takes the rows that do not fit, as they stand in their files. By default such a row is an error.
 	Bad func(row []byte) error
@@ -75,7 +75,7 @@ func (o Options) validate() error {
 	for _, err := range []error{
 		oneOf("format", o.Format, formats...),
 		oneOf("separator", o.Separator, ",", ";", "|", "tab", "none"),
-		oneOf("quote", o.Quote, "none"),
+		oneOf("quote", o.Quote, "none", "backslash"),
 		oneOf("totals", o.Totals, "skip", "count"),
 		oneOf("decimal", o.Decimal, "point", "comma"),
 		oneOf("dates", o.Dates, "dmy", "mdy"),

@@ -58,7 +58,7 @@ func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) 
 				r.bad(raw)
 				continue
 			}
-			return &Error{File: r.path, Line: here, Cell: wrong.cell, Problem: wrong.problem, Fix: wrong.fix}
+			return &Error{File: r.path, Line: here, Cell: wrong.cell, Problem: wrong.problem, Fix: r.remedy(raw, wrong)}
 		}
 		if r.blank {
 			if r.Format == "csv" && len(cells) >= len(r.names) && r.void == 0 {
@@ -71,6 +71,17 @@ func (r *rowReader) read(b block, fn func(line int64, raw []byte, cells []cell) 
 		}
 	}
 	return nil
+}
+
+// remedy returns the fix for a row that cannot be read. If the row hints at another way to write tables, the flag for that comes first.
+func (r *rowReader) remedy(raw []byte, wrong *rowError) string {
+	switch {
+	case r.Quotes && !r.Backslash && bytes.Contains(raw, []byte(`\"`)) && utf8.Valid(raw):
+		return `--quote backslash if \" stands for a quote, as in the files of Spark; or else ` + wrong.fix
+	case r.mayBeOneColumn():
+		return oneColumnFix + "; or else " + wrong.fix
+	}
+	return wrong.fix
 }
 
 // tooLong says that a row does not end. It cannot be set aside as a bad row, since the rows after it cannot be found.

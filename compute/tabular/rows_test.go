@@ -142,11 +142,11 @@ func TestNameTwiceIsBadIfUsed(t *testing.T) {
 // wholeRows cuts a text where the parser ends a row, whatever quotes it has.
 func TestCutsAgreeWithRows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 3))
-	d := dialect{separator: ',', quotes: true}
-	for range 5000 {
+	for n := range 10000 {
+		d := dialect{separator: ',', quotes: true, backslash: n%2 == 0}
 		text := make([]byte, 1+rng.IntN(24))
 		for i := range text {
-			text[i] = "\"\",,\n\r a"[rng.IntN(8)]
+			text[i] = "\"\",,\n\r a\\"[rng.IntN(9)]
 		}
 		ends := map[int]bool{0: true}
 		for rest := text; len(rest) > 0; {

@@ -24,6 +24,7 @@ type scan struct {
 	Columns     []facts // one for each name
 	Why         string  // what decided the separator
 	Totals      []int64 `json:",omitempty"` // lines of the rows of totals that are left out, in order
+	Notes       []Error `json:",omitempty"` // about lines that may be something else than they are taken for; without File
 
 	foreign bool
 	size    int64          // how many bytes of the file were read; 0 is all
@@ -31,7 +32,9 @@ type scan struct {
 	titles  []string       // the names of the columns in the table, if they depend on other files
 	hints   totalHints
 	repeats int64    // line of a row that repeats the header
+	marked  int64    // line of a row that begins with a byte-order mark
 	gaps    []gapRow // rows that follow an empty one
+	first   *gapRow  // the first row
 }
 
 // gapRow is a row that follows an empty one, where a second table may begin. It is looked at again when all rows are known.
@@ -57,6 +60,7 @@ type piece struct {
 	columns     []facts
 	rows, empty int64
 	repeats     int64
+	marked      int64
 	void        int64
 	gaps        []gapRow
 	first       *gapRow // the first row of the block
@@ -80,6 +84,8 @@ func scanFile(ctx context.Context, path, format string, o Options) (*scan, error
 	if err := s.check(path, header, o); err != nil {
 		return nil, cmp.Or(totals.refusal(path, o), err)
 	}
+	s.Notes = append(s.Notes, totals.notes(o)...)
+	s.noteRemarks(path, o)
 	return s, totals.refusal(path, o)
 }
 
@@ -105,7 +111,7 @@ func scanRows(ctx context.Context, path, format string, o Options, without []int
 		if endsEmpty && p.first != nil && len(out.gaps) < maxGaps {
 			out.gaps = append(out.gaps, *p.first)
 		}
-		endsEmpty = p.endsEmpty
+		endsEmpty, out.first = p.endsEmpty, cmp.Or(out.first, p.first)
 		return out.merge(p)
 	})
 	if err != nil {
@@ -216,7 +222,11 @@ func examine(r *rowReader, b block, header []byte) (*piece, error) {
 					p.gaps = append(p.gaps, g)
 				}
 			}
-			if p.repeats == 0 && len(header) > 0 && bytes.HasPrefix(raw, header) && len(firstLine(raw)) == len(header) {
+			text, marked := bytes.CutPrefix(raw, []byte("\ufeff"))
+			if marked && p.marked == 0 {
+				p.marked = line
+			}
+			if p.repeats == 0 && len(header) > 0 && r.repeatsHeader(text, header, cells) {
 				p.repeats = line
 			}
 			p.hints.add(line, raw, cells)
@@ -244,9 +254,7 @@ func (s *scan) merge(p *piece) error {
 	s.hints.merge(&p.hints)
 	s.Empty += p.empty
 	s.Void = cmp.Or(s.Void, p.void)
-	if s.repeats == 0 {
-		s.repeats = p.repeats
-	}
+	s.repeats, s.marked = cmp.Or(s.repeats, p.repeats), cmp.Or(s.marked, p.marked)
 	s.gaps = append(s.gaps, p.gaps[:min(len(p.gaps), max(0, maxGaps-len(s.gaps)))]...)
 	if s.Format != "jsonl" {
 		if s.Columns == nil {
@@ -293,32 +301,16 @@ func (s *scan) check(path string, header []byte, o Options) error {
 	aside := o
 	aside.Bad = func([]byte) error { return nil } // take the type of most cells
 	types := make([]verdict, len(s.Columns))
-	typed := 0
 	for i := range s.Columns {
-		if types[i] = s.Columns[i].decide(aside); types[i].Type.Name != text || types[i].doubt != nil {
-			typed++
-		}
+		types[i] = s.Columns[i].decide(aside)
 	}
 	if err := s.checkGaps(path, types); err != nil {
 		return err
 	}
-	if s.Header == 0 || o.Header != "" || s.Rows == 0 {
+	if s.Header == 0 || o.Header != "" {
 		return nil
 	}
-	if typed == 0 {
-		if s.Titles > 0 && len(s.Names) > 1 {
-			return &Error{File: path, Line: s.Header, Problem: "there is text above this line, and all columns are text, so it does not show which line has their names", Fix: fmt.Sprintf("--header %d if it is this one", s.Header)}
-		}
-		return nil
-	}
-	// The header differs from the cells below it in some column, or it is a row like them.
-	cells, _, _ := s.dialect().row(header, nil)
-	for i, c := range cells {
-		if i < len(types) && len(c.text) > 0 && (types[i].Type.Name != text || types[i].doubt != nil) && !looksLike(c, types[i].Type) {
-			return nil
-		}
-	}
-	return &Error{File: path, Line: s.Header, Problem: fmt.Sprintf("the first row reads like those below it: %s", shown(string(header))), Fix: fmt.Sprintf("--header none if it is a row, --header %d if it has the names of the columns", s.Header)}
+	return s.checkHeader(path, header, types, o)
 }
 
 // looksTyped reports whether a cell is a number, a date, a time, or true or false.
@@ -341,7 +333,7 @@ func (s *scan) checkGaps(path string, types []verdict) error {
 	for _, g := range s.gaps {
 		words, others := 0, 0
 		for i, t := range types {
-			if i < len(g.cells) && (t.Type.Name != text || t.doubt != nil) {
+			if i < len(g.cells) && t.isTyped() {
 				if g.cells[i] != "" && !looksTyped(cell{text: []byte(g.cells[i])}) {
 					words++
 				} else {

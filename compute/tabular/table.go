@@ -118,7 +118,7 @@ func detect(path string, o Options) (string, error) {
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err != nil || info.IsDir() {
-		return "", errors.Join(err, &Error{File: path, Problem: "this is a folder", Fix: "name its files: " + path + "/*.csv"})
+		return "", errors.Join(err, &Error{File: path, Problem: "this is a folder", Fix: "name its files: " + patternBelow(path)})
 	}
 	var magic [4]byte
 	_, err = io.ReadFull(f, magic[:])
@@ -161,6 +161,7 @@ func (t *Table) join() error {
 	}
 	t.doubtMembers()
 	t.noteEmptyRows()
+	t.noteUnclearRows()
 	return nil
 }
 

@@ -2,6 +2,7 @@ package tabular
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -79,6 +80,11 @@ type totalRows struct {
 	lines   []int64
 	first   totalRow
 	unclear totalRow // a row with a label that is neither proven to have totals, nor counted by a later row of totals
+	// possible is a row that counts, though it may have totals: its sums may be chance, or --text hides it.
+	possible totalRow
+	// unequal is a last row of totals that does not have the sums of the rows. If these are a multiple of its amounts, times says which.
+	unequal totalRow
+	times   int
 }
 
 // totalRow describes a row for a message.
@@ -87,6 +93,7 @@ type totalRow struct {
 	text   string
 	column string // of its label, if --text makes it a row like others
 	last   bool
+	hidden bool // it counts only because of --text
 }
 
 // findTotals returns the rows of totals of a CSV file.
@@ -95,15 +102,33 @@ func (s *scan) findTotals(ctx context.Context, path string, o Options) (totalRow
 	if o.Totals == "count" || s.Rows < 2 || !suspect && !s.hints.labelled {
 		return totalRows{}, nil
 	}
-	a := newAdder(columnNames(s), o.textColumns(), false)
-	err := s.addUp(ctx, path, o, a, last)
-	if err == nil && a.weak > 0 && !a.sure {
-		a = newAdder(columnNames(s), o.textColumns(), true)
-		err = s.addUp(ctx, path, o, a, last)
+	find := func(text []string) (totalRows, error) {
+		a := newAdder(columnNames(s), text, false)
+		err := s.addUp(ctx, path, o, a, last)
+		if err == nil && a.weak > 0 && !a.sure {
+			a = newAdder(columnNames(s), text, true)
+			err = s.addUp(ctx, path, o, a, last)
+		}
+		a.checkHeading()
+		slices.Sort(a.found.lines)
+		return a.found, err
 	}
-	a.checkHeading()
-	slices.Sort(a.found.lines)
-	return a.found, err
+	found, err := find(o.textColumns())
+	if err != nil || len(o.textColumns()) == 0 {
+		return found, err
+	}
+	// --text may say that "Total" is a name. It may also be meant for codes, or for amounts that the query casts.
+	all, err := find(nil)
+	switch {
+	case len(all.lines) <= len(found.lines):
+		found.possible = cmp.Or(found.possible, all.possible)
+	case o.Totals == "skip":
+		found = all
+	default:
+		found.possible = all.first
+		found.possible.hidden = true
+	}
+	return found, err
 }
 
 // addUp gives an adder all rows in their order. last is the line of the last row that has an amount.
@@ -136,6 +161,12 @@ func (s *scan) addUp(ctx context.Context, path string, o Options, a *adder, last
 // refusal returns the error for a file with these rows, or nil if there are none or an option settles them.
 func (t totalRows) refusal(path string, o Options) error {
 	switch {
+	case t.times > 0:
+		return &Error{
+			File: path, Line: t.unequal.line,
+			Problem: fmt.Sprintf("the rows add up to %d times the totals in this row, so some of them are subtotals without a label, as in a pivot table: %s", t.times, shown(t.unequal.text)),
+			Fix:     "save the table without subtotals; or --totals count to take all rows, and leave out those of totals by `where`",
+		}
 	case len(t.lines) == 0, o.Totals == "skip" && t.unclear.line == 0:
 		return nil
 	case o.Totals == "skip":
@@ -158,6 +189,25 @@ func (t totalRows) refusal(path string, o Options) error {
 		e.Fix += fmt.Sprintf(" (--text %s says so too)", t.first.column)
 	}
 	return e
+}
+
+// notes returns what the user should know of a file that is not refused.
+func (t totalRows) notes(o Options) []Error {
+	var notes []Error
+	if row := t.possible; row.line > 0 {
+		fix := "leave it out by `where` if it has totals; --totals count if it is a row like others"
+		if row.hidden {
+			fix = "--totals skip to leave it out, --totals count if it is a row like others"
+		}
+		notes = append(notes, Error{Line: row.line, Problem: "this row counts, but it may have the totals of other rows: " + shown(row.text), Fix: fix})
+	}
+	if row := t.unequal; row.line > 0 && o.Totals == "skip" {
+		notes = append(notes, Error{
+			Line: row.line, Problem: "this row of totals is left out, but the other rows do not add up to it: " + shown(row.text),
+			Fix: "see whether rows are missing, or have subtotals",
+		})
+	}
+	return notes
 }
 
 // joined returns the cells of a row for a message.

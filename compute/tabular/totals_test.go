@@ -37,6 +37,9 @@ func TestTotals(t *testing.T) {
 		"day,hours|2024-01-01,8:15|2024-01-02,7:50|>Total,16:05",
 		"region,city,amount|West,a,100.50|North,b,200.25|>Yekun,,300.75",
 		"amount,id,region|355.99,4,North|4737.71,3,South|>5093.70,,",
+		"r,v|a,10 kg|b,20 kg|d,7 kg|>Total,37 kg",
+		"r,v|a,10|b,20|d,7|>Total (3 items),37",
+		"r,v|>All regions,37|a,10|b,20|d,7",
 		// These have none.
 		"k,n|a,1|,1|b,1|,1",
 		"f,a,b,c,n|Total,5,23,7,1|Sum,12,2,12,2|Total,7,25,8,3|Total,8,15,10,4",
