@@ -167,6 +167,12 @@ func TestPipes(t *testing.T) {
 		t.Errorf("the cache keeps %v, %v", left, err)
 	}
 
+	noted := ""
+	footer := Question{Stdin: strings.NewReader("k,v\n1,2\n3,4\nThe end,\n"), Options: tabular.Options{Note: func(e *tabular.Error) { noted = e.File }}}
+	if _, err := Describe(t.Context(), footer, "-"); err != nil || noted != "standard input" {
+		t.Errorf("a note names %q: %v", noted, err)
+	}
+
 	fifo := filepath.Join(q.Folder, "fifo")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)

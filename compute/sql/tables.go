@@ -56,6 +56,12 @@ func (q Question) open(ctx context.Context, name string, o tabular.Options) (*ta
 	if len(paths) > 0 {
 		cache = q.cacheFor(paths[0])
 	}
+	if note := o.Note; note != nil {
+		o.Note = func(e *tabular.Error) {
+			_ = q.saved.rename(e) // it changes e
+			note(e)
+		}
+	}
 	return tabular.Open(ctx, paths, o, cache)
 }
 
