@@ -51,7 +51,7 @@ func recall(ctx context.Context, path, format string, o Options, cache string) (
 
 // fingerprint returns the options that decide what a scan finds, as a text.
 func (o Options) fingerprint(format string) string {
-	const version = 9 // of what a scan holds, and of the rules by which it is made
+	const version = 10 // of what a scan holds, and of the rules by which it is made
 	return fmt.Sprintf("%d %q %q %q", version, []string{format, o.Encoding, o.Separator, o.Quote, o.Header, o.Totals}, o.Null, o.textColumns())
 }
 
