@@ -168,6 +168,9 @@ func Learn(q *Question, events [][]byte, timeColumn string, texts []string) (c *
 			return nil, err
 		}
 	}
+	if err := q.checkCounts(timeColumn, s.values[strings.ToLower(timeColumn)]); err != nil {
+		return nil, err
+	}
 	c = &Columns{Time: timeColumn, Dates: q.findOrder(timeColumn, s.values[strings.ToLower(timeColumn)])}
 	for _, name := range s.names {
 		if q.Uses(name) {

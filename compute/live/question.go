@@ -20,6 +20,7 @@ type Question struct {
 	place         int    // of `from`, if several windows can be asked in one pass; else 0
 	onePass       string // what follows the rows then
 	names         map[string]bool
+	tokens        []token
 
 	// Configure sets these. The keys are names of columns in lower case.
 	options tabular.Options
@@ -48,7 +49,7 @@ func Parse(sql string) (*Question, error) {
 	for len(list) > 0 && list[len(list)-1].is(";") {
 		sql, list = sql[:list[len(list)-1].from], list[:len(list)-1]
 	}
-	q := &Question{names: make(map[string]bool)}
+	q := &Question{names: make(map[string]bool), tokens: list}
 	calls, err := q.windows(list)
 	if err != nil {
 		return nil, err

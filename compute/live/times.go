@@ -72,6 +72,45 @@ func digitsFormat(number []byte) string {
 	return format[:n-2]
 }
 
+// checkCounts returns an *Error if all numbers among the first values of the time column are more likely short dates than seconds of
+// January 1970. One number alone does not show that, since counts that begin at 0 pass through all of them.
+func (q *Question) checkCounts(column string, values [][]byte) error {
+	var numbers []string
+	for _, v := range values {
+		if _, ok := unixTime(v); ok {
+			numbers = append(numbers, string(v))
+		}
+	}
+	if len(numbers) == 0 || q.types[strings.ToLower(column)] != "" {
+		return nil
+	}
+	all := func(fits func(string) bool) bool {
+		return !slices.ContainsFunc(numbers, func(n string) bool { return !fits(n) })
+	}
+	doubt := func(fix string) error {
+		return &Error{
+			fmt.Sprintf("%s is %s, which may be a date or a count since 1970", column, numbers[0]),
+			fmt.Sprintf("%s; --type %s=number if it counts seconds", fix, column),
+		}
+	}
+	for _, form := range [][2]string{{"200601", "%Y%m"}, {"060102", "%y%m%d"}} {
+		if all(func(n string) bool {
+			t, err := time.Parse(form[0], n)
+			return err == nil && t.Year() >= 1900 && t.Year() <= 2099
+		}) {
+			return doubt(fmt.Sprintf("--type %s=date:%s if it is a date", column, form[1]))
+		}
+	}
+	// The second range has the days from 1997 on if counted since 1970, and up to 2099 if counted as spreadsheets do.
+	if all(func(n string) bool {
+		f, err := strconv.ParseFloat(n, 64)
+		return err == nil && (f >= 1900 && f < 2100 || f >= 10_000 && f < 73_051)
+	}) {
+		return doubt("if it is a year, or counts days as spreadsheets do, append the events with dates such as \"2026-01-31\"")
+	}
+	return nil
+}
+
 // unixTime reads a number of seconds, milliseconds, microseconds or nanoseconds since 1970. Its size tells which: seconds
 // reach up to the year 5138, and milliseconds begin in 1973.
 func unixTime(number []byte) (t time.Time, ok bool) {
@@ -120,6 +159,7 @@ func (q *Question) findOrder(column string, values [][]byte) string {
 // findTime returns the only column of a sample whose values are all times. A date alone counts if the user has given the column its type.
 func (q *Question) findTime(s sample) (string, error) {
 	var times []string
+	var near *Error // about the first column that a flag would make the time
 	for _, name := range s.names {
 		values := s.values[strings.ToLower(name)]
 		r, clock := q.reader(name, q.findOrder(name, values)), false
@@ -131,15 +171,35 @@ func (q *Question) findTime(s sample) (string, error) {
 		_, given := q.readers[strings.ToLower(name)]
 		if !other && (clock || given) {
 			times = append(times, name)
+		} else if near == nil {
+			near = nearTime(name, values, !other)
 		}
 	}
 	switch {
 	case len(s.names) == 0:
 		return "", &Error{"the table has no events yet, so the column with their time is not known", "--time COLUMN"}
+	case len(times) == 0 && near != nil:
+		return "", near
 	case len(times) == 0:
 		return "", &Error{"no column of the table is a time", "--time COLUMN, which may also have seconds or milliseconds since 1970"}
 	case len(times) > 1:
 		return "", &Error{fmt.Sprintf("several columns are times: %s", strings.Join(times, ", ")), "--time " + times[0]}
 	}
 	return times[0], nil
+}
+
+// nearTime returns the flags that make a column the time of its events, or nil if it has no dates. dates says that all its values were read as dates.
+func nearTime(column string, values [][]byte, dates bool) *Error {
+	if dates {
+		return &Error{fmt.Sprintf("no column of the table has times of day, and %s has dates", column), "--time " + column}
+	}
+	for _, r := range ordered {
+		if !slices.ContainsFunc(values, func(v []byte) bool { _, ok := r.Read(v); return !ok }) {
+			return &Error{
+				fmt.Sprintf("%s is %.60s, which reads in two ways", column, values[0]),
+				fmt.Sprintf("--time %s --dates dmy if the day comes first, --time %[1]s --dates mdy if the month does", column),
+			}
+		}
+	}
+	return nil
 }
