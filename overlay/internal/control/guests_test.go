@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,7 +64,7 @@ func TestGuestsSeeTheirJobs(t *testing.T) {
 		g.Caller = &own
 		j, err := g.Job(t.Context(), id.String())
 		if name == "eve" {
-			if !errors.Is(err, client.ErrNotFound) {
+			if !errors.Is(err, client.ErrNotFound) || !strings.Contains(err.Error(), "a guest sees only") {
 				t.Errorf("another guest's job: %+v, %v", j, err)
 			}
 		} else if err != nil || len(j.Results) != 1 || !bytes.Equal(j.Results[0].Output, f.results) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
@@ -250,9 +251,13 @@ func (g *Guest) explain(err error) error {
 		if len(e.Detail) > 0 {
 			return e
 		}
+		role := "member"
+		if strings.Contains(e.Message, "needs role submit") {
+			role = "submit"
+		}
 		return &rpc.Error{
 			Code: string(client.CodeRefused), Message: fmt.Sprintf("%s: this peer is a guest of ring %q", e.Message, g.mesh.Ring.Name),
-			Detail: []byte("peer invite --role member (at an inviter), then peer run --join TOKEN in another home (--home DIR)"),
+			Detail: []byte("peer invite --role " + role + " (at an inviter), then peer run --join TOKEN in another home (--home DIR)"),
 		}
 	case rpc.CodeConnLost, rpc.CodeUnavailable, rpc.CodeUnreachable, string(client.CodeClosed):
 		if g.mesh.Ctx.Err() != nil {

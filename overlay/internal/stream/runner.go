@@ -22,6 +22,8 @@ const (
 	lookPause = 10 * time.Millisecond
 	// saveEvery is how often a runner saves its state although it has nothing to append, so that a successor has less to read again.
 	saveEvery = 5 * time.Second
+	// saveIdleEvery is how often it saves a state in which only the mark has moved, so that an idle stream does not look stuck.
+	saveIdleEvery = 30 * time.Second
 	// maxStep bounds the events of a step.
 	maxStep = 16384
 	// readAhead is how many events wait to be taken.
@@ -184,7 +186,7 @@ func (r *runner) follow(ctx context.Context) error {
 			if err := r.drain(ctx, now); err != nil {
 				return err
 			}
-			if r.dirty && time.Since(r.saved) > saveEvery {
+			if r.saveDue(time.Now()) {
 				if err := r.save(ctx, r.snapshot()); err != nil {
 					return err
 				}
@@ -206,6 +208,12 @@ func (r *runner) follow(ctx context.Context) error {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// saveDue reports whether it is time to save the state between two steps.
+func (r *runner) saveDue(now time.Time) bool {
+	age := now.Sub(r.saved)
+	return r.dirty && age > saveEvery || age > saveIdleEvery
 }
 
 // drain gives the windows that are complete, and that the last step had no room for.
