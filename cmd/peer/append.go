@@ -26,14 +26,14 @@ func appendCommand(c *console) *cobra.Command {
 	var sender string
 	var from eventSource
 	cmd := &cobra.Command{
-		Use:   "append TABLE [FILE]",
+		Use:   "append TABLE [FILE...]",
 		Short: "Append events to a table",
 		Long: `Append events to a table of the ring. An event is a JSON object on one line of a
 file or of standard input. The first append creates the table. Events are sent
 as they arrive. When the command succeeds, a majority of the table's replicas
 has synced all of them to disk.
 
-A file is checked first: if one of its lines is not a JSON object, nothing is
+Files are checked first: if one of their lines is not a JSON object, nothing is
 appended. From standard input, the events before such a line are appended, and
 the error names the line. The input may be compressed by gzip or zstd, and is in
 UTF-8 unless a byte-order mark or --encoding says otherwise.
@@ -41,28 +41,28 @@ UTF-8 unless a byte-order mark or --encoding says otherwise.
 With --sender you can append the same input again, after an interruption or when
 it has grown: each event is stored once. The input must begin with all that was
 appended from it before. Any other input is a new one, and is appended whole.
-Without --sender, the error outcome-unknown leaves open whether the last events
-were appended.`,
+Each file is an input of its own. Without --sender, the error outcome-unknown
+leaves open whether the last events were appended.`,
 		Example: "  peer append clicks events.jsonl\n  tail -n +1 -F events.jsonl | peer append clicks --sender web1\n  peer append clicks events.jsonl --sender web1",
-		Args:    cobra.RangeArgs(1, 2),
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in := c.in
-			if from.name = "standard input"; len(args) == 2 && args[1] != "-" {
-				from.name = args[1]
-				f, err := os.Open(from.name)
-				if err != nil {
-					return readError(from.name, err)
+			files := args[1:]
+			if len(files) == 0 {
+				files = []string{"-"}
+			}
+			for _, from.name = range files {
+				if err := checkEvents(cmd.Context(), from); err != nil {
+					return err
 				}
-				defer f.Close()
-				if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-					if err := checkEvents(cmd.Context(), f, from); err != nil {
+			}
+			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				spec, done := client.AppendSpec{Table: args[0], Sender: sender, Counted: sender != ""}, appendedDoc{Table: args[0]}
+				for _, from.name = range files {
+					if err := c.appendFile(ctx, cl, spec, from, &done); err != nil {
 						return err
 					}
 				}
-				in = f
-			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				return c.append(ctx, cl, client.AppendSpec{Table: args[0], Sender: sender, Counted: sender != ""}, in, from)
+				return c.print(done, done.write)
 			})
 		},
 	}
@@ -71,8 +71,16 @@ were appended.`,
 	return cmd
 }
 
-// checkEvents reads a file to its end, and then goes back to its beginning.
-func checkEvents(ctx context.Context, f *os.File, from eventSource) error {
+// checkEvents reads a file to its end, unless it can be read only once, as a pipe.
+func checkEvents(ctx context.Context, from eventSource) error {
+	if info, err := os.Stat(from.name); from.name == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+		return nil
+	}
+	f, err := os.Open(from.name)
+	if err != nil {
+		return readError(from.name, err)
+	}
+	defer f.Close()
 	in, err := from.open(f)
 	if err == nil {
 		defer in.close()
@@ -87,7 +95,7 @@ func checkEvents(ctx context.Context, f *os.File, from eventSource) error {
 		e.Message += "; nothing was appended"
 		return e
 	}
-	_, err = f.Seek(0, io.SeekStart)
+	_, err = f.Seek(0, io.SeekStart) // on some systems, /dev/stdin shares its position with the next reader
 	return err
 }
 
@@ -99,24 +107,53 @@ type appendedDoc struct {
 	Next     int64  `json:"next,omitempty"`
 }
 
-// append appends the events of an input as they come.
-func (c *console) append(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource) error {
+// write says in a line what was appended.
+func (d appendedDoc) write(out io.Writer) {
+	text := fmt.Sprintf("appended %s to %s", count(int(d.Appended), "event"), d.Table)
+	if d.Appended > 0 {
+		text += fmt.Sprintf(", the last one at %d", d.Next-1)
+	}
+	if d.Repeated > 0 {
+		text += fmt.Sprintf("; %d more were there already", d.Repeated)
+	}
+	fmt.Fprintln(out, text)
+}
+
+// appendFile appends the events of a file, or of standard input for the name "-".
+func (c *console) appendFile(ctx context.Context, cl *client.Client, spec client.AppendSpec, from eventSource, done *appendedDoc) error {
+	if from.name == "-" {
+		from.name = "standard input"
+		return c.append(ctx, cl, spec, c.in, from, done)
+	}
+	f, err := os.Open(from.name)
+	if err != nil {
+		return stoppedAfter(readError(from.name, err), *done, 0)
+	}
+	defer f.Close()
+	return c.append(ctx, cl, spec, f, from, done)
+}
+
+// append appends the events of an input as they come, and counts them in done.
+func (c *console) append(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource, done *appendedDoc) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	done := appendedDoc{Table: spec.Table}
+	sender := spec.Sender
 	if spec.Sender != "" {
 		again := newReplay(r)
 		defer again.close()
 		var err error
 		if spec.Sender, spec.Number, err = c.recognise(ctx, cl, spec, again, from); err != nil {
-			return stoppedAfter(err, done, 0)
+			return stoppedAfter(err, *done, 0)
 		}
-		r, done.Repeated = again.rewind(), int64(spec.Number)
+		r, done.Repeated = again.rewind(), done.Repeated+int64(spec.Number)
 	}
 	events, end := readEvents(ctx, r, from, spec.Number)
-	for events != nil {
+	for grown := spec.Number > 0; events != nil; grown = false {
 		if spec.Events, events = gather(events); len(spec.Events) == 0 {
 			break
+		}
+		if grown {
+			c.noteJoined(ctx, cl, sender, spec, from)
 		}
 		if spec.Sender != "" {
 			spec.Number += uint64(len(spec.Events))
@@ -126,7 +163,7 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 		stop()
 		if err != nil {
 			c.progress("")
-			return stoppedAfter(err, done, mayBeAppended(err, len(spec.Events)))
+			return stoppedAfter(err, *done, mayBeAppended(err, len(spec.Events)))
 		}
 		fresh := int64(0)
 		if !result.Repeated {
@@ -138,18 +175,9 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 	}
 	c.progress("")
 	if err := <-end; err != nil {
-		return stoppedAfter(err, done, 0)
+		return stoppedAfter(err, *done, 0)
 	}
-	return c.print(done, func(out io.Writer) {
-		text := fmt.Sprintf("appended %s to %s", count(int(done.Appended), "event"), done.Table)
-		if done.Appended > 0 {
-			text += fmt.Sprintf(", the last one at %d", done.Next-1)
-		}
-		if done.Repeated > 0 {
-			text += fmt.Sprintf("; %d more were there already", done.Repeated)
-		}
-		fmt.Fprintln(out, text)
-	})
+	return nil
 }
 
 // mayBeAppended returns how many of the events of a failed append may still appear: all, unless the peer has refused them.

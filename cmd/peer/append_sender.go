@@ -34,6 +34,17 @@ func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.
 	}
 }
 
+// noteJoined warns if an input goes on with the first event of another input of its sender, as files do that cat has joined. spec has the
+// first events after those that the table knows.
+func (c *console) noteJoined(ctx context.Context, cl *client.Client, sender string, spec client.AppendSpec, from eventSource) {
+	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: sender}
+	// If the peer does not answer, the append reports that.
+	if m.findEarlier(ctx, spec.Events[0]) == nil && len(m.earlier) > 0 && !strings.HasPrefix(spec.Sender, m.base) {
+		c.note("note: event %d of %s is also the first of another input of this sender, and is appended again with all after it; name files one by one instead of joining them",
+			spec.Number+1, visible(from.name))
+	}
+}
+
 // inputMatch compares an input with the earlier ones of its sender that have the same first event.
 type inputMatch struct {
 	console       *console

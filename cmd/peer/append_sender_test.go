@@ -84,3 +84,28 @@ func TestUpgradeSenders(t *testing.T) {
 	bela.appendsLogs("other", "sbac sabd sabcd", "sab x c sbac sabd d")
 	bela.appendLog("gone", "sabcd", true).fails(client.CodeConflict, "4 events", "--sender")
 }
+
+// Each of several files is an input of its own, and all are checked first. Files that were joined get a note.
+func TestAppendSeveralFiles(t *testing.T) {
+	t.Parallel()
+	ada, dir := startPeers(t, "ada")[0], t.TempDir()
+	one, two, bad := filepath.Join(dir, "1"), filepath.Join(dir, "2"), filepath.Join(dir, "3")
+	writeTestFile(t, one, logOf("ab"))
+	writeTestFile(t, two, logOf("cd"))
+	writeTestFile(t, bad, "[]")
+	ada.run("append", "log", one, bad).fails(client.CodeBadFile, bad, "nothing was appended")
+	ada.ok("append", "log", two, "--sender", "web")
+	var done appendedDoc
+	if ada.doc(&done, "append", "log", one, two, "--sender", "web"); done != (appendedDoc{Table: "log", Appended: 2, Repeated: 2, Next: 5}) {
+		t.Errorf("%+v", done)
+	}
+	if got := ada.ok("table", "read", "log"); got != logOf("cdab") {
+		t.Errorf("the table has\n%s", got)
+	}
+	if r := ada.appendLog("log", "cdc", false); r.code != 0 || r.err != "" {
+		t.Errorf("an input that has grown: %s", r.err)
+	}
+	if r := ada.appendLog("log", "abcd", false); !strings.Contains(r.err, "event 3 of standard input is also the first of another input") {
+		t.Errorf("joined inputs: %s", r.err)
+	}
+}

@@ -199,7 +199,7 @@ func testGuests(t *testing.T, ada *process) {
 			t.Errorf("doctor says\n%s", out)
 		}
 	}
-	reader.run("submit", "sha256", "--input", "x").fails(client.CodeRefused, "needs role submit, caller has read", "fix: peer invite")
+	reader.run("submit", "sha256", "--input", "x").fails(client.CodeRefused, "needs role submit, caller has read", "fix: peer invite --role submit")
 	submitter.ok("submit", "sha256", "--input", "{i}", "--n", "5")
 	if out := submitter.ok("job", "ls"); !strings.Contains(out, "sha256") {
 		t.Errorf("job ls says\n%s", out)

@@ -16,7 +16,7 @@ var homeless = []string{"bench", "completion", "demo", "exit-status", "help", "m
 func (c *console) fix(e *client.Error) string {
 	switch {
 	case e.Fix != "":
-		return c.advice(e.Fix)
+		return c.advice(c.withOwnFlags(e))
 	case e.Code == client.CodeNoFile:
 		return "name a file that exists and that you may use: ls -l shows both"
 	case e.Code.Exit() == client.CodeUsage.Exit() && c.command != "":

@@ -51,8 +51,8 @@ func (c *console) makeTable(ctx context.Context, statement string, f sqlFlags) (
 	if f.durable {
 		return true, usage("peer sql", "--durable goes with a question, not with create table, whose rows stay in the ring anyway")
 	}
-	if f.out+f.bad != "" || c.printsRows() {
-		return true, usage("peer sql", "--out, --bad, -o csv and -o jsonl go with a question that prints its rows, not with create table")
+	if f.out != "" || c.printsRows() {
+		return true, usage("peer sql", "--out, -o csv and -o jsonl go with a query that prints its rows, not with create table")
 	}
 	if len(f.functions) > 0 {
 		return true, usage("peer sql", "--function goes with a question that prints its rows, not with create table, which a refresh asks again without it")
@@ -84,6 +84,14 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 	if err := json.Unmarshal(t.Setup, &saved); err != nil {
 		return fmt.Errorf("read how the files of table %s are read: %w", t.Name, err)
 	}
+	if err := f.spare(f.file); err != nil {
+		return err
+	}
+	bad, err := openBad(f.bad, f.formulas.escape)
+	if err != nil {
+		return err
+	}
+	defer bad.discard()
 	return c.withPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		maker, err := cl.MakeRows(ctx, t.Name, anew)
 		if err != nil {
@@ -94,9 +102,12 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		peers.client = cl
 		options := saved.options()
 		options.Progress, options.Note = c.reading(), c.noteCell
+		if bad != nil {
+			options.Bad = bad.add
+		}
 		a, err := sql.Ask(ctx, sql.Question{
 			SQL: t.Question, Options: options, PartitionBy: saved.PartitionBy, Partitions: saved.Partitions, Memory: int64(f.memory), Out: "parquet",
-			Folder: t.Folder, Stdin: f.stdin,
+			Folder: t.Folder, Stdin: f.stdin, Allow: f.allow,
 			Tables: peers.table, Events: peers.events, Peers: peers.answer, ShareFrom: 1, Known: maker,
 		})
 		c.progress("")
@@ -104,6 +115,9 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 			return sqlError(err)
 		}
 		defer a.Close()
+		if err := bad.close(c); err != nil {
+			return err
+		}
 		t.Rows = a.Rows
 		if t, err = maker.Publish(ctx, t, a.File); err != nil {
 			return err
@@ -166,9 +180,44 @@ func (s savedOptions) options() tabular.Options {
 	}
 }
 
+// createCommand returns the command line that makes a table again, with its query and its flags.
+func createCommand(t client.MadeTable) string {
+	var s savedOptions
+	_ = json.Unmarshal(t.Setup, &s) // fillTable reports that
+	quote := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+	statement := "create or replace table " + quote(t.Name)
+	switch {
+	case s.Partitions > 0:
+		statement += fmt.Sprintf(" partitioned by (bucket(%d, %s))", s.Partitions, quote(s.PartitionBy))
+	case s.PartitionBy != "":
+		statement += " partitioned by (" + quote(s.PartitionBy) + ")"
+	}
+	words := []string{"peer", "sql", statement + " as " + t.Question} // the query names its time zone
+	add := func(flag string, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				words = append(words, "--"+flag, value)
+			}
+		}
+	}
+	o := s.options()
+	add("format", o.Format)
+	add("encoding", o.Encoding)
+	add("separator", o.Separator)
+	add("quote", o.Quote)
+	add("header", o.Header)
+	add("totals", o.Totals)
+	add("decimal", o.Decimal)
+	add("dates", o.Dates)
+	add("null", o.Null...)
+	add("text", o.Text...)
+	add("type", o.Types...)
+	return shellLine(words...)
+}
+
 // tableRefreshCommand returns the command `peer table refresh`.
 func tableRefreshCommand(c *console) *cobra.Command {
-	memory := size(1 << 30)
+	f := sqlFlags{memory: 1 << 30}
 	cmd := &cobra.Command{
 		Use:   "refresh TABLE",
 		Short: "Run the query of a table again",
@@ -177,7 +226,6 @@ the query can be divided, it runs only for the parts whose files have changed.
 Readers see either the old rows or the new ones.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f := sqlFlags{memory: memory}
 			var t client.MadeTable
 			err := c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) (err error) {
 				t, err = cl.MadeTable(ctx, args[0])
@@ -186,10 +234,12 @@ Readers see either the old rows or the new ones.`,
 			if err != nil {
 				return err
 			}
+			c.detour = "make the table anew in the folder " + shellWord(t.Folder) + ": " + createCommand(t)
 			return c.fillTable(cmd.Context(), t, false, f)
 		},
 	}
-	cmd.Flags().Var(&memory, "memory", "memory limit of the engine; it uses temporary files beyond that")
+	cmd.Flags().StringVar(&f.bad, "bad", "", "write rows that do not fit to this `file`, and continue without them")
+	cmd.Flags().Var(&f.memory, "memory", "memory limit of the engine; it uses temporary files beyond that")
 	return cmd
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -89,6 +90,10 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	if err != nil {
 		return info, liveError(err)
 	}
+	note, err := q.Reach()
+	if err != nil {
+		return info, liveError(err)
+	}
 	spec.Table, spec.Into = q.Table, cmp.Or(spec.Into, q.Table+"_windows")
 	if q.Table == spec.Into || q.Table == spec.LateTable() || q.Table == spec.FailedTable() {
 		return info, usage("peer stream run", "--into and --late name other tables than the one that is read")
@@ -106,6 +111,7 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	engine := live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}
 	for _, name := range q.Files {
 		if files[name], err = q.Copy(ctx, engine, name, c.in); err != nil {
+			c.detour = "join a copy of the file, which this writes: " + shellLine("peer", "sql", "from '"+strings.ReplaceAll(name, "'", "''")+"'", "--out", "copy.parquet")
 			return info, liveError(err)
 		}
 	}
@@ -121,6 +127,8 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 				_, _ = cl.Delete(ctx, key) // the first error counts
 			}
 		}
+	} else if note != "" {
+		c.note("note: %s", note)
 	}
 	return info, err
 }
@@ -144,10 +152,17 @@ func (c *console) proveStream(ctx context.Context, cl *client.Client, spec clien
 		c.note("the query fails on some events, and their windows will be set aside: %s", visible(values.Problem))
 	case errors.Is(err, sql.ErrNoEngine):
 		c.note("peer-sql is not installed here, so the query was not checked; peer stream ls shows whether it runs")
+	case len(first) == 0 && lacksColumn(err):
+		c.note("%s has no events yet, so the columns of the query were not checked; peer stream ls shows whether it runs", visible(q.Table))
 	case err != nil:
 		return "", liveError(err)
 	}
 	return columns.Time, nil
+}
+
+// lacksColumn reports whether the engine has refused a query for a column that it does not know.
+func lacksColumn(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "Referenced column") || strings.Contains(err.Error(), "does not have a column"))
 }
 
 // sampleEvents returns the first events of a table, from which a stream learns its columns, and the last ones, which may have further columns.
