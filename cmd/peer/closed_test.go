@@ -201,6 +201,7 @@ func testGuests(t *testing.T, ada *process) {
 	}
 	reader.run("submit", "sha256", "--input", "x").fails(client.CodeRefused, "needs role submit, caller has read", "fix: peer invite --role submit")
 	submitter.ok("submit", "sha256", "--input", "{i}", "--n", "5")
+	submitter.run("mapreduce", "result", strings.Repeat("1", idDigits)).fails(client.CodeNotFound, "a guest sees only")
 	if out := submitter.ok("job", "ls"); !strings.Contains(out, "sha256") {
 		t.Errorf("job ls says\n%s", out)
 	}

@@ -36,7 +36,7 @@ type console struct {
 
 	args    []string // the command line without the name of the program
 	command string   // the command that failed, with its parents, such as "peer job show"
-	detour  string   // how to use the flags of `peer sql` that the command lacks; see withOwnFlags
+	detour  string   // what `peer sql` does in its place, and the command line; see withOwnFlags
 }
 
 // newConsole returns a console for the process.

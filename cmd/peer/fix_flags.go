@@ -33,7 +33,7 @@ func (c *console) withOwnFlags(e *client.Error) string {
 	case !slices.ContainsFunc(parts, lacking):
 		return e.Fix
 	case c.detour != "" && e.Code != client.CodeBadQuestion:
-		return visibleLines(c.detour) + "; with that command: " + e.Fix
+		return e.Fix + "; such a flag goes with this command, which " + visibleLines(c.detour)
 	}
 	return cmp.Or(strings.Join(slices.DeleteFunc(parts, lacking), "; "), c.command+" --help")
 }

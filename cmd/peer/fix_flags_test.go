@@ -57,7 +57,7 @@ func TestTableRemedies(t *testing.T) {
 		t.Errorf("bad rows: %q, %v", got, err)
 	}
 	anew := []string{"sql", `create or replace table "sums" as set TimeZone = 'Europe/Berlin'; ` + query, "--null", "-"}
-	ada.run("table", "refresh", "sums").fails(client.CodeBadFile, "peer "+shellLine(anew...)+"; with that command:", `--null "n/a"`)
+	ada.run("table", "refresh", "sums").fails(client.CodeBadFile, "peer "+shellLine(anew...), `--null "n/a"`)
 	writeTestFile(t, in, "k,v\na,1\nb,2\nc,-\nd,40\ne,n/a\n")
 	ada.ok("table", "refresh", "sums", "--bad", bad)
 	holds("43")

@@ -234,7 +234,7 @@ Readers see either the old rows or the new ones.`,
 			if err != nil {
 				return err
 			}
-			c.detour = "make the table anew in the folder " + shellWord(t.Folder) + ": " + createCommand(t)
+			c.detour = "makes the table anew in the folder " + shellWord(t.Folder) + ": " + createCommand(t)
 			return c.fillTable(cmd.Context(), t, false, f)
 		},
 	}

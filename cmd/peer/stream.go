@@ -111,7 +111,7 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	engine := live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}
 	for _, name := range q.Files {
 		if files[name], err = q.Copy(ctx, engine, name, c.in); err != nil {
-			c.detour = "join a copy of the file, which this writes: " + shellLine("peer", "sql", "from '"+strings.ReplaceAll(name, "'", "''")+"'", "--out", "copy.parquet")
+			c.detour = "writes a copy for the stream to join: " + shellLine("peer", "sql", "from '"+strings.ReplaceAll(name, "'", "''")+"'", "--out", "copy.parquet")
 			return info, liveError(err)
 		}
 	}

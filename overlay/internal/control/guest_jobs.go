@@ -182,10 +182,7 @@ func ownJob[In any](g *GuestServer, which func(In) string, op operation[In]) ope
 		case err != nil:
 			return nil, nil, err
 		case !mine:
-			return nil, nil, &client.Error{
-				Code: client.CodeNotFound, Message: "job " + id.String() + ": no such job at this peer; a guest sees only the jobs that it has submitted",
-				Fix: "peer job ls (lists those), or run the command at a member",
-			}
+			return nil, nil, job.ErrNoJob(id)
 		}
 		return op(ctx, in, body)
 	}

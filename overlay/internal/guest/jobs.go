@@ -74,7 +74,7 @@ func (g *Guest) atHolder(ctx context.Context, name string, do func(*client.Clien
 			members = append(members, other)
 		}
 	}
-	err = job.ErrNoJob(id)
+	err = job.ErrNoGuestJob(id)
 	for _, member := range members {
 		bad := do(g.at(member))
 		switch {

@@ -98,3 +98,11 @@ func ErrNoJob(id compute.ID) error {
 		Fix: "peer job ls",
 	}
 }
+
+// ErrNoGuestJob is ErrNoJob for a guest. It does not tell whether somebody else has the job.
+func ErrNoGuestJob(id compute.ID) error {
+	return &client.Error{
+		Code: client.CodeNotFound, Message: ErrNoJob(id).Error() + "; a guest sees only the jobs that it has submitted",
+		Fix: "peer job ls (lists those), or run the command at a member",
+	}
+}

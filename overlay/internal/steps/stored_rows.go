@@ -69,7 +69,9 @@ func (s *Steps) Follow(ctx context.Context, id compute.ID, progress func(client.
 	spec, err := s.durable.Spec(ctx, id)
 	by := mesh.CallerOf(ctx).ID
 	switch {
-	case errors.Is(err, client.ErrNotFound), err == nil && by != "" && by != spec.Submitter:
+	case by != "" && (errors.Is(err, client.ErrNotFound) || err == nil && by != spec.Submitter):
+		return nil, job.ErrNoGuestJob(id)
+	case errors.Is(err, client.ErrNotFound):
 		return nil, job.ErrNoJob(id)
 	case err != nil:
 		return nil, err
