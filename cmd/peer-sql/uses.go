@@ -21,6 +21,7 @@ const (
 	asNumber way = "number"
 	mixed    way = "mixed"
 	asList   way = "list"
+	stacked  way = "stacked"
 	// byMemberText is byOrder for the text of the member that use.Bound names.
 	byMemberText way = "member text"
 )
@@ -86,6 +87,9 @@ func (t *tracer) noteBound(from []origin, w way, bound string) {
 		if o.guessed {
 			u.Member, u.Group = false, ""
 		}
+		if w == mixed {
+			u.Group = ""
+		}
 		u.guessed, u.wrapped = false, false
 		t.uses[fmt.Sprintf("%#v", u)] = u
 	}
@@ -108,12 +112,14 @@ func (t *tracer) query(node tree, outer *visible) relation {
 			out = slices.Concat(left, unknown(nil), right)
 		}
 		if strings.HasPrefix(text(node, "setop_type"), "UNION") {
-			out = t.stacked(out, node["setop_type"] == "UNION_BY_NAME")
+			byName := node["setop_type"] == "UNION_BY_NAME"
+			t.groups++
+			out, right = t.grouped(out, byName, 0), t.grouped(right, byName, 0)
 		}
 		if node["setop_all"] != true || !strings.HasPrefix(text(node, "setop_type"), "UNION") {
 			t.note(out.all(), equated)
 		}
-		t.note(out.all(), mixed)
+		t.note(out.all(), stacked)
 		v.tables = slices.Concat(out, right)
 	case "RECURSIVE_CTE_NODE":
 		name := text(node, "cte_name")

@@ -65,7 +65,7 @@ func returned(function string, from []origin) []origin {
 	return wrapped(from)
 }
 
-// grouped returns the origins of the columns of a relation with a group for each: by its name, or else by its position.
+// grouped returns a relation whose columns are in groups of the latest union or comparison: by their names, or else by their positions.
 func (t *tracer) grouped(r relation, byName bool, side int) relation {
 	r = slices.Clone(r)
 	for i, s := range r {
@@ -81,12 +81,6 @@ func (t *tracer) grouped(r relation, byName bool, side int) relation {
 		r[i].From = marked(s.From, func(o *origin) { o.Group, o.Side = group, side })
 	}
 	return r
-}
-
-// stacked returns the columns of a union with their groups.
-func (t *tracer) stacked(r relation, byName bool) relation {
-	t.groups++
-	return t.grouped(r, byName, 0)
 }
 
 // equate notes that two values are compared for equality.

@@ -93,6 +93,21 @@ func TestColumnsThatMeet(t *testing.T) {
 	})
 }
 
+func TestEmptyColumnInUnion(t *testing.T) {
+	checkOutcomes(t, map[string]string{
+		"full.csv":   "k,n,d,f,day,at,t,b,s\na,9,9.50,1.0e+01,2024-01-15,2024-01-15 10:00:00Z,9:05,true,x\nb,10,10.25,9.0e+00,2023-12-31,2024-01-15 10:00:00+01,10:00,false,y\n",
+		"header.csv": "k,n,d,f,day,at,t,b,s\n",
+		"blank.csv":  "k,n,note\nc,,\n",
+		"null.jsonl": `{"k":"d","n":null,"note":null}` + "\n",
+	}, []outcome{
+		{query: "from 'header.csv' union all from 'full.csv' order by n desc limit 1", rows: "b,10,10.25,9.0,2023-12-31,2024-01-15 09:00:00+00,10:00:00,false,y"},
+		{query: "from 'full.csv' union all by name from 'header.csv' order by d limit 1", rows: "a,9,9.50,10.0,2024-01-15,2024-01-15 10:00:00+00,09:05:00,true,x"},
+		{query: "select max(n), max(d), sum(f) from (from 'full.csv' union all by name from 'header.csv' union all by name from 'null.jsonl')", rows: "10,10.25,19.0"},
+		{query: "select max(coalesce(note, k)) from (from 'blank.csv' union all by name from 'null.jsonl')", rows: "d"},
+		{query: "select count(*) from (from 'blank.csv' union all by name from 'null.jsonl') where note = '5' or note like 'x%'", rows: "0"},
+	})
+}
+
 func TestRemediesForTypes(t *testing.T) {
 	checkOutcomes(t, map[string]string{
 		"f.csv": "day,v,tel,took,even,t\n15.01.2024,1.5,+4930123456,PT9S,PT10S,2024-01-01 23:30:00\n16.01.2024,nan,+123,PT10S,PT20S,2024-01-01 23:00:00Z\n",

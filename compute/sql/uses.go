@@ -72,6 +72,7 @@ func (n needs) useOf(table string, open openTables) func(string, int) tabular.Us
 		}
 		column = strings.ToLower(column)
 		var bounds []string
+		var apart bool // the query uses the column outside of a union too
 		for _, one := range n.Usage.Uses {
 			if _, ok := one.match(table, column, index, open); !ok {
 				continue
@@ -79,7 +80,10 @@ func (n needs) useOf(table string, open openTables) func(string, int) tabular.Us
 			if one.Member && one.Way != "cast" {
 				u.ShowsMember, u.UsesMember = u.ShowsMember || one.Way == "shown", u.UsesMember || one.Way != "shown"
 			}
+			apart = apart || one.Way != "cast" && (one.Group == "" || one.Side != 0)
 			switch one.Way {
+			case "stacked":
+				u.Mixed, u.Stacked = true, true
 			case "member text":
 				u.OrderedMembers += one.Bound + "\n"
 			case "list":
@@ -102,6 +106,7 @@ func (n needs) useOf(table string, open openTables) func(string, int) tabular.Us
 				u.Order = true
 			}
 		}
+		u.Stacked = u.Stacked && !apart
 		if !slices.Contains(bounds, "") {
 			u.Bounds = strings.Join(bounds, "\n")
 		}

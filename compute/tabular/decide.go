@@ -138,6 +138,9 @@ func (j *judge) infer(aside bool) verdict {
 	switch {
 	case n == 0 && j.use.Number && !j.use.Text:
 		return verdict{Type: Type{Name: bigint}, why: "it has no values, and the query takes it for numbers"}
+	case n == 0 && j.use.Stacked && !j.use.Text && !j.use.Value && (j.use.Order || !j.use.Equal) && !j.options.KeepText:
+		// In a union this type gives way to any other, whereas text would make texts of the other tables' numbers.
+		return verdict{Type: Type{Name: boolean}, why: "it has no values, and takes the type of the other columns of a union"}
 	case n == 0:
 		return plainText("it has no values")
 	case f.Nested == n:

@@ -18,6 +18,8 @@ type Use struct {
 	Number bool
 	// Mixed is set if its cells meet other values in one column, as in a union, coalesce or case.
 	Mixed bool
+	// Stacked is set beside Mixed if the query uses the column only after a union has joined it with others.
+	Stacked bool
 	// ShowsMember is set if a member such as u.amount appears in the result. UsesMember is set if the query does more with a member than
 	// to cast it or to pass it to a function for JSON.
 	ShowsMember, UsesMember bool
@@ -28,4 +30,4 @@ type Use struct {
 }
 
 // Any reports whether the query reads the column at all.
-func (u Use) Any() bool { return u != Use{Mixed: u.Mixed} }
+func (u Use) Any() bool { return u != Use{Mixed: u.Mixed, Stacked: u.Stacked} }
