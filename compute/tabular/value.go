@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
-	"strings"
 )
 
 // value returns a cell as a value of the type. ok is false if it is none. whole keeps an empty text apart from no value.
