@@ -54,6 +54,9 @@ func openEngine(dir string, o Options, verify bool) (engine, error) {
 			return nil, err
 		}
 	}
+	if o.Engine != Memory {
+		awaitEngineLock(dir)
+	}
 	switch o.Engine {
 	case Badger4:
 		e, err = openBadger4(dir, o, verify)

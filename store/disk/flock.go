@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -26,4 +27,20 @@ func flock(f *os.File) error {
 func unlockAndClose(f *os.File) error {
 	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // if this fails, closing unlocks
 	return f.Close()
+}
+
+// childTime bounds the wait for a child process to get from its fork to its exec.
+const childTime = 5 * time.Second
+
+// awaitEngineLock waits until nobody holds Badger's own lock on dir. Badger closes that lock without unlocking it, so a child process
+// that was starting at that moment keeps it a little longer. If somebody else holds it, Badger reports that when it opens.
+func awaitEngineLock(dir string) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return
+	}
+	for begun := time.Now(); errors.Is(flock(f), errHeld) && time.Since(begun) < childTime; {
+		time.Sleep(5 * time.Millisecond)
+	}
+	_ = unlockAndClose(f) // it was only read
 }

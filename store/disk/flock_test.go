@@ -1,7 +1,9 @@
 package disk
 
 import (
+	"os"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,4 +25,23 @@ func TestLockEndsBeforeItsCopies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// A store opens although Badger's own lock lasts a moment longer, as in a child process before its exec.
+func TestOpenWaitsForEngineLock(t *testing.T) {
+	diskEngines(t, func(t *testing.T, h *home) {
+		s := h.open()
+		dir := s.engineDir()
+		s.Close()
+		awaitEngineLock(dir) // other tests start children
+		copied, err := os.Open(dir)
+		if err == nil {
+			err = flock(copied)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(300*time.Millisecond, func() { copied.Close() })
+		h.open().Close()
+	})
 }
