@@ -135,7 +135,9 @@ func startCounts(t *testing.T, nodes []*Node) (stop func()) {
 				list = append(list, fmt.Appendf(nil, `{"page":"%c","at":%q}`, 'a'+rune(r.IntN(5)), at.UTC().Format(time.RFC3339Nano)))
 			}
 			if _, err := nodes[0].Append(ctx, AppendSpec{Table: "clicks", Sender: "test", Number: i, Events: list}); err != nil {
-				t.Errorf("append: %v", err)
+				if ctx.Err() == nil { // else the test has ended for another reason
+					t.Errorf("append: %v", err)
+				}
 				return
 			}
 			select {

@@ -131,8 +131,11 @@ func onlyNewcomersFailed(q *store.Quorum) bool {
 
 // reroute moves an operation to another shard, after replicas refused because of a fence: the namespace
 // has a number of replicas of its own, and its keys are in another bank. While that is being decided,
-// reroute waits.
+// reroute waits. It finishes an attempt to make the namespace ordered that has stood still for abandonTime: peers
+// make such attempts for new tables by themselves, so no person would repeat it.
 func (n *Store) reroute(ctx context.Context, p *Location) error {
+	var seen uint64     // the clock of the attempt under way
+	var since time.Time // when this operation first saw it
 	for deciding := 0; ; {
 		has, err := n.Settings.readReplicas(ctx, p.placedBy)
 		if err == nil {
@@ -149,6 +152,12 @@ func (n *Store) reroute(ctx context.Context, p *Location) error {
 				return p.wrap(err)
 			}
 			deciding = cmp.Or(has.Want, n.mesh.Ring.Replicas)
+			if has.At != seen {
+				seen, since = has.At, time.Now()
+			} else if has.WantOrdered && time.Since(since) > abandonTime {
+				n.finishOrdered(p.placedBy, has)
+				since = time.Now()
+			}
 		}
 		switch {
 		case deciding == 0:
@@ -176,3 +185,6 @@ const givenUpPoll = 50 * time.Millisecond
 
 // fencePoll is how often an operation looks whether the replicas of a namespace are decided.
 const fencePoll = 50 * time.Millisecond
+
+// abandonTime is how long an attempt may take before another peer continues it. That is safe even if its own peer still works on it.
+const abandonTime = 3 * time.Second

@@ -125,12 +125,29 @@ func (c ReplicaCountJSON) choice() choice { return choice{c.N, c.Ordered} }
 // once, and only while the namespace has no keys. The steps are in the documentation of this package, and
 // the proof is in that of package store (Banks and fences).
 func (n *Store) setReplicas(ctx context.Context, name string, want choice) error {
+	return n.attempt(ctx, name, want, func(ReplicaCount) bool { return true })
+}
+
+// finishOrdered continues an attempt to make a namespace ordered, whose peer may have died. It does so in the background, since that
+// may take longer than an operation waits. It gives way to anybody else who changes the register, so that many callers do not keep
+// overtaking each other.
+func (n *Store) finishOrdered(name string, stalled ReplicaCount) {
+	n.mesh.Group.Start(func() {
+		same := func(has ReplicaCount) bool { return has.version == stalled.version }
+		if err := n.attempt(n.mesh.Ctx, name, choice{stalled.Want, true}, same); err != nil {
+			n.mesh.Log.Debug("finish making a namespace ordered", "namespace", name, "err", err)
+		}
+	})
+}
+
+// attempt does the work of setReplicas, as long as wanted is true of the register.
+func (n *Store) attempt(ctx context.Context, name string, want choice, wanted func(ReplicaCount) bool) error {
 	for {
 		has, err := n.Settings.readReplicas(ctx, name)
 		switch {
 		case err != nil:
 			return err
-		case has.choice() == want:
+		case has.choice() == want || !wanted(has):
 			return nil
 		case has.Ordered:
 			return replicasFixed(name, "it is ordered, which was decided with its replicas before the first key")
