@@ -70,7 +70,8 @@ func alike(nodes []*Node, voters int) error {
 			counts := n.replica.Disk.Counts(id)
 			switch {
 			case !c.IsMember(n.mesh.Self):
-				if counts.Live+counts.Tombstones > 0 {
+				// A peer keeps what it had for ReplaceAfter at least, which some tests make longer than they wait.
+				if counts.Live+counts.Tombstones > 0 && n.replica.Policy.ReplaceAfter < wait.Patience {
 					return fmt.Errorf("shard %d: %s has no seat and %d records", id, n.Name(), counts.Live)
 				}
 				continue
