@@ -1,9 +1,12 @@
 package overlay
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/kv"
 )
 
@@ -21,5 +24,24 @@ func TestAppendFinishesAbandonedTable(t *testing.T) {
 	wait.NoError(t, err)
 	if got := readAll(t, n, "clicks", 0); len(got) != 3 {
 		t.Errorf("the table has %v", got)
+	}
+}
+
+// A peer begins to watch the list of streams between the fence of their namespace and the decision that it is ordered.
+// That watch would never show a change, so it ends. The same holds for the watches of users.
+func TestWatchEndsWhenItsNamespaceBecomesOrdered(t *testing.T) {
+	t.Parallel()
+	first, ctx := joinTest(t, nil, Config{Memory: NewMemory(), Shards: 4}), t.Context()
+	second := joinTest(t, first, Config{Memory: NewMemory()})
+	w, err := second.Watch(ctx, client.WatchSpec{Prefix: "jobs/"})
+	wait.NoError(t, err)
+	defer w.Close()
+	_, err = first.ChangeNamespace(ctx, Namespace{Name: "jobs", Class: client.ClassOrdered}, "class")
+	wait.NoError(t, err)
+
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
+	defer cancel()
+	if e, err := w.Next(ctx); !errors.Is(err, ErrLapsed) {
+		t.Fatalf("the watch gave %+v, %v", e, err)
 	}
 }

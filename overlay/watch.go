@@ -26,7 +26,7 @@ func (n *Node) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error)
 //	ErrLagging  it was not read for a minute while there was much to tell; another one can go on at Cursor
 //	ErrClosed   it or the node was closed; another one can go on at Cursor
 //	ErrLapsed   it, or its cursor, did not follow some shard for so long (Config.ReclaimAfter) that deletes there are
-//	            forgotten; begin anew, with a list of the keys
+//	            forgotten, or its namespace has become ordered; begin anew, with a list of the keys
 func (w *Watch) Next(ctx context.Context) (client.Event, error) { return w.events.Next(ctx) }
 
 // Cursor returns the position after all events that Next returned. Another watch of the same prefix can go on there, at

@@ -88,7 +88,11 @@ func TestUpgradeStreams(t *testing.T) {
 	old, s := programs.Release(t, tablesRelease), engineShell(t)
 	s.binary = old
 	s.ok("init")
+	// A peer of that release runs no stream if it begins to watch their namespace while that is being made. So it is made beforehand.
 	ada := s.start("--name", "ada")
+	ada.ok("ns", "set", client.StreamsNamespace, "--class", "ordered")
+	ada.signal(syscall.SIGTERM)
+	ada = s.start("--name", "ada")
 	ada.by(old, `{"at":"2024-01-01T10:00:00Z","v":1}
 {"at":"2024-01-02T10:00:00Z","v":2}`).ok("append", "e")
 	const sum = "select sum(v) as s from e group by window(1 day)"

@@ -103,8 +103,9 @@ func (d *Driver) run(ctx context.Context) {
 			return
 		}
 	}
+	// The fence comes before the namespace is ordered. A watch that begins in between lapses.
 	for ctx.Err() == nil {
-		if err := d.watch(ctx); err != nil && ctx.Err() == nil && !passes(err) {
+		if err := d.watch(ctx); err != nil && ctx.Err() == nil && !passes(err) && !errors.Is(err, client.ErrLapsed) {
 			d.mesh.Log.Warn("follow the list of streams", "err", err)
 		}
 		mesh.Sleep(ctx, existEvery)

@@ -2,10 +2,13 @@ package watch
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/replica"
 	"github.com/chorus-net/chorus/store"
@@ -133,13 +136,22 @@ func (w *Watcher) followerOf(v store.Voter, from *position) *follower {
 }
 
 // widen finds out whether a namespace has got an N of its own. Its keys are in the shards of another
-// bank then, which the watch follows from their first key on.
+// bank then, which the watch follows from their first key on. If the watched namespace has become ordered, the watch ends.
 func (w *Watcher) widen() {
 	ctx, cancel := context.WithTimeout(w.ctx, mesh.ConfigTimeout)
 	defer cancel()
-	banks, err := w.n.kv.BankMapOf(ctx, replica.TrimRegisterPrefix(w.spec.Prefix))
+	prefix := replica.TrimRegisterPrefix(w.spec.Prefix)
+	banks, err := w.n.kv.BankMapOf(ctx, prefix)
 	if err != nil {
 		w.n.mesh.Log.Debug("watch: look for namespaces", "prefix", w.spec.Prefix, "err", err)
+		return
+	}
+	if ns, _, within := strings.Cut(prefix, "/"); within && w.n.kv.IsOrdered(ctx, ns) {
+		w.cancel(&client.Error{
+			Code:    client.CodeLapsed,
+			Message: fmt.Sprintf("watch %q: the namespace has become ordered since the watch began", prefix),
+			Fix:     "peer watch --existing, without the cursor",
+		})
 		return
 	}
 	w.mu.Lock()

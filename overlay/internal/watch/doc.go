@@ -55,7 +55,8 @@
 //
 // If a namespace gets an N of its own, its keys are in other shards from then on. A watch of
 // several namespaces looks for that every 3 seconds, and then follows the new shards from their
-// first key on.
+// first key on. If the one namespace of a watch becomes ordered, no shard that the watch follows will have its keys.
+// The watch then ends with ErrLapsed, and a new one follows the namespace's log.
 //
 // # Bounds
 //

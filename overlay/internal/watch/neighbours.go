@@ -19,6 +19,7 @@ type Store interface {
 type Banks interface {
 	BankMapOf(ctx context.Context, prefix string) (kv.BankMap, error)
 	ShardsOfBank(bank int) []store.ShardID
+	IsOrdered(ctx context.Context, name string) bool
 }
 
 // Configs finds out who the voters of a shard are.
