@@ -1,7 +1,7 @@
 # A target needs only Go, unless its comment says more. `make race` needs a C compiler.
 #
 #   make test                 the main module's tests, with fixed seeds     make test TESTFLAGS=-short    the quick ones
-#   make lint                 linters, pinned in internal/tools/go.mod
+#   make lint                 linters, pinned in internal/dev/tools/go.mod
 #   make race bench
 #   make fuzz                 fuzz targets and property tests with new inputs
 #   make soak                 hours of tests with a new seed       make soak PIECES='ring disk' SCALE=10    a tenth of two pieces
@@ -37,13 +37,13 @@ PARALLEL  ?= $(ATONCE)
 # The packages that take longest begin first.
 LONGEST   ?= ./cmd/peer ./overlay ./internal/dev/drills ./netsim/cluster ./store/disk
 # Modules of their own, so that the product does not carry what they need. cmd/peer-sql is one too, and has its own targets.
-MODULES   ?= store/disk/powerloss internal/packages internal/benchpeers internal/benchdata overlay/internal/etcd/compare overlay/internal/etcd/robustness
-# What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/archtest sees to.
+MODULES   ?= internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
+# What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/dev/archtest sees to.
 RACEPKG   ?= ./overlay ./store/disk/... ./store/mvcc/mvcctest ./overlay/... ./compute/wasm/... ./compute/worker/... ./internal/... ./bootstrap/... ./netsim/ahead/... ./netsim/cluster/...
 
-GOLANGCI   = $(GO) tool -modfile=internal/tools/go.mod golangci-lint
+GOLANGCI   = $(GO) tool -modfile=internal/dev/tools/go.mod golangci-lint
 # `go test` with a summary. It tries a test again only if that ran out of time.
-TEST       = $(GO) run github.com/chorus-net/chorus/internal/testrun $(GO) test -json
+TEST       = $(GO) run github.com/chorus-net/chorus/internal/dev/testrun $(GO) test -json
 
 TRIM      ?= -trimpath
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
@@ -56,7 +56,7 @@ build:
 
 # Of one commit and one release of Go they are always the same, byte for byte.
 packages:
-	cd internal/packages && $(GO) run . -o ../../bin/packages $(SYSTEMS)
+	cd internal/dev/packages && $(GO) run . -o ../../../bin/packages $(SYSTEMS)
 
 page:
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && (cd "$$dir" && npm pack --silent axe-core@4.14.1 && tar xzf axe-core-*.tgz package/axe.min.js) && \
@@ -66,7 +66,7 @@ page:
 # It says what is missing where it skips a part. INSTALLFLAGS='-system FOLDER' takes another system, such as one that debootstrap made,
 # and boots it, too, to try the service under its systemd.
 install-test:
-	cd internal/packages && $(GO) test -count=1 -timeout 0 -v . $(INSTALLFLAGS)
+	cd internal/dev/packages && $(GO) test -count=1 -timeout 0 -v . $(INSTALLFLAGS)
 
 # Without shared libraries the engine starts faster, and runs on any Linux. Where the static ones are missing it needs the shared ones.
 # With TRIM= the build shares what the tests have compiled.
@@ -97,12 +97,12 @@ scaled = $(shell echo $$((($(1) * $(SCALE) + 99) / 100)))
 # Every fuzz target of the module, FUZZTIME each; targets are found, not listed. Go's fuzzer takes no seed. It prints the file
 # in testdata/fuzz in which it saves an input that fails. Commit that file: `make test` runs the saved inputs.
 fuzz: properties
-	@GO='$(GO)' internal/tools/fuzz.sh $(FUZZTIME)
+	@GO='$(GO)' internal/dev/tools/fuzz.sh $(FUZZTIME)
 
 # The packages that have property tests.
 CHECKS ?= 100
 properties:
-	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/etcd ./overlay/internal/zookeeper
+	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/serve/etcd ./overlay/internal/serve/zookeeper
 
 # The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
 PIECES ?= properties ring store tasks mutants disk cluster ordered backups jobs floods datastore manual spellings damages kills powerloss drills
@@ -201,30 +201,30 @@ upgrade: releases
 # Chorus beside etcd, NATS JetStream, kad-dht and the floor of a synced put, in one
 # run, with the ratios. PEERSFLAGS: --rounds 5 --duration 2s --only floor,chorus
 bench-peers:
-	cd internal/benchpeers && $(GO) run . $(PEERSFLAGS)
+	cd internal/dev/benchpeers && $(GO) run . $(PEERSFLAGS)
 
 # Takes the power away under a store, LOSSES times for each engine. Needs Linux and
 # the right to mount; says so where it is skipped.
 powerloss:
-	cd store/disk/powerloss && $(TEST) -count=1 -timeout 0 -v . -losses $(LOSSES)
+	cd internal/dev/powerloss && $(TEST) -count=1 -timeout 0 -v . -losses $(LOSSES)
 
 # The traffic and the validators by which etcd is tested, at an ordered namespace of which peers are killed, KILLS of each run.
 robustness: KILLS = 5
 robustness:
-	cd overlay/internal/etcd/robustness && $(GO) test -count=1 -timeout 0 -v . -kills $(KILLS)
+	cd overlay/internal/serve/etcd/robustness && $(GO) test -count=1 -timeout 0 -v . -kills $(KILLS)
 
 # The same calls to an ordered namespace and to a real server of etcd must have the same answers.
 etcd:
-	cd overlay/internal/etcd/compare && $(TEST) -count=1 -timeout 0 -v .
+	cd overlay/internal/serve/etcd/compare && $(TEST) -count=1 -timeout 0 -v .
 
 # ZooKeeper's command line, Curator and kazoo against peers that are killed, and a real server beside ours. Needs
 # Debian's packages of them; says which are not installed, and skips those tests.
 zookeeper:
-	$(GO) test ./overlay/internal/zookeeper/compare -count=1 -timeout 0 -v -installed
+	$(GO) test ./overlay/internal/serve/zookeeper/compare -count=1 -timeout 0 -v -installed
 
 # Three peers beside three synced servers of ZooKeeper, with ZooKeeper's Java client, in turns. For a quiet machine.
 bench-zookeeper:
-	$(GO) test ./overlay/internal/zookeeper/compare -run TestSpeed -count=1 -timeout 0 -v -installed -rounds 5
+	$(GO) test ./overlay/internal/serve/zookeeper/compare -run TestSpeed -count=1 -timeout 0 -v -installed -rounds 5
 
 # Runs SQL queries on files, with the real programs.
 sql:
@@ -232,13 +232,13 @@ sql:
 
 # Three processes of etcd and of Chorus in turns, of which the leader is killed, paused, shut down, or leaves.
 bench-failover:
-	cd overlay/internal/etcd/compare && $(GO) test -run TestFailover -count=1 -timeout 0 -v . -failover 5
+	cd overlay/internal/serve/etcd/compare && $(GO) test -run TestFailover -count=1 -timeout 0 -v . -failover 5
 
 # In turns, for a quiet machine; needs a C++ compiler. DATAFLAGS: --rounds 5 --only words --scale 0.1
 # SPEED is the size of the tables for SQL, in thousandths: with 1000 those of TPC-H have its smallest size.
 SPEED ?= 1000
 bench-data:
-	cd internal/benchdata && $(GO) run -tags beam,duckdb . $(DATAFLAGS)
+	cd internal/dev/benchdata && $(GO) run -tags beam,duckdb . $(DATAFLAGS)
 	cd cmd/peer-sql && $(GO) test -run TestSpeed -count=1 -timeout 0 -v . -speed $(SPEED)
 
 fmt:
@@ -264,7 +264,7 @@ lint:
 
 # Needs a C++ compiler.
 lint-sql:
-	cd cmd/peer-sql && $(GO) tool -modfile=../../internal/tools/go.mod golangci-lint run
+	cd cmd/peer-sql && $(GO) tool -modfile=../../internal/dev/tools/go.mod golangci-lint run
 
 # go.mod and go.sum say what the code imports, no more and no less.
 tidy-check:

@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/internal/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files of testdata anew; then read the diff")

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/report"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 )
 
 // A Node and a client of one are used alike.

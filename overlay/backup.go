@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/snapshot"
+	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
 )
 
 // Backup writes all that the ring holds, and this peer's home, to w while both are in use: see [client.Client.Backup],

@@ -17,10 +17,10 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
-	"github.com/chorus-net/chorus/overlay/internal/snapshot"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/member/ring"
+	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 	"github.com/chorus-net/chorus/store"
 )
 

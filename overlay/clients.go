@@ -8,8 +8,8 @@ import (
 	"net"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/etcd"
-	"github.com/chorus-net/chorus/overlay/internal/zookeeper"
+	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
+	"github.com/chorus-net/chorus/overlay/internal/serve/zookeeper"
 )
 
 // ClientsConfig says what clients of another system are served, see Node.ServeEtcd and Node.ServeZooKeeper.

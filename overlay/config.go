@@ -17,9 +17,9 @@ import (
 	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/wire"
-	"github.com/chorus-net/chorus/overlay/internal/blob"
-	"github.com/chorus-net/chorus/overlay/internal/blocks"
-	"github.com/chorus-net/chorus/overlay/internal/stream"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 	"github.com/chorus-net/chorus/store"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
 
 // startAt starts a ring of one in home and returns its peer and a client of it.

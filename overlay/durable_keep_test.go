@@ -9,7 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/overlay/internal/durable"
+	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 	"github.com/chorus-net/chorus/store"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/overlay/internal/durable"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 	"github.com/chorus-net/chorus/store"
 )
 

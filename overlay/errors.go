@@ -2,7 +2,7 @@ package overlay
 
 import (
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/leave"
+	"github.com/chorus-net/chorus/overlay/internal/member/leave"
 )
 
 // Errors that callers tell apart with errors.Is. Each is, or is wrapped by, a

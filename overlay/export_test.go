@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
 
 // RunMapReduce runs a MapReduce whose files the test reads itself, as clients do.

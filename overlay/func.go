@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/chorus-net/chorus/compute/worker"
-	"github.com/chorus-net/chorus/overlay/internal/job"
-	"github.com/chorus-net/chorus/overlay/internal/typed"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
 
 // AnyFunc is a registered Go function of any type; Func makes one. Peers advertise the names of their functions, and a

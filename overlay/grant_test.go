@@ -7,7 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
 // A module reads and writes the namespace that its task was granted, whatever it

@@ -12,8 +12,8 @@ import (
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
-	"github.com/chorus-net/chorus/overlay/internal/job"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
 // The tasks of a guest are bounded over all its jobs, durable ones and those that it submits at the same

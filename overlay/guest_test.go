@@ -18,9 +18,9 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
-	"github.com/chorus-net/chorus/overlay/internal/guest"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 )
 
 // asGuest lets a guest into a member's ring.

@@ -6,7 +6,7 @@ import (
 	"iter"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/typed"
+	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
 
 // Handle follows a job of typed tasks.

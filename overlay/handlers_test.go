@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/chorus-net/chorus/overlay/internal/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/access"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite golden files")

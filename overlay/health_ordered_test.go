@@ -8,7 +8,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/report"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 )
 
 // problemOf waits until the ring's health has a problem of a name and a state whose detail has a text, and returns the health.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 )
 
 // healthOf waits until the health of the ring, as a peer sees it, is as wanted.

@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
-	"github.com/chorus-net/chorus/overlay/internal/httpapi"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/httpapi"
 )
 
 // HTTPConfig says who may call the handler of Node.HTTP, and what. There are three roles, each of which includes those

@@ -12,7 +12,7 @@ import (
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
+	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/store"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/durable"
+	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 	"github.com/chorus-net/chorus/store"
 )
 

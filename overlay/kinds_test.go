@@ -15,7 +15,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/report"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 )
 
 // kindSample makes one thing of a kind of state, and returns a function that finds out whether a peer has that thing whole.

@@ -4,7 +4,7 @@ import (
 	"github.com/ipfs/go-datastore"
 	"github.com/libp2p/go-libp2p/core/routing"
 
-	"github.com/chorus-net/chorus/overlay/internal/ipfs"
+	"github.com/chorus-net/chorus/overlay/internal/serve/ipfs"
 )
 
 // Validator judges the values of routing keys, such as IPNS records. The validators of go-libp2p-record are of this

@@ -8,8 +8,8 @@ import (
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/steps"
-	"github.com/chorus-net/chorus/overlay/internal/typed"
+	"github.com/chorus-net/chorus/overlay/internal/work/steps"
+	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
 
 // Line is a record of an input: a line of text or, where Inputs.Whole is set, all of it.

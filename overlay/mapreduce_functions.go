@@ -7,7 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
-	"github.com/chorus-net/chorus/overlay/internal/typed"
+	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
 
 // Function returns the functions as one that questions in SQL can call, under any name: see [sql.Function]. Keys and values are text there, as in

@@ -16,7 +16,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/steps"
+	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
 
 // runWords counts the words of inputs, and returns them as "word 3, other 1".

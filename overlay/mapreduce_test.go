@@ -18,7 +18,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/steps"
+	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
 
 // countWords counts how often each word occurs.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/report"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 )
 
 // scrape returns the lines that a node's metrics consist of, comments left out.

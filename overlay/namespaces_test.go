@@ -12,7 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/namespace"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/store"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/job"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/repair"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
 
 // buggyCalls panics in each get.

@@ -18,7 +18,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/steps"
+	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
 
 // fakeEngine answers parts of questions without DuckDB: a part has the texts of its files, in their order.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chorus-net/chorus/overlay/internal/replica"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 )
 
 // TestPositionsAreChosenOnce restarts a peer with another weight and another number of

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/internal/rpc"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 )
 
 // registry holds what other peers may call, each with the role that it needs. Every part adds the calls that it serves.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/overlay/internal/repair"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/store"
 )
 

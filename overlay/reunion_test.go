@@ -14,7 +14,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
+	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 )
 
 // joinHome starts a peer in a home. Without a contact it makes a ring, unless

@@ -10,7 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 )
 
 // A value that does not fit is refused before its first chunk where its size is told, and one

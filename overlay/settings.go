@@ -5,9 +5,9 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/overlay/internal/access"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
-	"github.com/chorus-net/chorus/overlay/internal/ring"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/store/disk"
 )
 

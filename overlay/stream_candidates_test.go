@@ -10,8 +10,8 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/stream"
-	"github.com/chorus-net/chorus/overlay/internal/table"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
+	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 )
 
 // observed is a way to the keys of a peer that counts attempts to take a lock, and lists of keys. While it is blind it cannot watch.

@@ -17,8 +17,8 @@ import (
 	"github.com/chorus-net/chorus/compute/window"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/report"
-	"github.com/chorus-net/chorus/overlay/internal/stream"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
+	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 )
 
 // fussy is a counter that fails on the page "bad", unless the query says "mended". While broken is set, it fails like a machine.

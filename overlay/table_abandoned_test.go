@@ -7,7 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 )
 
 // A peer dies while it makes the namespace of a new table ordered. The next append finishes that, without a person's help.

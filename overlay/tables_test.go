@@ -13,8 +13,8 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/calls"
-	"github.com/chorus-net/chorus/overlay/internal/table"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
+	"github.com/chorus-net/chorus/overlay/internal/serve/calls"
 )
 
 // events returns n events that name their sender and their number, from a number on.

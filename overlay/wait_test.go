@@ -14,9 +14,9 @@ import (
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/replica"
 )
 
 // mute makes a peer take requests of its shards and answer none until the test ends, or

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
 
 // Watch follows the changes of keys, see Node.Watch. It belongs to one goroutine.

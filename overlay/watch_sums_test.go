@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/watch"
+	"github.com/chorus-net/chorus/overlay/internal/data/watch"
 )
 
 // A watch whose peer has stopped goes on at another one with what has changed, not with all keys.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/watch"
+	"github.com/chorus-net/chorus/overlay/internal/data/watch"
 )
 
 // watching begins a watch that ends with the test.

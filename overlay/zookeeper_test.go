@@ -10,7 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/zookeeper"
+	"github.com/chorus-net/chorus/overlay/internal/serve/zookeeper"
 )
 
 type silent struct{}

@@ -49,7 +49,7 @@ var allFaults = []fault{
 			}`)
 	}, check: "clock", who: []int{}, says: "bert is 1m30s ahead"},
 	{name: "another release", start: func(s *sick, sh *shell) {
-		sh.binary = rebuilt(s.t, "overlay/internal/report/status.go", "return info.Main.Version", `return "v0.0.1"`)
+		sh.binary = rebuilt(s.t, "overlay/internal/member/report/status.go", "return info.Main.Version", `return "v0.0.1"`)
 	}, check: "release", who: []int{}, says: `v0\.0\.1 \(bert\)`},
 	{name: "a hot key", act: (*sick).heat, check: "hotkey", who: []int{}, says: `"songs/hot"`},
 	{name: "short tasks", tasks: true, act: func(s *sick) {

@@ -45,8 +45,8 @@ func TestManual(t *testing.T) {
 // The unit for systemd and the file for containers start the program as it is.
 func TestServiceStartsPeer(t *testing.T) {
 	for path, pattern := range map[string]string{
-		"../../internal/packages/service/chorus.service": `(?m)^ExecStart=/usr/bin/peer (.+)$`,
-		"../../Containerfile":                            `(?m)^CMD \["(.+)"\]$`,
+		"../../internal/dev/packages/service/chorus.service": `(?m)^ExecStart=/usr/bin/peer (.+)$`,
+		"../../Containerfile":                                `(?m)^CMD \["(.+)"\]$`,
 	} {
 		text, err := os.ReadFile(path)
 		if err != nil {

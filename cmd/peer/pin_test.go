@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/chorus-net/chorus/internal/pin"
+	"github.com/chorus-net/chorus/internal/dev/pin"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
-	"github.com/chorus-net/chorus/internal/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 )
 
 func TestMain(m *testing.M) {

@@ -5,7 +5,7 @@
 // which many chunks are under way at once while few are in memory. It does not
 // know where chunks are kept, nor when they may be forgotten: whoever uses it
 // hands it a function that stores or fetches one. A peer's function talks to replicas
-// (overlay/internal/blob), and that of a client to a peer (overlay/client).
+// (overlay/internal/data/blob), and that of a client to a peer (overlay/client).
 //
 //	m, err := chunk.Cut(ctx, file, 8, func(ctx context.Context, h chunk.Hash, data []byte) error {
 //		return keep(ctx, h, data)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/internal/drive"
-	"github.com/chorus-net/chorus/internal/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Run(m) }

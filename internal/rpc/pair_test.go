@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chorus-net/chorus/internal/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/rpc/rpctest"
 )

@@ -1,5 +1,5 @@
 // Package tablefmt has the format in which tables are stored: the names of their keys, and their values. It does no I/O. A peer
-// works on tables by package overlay/internal/table, and a client checks those in a backup file.
+// works on tables by package overlay/internal/data/table, and a client checks those in a backup file.
 //
 //	NAME/head        the next position and a checksum of the events, see Head
 //	NAME/kept        what is kept, and for how long, see Kept

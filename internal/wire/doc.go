@@ -26,4 +26,4 @@
 // Methods are numbered in methods.go and registered by whoever serves them.
 package wire
 
-//go:generate go run -C ../tools/proto . ../../wire/pb
+//go:generate go run -C ../dev/tools/proto . ../../../wire/pb

@@ -11,7 +11,7 @@ import (
 type LogOp byte
 
 // The bodies of requests and answers are encoded by package mvcc, but for those of LogAlive, which are
-// empty, and of leases, which overlay/internal/ordered encodes.
+// empty, and of leases, which overlay/internal/data/ordered encodes.
 const (
 	LogDo     LogOp = 1  // carry out a command
 	LogRange  LogOp = 2  // read keys

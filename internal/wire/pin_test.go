@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/chorus-net/chorus/internal/pin"
+	"github.com/chorus-net/chorus/internal/dev/pin"
 )
 
 var rewrite = flag.Bool("rewrite", false, "add new messages and fields to the golden file")

@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/internal/leaktest"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )

@@ -7,7 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/chorus-net/chorus/internal/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 )
 
 func TestMain(m *testing.M) {

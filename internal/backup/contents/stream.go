@@ -25,7 +25,7 @@ type Stream struct {
 	Name string
 	Keys []backup.Key // its note, its spec and its state, as far as it has them
 
-	// These are the fields of client.StreamSpec, and of the state of package overlay/internal/stream, that refer to other keys.
+	// These are the fields of client.StreamSpec, and of the state of package overlay/internal/work/stream, that refer to other keys.
 	spec struct {
 		ID       string              `json:"id"`
 		Question string              `json:"question"`

@@ -8,7 +8,7 @@ import (
 	"github.com/chorus-net/chorus/internal/backup"
 )
 
-// The keys of a tree of ZooKeeper, as package overlay/internal/zookeeper lays them out.
+// The keys of a tree of ZooKeeper, as package overlay/internal/serve/zookeeper lays them out.
 const (
 	// TreePrefix begins all of them.
 	TreePrefix = "zk/"

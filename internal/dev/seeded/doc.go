@@ -7,5 +7,5 @@
 //
 // A seed fixes a test's inputs and faults. It does not fix the order of goroutines, or the random choices of real peers.
 //
-// A test in internal/archtest keeps other sources of randomness out of the tests. A generator with a constant seed, for plain test data, is fine.
+// A test in internal/dev/archtest keeps other sources of randomness out of the tests. A generator with a constant seed, for plain test data, is fine.
 package seeded

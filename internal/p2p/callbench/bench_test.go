@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/internal/p2p/callbench"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Run(m) }

@@ -1,0 +1,236 @@
+// Command testrun runs a `go test -json` command and prints what it would print without -json. At the end
+// it lists the packages and tests that took longest, the tests that were skipped and why, and once more the names of those that failed.
+//
+//	go run ./internal/dev/testrun go test -json ./...
+//
+// It ends with an error if the command does. With -v among the arguments it prints what tests that
+// passed have to say, too.
+//
+// Many tests here run several peers, which must answer each other in time. On a machine that is too busy for a while they
+// cannot. So if up to three tests failed, and all by nothing but a time limit of package wait, each runs once more, alone. If they pass then, the
+// command counts as passed. Their first output stays in the report, and their names stand under "ran out of time".
+//
+// Every other failure is final: a wrong result, a lost write, a leak, a data race, a panic, and the time limit of a whole package.
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime/debug"
+	"slices"
+	"strings"
+)
+
+func main() {
+	if len(os.Args) < 3 || os.Args[2] != "test" {
+		fmt.Fprintln(os.Stderr, "usage: testrun go test -json [FLAGS] PACKAGES")
+		os.Exit(2)
+	}
+	if err := run(os.Args[1:], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "testrun:", err)
+		os.Exit(1)
+	}
+}
+
+// run runs the command and writes its report to w.
+func run(command []string, w io.Writer) error {
+	cmd := exec.Command(command[0], slices.Insert(slices.Clone(command[1:]), 1, "-fullpath")...) // see onlyLogs
+	cmd.Stderr = os.Stderr
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	r := report{w: w, said: make(map[test][]string), why: make(map[test][]string)}
+	r.verbose, r.short = slices.Contains(command, "-v"), slices.Contains(command, "-short")
+	err = r.read(events)
+	if err != nil {
+		_ = cmd.Process.Kill() // nobody reads what it has to say
+	}
+	err = errors.Join(err, cmd.Wait())
+	if err != nil && cmd.ProcessState.ExitCode() == 1 && r.again(command) {
+		err = nil
+	}
+	r.end()
+	return err
+}
+
+// event is a line of `go test -json`; `go doc test2json` describes the fields.
+type event struct {
+	Action     string
+	Package    string
+	Test       string
+	ImportPath string // of a package that does not build
+	Elapsed    float64
+	Output     string
+}
+
+// test names a test. One without a name stands for its whole package.
+type test struct{ pkg, name string }
+
+func (t test) String() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		t.pkg = strings.TrimPrefix(t.pkg, info.Main.Path+"/")
+	}
+	return strings.TrimSpace(t.pkg + " " + t.name)
+}
+
+type timed struct {
+	test
+	seconds float64
+}
+
+// report is what was read so far.
+type report struct {
+	w               io.Writer
+	verbose, short  bool              // the command has -v, -short
+	said            map[test][]string // by tests that have not ended
+	packages, tests []timed
+	failed, skipped []test
+	alone           []test            // ran out of time, and passed when they ran again alone
+	final           bool              // something failed that no second run excuses
+	why             map[test][]string // why a test was skipped, or a package failed without a failed test
+}
+
+func (r *report) read(events io.Reader) error {
+	for lines := bufio.NewReader(events); ; {
+		line, err := lines.ReadBytes('\n')
+		if len(line) > 0 {
+			var e event
+			if json.Unmarshal(line, &e) != nil {
+				fmt.Fprintf(r.w, "%s", line) // what is no event is for people
+			} else {
+				r.add(e)
+			}
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (r *report) add(e event) {
+	t := test{e.Package, e.Test}
+	switch e.Action {
+	case "build-output":
+		fmt.Fprint(r.w, e.Output)
+	case "output":
+		if !strings.HasPrefix(e.Output, "=== ") || r.verbose {
+			r.said[t] = append(r.said[t], e.Output)
+		}
+	case "pass", "fail", "skip":
+		if e.Action == "skip" && t.name != "" && !r.short {
+			r.skipped, r.why[t] = append(r.skipped, t), lastMessage(r.said[t])
+		}
+		r.ended(t, e.Action == "fail", e.Elapsed)
+	}
+}
+
+// ended prints what a test or a package said that has ended, if somebody wants to know.
+func (r *report) ended(t test, failed bool, seconds float64) {
+	said := r.said[t]
+	delete(r.said, t)
+	// go test gives a test all that is printed after its verdict and before the next test speaks, such as the stacks of a crash.
+	if at := slices.IndexFunc(said, isVerdict); at >= 0 && !failed && t.name != "" {
+		pkg := test{pkg: t.pkg}
+		said, r.said[pkg] = said[:at+1], append(r.said[pkg], said[at+1:]...)
+	}
+	within := func(f test) bool { return f.pkg == t.pkg && (t.name == "" || strings.HasPrefix(f.name, t.name+"/")) }
+	if failed {
+		own := !slices.ContainsFunc(r.failed, within) // else a subtest, or a test of the package, has failed it
+		if own {
+			r.failed = append(r.failed, t)
+		}
+		timeouts, others := failures(said)
+		r.final = r.final || others > 0 || own && (timeouts == 0 || t.name == "")
+	}
+	switch {
+	case t.name != "":
+		if !strings.Contains(t.name, "/") { // the time of a subtest is within that of its test
+			r.tests = append(r.tests, timed{t, seconds})
+		}
+	case failed: // tests that have not ended did so by a panic, or by the time limit
+		all := said
+		for other, said := range r.said {
+			if other.pkg == t.pkg {
+				r.print(said)
+				r.final = true
+				all = append(said[:len(said):len(said)], all...)
+				delete(r.said, other)
+			}
+		}
+		if slices.Contains(r.failed, t) {
+			r.why[t] = reason(all)
+		}
+	default:
+		if len(said) > 0 && strings.Contains(said[len(said)-1], "(cached)") { // no test of it ran
+			r.tests = slices.DeleteFunc(r.tests, func(other timed) bool { return other.pkg == t.pkg })
+			seconds = 0
+		}
+		if !r.verbose && len(said) > 1 {
+			said = said[len(said)-1:]
+		}
+	}
+	if t.name == "" {
+		r.packages = append(r.packages, timed{t, seconds})
+	}
+	if failed || r.verbose || t.name == "" {
+		r.print(said)
+	}
+}
+
+// isVerdict reports whether a line says that a test has passed or was skipped.
+func isVerdict(line string) bool {
+	line = strings.TrimLeft(line, " ")
+	return strings.HasPrefix(line, "--- PASS: ") || strings.HasPrefix(line, "--- SKIP: ")
+}
+
+func (r *report) print(said []string) {
+	for _, line := range said {
+		fmt.Fprint(r.w, line)
+	}
+}
+
+// end prints what took longest, what was skipped, and what failed.
+func (r *report) end() {
+	const lines = 6
+	for _, list := range []struct {
+		title string
+		all   []timed
+	}{{"packages", r.packages}, {"tests", r.tests}} {
+		if len(list.all) == 0 {
+			continue
+		}
+		slices.SortFunc(list.all, func(a, b timed) int { return cmp.Compare(b.seconds, a.seconds) })
+		fmt.Fprintf(r.w, "\nslowest %s:\n", list.title)
+		for _, t := range list.all[:min(lines, len(list.all))] {
+			fmt.Fprintf(r.w, "%7.1f s  %s\n", t.seconds, t)
+		}
+	}
+	for _, list := range []struct {
+		title string
+		all   []test
+	}{{"skipped", r.skipped}, {"ran out of time, and passed when tried again", r.alone}, {"FAILED", r.failed}} {
+		if len(list.all) == 0 {
+			continue
+		}
+		fmt.Fprintf(r.w, "\n%s:\n", list.title)
+		for _, t := range list.all {
+			fmt.Fprintf(r.w, "  %s\n", t)
+			for _, line := range r.why[t] {
+				fmt.Fprintf(r.w, "    | %s", line)
+			}
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/store"
+)
+
+// The queue of a peer that answers nothing is bounded, and does not stand in the way of others.
+func TestQueueIsBounded(t *testing.T) {
+	n := openStore(t)
+	n.mesh.Group.Close() // nothing is sent
+	o := n.batches
+	to := store.Voter{Peer: "b", Incarnation: 1}
+	o.queues[to.Peer] = &peerQueue{peer: to.Peer, waiting: new(batch), senders: maxSenders} // who do not come back
+	for i := range maxQueued {
+		if err := o.send(to, 0, replica.CallOptions{}, []byte("record"), replySlot[store.WriteReply]{}); err != nil {
+			t.Fatalf("write %d: %v", i, err)
+		}
+	}
+	if err := o.send(to, 0, replica.CallOptions{}, []byte("record"), replySlot[store.WriteReply]{}); !errors.Is(err, errQueueFull) {
+		t.Fatalf("one more: %v", err)
+	}
+	if err := o.send(store.Voter{Peer: "c"}, 0, replica.CallOptions{}, nil, replySlot[store.WriteReply]{}); !errors.Is(err, client.ErrClosed) {
+		t.Fatal("the full queue of one peer stands in the way of another's")
+	}
+}
+
+// Fences that a peer takes one by one, as those of older releases do, end like those of one call.
+func TestFencesOneByOne(t *testing.T) {
+	n := openStore(t)
+	var writes []wire.Write
+	for _, ns := range []string{"a", "b"} {
+		rec := n.fenceRecord(0, ns, 1)
+		writes = append(writes, wire.Write{Epoch: n.replica.Shards.Config(0).Epoch, Request: store.WriteRequest{
+			Target: store.Target{Incarnation: n.mesh.Self.Incarnation}, Record: encode(&rec),
+		}})
+	}
+	writes[1].Shard = n.ShardsOfBank(1)[0]
+	got := n.fenceApart(n.mesh.Self.Peer, writes)
+	if got[0].Err != nil || got[0].Reply.Status != store.StatusOK || !errors.Is(got[1].Err, replica.ErrNoShard) {
+		t.Errorf("%+v", got)
+	}
+	for i, ns := range []string{"a", "b"} {
+		if _, found, err := n.replica.Disk.Get(0, replica.FenceNamespace, ns); err != nil || found != (i == 0) {
+			t.Errorf("fence of %s: %v, %v", ns, found, err)
+		}
+	}
+}
+
+// Each of several writes in one call has an answer of its own.
+func TestWritesApart(t *testing.T) {
+	n := openStore(t)
+	record := func(key string) (store.ShardID, []byte) {
+		r := store.Record{Key: key, Position: store.Route("", key), Value: []byte("v")}
+		if err := n.Stamp(t.Context(), &r); err != nil {
+			t.Fatal(err)
+		}
+		return store.Shard(r.Position, n.mesh.Ring.Shards), r.AppendTo(nil)
+	}
+	write := func(key string) wire.Write {
+		shard, b := record(key)
+		return wire.Write{
+			Shard: shard, Epoch: n.replica.Shards.Config(shard).Epoch,
+			Request: store.WriteRequest{Target: store.Target{Incarnation: n.mesh.Self.Incarnation}, Record: b},
+		}
+	}
+	good, again := write("a"), write("b")
+	damaged, stranger, behind, elsewhere := write("c"), write("d"), write("e"), write("f")
+	damaged.Request.Record[len(damaged.Request.Record)-1] ^= 1
+	stranger.Request.Incarnation++
+	behind.Epoch++
+	elsewhere.Shard = store.ShardID((store.MaxBank + 1) * n.mesh.Ring.Shards)
+	got := n.replica.Server.Writes(t.Context(), []wire.Write{good, damaged, stranger, behind, elsewhere, again})
+	for i, want := range []struct {
+		status store.Status
+		fails  bool
+	}{
+		{status: store.StatusOK},
+		{fails: true},
+		{status: store.StatusNotMember},
+		{status: store.StatusBehind},
+		{fails: true},
+		{status: store.StatusOK},
+	} {
+		if (got[i].Err != nil) != want.fails || got[i].Reply.Status != want.status {
+			t.Errorf("write %d: %+v, want %+v", i, got[i], want)
+		}
+	}
+	for _, key := range []string{"a", "b"} {
+		if r, err := n.Get(t.Context(), key); err != nil || string(r.Value) != "v" {
+			t.Errorf("get %s: %+v, %v", key, r, err)
+		}
+	}
+	for id := range n.replica.Shards.All() {
+		if g := &n.replica.Shards.At(id).InFlight; g.Current != 0 || g.Former != 0 {
+			t.Errorf("shard %d: writes left over: %+v", id, g)
+		}
+	}
+}
+
+// The queue of a peer goes when it is empty.
+func TestEmptyQueuesGo(t *testing.T) {
+	n := openStore(t)
+	if err := n.mesh.Each(t.Context(), 500, func(ctx context.Context, i int) error {
+		_, err := n.Put(ctx, fmt.Sprint(i), nil)
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	n.mesh.Group.Close() // waits for the senders
+	if len(n.batches.queues) != 0 {
+		t.Errorf("%d queues", len(n.batches.queues))
+	}
+}

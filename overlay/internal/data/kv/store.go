@@ -1,0 +1,63 @@
+package kv
+
+import (
+	"time"
+
+	"github.com/chorus-net/chorus/internal/times"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+// Store reads and writes keys by quorum, wherever in the ring they are.
+type Store struct {
+	mesh    *mesh.Peer
+	replica *replica.Local
+	repair  Learner
+
+	batches  *batcher
+	fences   *batcher
+	reads    *readBatcher
+	Hints    *hints
+	updates  keyQueues
+	Settings *settingsCache
+	banks    banks
+	Owned    *owned
+	Metrics  metrics
+	sampling chan struct{} // has room for the one who takes samples
+}
+
+// New returns a Store, which has to be opened.
+func New(mesh *mesh.Peer, replica *replica.Local, repair Learner) *Store {
+	return &Store{mesh: mesh, replica: replica, repair: repair, Metrics: unobserved{}, sampling: make(chan struct{}, 1)}
+}
+
+// Open readies the Store. The disk is open by then.
+func (n *Store) Open() (err error) {
+	n.Owned, n.Settings = newOwned(n), newSettingsCache(n)
+	n.batches, n.fences = newBatcher(n), newFenceBatcher(n)
+	n.reads = newReadBatcher(n)
+	n.Hints, err = loadHints(n)
+	return mesh.DiskError(err)
+}
+
+// Start delivers hints and removes expired registers in the background, until the peer stops.
+func (n *Store) Start() { n.mesh.Loop(n.expireRegisters, n.Hints.Run) }
+
+// ended counts an operation that ends now, with the error *err.
+func (n *Store) ended(op string, stage times.Stage, began time.Time, err *error) {
+	n.mesh.Times.Since(stage, began, 1)
+	n.Metrics.End(op, began, err)
+}
+
+// metrics measures operations: Begin returns when one began, and End is told how it ended. Package report
+// implements it.
+type metrics interface {
+	Begin() time.Time
+	End(op string, began time.Time, err *error)
+}
+
+// unobserved are the metrics of a Store that has no others.
+type unobserved struct{}
+
+func (unobserved) Begin() time.Time              { return time.Time{} }
+func (unobserved) End(string, time.Time, *error) {}

@@ -1,0 +1,184 @@
+package ordered
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+// Logs has the logs of the shards of which this peer is a member, and finds the leaders of all others. It implements
+// service.Service, and any goroutine may call it.
+type Logs struct {
+	mesh    *mesh.Peer
+	replica *replica.Local
+	repair  Learner
+	kv      Store
+
+	// Marked is told that the log of a shard has an entry of the shard's joint configuration, so that the
+	// shard may settle. Package overlay sets it.
+	Marked func(store.ShardID)
+
+	// Synced, if set, is called when a write of a log is on disk, before it counts. Tests have it wait, as a slow disk would.
+	Synced atomic.Pointer[func()]
+
+	Keep Keep // of past revisions; it does not change once the peer runs
+
+	tails  tails  // of the namespaces that are watched here
+	routes routes // to members that do not answer directly
+	holds  holds  // of backups
+
+	rooms rooms // of this peer and of other voters
+
+	spooling chan struct{} // holds a value for each entry of spools, which bounds them
+
+	mu     sync.Mutex // guards all that follows
+	groups map[store.ShardID]*group
+
+	// For calls of this peer to any shard.
+	sessions map[store.ShardID][]*session
+	leaders  map[store.ShardID]store.Voter // the leader that answered last
+	silent   map[store.ShardID]store.Voter // a member that did not answer in time, until a leader has answered
+	paces    map[paceOf]time.Duration      // how long the answers of leaders took of late
+
+	// For the shards of which this peer is a member, or becomes one.
+	learning map[store.ShardID]bool      // whether catchUp is exchanging the configuration with another member
+	spools   map[uint64]*spool           // states that others are copying, by random numbers
+	waits    map[store.ShardID]waiting   // since when moves of shards have waited for copies
+	prepared map[store.ShardID]*prepared // copies that this peer makes, or has made, before it is a member
+}
+
+// New returns the part. Start begins its work.
+func New(mesh *mesh.Peer, local *replica.Local, repair Learner, kv Store) *Logs {
+	n := &Logs{
+		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep,
+		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),
+		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), paces: make(map[paceOf]time.Duration), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
+	}
+	local.ConfigSaved = n.configSaved
+	return n
+}
+
+// group returns the group of a shard, and begins it if this peer is a member. It returns nil if it is none.
+func (n *Logs) group(id store.ShardID) *group {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	g := n.groups[id]
+	if g != nil || !id.HasLog(n.mesh.Ring.Shards) || !n.replica.Shards.SavedConfig(id).IsMember(n.mesh.Self) {
+		return g
+	}
+	g = newGroup(n, id)
+	g.copying = n.prepared[id]
+	if !n.mesh.Group.Start(func() { g.run(n.mesh.Ctx) }) {
+		return nil
+	}
+	n.groups[id] = g
+	return g
+}
+
+// configSaved is told of each configuration of a shard, in order, when it is on disk.
+func (n *Logs) configSaved(id store.ShardID, c store.Config) {
+	if !id.HasLog(n.mesh.Ring.Shards) {
+		return
+	}
+	n.mu.Lock()
+	g := n.groups[id]
+	n.mu.Unlock()
+	if g == nil && !c.Stable() && c.IsMember(n.mesh.Self) {
+		// The configuration is not visible as saved before this call returns, so the group begins behind it.
+		n.mesh.Group.Start(func() { n.group(id) })
+		return
+	}
+	if g != nil {
+		g.do(func() { g.learn(c) })
+	}
+}
+
+// IsMarked reports whether a joint configuration of a shard may settle, as far as the log is concerned: its marker is applied
+// here, so a majority of the new voters has all that was committed before. See package raftlog.
+func (n *Logs) IsMarked(id store.ShardID, c store.Config) bool {
+	if !id.HasLog(n.mesh.Ring.Shards) {
+		return true
+	}
+	g := n.group(id)
+	return g != nil && g.epoch.Load() >= c.Epoch
+}
+
+// Start begins the logs with leases that this peer had before it was started again. Leases end only if somebody leads the
+// log, and it may be that nobody asks for their keys. All other logs begin when they are needed. It also drops what the disk
+// has of shards that belong to others.
+func (n *Logs) Start() { n.mesh.Loop(n.resume) }
+
+func (n *Logs) resume(ctx context.Context) {
+	var unused []store.ShardID
+	for id := range n.replica.Shards.All() {
+		if ctx.Err() != nil {
+			return
+		}
+		c := n.replica.Shards.SavedConfig(id)
+		if !id.HasLog(n.mesh.Ring.Shards) || c.Epoch == 0 {
+			continue
+		}
+		if !c.IsMember(n.mesh.Self) {
+			if c.Stable() {
+				unused = append(unused, id) // the peer may have stopped before it dropped a copy, or a log that has moved away
+			}
+			continue
+		}
+		s := shelf{disk: n.replica.Disk, shard: id}
+		work, err := s.hasWork()
+		if err == nil {
+			err = n.chargeIdle(&s)
+		}
+		if err != nil {
+			n.mesh.Log.Warn("look for leases", "shard", id, "err", err)
+		}
+		if work || isDamage(err) {
+			n.group(id)
+		}
+	}
+	for _, id := range unused {
+		if ctx.Err() == nil {
+			n.dropUnused(id)
+		}
+	}
+}
+
+// PeerDown is told that a peer has dropped out of the ring. Logs that it led get a new leader if they have leases, which would
+// not end otherwise. The others wait until somebody uses them.
+func (n *Logs) PeerDown(id chord.PeerID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, g := range n.groups {
+		if l := g.leader.Load(); l != nil && l.Peer == id {
+			n.mesh.Group.Start(func() {
+				if g.holdsLeases() {
+					g.elect(l.Incarnation)
+				}
+			})
+		}
+	}
+}
+
+// session numbers the commands that this peer sends to a shard, so that each counts once however often it is sent. Its fields
+// make up the mvcc.RequestID of a command.
+type session struct {
+	client uint64   // random
+	seq    uint64   // of the newest command
+	open   []uint64 // numbers of commands that have no answer yet, in order
+	known  uint64   // the highest index of an answer, of all sessions with the shard
+}
+
+func newSession() *session {
+	s := &session{}
+	for s.client == 0 {
+		s.client = rand.Uint64()
+	}
+	return s
+}

@@ -1,0 +1,117 @@
+package placement
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+// Placement moves this peer's shards to where the ring wants them, collects dead records, and keeps
+// the list of forgotten peers. Its methods may be called from any goroutine.
+type Placement struct {
+	mesh    *mesh.Peer
+	replica *replica.Local
+	repair  Repairer
+	kv      Store
+
+	Forgotten  *Forgotten
+	gcBlockers *gcBlockers
+	backoffs   *backoffs
+
+	handbackPauses *backoffs // of shards whose members did not take this peer's records
+
+	// IsMarked reports whether a joint configuration may settle, as far as the shard's log is concerned. Package
+	// overlay sets it.
+	IsMarked func(store.ShardID, store.Config) bool
+	// PrepareLog has peers copy the log of a shard before they become members.
+	PrepareLog func(context.Context, store.ShardID, store.Config, []store.Voter) error
+	// LongestLog returns which survivor of a shard has the log that has most.
+	LongestLog func(context.Context, store.ShardID, store.Config, []store.Voter) (store.Voter, error)
+	// Away returns the peers that are missing from the ring, whether or not they still have seats.
+	Away func() []mesh.SeenPeer
+
+	sweepWanted chan struct{} // holds a token while a sweep over all shards is wanted
+	checkWanted chan struct{} // holds a token while changed is not empty
+	moves       chan struct{} // holds a token for each shard that is being moved
+	retries     chan struct{} // the same for shards whose last move got nowhere
+
+	mu        sync.Mutex
+	changed   map[store.ShardID]bool           // shards whose configurations changed since the last look at them
+	moving    map[store.ShardID]bool           // shards that a goroutine has claimed
+	confirmed map[store.ShardID]*confirmations // peers that hold a shard's latest configuration
+	collected map[store.ShardID]uint64         // the horizon up to which a shard's dead records were last dropped
+
+	pendingSince  map[store.ShardID]time.Time // when this peer first saw a proposal that is still undecided
+	unseatedSince map[store.ShardID]time.Time // when it first saw that it keeps records of a shard without a seat
+	absentSince   map[chord.PeerID]time.Time  // when it first missed a member of a shard in the ring's view
+	unreachable   map[store.Voter]time.Time   // until when a peer that did not answer gets no seat
+
+	handbacks map[store.ShardID]handback // of shards that went on by force
+
+	askingRoom  atomic.Bool // a goroutine asks newcomers whether they have room
+	handingBack atomic.Bool // a goroutine hands back records
+}
+
+// New returns the part. It starts nothing.
+func New(peer *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Placement {
+	n := &Placement{
+		mesh: peer, replica: local, repair: repair, kv: kv,
+		IsMarked:   func(store.ShardID, store.Config) bool { return true },
+		PrepareLog: func(context.Context, store.ShardID, store.Config, []store.Voter) error { return nil },
+		Away:       func() []mesh.SeenPeer { return nil },
+		gcBlockers: newGCBlockers(), backoffs: newBackoffs(), handbackPauses: newBackoffs(),
+		sweepWanted: make(chan struct{}, 1), checkWanted: make(chan struct{}, 1),
+		moves: make(chan struct{}, maxMoves), retries: make(chan struct{}, maxRetries),
+		changed:       make(map[store.ShardID]bool),
+		moving:        make(map[store.ShardID]bool),
+		confirmed:     make(map[store.ShardID]*confirmations),
+		collected:     make(map[store.ShardID]uint64),
+		pendingSince:  make(map[store.ShardID]time.Time),
+		unseatedSince: make(map[store.ShardID]time.Time),
+		absentSince:   make(map[chord.PeerID]time.Time),
+		unreachable:   make(map[store.Voter]time.Time),
+		handbacks:     make(map[store.ShardID]handback),
+	}
+	// A newcomer without room loses its copies at once. Its shards can do without them, and as long as it
+	// has them, every write waits for a peer that refuses it.
+	local.Full.Noted = func(v store.Voter) {
+		peer.Log.Info("a new peer has no room for copies: sending it none for a while", "peer", peer.FormatID(v.Peer), "for", replica.FullFor)
+		n.Kick()
+	}
+	return n
+}
+
+// Open loads the list of forgotten peers. The disk must be open.
+func (n *Placement) Open() error {
+	list, _, err := n.replica.Disk.GetMeta(metaForgotten)
+	if err != nil {
+		return mesh.DiskError(err)
+	}
+	n.Forgotten, err = loadForgotten(list, func(ctx context.Context, b []byte) error { return n.replica.Disk.PutMeta(ctx, metaForgotten, b) })
+	return err
+}
+
+// Start moves shards and collects garbage in the background, until the peer stops.
+func (n *Placement) Start() { n.mesh.Loop(n.run, n.Collect) }
+
+// Kick asks for a sweep over all shards soon, since the ring changed.
+func (n *Placement) Kick() { mesh.Signal(n.sweepWanted) }
+
+// Touch asks for a look at one shard soon, since its configuration changed.
+func (n *Placement) Touch(id store.ShardID) {
+	n.mu.Lock()
+	n.changed[id] = true
+	n.mu.Unlock()
+	mesh.Signal(n.checkWanted)
+}
+
+// AtRest reports whether this peer has nothing left to do for a shard.
+func (n *Placement) AtRest(id store.ShardID) bool {
+	return n.situation(n.mesh.View(), id, n.replica.Shards.Snapshot(id)).Next().Action == store.Rest
+}

@@ -1,0 +1,294 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/store/disk"
+)
+
+// VisitTime bounds how long the doctor waits for the answers of other peers.
+const VisitTime = 2 * time.Second
+
+// The limits beyond which the doctor reports something.
+const (
+	maxVisited = maxReports         // peers that are asked
+	filesWarn  = 1024               // number of files that the process may open, below which it warns
+	passWarns  = 7 * 24 * time.Hour // remaining time of this peer's pass below which it warns
+)
+
+// Doctor implements Node.Doctor.
+func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
+	var (
+		status  client.Status
+		health  client.Health
+		survey  Survey
+		lines   []wire.Link
+		failed  [2]error
+		wg      sync.WaitGroup
+		silence = time.Second // a peer that stands still must not delay the status for longer
+	)
+	// The status, the survey of all peers and the visits take up to two seconds each, so they run at the same time.
+	wg.Go(func() {
+		bounded, cancel := context.WithTimeout(ctx, VisitTime+silence)
+		defer cancel()
+		status, failed[0] = n.Status(bounded)
+	})
+	wg.Go(func() {
+		began := time.Now()
+		health, survey, failed[1] = n.survey(ctx)
+		// The first look may have caused an election, which is no failure.
+		if slices.ContainsFunc(health.Problems, func(c client.Check) bool { return c.Fix == noLeader.fix }) && time.Since(began) < reportTime {
+			health, survey, failed[1] = n.survey(ctx)
+		}
+	})
+	wg.Go(func() { lines = n.lines(ctx) })
+	visits := n.visitPeers(ctx)
+	if wg.Wait(); errors.Join(failed[:]...) != nil {
+		return client.Diagnosis{}, errors.Join(failed[:]...)
+	}
+	checks := append(checkPeers(visits),
+		checkReach(n.mesh.Host.Reach(), n.mesh.Host.Addrs()),
+		CheckClock(n.mesh.Now(), visits),
+		n.checkDisk(),
+		checkAgreement(status),
+		checkCopies(status, health),
+		n.CheckDoor(visits),
+		n.checkIdentity(),
+		CheckLimits(n.mesh.Host.Libp2p().Network().Conns()),
+	)
+	checks = append(checks, n.checkOthers(checks, visits)...)
+	checks = append(checks, checkKinds(health, survey)...)
+	checks = append(checks, checkReleases(survey.peers, n.mesh.DisplayName)...)
+	speed := n.compareSpeed(lines, visits)
+	if len(speed) == 0 {
+		told := 1
+		for _, v := range visits {
+			if len(v.times) > 0 {
+				told++
+			}
+		}
+		speed = append(speed, Fine("speed", "no peer's disk, network or answers are slow beside the others, as %d peers measured", told))
+	}
+	checks = append(checks, speed...)
+	suggestLeave(checks, survey, n.mesh.Ring.Replicas)
+	sortChecks(checks)
+	n.nameRemedies(checks)
+	return client.Diagnosis{Checks: checks}, n.mesh.OrClosed(ctx.Err())
+}
+
+// order has the names of the checks, causes before what they bring about. What the operator may want as it is comes last.
+var order = []string{
+	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
+	"ring", "reach", "pass",
+}
+
+// sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.
+func sortChecks(checks []client.Check) {
+	states := []client.CheckState{client.CheckFail, client.CheckWarn, client.CheckOK}
+	slices.SortStableFunc(checks, func(a, b client.Check) int {
+		return cmp.Or(slices.Index(states, a.State)-slices.Index(states, b.State), place(a)-place(b))
+	})
+}
+
+// place returns where a check stands in the order. A pass that others refuse explains all else. That one ends soon, or that the ring is
+// open, explains nothing.
+func place(c client.Check) int {
+	if c.Name == "pass" && c.State == client.CheckFail {
+		return -1
+	}
+	return slices.Index(order, c.Name)
+}
+
+// checkOthers returns what is wrong with this peer's speed, and what other peers find wrong with themselves. What several peers
+// say stands there once, with the names of all of them. Where own says it already, the names are added there.
+func (n *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client.Check) {
+	add := func(name string, c client.Check) {
+		same := func(o client.Check) bool {
+			return o.Name == c.Name && o.State == c.State && o.About == c.About && (c.About != "" || o.Detail == c.Detail)
+		}
+		if i := slices.IndexFunc(own, same); i >= 0 {
+			if own[i].Peers == nil {
+				own[i].Peers = []string{n.mesh.DisplayName(n.mesh.Self.Peer)}
+			}
+			own[i].Peers = append(own[i].Peers, name)
+			addPlace(own[i], name)
+			return
+		}
+		if i := slices.IndexFunc(all, same); i >= 0 {
+			all[i].Peers = append(all[i].Peers, name)
+			addPlace(all[i], name)
+			return
+		}
+		c.Peers = []string{name}
+		addPlace(c, name)
+		all = append(all, c)
+	}
+	for _, c := range n.examineSpeed() {
+		add(n.mesh.DisplayName(n.mesh.Self.Peer), c)
+	}
+	for _, v := range visits {
+		for _, f := range v.told.Findings {
+			c := checkOf(f)
+			if f.Check != "names" { // all peers find that, and its fix says where
+				c = atPeers(c, f.Command)
+			}
+			add(v.Name, c)
+		}
+	}
+	return all
+}
+
+// compareSpeed compares the peers of the ring, and the ways between them.
+func (n *Reporter) compareSpeed(lines []wire.Link, visits []Visit) []client.Check {
+	all := []pace{{n.mesh.Self.Peer, n.mesh.DisplayName(n.mesh.Self.Peer), n.ownTimes(steadySamples)}}
+	links := map[chord.PeerID][]wire.Link{n.mesh.Self.Peer: lines}
+	for _, v := range visits {
+		if v.Err == nil {
+			all = append(all, pace{v.id, v.Name, v.times})
+			links[v.id] = v.told.Links
+		}
+	}
+	bad := checkLinks(links, n.mesh.DisplayName)
+	return append(bad, slices.DeleteFunc(checkSpeed(all), func(c client.Check) bool { // late answers follow from a bad network
+		return c.Name == "answers" && slices.ContainsFunc(bad, func(l client.Check) bool { return slices.Contains(l.Peers, c.Peers[0]) })
+	})...)
+}
+
+// Fine returns a check without a problem. The text says what was found.
+func Fine(name, format string, args ...any) client.Check {
+	return client.Check{Name: name, State: client.CheckOK, Detail: fmt.Sprintf(format, args...)}
+}
+
+// Odd returns a check with a warning. fix is a command or a sentence that helps.
+func Odd(name, fix, format string, args ...any) client.Check {
+	return client.Check{Name: name, State: client.CheckWarn, Detail: fmt.Sprintf(format, args...), Fix: fix}
+}
+
+// Broken returns a check that has failed. fix is a command or a sentence that helps.
+func Broken(name, fix, format string, args ...any) client.Check {
+	return client.Check{Name: name, State: client.CheckFail, Detail: fmt.Sprintf(format, args...), Fix: fix}
+}
+
+// Register adds the calls of other peers that this part serves.
+func (n *Reporter) Register(add rpc.Add) {
+	add(wire.MethodClock, rpc.Spec{Name: "ring.clock", Role: rpc.RoleRead}, n.ServeClock)
+	add(wire.MethodLoad, rpc.Spec{Name: "task.load"}, n.ServeLoad)
+	add(wire.MethodTimes, rpc.Spec{Name: "ring.times"}, n.ServeTimes)
+	add(wire.MethodRunLog, rpc.Spec{Name: "task.runs"}, n.ServeRuns)
+	add(wire.MethodFindings, rpc.Spec{Name: "ring.findings"}, n.ServeFindings)
+	add(wire.MethodReport, rpc.Spec{Name: "ring.report"}, n.ServeReport)
+}
+
+// ServeClock answers the doctor of another peer with this peer's time.
+func (n *Reporter) ServeClock(context.Context, *rpc.Request) ([]byte, error) {
+	return wire.AppendClock(nil, n.mesh.Now()), nil
+}
+
+// checkDisk says whether the disk and this peer's quota have room.
+func (n *Reporter) checkDisk() client.Check {
+	free, known := n.replica.Disk.Free()
+	quota, short := checkQuota(n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota, n.quotaUsedUp())
+	space := checkSpace(free, n.replica.Disk.Capacity(), n.replica.Disk.Reserve(), n.replica.Policy.Quota > 0)
+	fault := n.replica.Disk.Fault()
+	switch {
+	case fault != nil && !errors.Is(fault, disk.ErrFull): // free says that
+		return here(Broken("disk", "the log of the system (dmesg) says what is wrong with the disk: repair or replace it. The peer goes on as soon as it can write",
+			"the disk refuses writes: %v", fault), "")
+	case quota.State == client.CheckFail:
+		return quota
+	case n.mesh.Home == nil || n.replica.DiskOptions.Engine == "memory":
+		return Fine("disk", "this peer keeps its keys in memory: they are gone when it stops")
+	case !known:
+		return Fine("disk", "this system does not tell how much space is free")
+	case space.State == client.CheckFail:
+		return space
+	case short:
+		return quota
+	case n.damagedSince() != "":
+		return here(Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
+			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", n.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
+	default:
+		return space
+	}
+}
+
+// damagedSince returns on which day damaged files were put aside, if they are still there.
+func (n *Reporter) damagedSince() string {
+	if !n.replica.InFolder() {
+		return ""
+	}
+	info, err := os.Stat(n.mesh.Home.Path(bootstrap.DataDir) + replica.DamagedSuffix)
+	if err != nil {
+		return ""
+	}
+	return info.ModTime().Format(time.DateOnly)
+}
+
+// checkAgreement says whether this peer and its neighbours see the same ring.
+func checkAgreement(s client.Status) client.Check {
+	if s.Agree < s.Of {
+		return here(Odd("ring", "peer ring (names who disagrees); wait some seconds after peers came or went", "%d of %d neighbours agree on the ring", s.Agree, s.Of), "peer ring")
+	}
+	return Fine("ring", "%d peers, all %d neighbours agree", s.Peers, s.Of)
+}
+
+// CheckDoor says whether this peer's pass is accepted in a closed ring. In an open ring it warns that
+// everybody may join.
+func (n *Reporter) CheckDoor(visits []Visit) client.Check {
+	if !n.access.IsClosed() {
+		return Odd("pass", "run open rings only where every host that reaches them is trusted", "the ring is open: whoever reaches a peer can join")
+	}
+	standing := n.access.Standing()
+	if err := standing.Invalid; err != nil {
+		var e *bootstrap.Error
+		fix := ""
+		if errors.As(err, &e) {
+			fix = e.Fix
+		}
+		return Broken("pass", fix, "%v", err)
+	}
+	if e := standing.Refusal; e != nil {
+		return Broken("pass", e.Fix, "the others do not let this peer in: %s", e.Message)
+	}
+	differ := 0
+	for _, v := range visits {
+		if !v.digest {
+			differ++
+		}
+	}
+	right, end := n.access.Right()
+	switch {
+	case differ > 0:
+		return Odd("pass", "wait a minute: they spread by themselves", "%d of %d peers know of other revocations or keys of the ring than this one", differ, len(visits))
+	case !end.IsZero() && end.Sub(standing.At) < passWarns:
+		return Odd("pass", "peer invite (at an inviter), then peer run --join TOKEN in a new home", "it ends at %s", end.Format(time.RFC3339))
+	default:
+		return Fine("pass", "role %s, inviter %v; all peers know the same %d revocations and keys of the ring", right.Role, right.Invite, standing.Decrees)
+	}
+}
+
+// CheckLimits says whether the process may open enough files for its connections.
+func CheckLimits[C any](conns []C) client.Check {
+	var files syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		return Fine("limits", "%d connections; this system does not tell how many files may be open", len(conns))
+	}
+	if files.Cur < filesWarn {
+		return here(Odd("limits", "ulimit -n 4096 (before peer run)", "%d files may be open, %d connections are", files.Cur, len(conns)), "")
+	}
+	return Fine("limits", "%d files may be open, %d connections are", files.Cur, len(conns))
+}

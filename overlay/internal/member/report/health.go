@@ -1,0 +1,291 @@
+package report
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/placement"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+const (
+	maxReports = 256                     // peers that are asked for a report
+	reportTime = 1500 * time.Millisecond // time for all of them together; people should not wait for more than 2 s
+)
+
+// report returns the state of this peer and of the shards that it keeps.
+func (n *Reporter) report(ctx context.Context) wire.PeerReport {
+	r := wire.PeerReport{
+		Version: Version(), Uptime: time.Since(n.mesh.Started), Bytes: n.replica.Disk.Totals().Bytes, Quota: n.replica.Policy.Quota, Free: -1,
+	}
+	if free, known := n.replica.Disk.Free(); known {
+		r.Free = free
+	}
+	logs := n.examineLogs(ctx)
+	r.Examined, r.Full, r.Logs = true, n.refusal() != "", logs[:min(len(logs), wire.MaxShardReports)]
+	for _, c := range n.problemsHere() {
+		r.Problems = append(r.Problems, findingOf(c))
+	}
+	unwell := make(map[store.ShardID]bool)
+	for _, l := range logs {
+		unwell[l.Shard] = !l.State.Well()
+	}
+	fences, seats := n.replica.Fences.Count(), make(map[int]*wire.Seats)
+	behind := false
+	for id := range n.replica.Shards.All() {
+		c := n.replica.Shards.Config(id)
+		if !c.IsMember(n.mesh.Self) {
+			if n.replica.Shards.WasMember(id) && !n.placement.AtRest(id) { // another peer takes its place, and the others do not know yet
+				r.Unwell++
+				r.Shards = append(r.Shards, wire.ShardReport{Shard: id, Config: c, Moving: true})
+			}
+			continue
+		}
+		bank := id.Bank(n.mesh.Ring.Shards)
+		if seats[bank] == nil {
+			seats[bank] = &wire.Seats{Bank: bank}
+		}
+		seats[bank].Set(int(id.Index(n.mesh.Ring.Shards)))
+		s := n.shardHealth(id, c, fences[id])
+		r.Keys += s.Keys
+		r.Lacking += s.Lacking
+		behind = behind || s.Behind
+		s.Behind = s.Behind || unwell[id] // so peers of earlier releases wait for it, too
+		missing, _ := placement.MissingVoters(c, n.mesh.Present)
+		if len(missing) > 0 || s.Lacking > 0 || s.Moving || s.Behind {
+			r.Unwell++
+			r.Shards = append(r.Shards, s)
+		}
+	}
+	r.Shards = r.Shards[:min(len(r.Shards), wire.MaxShardReports)]
+	for _, bank := range slices.Sorted(maps.Keys(seats)) {
+		r.Seats = append(r.Seats, *seats[bank])
+	}
+	if behind {
+		n.repair.Kick() // somebody is waiting for the result of the comparison
+	}
+	return r
+}
+
+// ServeReport answers another peer that asks for this peer's state.
+func (n *Reporter) ServeReport(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	req.Park()
+	r := n.report(ctx)
+	return wire.AppendPeerReport(nil, &r), nil
+}
+
+// heard is the answer of one peer.
+type heard struct {
+	chord.Peer
+	report *wire.PeerReport // nil if there was none
+	rtt    time.Duration    // round trip of a call; 0: no call was answered
+	older  bool             // the peer answers, but is of an earlier release that does not know the question
+	err    error
+}
+
+// Survey is what all peers have reported.
+type Survey struct {
+	peers  []heard
+	Shards map[store.ShardID]wire.ShardReport // the shards with a problem, by the newest configuration that anybody has reported
+	logs   map[store.ShardID]*logHealth       // the logs that have namespaces, or a problem
+}
+
+// Survey asks all peers of the ring at the same time for their state.
+func (n *Reporter) Survey(ctx context.Context) Survey {
+	ctx, cancel := context.WithTimeout(ctx, reportTime)
+	defer cancel()
+	peers := n.mesh.View().Peers()
+	s := Survey{peers: make([]heard, min(len(peers), maxReports)), Shards: make(map[store.ShardID]wire.ShardReport)}
+	var wg sync.WaitGroup
+	for i := range s.peers {
+		s.peers[i].Peer = peers[i]
+		wg.Go(func() { n.askReport(ctx, &s.peers[i]) })
+	}
+	wg.Wait()
+	seated := make(map[store.ShardID]bool)
+	for _, p := range s.peers {
+		if p.report == nil {
+			continue
+		}
+		for _, shard := range p.report.Shards {
+			if n.replica.Shards.Valid(shard.Shard) {
+				s.add(shard)
+			}
+		}
+		for _, seats := range p.report.Seats {
+			for i := range n.mesh.Ring.Shards {
+				if id := store.ShardID(i).In(seats.Bank, n.mesh.Ring.Shards); seats.Has(i) {
+					seated[id] = true
+				}
+			}
+		}
+	}
+	// If no voter of a shard is left, nobody has reported the shard. This peer may still know its
+	// configuration.
+	for id := range n.replica.Shards.All() {
+		c := n.replica.Shards.Config(id)
+		if c.Epoch > 0 && !seated[id] && !slices.ContainsFunc(c.Members(), n.mesh.Present) {
+			s.add(wire.ShardReport{Shard: id, Config: c})
+		}
+	}
+	return s
+}
+
+// add adds the report of one peer about a shard. The newer configuration counts, and the larger numbers.
+func (s *Survey) add(shard wire.ShardReport) {
+	old, known := s.Shards[shard.Shard]
+	if known && old.Config.Epoch > shard.Config.Epoch {
+		old, shard = shard, old
+	}
+	if known {
+		shard.Keys, shard.Lacking = max(shard.Keys, old.Keys), max(shard.Lacking, old.Lacking)
+		shard.Moving, shard.Behind = shard.Moving || old.Moving, shard.Behind || old.Behind
+	}
+	s.Shards[shard.Shard] = shard
+}
+
+// askReport asks one peer for its state. p is filled in.
+func (n *Reporter) askReport(ctx context.Context, p *heard) {
+	if p.ID == n.mesh.Self.Peer {
+		r := n.report(ctx)
+		p.report = &r
+		return
+	}
+	start := time.Now()
+	r, err := mesh.Call(ctx, n.mesh, p.ID, rpc.Header{Method: wire.MethodReport}, nil, wire.ParsePeerReport)
+	var e *rpc.Error
+	switch {
+	case err == nil:
+		p.report = &r
+	case errors.As(err, &e) && e.Code == rpc.CodeUnknownMethod:
+		p.older = true
+	default:
+		p.err = err
+		return
+	}
+	if p.rtt = n.mesh.Host.RTT(p.ID); p.rtt == 0 {
+		p.rtt = time.Since(start)
+	}
+}
+
+// Peers implements Node.Peers.
+func (n *Reporter) Peers(ctx context.Context) ([]client.PeerHealth, error) {
+	return n.healthOf(n.Survey(ctx)), n.mesh.OrClosed(ctx.Err())
+}
+
+// healthOf returns how the peers of a survey are, in the order of their names, and then those that are gone.
+func (n *Reporter) healthOf(s Survey) []client.PeerHealth {
+	view := n.mesh.View()
+	list := make([]client.PeerHealth, 0, len(s.peers))
+	for _, p := range s.peers {
+		row := client.PeerHealth{ID: n.mesh.FormatID(p.ID), Name: p.Name, State: "alive", RTTus: micros(p.rtt)}
+		switch {
+		case p.err != nil:
+			row.State, row.Error = "silent", mesh.Reason(p.err)
+		case view.Suspect(p.ID):
+			row.State = "suspect"
+		case p.Weight == 0:
+			row.State = "leaving"
+		}
+		if r := p.report; r != nil {
+			row.PeerReport = &client.PeerReport{
+				Version: r.Version, UptimeS: r.Uptime.Seconds(), Keys: r.Keys, Lacking: r.Lacking, Bytes: r.Bytes, Quota: r.Quota, Free: r.Free,
+			}
+		}
+		list = append(list, row)
+	}
+	slices.SortFunc(list, func(a, b client.PeerHealth) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	for _, p := range n.gone(view) {
+		if slices.ContainsFunc(list, func(row client.PeerHealth) bool { return row.ID == p.ID }) {
+			continue // it has left the view since it was asked
+		}
+		list = append(list, client.PeerHealth{ID: p.ID, Name: p.Name, State: "gone", Since: p.Since})
+	}
+	return list
+}
+
+// Health implements Node.Health.
+func (n *Reporter) Health(ctx context.Context) (client.Health, error) {
+	h, _, err := n.survey(ctx)
+	return h, err
+}
+
+// survey returns how all peers are, and what they have reported.
+func (n *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
+	var found Survey
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		found = n.Survey(ctx)
+		found.logs = n.compareLogs(ctx, found.peers)
+	})
+	agree, of, _, err := n.ring.Agreement(ctx)
+	wg.Wait()
+	if err != nil {
+		return client.Health{}, found, err
+	}
+	h := n.judge(found)
+	h.Agree, h.Of = agree+1, of+1
+	if h.Agree < h.Of {
+		h.Why = append(h.Why, fmt.Sprintf("%d of %d peers see the same ring", h.Agree, h.Of))
+	}
+	h.Well = len(h.Why) == 0
+	n.judgeStop(&h, found)
+	return h, found, n.mesh.OrClosed(ctx.Err())
+}
+
+// judge lists the problems that a survey shows.
+func (n *Reporter) judge(s Survey) client.Health {
+	h := client.Health{Peers: n.mesh.View().Len(), Why: []string{}}
+	var silent []string
+	for _, p := range s.peers {
+		switch {
+		case p.err != nil:
+			h.Silent = append(h.Silent, n.mesh.FormatID(p.ID))
+			silent = append(silent, n.mesh.DisplayName(p.ID))
+		case p.older:
+			h.Older = append(h.Older, n.mesh.FormatID(p.ID))
+		}
+	}
+	for id, shard := range s.Shards {
+		h.Lacking += shard.Lacking
+		if shard.Moving {
+			h.Moving++
+		}
+		if shard.Behind && !id.HasLog(n.mesh.Ring.Shards) {
+			h.Checking++
+		}
+	}
+	// While a peer is missing, some peers may have reported their shards before they noticed, and others
+	// after. So all shards of this peer are judged again, by one view of the ring.
+	shards := n.shardsHere()
+	maps.Copy(shards, s.Shards)
+	if h.Unavailable = n.placement.Unavailable(shards); h.Unavailable != nil {
+		h.Why = append(h.Why, placement.UnavailableText(h.Unavailable))
+	}
+	add := func(count int, format string, args ...any) {
+		if count > 0 {
+			h.Why = append(h.Why, fmt.Sprintf(format, args...))
+		}
+	}
+	add(len(h.Silent), "no answer from %s", mesh.JoinNames(silent))
+	h.Problems = n.problems(s)
+	for _, c := range h.Problems[:min(len(h.Problems), maxNamed)] {
+		h.Why = append(h.Why, c.Detail)
+	}
+	add(len(h.Problems)-maxNamed, "%d more problems", len(h.Problems)-maxNamed)
+	add(h.Lacking, "%d keys lack a copy", h.Lacking)
+	add(h.Moving, "%d shards are on their way to other peers", h.Moving)
+	add(h.Checking, "peers that have just started compare %d shards with others", h.Checking)
+	return h
+}

@@ -1,0 +1,232 @@
+package report
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+	"github.com/chorus-net/chorus/overlay/internal/data/placement"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+const (
+	// journalEvery is how often the journal compares the state of the peer with the last one.
+	journalEvery = time.Second
+	// journalSlow is after how many of these rounds it looks at what takes longer: the shards, the tables and the streams.
+	journalSlow = 10
+)
+
+// journal writes to the log what an operator needs to know afterwards. It compares states and asks no other peer, so the other
+// parts need not tell it anything, and an idle ring stays silent. One goroutine runs it.
+type journal struct {
+	n *Reporter
+
+	view     *chord.View // nil before the first round
+	missed   map[chord.PeerID]bool
+	gone     map[chord.PeerID]bool // peers that have dropped out of the view, at most mesh.MaxFormer
+	logs     map[store.ShardID]ordered.Glance
+	refusal  string
+	blocked  bool            // whether some shard of this peer has no majority
+	troubled map[string]bool // the tables and streams that fail, each with its kind in front
+
+	peers, leaders, copies, room, majority, problems topic
+}
+
+// Start begins to log the changes of peers, leaders, copies, the disk, tables and streams.
+func (n *Reporter) Start() {
+	j := &journal{n: n, missed: make(map[chord.PeerID]bool), gone: make(map[chord.PeerID]bool)}
+	j.peers.key, j.problems.key = "peer", "name"
+	j.leaders.key, j.leaders.describe = "namespaces", j.namespacesIn
+	j.copies.key, j.copies.describe = "namespaces", j.namespacesIn
+	n.mesh.Loop(j.run)
+}
+
+func (j *journal) run(ctx context.Context) {
+	for round := 0; ; round++ {
+		now, slow := time.Now(), round%journalSlow == 1 && round > 1
+		if changed := j.lookAtPeers(now); changed && round > journalSlow || slow {
+			j.lookAtMajorities(now)
+		}
+		if slow {
+			j.lookAtMissed(now)
+			j.lookAtProblems(now)
+		}
+		j.lookAtLogs(now)
+		j.lookAtRoom(now)
+		for _, t := range []*topic{&j.peers, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
+			t.flush(ctx, now, j.n.mesh.Log)
+		}
+		if !mesh.Sleep(ctx, journalEvery) {
+			return
+		}
+	}
+}
+
+// lookAtPeers notes who came and went, and reports whether anybody did.
+func (j *journal) lookAtPeers(now time.Time) (changed bool) {
+	was, view := j.view, j.n.mesh.View()
+	if j.view = view; was == view {
+		return false
+	}
+	first := was == nil
+	if first {
+		was = chord.NewView(view.Self(), nil)
+	}
+	note := func(id chord.PeerID, level slog.Level, message string) {
+		if id != view.Self() {
+			changed = true
+			j.peers.note(now, j.subject(id), news{level: level, message: message})
+		}
+	}
+	for _, p := range view.Peers() {
+		switch old, known := was.Peer(p.ID); {
+		case first:
+			note(p.ID, slog.LevelInfo, "peer is in the ring")
+		case known && old.Incarnation != p.Incarnation:
+			note(p.ID, slog.LevelWarn, "peer is back with an empty disk")
+		case known && old.Weight > 0 && p.Weight == 0:
+			note(p.ID, slog.LevelInfo, "peer is leaving the ring")
+		case known:
+		case j.gone[p.ID] || j.missed[p.ID]:
+			note(p.ID, slog.LevelInfo, "peer is back")
+			delete(j.gone, p.ID)
+			delete(j.missed, p.ID)
+		default:
+			note(p.ID, slog.LevelInfo, "peer has joined the ring")
+		}
+	}
+	for _, p := range was.Peers() {
+		if _, stays := view.Peer(p.ID); stays {
+			continue
+		}
+		switch last := j.n.mesh.Seen.Lost(p.ID, view); { // a leave may begin and end between two rounds
+		case p.Weight == 0 || last.Incarnation != 0 && last.Weight == 0:
+			note(p.ID, slog.LevelInfo, "peer has left the ring")
+		default:
+			note(p.ID, slog.LevelWarn, "peer is gone: it has stopped, or cannot be reached")
+			if len(j.gone) >= mesh.MaxFormer {
+				clear(j.gone)
+			}
+			j.gone[p.ID] = true
+		}
+	}
+	return changed
+}
+
+// subject names a peer in the log. The end of the ID tells peers of the same name apart, and commands accept it.
+func (j *journal) subject(id chord.PeerID) string {
+	short := mesh.ShortID(j.n.mesh.FormatID(id))
+	if name := j.n.mesh.NameOf(id); name != "" && name != short {
+		return name + " (" + short + ")"
+	}
+	return short
+}
+
+// lookAtMissed notes the peers that have not come back since this one was started.
+func (j *journal) lookAtMissed(now time.Time) {
+	for _, p := range j.n.neverSeen() {
+		if !j.missed[p.ID] {
+			j.missed[p.ID] = true
+			j.peers.note(now, j.subject(p.ID), news{level: slog.LevelWarn, message: "peer has not come back since this one was started"})
+		}
+	}
+}
+
+// lookAtMajorities notes when shards of this peer lose the majority of their voters, and when all have one again.
+func (j *journal) lookAtMajorities(now time.Time) {
+	blocked := false
+	for id := range j.n.replica.Shards.All() {
+		if c := j.n.replica.Shards.Config(id); !blocked && c.IsMember(j.n.mesh.Self) {
+			_, need := placement.MissingVoters(c, j.n.mesh.Present)
+			blocked = need > 0
+		}
+	}
+	switch {
+	case blocked && !j.blocked:
+		j.majority.note(now, "", news{slog.LevelWarn, "keys can be neither read nor written: the majority of their replicas is away", "fix", "peer doctor"})
+	case !blocked && j.blocked:
+		j.majority.note(now, "", news{level: slog.LevelInfo, message: "all keys of this peer have a majority of their replicas again"})
+	}
+	j.blocked = blocked
+}
+
+// lookAtLogs notes new leaders, and replicas that copy another one or have paused.
+func (j *journal) lookAtLogs(now time.Time) {
+	logs := make(map[store.ShardID]ordered.Glance, len(j.logs))
+	for _, g := range j.n.logs.Glance() {
+		old, shard := j.logs[g.Shard], strconv.Itoa(int(g.Shard))
+		if g.Leader == "" || !g.Used {
+			g.Leader = old.Leader // an election is news when it has a winner, and the log has a namespace
+		}
+		if g.Leader != old.Leader {
+			j.leaders.note(now, shard, news{slog.LevelInfo, "ordered namespaces have a new leader", "leader", j.subject(g.Leader)})
+		}
+		logs[g.Shard] = g
+		switch {
+		case g.Paused && !old.Paused:
+			j.copies.note(now, shard, news{level: slog.LevelWarn, message: "this peer cannot store ordered namespaces: its disk fails or is full"})
+		case g.Copying && !old.Copying:
+			j.copies.note(now, shard, news{level: slog.LevelInfo, message: "copying ordered namespaces from another replica"})
+		case g.Paused || g.Copying:
+		case old.Copying || g.Copies > old.Copies:
+			j.copies.note(now, shard, news{level: slog.LevelInfo, message: "a copy of ordered namespaces from another replica has ended"})
+		case old.Paused:
+			j.copies.note(now, shard, news{level: slog.LevelInfo, message: "this peer stores ordered namespaces again"})
+		}
+	}
+	j.logs = logs
+}
+
+// namespacesIn names the namespaces of some shards, which are given as numbers.
+func (j *journal) namespacesIn(shards []string) string {
+	var names []string
+	for _, l := range j.n.logs.Locals() {
+		if _, found := slices.BinarySearch(shards, strconv.Itoa(int(l.Shard))); found {
+			names = append(names, l.Name)
+		}
+	}
+	if len(names) == 0 {
+		return "those of shard " + someOf(shards)
+	}
+	slices.Sort(names)
+	return someOf(names)
+}
+
+// lookAtRoom notes when this peer begins to refuse new keys, and when it takes them again.
+func (j *journal) lookAtRoom(now time.Time) {
+	switch why := j.n.refusal(); why {
+	case j.refusal:
+	case "":
+		j.refusal = why
+		j.room.note(now, "", news{level: slog.LevelInfo, message: "this peer has room again, and takes new keys"})
+	default:
+		j.refusal = why
+		j.room.note(now, "", news{slog.LevelWarn, "this peer refuses new keys", "why", why})
+	}
+}
+
+// lookAtProblems notes the tables and streams that have begun to fail, and those that no longer do.
+func (j *journal) lookAtProblems(now time.Time) {
+	troubled := make(map[string]bool)
+	for _, c := range j.n.problemsHere() {
+		if c.State != client.CheckFail {
+			continue
+		}
+		key := c.Name + "/" + c.About
+		if troubled[key] = true; !j.troubled[key] {
+			j.problems.note(now, key, news{slog.LevelWarn, "a table or stream does not work", "problem", c.Detail})
+		}
+	}
+	for key := range j.troubled {
+		if !troubled[key] {
+			j.problems.note(now, key, news{level: slog.LevelInfo, message: "a table or stream works again, or was removed"})
+		}
+	}
+	j.troubled = troubled
+}

@@ -1,0 +1,123 @@
+package ring
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+// Membership is this peer's part in the ring. It has the core that decides who is in the ring, the record
+// that this peer publishes about itself, and the search for peers that are out of sight.
+type Membership struct {
+	Driver *Driver   // of the core by which this peer is a member
+	Plain  *Driver   // of a second core, which does textbook Chord; nil without Config.PlainChord
+	Healer *Healer   // finds the other parts of a ring that was split
+	Record OwnRecord // what this peer says about itself
+
+	Share      Share
+	PlainChord bool // see Config.PlainChord
+
+	mesh    *mesh.Peer
+	replica *replica.Local
+
+	othersStart atomic.Bool // another peer was joining while this one was, see startTogether
+}
+
+// maxMessage bounds a message of a Chord core, in bytes.
+const maxMessage = 1 << 20
+
+// New returns the membership of a peer, which has yet to be opened. If plain is set, the peer takes
+// part in a ring of textbook Chord, too.
+func New(mesh *mesh.Peer, replica *replica.Local, share Share, plain bool) *Membership {
+	return &Membership{mesh: mesh, replica: replica, Share: share, PlainChord: plain}
+}
+
+// Open makes this peer's record and starts the core. The peer enters the ring later, by a command
+// to the Driver. changed is called on the core's loop after each change of the view, and must not
+// block.
+func (n *Membership) Open(ctx context.Context, contacts []bootstrap.Contact, core chord.Config, changed func()) error {
+	n.Record.addrsChanged = make(chan struct{}, 1)
+	n.Healer = newHealer(n)
+	record, err := n.makeRecord(ctx, contacts)
+	if err != nil {
+		return err
+	}
+	core.Ring, core.SuccessorPeers = RingNumber(n.mesh.Ring), n.mesh.Ring.Successors
+	if n.Driver, err = newDriver(n.mesh, wire.MethodRing, core, record, &n.mesh.Current, changed, n.PlainChord); err != nil {
+		return err
+	}
+	n.mesh.Host.OnDisconnect(n.Driver.unreachable)
+	n.mesh.Host.OnAddrs(func() { mesh.Signal(n.Record.addrsChanged) })
+	mesh.Signal(n.Record.addrsChanged) // the addresses may have changed since the record was made
+	return n.openPlain()
+}
+
+// Register adds the calls of other peers that this part serves: the messages of its cores. The drivers do not exist yet when the
+// calls are registered.
+func (n *Membership) Register(add rpc.Add) {
+	add(wire.MethodRing, rpc.Spec{Name: "ring", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
+		return n.Driver.Receive(ctx, req)
+	})
+	add(wire.MethodMember, rpc.Spec{Name: "ring.member", Inline: true}, n.ServeMember)
+	if n.PlainChord {
+		add(wire.MethodChord, rpc.Spec{Name: "ring.plain", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
+			return n.Plain.Receive(ctx, req)
+		})
+	}
+}
+
+// Start begins the work in the background: to announce new addresses, and to look for peers that
+// are out of sight.
+func (n *Membership) Start() { n.mesh.Loop(n.announceAddrs, n.Healer.retryFormer, n.Healer.run) }
+
+// Self returns the newest record of this peer.
+func (n *Membership) Self() chord.Peer { return n.Record.Get() }
+
+// Weight returns the weight that this peer has while it does not leave.
+func (n *Membership) Weight() uint32 { return n.Record.Weight }
+
+// Leave tells the neighbours that this peer leaves for good. After an error it has told nobody.
+func (n *Membership) Leave(ctx context.Context) error {
+	return n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Leave(now) })
+}
+
+// Agreement is that of the Driver.
+func (n *Membership) Agreement(ctx context.Context) (agree, of int, differ []chord.PeerID, err error) {
+	return n.Driver.Agreement(ctx)
+}
+
+// Look lets a function read the state of the core. It runs on the core's loop, and must not block.
+func (n *Membership) Look(ctx context.Context, read func(*chord.Ring)) error {
+	return n.mesh.OrClosed(n.Driver.Loop.Do(ctx, read))
+}
+
+// Lookup looks up a position in the ring.
+func (n *Membership) Lookup(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
+	return n.Driver.Lookup(ctx, target)
+}
+
+// HasPlain reports whether this peer takes part in a ring of textbook Chord, too.
+func (n *Membership) HasPlain() bool { return n.Plain != nil }
+
+// LookupPlain looks up a position by textbook Chord. It requires HasPlain.
+func (n *Membership) LookupPlain(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
+	return n.Plain.Lookup(ctx, target)
+}
+
+// Stats are counters since the start of the peer.
+type Stats struct {
+	Found   [FoundByCount]uint64 // see Healer.Stats
+	Refused uint64               // messages that were lost since the core's inbox was full
+}
+
+// Stats returns the counters.
+func (n *Membership) Stats() Stats {
+	return Stats{Found: n.Healer.Stats(), Refused: n.Driver.Loop.Stats().Refused}
+}

@@ -1,0 +1,249 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+// homeFiles are the files of a home that go into a backup, as far as there are any. Whether they are
+// enough is checked when a peer starts in a home that was restored.
+var homeFiles = []string{
+	bootstrap.RingFile, bootstrap.RingKeyFile, bootstrap.IdentityFile, bootstrap.PassFile, bootstrap.DecreesFile,
+	bootstrap.SpentFile, bootstrap.GuestsFile, bootstrap.PeersFile, bootstrap.ConfigFile,
+}
+
+// Backup does the work of Node.Backup, where it is documented.
+func (n *Server) Backup(ctx context.Context, w io.Writer, o client.BackupOptions) (client.BackupSummary, error) {
+	return n.inProcess().Backup(ctx, w, o)
+}
+
+// BackedUp reports whether a backup may still need the plain keys to which an ordered namespace has referred. A guest asks a member.
+// One of an older release knows of no backup.
+func (n *Server) BackedUp(ctx context.Context, ns string) (held bool, err error) {
+	payload, err := wire.AppendControl(nil, wire.ControlName{ID: ns}, nil)
+	if err != nil {
+		return false, err
+	}
+	answer, err := n.LockConn().Call(ctx, rpc.Header{Method: wire.MethodCtlBackedUp}, payload)
+	if e := (*rpc.Error)(nil); errors.As(err, &e) && e.Code == rpc.CodeUnknownMethod {
+		return false, nil
+	}
+	if err == nil {
+		_, err = wire.ParseControl(answer, &held)
+	}
+	return held, err
+}
+
+// inProcess returns a client of this peer that makes backups and restores them without a socket. So
+// Node.Backup and the command line share one implementation, which is in package client.
+func (n *Server) inProcess() *client.Client {
+	return client.New(newInProcess(n.mesh.Ctx, NewHandlers(n.mesh.Ctx, n).methods()))
+}
+
+// inProcess is a connection to handlers in the same process.
+type inProcess struct {
+	done    <-chan struct{}
+	methods map[rpc.Method]rpc.Handler
+}
+
+var _ client.Conn = (*inProcess)(nil)
+
+// newInProcess returns a connection to some methods, until ctx ends.
+func newInProcess(ctx context.Context, methods []method) *inProcess {
+	c := &inProcess{done: ctx.Done(), methods: make(map[rpc.Method]rpc.Handler)}
+	for _, m := range methods {
+		c.methods[m.id] = m.handle
+	}
+	return c
+}
+
+// Call implements client.Conn.
+func (c *inProcess) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
+	return c.methods[h.Method](ctx, &rpc.Request{Header: h, Payload: payload})
+}
+
+// Done implements client.Conn.
+func (c *inProcess) Done() <-chan struct{} { return c.done }
+
+// Close implements client.Conn.
+func (c *inProcess) Close() error { return nil }
+
+// memberOnly returns an operation that only a member carries out: a guest answers that it cannot do what
+// the verb says.
+func memberOnly[In any](n *Server, verb string, op operation[In]) operation[In] {
+	if !n.mesh.AsGuest {
+		return op
+	}
+	return func(context.Context, In, []byte) (any, []byte, error) {
+		return nil, nil, &client.Error{
+			Code: client.CodeRefused, Message: "guests of a ring cannot " + verb + ": that takes a member",
+			Fix: "the same command at a peer that is a member (peer status says so)",
+		}
+	}
+}
+
+// backup begins a backup. It answers with what comes first in the file: the home's files, facts about
+// the ring, and the shards to ask for.
+func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err error) {
+	n := d.server
+	about, err := n.mesh.Ring.Marshal()
+	if err != nil {
+		return doc, err
+	}
+	doc.Files, doc.Runs = map[string][]byte{bootstrap.RingFile: about}, true
+	for _, name := range homeFiles {
+		if n.mesh.Home == nil {
+			break
+		}
+		switch b, err := os.ReadFile(n.mesh.Home.Path(name)); {
+		case err == nil:
+			doc.Files[name] = b
+		case !errors.Is(err, fs.ErrNotExist):
+			return doc, fmt.Errorf("backup: %w", err)
+		}
+	}
+	if n.access.IsClosed() && !n.access.HasRingKey() {
+		delete(doc.Files, bootstrap.RingKeyFile) // a rotation elsewhere has replaced it
+	}
+	info := client.BackupInfo{
+		Ring: n.mesh.Ring.Name, RingID: n.mesh.Ring.ID.String(), Open: n.mesh.Ring.Open, Shards: n.mesh.Ring.Shards, Replicas: n.mesh.Ring.Replicas,
+		Peer: n.mesh.ID(), PeerName: n.mesh.Name(), Addrs: n.mesh.Addrs(), Time: time.Now().UTC().Truncate(time.Millisecond),
+	}
+	_, info.RingKey = doc.Files[bootstrap.RingKeyFile]
+	if build, ok := debug.ReadBuildInfo(); ok {
+		info.Version = build.Main.Version
+	}
+	if doc.Info, err = json.Marshal(info); err != nil {
+		return doc, err
+	}
+	// Namespaces with another number of replicas than the ring have shards of their own: a bank for each
+	// number, which exists once it is used.
+	for bank := 0; bank <= store.MaxN && store.CheckBank(bank, n.mesh.Ring.Shards) == nil; bank++ {
+		if bank > 0 {
+			if first, err := n.kv.FirstConfigs(ctx, bank); err != nil {
+				return doc, fmt.Errorf("backup: %w", err)
+			} else if first == nil {
+				continue
+			}
+		}
+		for _, id := range n.kv.ShardsOfBank(bank) {
+			doc.Shards = append(doc.Shards, int(id))
+		}
+	}
+	if doc.Ordered, doc.Logs, err = n.snapshot.Ordered(ctx); err != nil {
+		return doc, fmt.Errorf("backup: %w", err)
+	}
+	return doc, nil
+}
+
+// gathered stands in place of a voter's ID if a page was put together from several voters.
+const gathered = "*"
+
+// backupPage answers with the next records of a shard. They come from the voter that had the page
+// before, so that pages fit together, or else from the nearest one.
+func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ []byte) (any, []byte, error) {
+	n, id := d.server, store.ShardID(in.Shard)
+	if in.Shard < 0 || in.Shard >= store.MaxShards || !n.replica.Shards.Valid(id) {
+		return nil, nil, mesh.Usage("backup: there is no shard %d", in.Shard)
+	}
+	var r wire.ExportReply
+	var err error
+	from := in.Part.From
+	if len(in.Key) > 0 {
+		r, err = n.snapshot.GatherKey(ctx, id, string(in.Key))
+	} else {
+		r, from, err = n.backupFrom(ctx, id, in)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	part := wire.ControlBackupPart{After: []byte(r.After), From: from, Whole: r.Config.Epoch, More: r.More}
+	if len(in.Part.After) == 0 {
+		part.Config = r.Config.AppendTo(nil)
+	}
+	if len(r.Records) == 0 {
+		return part, nil, nil
+	}
+	return part, append(backup.AppendShardNumber(make([]byte, 0, len(r.Records)+2), uint16(id)), r.Records...), nil
+}
+
+// backupFrom reads a page of a shard. It asks one voter after the other, and first the one that the
+// client names. Where none can serve the whole page, it merges what several have (GatherPage).
+func (n *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.ControlBackupPage) (r wire.ExportReply, from []byte, err error) {
+	prefix, after := string(in.Prefix), string(in.Part.After)
+	if string(in.Part.From) != gathered {
+		for range snapshot.GatherTries {
+			c, err := n.kv.ConfigOf(ctx, id)
+			if err != nil {
+				return r, nil, err
+			}
+			// The voter that had the page before comes first, and then the nearest.
+			voters := slices.Clone(c.Voters)
+			slices.SortStableFunc(voters, func(a, b store.Voter) int {
+				if had := chord.PeerID(in.Part.From); had != "" && (a.Peer == had) != (b.Peer == had) {
+					if a.Peer == had {
+						return -1
+					}
+					return 1
+				}
+				return n.mesh.RankByRTT(a) - n.mesh.RankByRTT(b)
+			})
+			// This is the newest configuration that a voter has sent with its refusal.
+			newer := store.Config{}
+			for _, v := range voters {
+				q := wire.ExportRequest{Prefix: prefix, After: after}
+				if string(v.Peer) == string(in.Part.From) {
+					q.Whole = in.Part.Whole
+				}
+				r, err := n.snapshot.AskExport(ctx, v, id, replica.CallOptions{Config: c, Push: true}, q)
+				if err == nil && r.Status == store.StatusOK {
+					return r, []byte(v.Peer), nil
+				}
+				if r.Config.Epoch > newer.Epoch {
+					newer = r.Config
+				}
+				if ctx.Err() != nil {
+					return r, nil, ctx.Err()
+				}
+			}
+			// Voters refuse if the shard's configuration has changed. With a newer one it is worth
+			// another try.
+			if newer.Epoch <= c.Epoch {
+				break
+			}
+			n.kv.LearnConfig(id, c, newer)
+		}
+	}
+	r, err = n.snapshot.GatherPage(ctx, id, prefix, after)
+	return r, []byte(gathered), err
+}
+
+// backupChunk answers with a chunk of a large value.
+func (d *Handlers) backupChunk(ctx context.Context, in wire.ControlBackupChunk, _ []byte) (any, []byte, error) {
+	return d.getChunk(ctx, wire.ControlChunk{Key: string(in.Key), Hash: in.Hash, Size: in.Size}, nil)
+}
+
+// backupOrdered answers with the next page of an ordered namespace.
+func (d *Handlers) backupOrdered(ctx context.Context, in wire.ControlBackupOrdered, _ []byte) (any, []byte, error) {
+	next, block, err := d.server.snapshot.OrderedPage(ctx, in)
+	return next, block, err
+}

@@ -1,0 +1,154 @@
+package control
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
+)
+
+// MaxPutRequest bounds the request of a put, in bytes. It is more than a value may have. So a value
+// that is too large reaches the node, whose error says what to do.
+const MaxPutRequest = 2 << 20
+
+// putOptions returns the options of a write that a request names.
+func putOptions(in wire.ControlPut) []client.PutOption {
+	opts := []client.PutOption{client.WithW(client.Level(in.W)), client.WithTTL(time.Duration(in.TTLms) * time.Millisecond), client.WithSize(in.Size)}
+	if in.Token != "" {
+		// One that is not understood proves no lock, so the write is refused.
+		token, err := client.ParseToken(in.Token)
+		if err != nil {
+			token = client.Token{Lock: in.Key}
+		}
+		opts = append(opts, client.WithToken(token))
+	}
+	if in.Forever {
+		opts = append(opts, client.WithoutTTL())
+	}
+	return opts
+}
+
+// put stores a small value, which is the body of the request.
+func (d *Handlers) put(ctx context.Context, in wire.ControlPut, body []byte) (any, []byte, error) {
+	receipt, err := d.server.calls.Put(ctx, in.Key, body, putOptions(in)...)
+	return receipt, nil, err
+}
+
+// get sends the value as the body of the answer, where it costs no JSON.
+func (d *Handlers) get(ctx context.Context, in wire.ControlGet, _ []byte) (any, []byte, error) {
+	record, err := d.server.calls.Get(ctx, in.Key, client.WithR(client.Level(in.R)))
+	value := record.Value
+	record.Value = nil
+	return record, value, err
+}
+
+// begin begins to store a large value. The client then sends the chunks with putChunk, and ends with
+// commit, from which on the value can be read.
+func (d *Handlers) begin(ctx context.Context, in wire.ControlPut) (any, error) {
+	if ns, _ := store.SplitKey(in.Key); in.Token != "" || d.server.kv.IsOrdered(ctx, ns) {
+		return nil, ordered.TooLarge(in.Key)
+	}
+	return d.server.blob.Begin(ctx, in.Key, putOptions(in))
+}
+
+// putChunk stores a chunk, which is the body of the request.
+func (d *Handlers) putChunk(ctx context.Context, in wire.ControlPut, body []byte) (any, []byte, error) {
+	c := blob.Chunk{Key: in.Key, Hash: sha256.Sum256(body), Data: body, New: in.New}
+	kept, err := d.server.blob.PutChunk(ctx, c, client.Level(in.W))
+	return kept, nil, err
+}
+
+// commit stores the list of the chunks (the manifest), and with it the value.
+func (d *Handlers) commit(ctx context.Context, in wire.ControlCommit, body []byte) (any, []byte, error) {
+	m, err := chunk.ParseManifest(body)
+	if err != nil {
+		return nil, nil, mesh.Usage("put %q: %w", in.Key, err)
+	}
+	up := client.Upload{Key: in.Key, Level: client.Level(in.W), Manifest: m, Oldest: in.Oldest, Reused: in.Reused}
+	receipt, err := d.server.blob.Commit(ctx, &up, putOptions(in.ControlPut))
+	return receipt, nil, err
+}
+
+// open reads the record of a key. If the value is large, the answer has the list of its chunks, which the
+// client then reads with getChunk.
+func (d *Handlers) open(ctx context.Context, in wire.ControlGet, _ []byte) (any, []byte, error) {
+	r := client.WithR(client.Level(in.R))
+	if ns, _ := store.SplitKey(in.Key); d.server.kv.IsOrdered(ctx, ns) {
+		rec, err := d.server.calls.Get(ctx, in.Key, r)
+		value := rec.Value
+		rec.Value = nil
+		return rec, value, err
+	}
+	return d.server.blob.Open(ctx, in.Key, []client.GetOption{r})
+}
+
+// getChunk reads a chunk of a large value.
+func (d *Handlers) getChunk(ctx context.Context, in wire.ControlChunk, _ []byte) (any, []byte, error) {
+	if len(in.Hash) != len(chunk.Hash{}) {
+		return nil, nil, mesh.Usage("get %q: a hash of %d bytes", in.Key, len(in.Hash))
+	}
+	data, err := d.server.blob.GetChunk(ctx, in.Key, chunk.Hash(in.Hash), in.Size)
+	return nil, data, err
+}
+
+// registerAnswer answers with a register, whose value is the body. An error would lose the register,
+// with which the client tries again after a conflict. So a conflict is a field of the document.
+func registerAnswer(reg client.Register, err error) (any, []byte, error) {
+	doc := wire.ControlSwapped{Conflict: errors.Is(err, client.ErrConflict), Version: reg.Version}
+	if !reg.Expires.IsZero() {
+		doc.ExpiresMs = reg.Expires.UnixMilli()
+	}
+	if doc.Conflict {
+		err = nil
+	}
+	return doc, reg.Value, err
+}
+
+// readRegister answers with a register.
+func (d *Handlers) readRegister(ctx context.Context, in wire.ControlGet, _ []byte) (any, []byte, error) {
+	return registerAnswer(d.server.calls.ReadRegister(ctx, in.Key))
+}
+
+// swap sets a register if it is at the expected version, and answers with the register as it is then.
+func (d *Handlers) swap(ctx context.Context, in wire.ControlSwap, body []byte) (any, []byte, error) {
+	return registerAnswer(d.server.calls.CompareAndSwap(ctx, in.Key, in.Version, body))
+}
+
+// setRegister writes or deletes a register. It does what swap does for clients that know of expiry,
+// of deletes, and of the code for an unknown outcome.
+func (d *Handlers) setRegister(ctx context.Context, in wire.ControlRegister, body []byte) (any, []byte, error) {
+	var reg client.Register
+	var err error
+	if in.Delete {
+		err = d.server.calls.DeleteRegister(ctx, in.Key, in.Version)
+		if errors.Is(err, client.ErrConflict) { // which does not say how the register is
+			var bad error
+			if reg, bad = d.server.calls.ReadRegister(ctx, in.Key); bad != nil {
+				return nil, nil, bad
+			}
+		}
+	} else {
+		reg, err = d.server.calls.SetRegister(ctx, in.Key, in.Version, body, client.WithTTL(time.Duration(in.TTLms)*time.Millisecond))
+	}
+	doc, value, err := registerAnswer(reg, err)
+	return doc, value, outcomeCode(err)
+}
+
+// outcomeCode gives an error the code that says that the outcome is not known, if that is so. An
+// error may have several codes, of which only the first is sent to the client.
+func outcomeCode(err error) error {
+	if !errors.Is(err, client.ErrUnknownOutcome) {
+		return err
+	}
+	e := client.AsError(err)
+	e.Code = client.CodeUnknownOutcome
+	return e
+}

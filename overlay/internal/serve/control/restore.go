@@ -1,0 +1,90 @@
+package control
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/store"
+)
+
+// Restore does the work of Node.Restore, where it is documented.
+func (n *Server) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreOptions) (client.BackupSummary, client.Restored, error) {
+	return n.inProcess().Restore(ctx, r, o)
+}
+
+// restore begins a restore. It refuses a ring that has keys already, unless the client asks for a
+// merge.
+func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, error) {
+	n := d.server
+	if in.Merge {
+		return nil, nil
+	}
+	has, err := n.calls.List(ctx, "", "", 1)
+	if err != nil {
+		return nil, err
+	}
+	// The system's registers begin with "_". In the order of keys, users' registers lie before them and
+	// after them, so the first one on either side is looked for.
+	registers := store.RegisterNamespace + "/"
+	for _, after := range []string{"", registers + "_\xff"} {
+		e, ok, err := n.kv.NewKeyIterator(registers, after, kv.SparePage).InBank(0).Next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if key := strings.TrimPrefix(e.Key, registers); ok && !strings.HasPrefix(key, "_") {
+			has = append(has, key)
+		}
+	}
+	if len(has) == 0 {
+		return nil, nil
+	}
+	return nil, &client.Error{
+		Code:    client.CodeRingInUse,
+		Message: fmt.Sprintf("ring %s has keys of its own, such as %q", n.mesh.Ring.Name, has[0]),
+		Fix:     "the same command with --merge: it adds what the ring lacks, and of two versions of a key the newer one stays",
+	}
+}
+
+// RestoreBlock stores a block of a backup: a chunk of a large value, or records of a shard. The
+// answer counts what was restored and what was left out.
+func (d *Handlers) RestoreBlock(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (any, []byte, error) {
+	if backup.Kind(in.Kind) == backup.KindChunk {
+		c, err := backup.ParseChunk(body)
+		if err == nil {
+			err = d.server.snapshot.RestoreChunk(ctx, c, in.First)
+		}
+		return client.Restored{}, nil, err
+	}
+	done, err := d.server.snapshot.RestoreRecords(ctx, in, body)
+	return done, nil, err
+}
+
+// restoreOrdered stores a block of an ordered namespace.
+func (d *Handlers) restoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (any, []byte, error) {
+	done, err := d.server.snapshot.RestoreOrdered(ctx, in, body)
+	return done, nil, err
+}
+
+// restoreKeys stores a block of keys of an ordered namespace, with all that clients can see of them.
+func (d *Handlers) restoreKeys(ctx context.Context, in wire.ControlRestoreNamespace, body []byte) (any, []byte, error) {
+	done, err := d.server.snapshot.RestoreKeys(ctx, in, body)
+	return done, nil, err
+}
+
+func (d *Handlers) run(ctx context.Context, in wire.ControlRun) (wire.ControlRun, error) {
+	return d.server.snapshot.Run(ctx, in)
+}
+
+func (d *Handlers) beginNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (wire.ControlRestoreNamespace, error) {
+	return d.server.snapshot.BeginNamespace(ctx, in)
+}
+
+func (d *Handlers) publishNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (bool, error) {
+	return d.server.snapshot.PublishNamespace(ctx, in)
+}

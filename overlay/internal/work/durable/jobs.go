@@ -1,0 +1,138 @@
+package durable
+
+import (
+	"context"
+	"sync"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+// Jobs are the durable jobs that this peer owns, keeps or lists.
+type Jobs struct {
+	mesh    *mesh.Peer
+	replica *replica.Local
+	keys    Keys
+	tasks   Scheduler
+	call    func(ctx context.Context, to chord.PeerID, method rpc.Method, payload []byte) ([]byte, error)
+
+	leaders map[string]Leader // by the functions whose jobs they lead
+	origins cache[compute.ID, Origin]
+	batches cache[string, []wire.DurableResult] // without their outputs, by the names of their records
+
+	mu      sync.Mutex
+	tracked map[compute.ID]*tracked // every job of whose register this peer has heard
+	ended   []endedJob              // those of tracked that are final, in the order in which this peer heard of it
+	owned   map[compute.ID]*Job     // jobs that this peer works at; nil while it is taking one over
+	opening map[compute.ID]bool     // jobs that are being submitted here: their registers may be set before they are in owned
+	runs    map[compute.ID]*Job     // jobs that this peer works at, by the IDs of their runs
+}
+
+// New returns the part, which has yet to be opened.
+func New(mesh *mesh.Peer, replica *replica.Local, keys Keys) *Jobs {
+	return &Jobs{
+		mesh: mesh, replica: replica, keys: keys,
+		call: func(ctx context.Context, to chord.PeerID, method rpc.Method, payload []byte) ([]byte, error) {
+			return mesh.Host.Call(ctx, to, rpc.Header{Method: method}, payload)
+		},
+		origins: cache[compute.ID, Origin]{limit: 2 * maxEnded, sizeOf: func(Origin) int { return 1 }},
+		batches: cache[string, []wire.DurableResult]{limit: maxBatchCache, sizeOf: sizeOfBatch},
+		leaders: make(map[string]Leader), tracked: make(map[compute.ID]*tracked), owned: make(map[compute.ID]*Job),
+		opening: make(map[compute.ID]bool), runs: make(map[compute.ID]*Job),
+	}
+}
+
+// Open sets the scheduler. It must be called before any job is submitted or taken over.
+func (n *Jobs) Open(tasks Scheduler) { n.tasks = tasks }
+
+// Start begins to check, in the background, whether the owners of jobs still work at them.
+func (n *Jobs) Start() { n.mesh.Loop(n.keep, n.follow) }
+
+// Own records that this peer owns a job, and begins to work at it.
+func (n *Jobs) Own(j *Job) error {
+	n.mu.Lock()
+	n.owned[j.ID] = j
+	n.mu.Unlock()
+	if n.mesh.Group.Start(func() { j.work(n.mesh.Ctx) }) {
+		return nil
+	}
+	n.disown(j)
+	return client.ErrClosed
+}
+
+// disown forgets a job at which this peer works no more.
+func (n *Jobs) disown(j *Job) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	// The job may have been taken over anew meanwhile, and then has another Job here.
+	if n.owned[j.ID] == j {
+		delete(n.owned, j.ID)
+	}
+}
+
+// isOwned reports whether this peer owns a job, or is about to. The lock is held.
+func (n *Jobs) isOwned(id compute.ID) bool {
+	_, owned := n.owned[id]
+	return owned || n.opening[id]
+}
+
+// Owned returns a job at which this peer works; nil if it does not.
+func (n *Jobs) Owned(id compute.ID) *Job {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.owned[id]
+}
+
+// Left returns how many tasks of a job have no result yet. It is 0 if this peer does not own the job.
+func (n *Jobs) Left(id compute.ID) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	t := n.tracked[id]
+	if n.owned[id] == nil || t == nil {
+		return 0
+	}
+	// The ledger counts committed results only.
+	return int(t.ledger.Tasks) - t.ledger.Done()
+}
+
+// addRun records which job a run belongs to.
+func (n *Jobs) addRun(run compute.ID, j *Job) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.runs[run] = j
+}
+
+// removeRun forgets a run.
+func (n *Jobs) removeRun(run compute.ID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.runs, run)
+}
+
+// IsRun reports whether a job of the scheduler's is the run of a durable job. People see the durable
+// job in its place.
+func (n *Jobs) IsRun(id compute.ID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.runs[id] != nil
+}
+
+// RunsChanged wakes the durable jobs whose runs are among some jobs of the scheduler's that changed.
+// The scheduler's goroutine calls it, so it does not block.
+func (n *Jobs) RunsChanged(ids []compute.ID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.runs) == 0 {
+		return
+	}
+	for _, id := range ids {
+		if j := n.runs[id]; j != nil {
+			j.nudge()
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package job
+
+import (
+	"context"
+	"time"
+
+	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/compute/wasm"
+	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/durable"
+)
+
+// Driver runs jobs. It starts them, reports their state, and runs tasks of this peer's jobs and of others'.
+type Driver struct {
+	// The parts of this peer that jobs use: its identity and connections, its own copies of records, and the
+	// keys of the ring.
+	mesh    *mesh.Peer
+	replica *replica.Local
+	kv      Store
+
+	// Durable has the jobs that go on when their owner is gone.
+	Durable *durable.Jobs
+	// Ready is closed when tasks may run here. Before that the store is not open yet.
+	Ready chan struct{}
+
+	// OpenTasks sets these fields. They are nil in a guest, which runs no tasks.
+	Scheduler *Scheduler
+	Workers   *Workers
+	Inputs    *InputFiles
+	modules   *modules // also nil if the program does not lend itself as the sandbox of modules
+}
+
+// maxMessage bounds a message of the scheduler, in bytes.
+const maxMessage = 1<<20 - 4<<10
+
+// New returns a driver, for which OpenTasks and Start have yet to be called.
+func New(mesh *mesh.Peer, replica *replica.Local, kv Store) *Driver {
+	return &Driver{mesh: mesh, replica: replica, kv: kv, Durable: durable.New(mesh, replica, kv), Ready: make(chan struct{})}
+}
+
+// Register adds the calls of other peers that this part serves. The scheduler does not exist yet when the calls are registered.
+func (n *Driver) Register(add rpc.Add) {
+	add(wire.MethodTask, rpc.Spec{Name: "task", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
+		return n.Scheduler.Receive(ctx, req)
+	})
+	n.Durable.Register(add)
+}
+
+// Start takes care of durable jobs in the background.
+func (n *Driver) Start() { n.Durable.Start() }
+
+// drainTimeout bounds Drain. What is not back by then runs again at its submitter, once that misses this peer.
+const drainTimeout = 1500 * time.Millisecond
+
+// Drain gives tasks of other peers back to them, as far as that is quick. Afterwards this peer takes no more.
+func (n *Driver) Drain() {
+	ctx, cancel := context.WithTimeout(n.mesh.Ctx, drainTimeout)
+	defer cancel()
+	n.Scheduler.Drain(ctx)
+}
+
+// IsReady reports whether tasks may run here.
+func (n *Driver) IsReady() bool {
+	select {
+	case <-n.Ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// Look lets a function read the state of the scheduler. It runs on the scheduler's loop, and must not block.
+func (n *Driver) Look(ctx context.Context, read func(*compute.Scheduler)) error {
+	return n.Scheduler.Look(ctx, read)
+}
+
+// CreateInputs makes a file for the inputs of a job that is about to be submitted.
+func (n *Driver) CreateInputs() (*InputFile, error) { return n.Inputs.Create() }
+
+// DurableLeft returns how many tasks of a durable job have no result yet. It is 0 if this peer does not own the job.
+func (n *Driver) DurableLeft(id compute.ID) int { return n.Durable.Left(id) }
+
+// Functions returns what can run here: the names of functions, and compute.CapWASM for modules.
+func (n *Driver) Functions() []string { return n.Workers.Names() }
+
+// Slots returns how many tasks run here at once.
+func (n *Driver) Slots() int { return n.Workers.Slots }
+
+// Stats are counters since the start of the peer.
+type Stats struct {
+	Funcs   worker.Stats
+	Modules wasm.Stats // zero without a sandbox
+	Refused uint64     // messages that were lost since the scheduler's inbox was full
+}
+
+// Stats returns the counters.
+func (n *Driver) Stats() Stats {
+	s := Stats{Funcs: n.Workers.Pool.Stats(), Refused: n.Scheduler.Loop.Stats().Refused}
+	if n.Workers.Sandbox != nil {
+		s.Modules = n.Workers.Sandbox.Stats()
+	}
+	return s
+}

@@ -1,0 +1,124 @@
+package steps
+
+import (
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/compute/shuffle"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+)
+
+// Sizes say into how much work the inputs of a run are divided. All peers that are asked for the same should use the same.
+type Sizes struct {
+	// Piece is how many bytes of inputs a map task reads, unless there would be more than mostTasks. If the inputs have
+	// less than fewTasks times as much, it is less, down to Least.
+	Piece, Least int64
+	Part         int64 // there is a part for so many bytes of inputs, up to mostParts
+}
+
+// DefaultSizes are those of all peers.
+var DefaultSizes = Sizes{Piece: 8 << 20, Least: 1 << 20, Part: 16 << 20}
+
+const (
+	fewTasks   = 8
+	mostTasks  = 1024
+	usualParts = 64
+	largePart  = 1 << 30
+	mostParts  = 512
+	mostPieces = 512       // inputs, or pieces of them, of one map task
+	mostText   = 256 << 10 // bytes that describe them, since a task's input has up to 512 KiB
+	pieceText  = 256       // what describes a piece beside its name
+	// maxMaps bounds the map tasks, since each reduce task is told of all their blocks.
+	maxMaps = 3500
+)
+
+// Spec describes a run.
+//
+// That of a durable run is kept in the ring, as JSON. Peers of other releases read it: add fields, never rename one.
+type Spec struct {
+	Func   string  `json:"func"`             // the registered function that runs the tasks
+	Params []byte  `json:"params,omitempty"` // what the tasks hand to its Open
+	Inputs []Input `json:"inputs"`
+	// Direct leaves the second step out: the rows are what the map tasks emit.
+	Direct bool `json:"direct,omitempty"`
+	// Parts, if not 0, is how many parts the second step has. Its tasks then get the shared inputs, in place of those of the first.
+	Parts int `json:"parts,omitempty"`
+	// Spread has the tables whose records of a part may go to several of its tasks, if the part has more bytes than Heavy. It has no
+	// meaning in a durable run.
+	Spread map[string]bool `json:"-"`
+	Heavy  int64           `json:"-"`
+
+	Time     time.Duration               `json:"time,omitempty"` // limit of one attempt at a task; 0: the default
+	Priority int                         `json:"priority,omitempty"`
+	Verify   int                         `json:"verify,omitempty"` // how many peers run each task, as in client.JobSpec
+	Retries  int                         `json:"retries,omitempty"`
+	By       chord.PeerID                `json:"-"` // the guest that asked for it; "": the peer's owner
+	Progress func(client.MapReduceStats) `json:"-"`
+}
+
+// Input is one input of a run: what the owner reads by Source, or the value of a key.
+type Input struct {
+	Name    string         `json:"name"` // path or key
+	Size    int64          `json:"size"`
+	Source  blocks.Source  `json:"-"`
+	Copied  bool           `json:"copied,omitempty"`  // the Source reads a copy in the ring, which a durable run has
+	Version string         `json:"version,omitempty"` // of the value
+	Format  shuffle.Format `json:"format"`
+	Table   string         `json:"table,omitempty"`  // of a question, whose rows the input has
+	Shared  bool           `json:"shared,omitempty"` // all map tasks read it, instead of one
+	Task    int            `json:"task,omitempty"`   // not 0: the task that reads it, with the inputs beside it that have the same number
+	Offer   string         `json:"-"`                // see client.InputFile
+}
+
+// piece returns a piece of an input, which is number i.
+func (in *Input) piece(i int, p shuffle.Piece) piece {
+	return piece{
+		Input: i, Name: in.Name, Size: in.Size, Key: in.Source == nil, Version: in.Version, Format: in.Format,
+		Table: in.Table, Shared: in.Shared, Offer: in.Offer, Piece: p,
+	}
+}
+
+// plan divides the inputs among map tasks, in their order, and returns the number of parts. Both follow from the
+// inputs alone.
+func (s Sizes) plan(inputs []Input) (tasks [][]piece, parts int) {
+	var total int64
+	var shared []piece
+	for i := range inputs {
+		if inputs[i].Shared {
+			shared = append(shared, inputs[i].piece(i, shuffle.Piece{Length: inputs[i].Size}))
+		} else {
+			total += inputs[i].Size
+		}
+	}
+	size := max(min(s.Piece, total/fewTasks), s.Least, total/mostTasks)
+	var task []piece
+	var held int64
+	text := 0
+	for i := range inputs {
+		in := &inputs[i]
+		if in.Shared {
+			continue
+		}
+		described := len(in.Name) + len(in.Offer) + pieceText
+		for _, p := range shuffle.Cut(in.Size, shuffle.CutOptions{Format: in.Format, Piece: size}) {
+			full := held+p.Length > size || len(task) == mostPieces || text+described > mostText
+			if in.Task != 0 && len(task) > 0 {
+				full = inputs[task[0].Input].Task != in.Task
+			}
+			if len(task) > 0 && full {
+				tasks, task, held, text = append(tasks, task), nil, 0, 0
+			}
+			text += described
+			task = append(task, in.piece(i, p))
+			held += p.Length
+		}
+	}
+	if len(task) > 0 {
+		tasks = append(tasks, task)
+	}
+	for i := range tasks {
+		tasks[i] = append(tasks[i], shared...)
+	}
+	return tasks, int(max(1, min(total/s.Part, usualParts), min(total/largePart, mostParts)))
+}

@@ -1,0 +1,125 @@
+package steps
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/chorus-net/chorus/compute/shuffle"
+	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/machine"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+)
+
+// Steps runs jobs of steps, and the tasks of those of other peers.
+type Steps struct {
+	Sizes  Sizes  // of runs that this peer owns
+	Bounds Bounds // of tasks that run here
+
+	room    chan struct{} // has a token for each task that has memory, see memoryOfTask
+	copies  copies        // of shared inputs that are being fetched
+	mesh    *mesh.Peer
+	kv      Keys
+	blob    Values
+	job     Jobs
+	durable Durable
+	blocks  Blocks
+
+	answerFunctions func(*worker.Registry) error // registers FunctionsFunc; nil if this peer has no engine
+}
+
+// Bounds say how much of what a task reads and writes is in memory.
+type Bounds struct {
+	// Sort is how many bytes a task sorts in memory. It is the same at all peers, so that combiners are called at the same points.
+	Sort    int64
+	Part    int64 // a part of more bytes is fetched to a file
+	Sources int   // so many blocks are merged at once, each of which takes 128 KiB; more are made fewer first
+}
+
+// memoryOfTask is about how many bytes a task takes: those of its Sorter and its part, and some for the functions. Tasks that have
+// no room within a quarter of the memory of the machine, or of what Go's runtime is limited to, wait for others, which wait for nobody.
+const memoryOfTask = 128 << 20
+
+// peerMemory returns how many bytes this peer may use: what the machine has, unless the program has set a lower limit for Go's runtime.
+func peerMemory() int64 { return min(machine.Memory(), debug.SetMemoryLimit(-1)) }
+
+// New returns what runs jobs of steps at a peer.
+func New(mesh *mesh.Peer, kv Keys, blob Values, job Jobs, durable Durable, blocks Blocks) *Steps {
+	tasks := min(max(peerMemory()/4/memoryOfTask, 1), 1024)
+	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
+	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: durable, blocks: blocks}
+}
+
+// Functions are what a run does with records.
+type Functions struct {
+	// Map reads the records of a piece of the input called name, and emits keyed values.
+	Map func(name string, records iter.Seq2[shuffle.Record, error], emit shuffle.Emit) error
+	// Files, if not nil, is called instead of Map, once for each task, with all its inputs as files of this peer.
+	Files func(number int, files []LocalFile, emit shuffle.Emit) error
+	// Begin, if not nil, is called once before Reduce, with the number of the part and the inputs that all parts read.
+	Begin func(part int, files []LocalFile)
+	// Combine may be nil.
+	Combine shuffle.Reducer
+	Reduce  shuffle.Reducer
+	// Those that emit later than they are called emit the rest by these. They may be nil.
+	FlushMap, FlushCombine, FlushReduce func(emit shuffle.Emit) error
+	// Figures, if not nil, says what the functions did, once they have returned.
+	Figures *figures
+}
+
+// Open makes the functions of a task. The parameters are those that the run was started with.
+type Open func(ctx context.Context, params []byte) (Functions, error)
+
+// Task runs a task of any peer's run. A registered function calls it with its input, and returns what it returns.
+func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, error) {
+	var t task
+	if err := json.Unmarshal(input, &t); err != nil || t.check() != nil {
+		return nil, mesh.Usage("this function runs in steps, and cannot be submitted alone: call its Run method, or peer mapreduce")
+	}
+	f, err := open(ctx, t.Params)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case s.room <- struct{}{}:
+		defer func() { <-s.room }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	var r result
+	if t.Map != nil {
+		r, err = s.runMap(ctx, &t, &f)
+	} else {
+		r, err = s.runReduce(ctx, &t, &f)
+	}
+	var failed *shuffle.FuncError
+	switch {
+	case errors.As(err, &failed) && failed.Stack != nil:
+		return nil, &worker.Panic{Text: fmt.Sprintf("%v, at key %q", failed.Err, failed.Key), Stack: failed.Stack}
+	case isOfRing(err): // another peer may reach those that this one does not
+		return nil, &worker.Elsewhere{Err: &client.Error{Code: client.CodeNoAnswer, Message: fmt.Sprintf("%s: %v", s.mesh.DisplayName(s.mesh.Self.Peer), err), Err: err}}
+	case errors.Is(err, blocks.ErrNoRoom), errors.Is(err, syscall.ENOSPC): // another peer may have room
+		return nil, &worker.Elsewhere{Err: fmt.Errorf("%s: %w", s.mesh.DisplayName(s.mesh.Self.Peer), err)}
+	case err != nil:
+		return nil, err
+	}
+	if f.Figures != nil {
+		f.Figures.Spilled += r.Figures.Spilled
+		r.Figures = *f.Figures
+	}
+	if t.Alike {
+		r.Figures = figures{}
+	}
+	return json.Marshal(&r)
+}
+
+// isOfRing reports whether a task failed since peers did not answer, or had given up the run while its owner was out of reach.
+func isOfRing(err error) bool {
+	return errors.Is(err, blocks.ErrGone) || errors.Is(err, blocks.ErrOver) || errors.Is(err, client.ErrQuorum)
+}
