@@ -1,4 +1,4 @@
-# Run with `make lint`; the version is pinned in internal/tools/go.mod.
+# Run with `make lint`; the version is pinned in internal/dev/tools/go.mod.
 version: "2"
 
 run:
@@ -109,7 +109,7 @@ linters:
             - $all
             - "!$test"
             - "!**/internal/p2p/*.go"
-            - "!**/overlay/internal/report/*.go"
+            - "!**/overlay/internal/member/report/*.go"
           deny:
             - pkg: github.com/prometheus
               desc: a metric is report's; others return what they count
@@ -157,6 +157,58 @@ linters:
           deny:
             - pkg: github.com/spf13
               desc: flags belong to cmd/peer
+        # The five layers of a peer. Each imports only those below it.
+        layer-member:
+          list-mode: lax
+          files:
+            - "**/overlay/internal/member/**"
+          deny:
+            - pkg: github.com/chorus-net/chorus/overlay/internal/serve/
+              desc: serve lies above member
+        layer-work:
+          list-mode: lax
+          files:
+            - "**/overlay/internal/work/**"
+          deny:
+            - pkg: github.com/chorus-net/chorus/overlay/internal/serve/
+              desc: serve lies above work
+            - pkg: github.com/chorus-net/chorus/overlay/internal/member/
+              desc: member lies above work
+        layer-data:
+          list-mode: lax
+          files:
+            - "**/overlay/internal/data/**"
+          deny:
+            - pkg: github.com/chorus-net/chorus/overlay/internal/serve/
+              desc: serve lies above data
+            - pkg: github.com/chorus-net/chorus/overlay/internal/member/
+              desc: member lies above data
+            - pkg: github.com/chorus-net/chorus/overlay/internal/work/
+              desc: work lies above data
+        layer-mesh:
+          list-mode: lax
+          files:
+            - "**/overlay/internal/mesh/**"
+          deny:
+            - pkg: github.com/chorus-net/chorus/overlay/internal/serve/
+              desc: serve lies above mesh
+            - pkg: github.com/chorus-net/chorus/overlay/internal/member/
+              desc: member lies above mesh
+            - pkg: github.com/chorus-net/chorus/overlay/internal/work/
+              desc: work lies above mesh
+            - pkg: github.com/chorus-net/chorus/overlay/internal/data/
+              desc: data lies above mesh
+        # What only developers need stays out of the programs.
+        dev:
+          list-mode: lax
+          files:
+            - $all
+            - "!$test"
+            - "!**/internal/dev/**"
+            - "!**/*test/*.go"
+          deny:
+            - pkg: github.com/chorus-net/chorus/internal/dev
+              desc: internal/dev is for tests, benchmarks and packaging
         # Arrows point down only.
         client-light:
           list-mode: lax
@@ -183,6 +235,7 @@ linters:
             - "**/netsim/model/**"
             - "!$test"
             - "!**/cmd/peer/**"
+            - "!**/internal/dev/**"
           deny:
             - pkg: github.com/chorus-net/chorus/overlay$
               desc: arrows point down; the node is wired in overlay
