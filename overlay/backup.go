@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
+	"github.com/chorus-net/chorus/overlay/internal/member/backup"
 )
 
 // Backup writes all that the ring holds, and this peer's home, to w while both are in use: see [client.Client.Backup],
@@ -39,5 +39,5 @@ type RestoreSpec struct {
 //
 // A home has all of the backup, or belongs to no ring.
 func RestoreHome(ctx context.Context, r io.ReadSeeker, spec RestoreSpec) (client.BackupSummary, client.Restored, error) {
-	return snapshot.RestoreHome(ctx, r, snapshot.HomeSpec(spec))
+	return backup.RestoreHome(ctx, r, backup.HomeSpec(spec))
 }

@@ -28,7 +28,7 @@ func Ordered(n *Node) service.Service { return n.ordered }
 
 // BeginBackup begins a backup as a command does that dies at once.
 func BeginBackup(ctx context.Context, n *Node) error {
-	_, err := n.snapshot.Run(ctx, wire.ControlRun{})
+	_, err := n.backup.Run(ctx, wire.ControlRun{})
 	return err
 }
 

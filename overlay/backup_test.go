@@ -13,13 +13,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/member/backup"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
-	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 	"github.com/chorus-net/chorus/store"
 )
@@ -93,7 +93,7 @@ func TestExportAndGather(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				for raw, err := range backup.Items(r.Records) {
+				for raw, err := range backupfmt.Items(r.Records) {
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -110,7 +110,7 @@ func TestExportAndGather(t *testing.T) {
 		return keys
 	}
 	gathered := read(func(id store.ShardID, after string) (wire.ExportReply, error) {
-		return first.snapshot.GatherPage(t.Context(), id, "", after)
+		return first.backup.GatherPage(t.Context(), id, "", after)
 	})
 	if len(gathered) != 50 || !slices.Contains(gathered, "/missed") || slices.Contains(gathered, "key/07") {
 		t.Errorf("gathered %q", gathered)
@@ -118,7 +118,7 @@ func TestExportAndGather(t *testing.T) {
 	for _, n := range nodes { // the first one lacks a record, and is asked here and from elsewhere
 		exported := read(func(id store.ShardID, after string) (wire.ExportReply, error) {
 			c := first.replica.Shards.Config(id)
-			return n.snapshot.AskExport(t.Context(), first.mesh.Self, id, replica.CallOptions{Config: c, Push: true}, wire.ExportRequest{After: after})
+			return n.backup.AskExport(t.Context(), first.mesh.Self, id, replica.CallOptions{Config: c, Push: true}, wire.ExportRequest{After: after})
 		})
 		if diff := cmp.Diff(gathered, exported); diff != "" {
 			t.Errorf("gathered and exported for %s differ (-gathered +exported):\n%s", n.ID(), diff)
@@ -189,7 +189,7 @@ func TestRestoreHalfWritten(t *testing.T) {
 	if _, err := first.replica.Disk.Apply(t.Context(), shard, rec.AppendTo(nil)); err != nil {
 		t.Fatal(err)
 	}
-	r := snapshot.Restoring{N: first.snapshot}
+	r := backup.Restoring{N: first.backup}
 	if err := r.Write(t.Context(), rec); err != nil {
 		t.Fatal(err)
 	}
@@ -214,8 +214,8 @@ func TestRestoreExpired(t *testing.T) {
 		Key: "k", Position: store.Route("", "k"), Expires: time.Now().Add(-time.Second).UnixMilli(),
 		Version: store.Version{Clock: store.ClockAt(time.Now().Add(-time.Minute)), Writer: 1},
 	}
-	block := backup.AppendItem(backup.AppendShardNumber(nil, 0), rec.AppendTo(nil))
-	done, _, err := control.NewHandlers(t.Context(), n.control).RestoreBlock(t.Context(), wire.ControlRestoreBlock{Kind: uint8(backup.KindRecords)}, block)
+	block := backupfmt.AppendItem(backupfmt.AppendShardNumber(nil, 0), rec.AppendTo(nil))
+	done, _, err := control.NewHandlers(t.Context(), n.control).RestoreBlock(t.Context(), wire.ControlRestoreBlock{Kind: uint8(backupfmt.KindRecords)}, block)
 	if want := (client.Restored{Expired: 1}); err != nil || done != want {
 		t.Errorf("restored %+v, %v; want %+v", done, err, want)
 	}

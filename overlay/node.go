@@ -20,12 +20,12 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/data/table"
 	"github.com/chorus-net/chorus/overlay/internal/data/watch"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/backup"
+	"github.com/chorus-net/chorus/overlay/internal/member/clone"
 	"github.com/chorus-net/chorus/overlay/internal/member/leave"
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/member/rollback"
-	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
-	"github.com/chorus-net/chorus/overlay/internal/member/twin"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/calls"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
@@ -57,11 +57,11 @@ type Node struct {
 	steps     *steps.Steps
 	leave     *leave.Leaver
 	access    *access.Access
-	twin      *twin.Guard
+	clone     *clone.Guard
 	rollback  *rollback.Guard
 	report    *report.Reporter
 	guest     *guest.Guest
-	snapshot  *snapshot.Snapshots
+	backup    *backup.Backups
 	control   *control.Server
 	ipfs      *ipfs.Facade
 	tables    *table.Tables
@@ -146,7 +146,7 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	n.mesh.Loop(n.followView)
-	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.twin, n.rollback, n.report, n.tables, n.stream} {
+	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.clone, n.rollback, n.report, n.tables, n.stream} {
 		part.Start()
 	}
 	done = n.mesh.Progress.Wait(n.mesh.Log, "this peer's share of the keys")
@@ -206,7 +206,7 @@ func (n *Node) openHost(ctx context.Context) (err error) {
 	if n.mesh.Host, err = p2p.New(ctx, cfg); err != nil {
 		return access.ListenError(err)
 	}
-	n.mesh.Host.OnTwin(n.twin.Sighted)
+	n.mesh.Host.OnTwin(n.clone.Sighted)
 	if n.access.Door != nil {
 		return nil // it introduces itself to nobody
 	}
@@ -220,7 +220,7 @@ func (n *Node) openHost(ctx context.Context) (err error) {
 
 // openParts opens the parts that need the disk and the host. It reports whether this peer is the first of its ring.
 func (n *Node) openParts(ctx context.Context, contacts []bootstrap.Contact) (first bool, err error) {
-	if first, err = n.replica.Open(ctx, len(contacts) == 0, n.repair, n.configMoved, n.twin.Accepts); err != nil {
+	if first, err = n.replica.Open(ctx, len(contacts) == 0, n.repair, n.configMoved, n.clone.Accepts); err != nil {
 		return false, err
 	}
 	if err := n.placement.Open(); err != nil {
@@ -239,8 +239,8 @@ func (n *Node) openParts(ctx context.Context, contacts []bootstrap.Contact) (fir
 // its disk is as new as what it has confirmed.
 func (n *Node) enter(ctx context.Context, contacts []bootstrap.Contact, first bool) error {
 	ids := n.mesh.IntroduceContacts(contacts)
-	if twin := n.twin.Find(ctx, ids); twin != nil {
-		return n.twin.Refusal(twin)
+	if twin := n.clone.Find(ctx, ids); twin != nil {
+		return n.clone.Refusal(twin)
 	}
 	ids = n.mesh.ResponsiveFirst(ctx, ids)
 	if err := n.rollback.Check(ctx, ids); err != nil {

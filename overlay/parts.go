@@ -15,12 +15,12 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/data/table"
 	"github.com/chorus-net/chorus/overlay/internal/data/watch"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/backup"
+	"github.com/chorus-net/chorus/overlay/internal/member/clone"
 	"github.com/chorus-net/chorus/overlay/internal/member/leave"
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/member/rollback"
-	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
-	"github.com/chorus-net/chorus/overlay/internal/member/twin"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/calls"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
@@ -52,13 +52,13 @@ func newParts(cfg Config) *Node {
 	n.blocks = blocks.New(n.mesh)
 	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.job.Durable, n.blocks)
 	n.access = access.New(n.mesh, n.replica, cfg.access())
-	n.twin = twin.New(n.mesh, n.replica, n.ring, n.kv)
+	n.clone = clone.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
-	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.twin)
+	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.clone)
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
-	n.snapshot = snapshot.New(n.mesh, n.replica, n.repair, n.kv, n.blob)
-	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.blob, n.job, n.access, n.report, n.guest, n.snapshot)
+	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.blob)
+	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.blob, n.job, n.access, n.report, n.guest, n.backup)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)
 	n.calls.Calls = calls.Member{
@@ -71,7 +71,7 @@ func newParts(cfg Config) *Node {
 	n.replica.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 	n.ordered.Marked, n.placement.IsMarked = n.placement.Touch, n.ordered.IsMarked
 	n.placement.LongestLog, n.placement.PrepareLog = n.ordered.Longest, n.ordered.Prepare
-	n.snapshot.Logs, n.snapshot.Ended = n.ordered, n.report.CountBackup
+	n.backup.Logs, n.backup.Ended = n.ordered, n.report.CountBackup
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse

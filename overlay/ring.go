@@ -111,5 +111,5 @@ func (n *Node) Err() error {
 	if n.stuck.Load() {
 		return &client.Error{Code: client.CodeInternal, Message: panics.ErrStuck.Error(), Fix: "start the peer again, and report the bug with its log"}
 	}
-	return n.twin.Err()
+	return n.clone.Err()
 }

@@ -70,7 +70,7 @@ func TestCopiedHomeIsRefused(t *testing.T) {
 		t.Fatalf("a copy of a home that is in use starts: %v", err)
 	}
 	wait.Until(t, "a neighbour tells of it", func() error {
-		seen := append(first.twin.Sightings()[original.mesh.Self.Peer].Addrs, second.twin.Sightings()[original.mesh.Self.Peer].Addrs...)
+		seen := append(first.clone.Sightings()[original.mesh.Self.Peer].Addrs, second.clone.Sightings()[original.mesh.Self.Peer].Addrs...)
 		if len(seen) < 2 {
 			return fmt.Errorf("seen at %q", seen)
 		}
@@ -112,7 +112,7 @@ func TestCopyHandsOverWhatItTook(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n.twin.Yield(t.Context(), &p2p.Twin{Addr: "/ip4/192.0.2.1/tcp/4747", Started: time.Now()})
+	n.clone.Yield(t.Context(), &p2p.Twin{Addr: "/ip4/192.0.2.1/tcp/4747", Started: time.Now()})
 	<-n.Done()
 	if err := n.Close(); err != nil {
 		t.Fatal(err)

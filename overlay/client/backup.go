@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/backup"
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -134,12 +134,12 @@ func (b *backupRun) write(ctx context.Context, w io.Writer, begin *wire.ControlB
 	if err := json.Unmarshal(begin.Info, &b.sum.BackupInfo); err != nil {
 		return fmt.Errorf("backup: %w", err)
 	}
-	if b.w, err = backup.NewWriter(w, b.o.Passphrase); err == nil {
-		err = b.w.Block(backup.KindInfo, begin.Info)
+	if b.w, err = backupfmt.NewWriter(w, b.o.Passphrase); err == nil {
+		err = b.w.Block(backupfmt.KindInfo, begin.Info)
 	}
 	for _, name := range slices.Sorted(maps.Keys(begin.Files)) {
 		if err == nil {
-			err = b.w.Block(backup.KindFile, backup.AppendFile(nil, name, begin.Files[name]))
+			err = b.w.Block(backupfmt.KindFile, backupfmt.AppendFile(nil, name, begin.Files[name]))
 		}
 	}
 	if err != nil {
@@ -181,7 +181,7 @@ func (b *backupRun) newShards(ctx context.Context, copied []int) error {
 		return err
 	}
 	for _, id := range slices.Sorted(maps.Keys(now.Logs)) {
-		if err := b.block(backup.KindLog, append(backup.AppendShardNumber(nil, uint16(id)), now.Logs[id]...), BackupTotals{}); err != nil {
+		if err := b.block(backupfmt.KindLog, append(backupfmt.AppendShardNumber(nil, uint16(id)), now.Logs[id]...), BackupTotals{}); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ type backupRun struct {
 	shards int
 
 	turn   chan struct{} // holds a token while a goroutine uses what follows, which may take as long as the reader likes
-	w      *backup.Writer
+	w      *backupfmt.Writer
 	sum    BackupSummary
 	spaces orderedSpaces
 	has    contents.Contents
@@ -252,7 +252,7 @@ func (b *backupRun) shard(ctx context.Context, shard int, prefix string) error {
 			return err
 		}
 		if len(ask.Part.After) == 0 && prefix == "" && len(part.Config) > 0 {
-			err = b.block(backup.KindShard, append(backup.AppendShardNumber(nil, uint16(shard)), part.Config...), BackupTotals{})
+			err = b.block(backupfmt.KindShard, append(backupfmt.AppendShardNumber(nil, uint16(shard)), part.Config...), BackupTotals{})
 		}
 		if err == nil && len(page) > 0 {
 			err = b.records(ctx, page)
@@ -271,7 +271,7 @@ func (b *backupRun) shard(ctx context.Context, shard int, prefix string) error {
 }
 
 // block writes a block that adds to the totals.
-func (b *backupRun) block(kind backup.Kind, content []byte, t BackupTotals) error {
+func (b *backupRun) block(kind backupfmt.Kind, content []byte, t BackupTotals) error {
 	defer b.takeTurn()()
 	if err := b.w.Block(kind, content); err != nil {
 		return fmt.Errorf("write backup: %w", err)

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/chorus-net/chorus/internal/backup"
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -34,7 +34,7 @@ type backupEnd struct {
 // version is an error with CodeBadBackup, as is a wrong passphrase. So is one with a table or a stream that is not whole. Then the
 // summary is complete and has Flaws, and the rest can be restored.
 func CheckBackup(ctx context.Context, r io.Reader, o RestoreOptions) (BackupSummary, error) {
-	sum, _, err := checkBackup(ctx, r, o, func(backup.Kind, []byte) error { return nil })
+	sum, _, err := checkBackup(ctx, r, o, func(backupfmt.Kind, []byte) error { return nil })
 	if err == nil {
 		err = sum.flawed("an earlier backup; peer restore brings back the rest of this one, and names what is missing")
 	}
@@ -42,9 +42,9 @@ func CheckBackup(ctx context.Context, r io.Reader, o RestoreOptions) (BackupSumm
 }
 
 // checkBackup is scanBackup, and finds out which keys belong together. Flaws are no error.
-func checkBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(backup.Kind, []byte) error) (BackupSummary, *contents.Contents, error) {
+func checkBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(backupfmt.Kind, []byte) error) (BackupSummary, *contents.Contents, error) {
 	has, found := new(contents.Contents), o.Prefix == ""
-	sum, err := scanBackup(ctx, r, o, func(kind backup.Kind, content []byte) error {
+	sum, err := scanBackup(ctx, r, o, func(kind backupfmt.Kind, content []byte) error {
 		found = found || hasPrefix(kind, content, o.Prefix)
 		return errors.Join(has.Add(kind, content), fn(kind, content))
 	})
@@ -77,13 +77,13 @@ func (s *BackupSummary) flawed(fix string) error {
 
 // scanBackup reads a backup to its end, compares its totals, and calls fn with each block, whose content is valid until fn returns. Before it
 // has returned without an error, none of them is known to be part of a whole backup.
-func scanBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(backup.Kind, []byte) error) (sum BackupSummary, err error) {
+func scanBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(backupfmt.Kind, []byte) error) (sum BackupSummary, err error) {
 	defer func() {
 		if err = badBackup(err); err != nil && ctx.Err() != nil {
 			err = ctx.Err()
 		}
 	}()
-	b, err := backup.NewReader(bufio.NewReaderSize(r, 1<<20), o.Passphrase)
+	b, err := backupfmt.NewReader(bufio.NewReaderSize(r, 1<<20), o.Passphrase)
 	if err != nil {
 		return sum, err
 	}
@@ -98,18 +98,18 @@ func scanBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(back
 		if err == nil {
 			err = ctx.Err()
 		}
-		if err == nil && first != (kind == backup.KindInfo) {
-			err = fmt.Errorf("%w: it does not begin with what it is", backup.ErrDamaged)
+		if err == nil && first != (kind == backupfmt.KindInfo) {
+			err = fmt.Errorf("%w: it does not begin with what it is", backupfmt.ErrDamaged)
 		}
 		if err != nil {
 			return sum, err
 		}
 		switch kind {
-		case backup.KindInfo:
+		case backupfmt.KindInfo:
 			err = json.Unmarshal(content, &sum.BackupInfo)
-		case backup.KindEnd:
+		case backupfmt.KindEnd:
 			err = json.Unmarshal(content, &told)
-		case backup.KindRecords:
+		case backupfmt.KindRecords:
 			err = sum.countAll(content)
 		default:
 			err = spaces.count(kind, content, &sum.Ordered)
@@ -126,7 +126,7 @@ func scanBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(back
 		}
 	}
 	if told.Keys != sum.Keys || told.Registers != sum.Registers || told.Bytes != sum.Bytes {
-		return sum, fmt.Errorf("%w: it holds %d keys, and should hold %d", backup.ErrDamaged, sum.Keys, told.Keys)
+		return sum, fmt.Errorf("%w: it holds %d keys, and should hold %d", backupfmt.ErrDamaged, sum.Keys, told.Keys)
 	}
 	sum.Damaged = told.Damaged
 	return sum, sum.checkOrdered(&told.Ordered)
@@ -134,18 +134,18 @@ func scanBackup(ctx context.Context, r io.Reader, o RestoreOptions, fn func(back
 
 // countAll counts the records of a block.
 func (t *BackupTotals) countAll(content []byte) error {
-	_, items, err := backup.ShardNumber(content)
+	_, items, err := backupfmt.ShardNumber(content)
 	if err != nil {
 		return err
 	}
 	var add BackupTotals
-	for raw, err := range backup.Items(items) {
+	for raw, err := range backupfmt.Items(items) {
 		var v store.View
 		if err == nil {
 			v, err = store.OpenRecord(raw)
 		}
 		if err != nil {
-			return fmt.Errorf("%w: %w", backup.ErrDamaged, err)
+			return fmt.Errorf("%w: %w", backupfmt.ErrDamaged, err)
 		}
 		add.count(v)
 	}
@@ -157,15 +157,15 @@ func (t *BackupTotals) countAll(content []byte) error {
 func badBackup(err error) error {
 	e := &Error{Code: CodeBadBackup}
 	switch {
-	case errors.Is(err, backup.ErrNoBackup):
+	case errors.Is(err, backupfmt.ErrNoBackup):
 		e.Message = "the file is no backup"
-	case errors.Is(err, backup.ErrNewer):
+	case errors.Is(err, backupfmt.ErrNewer):
 		e.Message, e.Fix = fmt.Sprintf("the backup cannot be read: %v", err), "the version of peer that made it, or a later one"
-	case errors.Is(err, backup.ErrCut), errors.Is(err, backup.ErrDamaged):
+	case errors.Is(err, backupfmt.ErrCut), errors.Is(err, backupfmt.ErrDamaged):
 		e.Message, e.Fix = fmt.Sprintf("the backup cannot be used: %v", err), "another copy of the file, or an earlier backup"
-	case errors.Is(err, backup.ErrEncrypted):
+	case errors.Is(err, backupfmt.ErrEncrypted):
 		e.Message, e.Fix = "the backup is encrypted", "the same command with --passphrase-file FILE"
-	case errors.Is(err, backup.ErrPassphrase):
+	case errors.Is(err, backupfmt.ErrPassphrase):
 		e.Message, e.Fix = "the backup was encrypted with another passphrase", "the same command with the right one"
 	default:
 		return err

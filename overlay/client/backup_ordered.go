@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chorus-net/chorus/internal/backup"
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
@@ -65,16 +65,16 @@ func (b *backupRun) cut(ctx context.Context, names []string) (cut map[string]int
 	if !slices.Contains(names, StreamsNamespace) {
 		return nil, nil
 	}
-	read := func(ns string, after []byte, revision int64) (backup.Ordered, bool, error) {
+	read := func(ns string, after []byte, revision int64) (backupfmt.Ordered, bool, error) {
 		var next wire.ControlBackupOrdered
 		page, err := b.c.call(ctx, wire.MethodCtlBackupOrdered, wire.ControlBackupOrdered{Namespace: ns, Revision: revision, After: after}, nil, &next)
 		if errors.Is(err, &Error{Code: CodeWrongClass}) {
 			err = contents.ErrNoNamespace
 		}
 		if err != nil {
-			return backup.Ordered{}, false, err
+			return backupfmt.Ordered{}, false, err
 		}
-		o, err := backup.ParseOrdered(page)
+		o, err := backupfmt.ParseOrdered(page)
 		return o, next.More, err
 	}
 	for range orderedTries {
@@ -101,7 +101,7 @@ func (b *backupRun) space(ctx context.Context, ns string, revision int64) (lease
 			return 0, err
 		}
 		b.run.hold(ns, next.Revision)
-		o, err := backup.ParseOrdered(page)
+		o, err := backupfmt.ParseOrdered(page)
 		if err == nil && len(o.Entries) > 0 {
 			err = b.block(kindOf(next), page, BackupTotals{})
 		}
@@ -111,7 +111,7 @@ func (b *backupRun) space(ctx context.Context, ns string, revision int64) (lease
 		leased += int64(next.Leased)
 		if ask.Guards && !next.More {
 			o.Entries = nil
-			return leased, b.block(backup.KindOrderedDone, backup.AppendOrdered(nil, o), BackupTotals{})
+			return leased, b.block(backupfmt.KindOrderedDone, backupfmt.AppendOrdered(nil, o), BackupTotals{})
 		}
 		if ask = next; !ask.More {
 			ask.Guards, ask.After = true, nil
@@ -132,13 +132,13 @@ func (b *backupRun) noteDeleted(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		o, err := backup.ParseOrdered(page)
+		o, err := backupfmt.ParseOrdered(page)
 		there := next.More && string(next.After) < root.Key // the page does not tell
 		for k, bad := range o.Keys(kindOf(next)) {
 			there, err = there || string(k.Key) == root.Key && k.Create == root.Create, cmp.Or(err, bad)
 		}
 		if err == nil && !there {
-			err = b.block(backup.KindDeleted, block, BackupTotals{})
+			err = b.block(backupfmt.KindDeleted, block, BackupTotals{})
 		}
 		if err != nil {
 			return err
@@ -148,14 +148,14 @@ func (b *backupRun) noteDeleted(ctx context.Context) error {
 }
 
 // kindOf returns the kind of the block that comes with an answer.
-func kindOf(page wire.ControlBackupOrdered) backup.Kind {
+func kindOf(page wire.ControlBackupOrdered) backupfmt.Kind {
 	switch {
 	case page.Guards:
-		return backup.KindGuards
+		return backupfmt.KindGuards
 	case page.IsFull:
-		return backup.KindKeys
+		return backupfmt.KindKeys
 	}
-	return backup.KindOrdered
+	return backupfmt.KindOrdered
 }
 
 // orderedSpaces are the ordered namespaces of which the end is not known yet. What a backup has of a namespace counts only if
@@ -165,11 +165,11 @@ type orderedSpaces map[string]*orderedSpace
 type orderedSpace struct{ revision, keys, bytes int64 }
 
 // count takes in a block, and adds a namespace to the totals when it is whole.
-func (s *orderedSpaces) count(kind backup.Kind, content []byte, to *OrderedTotals) error {
-	if kind != backup.KindOrdered && kind != backup.KindKeys && kind != backup.KindOrderedDone {
+func (s *orderedSpaces) count(kind backupfmt.Kind, content []byte, to *OrderedTotals) error {
+	if kind != backupfmt.KindOrdered && kind != backupfmt.KindKeys && kind != backupfmt.KindOrderedDone {
 		return nil
 	}
-	o, err := backup.ParseOrdered(content)
+	o, err := backupfmt.ParseOrdered(content)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (s *orderedSpaces) count(kind backup.Kind, content []byte, to *OrderedTotal
 		has.keys++
 		has.bytes += int64(len(e.Value))
 	}
-	if kind != backup.KindOrderedDone {
+	if kind != backupfmt.KindOrderedDone {
 		return nil
 	}
 	delete(*s, name)
@@ -217,7 +217,7 @@ func (s orderedSpaces) underway() (keys int64) {
 func (s *BackupSummary) checkOrdered(told *OrderedTotals) error {
 	if told.Namespaces != s.Ordered.Namespaces || told.Keys != s.Ordered.Keys || told.Bytes != s.Ordered.Bytes {
 		return fmt.Errorf("%w: it holds %d keys of %d ordered namespaces, and should hold %d of %d",
-			backup.ErrDamaged, s.Ordered.Keys, s.Ordered.Namespaces, told.Keys, told.Namespaces)
+			backupfmt.ErrDamaged, s.Ordered.Keys, s.Ordered.Namespaces, told.Keys, told.Namespaces)
 	}
 	s.Ordered.Leased = told.Leased
 	return nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 )
@@ -33,22 +33,22 @@ func (p *forgetfulPeer) Call(_ context.Context, h rpc.Header, payload []byte) ([
 		return nil, err
 	}
 	next := in
-	o := backup.Ordered{Shard: 512, Namespace: []byte("bank")}
+	o := backupfmt.Ordered{Shard: 512, Namespace: []byte("bank")}
 	switch {
 	case in.Guards:
 	case in.Revision == 0:
 		p.revision++
 		next.Revision, next.More, next.After = p.revision, true, []byte("a")
-		o.Entries = backup.AppendEntry(nil, backup.Entry{Key: []byte("a"), Value: []byte("12")})
+		o.Entries = backupfmt.AppendEntry(nil, backupfmt.Entry{Key: []byte("a"), Value: []byte("12")})
 	case p.times > 0:
 		p.times--
 		return nil, &rpc.Error{Code: string(CodeLapsed), Message: "compacted"}
 	default:
 		next.More = false
-		o.Entries = backup.AppendEntry(nil, backup.Entry{Key: []byte("b"), Value: []byte("345")})
+		o.Entries = backupfmt.AppendEntry(nil, backupfmt.Entry{Key: []byte("b"), Value: []byte("345")})
 	}
 	o.Revision = next.Revision
-	return wire.AppendControl(nil, next, backup.AppendOrdered(nil, o))
+	return wire.AppendControl(nil, next, backupfmt.AppendOrdered(nil, o))
 }
 
 func (*forgetfulPeer) Done() <-chan struct{} { return nil }

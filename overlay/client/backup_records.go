@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -14,14 +14,14 @@ import (
 
 // records writes a page of records, and before it the chunks of its large values.
 func (b *backupRun) records(ctx context.Context, page []byte) error {
-	shard, items, err := backup.ShardNumber(page)
+	shard, items, err := backupfmt.ShardNumber(page)
 	if err != nil {
 		return err
 	}
 	var t BackupTotals
 	var large []store.View
-	small := backup.AppendShardNumber(make([]byte, 0, len(page)), shard)
-	for raw, err := range backup.Items(items) {
+	small := backupfmt.AppendShardNumber(make([]byte, 0, len(page)), shard)
+	for raw, err := range backupfmt.Items(items) {
 		var v store.View
 		if err == nil {
 			v, err = store.OpenRecord(raw)
@@ -34,11 +34,11 @@ func (b *backupRun) records(ctx context.Context, page []byte) error {
 			large = append(large, v)
 		default:
 			t.count(v)
-			small = backup.AppendItem(small, raw)
+			small = backupfmt.AppendItem(small, raw)
 		}
 	}
 	if len(small) > 2 {
-		if err := b.block(backup.KindRecords, small, t); err != nil {
+		if err := b.block(backupfmt.KindRecords, small, t); err != nil {
 			return err
 		}
 	}
@@ -64,7 +64,7 @@ func (b *backupRun) large(ctx context.Context, shard uint16, v store.View) error
 		if err == nil {
 			var t BackupTotals
 			t.count(v)
-			return b.block(backup.KindRecords, backup.AppendItem(backup.AppendShardNumber(nil, shard), v.Raw()), t)
+			return b.block(backupfmt.KindRecords, backupfmt.AppendItem(backupfmt.AppendShardNumber(nil, shard), v.Raw()), t)
 		}
 		if e := (*Error)(nil); !errors.As(err, &e) || e.Code != CodeValueDamaged {
 			return err
@@ -74,11 +74,11 @@ func (b *backupRun) large(ctx context.Context, shard uint16, v store.View) error
 		if err != nil || len(page) == 0 {
 			return err
 		}
-		_, items, err := backup.ShardNumber(page)
+		_, items, err := backupfmt.ShardNumber(page)
 		if err != nil {
 			return err
 		}
-		for raw, err := range backup.Items(items) {
+		for raw, err := range backupfmt.Items(items) {
 			if err != nil {
 				return err
 			}
@@ -115,7 +115,7 @@ func (b *backupRun) chunks(ctx context.Context, shard uint16, full string, v sto
 		return b.c.call(ctx, wire.MethodCtlBackupChunk, wire.ControlBackupChunk{Key: []byte(full), Hash: m.Hashes[i][:], Size: int(to - from)}, nil, nil)
 	})
 	defer r.Close()
-	block := backup.Chunk{Shard: shard, Key: []byte(full), Version: []byte(v.Version().String())}
+	block := backupfmt.Chunk{Shard: shard, Key: []byte(full), Version: []byte(v.Version().String())}
 	room := make([]byte, chunk.Size)
 	for i := range m.Hashes {
 		from, to := m.Span(i)
@@ -126,7 +126,7 @@ func (b *backupRun) chunks(ctx context.Context, shard uint16, full string, v sto
 		if err := m.Check(i, block.Data); err != nil {
 			return &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("back up %q: %v", full, err)}
 		}
-		if err := b.block(backup.KindChunk, backup.AppendChunk(nil, block), BackupTotals{}); err != nil {
+		if err := b.block(backupfmt.KindChunk, backupfmt.AppendChunk(nil, block), BackupTotals{}); err != nil {
 			return err
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/chorus-net/chorus/internal/backup"
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -78,8 +78,8 @@ func (c *Client) Restore(ctx context.Context, r io.ReadSeeker, o RestoreOptions)
 	var settings [][]byte
 	check := o
 	check.Progress = nil
-	sum, has, err := checkBackup(ctx, r, check, func(kind backup.Kind, content []byte) error {
-		if kind == backup.KindRecords {
+	sum, has, err := checkBackup(ctx, r, check, func(kind backupfmt.Kind, content []byte) error {
+		if kind == backupfmt.KindRecords {
 			settings = appendSettings(settings, content)
 		}
 		return nil
@@ -109,7 +109,7 @@ func (c *Client) Restore(ctx context.Context, r io.ReadSeeker, o RestoreOptions)
 // the streams.
 func (r *restoreRun) restore(file io.Reader, settings [][]byte, size int64) error {
 	for _, block := range settings {
-		r.send(wire.MethodCtlRestoreBlock, wire.ControlRestoreBlock{Kind: uint8(backup.KindRecords), Settings: true}, block, &r.done)
+		r.send(wire.MethodCtlRestoreBlock, wire.ControlRestoreBlock{Kind: uint8(backupfmt.KindRecords), Settings: true}, block, &r.done)
 		if err := r.wait(); err != nil { // in their order
 			return err
 		}
@@ -138,11 +138,11 @@ func (r *restoreRun) restore(file io.Reader, settings [][]byte, size int64) erro
 
 // appendSettings appends the records of settings in a block, as a block of their own.
 func appendSettings(list [][]byte, content []byte) [][]byte {
-	shard, items, err := backup.ShardNumber(content)
+	shard, items, err := backupfmt.ShardNumber(content)
 	if err != nil {
 		return list
 	}
-	for raw, err := range backup.Items(items) {
+	for raw, err := range backupfmt.Items(items) {
 		if err != nil {
 			return list
 		}
@@ -151,9 +151,9 @@ func appendSettings(list [][]byte, content []byte) [][]byte {
 			continue
 		}
 		if last := len(list) - 1; last >= 0 && len(list[last])+len(raw) < 1<<18 {
-			list[last] = backup.AppendItem(list[last], raw)
+			list[last] = backupfmt.AppendItem(list[last], raw)
 		} else {
-			list = append(list, backup.AppendItem(backup.AppendShardNumber(nil, shard), raw))
+			list = append(list, backupfmt.AppendItem(backupfmt.AppendShardNumber(nil, shard), raw))
 		}
 	}
 	return list
@@ -179,11 +179,11 @@ type restoreRun struct {
 }
 
 // block sends a block of the file, of which it keeps a copy.
-func (r *restoreRun) block(kind backup.Kind, content []byte) error {
+func (r *restoreRun) block(kind backupfmt.Kind, content []byte) error {
 	doc := wire.ControlRestoreBlock{Kind: uint8(kind)}
 	switch kind {
-	case backup.KindChunk:
-		chunk, err := backup.ParseChunk(content)
+	case backupfmt.KindChunk:
+		chunk, err := backupfmt.ParseChunk(content)
 		if err != nil || !r.chosen.Plain(string(chunk.Key)) {
 			return err
 		}
@@ -195,7 +195,7 @@ func (r *restoreRun) block(kind backup.Kind, content []byte) error {
 			doc.First = true
 		}
 		r.chunks, content = true, slices.Clone(content)
-	case backup.KindRecords:
+	case backupfmt.KindRecords:
 		if r.chunks { // the record that lists them comes after all
 			r.chunks = false
 			if err := r.wait(); err != nil {
@@ -206,7 +206,7 @@ func (r *restoreRun) block(kind backup.Kind, content []byte) error {
 		if content, err = r.records(content); err != nil {
 			return err
 		}
-	case backup.KindOrdered, backup.KindKeys, backup.KindGuards:
+	case backupfmt.KindOrdered, backupfmt.KindKeys, backupfmt.KindGuards:
 		return r.space(kind, content)
 	default:
 		return nil
@@ -220,12 +220,12 @@ func (r *restoreRun) block(kind backup.Kind, content []byte) error {
 
 // records returns a copy of a block of records that has only the chosen ones, and those of the system, which the peer sorts out.
 func (r *restoreRun) records(content []byte) ([]byte, error) {
-	shard, items, err := backup.ShardNumber(content)
+	shard, items, err := backupfmt.ShardNumber(content)
 	if err != nil {
 		return nil, err
 	}
-	out := backup.AppendShardNumber(make([]byte, 0, len(content)), shard)
-	for raw, err := range backup.Items(items) {
+	out := backupfmt.AppendShardNumber(make([]byte, 0, len(content)), shard)
+	for raw, err := range backupfmt.Items(items) {
 		var v store.View
 		if err == nil {
 			v, err = store.OpenRecord(raw)
@@ -239,7 +239,7 @@ func (r *restoreRun) records(content []byte) ([]byte, error) {
 			chosen = strings.HasPrefix(key, "_") || strings.HasPrefix(key, r.o.Prefix)
 		}
 		if chosen {
-			out = backup.AppendItem(out, raw)
+			out = backupfmt.AppendItem(out, raw)
 		}
 	}
 	return out, nil

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chorus-net/chorus/internal/backup"
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 )
@@ -16,15 +16,15 @@ import (
 // restoreSpace is an ordered namespace that is being restored.
 type restoreSpace struct {
 	*contents.Namespace
-	staged bool         // its keys are hidden until they are published
-	hidden Restored     // what became of them; the lock of the run guards it
-	guards []backup.Key // they come after all keys, which they would keep out
+	staged bool            // its keys are hidden until they are published
+	hidden Restored        // what became of them; the lock of the run guards it
+	guards []backupfmt.Key // they come after all keys, which they would keep out
 
 	// older says which peer is of an older release, if one is. The keys are then put one by one.
 	older string
-	last  []backup.Key // the key that makes a table of them, which is put last
-	lost  int          // keys with a time to live, which that way cannot bring back
-	vague bool         // keys lose their counts of changes
+	last  []backupfmt.Key // the key that makes a table of them, which is put last
+	lost  int             // keys with a time to live, which that way cannot bring back
+	vague bool            // keys lose their counts of changes
 }
 
 // beginSpaces prepares the ring for the ordered namespaces. A table or a tree whose namespace is in use is left alone.
@@ -72,44 +72,44 @@ func (r *restoreRun) beginSpace(ctx context.Context, s *restoreSpace) error {
 			return err
 		}
 	}
-	_, err := r.c.call(ctx, wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(backup.KindOrderedDone)}, s.block(backup.KindOrderedDone, nil), nil)
+	_, err := r.c.call(ctx, wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(backupfmt.KindOrderedDone)}, s.block(backupfmt.KindOrderedDone, nil), nil)
 	return err
 }
 
 // block returns the content of a block with some keys of the namespace.
-func (s *restoreSpace) block(kind backup.Kind, keys []backup.Key) []byte {
-	b := backup.AppendOrdered(nil, backup.Ordered{Shard: s.Shard, Namespace: []byte(s.Name), Revision: s.Revision})
+func (s *restoreSpace) block(kind backupfmt.Kind, keys []backupfmt.Key) []byte {
+	b := backupfmt.AppendOrdered(nil, backupfmt.Ordered{Shard: s.Shard, Namespace: []byte(s.Name), Revision: s.Revision})
 	for _, k := range keys {
-		if kind == backup.KindKeys {
-			b = backup.AppendKey(b, k)
+		if kind == backupfmt.KindKeys {
+			b = backupfmt.AppendKey(b, k)
 		} else {
-			b = backup.AppendEntry(b, k.Entry)
+			b = backupfmt.AppendEntry(b, k.Entry)
 		}
 	}
 	return b
 }
 
 // space sends the chosen keys of a block of an ordered namespace.
-func (r *restoreRun) space(kind backup.Kind, content []byte) error {
+func (r *restoreRun) space(kind backupfmt.Kind, content []byte) error {
 	ns, keys, err := r.chosen.Keys(kind, slices.Clone(content))
 	if err != nil || len(keys) == 0 || r.spaces[ns.Name] == nil {
 		return err
 	}
 	switch s := r.spaces[ns.Name]; {
-	case kind == backup.KindGuards:
+	case kind == backupfmt.KindGuards:
 		s.guards = append(s.guards, keys...)
 	case s.older != "":
-		r.sendOlder(backup.KindOrdered, s, slices.DeleteFunc(keys, s.holdBack))
+		r.sendOlder(backupfmt.KindOrdered, s, slices.DeleteFunc(keys, s.holdBack))
 	case s.staged:
-		r.send(wire.MethodCtlRestoreKeys, wire.ControlRestoreNamespace{Run: r.run.id, Stage: true}, s.block(backup.KindKeys, keys), &s.hidden)
+		r.send(wire.MethodCtlRestoreKeys, wire.ControlRestoreNamespace{Run: r.run.id, Stage: true}, s.block(backupfmt.KindKeys, keys), &s.hidden)
 	default:
-		r.send(wire.MethodCtlRestoreKeys, wire.ControlRestoreNamespace{Run: r.run.id}, s.block(backup.KindKeys, keys), &r.done)
+		r.send(wire.MethodCtlRestoreKeys, wire.ControlRestoreNamespace{Run: r.run.id}, s.block(backupfmt.KindKeys, keys), &r.done)
 	}
 	return context.Cause(r.ctx)
 }
 
 // holdBack reports whether a key must not be sent now to peers of an older release.
-func (s *restoreSpace) holdBack(k backup.Key) bool {
+func (s *restoreSpace) holdBack(k backupfmt.Key) bool {
 	s.vague = s.vague || k.Version != 0 && s.Table == nil
 	switch key := "/" + string(k.Key); {
 	case k.Lease != 0:
@@ -123,7 +123,7 @@ func (s *restoreSpace) holdBack(k backup.Key) bool {
 }
 
 // sendOlder sends keys or guards by the call that all releases know.
-func (r *restoreRun) sendOlder(kind backup.Kind, s *restoreSpace, keys []backup.Key) {
+func (r *restoreRun) sendOlder(kind backupfmt.Kind, s *restoreSpace, keys []backupfmt.Key) {
 	if len(keys) > 0 {
 		r.send(wire.MethodCtlRestoreOrdered, wire.ControlRestoreBlock{Kind: uint8(kind)}, s.block(kind, keys), &r.done)
 	}
@@ -152,11 +152,11 @@ func (r *restoreRun) publish() error {
 				"update all peers, then the same command with --merge (brings the keys with a time to live)",
 			})
 		}
-		r.sendOlder(backup.KindOrdered, s, s.last)
+		r.sendOlder(backupfmt.KindOrdered, s, s.last)
 		if err := r.wait(); err != nil {
 			return err
 		}
-		r.sendOlder(backup.KindGuards, s, s.guards)
+		r.sendOlder(backupfmt.KindGuards, s, s.guards)
 		if err := r.wait(); err != nil {
 			return err
 		}

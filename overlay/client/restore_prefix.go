@@ -4,17 +4,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chorus-net/chorus/internal/backup"
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/store"
 )
 
 // hasPrefix reports whether a block has a key, a register, a guard or settings under a prefix. The caller checks the block for damage.
-func hasPrefix(kind backup.Kind, content []byte, prefix string) bool {
+func hasPrefix(kind backupfmt.Kind, content []byte, prefix string) bool {
 	switch kind {
-	case backup.KindRecords:
-		_, items, _ := backup.ShardNumber(content)
-		for raw, err := range backup.Items(items) {
+	case backupfmt.KindRecords:
+		_, items, _ := backupfmt.ShardNumber(content)
+		for raw, err := range backupfmt.Items(items) {
 			if err != nil {
 				return false
 			}
@@ -22,8 +22,8 @@ func hasPrefix(kind backup.Kind, content []byte, prefix string) bool {
 				return true
 			}
 		}
-	case backup.KindOrdered, backup.KindKeys, backup.KindGuards:
-		o, _ := backup.ParseOrdered(content)
+	case backupfmt.KindOrdered, backupfmt.KindKeys, backupfmt.KindGuards:
+		o, _ := backupfmt.ParseOrdered(content)
 		for k, err := range o.Keys(kind) {
 			if err == nil && strings.HasPrefix(string(o.Namespace)+"/"+string(k.Key), prefix) {
 				return true

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chorus-net/chorus/internal/backup/contents"
+	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 )
 
 // checkStreams leaves out the streams that could not go on from where the backup has them. It is called once it is known which tables

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -53,7 +53,7 @@ func (h *Home) do(c mvcc.Command) error {
 }
 
 // Put restores keys of a namespace, and counts what became of them.
-func (h *Home) Put(ctx context.Context, ns string, keys []backup.Key) (client.Restored, error) {
+func (h *Home) Put(ctx context.Context, ns string, keys []backupfmt.Key) (client.Restored, error) {
 	done, err := restoreKeysBy(keys, func(r mvcc.Restore) (mvcc.Result, error) { return h.apply(mvcc.Command{Namespace: ns, Restore: &r}) })
 	if err != nil || h.machine.UnsavedBytes() < 4*saveBytes {
 		return done, err
@@ -62,7 +62,7 @@ func (h *Home) Put(ctx context.Context, ns string, keys []backup.Key) (client.Re
 }
 
 // Guard restores guards of a namespace.
-func (h *Home) Guard(ns string, guards []backup.Key) error {
+func (h *Home) Guard(ns string, guards []backupfmt.Key) error {
 	for _, e := range guards {
 		if err := h.do(mvcc.Command{Namespace: ns, Guard: &mvcc.Guard{Prefix: e.Key, Lock: e.Value}}); err != nil {
 			return err

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -51,7 +51,7 @@ const (
 
 // Restore puts those keys of a backup that a namespace lacks, and counts what became of each. A key that exists stays:
 // revisions only rise, so it is as new as that of the backup, or newer.
-func (n *Logs) Restore(ctx context.Context, ns string, entries []backup.Entry) (done client.Restored, err error) {
+func (n *Logs) Restore(ctx context.Context, ns string, entries []backupfmt.Entry) (done client.Restored, err error) {
 	for len(entries) > 0 && err == nil {
 		count, size := 0, 0
 		for count < min(len(entries), restoreKeys) && (count == 0 || size < restoreBytes) {
@@ -65,7 +65,7 @@ func (n *Logs) Restore(ctx context.Context, ns string, entries []backup.Entry) (
 }
 
 // restore restores some keys in one transaction. If a lock guards one of them, each gets its own.
-func (n *Logs) restore(ctx context.Context, ns string, entries []backup.Entry, done *client.Restored) error {
+func (n *Logs) restore(ctx context.Context, ns string, entries []backupfmt.Entry, done *client.Restored) error {
 	t := mvcc.Txn{Then: make([]mvcc.Op, len(entries))}
 	for i, e := range entries {
 		t.Then[i].Txn = restoreKey(e)
@@ -101,7 +101,7 @@ func (n *Logs) restore(ctx context.Context, ns string, entries []backup.Entry, d
 }
 
 // restoreLarge restores a key whose value leaves no room for a comparison in the same entry.
-func (n *Logs) restoreLarge(ctx context.Context, ns string, e backup.Entry, done *client.Restored) error {
+func (n *Logs) restoreLarge(ctx context.Context, ns string, e backupfmt.Entry, done *client.Restored) error {
 	page, err := n.Range(ctx, ns, mvcc.Range{Key: e.Key, KeysOnly: true}, false)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func (n *Logs) restoreLarge(ctx context.Context, ns string, e backup.Entry, done
 
 // restoreKey puts a key unless it exists. If it does, the answer has the key only if it is still at the revision of the
 // backup: then its value is the same, and it counts as restored.
-func restoreKey(e backup.Entry) *mvcc.Txn {
+func restoreKey(e backupfmt.Entry) *mvcc.Txn {
 	return &mvcc.Txn{
 		If:   []mvcc.Compare{{Key: e.Key, Target: mvcc.TargetCreate, Relation: mvcc.Equal}},
 		Then: []mvcc.Op{{Put: &mvcc.Put{Key: e.Key, Value: e.Value}}},
@@ -129,7 +129,7 @@ func restoreKey(e backup.Entry) *mvcc.Txn {
 }
 
 // RestoreGuards has locks guard prefixes as they did in a backup. A prefix that is guarded now stays as it is.
-func (n *Logs) RestoreGuards(ctx context.Context, ns string, entries []backup.Entry) error {
+func (n *Logs) RestoreGuards(ctx context.Context, ns string, entries []backupfmt.Entry) error {
 	has := make(map[string]bool)
 	for after, more := []byte(nil), true; more; {
 		var page []mvcc.Guard

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -83,7 +83,7 @@ func (n *Logs) BeginRestore(ctx context.Context, ns string, stage uint64, now, w
 }
 
 // RestoreKeys puts those keys that the namespace, or its stage, lacks, and counts what became of each.
-func (n *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys []backup.Key) (client.Restored, error) {
+func (n *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys []backupfmt.Key) (client.Restored, error) {
 	return restoreKeysBy(keys, func(r mvcc.Restore) (mvcc.Result, error) {
 		r.Stage = stage
 		return n.restoreStep(ctx, ns, r)
@@ -91,7 +91,7 @@ func (n *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys []
 }
 
 // restoreKeysBy cuts keys into commands, and has do carry them out. Keys whose time is over are left out.
-func restoreKeysBy(keys []backup.Key, do func(mvcc.Restore) (mvcc.Result, error)) (done client.Restored, err error) {
+func restoreKeysBy(keys []backupfmt.Key, do func(mvcc.Restore) (mvcc.Result, error)) (done client.Restored, err error) {
 	for len(keys) > 0 {
 		r, now := mvcc.Restore{Step: mvcc.RestoreKeys}, time.Now().UnixMilli()
 		for size := 0; len(keys) > 0 && len(r.Keys) < mvcc.MaxRestoredKeys; keys = keys[1:] {

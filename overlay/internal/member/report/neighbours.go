@@ -13,8 +13,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/table"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/clone"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
-	"github.com/chorus-net/chorus/overlay/internal/member/twin"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -126,7 +126,7 @@ type Admission interface {
 	DecreesDiffer(ctx context.Context, peer chord.PeerID) bool
 }
 
-// Twins tells which identities answered from two places. Package twin implements it.
+// Twins tells which identities answered from two places. Package clone implements it.
 type Twins interface {
-	Sightings() map[chord.PeerID]twin.Sighting
+	Sightings() map[chord.PeerID]clone.Sighting
 }

@@ -14,12 +14,12 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
-	"github.com/chorus-net/chorus/overlay/internal/member/snapshot"
+	"github.com/chorus-net/chorus/overlay/internal/member/backup"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -183,7 +183,7 @@ func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ 
 	if len(r.Records) == 0 {
 		return part, nil, nil
 	}
-	return part, append(backup.AppendShardNumber(make([]byte, 0, len(r.Records)+2), uint16(id)), r.Records...), nil
+	return part, append(backupfmt.AppendShardNumber(make([]byte, 0, len(r.Records)+2), uint16(id)), r.Records...), nil
 }
 
 // backupFrom reads a page of a shard. It asks one voter after the other, and first the one that the
@@ -191,7 +191,7 @@ func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ 
 func (n *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.ControlBackupPage) (r wire.ExportReply, from []byte, err error) {
 	prefix, after := string(in.Prefix), string(in.Part.After)
 	if string(in.Part.From) != gathered {
-		for range snapshot.GatherTries {
+		for range backup.GatherTries {
 			c, err := n.kv.ConfigOf(ctx, id)
 			if err != nil {
 				return r, nil, err

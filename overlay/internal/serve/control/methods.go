@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -129,12 +129,12 @@ func (d *Handlers) backupMethods() []method {
 		answers(d, wire.MethodCtlBackupPage, rpc.Spec{Name: "backuppage", Role: rpc.RoleControl}, memberOnly(d.server, backs, d.backupPage)),
 		answers(d, wire.MethodCtlBackupChunk, rpc.Spec{Name: "backupchunk", Role: rpc.RoleControl}, memberOnly(d.server, backs, d.backupChunk)),
 		answers(d, wire.MethodCtlRestore, rpc.Spec{Name: "restore", Role: rpc.RoleControl}, memberOnly(d.server, restores, forward(d.restore))),
-		answers(d, wire.MethodCtlRestoreBlock, rpc.Spec{Name: "restoreblock", Role: rpc.RoleControl, MaxBytes: backup.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.RestoreBlock)),
+		answers(d, wire.MethodCtlRestoreBlock, rpc.Spec{Name: "restoreblock", Role: rpc.RoleControl, MaxBytes: backupfmt.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.RestoreBlock)),
 		answers(d, wire.MethodCtlBackupOrdered, rpc.Spec{Name: "backupordered", Role: rpc.RoleControl}, memberOnly(d.server, backs, d.backupOrdered)),
-		answers(d, wire.MethodCtlRestoreOrdered, rpc.Spec{Name: "restoreordered", Role: rpc.RoleControl, MaxBytes: backup.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.restoreOrdered)),
+		answers(d, wire.MethodCtlRestoreOrdered, rpc.Spec{Name: "restoreordered", Role: rpc.RoleControl, MaxBytes: backupfmt.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.restoreOrdered)),
 		answers(d, wire.MethodCtlRun, rpc.Spec{Name: "run", Role: rpc.RoleControl, MaxBytes: MaxPutRequest}, memberOnly(d.server, backs, forward(d.run))),
 		answers(d, wire.MethodCtlRestoreBegin, rpc.Spec{Name: "restorebegin", Role: rpc.RoleControl}, memberOnly(d.server, restores, forward(d.beginNamespace))),
-		answers(d, wire.MethodCtlRestoreKeys, rpc.Spec{Name: "restorekeys", Role: rpc.RoleControl, MaxBytes: backup.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.restoreKeys)),
+		answers(d, wire.MethodCtlRestoreKeys, rpc.Spec{Name: "restorekeys", Role: rpc.RoleControl, MaxBytes: backupfmt.MaxBlock + rpc.DefaultMaxBytes}, memberOnly(d.server, restores, d.restoreKeys)),
 		answers(d, wire.MethodCtlRestorePublish, rpc.Spec{Name: "restorepublish", Role: rpc.RoleControl}, memberOnly(d.server, restores, forward(d.publishNamespace))),
 	}
 }

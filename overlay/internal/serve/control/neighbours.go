@@ -6,7 +6,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -100,7 +100,7 @@ type Relay interface {
 	Relay(ctx context.Context, req *rpc.Request) ([]byte, error)
 }
 
-// Snapshots reads the ring for backups, and restores them. Package snapshot implements it.
+// Snapshots reads the ring for backups, and restores them. Package backup implements it.
 type Snapshots interface {
 	Exporter
 	Restorer
@@ -120,7 +120,7 @@ type Exporter interface {
 // Restorer restores a backup block by block.
 type Restorer interface {
 	RestoreRecords(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (client.Restored, error)
-	RestoreChunk(ctx context.Context, c backup.Chunk, first bool) error
+	RestoreChunk(ctx context.Context, c backupfmt.Chunk, first bool) error
 	RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (done client.Restored, err error)
 }
 

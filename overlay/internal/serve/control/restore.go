@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/chorus-net/chorus/internal/backup"
+	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -54,8 +54,8 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 // RestoreBlock stores a block of a backup: a chunk of a large value, or records of a shard. The
 // answer counts what was restored and what was left out.
 func (d *Handlers) RestoreBlock(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (any, []byte, error) {
-	if backup.Kind(in.Kind) == backup.KindChunk {
-		c, err := backup.ParseChunk(body)
+	if backupfmt.Kind(in.Kind) == backupfmt.KindChunk {
+		c, err := backupfmt.ParseChunk(body)
 		if err == nil {
 			err = d.server.snapshot.RestoreChunk(ctx, c, in.First)
 		}

@@ -1,0 +1,130 @@
+package clone
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+)
+
+const (
+	// watchEvery is the mean time between two questions of a running peer.
+	watchEvery = 30 * time.Second
+	// maxAsked bounds the peers that are asked at a time.
+	maxAsked = 8
+	// askGrace is how long the others still have to answer, once one peer has said that it knows no twin.
+	askGrace = 200 * time.Millisecond
+)
+
+// Guard stops this peer if another process with its identity served the ring before it. Its methods
+// may be called from any goroutine.
+type Guard struct {
+	mesh    *mesh.Peer
+	replica *replica.Local
+	ring    Ring
+	kv      Hints
+	others  others
+
+	sightings sightings
+	yielding  atomic.Bool                  // this peer refuses writes, since it is about to stop for its twin
+	cause     atomic.Pointer[client.Error] // why this peer stopped by itself
+}
+
+// New returns the guard of a peer.
+func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints) *Guard {
+	return &Guard{mesh: mesh, replica: replica, ring: ring, kv: kv, others: network{mesh, replica}}
+}
+
+// Start looks for a twin in the background, until the peer stops.
+func (n *Guard) Start() { n.mesh.Loop(n.watch) }
+
+// watch asks this peer's neighbours again and again for a twin, and stops the peer if there is one
+// that served the ring before it.
+func (n *Guard) watch(ctx context.Context) {
+	for {
+		if twin := n.Find(ctx, n.witnesses()); twin != nil {
+			n.Yield(ctx, twin)
+			return
+		}
+		if !mesh.Sleep(ctx, watchEvery/2+rand.N(watchEvery)) {
+			return
+		}
+	}
+}
+
+// witnesses returns two peers that come next on the ring. A twin would be connected to them, too.
+func (n *Guard) witnesses() []chord.PeerID {
+	const count = 2
+	var ids []chord.PeerID
+	self := n.ring.Self()
+	at := chord.Position(self.ID, self.Indexes[rand.N(len(self.Indexes))])
+	for _, p := range n.mesh.View().Successors(at, 2*count) {
+		if p.ID != n.mesh.Self.Peer {
+			ids = append(ids, p.ID)
+		}
+	}
+	rand.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
+	return ids[:min(len(ids), count)]
+}
+
+// Find asks peers whether another process with this peer's identity served the ring before this one.
+// It returns that process, or nil. It waits for the first peer that can tell, and for askGrace longer.
+func (n *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
+	ids = ids[:min(len(ids), maxAsked)]
+	type answer struct {
+		twin *p2p.Twin
+		err  error
+	}
+	answers := make(chan answer, len(ids))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, id := range ids {
+		n.mesh.Group.Start(func() {
+			twin, err := n.others.FindTwin(ctx, id)
+			answers <- answer{twin, err}
+		})
+	}
+	var grace <-chan time.Time
+	for range ids {
+		select {
+		case a := <-answers:
+			// Of two processes with one identity, the later one stops.
+			if a.twin != nil && a.twin.First {
+				return a.twin
+			}
+			if a.err == nil && grace == nil {
+				grace = time.After(askGrace)
+			}
+		case <-grace:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// Refusal returns the error with which this peer gives way to its twin.
+func (n *Guard) Refusal(t *p2p.Twin) *client.Error {
+	return &client.Error{
+		Code: client.CodeTwin,
+		Message: fmt.Sprintf("another process runs with the identity of this peer, %s, since %s: a peer answers from %s. One of the two homes is a copy of the other, and one identity cannot run twice",
+			n.mesh.ID(), t.Started.Local().Format(time.DateTime), t.Addr),
+		Fix: "to have one more peer, give it a home of its own: peer run --home NEW --join TOKEN; to move this peer to this machine, stop the other process first, then start this one",
+	}
+}
+
+// Err does the work of Node.Err, where it is documented.
+func (n *Guard) Err() error {
+	if e := n.cause.Load(); e != nil {
+		return e
+	}
+	return nil
+}
