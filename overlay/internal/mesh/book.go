@@ -32,26 +32,26 @@ const (
 
 // SyncKademlia makes Kademlia's routing table follow the ring: found peers enter it, and peers that left
 // the ring leave it.
-func (n *Peer) SyncKademlia(v *chord.View, found []chord.PeerID) {
-	n.Host.OfferKad(found...)
+func (m *Peer) SyncKademlia(v *chord.View, found []chord.PeerID) {
+	m.Host.OfferKad(found...)
 	if v.Complete() {
-		n.Host.PruneKad(func(id chord.PeerID) bool { _, ok := v.Peer(id); return ok })
+		m.Host.PruneKad(func(id chord.PeerID) bool { _, ok := v.Peer(id); return ok })
 	}
 }
 
 // keepBook saves the home's book of peers after each change, until the context ends. A short book is
 // saved almost at once: in a young ring, a peer that is killed and has forgotten one other may have
 // forgotten the only one whose address still holds.
-func (n *Peer) keepBook(ctx context.Context) {
-	if n.Home == nil {
+func (m *Peer) keepBook(ctx context.Context) {
+	if m.Home == nil {
 		return
 	}
-	book := n.Home.Book()
+	book := m.Home.Book()
 	var last error // a full disk is logged once, and not every BookEvery
-	Paced(ctx, n.Seen.Dirty, func() time.Duration {
-		pause, err := n.saveBook(book)
+	Paced(ctx, m.Seen.Dirty, func() time.Duration {
+		pause, err := m.saveBook(book)
 		if err != nil && last == nil {
-			n.Log.Warn("save known peers", "err", err)
+			m.Log.Warn("save known peers", "err", err)
 		}
 		last = err
 		return pause
@@ -60,18 +60,18 @@ func (n *Peer) keepBook(ctx context.Context) {
 
 // saveBook adds the peers in the view to the book and saves it. It returns the pause before the next
 // time, which also comes after an error.
-func (n *Peer) saveBook(book *bootstrap.Book) (pause time.Duration, err error) {
-	n.Seen.Mu.Lock()
-	peers := slices.Collect(maps.Values(n.Seen.Present))
-	n.Seen.Mu.Unlock()
+func (m *Peer) saveBook(book *bootstrap.Book) (pause time.Duration, err error) {
+	m.Seen.Mu.Lock()
+	peers := slices.Collect(maps.Values(m.Seen.Present))
+	m.Seen.Mu.Unlock()
 	now := time.Now()
 	for _, p := range peers {
 		if len(p.Addrs) > 0 {
 			book.Seen(bootstrap.Contact{ID: p.ID, Addrs: p.Addrs}, now)
 		}
 	}
-	if err := n.Home.SaveBook(book); err != nil {
-		Signal(n.Seen.Dirty)
+	if err := m.Home.SaveBook(book); err != nil {
+		Signal(m.Seen.Dirty)
 		return BookEvery, err
 	}
 	if len(peers) < shortBook {
@@ -81,11 +81,11 @@ func (n *Peer) saveBook(book *bootstrap.Book) (pause time.Duration, err error) {
 }
 
 // IntroduceContacts gives the addresses of contacts to the host, and returns the contacts' IDs.
-func (n *Peer) IntroduceContacts(contacts []bootstrap.Contact) []chord.PeerID {
+func (m *Peer) IntroduceContacts(contacts []bootstrap.Contact) []chord.PeerID {
 	var ids []chord.PeerID
 	for _, c := range contacts {
-		if c.ID != n.Self.Peer {
-			n.Host.AddPeer(c.ID, c.Addrs)
+		if c.ID != m.Self.Peer {
+			m.Host.AddPeer(c.ID, c.Addrs)
 			ids = append(ids, c.ID)
 		}
 	}
@@ -94,13 +94,13 @@ func (n *Peer) IntroduceContacts(contacts []bootstrap.Contact) []chord.PeerID {
 
 // ResponsiveFirst returns the IDs with the first peer that answers in front, so that joining need not try
 // dead ones in turn. It waits for one answer, or for PingTimeout.
-func (n *Peer) ResponsiveFirst(ctx context.Context, ids []chord.PeerID) []chord.PeerID {
+func (m *Peer) ResponsiveFirst(ctx context.Context, ids []chord.PeerID) []chord.PeerID {
 	ctx, cancel := context.WithTimeout(ctx, PingTimeout)
 	defer cancel()
 	answers := make(chan chord.PeerID, len(ids))
 	for _, id := range ids {
-		n.Group.Start(func() {
-			if _, err := n.Host.Call(ctx, id, rpc.Header{Method: wire.MethodPing}, nil); err != nil {
+		m.Group.Start(func() {
+			if _, err := m.Host.Call(ctx, id, rpc.Header{Method: wire.MethodPing}, nil); err != nil {
 				id = "" // it did not answer
 			}
 			answers <- id

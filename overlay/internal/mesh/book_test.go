@@ -25,13 +25,13 @@ func TestUnsavedBookIsLoggedOnce(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		n := New("", time.Now, slog.New(slog.NewTextHandler(&log, nil)))
-		n.Home = home
-		n.Seen.Init()
-		Signal(n.Seen.Dirty)
+		m := New("", time.Now, slog.New(slog.NewTextHandler(&log, nil)))
+		m.Home = home
+		m.Seen.Init()
+		Signal(m.Seen.Dirty)
 		ctx, cancel := context.WithTimeout(t.Context(), 10*BookEvery)
 		defer cancel()
-		n.keepBook(ctx)
+		m.keepBook(ctx)
 		if lines := bytes.Count(log.Bytes(), []byte("\n")); lines != 1 {
 			t.Errorf("%d lines about a book that could not be saved for %v:\n%s", lines, 10*BookEvery, &log)
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // Call calls another peer and parses the answer.
-func Call[R any](ctx context.Context, n *Peer, to chord.PeerID, h rpc.Header, payload []byte, parse func([]byte) (R, error)) (R, error) {
-	b, err := n.Host.Call(ctx, to, h, payload)
+func Call[R any](ctx context.Context, m *Peer, to chord.PeerID, h rpc.Header, payload []byte, parse func([]byte) (R, error)) (R, error) {
+	b, err := m.Host.Call(ctx, to, h, payload)
 	if err != nil {
 		var none R
 		return none, err
@@ -56,10 +56,10 @@ func Bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 func TimedOut(why error) bool { return errors.Is(why, context.DeadlineExceeded) }
 
 // RoundTrip pings a peer once and returns how long the answer took.
-func (n *Peer) RoundTrip(ctx context.Context, id chord.PeerID, limit time.Duration) (time.Duration, error) {
+func (m *Peer) RoundTrip(ctx context.Context, id chord.PeerID, limit time.Duration) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	start := time.Now()
-	_, err := n.Host.Call(ctx, id, rpc.Header{Method: wire.MethodPing}, []byte("ping"))
+	_, err := m.Host.Call(ctx, id, rpc.Header{Method: wire.MethodPing}, []byte("ping"))
 	return time.Since(start), err
 }

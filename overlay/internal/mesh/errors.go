@@ -14,8 +14,8 @@ import (
 )
 
 // OrClosed returns err, or client.ErrClosed if the peer has been stopped, which then is the cause.
-func (n *Peer) OrClosed(err error) error {
-	if err != nil && n.Ctx.Err() != nil {
+func (m *Peer) OrClosed(err error) error {
+	if err != nil && m.Ctx.Err() != nil {
 		return client.ErrClosed
 	}
 	return err

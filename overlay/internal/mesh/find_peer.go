@@ -21,10 +21,10 @@ func MatchesPeer(who, id, name string) bool {
 const minPeerEnd = 6
 
 // Ambiguous returns the error of a name that several peers match.
-func (n *Peer) Ambiguous(verb, who string, found []chord.PeerID) error {
+func (m *Peer) Ambiguous(verb, who string, found []chord.PeerID) error {
 	list := make([]string, 0, len(found))
 	for _, id := range found {
-		p := n.LastKnown(id)
+		p := m.LastKnown(id)
 		list = append(list, strings.TrimSpace(p.Name+" "+p.ID))
 	}
 	slices.Sort(list)
@@ -43,18 +43,18 @@ func JoinNames(names []string) string {
 // FindPeer returns the peer that a user means. Any peer can be given by its whole ID. Peers that are or
 // were in the ring, and the given guests, match as MatchesPeer says. Peers that are away are looked at
 // last.
-func (n *Peer) FindPeer(name string, guests ...client.Guest) (chord.PeerID, error) {
+func (m *Peer) FindPeer(name string, guests ...client.Guest) (chord.PeerID, error) {
 	if id, err := p2p.ParsePeerID(name); err == nil {
 		return id, nil
 	}
 	found := make(map[chord.PeerID]bool)
-	for _, c := range n.Seen.Contacts(1 << 20) { // all that are remembered
-		if MatchesPeer(name, n.FormatID(c.ID), "") {
+	for _, c := range m.Seen.Contacts(1 << 20) { // all that are remembered
+		if MatchesPeer(name, m.FormatID(c.ID), "") {
 			found[c.ID] = true
 		}
 	}
-	for _, p := range n.View().Peers() {
-		if MatchesPeer(name, n.FormatID(p.ID), p.Name) {
+	for _, p := range m.View().Peers() {
+		if MatchesPeer(name, m.FormatID(p.ID), p.Name) {
 			found[p.ID] = true
 		}
 	}
@@ -64,7 +64,7 @@ func (n *Peer) FindPeer(name string, guests ...client.Guest) (chord.PeerID, erro
 		}
 	}
 	if len(found) == 0 { // peers that are away
-		for id, p := range n.knownNames() {
+		for id, p := range m.knownNames() {
 			if MatchesPeer(name, p.ID, p.Name) {
 				found[id] = true
 			}
@@ -80,5 +80,5 @@ func (n *Peer) FindPeer(name string, guests ...client.Guest) (chord.PeerID, erro
 			return id, nil
 		}
 	}
-	return "", n.Ambiguous("which peer", name, slices.Collect(maps.Keys(found)))
+	return "", m.Ambiguous("which peer", name, slices.Collect(maps.Keys(found)))
 }

@@ -115,23 +115,23 @@ const MaxParallel = 32
 
 // Each calls do with 0 to count-1, up to MaxParallel of them at a time. It returns when all calls have
 // returned. After the first error, which it returns, no more calls begin.
-func (n *Peer) Each(ctx context.Context, count int, do func(context.Context, int) error) error {
-	return n.EachAbreast(ctx, count, MaxParallel, do)
+func (m *Peer) Each(ctx context.Context, count int, do func(context.Context, int) error) error {
+	return m.EachAbreast(ctx, count, MaxParallel, do)
 }
 
 // EachAbreast is Each with another bound than MaxParallel. It is for calls that share what they send.
-func (n *Peer) EachAbreast(ctx context.Context, count, abreast int, do func(context.Context, int) error) error {
+func (m *Peer) EachAbreast(ctx context.Context, count, abreast int, do func(context.Context, int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	slots := make(chan struct{}, abreast)
 	for i := 0; i < count && ctx.Err() == nil; i++ {
 		slots <- struct{}{}
-		started := n.Group.Start(func() {
+		started := m.Group.Start(func() {
 			defer func() { <-slots }()
 			if ctx.Err() != nil {
 				return
 			}
-			if err := n.caught(ctx, i, do); err != nil {
+			if err := m.caught(ctx, i, do); err != nil {
 				cancel(err)
 			}
 		})
@@ -148,8 +148,8 @@ func (n *Peer) EachAbreast(ctx context.Context, count, abreast int, do func(cont
 }
 
 // caught calls do, and returns its panic as an error. The request that it works for cannot catch that on another goroutine.
-func (n *Peer) caught(ctx context.Context, i int, do func(context.Context, int) error) (err error) {
-	defer n.Panics.Catch("part of a call", &err)
+func (m *Peer) caught(ctx context.Context, i int, do func(context.Context, int) error) (err error) {
+	defer m.Panics.Catch("part of a call", &err)
 	return do(ctx, i)
 }
 

@@ -29,12 +29,12 @@ type KnownPeer struct {
 
 // LastKnown returns what is known of a peer that may be away: what this process has seen, completed from
 // disk.
-func (n *Peer) LastKnown(id chord.PeerID) KnownPeer {
-	p := n.Seen.Lost(id, n.View())
-	n.Names.Mu.Lock()
-	known := n.Names.ByID[id]
-	n.Names.Mu.Unlock()
-	known.ID = n.FormatID(id)
+func (m *Peer) LastKnown(id chord.PeerID) KnownPeer {
+	p := m.Seen.Lost(id, m.View())
+	m.Names.Mu.Lock()
+	known := m.Names.ByID[id]
+	m.Names.Mu.Unlock()
+	known.ID = m.FormatID(id)
 	if p.Name != "" {
 		known.Name = p.Name
 	}
@@ -45,10 +45,10 @@ func (n *Peer) LastKnown(id chord.PeerID) KnownPeer {
 }
 
 // knownNames returns a copy of the names on disk.
-func (n *Peer) knownNames() map[chord.PeerID]KnownPeer {
-	n.Names.Mu.Lock()
-	defer n.Names.Mu.Unlock()
-	return maps.Clone(n.Names.ByID)
+func (m *Peer) knownNames() map[chord.PeerID]KnownPeer {
+	m.Names.Mu.Lock()
+	defer m.Names.Mu.Unlock()
+	return maps.Clone(m.Names.ByID)
 }
 
 // ShortID returns the last 8 characters of a peer ID, as tables show it. All IDs begin alike.
@@ -62,37 +62,37 @@ const maxLabels = 8192
 
 // FormatID returns a peer's ID as text. For peers of the ring the text is cached, since each receipt has
 // several.
-func (n *Peer) FormatID(id chord.PeerID) string {
-	if name, ok := n.labels.Load(id); ok {
+func (m *Peer) FormatID(id chord.PeerID) string {
+	if name, ok := m.labels.Load(id); ok {
 		return name.(string)
 	}
 	name := p2p.FormatPeerID(id)
-	if v := n.View(); v != nil {
+	if v := m.View(); v != nil {
 		if _, ok := v.Peer(id); ok {
-			if n.labelCount.Add(1) > maxLabels { // peers come and go, and nothing else removes them here
-				n.labels.Clear()
-				n.labelCount.Store(1)
+			if m.labelCount.Add(1) > maxLabels { // peers come and go, and nothing else removes them here
+				m.labels.Clear()
+				m.labelCount.Store(1)
 			}
-			n.labels.Store(id, name)
+			m.labels.Store(id, name)
 		}
 	}
 	return name
 }
 
 // DisplayName returns the name of a peer or, if it has none, the end of its ID.
-func (n *Peer) DisplayName(id chord.PeerID) string {
-	if name := n.NameOf(id); name != "" {
+func (m *Peer) DisplayName(id chord.PeerID) string {
+	if name := m.NameOf(id); name != "" {
 		return name
 	}
-	return ShortID(n.FormatID(id))
+	return ShortID(m.FormatID(id))
 }
 
 // NameOf returns the name of a peer that is or was in the ring, or "" if none is known.
-func (n *Peer) NameOf(id chord.PeerID) string {
-	if p, ok := n.View().Peer(id); ok {
+func (m *Peer) NameOf(id chord.PeerID) string {
+	if p, ok := m.View().Peer(id); ok {
 		return p.Name
 	}
-	return n.LastKnown(id).Name
+	return m.LastKnown(id).Name
 }
 
 // Hex64 formats a number as 16 hexadecimal digits. JSON numbers would lose digits of it.

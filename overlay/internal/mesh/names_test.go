@@ -11,14 +11,14 @@ import (
 
 // In a ring that others join for a while, what is remembered of their IDs has a bound.
 func TestLabelsAreBounded(t *testing.T) {
-	n := New("", time.Now, slog.New(slog.DiscardHandler))
+	m := New("", time.Now, slog.New(slog.DiscardHandler))
 	for i := range 2 * maxLabels {
 		id := chord.PeerID(fmt.Sprint(i))
-		n.Current.Store(chord.NewView("me", []chord.Peer{{ID: id, Indexes: []uint32{1}}}))
-		n.FormatID(id)
+		m.Current.Store(chord.NewView("me", []chord.Peer{{ID: id, Indexes: []uint32{1}}}))
+		m.FormatID(id)
 	}
 	kept := 0
-	n.labels.Range(func(any, any) bool { kept++; return true })
+	m.labels.Range(func(any, any) bool { kept++; return true })
 	if kept == 0 || kept > maxLabels {
 		t.Errorf("%d IDs of %d are remembered, want at most %d", kept, 2*maxLabels, maxLabels)
 	}

@@ -16,24 +16,24 @@ func IsRelayed(a multiaddr.Multiaddr) bool {
 
 // Present reports whether a voter is in the ring with the disk that made it a voter: a peer that lost its
 // disk has another incarnation.
-func (n *Peer) Present(v store.Voter) bool {
-	p, ok := n.View().Peer(v.Peer)
+func (m *Peer) Present(v store.Voter) bool {
+	p, ok := m.View().Peer(v.Peer)
 	return ok && p.Incarnation == v.Incarnation
 }
 
 // RankByRTT returns a number by which voters are asked in order, lowest first: this peer, then the others
 // by their measured round trips, then those not measured yet, and last those that are missing from the
 // ring or suspected.
-func (n *Peer) RankByRTT(v store.Voter) int {
-	if v.Peer == n.Self.Peer {
+func (m *Peer) RankByRTT(v store.Voter) int {
+	if v.Peer == m.Self.Peer {
 		return -1
 	}
-	rank := n.Host.RTT(v.Peer)
+	rank := m.Host.RTT(v.Peer)
 	// Peers that were not measured come after those that were.
 	if rank == 0 {
 		rank = time.Hour
 	}
-	view := n.View()
+	view := m.View()
 	if _, ok := view.Peer(v.Peer); !ok || view.Suspect(v.Peer) {
 		rank += 2 * time.Hour
 	}
@@ -50,10 +50,10 @@ const (
 
 // HedgeAfter returns how long a read waits before it asks a spare replica too (a hedged request): four
 // times the slowest measured round trip to the voters, between 5 and 250 ms.
-func (n *Peer) HedgeAfter(c store.Config) time.Duration {
+func (m *Peer) HedgeAfter(c store.Config) time.Duration {
 	var slowest time.Duration
 	for _, v := range c.Voters {
-		slowest = max(slowest, n.Host.RTT(v.Peer))
+		slowest = max(slowest, m.Host.RTT(v.Peer))
 	}
 	if slowest == 0 {
 		return maxHedge

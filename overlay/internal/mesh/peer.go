@@ -59,8 +59,8 @@ func New(name string, now func() time.Time, log *slog.Logger) *Peer {
 
 // CloseWith closes a server when this peer ends, unless the server has ended before, which done tells. Whoever closes it twice waits
 // for the same end.
-func (n *Peer) CloseWith(server io.Closer, done <-chan struct{}) {
-	n.Loop(func(ctx context.Context) {
+func (m *Peer) CloseWith(server io.Closer, done <-chan struct{}) {
+	m.Loop(func(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			server.Close()
@@ -70,64 +70,64 @@ func (n *Peer) CloseWith(server io.Closer, done <-chan struct{}) {
 }
 
 // Loop runs each function on a goroutine of its own. Their context ends when the peer stops.
-func (n *Peer) Loop(loops ...func(context.Context)) {
+func (m *Peer) Loop(loops ...func(context.Context)) {
 	for _, loop := range loops {
-		n.Group.Start(func() { loop(n.Ctx) })
+		m.Group.Start(func() { loop(m.Ctx) })
 	}
 }
 
 // Start begins to save the book of peers, and to count goroutines that start late.
-func (n *Peer) Start() { n.Loop(n.keepBook, n.lookAtTimes) }
+func (m *Peer) Start() { m.Loop(m.keepBook, m.lookAtTimes) }
 
 // WakeEvery is how often a peer measures whether its timers are late.
 const WakeEvery = 500 * time.Millisecond
 
 // lookAtTimes measures how late timers fire. It also gives each minute its count of goroutines that started late, and of packets.
-func (n *Peer) lookAtTimes(ctx context.Context) {
+func (m *Peer) lookAtTimes(ctx context.Context) {
 	for looked, set := time.Now(), time.Now(); Sleep(ctx, WakeEvery); set = time.Now() {
-		n.Times.Add(times.Awake, max(time.Since(set)-WakeEvery, 0))
+		m.Times.Add(times.Awake, max(time.Since(set)-WakeEvery, 0))
 		if time.Since(looked) >= time.Minute {
-			n.Times.Look()
-			n.Host.CountPackets()
+			m.Times.Look()
+			m.Host.CountPackets()
 			looked = time.Now()
 		}
 	}
 }
 
 // ID does the work of Node.ID, where it is documented.
-func (n *Peer) ID() string { return n.FormatID(n.Self.Peer) }
+func (m *Peer) ID() string { return m.FormatID(m.Self.Peer) }
 
 // Name does the work of Node.Name, where it is documented.
-func (n *Peer) Name() string {
-	if n.GivenName != "" {
-		return n.GivenName
+func (m *Peer) Name() string {
+	if m.GivenName != "" {
+		return m.GivenName
 	}
-	return ShortID(n.ID())
+	return ShortID(m.ID())
 }
 
 // Addrs does the work of Node.Addrs, where it is documented.
-func (n *Peer) Addrs() []string {
-	addrs := n.Host.Addrs()
+func (m *Peer) Addrs() []string {
+	addrs := m.Host.Addrs()
 	for i := range addrs {
-		addrs[i] += "/p2p/" + n.ID()
+		addrs[i] += "/p2p/" + m.ID()
 	}
 	return addrs
 }
 
 // Done does the work of Node.Done, where it is documented.
-func (n *Peer) Done() <-chan struct{} { return n.Ctx.Done() }
+func (m *Peer) Done() <-chan struct{} { return m.Ctx.Done() }
 
 // Alive does the work of Node.Alive, where it is documented.
-func (n *Peer) Alive() bool { return n.Up.Load() }
+func (m *Peer) Alive() bool { return m.Up.Load() }
 
 // View returns the ring as this peer sees it now. It is empty before the peer has joined, and nil for a moment at the
 // start of the node.
-func (n *Peer) View() *chord.View { return n.Current.Load() }
+func (m *Peer) View() *chord.View { return m.Current.Load() }
 
 // Others returns the IDs of the other peers in the view.
-func (n *Peer) Others() (ids []chord.PeerID) {
-	for p := range n.View().All() {
-		if p.ID != n.Self.Peer {
+func (m *Peer) Others() (ids []chord.PeerID) {
+	for p := range m.View().All() {
+		if p.ID != m.Self.Peer {
 			ids = append(ids, p.ID)
 		}
 	}

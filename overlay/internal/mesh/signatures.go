@@ -33,6 +33,6 @@ func (s *signatureCache) Valid(record []byte) bool {
 }
 
 // VerifiedPeers returns the peers whose records have valid signatures. It reuses the slice.
-func (n *Peer) VerifiedPeers(peers []chord.Peer) []chord.Peer {
-	return slices.DeleteFunc(peers, func(p chord.Peer) bool { return !n.Signatures.Valid(p.Record) })
+func (m *Peer) VerifiedPeers(peers []chord.Peer) []chord.Peer {
+	return slices.DeleteFunc(peers, func(p chord.Peer) bool { return !m.Signatures.Valid(p.Record) })
 }

@@ -31,7 +31,7 @@ func New(mesh *mesh.Peer, replica *replica.Local, kv Store, times ChunkTimes) *B
 }
 
 // Start collects chunks that no value needs, in the background, until the peer stops.
-func (n *Blobs) Start() { n.mesh.Loop(n.collect) }
+func (bl *Blobs) Start() { bl.mesh.Loop(bl.collect) }
 
 // ChunkTimes are the ages by which uploads and the collector tell chunks in use from garbage. All
 // peers of a ring must have the same. The doc of this package says why they are safe.

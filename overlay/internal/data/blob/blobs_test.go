@@ -36,10 +36,10 @@ func noise(seed byte, n int) []byte {
 }
 
 // chunks counts the chunks that the peer keeps.
-func chunks(t *testing.T, n *Blobs) (live int) {
+func chunks(t *testing.T, bl *Blobs) (live int) {
 	t.Helper()
-	for id := range n.replica.Shards.All() {
-		page, _, _, err := n.replica.Server.Page(id, disk.Query{Prefix: replica.ChunkNamespace + "/"})
+	for id := range bl.replica.Shards.All() {
+		page, _, _, err := bl.replica.Server.Page(id, disk.Query{Prefix: replica.ChunkNamespace + "/"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,14 +55,14 @@ func chunks(t *testing.T, n *Blobs) (live int) {
 // A large value is stored in chunks and read back. The same bytes under another key are other chunks, and a
 // second upload of a value stores none.
 func TestStream(t *testing.T) {
-	n, ctx := openBlobs(t, ChunkTimes{}), t.Context()
+	bl, ctx := openBlobs(t, ChunkTimes{}), t.Context()
 	value := noise(1, 3*chunk.Size+5)
 	for i, key := range []string{"a", "b", "b"} {
-		r, err := n.PutStream(ctx, key, bytes.NewReader(value))
+		r, err := bl.PutStream(ctx, key, bytes.NewReader(value))
 		if err != nil || r.Chunks != 4 || r.Reused != i/2*4 {
 			t.Fatalf("put %d: %+v, %v", i, r, err)
 		}
-		s, err := n.GetStream(ctx, key)
+		s, err := bl.GetStream(ctx, key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,40 +73,40 @@ func TestStream(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if have := chunks(t, n); have != 8 {
+	if have := chunks(t, bl); have != 8 {
 		t.Errorf("%d chunks", have)
 	}
 }
 
 // A manifest that lies about its value is refused.
 func TestManifestThatLies(t *testing.T) {
-	n := openBlobs(t, ChunkTimes{})
+	bl := openBlobs(t, ChunkTimes{})
 	m := chunk.Manifest{Size: 2 * chunk.Size, Chunk: chunk.Size, Hashes: []chunk.Hash{{1}, {2}}}
 	lie := m.AppendTo(nil)
 	lie[12]++ // one byte more than its chunks have
-	if _, err := n.kv.PutRecord(t.Context(), "lie", store.Record{Value: lie, Large: true}, nil); err != nil {
+	if _, err := bl.kv.PutRecord(t.Context(), "lie", store.Record{Value: lie, Large: true}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.GetStream(t.Context(), "lie"); !errors.Is(err, client.ErrDamaged) {
+	if _, err := bl.GetStream(t.Context(), "lie"); !errors.Is(err, client.ErrDamaged) {
 		t.Errorf("got %v", err)
 	}
 }
 
 // A chunk for which a busy disk had no time is stored by the next attempt.
 func TestPutChunkOnABusyDisk(t *testing.T) {
-	n := openBlobs(t, ChunkTimes{})
-	floor, err := replica.LoadCeiling(n.replica.Disk)
+	bl := openBlobs(t, ChunkTimes{})
+	floor, err := replica.LoadCeiling(bl.replica.Disk)
 	if err != nil {
 		t.Fatal(err)
 	}
 	saves := 0
-	n.replica.Clock = replica.NewClock(floor, func(ctx context.Context, ceiling uint64) error {
+	bl.replica.Clock = replica.NewClock(floor, func(ctx context.Context, ceiling uint64) error {
 		if saves++; saves == 1 {
 			return context.DeadlineExceeded
 		}
-		return replica.SaveCeiling(ctx, n.replica.Disk, ceiling)
+		return replica.SaveCeiling(ctx, bl.replica.Disk, ceiling)
 	})
-	if _, err := n.PutChunk(t.Context(), Chunk{Key: "k", Data: noise(1, chunk.Size)}, client.LevelQuorum); err != nil || saves != 2 {
+	if _, err := bl.PutChunk(t.Context(), Chunk{Key: "k", Data: noise(1, chunk.Size)}, client.LevelQuorum); err != nil || saves != 2 {
 		t.Errorf("after %d attempts: %v", saves, err)
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // GetStream does the work of Node.GetStream, where it is documented.
-func (n *Blobs) GetStream(ctx context.Context, key string, opts ...client.GetOption) (*client.Stream, error) {
-	rec, value, err := n.Open(ctx, key, opts)
+func (bl *Blobs) GetStream(ctx context.Context, key string, opts ...client.GetOption) (*client.Stream, error) {
+	rec, value, err := bl.Open(ctx, key, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -31,23 +31,23 @@ func (n *Blobs) GetStream(ctx context.Context, key string, opts ...client.GetOpt
 	}
 	r := chunk.NewReader(ctx, m, StreamWindow, func(ctx context.Context, i int) ([]byte, error) {
 		from, to := m.Span(i)
-		return n.GetChunk(ctx, key, m.Hashes[i], int(to-from))
+		return bl.GetChunk(ctx, key, m.Hashes[i], int(to-from))
 	})
 	return &client.Stream{Reader: r, Record: rec}, nil
 }
 
 // Open reads the record of a key. It returns the record without its value and, beside it, the value
 // or, if the value is large, the encoded manifest.
-func (n *Blobs) Open(ctx context.Context, key string, opts []client.GetOption) (client.Record, []byte, error) {
+func (bl *Blobs) Open(ctx context.Context, key string, opts []client.GetOption) (client.Record, []byte, error) {
 	ns, name := store.SplitKey(key)
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return client.Record{}, nil, err
 	}
-	level, err := n.kv.ReadLevel(ctx, ns, client.NewGetOptions(opts...))
+	level, err := bl.kv.ReadLevel(ctx, ns, client.NewGetOptions(opts...))
 	if err != nil {
 		return client.Record{}, nil, fmt.Errorf("get %q: %w", key, err)
 	}
-	rec, err := n.kv.Read(ctx, ns, name, level)
+	rec, err := bl.kv.Read(ctx, ns, name, level)
 	if err != nil {
 		return client.Record{}, nil, err
 	}
@@ -66,31 +66,31 @@ func (n *Blobs) Open(ctx context.Context, key string, opts []client.GetOption) (
 // locateChunk finds the shard of a chunk of the value under key. It needs the settings of the key's
 // namespace, since they say how many replicas there are, and so in which shard the chunk is. No
 // replica could correct a wrong guess.
-func (n *Blobs) locateChunk(ctx context.Context, verb, key, name string) (*kv.Location, error) {
+func (bl *Blobs) locateChunk(ctx context.Context, verb, key, name string) (*kv.Location, error) {
 	ns, _ := store.SplitKey(key)
-	if _, err := n.kv.CachedSettings(ctx, ns); err != nil {
+	if _, err := bl.kv.CachedSettings(ctx, ns); err != nil {
 		return nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
-	return n.kv.Locate(ctx, verb, ns, key, store.Route(replica.ChunkNamespace, name))
+	return bl.kv.Locate(ctx, verb, ns, key, store.Route(replica.ChunkNamespace, name))
 }
 
 // GetChunk returns a chunk of the value under key. It takes the chunk from any replica whose bytes
 // match the hash.
-func (n *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size int) (_ []byte, err error) {
-	defer n.kv.EndOp("get", n.kv.BeginOp(), &err)
+func (bl *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size int) (_ []byte, err error) {
+	defer bl.kv.EndOp("get", bl.kv.BeginOp(), &err)
 	name := ChunkName(key, h)
-	p, err := n.locateChunk(ctx, "get", key, name)
+	p, err := bl.locateChunk(ctx, "get", key, name)
 	if err != nil {
 		return nil, err
 	}
 	shard, c := p.Shard, p.Config
 	for try := 1; ; { // a newer configuration does not count as a try
-		s := chunkSearch{n: n, shard: shard, name: name, hash: h, size: size}
+		s := chunkSearch{blobs: bl, shard: shard, name: name, hash: h, size: size}
 		data, newer := s.run(ctx, c)
 		switch {
 		case data != nil:
 			return data, nil
-		case n.mesh.Ctx.Err() != nil:
+		case bl.mesh.Ctx.Err() != nil:
 			return nil, client.ErrClosed
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -98,10 +98,10 @@ func (n *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size int
 		// The shard may have moved to other replicas meanwhile. They are asked at once.
 		found := newer.Epoch > c.Epoch
 		if !found {
-			newer, found = n.kv.NewerConfig(ctx, shard, c)
+			newer, found = bl.kv.NewerConfig(ctx, shard, c)
 		}
 		if found {
-			n.kv.LearnConfig(shard, c, newer)
+			bl.kv.LearnConfig(shard, c, newer)
 			c = newer
 			continue
 		}
@@ -114,7 +114,7 @@ func (n *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size int
 
 // chunkSearch asks the replicas of a chunk for it.
 type chunkSearch struct {
-	n        *Blobs
+	blobs    *Blobs
 	shard    store.ShardID
 	name     string
 	hash     chunk.Hash
@@ -148,10 +148,10 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
 	defer cancel()
 	members := slices.Clone(c.Members())
-	slices.SortStableFunc(members, func(a, b store.Voter) int { return s.n.mesh.RankByRTT(a) - s.n.mesh.RankByRTT(b) })
+	slices.SortStableFunc(members, func(a, b store.Voter) int { return s.blobs.mesh.RankByRTT(a) - s.blobs.mesh.RankByRTT(b) })
 	answers := make(chan chunkAnswer, len(members))
-	asked, waiting := 0, 0                                        // how many members were asked, and how many of them have yet to answer
-	slow := time.NewTicker(s.n.mesh.HedgeAfter(c) + chunkPause/4) // a chunk takes longer than a round trip
+	asked, waiting := 0, 0                                            // how many members were asked, and how many of them have yet to answer
+	slow := time.NewTicker(s.blobs.mesh.HedgeAfter(c) + chunkPause/4) // a chunk takes longer than a round trip
 	defer slow.Stop()
 	s.missing = true
 	for {
@@ -159,7 +159,7 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 		if asked < len(members) {
 			to := members[asked]
 			asked++
-			if s.n.mesh.Group.Start(func() { answers <- s.ask(ctx, to, c) }) {
+			if s.blobs.mesh.Group.Start(func() { answers <- s.ask(ctx, to, c) }) {
 				waiting++
 			}
 		}
@@ -178,7 +178,7 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 			}
 			s.missing = s.missing && a.missing
 			s.timedOut = s.timedOut || mesh.TimedOut(a.err)
-			s.reasons = append(s.reasons, fmt.Sprintf("%s %v", s.n.mesh.FormatID(a.from.Peer), a.err))
+			s.reasons = append(s.reasons, fmt.Sprintf("%s %v", s.blobs.mesh.FormatID(a.from.Peer), a.err))
 		case <-slow.C:
 		case <-ctx.Done():
 			s.missing, s.timedOut = false, true
@@ -193,7 +193,7 @@ func (s *chunkSearch) ask(ctx context.Context, to store.Voter, c store.Config) (
 	a.from = to
 	by := replica.CallOptions{Config: c, Push: true}
 	var r store.ReadReply
-	if r, a.err = s.n.replica.AskRead(ctx, to, s.shard, by, replica.ChunkNamespace, s.name); a.err != nil {
+	if r, a.err = s.blobs.replica.AskRead(ctx, to, s.shard, by, replica.ChunkNamespace, s.name); a.err != nil {
 		return a
 	}
 	a.newer = r.Config
@@ -208,7 +208,7 @@ func (s *chunkSearch) ask(ctx context.Context, to store.Voter, c store.Config) (
 		a.missing = a.err != nil
 	}
 	if errors.Is(a.err, chunk.ErrMismatch) {
-		s.n.mesh.Log.Warn("a chunk at a replica does not match its hash", "peer", s.n.mesh.FormatID(to.Peer), "key", s.name)
+		s.blobs.mesh.Log.Warn("a chunk at a replica does not match its hash", "peer", s.blobs.mesh.FormatID(to.Peer), "key", s.name)
 	}
 	return a
 }

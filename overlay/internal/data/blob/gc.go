@@ -22,11 +22,11 @@ import (
 const chunkPage = 8
 
 // collect goes through the shards until the context ends, about once in ChunkTimes.Sweep.
-func (n *Blobs) collect(ctx context.Context) {
-	for mesh.Sleep(ctx, n.ChunkTimes.Sweep/2+rand.N(n.ChunkTimes.Sweep)) {
-		for id := range n.replica.Shards.All() {
-			if err := n.CollectShard(ctx, id); err != nil {
-				n.mesh.Log.Debug("collect chunks", "shard", id, "err", err)
+func (bl *Blobs) collect(ctx context.Context) {
+	for mesh.Sleep(ctx, bl.ChunkTimes.Sweep/2+rand.N(bl.ChunkTimes.Sweep)) {
+		for id := range bl.replica.Shards.All() {
+			if err := bl.CollectShard(ctx, id); err != nil {
+				bl.mesh.Log.Debug("collect chunks", "shard", id, "err", err)
 			}
 		}
 	}
@@ -34,9 +34,9 @@ func (n *Blobs) collect(ctx context.Context) {
 
 // CollectShard drops the chunks that no value needs, of the keys whose notes are in this shard. It
 // does nothing unless this peer leads the shard.
-func (n *Blobs) CollectShard(ctx context.Context, id store.ShardID) error {
-	for after := ""; n.Leads(id) && ctx.Err() == nil; {
-		page, more, _, err := n.replica.Server.Page(id, disk.Query{Prefix: replica.LargeNamespace + "/", After: after})
+func (bl *Blobs) CollectShard(ctx context.Context, id store.ShardID) error {
+	for after := ""; bl.Leads(id) && ctx.Err() == nil; {
+		page, more, _, err := bl.replica.Server.Page(id, disk.Query{Prefix: replica.LargeNamespace + "/", After: after})
 		if err != nil {
 			return err
 		}
@@ -45,8 +45,8 @@ func (n *Blobs) CollectShard(ctx context.Context, id store.ShardID) error {
 				continue
 			}
 			// A value that fails now gets its next try in the next sweep.
-			if err := n.collectValue(ctx, id, e); err != nil {
-				n.mesh.Log.Debug("collect chunks", "key", e.Key, "err", err)
+			if err := bl.collectValue(ctx, id, e); err != nil {
+				bl.mesh.Log.Debug("collect chunks", "key", e.Key, "err", err)
 			}
 		}
 		if !more {
@@ -59,16 +59,16 @@ func (n *Blobs) CollectShard(ctx context.Context, id store.ShardID) error {
 
 // Leads reports whether this peer is the first live voter of a shard that is not being moved. Only
 // that peer collects.
-func (n *Blobs) Leads(id store.ShardID) bool {
-	c := n.replica.Shards.Config(id)
+func (bl *Blobs) Leads(id store.ShardID) bool {
+	c := bl.replica.Shards.Config(id)
 	if !c.Stable() {
 		return false
 	}
 	for _, v := range c.Voters {
-		if v == n.mesh.Self {
+		if v == bl.mesh.Self {
 			return true
 		}
-		if n.mesh.Present(v) && !n.mesh.View().Suspect(v.Peer) {
+		if bl.mesh.Present(v) && !bl.mesh.View().Suspect(v.Peer) {
 			return false
 		}
 	}
@@ -80,21 +80,21 @@ func (n *Blobs) Leads(id store.ShardID) bool {
 //
 // The value of the note saves work. It is the version of KEY for which nothing was left to drop, and
 // while KEY still has that version, there is nothing to do. If KEY is gone, it says since when.
-func (n *Blobs) collectValue(ctx context.Context, id store.ShardID, note store.Entry) error {
+func (bl *Blobs) collectValue(ctx context.Context, id store.ShardID, note store.Entry) error {
 	_, key := store.SplitKey(note.Key)
 	// The note may have changed since it was listed. Then a later sweep looks at the new one.
-	noted, found, err := n.replica.Disk.Get(id, replica.LargeNamespace, key)
+	noted, found, err := bl.replica.Disk.Get(id, replica.LargeNamespace, key)
 	if err != nil || !found || noted.Version != note.Version {
 		return err
 	}
-	now, bank := time.Now(), id.Bank(n.mesh.Ring.Shards) // a value, its chunks and its note are in shards of one bank
+	now, bank := time.Now(), id.Bank(bl.mesh.Ring.Shards) // a value, its chunks and its note are in shards of one bank
 	ns, name := store.SplitKey(key)
-	rec, err := n.kv.LookUp(ctx, ns, name, store.LevelQuorum)
+	rec, err := bl.kv.LookUp(ctx, ns, name, store.LevelQuorum)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return err
 	}
 	if err == nil {
-		if v, err := store.ParseVersion(rec.Version); err != nil || now.Sub(v.Time()) < n.ChunkTimes.Sweep {
+		if v, err := store.ParseVersion(rec.Version); err != nil || now.Sub(v.Time()) < bl.ChunkTimes.Sweep {
 			return err // a reader may still need the chunks of the previous value
 		}
 	} else {
@@ -103,9 +103,9 @@ func (n *Blobs) collectValue(ctx context.Context, id store.ShardID, note store.E
 		since, ok := goneSince(noted.Value)
 		if !ok || since.After(now.Add(store.DefaultSkew)) {
 			noted.Value = appendGone(nil, now)
-			return n.replaceExactly(ctx, bank, noted)
+			return bl.replaceExactly(ctx, bank, noted)
 		}
-		if now.Sub(since) < n.ChunkTimes.Sweep {
+		if now.Sub(since) < bl.ChunkTimes.Sweep {
 			return nil
 		}
 	}
@@ -126,20 +126,20 @@ func (n *Blobs) collectValue(ctx context.Context, id store.ShardID, note store.E
 	// tombstone. So the note stays until all voters have listed no such chunk. Most of the time a quorum lists
 	// some, and the others need not be asked.
 	for _, level := range []store.Level{store.LevelQuorum, store.LevelAll} {
-		met, err := n.collectChunks(ctx, n.kv.NewKeyIterator(replica.ChunkNamespace+"/"+chunkScope(key), "", chunkPage).InBank(bank).AtLevel(level), needed, now.Add(-n.ChunkTimes.Keep))
+		met, err := bl.collectChunks(ctx, bl.kv.NewKeyIterator(replica.ChunkNamespace+"/"+chunkScope(key), "", chunkPage).InBank(bank).AtLevel(level), needed, now.Add(-bl.ChunkTimes.Keep))
 		if err != nil || met > 0 {
 			return err
 		}
 	}
 	switch {
-	case now.Sub(noted.Version.Time()) < n.ChunkTimes.Keep:
+	case now.Sub(noted.Version.Time()) < bl.ChunkTimes.Keep:
 		return nil // the upload that wrote this note may still store chunks
 	case rec.Large:
 		noted.Value = []byte(rec.Version)
 	default:
 		noted.Tombstone, noted.Value = true, nil
 	}
-	return n.replaceExactly(ctx, bank, noted)
+	return bl.replaceExactly(ctx, bank, noted)
 }
 
 // goneMark begins the value of a note whose key is gone. The time follows, in Unix milliseconds. No version
@@ -163,7 +163,7 @@ func goneSince(note []byte) (since time.Time, ok bool) {
 
 // collectChunks drops those of a key's chunks that are not in needed and were stored before a time. It
 // returns how many chunks it met that are not in needed, dropped or not.
-func (n *Blobs) collectChunks(ctx context.Context, keys *kv.KeyIterator, needed map[string]bool, before time.Time) (met int, err error) {
+func (bl *Blobs) collectChunks(ctx context.Context, keys *kv.KeyIterator, needed map[string]bool, before time.Time) (met int, err error) {
 	for {
 		e, ok, err := keys.Next(ctx)
 		switch {
@@ -177,7 +177,7 @@ func (n *Blobs) collectChunks(ctx context.Context, keys *kv.KeyIterator, needed 
 			continue
 		}
 		ns, name := store.SplitKey(e.Key)
-		err = n.replaceExactly(ctx, keys.Bank, store.Record{
+		err = bl.replaceExactly(ctx, keys.Bank, store.Record{
 			Namespace: ns, Key: name, Position: store.Route(ns, name), Version: e.Version, Tombstone: true,
 		})
 		if err != nil {
@@ -189,21 +189,21 @@ func (n *Blobs) collectChunks(ctx context.Context, keys *kv.KeyIterator, needed 
 // replaceExactly writes a record in place of one version of its key, rec.Version, in a bank. The new
 // record has the version right after that one. So whatever else was, or is, written later wins over
 // it.
-func (n *Blobs) replaceExactly(ctx context.Context, bank int, rec store.Record) error {
+func (bl *Blobs) replaceExactly(ctx context.Context, bank int, rec store.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
 	defer cancel()
 	old := rec.Version
-	if err := n.kv.Stamp(ctx, &rec); err != nil { // gives the record a dot, by which replicas tell writes apart
+	if err := bl.kv.Stamp(ctx, &rec); err != nil { // gives the record a dot, by which replicas tell writes apart
 		return err
 	}
 	rec.Version = replica.JustAfter(old)
-	shard := store.Shard(rec.Position, n.mesh.Ring.Shards).In(bank, n.mesh.Ring.Shards)
-	p, err := n.kv.LocateIn(ctx, "replace", strings.ToValidUTF8(rec.Key, ""), shard)
+	shard := store.Shard(rec.Position, bl.mesh.Ring.Shards).In(bank, bl.mesh.Ring.Shards)
+	p, err := bl.kv.LocateIn(ctx, "replace", strings.ToValidUTF8(rec.Key, ""), shard)
 	if err != nil {
 		return err
 	}
 	p.Once = true // the next collection tries again
-	if _, err = n.kv.WriteAt(ctx, p, rec.AppendTo(nil), rec.Version); errors.Is(err, kv.ErrOvertaken) {
+	if _, err = bl.kv.WriteAt(ctx, p, rec.AppendTo(nil), rec.Version); errors.Is(err, kv.ErrOvertaken) {
 		return nil
 	}
 	return err

@@ -17,20 +17,20 @@ import (
 // What the collector decided before a chunk was stored anew does not touch it,
 // however late it comes.
 func TestCollectingLateTouchesNothingNew(t *testing.T) {
-	n := openBlobs(t, ChunkTimes{})
+	bl := openBlobs(t, ChunkTimes{})
 	ctx := t.Context()
 	data := noise(9, 1000)
 	name := ChunkName("k", chunk.Hash(sha256.Sum256(data)))
 	read := func() error {
-		_, err := n.GetChunk(ctx, "k", chunk.Hash(sha256.Sum256(data)), len(data))
+		_, err := bl.GetChunk(ctx, "k", chunk.Hash(sha256.Sum256(data)), len(data))
 		return err
 	}
-	first, err := n.PutChunk(ctx, Chunk{Key: "k", Hash: sha256.Sum256(data), Data: data}, client.LevelQuorum)
+	first, err := bl.PutChunk(ctx, Chunk{Key: "k", Hash: sha256.Sum256(data), Data: data}, client.LevelQuorum)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.ChunkTimes.Reuse = 0 // store it anew
-	second, err := n.PutChunk(ctx, Chunk{Key: "k", Hash: sha256.Sum256(data), Data: data}, client.LevelQuorum)
+	bl.ChunkTimes.Reuse = 0 // store it anew
+	second, err := bl.PutChunk(ctx, Chunk{Key: "k", Hash: sha256.Sum256(data), Data: data}, client.LevelQuorum)
 	if err != nil || second.Version <= first.Version || second.Reused {
 		t.Fatalf("%+v after %+v, %v", second, first, err)
 	}
@@ -41,7 +41,7 @@ func TestCollectingLateTouchesNothingNew(t *testing.T) {
 			t.Fatal(err)
 		}
 		rec := store.Record{Namespace: replica.ChunkNamespace, Key: name, Position: store.Route(replica.ChunkNamespace, name), Version: v, Tombstone: true}
-		if err := n.replaceExactly(ctx, 0, rec); err != nil {
+		if err := bl.replaceExactly(ctx, 0, rec); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,35 +57,35 @@ func TestCollectingLateTouchesNothingNew(t *testing.T) {
 
 // Whoever reads a large value that is deleted has until a sweep later.
 func TestChunksOfADeletedValueStay(t *testing.T) {
-	n := openBlobs(t, ChunkTimes{Reuse: time.Hour, Commit: time.Hour, Keep: time.Nanosecond, Sweep: time.Hour})
+	bl := openBlobs(t, ChunkTimes{Reuse: time.Hour, Commit: time.Hour, Keep: time.Nanosecond, Sweep: time.Hour})
 	const large = "large"
 	value := noise(7, 6*chunk.Size)
-	if _, err := n.PutStream(t.Context(), large, bytes.NewReader(value)); err != nil {
+	if _, err := bl.PutStream(t.Context(), large, bytes.NewReader(value)); err != nil {
 		t.Fatal(err)
 	}
-	s, err := n.GetStream(t.Context(), large)
+	s, err := bl.GetStream(t.Context(), large)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if _, err := n.kv.(*kv.Store).Delete(t.Context(), large); err != nil {
+	if _, err := bl.kv.(*kv.Store).Delete(t.Context(), large); err != nil {
 		t.Fatal(err)
 	}
 	sweep := func() {
 		t.Helper()
-		for id := range n.replica.Shards.All() {
-			if err := n.CollectShard(t.Context(), id); err != nil {
+		for id := range bl.replica.Shards.All() {
+			if err := bl.CollectShard(t.Context(), id); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	sweep()
 	sweep()
-	if have := chunks(t, n); have != 6 {
+	if have := chunks(t, bl); have != 6 {
 		t.Fatalf("%d chunks of 6 right after the delete", have)
 	}
-	shard := store.Shard(store.Route(replica.LargeNamespace, large), n.mesh.Ring.Shards)
-	note, found, err := n.replica.Disk.Get(shard, replica.LargeNamespace, large)
+	shard := store.Shard(store.Route(replica.LargeNamespace, large), bl.mesh.Ring.Shards)
+	note, found, err := bl.replica.Disk.Get(shard, replica.LargeNamespace, large)
 	if err != nil || !found {
 		t.Fatalf("note: %v, %v", found, err)
 	}
@@ -93,15 +93,15 @@ func TestChunksOfADeletedValueStay(t *testing.T) {
 		t.Fatalf("the note says %q", note.Value)
 	}
 	note.Value = appendGone(nil, time.Now().Add(-time.Hour))
-	if err := n.replaceExactly(t.Context(), 0, note); err != nil {
+	if err := bl.replaceExactly(t.Context(), 0, note); err != nil {
 		t.Fatal(err)
 	}
 	sweep()
-	if have := chunks(t, n); have != 0 {
+	if have := chunks(t, bl); have != 0 {
 		t.Errorf("%d chunks an hour after the delete", have)
 	}
 	sweep()
-	if note, _, err = n.replica.Disk.Get(shard, replica.LargeNamespace, large); err != nil || !note.Tombstone {
+	if note, _, err = bl.replica.Disk.Get(shard, replica.LargeNamespace, large); err != nil || !note.Tombstone {
 		t.Errorf("the note is still there: %+v, %v", note, err)
 	}
 }

@@ -21,10 +21,10 @@ const tiePatience = 200 * time.Millisecond
 //
 // It returns as soon as the answers so far decide that. So a member that is silent holds up no upload, and counts as one that
 // has no chunk.
-func (n *Blobs) chunkHeld(ctx context.Context, key string, h chunk.Hash, level store.Level) store.Version {
+func (bl *Blobs) chunkHeld(ctx context.Context, key string, h chunk.Hash, level store.Level) store.Version {
 	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
 	defer cancel()
-	p, err := n.locateChunk(ctx, "put", key, ChunkName(key, h))
+	p, err := bl.locateChunk(ctx, "put", key, ChunkName(key, h))
 	if err != nil {
 		return store.Version{}
 	}
@@ -32,10 +32,10 @@ func (n *Blobs) chunkHeld(ctx context.Context, key string, h chunk.Hash, level s
 		member  int
 		version store.Version
 	}
-	members, listed := p.Config.Members(), n.inventories.next(key, time.Now())
+	members, listed := p.Config.Members(), bl.inventories.next(key, time.Now())
 	answers := make(chan answer, len(members))
 	for i, member := range members {
-		if !n.mesh.Group.Start(func() { answers <- answer{i, n.versionAt(ctx, member, p, key, h, listed)} }) {
+		if !bl.mesh.Group.Start(func() { answers <- answer{i, bl.versionAt(ctx, member, p, key, h, listed)} }) {
 			return store.Version{}
 		}
 	}
@@ -53,7 +53,7 @@ func (n *Blobs) chunkHeld(ctx context.Context, key string, h chunk.Hash, level s
 		}
 		newest, holders := newestOf(versions)
 		switch {
-		case tally.Reached(holders) && time.Since(newest.Time()) <= n.ChunkTimes.Reuse:
+		case tally.Reached(holders) && time.Since(newest.Time()) <= bl.ChunkTimes.Reuse:
 			return newest
 		case tally.Reached(holders) || tally.Impossible(answered&^holders):
 			return store.Version{}
@@ -77,9 +77,9 @@ func newestOf(versions []store.Version) (newest store.Version, holders store.Set
 
 // versionAt returns the version of a chunk that a member of its shard holds, or the zero version. It takes that from the
 // member's list in the inventory, if there is one that covers the shard. Otherwise it asks for this chunk alone.
-func (n *Blobs) versionAt(ctx context.Context, member store.Voter, p *kv.Location, key string, h chunk.Hash, in *inventory) store.Version {
+func (bl *Blobs) versionAt(ctx context.Context, member store.Voter, p *kv.Location, key string, h chunk.Hash, in *inventory) store.Version {
 	if in != nil {
-		l := n.listOf(in, member, p.Shard.Bank(n.mesh.Ring.Shards))
+		l := bl.listOf(in, member, p.Shard.Bank(bl.mesh.Ring.Shards))
 		select {
 		case <-l.done:
 		case <-ctx.Done():
@@ -92,7 +92,7 @@ func (n *Blobs) versionAt(ctx context.Context, member store.Voter, p *kv.Locatio
 	}
 	full := store.JoinKey(replica.ChunkNamespace, ChunkName(key, h))
 	by := replica.CallOptions{Config: p.Config, Until: time.Now().Add(mesh.OpTimeout)}
-	r, err := n.replica.AskScan(ctx, member, p.Shard, by, store.ScanRequest{Prefix: full, Limit: 1})
+	r, err := bl.replica.AskScan(ctx, member, p.Shard, by, store.ScanRequest{Prefix: full, Limit: 1})
 	if err != nil || r.Status != store.StatusOK || len(r.Entries) != 1 || r.Entries[0].Key != full || r.Entries[0].Deleted {
 		return store.Version{}
 	}

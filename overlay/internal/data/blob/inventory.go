@@ -87,7 +87,7 @@ func (all *inventories) drop(key string) {
 }
 
 // listOf returns the list of a member, and begins to fetch it if nobody has.
-func (n *Blobs) listOf(in *inventory, member store.Voter, bank int) *chunkList {
+func (bl *Blobs) listOf(in *inventory, member store.Voter, bank int) *chunkList {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	id := listID{member, bank}
@@ -95,7 +95,7 @@ func (n *Blobs) listOf(in *inventory, member store.Voter, bank int) *chunkList {
 	if l == nil {
 		l = &chunkList{done: make(chan struct{}), epochs: make(map[store.ShardID]uint64), versions: make(map[chunk.Hash]store.Version)}
 		in.lists[id] = l
-		if !n.mesh.Group.Start(func() { n.fetchList(in, id, l) }) {
+		if !bl.mesh.Group.Start(func() { bl.fetchList(in, id, l) }) {
 			close(l.done)
 		}
 	}
@@ -103,15 +103,15 @@ func (n *Blobs) listOf(in *inventory, member store.Voter, bank int) *chunkList {
 }
 
 // fetchList fills a list, page by page. After an error it covers fewer shards, or none, as with a peer of an earlier release.
-func (n *Blobs) fetchList(in *inventory, id listID, l *chunkList) {
+func (bl *Blobs) fetchList(in *inventory, id listID, l *chunkList) {
 	defer close(l.done)
-	ctx, cancel := context.WithTimeout(n.mesh.Ctx, mesh.OpTimeout)
+	ctx, cancel := context.WithTimeout(bl.mesh.Ctx, mesh.OpTimeout)
 	defer cancel()
 	prefix := store.JoinKey(replica.ChunkNamespace, chunkScope(in.key))
-	for from := store.ShardID(0).In(id.bank, n.mesh.Ring.Shards); ; {
-		page, err := n.replica.AskScanBank(ctx, id.member, from, prefix)
+	for from := store.ShardID(0).In(id.bank, bl.mesh.Ring.Shards); ; {
+		page, err := bl.replica.AskScanBank(ctx, id.member, from, prefix)
 		if err != nil {
-			n.mesh.Log.Debug("list the chunks of a value", "key", in.key, "peer", n.mesh.FormatID(id.member.Peer), "err", err)
+			bl.mesh.Log.Debug("list the chunks of a value", "key", in.key, "peer", bl.mesh.FormatID(id.member.Peer), "err", err)
 			return
 		}
 		for _, s := range page.Shards {

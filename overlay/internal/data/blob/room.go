@@ -22,25 +22,25 @@ const maxPeersAsked = 32
 
 // checkRoom refuses a value of size bytes if voters lack room for their parts of it. It assumes that
 // the chunks spread evenly over the shards.
-func (n *Blobs) checkRoom(ctx context.Context, key string, size int64, level store.Level) error {
+func (bl *Blobs) checkRoom(ctx context.Context, key string, size int64, level store.Level) error {
 	ns, _ := store.SplitKey(key)
-	bank := n.kv.ShardOf(ctx, ns, store.Route(replica.LargeNamespace, key)).Bank(n.mesh.Ring.Shards)
-	r := n.roomIn(ctx, bank)
+	bank := bl.kv.ShardOf(ctx, ns, store.Route(replica.LargeNamespace, key)).Bank(bl.mesh.Ring.Shards)
+	r := bl.roomIn(ctx, bank)
 	if r.fits(size, level) {
 		return nil
 	}
 	// Chunks of an earlier attempt need no room again. They are counted after the voters told their room, since
 	// the last of them may still be on their way.
-	chunks := n.kv.NewKeyIterator(replica.ChunkNamespace+"/"+chunkScope(key), "", chunkPage).InBank(bank)
+	chunks := bl.kv.NewKeyIterator(replica.ChunkNamespace+"/"+chunkScope(key), "", chunkPage).InBank(bank)
 	// This only counts: no chunk was stored before the zero time, so none is dropped.
-	held, err := n.collectChunks(ctx, chunks, nil, time.Time{})
+	held, err := bl.collectChunks(ctx, chunks, nil, time.Time{})
 	if err != nil || held > 0 && r.fits(size-int64(held)*chunk.Size, level) {
 		return nil // if there is no room after all, the chunks are refused
 	}
 	least := slices.MinFunc(slices.Collect(maps.Keys(r.free)), func(a, b chord.PeerID) int { return cmp.Compare(r.free[a], r.free[b]) })
 	return &client.Error{
 		Code:    client.CodeQuotaExceeded,
-		Message: fmt.Sprintf("put %q: %d bytes do not fit: the quota of %s has room for %d", key, size, n.mesh.DisplayName(least), r.free[least]),
+		Message: fmt.Sprintf("put %q: %d bytes do not fit: the quota of %s has room for %d", key, size, bl.mesh.DisplayName(least), r.free[least]),
 		Fix:     mesh.RoomFix,
 	}
 }
@@ -53,10 +53,10 @@ type voterRoom struct {
 }
 
 // roomIn asks the voters of a bank for their room.
-func (n *Blobs) roomIn(ctx context.Context, bank int) *voterRoom {
+func (bl *Blobs) roomIn(ctx context.Context, bank int) *voterRoom {
 	r := &voterRoom{shares: make(map[chord.PeerID]int64), free: make(map[chord.PeerID]int64)}
-	for _, id := range n.kv.ShardsOfBank(bank) {
-		c := n.replica.Shards.Config(id)
+	for _, id := range bl.kv.ShardsOfBank(bank) {
+		c := bl.replica.Shards.Config(id)
 		r.shards = append(r.shards, c)
 		for _, v := range c.Members() {
 			r.shares[v.Peer]++
@@ -64,8 +64,8 @@ func (n *Blobs) roomIn(ctx context.Context, bank int) *voterRoom {
 	}
 	most := slices.SortedFunc(maps.Keys(r.shares), func(a, b chord.PeerID) int { return cmp.Compare(r.shares[b], r.shares[a]) })
 	var mu sync.Mutex
-	_ = n.mesh.Each(ctx, min(len(most), maxPeersAsked), func(ctx context.Context, i int) error {
-		if room, err := n.replica.AskRoom(ctx, most[i]); err == nil {
+	_ = bl.mesh.Each(ctx, min(len(most), maxPeersAsked), func(ctx context.Context, i int) error {
+		if room, err := bl.replica.AskRoom(ctx, most[i]); err == nil {
 			mu.Lock()
 			defer mu.Unlock()
 			r.free[most[i]] = room

@@ -30,7 +30,7 @@ const (
 )
 
 // PutStream does the work of Node.PutStream, where it is documented.
-func (n *Blobs) PutStream(ctx context.Context, key string, r io.Reader, opts ...client.PutOption) (client.Receipt, error) {
+func (bl *Blobs) PutStream(ctx context.Context, key string, r io.Reader, opts ...client.PutOption) (client.Receipt, error) {
 	if o := client.NewPutOptions(opts...); o.Exact {
 		r = chunk.Exactly(r, o.Size)
 	}
@@ -40,25 +40,25 @@ func (n *Blobs) PutStream(ctx context.Context, key string, r io.Reader, opts ...
 	case err != nil:
 		return client.Receipt{}, fmt.Errorf("put %q: %w", key, err)
 	case whole:
-		return n.kv.Put(ctx, key, head, opts...)
+		return bl.kv.Put(ctx, key, head, opts...)
 	}
 	up := client.Upload{Key: key, Level: client.NewPutOptions(opts...).W}
-	begun, err := n.Begin(ctx, key, opts)
+	begun, err := bl.Begin(ctx, key, opts)
 	if err != nil {
 		return client.Receipt{}, err
 	}
 	up.Manifest, err = chunk.Cut(ctx, io.MultiReader(bytes.NewReader(head), r), StreamWindow, func(ctx context.Context, h chunk.Hash, data []byte) error {
 		return up.Store(h, func() (client.Kept, error) {
-			return n.PutChunk(ctx, Chunk{Key: key, Hash: h, Data: data, New: begun.New}, up.Level)
+			return bl.PutChunk(ctx, Chunk{Key: key, Hash: h, Data: data, New: begun.New}, up.Level)
 		})
 	})
 	if errors.Is(err, chunk.ErrTooLarge) {
 		return client.Receipt{}, mesh.ValueTooLarge(key, fmt.Sprintf("more than %d", int64(chunk.MaxValue)), chunk.MaxValue)
 	}
 	if err != nil {
-		return client.Receipt{}, n.mesh.OrClosed(err)
+		return client.Receipt{}, bl.mesh.OrClosed(err)
 	}
-	return n.Commit(ctx, &up, opts)
+	return bl.Commit(ctx, &up, opts)
 }
 
 // Begin starts an upload of a value under key. It writes the note "_large/KEY" before the first chunk
@@ -66,19 +66,19 @@ func (n *Blobs) PutStream(ctx context.Context, key string, r io.Reader, opts ...
 // value that may not be written, or for which there is no room.
 //
 // The note stays for as long as there are chunks of KEY. So if there was none, no chunk needs to be asked for.
-func (n *Blobs) Begin(ctx context.Context, key string, opts []client.PutOption) (begun client.Begun, err error) {
+func (bl *Blobs) Begin(ctx context.Context, key string, opts []client.PutOption) (begun client.Begun, err error) {
 	ns, name := store.SplitKey(key)
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return begun, err
 	}
-	if err := n.kv.MayWrite(ctx, ns); err != nil {
+	if err := bl.kv.MayWrite(ctx, ns); err != nil {
 		return begun, err // now, not when all chunks are stored and the manifest is refused
 	}
 	o := client.NewPutOptions(opts...)
 	if o.W == client.LevelSloppy {
 		return begun, kv.SloppyLarge(key)
 	}
-	level, _, err := n.kv.WriteOptions(ctx, ns, o)
+	level, _, err := bl.kv.WriteOptions(ctx, ns, o)
 	if err != nil {
 		return begun, fmt.Errorf("put %q: %w", key, err)
 	}
@@ -92,7 +92,7 @@ func (n *Blobs) Begin(ctx context.Context, key string, opts []client.PutOption) 
 		return begun, mesh.ValueTooLarge(key, strconv.FormatInt(o.Size, 10), chunk.MaxValue)
 	}
 	if o.Size > 0 {
-		if err := n.checkRoom(ctx, key, o.Size, level); err != nil {
+		if err := bl.checkRoom(ctx, key, o.Size, level); err != nil {
 			return begun, err
 		}
 	}
@@ -101,11 +101,11 @@ func (n *Blobs) Begin(ctx context.Context, key string, opts []client.PutOption) 
 		// the manifest into another shard than the collector expects.
 		level = store.LevelQuorum
 	}
-	n.inventories.drop(key)
-	if _, err := n.kv.LookUp(ctx, replica.LargeNamespace, key, store.LevelQuorum); errors.Is(err, client.ErrNotFound) {
+	bl.inventories.drop(key)
+	if _, err := bl.kv.LookUp(ctx, replica.LargeNamespace, key, store.LevelQuorum); errors.Is(err, client.ErrNotFound) {
 		begun.New = true
 	}
-	_, err = n.kv.Write(ctx, ns, store.Record{Namespace: replica.LargeNamespace, Key: key, Position: store.Route(replica.LargeNamespace, key)}, level)
+	_, err = bl.kv.Write(ctx, ns, store.Record{Namespace: replica.LargeNamespace, Key: key, Position: store.Route(replica.LargeNamespace, key)}, level)
 	return begun, err
 }
 
@@ -119,29 +119,29 @@ type Chunk struct {
 
 // PutChunk stores a chunk. It does not store one that as many voters hold as the level asks for, in a version that is young
 // enough to rely on.
-func (n *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.Kept, error) {
+func (bl *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.Kept, error) {
 	key, data := c.Key, c.Data
 	ns, _ := store.SplitKey(key)
-	level, _, err := n.kv.WriteOptions(ctx, ns, client.PutOptions{W: w, Forever: true})
+	level, _, err := bl.kv.WriteOptions(ctx, ns, client.PutOptions{W: w, Forever: true})
 	if err != nil {
 		return client.Kept{}, fmt.Errorf("put %q: %w", key, err)
 	}
 	if len(data) < 1 || len(data) > chunk.Size {
 		return client.Kept{}, mesh.Usage("put %q: a chunk of %d bytes", key, len(data))
 	}
-	if _, err := n.kv.CachedSettings(ctx, ns); err != nil { // locateChunk says why they must be known
+	if _, err := bl.kv.CachedSettings(ctx, ns); err != nil { // locateChunk says why they must be known
 		return client.Kept{}, fmt.Errorf("put %q: %w", key, err)
 	}
 	name := ChunkName(key, c.Hash)
 	if !c.New {
-		if v := n.chunkHeld(ctx, key, c.Hash, level); !v.IsZero() {
+		if v := bl.chunkHeld(ctx, key, c.Hash, level); !v.IsZero() {
 			return client.Kept{Version: v.String(), Reused: true}, nil
 		}
 	}
 	rec := store.Record{Namespace: replica.ChunkNamespace, Key: name, Position: store.Route(replica.ChunkNamespace, name), Value: data}
 	for try := 1; ; try++ {
 		once, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
-		r, err := n.kv.Write(once, ns, rec, level)
+		r, err := bl.kv.Write(once, ns, rec, level)
 		cancel()
 		if err == nil {
 			return client.Kept{Version: r.Version}, nil
@@ -159,21 +159,21 @@ func (n *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.K
 // It fails if the oldest chunk is older than ChunkTimes.Commit, before or after a quorum has the
 // manifest. The collector drops no chunk that is younger than ChunkTimes.Keep. So whenever it judges a
 // chunk of this upload, it finds the manifest.
-func (n *Blobs) Commit(ctx context.Context, up *client.Upload, opts []client.PutOption) (client.Receipt, error) {
-	n.inventories.drop(up.Key)
+func (bl *Blobs) Commit(ctx context.Context, up *client.Upload, opts []client.PutOption) (client.Receipt, error) {
+	bl.inventories.drop(up.Key)
 	oldest, err := store.ParseVersion(up.Oldest)
 	if err != nil || len(up.Manifest.Hashes) == 0 {
 		return client.Receipt{}, mesh.Usage("put %q: commit of an upload without chunks", up.Key)
 	}
-	if age := time.Since(oldest.Time()); age > n.ChunkTimes.Commit {
+	if age := time.Since(oldest.Time()); age > bl.ChunkTimes.Commit {
 		return client.Receipt{}, tooSlow(up.Key, age)
 	}
 	opts = append(slices.Clip(opts), client.WithSize(up.Manifest.Size))
-	r, err := n.kv.PutRecord(ctx, up.Key, store.Record{Value: up.Manifest.AppendTo(nil), Large: true}, opts)
+	r, err := bl.kv.PutRecord(ctx, up.Key, store.Record{Value: up.Manifest.AppendTo(nil), Large: true}, opts)
 	if err != nil {
 		return client.Receipt{}, err
 	}
-	if age := time.Since(oldest.Time()); age > n.ChunkTimes.Commit {
+	if age := time.Since(oldest.Time()); age > bl.ChunkTimes.Commit {
 		return client.Receipt{}, tooSlow(up.Key, age) // the write itself took hours, as on a suspended machine
 	}
 	r.Bytes, r.Chunks, r.Reused = up.Manifest.Size, len(up.Manifest.Hashes), up.Reused

@@ -20,7 +20,7 @@ type BankMap struct {
 // BankMapOf returns the banks of the keys with a prefix. Every shard of bank 0 has a fence for each
 // namespace whose keys are elsewhere, so reading one shard by quorum finds them all. The result covers
 // all keys that were acknowledged before the call.
-func (n *Store) BankMapOf(ctx context.Context, prefix string) (BankMap, error) {
+func (kv *Store) BankMapOf(ctx context.Context, prefix string) (BankMap, error) {
 	s := BankMap{own: make(map[string]int)}
 	name, _, one := strings.Cut(prefix, "/")
 	if strings.HasPrefix(prefix, "_") || one && name == "" || len(name) > maxNamespace {
@@ -30,7 +30,7 @@ func (n *Store) BankMapOf(ctx context.Context, prefix string) (BankMap, error) {
 	for more := true; more; {
 		var page []store.Entry
 		var err error
-		if page, more, err = n.ScanShard(ctx, 0, store.LevelQuorum, req); err != nil {
+		if page, more, err = kv.ScanShard(ctx, 0, store.LevelQuorum, req); err != nil {
 			return s, err
 		}
 		for _, e := range page {
@@ -39,7 +39,7 @@ func (n *Store) BankMapOf(ctx context.Context, prefix string) (BankMap, error) {
 			if e.Deleted || one && ns != name {
 				continue
 			}
-			bank, err := n.Settings.ownBank(ctx, ns)
+			bank, err := kv.Settings.ownBank(ctx, ns)
 			if err != nil {
 				return s, err
 			}

@@ -41,63 +41,63 @@ type banks struct {
 
 // OpenBank creates a bank of shards, unless there is one. It returns when a majority of the voters of each
 // shard know their configuration.
-func (n *Store) OpenBank(ctx context.Context, bank int) error {
-	if err := store.CheckBank(bank, n.mesh.Ring.Shards); err != nil {
+func (kv *Store) OpenBank(ctx context.Context, bank int) error {
+	if err := store.CheckBank(bank, kv.mesh.Ring.Shards); err != nil {
 		return mesh.Usage("set namespace: %w", err)
 	}
-	n.banks.mu.Lock()
-	open := n.banks.open[bank]
-	n.banks.mu.Unlock()
+	kv.banks.mu.Lock()
+	open := kv.banks.open[bank]
+	kv.banks.mu.Unlock()
 	if open {
 		return nil
 	}
-	first, err := n.FirstConfigs(ctx, bank)
+	first, err := kv.FirstConfigs(ctx, bank)
 	if err == nil && first == nil {
-		first, err = n.createBank(ctx, bank)
+		first, err = kv.createBank(ctx, bank)
 	}
-	ids := n.ShardsOfBank(bank)
+	ids := kv.ShardsOfBank(bank)
 	if err != nil {
-		return fmt.Errorf("shards of %d replicas: %w", n.Replicas(ids[0]), err)
+		return fmt.Errorf("shards of %d replicas: %w", kv.Replicas(ids[0]), err)
 	}
-	err = n.mesh.Each(ctx, len(ids), func(ctx context.Context, i int) error {
-		return n.installConfig(ctx, ids[i], first[ids[i].Index(n.mesh.Ring.Shards)])
+	err = kv.mesh.Each(ctx, len(ids), func(ctx context.Context, i int) error {
+		return kv.installConfig(ctx, ids[i], first[ids[i].Index(kv.mesh.Ring.Shards)])
 	})
 	if err == nil {
-		n.banks.mu.Lock()
-		n.banks.open[bank] = true
-		n.banks.mu.Unlock()
+		kv.banks.mu.Lock()
+		kv.banks.open[bank] = true
+		kv.banks.mu.Unlock()
 	}
 	return err
 }
 
 // FirstConfigs returns the first configuration of each shard of a bank. It returns nil if the bank does
 // not exist.
-func (n *Store) FirstConfigs(ctx context.Context, bank int) ([]store.Config, error) {
-	n.banks.mu.Lock()
-	first := n.banks.first[bank]
-	n.banks.mu.Unlock()
+func (kv *Store) FirstConfigs(ctx context.Context, bank int) ([]store.Config, error) {
+	kv.banks.mu.Lock()
+	first := kv.banks.first[bank]
+	kv.banks.mu.Unlock()
 	if first != nil {
 		return first, nil
 	}
-	_, state, err := n.CAS(ctx, "read", bankKey(bank), store.Change{Read: true})
+	_, state, err := kv.CAS(ctx, "read", bankKey(bank), store.Change{Read: true})
 	if err != nil || state.Version == 0 {
 		return nil, err
 	}
-	return n.cacheBank(bank, state.Value)
+	return kv.cacheBank(bank, state.Value)
 }
 
 // bankKey returns the key of a bank's register.
 func bankKey(bank int) string { return fmt.Sprintf("%s/%d", bankNamespace, bank) }
 
 // cacheBank decodes the register of a bank and keeps the result.
-func (n *Store) cacheBank(bank int, value []byte) ([]store.Config, error) {
-	first, err := parseBank(value, n.mesh.Ring.Shards)
+func (kv *Store) cacheBank(bank int, value []byte) ([]store.Config, error) {
+	first, err := parseBank(value, kv.mesh.Ring.Shards)
 	if err != nil {
 		return nil, err
 	}
-	n.banks.mu.Lock()
-	defer n.banks.mu.Unlock()
-	n.banks.first[bank] = first
+	kv.banks.mu.Lock()
+	defer kv.banks.mu.Unlock()
+	kv.banks.first[bank] = first
 	return first, nil
 }
 
@@ -135,15 +135,15 @@ func parseBank(value []byte, shards int) ([]store.Config, error) {
 // createBank chooses the first voters of a bank's shards and writes them to the bank's register. They are
 // peers that answered: the view of a large ring may also show peers that others only speak of. If two
 // peers create the bank at the same time, the first one's choice counts for both.
-func (n *Store) createBank(ctx context.Context, bank int) ([]store.Config, error) {
+func (kv *Store) createBank(ctx context.Context, bank int) ([]store.Config, error) {
 	var doc bankJSON
 	// Propose voters, and ask all of them for an answer. Leave out those that are silent, and begin again, until all
 	// answer.
-	view, silent := n.mesh.View(), make(map[chord.PeerID]bool)
+	view, silent := kv.mesh.View(), make(map[chord.PeerID]bool)
 	for found := true; found; {
 		var voters []store.Voter
-		doc, voters = n.proposeBank(view, bank, silent)
-		more := n.Unresponsive(ctx, n.ShardsOfBank(bank)[0], voters)
+		doc, voters = kv.proposeBank(view, bank, silent)
+		more := kv.Unresponsive(ctx, kv.ShardsOfBank(bank)[0], voters)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -156,36 +156,36 @@ func (n *Store) createBank(ctx context.Context, bank int) ([]store.Config, error
 	if err != nil {
 		return nil, err
 	}
-	if _, err := parseBank(value, n.mesh.Ring.Shards); err != nil {
+	if _, err := parseBank(value, kv.mesh.Ring.Shards); err != nil {
 		return nil, err
 	}
 	// The change expects version 0. If another peer was faster, state has its choice.
-	_, state, err := n.CAS(ctx, "swap", bankKey(bank), store.Change{Value: value})
+	_, state, err := kv.CAS(ctx, "swap", bankKey(bank), store.Change{Value: value})
 	if err != nil {
 		return nil, err
 	}
-	return n.cacheBank(bank, state.Value)
+	return kv.cacheBank(bank, state.Value)
 }
 
 // proposeBank assigns the shards of a bank to peers of a view, as placement would. It leaves out the
 // silent ones. It also returns all peers that got a shard.
-func (n *Store) proposeBank(view *chord.View, bank int, silent map[chord.PeerID]bool) (doc bankJSON, voters []store.Voter) {
+func (kv *Store) proposeBank(view *chord.View, bank int, silent map[chord.PeerID]bool) (doc bankJSON, voters []store.Voter) {
 	doc.Format = 1
 	at := make(map[chord.PeerID]int) // the index of each peer in doc.Voters
-	stays := n.replica.Stays.Known()
-	copies := n.Replicas(n.ShardsOfBank(bank)[0])
-	for i := range n.mesh.Ring.Shards {
-		id := store.ShardID(i).In(bank, n.mesh.Ring.Shards)
+	stays := kv.replica.Stays.Known()
+	copies := kv.Replicas(kv.ShardsOfBank(bank)[0])
+	for i := range kv.mesh.Ring.Shards {
+		id := store.ShardID(i).In(bank, kv.mesh.Ring.Shards)
 		var set []int
 		s := &store.Situation{
-			Self: n.mesh.Self, N: copies, Stays: stays,
-			State:    store.State{Config: n.replica.Shards.Config(id.In(0, n.mesh.Ring.Shards))},
-			Proposal: replica.Candidates(view, store.ShardStart(id, n.mesh.Ring.Shards), copies, 2*copies+1+len(silent), stays),
+			Self: kv.mesh.Self, N: copies, Stays: stays,
+			State:    store.State{Config: kv.replica.Shards.Config(id.In(0, kv.mesh.Ring.Shards))},
+			Proposal: replica.Candidates(view, store.ShardStart(id, kv.mesh.Ring.Shards), copies, 2*copies+1+len(silent), stays),
 			Live: func(v store.Voter) bool {
 				p, ok := view.Peer(v.Peer)
 				return ok && p.Incarnation == v.Incarnation && p.Weight > 0 && !view.Suspect(v.Peer) && !silent[v.Peer]
 			},
-			Leaving: func(v store.Voter) bool { p, _ := view.Peer(v.Peer); return p.Weight == 0 || n.replica.Full.Has(v) },
+			Leaving: func(v store.Voter) bool { p, _ := view.Peer(v.Peer); return p.Weight == 0 || kv.replica.Full.Has(v) },
 		}
 		for _, v := range s.First() {
 			if _, known := at[v.Peer]; !known {
@@ -202,9 +202,9 @@ func (n *Store) proposeBank(view *chord.View, bank int, silent map[chord.PeerID]
 
 // installConfig tells the voters of a shard its first configuration. It succeeds when a majority know it,
 // or when the shard has a newer one already.
-func (n *Store) installConfig(ctx context.Context, id store.ShardID, first store.Config) error {
-	n.LearnConfig(id, store.Config{}, first)
-	c := n.replica.Shards.Config(id)
+func (kv *Store) installConfig(ctx context.Context, id store.ShardID, first store.Config) error {
+	kv.LearnConfig(id, store.Config{}, first)
+	c := kv.replica.Shards.Config(id)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	told, errs := 0, []error(nil)
@@ -212,7 +212,7 @@ func (n *Store) installConfig(ctx context.Context, id store.ShardID, first store
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 			defer cancel()
-			_, err := n.repair.AskLearn(ctx, v, store.ShardInfo{Shard: id, Config: c})
+			_, err := kv.repair.AskLearn(ctx, v, store.ShardInfo{Shard: id, Config: c})
 			mu.Lock()
 			defer mu.Unlock()
 			if errs = append(errs, err); err == nil {
@@ -224,7 +224,7 @@ func (n *Store) installConfig(ctx context.Context, id store.ShardID, first store
 	if told >= store.Majority(len(c.Voters)) {
 		return nil
 	}
-	if _, found := n.NewerConfig(ctx, id, c); found {
+	if _, found := kv.NewerConfig(ctx, id, c); found {
 		return nil // it has moved on from there
 	}
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })

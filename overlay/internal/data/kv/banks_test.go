@@ -34,18 +34,18 @@ func FuzzParseBank(f *testing.F) {
 
 // A namespace that has chosen a bank stays there, so a peer reads the choice once.
 func TestBankMapReadsChoicesOnce(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	for name, c := range map[string]string{"plain": client.ClassEventual, "ordered": client.ClassOrdered} {
-		if _, err := n.ChangeNamespace(t.Context(), client.Namespace{Name: name, Class: c, Replicas: 1}, "class", "n"); err != nil {
+		if _, err := kv.ChangeNamespace(t.Context(), client.Namespace{Name: name, Class: c, Replicas: 1}, "class", "n"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	n.Settings = newSettingsCache(n) // as after a restart
-	s := &countingSyncer{Syncer: n.replica.Server.Syncer, refuseFrom: math.MaxInt32}
-	n.replica.Server.Syncer = s
+	kv.Settings = newSettingsCache(kv) // as after a restart
+	s := &countingSyncer{Syncer: kv.replica.Server.Syncer, refuseFrom: math.MaxInt32}
+	kv.replica.Server.Syncer = s
 	for _, most := range []int32{2, 0, 0} {
 		s.requests.Store(0)
-		banks, err := n.BankMapOf(t.Context(), "")
+		banks, err := kv.BankMapOf(t.Context(), "")
 		if err != nil || banks.Bank("plain") != 1 || banks.Bank("ordered") != store.OrderedBank+1 {
 			t.Fatalf("%+v, %v", banks, err)
 		}
@@ -57,15 +57,15 @@ func TestBankMapReadsChoicesOnce(t *testing.T) {
 
 // A job does not wait for shards that nobody knows. Meanwhile others are found.
 func TestHoldersOfUnknownShard(t *testing.T) {
-	n := openStore(t)
-	if _, err := n.createBank(t.Context(), 1); err != nil {
+	kv := openStore(t)
+	if _, err := kv.createBank(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
-	n.banks.first[1] = nil // it has to be read again
+	kv.banks.first[1] = nil // it has to be read again
 	for name, replicas := range map[string]int{"none": 5, "few": 1} {
-		n.Settings.entries[name] = &cachedSettings{Namespace: client.Namespace{Name: name, Replicas: replicas}, at: time.Now()}
+		kv.Settings.entries[name] = &cachedSettings{Namespace: client.Namespace{Name: name, Replicas: replicas}, at: time.Now()}
 	}
-	holders := n.HoldersOf(t.Context(), [][]byte{[]byte("none/1"), []byte("few/1"), []byte("plain")})
+	holders := kv.HoldersOf(t.Context(), [][]byte{[]byte("none/1"), []byte("few/1"), []byte("plain")})
 	if len(holders) != 3 || len(holders[0]) != 0 || len(holders[1]) != 1 || len(holders[2]) != 1 {
 		t.Errorf("%q", holders)
 	}

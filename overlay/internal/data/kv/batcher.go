@@ -47,7 +47,7 @@ var errQueueFull = errors.New("too many writes wait for the peer")
 // batcher gathers the writes to each peer, this one included, into batches. Writes that are made at the
 // same time share a call and a sync of the disk.
 type batcher struct {
-	n      *Store
+	store  *Store
 	method rpc.Method                                             // of the calls
 	serve  func(context.Context, []wire.Write) []wire.WriteResult // what such a call does at this peer
 	alone  backlogs                                               // of the writes that are sent alone
@@ -92,13 +92,13 @@ func (p *batch) empty() {
 }
 
 // newBatcher returns a batcher without writes.
-func newBatcher(n *Store) *batcher {
-	return &batcher{n: n, method: wire.MethodWrites, serve: n.replica.Server.Writes, queues: make(map[chord.PeerID]*peerQueue)}
+func newBatcher(kv *Store) *batcher {
+	return &batcher{store: kv, method: wire.MethodWrites, serve: kv.replica.Server.Writes, queues: make(map[chord.PeerID]*peerQueue)}
 }
 
 // newFenceBatcher returns a batcher for fences.
-func newFenceBatcher(n *Store) *batcher {
-	return &batcher{n: n, method: wire.MethodFences, serve: n.replica.Server.Fences, queues: make(map[chord.PeerID]*peerQueue)}
+func newFenceBatcher(kv *Store) *batcher {
+	return &batcher{store: kv, method: wire.MethodFences, serve: kv.replica.Server.Fences, queues: make(map[chord.PeerID]*peerQueue)}
 }
 
 // send sends a record to a voter and returns at once. The answer goes into the slot. A write under a
@@ -121,7 +121,7 @@ func (b *batcher) send(to store.Voter, id store.ShardID, by replica.CallOptions,
 	now := time.Now()
 	if q.senders == 0 || q.senders < maxSenders && b.overdue(q, now) {
 		q.lastSent = now
-		if !b.n.mesh.Group.Start(func() { b.sendAll(q) }) {
+		if !b.store.mesh.Group.Start(func() { b.sendAll(q) }) {
 			return client.ErrClosed
 		}
 		q.senders++
@@ -137,9 +137,9 @@ func (b *batcher) sendAlone(to store.Voter, id store.ShardID, by replica.CallOpt
 	if err != nil {
 		return err
 	}
-	err = async(b.n, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.WriteReply, error) {
+	err = async(b.store, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.WriteReply, error) {
 		defer answered()
-		return b.n.replica.AskWrite(ctx, to, id, by, record, false)
+		return b.store.replica.AskWrite(ctx, to, id, by, record, false)
 	})(to, by, s)
 	if err != nil {
 		answered()
@@ -150,7 +150,7 @@ func (b *batcher) sendAlone(to store.Voter, id store.ShardID, by replica.CallOpt
 // overdue reports whether the last call to a peer has taken so long that another one starts beside it.
 func (b *batcher) overdue(q *peerQueue, now time.Time) bool {
 	taken := now.Sub(q.lastSent)
-	return taken > nearPatience || taken > farPatience && b.n.mesh.Host.BestRTT(q.peer) >= farPatience
+	return taken > nearPatience || taken > farPatience && b.store.mesh.Host.BestRTT(q.peer) >= farPatience
 }
 
 // sendAll sends what waits in a queue, one batch after the other, until the queue is empty.
@@ -196,7 +196,7 @@ func (b *batcher) next(q *peerQueue, p *batch) bool {
 	p.writes, p.slots, p.since = p.writes[:n], p.slots[:n], p.since[:n]
 	q.lastSent = time.Now()
 	for _, came := range p.since {
-		b.n.mesh.Times.Between(times.Send, came, q.lastSent, 1)
+		b.store.mesh.Times.Between(times.Send, came, q.lastSent, 1)
 	}
 	return true
 }
@@ -215,25 +215,25 @@ func (b *batcher) exchange(to chord.PeerID, p *batch) {
 
 // SendWrites sends several writes to one peer in one call, and returns a result for each. The caller
 // keeps them below MaxBatch and MaxBatchBytes.
-func (n *Store) SendWrites(to chord.PeerID, writes []wire.Write) ([]wire.WriteResult, error) {
-	return n.batches.call(to, &batch{writes: writes})
+func (kv *Store) SendWrites(to chord.PeerID, writes []wire.Write) ([]wire.WriteResult, error) {
+	return kv.batches.call(to, &batch{writes: writes})
 }
 
 // call makes one call with a batch. Writes to this peer itself need no network.
 func (b *batcher) call(to chord.PeerID, p *batch) ([]wire.WriteResult, error) {
-	n := b.n
-	if to == n.mesh.Self.Peer {
-		return b.serve(n.mesh.Ctx, p.writes), nil
+	kv := b.store
+	if to == kv.mesh.Self.Peer {
+		return b.serve(kv.mesh.Ctx, p.writes), nil
 	}
 	sent := time.Now()
 	h := rpc.Header{Method: b.method, Deadline: sent.Add(mesh.OpTimeout)}
 	p.payload = wire.AppendWrites(p.payload[:0], p.writes)
-	results, err := mesh.Call(n.mesh.Ctx, n.mesh, to, h, p.payload, wire.ParseWriteResults)
+	results, err := mesh.Call(kv.mesh.Ctx, kv.mesh, to, h, p.payload, wire.ParseWriteResults)
 	if err == nil {
-		n.mesh.Times.Answered(string(to), sent, len(p.writes))
+		kv.mesh.Times.Answered(string(to), sent, len(p.writes))
 	}
 	if b.method == wire.MethodFences && errors.Is(err, &rpc.Error{Code: rpc.CodeUnknownMethod}) {
-		return n.fenceApart(to, p.writes), nil
+		return kv.fenceApart(to, p.writes), nil
 	}
 	if err == nil && len(results) != len(p.writes) {
 		err = fmt.Errorf("%d results of %d writes: %w", len(results), len(p.writes), store.ErrBadPeer)

@@ -14,9 +14,9 @@ import (
 
 // The queue of a peer that answers nothing is bounded, and does not stand in the way of others.
 func TestQueueIsBounded(t *testing.T) {
-	n := openStore(t)
-	n.mesh.Group.Close() // nothing is sent
-	o := n.batches
+	kv := openStore(t)
+	kv.mesh.Group.Close() // nothing is sent
+	o := kv.batches
 	to := store.Voter{Peer: "b", Incarnation: 1}
 	o.queues[to.Peer] = &peerQueue{peer: to.Peer, waiting: new(batch), senders: maxSenders} // who do not come back
 	for i := range maxQueued {
@@ -34,21 +34,21 @@ func TestQueueIsBounded(t *testing.T) {
 
 // Fences that a peer takes one by one, as those of older releases do, end like those of one call.
 func TestFencesOneByOne(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	var writes []wire.Write
 	for _, ns := range []string{"a", "b"} {
-		rec := n.fenceRecord(0, ns, 1)
-		writes = append(writes, wire.Write{Epoch: n.replica.Shards.Config(0).Epoch, Request: store.WriteRequest{
-			Target: store.Target{Incarnation: n.mesh.Self.Incarnation}, Record: encode(&rec),
+		rec := kv.fenceRecord(0, ns, 1)
+		writes = append(writes, wire.Write{Epoch: kv.replica.Shards.Config(0).Epoch, Request: store.WriteRequest{
+			Target: store.Target{Incarnation: kv.mesh.Self.Incarnation}, Record: encode(&rec),
 		}})
 	}
-	writes[1].Shard = n.ShardsOfBank(1)[0]
-	got := n.fenceApart(n.mesh.Self.Peer, writes)
+	writes[1].Shard = kv.ShardsOfBank(1)[0]
+	got := kv.fenceApart(kv.mesh.Self.Peer, writes)
 	if got[0].Err != nil || got[0].Reply.Status != store.StatusOK || !errors.Is(got[1].Err, replica.ErrNoShard) {
 		t.Errorf("%+v", got)
 	}
 	for i, ns := range []string{"a", "b"} {
-		if _, found, err := n.replica.Disk.Get(0, replica.FenceNamespace, ns); err != nil || found != (i == 0) {
+		if _, found, err := kv.replica.Disk.Get(0, replica.FenceNamespace, ns); err != nil || found != (i == 0) {
 			t.Errorf("fence of %s: %v, %v", ns, found, err)
 		}
 	}
@@ -56,19 +56,19 @@ func TestFencesOneByOne(t *testing.T) {
 
 // Each of several writes in one call has an answer of its own.
 func TestWritesApart(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	record := func(key string) (store.ShardID, []byte) {
 		r := store.Record{Key: key, Position: store.Route("", key), Value: []byte("v")}
-		if err := n.Stamp(t.Context(), &r); err != nil {
+		if err := kv.Stamp(t.Context(), &r); err != nil {
 			t.Fatal(err)
 		}
-		return store.Shard(r.Position, n.mesh.Ring.Shards), r.AppendTo(nil)
+		return store.Shard(r.Position, kv.mesh.Ring.Shards), r.AppendTo(nil)
 	}
 	write := func(key string) wire.Write {
 		shard, b := record(key)
 		return wire.Write{
-			Shard: shard, Epoch: n.replica.Shards.Config(shard).Epoch,
-			Request: store.WriteRequest{Target: store.Target{Incarnation: n.mesh.Self.Incarnation}, Record: b},
+			Shard: shard, Epoch: kv.replica.Shards.Config(shard).Epoch,
+			Request: store.WriteRequest{Target: store.Target{Incarnation: kv.mesh.Self.Incarnation}, Record: b},
 		}
 	}
 	good, again := write("a"), write("b")
@@ -76,8 +76,8 @@ func TestWritesApart(t *testing.T) {
 	damaged.Request.Record[len(damaged.Request.Record)-1] ^= 1
 	stranger.Request.Incarnation++
 	behind.Epoch++
-	elsewhere.Shard = store.ShardID((store.MaxBank + 1) * n.mesh.Ring.Shards)
-	got := n.replica.Server.Writes(t.Context(), []wire.Write{good, damaged, stranger, behind, elsewhere, again})
+	elsewhere.Shard = store.ShardID((store.MaxBank + 1) * kv.mesh.Ring.Shards)
+	got := kv.replica.Server.Writes(t.Context(), []wire.Write{good, damaged, stranger, behind, elsewhere, again})
 	for i, want := range []struct {
 		status store.Status
 		fails  bool
@@ -94,12 +94,12 @@ func TestWritesApart(t *testing.T) {
 		}
 	}
 	for _, key := range []string{"a", "b"} {
-		if r, err := n.Get(t.Context(), key); err != nil || string(r.Value) != "v" {
+		if r, err := kv.Get(t.Context(), key); err != nil || string(r.Value) != "v" {
 			t.Errorf("get %s: %+v, %v", key, r, err)
 		}
 	}
-	for id := range n.replica.Shards.All() {
-		if g := &n.replica.Shards.At(id).InFlight; g.Current != 0 || g.Former != 0 {
+	for id := range kv.replica.Shards.All() {
+		if g := &kv.replica.Shards.At(id).InFlight; g.Current != 0 || g.Former != 0 {
 			t.Errorf("shard %d: writes left over: %+v", id, g)
 		}
 	}
@@ -107,15 +107,15 @@ func TestWritesApart(t *testing.T) {
 
 // The queue of a peer goes when it is empty.
 func TestEmptyQueuesGo(t *testing.T) {
-	n := openStore(t)
-	if err := n.mesh.Each(t.Context(), 500, func(ctx context.Context, i int) error {
-		_, err := n.Put(ctx, fmt.Sprint(i), nil)
+	kv := openStore(t)
+	if err := kv.mesh.Each(t.Context(), 500, func(ctx context.Context, i int) error {
+		_, err := kv.Put(ctx, fmt.Sprint(i), nil)
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
-	n.mesh.Group.Close() // waits for the senders
-	if len(n.batches.queues) != 0 {
-		t.Errorf("%d queues", len(n.batches.queues))
+	kv.mesh.Group.Close() // waits for the senders
+	if len(kv.batches.queues) != 0 {
+		t.Errorf("%d queues", len(kv.batches.queues))
 	}
 }

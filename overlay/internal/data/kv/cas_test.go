@@ -31,13 +31,13 @@ func (s *countingSyncer) IsRestoring(store.ShardID, string, string) bool {
 
 // A change of which nobody knows whether it was made is repeated with pauses, while its replicas refuse.
 func TestInsistentChangePauses(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	limit := sync.OnceFunc(func() { time.AfterFunc(time.Second, cancel) }) // what comes before may take longer on a busy machine
-	s := &countingSyncer{Syncer: n.replica.Server.Syncer, refuseFrom: 2, refused: limit}
-	n.replica.Server.Syncer = s
-	_, err := n.SetRegister(ctx, "k", 0, []byte("v"))
+	s := &countingSyncer{Syncer: kv.replica.Server.Syncer, refuseFrom: 2, refused: limit}
+	kv.replica.Server.Syncer = s
+	_, err := kv.SetRegister(ctx, "k", 0, []byte("v"))
 	if !errors.Is(err, client.ErrUnknownOutcome) {
 		t.Errorf("the error is %v", err)
 	}

@@ -38,7 +38,7 @@ const (
 // They are on disk beside the records, not among them: a hint is no replica, and no read sees it. A peer
 // that leaves takes no more hints and passes on those that it has; see hints_drain.go.
 type hints struct {
-	n          *Store
+	store      *Store
 	wake       chan struct{} // holds a token while a delivery is wanted
 	delivering chan struct{} // holds a token while a delivery is under way
 
@@ -59,16 +59,16 @@ type keptHint struct {
 }
 
 // loadHints finds the hints that are on disk.
-func loadHints(n *Store) (*hints, error) {
-	h := &hints{n: n, wake: make(chan struct{}, 1), delivering: make(chan struct{}, 1), kept: make(map[string]*keptHint)}
-	names, err := n.replica.Disk.ListMeta(HintPrefix)
+func loadHints(kv *Store) (*hints, error) {
+	h := &hints{store: kv, wake: make(chan struct{}, 1), delivering: make(chan struct{}, 1), kept: make(map[string]*keptHint)}
+	names, err := kv.replica.Disk.ListMeta(HintPrefix)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		b, _, err := n.replica.Disk.GetMeta(name)
+		b, _, err := kv.replica.Disk.GetMeta(name)
 		if err != nil {
-			n.mesh.Log.Warn("read hint", "err", err) // Open drops it if it is damaged
+			kv.mesh.Log.Warn("read hint", "err", err) // Open drops it if it is damaged
 		}
 		k := &keptHint{size: len(b), written: make(chan struct{})}
 		close(k.written)
@@ -99,13 +99,13 @@ func (h *hints) Keep(ctx context.Context, shard store.ShardID, record []byte) (h
 	if err := mesh.CheckKey(string(v.Namespace()), string(v.Key())); err != nil {
 		return false, err
 	}
-	if err := h.n.replica.Verifier.Check(v); err != nil {
+	if err := h.store.replica.Verifier.Check(v); err != nil {
 		return false, err
 	}
-	if store.Shard(v.Position(), h.n.mesh.Ring.Shards) != shard.Index(h.n.mesh.Ring.Shards) {
+	if store.Shard(v.Position(), h.store.mesh.Ring.Shards) != shard.Index(h.store.mesh.Ring.Shards) {
 		return false, fmt.Errorf("keep hint: %w", replica.ErrNoShard)
 	}
-	hint, err := store.NewHint(record, time.Now(), h.n.replica.Policy.ReclaimAfter, store.DefaultSkew)
+	hint, err := store.NewHint(record, time.Now(), h.store.replica.Policy.ReclaimAfter, store.DefaultSkew)
 	if err != nil {
 		return false, fmt.Errorf("keep hint: %w", err)
 	}
@@ -117,7 +117,7 @@ func (h *hints) Keep(ctx context.Context, shard store.ShardID, record []byte) (h
 		return false, err
 	}
 	// The disk may take longer than the sender waits. The write goes on then, and a sender that asks again waits for the same one.
-	if isNew && !h.n.mesh.Group.Start(func() { h.write(name, k, b) }) {
+	if isNew && !h.store.mesh.Group.Start(func() { h.write(name, k, b) }) {
 		h.forget(name)
 		k.err = client.ErrClosed
 		close(k.written)
@@ -135,7 +135,7 @@ func (h *hints) Keep(ctx context.Context, shard store.ShardID, record []byte) (h
 
 // write puts a new hint on disk, and forgets it if that fails.
 func (h *hints) write(name string, k *keptHint, b []byte) {
-	if k.err = h.n.replica.Disk.PutMeta(h.n.mesh.Ctx, name, b); k.err != nil {
+	if k.err = h.store.replica.Disk.PutMeta(h.store.mesh.Ctx, name, b); k.err != nil {
 		h.forget(name)
 	}
 	close(k.written)
@@ -158,7 +158,7 @@ func (h *hints) reserve(name string, size int) (k *keptHint, isNew bool, err err
 		return nil, false, errLeaving
 	case k != nil:
 		return k, false, nil
-	case len(h.kept) >= maxHints || h.bytes+size > maxHintBytes || int64(size) > h.n.replica.Disk.Room().Quota:
+	case len(h.kept) >= maxHints || h.bytes+size > maxHintBytes || int64(size) > h.store.replica.Disk.Room().Quota:
 		return nil, false, errHintsFull
 	}
 	k = &keptHint{size: size, written: make(chan struct{})}
@@ -170,7 +170,7 @@ func (h *hints) reserve(name string, size int) (k *keptHint, isNew bool, err err
 // count adds to the bytes of all hints, which are part of what this peer keeps. The caller holds the lock.
 func (h *hints) count(bytes int) {
 	h.bytes += bytes
-	h.n.replica.Disk.ChargeMeta(int64(h.bytes))
+	h.store.replica.Disk.ChargeMeta(int64(h.bytes))
 }
 
 // forget removes a hint from the counts.
@@ -225,14 +225,14 @@ func (h *hints) deliverAll(ctx context.Context) {
 		return
 	}
 	shards := h.byShard()
-	_ = h.n.mesh.Each(ctx, len(shards), func(ctx context.Context, i int) error {
-		p := deliveryPass{shardOf: h.n.ShardLookup(ctx), short: make(map[store.ShardID]bool), fenced: make(map[string]bool)}
+	_ = h.store.mesh.Each(ctx, len(shards), func(ctx context.Context, i int) error {
+		p := deliveryPass{shardOf: h.store.ShardLookup(ctx), short: make(map[store.ShardID]bool), fenced: make(map[string]bool)}
 		for _, name := range shards[i] {
 			if ctx.Err() != nil {
 				break
 			}
 			if err := h.deliver(ctx, name, p); err != nil {
-				h.n.mesh.Log.Debug("deliver hint", "err", err)
+				h.store.mesh.Log.Debug("deliver hint", "err", err)
 			}
 		}
 		return nil // the next one is for others
@@ -246,10 +246,10 @@ func (h *hints) byShard() (shards [][]string) {
 	for _, name := range h.Names() {
 		var at chord.ID
 		if _, err := hex.Decode(at[:], []byte(name[len(HintPrefix):min(len(name), len(HintPrefix)+2*len(at))])); err != nil {
-			h.n.mesh.Log.Warn("read name of hint", "name", name, "err", err)
+			h.store.mesh.Log.Warn("read name of hint", "name", name, "err", err)
 			continue
 		}
-		if index := int(store.Shard(at, h.n.mesh.Ring.Shards)); index != last {
+		if index := int(store.Shard(at, h.store.mesh.Ring.Shards)); index != last {
 			shards, last = append(shards, nil), index
 		}
 		shards[len(shards)-1] = append(shards[len(shards)-1], name)
@@ -314,7 +314,7 @@ func (h *hints) find(ctx context.Context, name string, shardOf ShardLookup) (v s
 // Open returns the record of a hint. It is nil if the hint is not on disk, or has expired. A damaged hint is dropped, since nobody
 // can deliver it.
 func (h *hints) Open(ctx context.Context, name string) ([]byte, error) {
-	b, found, err := h.n.replica.Disk.GetMeta(name)
+	b, found, err := h.store.replica.Disk.GetMeta(name)
 	if err == nil && !found {
 		h.forgetMissing(name)
 		return nil, nil
@@ -324,7 +324,7 @@ func (h *hints) Open(ctx context.Context, name string) ([]byte, error) {
 		hint, err = store.DecodeHint(b)
 	}
 	if errors.Is(err, store.ErrCorrupt) {
-		h.n.mesh.Log.Warn("a write that was kept for other peers is damaged and lost", "err", err)
+		h.store.mesh.Log.Warn("a write that was kept for other peers is damaged and lost", "err", err)
 		return nil, errors.Join(err, h.drop(ctx, name))
 	}
 	if err != nil {
@@ -339,7 +339,7 @@ func (h *hints) Open(ctx context.Context, name string) ([]byte, error) {
 
 // drop deletes a hint.
 func (h *hints) drop(ctx context.Context, name string) error {
-	if err := h.n.replica.Disk.DropMeta(ctx, name); err != nil {
+	if err := h.store.replica.Disk.DropMeta(ctx, name); err != nil {
 		return err
 	}
 	h.forget(name)
@@ -352,12 +352,12 @@ func (h *hints) drop(ctx context.Context, name string) error {
 func (h *hints) Write(ctx context.Context, shard store.ShardID, record []byte, v store.Version) (stored bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
 	defer cancel()
-	p, err := h.n.LocateIn(ctx, "deliver", "hint", shard)
+	p, err := h.store.LocateIn(ctx, "deliver", "hint", shard)
 	if err != nil {
 		return false, err
 	}
 	p.Once = true // the next attempt comes in a while
-	if _, err = h.n.WriteAt(ctx, p, record, v); errors.Is(err, ErrOvertaken) {
+	if _, err = h.store.WriteAt(ctx, p, record, v); errors.Is(err, ErrOvertaken) {
 		return false, nil
 	}
 	return err == nil, err

@@ -41,13 +41,13 @@ func (h *hints) Drain(ctx context.Context, once bool) (left int) {
 // transferAll has other peers keep the hints instead of this one. A peer that fails is not asked again.
 func (h *hints) transferAll(ctx context.Context) {
 	failed := make(map[chord.PeerID]bool)
-	shardOf := h.n.ShardLookup(ctx)
+	shardOf := h.store.ShardLookup(ctx)
 	for _, name := range h.Names() {
 		if ctx.Err() != nil {
 			return
 		}
 		if err := h.transfer(ctx, name, shardOf, failed); err != nil {
-			h.n.mesh.Log.Debug("transfer hint", "err", err)
+			h.store.mesh.Log.Debug("transfer hint", "err", err)
 		}
 	}
 }
@@ -60,15 +60,15 @@ func (h *hints) transfer(ctx context.Context, name string, shardOf ShardLookup, 
 	if err != nil || !found {
 		return err
 	}
-	for _, peer := range h.n.hintHolders(shard, h.n.replica.Shards.Config(shard)) {
-		if peer == h.n.mesh.Self.Peer || failed[peer] {
+	for _, peer := range h.store.hintHolders(shard, h.store.replica.Shards.Config(shard)) {
+		if peer == h.store.mesh.Self.Peer || failed[peer] {
 			continue
 		}
-		had, err := h.n.SendHint(ctx, peer, shard, v.Raw())
+		had, err := h.store.SendHint(ctx, peer, shard, v.Raw())
 		switch {
 		case err != nil:
 			failed[peer] = true
-			h.n.mesh.Log.Debug("transfer hint", "peer", h.n.mesh.FormatID(peer), "err", err)
+			h.store.mesh.Log.Debug("transfer hint", "peer", h.store.mesh.FormatID(peer), "err", err)
 		case !had:
 			h.transferred.Add(1)
 			return h.drop(ctx, name)
@@ -79,16 +79,16 @@ func (h *hints) transfer(ctx context.Context, name string, shardOf ShardLookup, 
 
 // missingVoters names the voters that hints are kept for and that are out of reach.
 func (h *hints) missingVoters(ctx context.Context) []string {
-	names, view := make(map[string]bool), h.n.mesh.View()
-	shardOf := h.n.ShardLookup(ctx)
+	names, view := make(map[string]bool), h.store.mesh.View()
+	shardOf := h.store.ShardLookup(ctx)
 	for _, name := range h.Names() {
 		_, shard, found, err := h.find(ctx, name, shardOf)
 		if err != nil || !found {
 			continue
 		}
-		for _, m := range h.n.replica.Shards.Config(shard).Members() {
-			if !h.n.mesh.Present(m) || view.Suspect(m.Peer) {
-				names[h.n.mesh.FormatID(m.Peer)] = true
+		for _, m := range h.store.replica.Shards.Config(shard).Members() {
+			if !h.store.mesh.Present(m) || view.Suspect(m.Peer) {
+				names[h.store.mesh.FormatID(m.Peer)] = true
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (h *hints) missingVoters(ctx context.Context) []string {
 
 // NotDrained is the error of a leave when no other peer takes the hints that are left.
 func (h *hints) NotDrained(left int) error {
-	ctx, cancel := context.WithTimeout(h.n.mesh.Ctx, mesh.ConfigTimeout)
+	ctx, cancel := context.WithTimeout(h.store.mesh.Ctx, mesh.ConfigTimeout)
 	defer cancel()
 	text := fmt.Sprintf("leave: no other peer can keep %d of the writes that this one keeps for replicas out of reach", left)
 	if waits := h.missingVoters(ctx); len(waits) > 0 {
@@ -106,19 +106,19 @@ func (h *hints) NotDrained(left int) error {
 	return &client.Error{
 		Code: client.CodeQuorumLost, Message: text,
 		Fix: fmt.Sprintf("start those peers, or wait %v, then peer leave again; or peer leave --force, and the writes stay in this home alone",
-			h.n.replica.Policy.ReclaimAfter.Round(time.Second)),
+			h.store.replica.Policy.ReclaimAfter.Round(time.Second)),
 	}
 }
 
 // hintHolders returns the peers that may keep hints for a shard, in the order of the ring. Its own
 // members may not, nor peers that are leaving or suspected to be down.
-func (n *Store) hintHolders(shard store.ShardID, c store.Config) (ids []chord.PeerID) {
+func (kv *Store) hintHolders(shard store.ShardID, c store.Config) (ids []chord.PeerID) {
 	members := make(map[chord.PeerID]bool)
 	for _, v := range c.Members() {
 		members[v.Peer] = true
 	}
-	view := n.mesh.View()
-	for _, p := range view.Successors(store.ShardStart(shard, n.mesh.Ring.Shards), maxHintHolders+len(members)) {
+	view := kv.mesh.View()
+	for _, p := range view.Successors(store.ShardStart(shard, kv.mesh.Ring.Shards), maxHintHolders+len(members)) {
 		if !members[p.ID] && !view.Suspect(p.ID) && p.Weight > 0 {
 			ids = append(ids, p.ID)
 		}

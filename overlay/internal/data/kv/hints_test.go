@@ -17,15 +17,15 @@ import (
 
 // Hints that other peers send are checked and bounded, and found again after a restart.
 func TestHintsKeep(t *testing.T) {
-	n := openStore(t)
-	h, err := loadHints(n) // beside that of n, which hands over what it has
+	kv := openStore(t)
+	h, err := loadHints(kv) // beside that of n, which hands over what it has
 	if err != nil {
 		t.Fatal(err)
 	}
 	record := func(key string, at time.Time) (store.ShardID, []byte) {
 		ns, name := store.SplitKey(key)
 		rec := store.Record{Namespace: ns, Key: name, Position: store.Route(ns, name), Version: store.Version{Clock: store.ClockAt(at), Writer: 7}, Value: []byte(key)}
-		return store.Shard(rec.Position, n.mesh.Ring.Shards), rec.AppendTo(nil)
+		return store.Shard(rec.Position, kv.mesh.Ring.Shards), rec.AppendTo(nil)
 	}
 	now := time.Now()
 	keep := func(key string, at time.Time) error {
@@ -48,13 +48,13 @@ func TestHintsKeep(t *testing.T) {
 		t.Error("of the system: no error")
 	}
 	shard, b := record("k", now)
-	if _, err := h.Keep(t.Context(), (shard+1)%store.ShardID(n.mesh.Ring.Shards), b); !errors.Is(err, replica.ErrNoShard) {
+	if _, err := h.Keep(t.Context(), (shard+1)%store.ShardID(kv.mesh.Ring.Shards), b); !errors.Is(err, replica.ErrNoShard) {
 		t.Errorf("of another shard: %v", err)
 	}
 	if _, err := h.Keep(t.Context(), shard, b[:len(b)-1]); err == nil {
 		t.Error("a damaged record: no error")
 	}
-	if again, err := loadHints(n); err != nil || again.Count() != 2 || again.bytes != h.bytes {
+	if again, err := loadHints(kv); err != nil || again.Count() != 2 || again.bytes != h.bytes {
 		t.Errorf("after a restart: %d, %v", again.Count(), err)
 	}
 
@@ -76,7 +76,7 @@ func TestHintsKeep(t *testing.T) {
 	if h.Count() != 0 || h.delivered.Load() != 2 {
 		t.Errorf("%d kept, %d handed over", h.Count(), h.delivered.Load())
 	}
-	if rec, err := n.Get(t.Context(), "k"); err != nil || string(rec.Value) != "k" {
+	if rec, err := kv.Get(t.Context(), "k"); err != nil || string(rec.Value) != "k" {
 		t.Errorf("handed over: %q, %v", rec.Value, err)
 	}
 }
@@ -85,63 +85,63 @@ func TestHintsKeep(t *testing.T) {
 // hear that it was kept before: nobody else counts this copy.
 func TestLateHintsCount(t *testing.T) {
 	const hints = 50
-	n := openStore(t)
+	kv := openStore(t)
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	for i := range hints {
 		rec := store.Record{Key: fmt.Sprint(i), Position: store.Route("", fmt.Sprint(i))}
-		if err := n.Stamp(t.Context(), &rec); err != nil {
+		if err := kv.Stamp(t.Context(), &rec); err != nil {
 			t.Fatal(err)
 		}
-		shard, b := store.Shard(rec.Position, n.mesh.Ring.Shards), rec.AppendTo(nil)
-		_, err := n.Hints.Keep(gone, shard, b) // fails if it waits for the disk
+		shard, b := store.Shard(rec.Position, kv.mesh.Ring.Shards), rec.AppendTo(nil)
+		_, err := kv.Hints.Keep(gone, shard, b) // fails if it waits for the disk
 		if i%2 == 0 {
 			continue
 		}
 		for _, want := range []bool{err == nil, true} {
-			if had, err := n.Hints.Keep(t.Context(), shard, b); err != nil || had != want {
+			if had, err := kv.Hints.Keep(t.Context(), shard, b); err != nil || had != want {
 				t.Errorf("hint %d was kept before: %v, %v; want %v", i, had, err, want)
 			}
 		}
 	}
-	if n.Hints.Count() != hints {
-		t.Errorf("%d hints count", n.Hints.Count())
+	if kv.Hints.Count() != hints {
+		t.Errorf("%d hints count", kv.Hints.Count())
 	}
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if names, err := n.replica.Disk.ListMeta(HintPrefix); err != nil || time.Now().After(end) {
+		if names, err := kv.replica.Disk.ListMeta(HintPrefix); err != nil || time.Now().After(end) {
 			t.Fatalf("%d hints are on disk: %v", len(names), err)
 		} else if len(names) == hints {
 			break
 		}
 	}
-	n.Hints.deliverAll(t.Context())
-	if n.Hints.Count() != 0 || n.Hints.bytes != 0 {
-		t.Errorf("%d hints of %d bytes are left", n.Hints.Count(), n.Hints.bytes)
+	kv.Hints.deliverAll(t.Context())
+	if kv.Hints.Count() != 0 || kv.Hints.bytes != 0 {
+		t.Errorf("%d hints of %d bytes are left", kv.Hints.Count(), kv.Hints.bytes)
 	}
 }
 
 // A peer can leave although hints are damaged, or were dropped by somebody who has not heard of it.
 func TestLostHintsDoNotHoldUpLeaving(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	for i := range 3 {
 		rec := store.Record{Key: fmt.Sprint(i), Position: store.Route("", fmt.Sprint(i))}
-		if err := n.Stamp(t.Context(), &rec); err != nil {
+		if err := kv.Stamp(t.Context(), &rec); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.Hints.Keep(t.Context(), store.Shard(rec.Position, n.mesh.Ring.Shards), rec.AppendTo(nil)); err != nil {
+		if _, err := kv.Hints.Keep(t.Context(), store.Shard(rec.Position, kv.mesh.Ring.Shards), rec.AppendTo(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	names := n.Hints.Names()
-	n.replica.DiskOptions.Memory.Harm(names[0])
-	if err := n.replica.Disk.DropMeta(t.Context(), names[1]); err != nil {
+	names := kv.Hints.Names()
+	kv.replica.DiskOptions.Memory.Harm(names[0])
+	if err := kv.replica.Disk.DropMeta(t.Context(), names[1]); err != nil {
 		t.Fatal(err)
 	}
-	again, err := loadHints(n)
+	again, err := loadHints(kv)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, h := range map[string]*hints{"after a restart": again, "before it": n.Hints} {
+	for what, h := range map[string]*hints{"after a restart": again, "before it": kv.Hints} {
 		if left := h.Drain(t.Context(), true); left > 0 {
 			t.Errorf("%s %d hints are left", what, left)
 		}
@@ -161,15 +161,15 @@ func (f *failedDeliveries) Write(line []byte) (int, error) {
 // A hint whose namespace has moved to other shards holds up no other hint of its shard, and those of the same namespace are not
 // tried in vain.
 func TestFencedHintHoldsUpNoOther(t *testing.T) {
-	n := openStore(t)
-	n.replica.Changes.System = n.replica.Fences.Changed
+	kv := openStore(t)
+	kv.replica.Changes.System = kv.replica.Fences.Changed
 	keep := func(key string) {
 		ns, name := store.SplitKey(key)
 		rec := store.Record{Namespace: ns, Key: name, Position: store.Route(ns, name), Value: []byte(key)}
-		if err := n.Stamp(t.Context(), &rec); err != nil {
+		if err := kv.Stamp(t.Context(), &rec); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := n.Hints.Keep(t.Context(), store.Shard(rec.Position, n.mesh.Ring.Shards), rec.AppendTo(nil)); err != nil {
+		if _, err := kv.Hints.Keep(t.Context(), store.Shard(rec.Position, kv.mesh.Ring.Shards), rec.AppendTo(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -180,16 +180,16 @@ func TestFencedHintHoldsUpNoOther(t *testing.T) {
 	for i := range plain {
 		keep(fmt.Sprintf("ordered/%d", i))
 	}
-	if _, err := n.ChangeNamespace(t.Context(), client.Namespace{Name: "ordered", Class: client.ClassOrdered}, "class"); err != nil {
+	if _, err := kv.ChangeNamespace(t.Context(), client.Namespace{Name: "ordered", Class: client.ClassOrdered}, "class"); err != nil {
 		t.Fatal(err)
 	}
 	var failed failedDeliveries
-	n.mesh.Log = slog.New(slog.NewTextHandler(&failed, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	n.Hints.deliverAll(t.Context())
-	if delivered := n.Hints.delivered.Load(); delivered != plain {
+	kv.mesh.Log = slog.New(slog.NewTextHandler(&failed, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	kv.Hints.deliverAll(t.Context())
+	if delivered := kv.Hints.delivered.Load(); delivered != plain {
 		t.Errorf("%d of %d hints are delivered", delivered, plain)
 	}
-	if shards := int64(n.mesh.Ring.Shards); failed.Load() == 0 || failed.Load() > shards {
+	if shards := int64(kv.mesh.Ring.Shards); failed.Load() == 0 || failed.Load() > shards {
 		t.Errorf("%d attempts have failed, want one for each of %d shards at most", failed.Load(), shards)
 	}
 }

@@ -20,9 +20,9 @@ const (
 )
 
 // ListInputs returns the keys that begin with a prefix, as the inputs of a job's tasks.
-func (n *Store) ListInputs(ctx context.Context, prefix string) ([][]byte, error) {
+func (kv *Store) ListInputs(ctx context.Context, prefix string) ([][]byte, error) {
 	var inputs [][]byte
-	for iter := n.NewKeyIterator(prefix, "", inputsPage); ; {
+	for iter := kv.NewKeyIterator(prefix, "", inputsPage); ; {
 		e, ok, err := iter.Next(ctx)
 		switch {
 		case err != nil:
@@ -45,25 +45,25 @@ func (n *Store) ListInputs(ctx context.Context, prefix string) ([][]byte, error)
 
 // HoldersOf returns the peers that hold each key, so that its task can run there. It is empty for a key
 // whose replicas are not found within mesh.ConfigTimeout, and then the task runs anywhere.
-func (n *Store) HoldersOf(ctx context.Context, keys [][]byte) [][]chord.PeerID {
+func (kv *Store) HoldersOf(ctx context.Context, keys [][]byte) [][]chord.PeerID {
 	ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 	defer cancel()
-	ids, shardOf := make([]store.ShardID, len(keys)), n.ShardLookup(ctx)
+	ids, shardOf := make([]store.ShardID, len(keys)), kv.ShardLookup(ctx)
 	for i, key := range keys {
 		ns, name := store.SplitKey(string(key))
 		ids[i] = shardOf(ns, store.Route(ns, name))
 	}
 	// Shards that this peer does not know are looked up side by side, since each may take all of the time.
-	unknown := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id store.ShardID) bool { return n.replica.Shards.Config(id).Epoch > 0 })
-	_ = n.mesh.Each(ctx, len(unknown), func(ctx context.Context, i int) error {
-		_, _ = n.ConfigOf(ctx, unknown[i]) // it learns the configuration
+	unknown := slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id store.ShardID) bool { return kv.replica.Shards.Config(id).Epoch > 0 })
+	_ = kv.mesh.Each(ctx, len(unknown), func(ctx context.Context, i int) error {
+		_, _ = kv.ConfigOf(ctx, unknown[i]) // it learns the configuration
 		return nil
 	})
 	shards, near := make(map[store.ShardID][]chord.PeerID), make([][]chord.PeerID, len(keys))
 	for i, id := range ids {
 		peers, known := shards[id]
 		if !known {
-			voters := n.replica.Shards.Config(id).Voters
+			voters := kv.replica.Shards.Config(id).Voters
 			for _, v := range voters[:min(len(voters), compute.MaxNear)] {
 				peers = append(peers, v.Peer)
 			}

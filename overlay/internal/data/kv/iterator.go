@@ -14,7 +14,7 @@ import (
 // shards: it holds one page of each, and asks a shard for the next page when the last is used up. It
 // belongs to one goroutine. After an error it is of no use any more.
 type KeyIterator struct {
-	n        *Store
+	store    *Store
 	space    string // prefix of the records' own: "", or that of registers
 	prefix   string // includes space
 	after    string // includes space, unless empty
@@ -37,8 +37,8 @@ type shardCursor struct {
 
 // NewKeyIterator returns an iterator over the keys that begin with prefix and come after the key after;
 // "" begins with the first. page is how many keys it asks a shard for at a time.
-func (n *Store) NewKeyIterator(prefix, after string, page int) *KeyIterator {
-	return &KeyIterator{n: n, prefix: prefix, after: after, level: store.LevelQuorum, page: min(page, store.MaxPage)}
+func (kv *Store) NewKeyIterator(prefix, after string, page int) *KeyIterator {
+	return &KeyIterator{store: kv, prefix: prefix, after: after, level: store.LevelQuorum, page: min(page, store.MaxPage)}
 }
 
 // InBank makes the iterator yield the keys of one bank only, and also those of the system's namespaces.
@@ -86,18 +86,18 @@ func (m *KeyIterator) begin(ctx context.Context) error {
 	banks := []int{m.Bank}
 	if !m.internal {
 		var err error
-		if m.banks, err = m.n.BankMapOf(ctx, m.prefix[len(m.space):]); err != nil {
+		if m.banks, err = m.store.BankMapOf(ctx, m.prefix[len(m.space):]); err != nil {
 			return err
 		}
 		banks = m.banks.Banks()
 	}
 	var all cursors
 	for _, bank := range banks {
-		for _, id := range m.n.ShardsOfBank(bank) {
+		for _, id := range m.store.ShardsOfBank(bank) {
 			all = append(all, &shardCursor{id: id, after: m.after, more: true})
 		}
 	}
-	if err := m.n.mesh.Each(ctx, len(all), func(ctx context.Context, i int) error { return m.fill(ctx, all[i]) }); err != nil {
+	if err := m.store.mesh.Each(ctx, len(all), func(ctx context.Context, i int) error { return m.fill(ctx, all[i]) }); err != nil {
 		return err
 	}
 	m.shards = m.shards[:0]
@@ -114,7 +114,7 @@ func (m *KeyIterator) begin(ctx context.Context) error {
 // shard has no more keys.
 func (m *KeyIterator) fill(ctx context.Context, c *shardCursor) error {
 	for c.more && len(c.entries) == 0 {
-		page, more, err := m.n.ScanShard(ctx, c.id, m.level, store.ScanRequest{Prefix: m.prefix, After: c.after, Limit: m.page})
+		page, more, err := m.store.ScanShard(ctx, c.id, m.level, store.ScanRequest{Prefix: m.prefix, After: c.after, Limit: m.page})
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (m *KeyIterator) fill(ctx context.Context, c *shardCursor) error {
 			switch {
 			case !m.internal && strings.HasPrefix(ns, "_"): // the next page begins behind this namespace
 				c.after = max(c.after, PastNamespace(m.space+ns))
-			case !m.internal && m.banks.Bank(ns) != c.id.Bank(m.n.mesh.Ring.Shards):
+			case !m.internal && m.banks.Bank(ns) != c.id.Bank(m.store.mesh.Ring.Shards):
 				// The namespace is kept in another bank. What is here was never acknowledged.
 			case !e.Deleted && (e.Expires == 0 || e.Expires > now):
 				c.entries = append(c.entries, e)

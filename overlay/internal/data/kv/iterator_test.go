@@ -8,16 +8,16 @@ import (
 
 // An iterator holds at most one page of each shard, however many keys there are.
 func TestIteratorIsBounded(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	ctx := t.Context()
 	const keys, page = 2000, 5
-	if err := n.mesh.Each(ctx, keys, func(ctx context.Context, i int) error {
-		_, err := n.Put(ctx, fmt.Sprintf("b/%04d", i), nil)
+	if err := kv.mesh.Each(ctx, keys, func(ctx context.Context, i int) error {
+		_, err := kv.Put(ctx, fmt.Sprintf("b/%04d", i), nil)
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
-	m := n.NewKeyIterator("b/", "", page)
+	m := kv.NewKeyIterator("b/", "", page)
 	for i := range keys {
 		e, ok, err := m.Next(ctx)
 		if err != nil || !ok || e.Key != fmt.Sprintf("b/%04d", i) {
@@ -27,8 +27,8 @@ func TestIteratorIsBounded(t *testing.T) {
 		for _, c := range m.shards {
 			held += len(c.entries)
 		}
-		if held > page*n.mesh.Ring.Shards {
-			t.Fatalf("%d entries held of %d shards with pages of %d", held, n.mesh.Ring.Shards, page)
+		if held > page*kv.mesh.Ring.Shards {
+			t.Fatalf("%d entries held of %d shards with pages of %d", held, kv.mesh.Ring.Shards, page)
 		}
 	}
 	if _, ok, err := m.Next(ctx); ok || err != nil {

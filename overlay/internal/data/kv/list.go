@@ -19,12 +19,12 @@ const (
 )
 
 // List does the work of Node.List, where it is documented.
-func (n *Store) List(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+func (kv *Store) List(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	if limit <= 0 {
 		limit = DefaultPage
 	}
 	limit = min(limit, store.MaxPage)
-	iter := n.NewKeyIterator(prefix, after, limit*3/2/n.mesh.Ring.Shards+SparePage)
+	iter := kv.NewKeyIterator(prefix, after, limit*3/2/kv.mesh.Ring.Shards+SparePage)
 	keys := make([]string, 0, min(limit, DefaultPage))
 	for len(keys) < limit {
 		e, ok, err := iter.Next(ctx)
@@ -41,30 +41,30 @@ func (n *Store) List(ctx context.Context, prefix, after string, limit int) ([]st
 
 // ScanShard reads one page of a shard's keys, tombstones included, at a level. more reports that there
 // are further keys.
-func (n *Store) ScanShard(ctx context.Context, id store.ShardID, level store.Level, req store.ScanRequest) (page []store.Entry, more bool, err error) {
+func (kv *Store) ScanShard(ctx context.Context, id store.ShardID, level store.Level, req store.ScanRequest) (page []store.Entry, more bool, err error) {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
-	c, err := n.ConfigOf(ctx, id)
+	c, err := kv.ConfigOf(ctx, id)
 	if err != nil {
 		return nil, false, err
 	}
 	s := new(store.Scan)
-	send := async(n, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.ScanReply, error) {
-		return n.replica.AskScan(ctx, to, id, by, req)
+	send := async(kv, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.ScanReply, error) {
+		return kv.replica.AskScan(ctx, to, id, by, req)
 	})
 	for {
-		st := s.Start(c, level, req, n.mesh.RankByRTT)
-		end, why := runQuorum(ctx, n, s, st, send, n.mesh.HedgeAfter(c), s.Hedge)
-		n.LearnConfig(id, c, s.Config())
+		st := s.Start(c, level, req, kv.mesh.RankByRTT)
+		end, why := runQuorum(ctx, kv, s, st, send, kv.mesh.HedgeAfter(c), s.Hedge)
+		kv.LearnConfig(id, c, s.Config())
 		if end == store.Done {
 			page, more = s.Result()
 			return page, more, nil
 		}
-		newer, found := n.NewerConfig(ctx, id, s.Config())
+		newer, found := kv.NewerConfig(ctx, id, s.Config())
 		restoring := s.Damaged() != 0 && mesh.Sleep(ctx, repair.SettleFor)
 		switch {
 		case ctx.Err() != nil || !found && !mesh.TimedOut(why) && !restoring:
-			return nil, false, n.quorumError(ctx, "list", strings.TrimPrefix(req.Prefix, replica.FenceNamespace+"/"), &s.Quorum, why) // users do not know of fences
+			return nil, false, kv.quorumError(ctx, "list", strings.TrimPrefix(req.Prefix, replica.FenceNamespace+"/"), &s.Quorum, why) // users do not know of fences
 		case found:
 			c = newer
 		default:

@@ -25,32 +25,32 @@ type Location struct {
 }
 
 // bankFor returns the bank of the shards with that many voters. Bank 0 has the ring's number.
-func (n *Store) bankFor(copies int) int {
-	if copies == n.mesh.Ring.Replicas {
+func (kv *Store) bankFor(copies int) int {
+	if copies == kv.mesh.Ring.Replicas {
 		return 0
 	}
 	return copies
 }
 
 // Replicas returns the number of voters that a shard is meant to have.
-func (n *Store) Replicas(id store.ShardID) int {
-	return id.Copies(n.mesh.Ring.Replicas, n.mesh.Ring.Shards)
+func (kv *Store) Replicas(id store.ShardID) int {
+	return id.Copies(kv.mesh.Ring.Replicas, kv.mesh.Ring.Shards)
 }
 
 // ShardOf returns the shard of a position. The namespace placedBy decides how many replicas its keys
 // have, and so the bank. This peer may know old settings, or none, and then name a wrong shard; the
 // replicas there have a fence against the namespace and refuse, and the operation goes on elsewhere.
-func (n *Store) ShardOf(ctx context.Context, placedBy string, at chord.ID) store.ShardID {
-	id := store.Shard(at, n.mesh.Ring.Shards)
+func (kv *Store) ShardOf(ctx context.Context, placedBy string, at chord.ID) store.ShardID {
+	id := store.Shard(at, kv.mesh.Ring.Shards)
 	if placedBy == "" {
 		return id
 	}
-	ns, err := n.Settings.cachedReplicas(ctx, placedBy)
+	ns, err := kv.Settings.cachedReplicas(ctx, placedBy)
 	if ns.Class == client.ClassOrdered {
 		return id // where the fence refuses the operation
 	}
-	if bank := n.bankFor(ns.Replicas); err == nil && store.CheckBank(bank, n.mesh.Ring.Shards) == nil {
-		return id.In(bank, n.mesh.Ring.Shards)
+	if bank := kv.bankFor(ns.Replicas); err == nil && store.CheckBank(bank, kv.mesh.Ring.Shards) == nil {
+		return id.In(bank, kv.mesh.Ring.Shards)
 	}
 	return id
 }
@@ -60,30 +60,30 @@ type ShardLookup func(placedBy string, at chord.ID) store.ShardID
 
 // ShardLookup returns a function like ShardOf for many keys. It looks at the settings of each namespace
 // once.
-func (n *Store) ShardLookup(ctx context.Context) ShardLookup {
+func (kv *Store) ShardLookup(ctx context.Context) ShardLookup {
 	banks := make(map[string]int)
 	return func(placedBy string, at chord.ID) store.ShardID {
 		bank, known := banks[placedBy]
 		if !known {
-			bank = n.ShardOf(ctx, placedBy, at).Bank(n.mesh.Ring.Shards)
+			bank = kv.ShardOf(ctx, placedBy, at).Bank(kv.mesh.Ring.Shards)
 			banks[placedBy] = bank
 		}
-		return store.Shard(at, n.mesh.Ring.Shards).In(bank, n.mesh.Ring.Shards)
+		return store.Shard(at, kv.mesh.Ring.Shards).In(bank, kv.mesh.Ring.Shards)
 	}
 }
 
 // Locate finds the replicas of a key. Its position is given, because keys that belong together may share
 // one. verb and key are for errors.
-func (n *Store) Locate(ctx context.Context, verb, placedBy, key string, at chord.ID) (*Location, error) {
-	p, err := n.LocateIn(ctx, verb, key, n.ShardOf(ctx, placedBy, at))
+func (kv *Store) Locate(ctx context.Context, verb, placedBy, key string, at chord.ID) (*Location, error) {
+	p, err := kv.LocateIn(ctx, verb, key, kv.ShardOf(ctx, placedBy, at))
 	p.placedBy = placedBy
 	return p, err
 }
 
 // LocateIn is Locate where the caller knows the shard.
-func (n *Store) LocateIn(ctx context.Context, verb, key string, id store.ShardID) (_ *Location, err error) {
+func (kv *Store) LocateIn(ctx context.Context, verb, key string, id store.ShardID) (_ *Location, err error) {
 	p := &Location{verb: verb, key: key, Shard: id}
-	p.Config, err = n.ConfigOf(ctx, id)
+	p.Config, err = kv.ConfigOf(ctx, id)
 	return p, p.wrap(err)
 }
 
@@ -94,19 +94,19 @@ func (n *Store) LocateIn(ctx context.Context, verb, key string, id store.ShardID
 // replicas that were silent are asked again for as long as the caller waits. Those that refused or are
 // out of reach are not. A Location with Once gets no second attempt, and its error is replica.ErrFenced
 // where a fence is the reason.
-func (n *Store) retry(ctx context.Context, p *Location, q *store.Quorum, why error) error {
+func (kv *Store) retry(ctx context.Context, p *Location, q *store.Quorum, why error) error {
 	switch fenced := errors.Is(why, replica.ErrFenced); {
 	case p.Once && fenced:
 		return p.wrap(why)
 	case p.Once:
-		return n.quorumError(ctx, p.verb, p.key, q, why)
+		return kv.quorumError(ctx, p.verb, p.key, q, why)
 	case fenced:
-		return n.reroute(ctx, p)
+		return kv.reroute(ctx, p)
 	}
-	newer, found := n.NewerConfig(ctx, p.Shard, q.Config())
+	newer, found := kv.NewerConfig(ctx, p.Shard, q.Config())
 	switch {
 	case ctx.Err() != nil, !found && !mesh.TimedOut(why) && !(onlyNewcomersFailed(q) && mesh.Sleep(ctx, givenUpPoll)):
-		return n.quorumError(ctx, p.verb, p.key, q, why)
+		return kv.quorumError(ctx, p.verb, p.key, q, why)
 	case found:
 		p.Config = newer
 	default:
@@ -133,29 +133,29 @@ func onlyNewcomersFailed(q *store.Quorum) bool {
 // has a number of replicas of its own, and its keys are in another bank. While that is being decided,
 // reroute waits. It finishes an attempt to make the namespace ordered that has stood still for abandonTime: peers
 // make such attempts for new tables by themselves, so no person would repeat it.
-func (n *Store) reroute(ctx context.Context, p *Location) error {
+func (kv *Store) reroute(ctx context.Context, p *Location) error {
 	var seen uint64     // the clock of the attempt under way
 	var since time.Time // when this operation first saw it
 	for deciding := 0; ; {
-		has, err := n.Settings.readReplicas(ctx, p.placedBy)
+		has, err := kv.Settings.readReplicas(ctx, p.placedBy)
 		if err == nil {
 			if has.Ordered {
 				return orderedError(p.verb, p.key, p.placedBy)
 			}
-			if bank := n.bankFor(has.N); bank != p.Shard.Bank(n.mesh.Ring.Shards) {
-				p.Shard = p.Shard.In(bank, n.mesh.Ring.Shards)
-				p.Config, err = n.ConfigOf(ctx, p.Shard)
+			if bank := kv.bankFor(has.N); bank != p.Shard.Bank(kv.mesh.Ring.Shards) {
+				p.Shard = p.Shard.In(bank, kv.mesh.Ring.Shards)
+				p.Config, err = kv.ConfigOf(ctx, p.Shard)
 				return p.wrap(err)
 			}
 			if has.Want == 0 && !has.WantOrdered { // an attempt to change the number was given up, and left fences behind
-				_, err := n.GiveUp(ctx, p.placedBy, has, p.Shard)
+				_, err := kv.GiveUp(ctx, p.placedBy, has, p.Shard)
 				return p.wrap(err)
 			}
-			deciding = cmp.Or(has.Want, n.mesh.Ring.Replicas)
+			deciding = cmp.Or(has.Want, kv.mesh.Ring.Replicas)
 			if has.At != seen {
 				seen, since = has.At, time.Now()
 			} else if has.WantOrdered && time.Since(since) > abandonTime {
-				n.finishOrdered(p.placedBy, has)
+				kv.finishOrdered(p.placedBy, has)
 				since = time.Now()
 			}
 		}

@@ -39,16 +39,16 @@ func CheckNamespace(name string) error {
 }
 
 // Namespace does the work of Node.Namespace, where it is documented.
-func (n *Store) Namespace(ctx context.Context, name string) (client.Namespace, error) {
+func (kv *Store) Namespace(ctx context.Context, name string) (client.Namespace, error) {
 	if err := CheckNamespace(name); err != nil {
 		return client.Namespace{}, err
 	}
-	ns, err := n.Settings.read(ctx, name)
+	ns, err := kv.Settings.read(ctx, name)
 	if err != nil {
 		return client.Namespace{}, err
 	}
-	has, err := n.Settings.readReplicas(ctx, name)
-	ns.Replicas = cmp.Or(has.N, n.mesh.Ring.Replicas)
+	has, err := kv.Settings.readReplicas(ctx, name)
+	ns.Replicas = cmp.Or(has.N, kv.mesh.Ring.Replicas)
 	if has.Ordered {
 		ns.Class = client.ClassOrdered
 	}
@@ -56,7 +56,7 @@ func (n *Store) Namespace(ctx context.Context, name string) (client.Namespace, e
 }
 
 // SetNamespace does the work of Node.SetNamespace, where it is documented.
-func (n *Store) SetNamespace(ctx context.Context, ns client.Namespace) (client.Receipt, error) {
+func (kv *Store) SetNamespace(ctx context.Context, ns client.Namespace) (client.Receipt, error) {
 	names := []string{"w", "r", "ttl"}
 	if ns.Replicas != 0 {
 		names = append(names, "n")
@@ -64,35 +64,35 @@ func (n *Store) SetNamespace(ctx context.Context, ns client.Namespace) (client.R
 	if ns.Class != "" {
 		names = append(names, "class")
 	}
-	return n.ChangeNamespace(ctx, ns, names...)
+	return kv.ChangeNamespace(ctx, ns, names...)
 }
 
 // ChangeNamespace does the work of Node.ChangeNamespace, where it is documented.
-func (n *Store) ChangeNamespace(ctx context.Context, ns client.Namespace, settings ...string) (client.Receipt, error) {
+func (kv *Store) ChangeNamespace(ctx context.Context, ns client.Namespace, settings ...string) (client.Receipt, error) {
 	if len(settings) == 0 {
 		return client.Receipt{}, mesh.Usage("set namespace %q: no setting is named", ns.Name)
 	}
-	return n.ApplySettings(ctx, nil, ns, settings)
+	return kv.ApplySettings(ctx, nil, ns, settings)
 }
 
 // ApplySettings changes the settings of ns that are named, and leaves the others as they are. A namespace
 // without settings begins with those of the record initial, which may be empty: a restore brings settings
 // that this release may not know.
-func (n *Store) ApplySettings(ctx context.Context, initial []byte, ns client.Namespace, settings []string) (client.Receipt, error) {
+func (kv *Store) ApplySettings(ctx context.Context, initial []byte, ns client.Namespace, settings []string) (client.Receipt, error) {
 	if err := CheckNamespace(ns.Name); err != nil {
 		return client.Receipt{}, err
 	}
 	if err := namespace.Check(ns, settings...); err != nil {
 		return client.Receipt{}, refusedSettings(ns.Name, err)
 	}
-	has, err := n.Settings.readReplicas(ctx, ns.Name)
+	has, err := kv.Settings.readReplicas(ctx, ns.Name)
 	if err != nil {
 		return client.Receipt{}, err
 	}
 	// The number of replicas and the class decide in which shards the keys are. A register decides them (setReplicas), and
 	// the record below repeats them.
 	want := has.choice()
-	if slices.Contains(settings, "n") && ns.Replicas != cmp.Or(has.N, n.mesh.Ring.Replicas) {
+	if slices.Contains(settings, "n") && ns.Replicas != cmp.Or(has.N, kv.mesh.Ring.Replicas) {
 		want.replicas = ns.Replicas
 	}
 	if slices.Contains(settings, "class") {
@@ -109,17 +109,17 @@ func (n *Store) ApplySettings(ctx context.Context, initial []byte, ns client.Nam
 		}
 	}
 	if want != has.choice() {
-		if err := n.setReplicas(ctx, ns.Name, want); err != nil {
+		if err := kv.setReplicas(ctx, ns.Name, want); err != nil {
 			return client.Receipt{}, err
 		}
 	}
 	// Peers read the record alone, and not the register.
-	ns.Replicas, ns.Class = n.bankFor(want.replicas), ""
+	ns.Replicas, ns.Class = kv.bankFor(want.replicas), ""
 	if want.ordered {
 		ns.Class = client.ClassOrdered
 	}
 	// Settings that are not named keep their values, also those that this release does not know.
-	old, err := n.LookUp(ctx, SettingsNamespace, ns.Name, store.LevelQuorum)
+	old, err := kv.LookUp(ctx, SettingsNamespace, ns.Name, store.LevelQuorum)
 	switch {
 	case err == nil:
 		initial = old.Value
@@ -131,12 +131,12 @@ func (n *Store) ApplySettings(ctx context.Context, initial []byte, ns client.Nam
 		return client.Receipt{}, refusedSettings(ns.Name, err)
 	}
 	rec := store.Record{Namespace: SettingsNamespace, Key: ns.Name, Position: store.Route(SettingsNamespace, ns.Name), Value: value}
-	r, err := n.Write(ctx, "", rec, store.LevelQuorum)
+	r, err := kv.Write(ctx, "", rec, store.LevelQuorum)
 	if err != nil {
 		return client.Receipt{}, err
 	}
 	r.Key = ns.Name
-	_, err = n.Settings.read(ctx, ns.Name)
+	_, err = kv.Settings.read(ctx, ns.Name)
 	return r, err
 }
 
@@ -150,10 +150,10 @@ func refusedSettings(name string, err error) error {
 }
 
 // Namespaces does the work of Node.Namespaces, where it is documented.
-func (n *Store) Namespaces(ctx context.Context, after string, limit int) ([]client.Namespace, error) {
+func (kv *Store) Namespaces(ctx context.Context, after string, limit int) ([]client.Namespace, error) {
 	limit = min(cmp.Or(max(limit, 0), 100), 1000)
 	prefix := SettingsNamespace + "/"
-	keys := n.NewKeyIterator(prefix, prefix+after, SparePage).InBank(0)
+	keys := kv.NewKeyIterator(prefix, prefix+after, SparePage).InBank(0)
 	list := []client.Namespace{}
 	for len(list) < limit {
 		e, ok, err := keys.Next(ctx)
@@ -163,7 +163,7 @@ func (n *Store) Namespaces(ctx context.Context, after string, limit int) ([]clie
 		if !ok {
 			break
 		}
-		ns, err := n.Settings.read(ctx, strings.TrimPrefix(e.Key, prefix))
+		ns, err := kv.Settings.read(ctx, strings.TrimPrefix(e.Key, prefix))
 		if err != nil {
 			return nil, err
 		}
@@ -175,16 +175,16 @@ func (n *Store) Namespaces(ctx context.Context, after string, limit int) ([]clie
 // WriteOptions returns the level of a put, and when the value expires in Unix milliseconds, or 0 for
 // never. What the caller left open comes from the settings of the namespace (see [namespace.Put]), which
 // may also refuse the put.
-func (n *Store) WriteOptions(ctx context.Context, ns string, o client.PutOptions) (level store.Level, expires int64, err error) {
+func (kv *Store) WriteOptions(ctx context.Context, ns string, o client.PutOptions) (level store.Level, expires int64, err error) {
 	if o.TTL < 0 {
 		return 0, 0, mesh.Usage("a time to live of %v is negative", o.TTL)
 	}
 	// A put that says everything by itself needs the settings only for what they forbid, and does not wait long for
 	// them.
-	find := n.Settings.Get
+	find := kv.Settings.Get
 	complete := o.W != "" && (o.TTL != 0 || o.Forever)
 	if complete {
-		find = n.Settings.cachedReplicas
+		find = kv.Settings.cachedReplicas
 	}
 	s, err := find(ctx, ns)
 	if err != nil && !complete {
@@ -203,9 +203,9 @@ func (n *Store) WriteOptions(ctx context.Context, ns string, o client.PutOptions
 }
 
 // ReadLevel returns the level of a read: the caller's, or else that of the namespace.
-func (n *Store) ReadLevel(ctx context.Context, ns string, o client.GetOptions) (store.Level, error) {
+func (kv *Store) ReadLevel(ctx context.Context, ns string, o client.GetOptions) (store.Level, error) {
 	if o.R == "" {
-		s, err := n.Settings.Get(ctx, ns)
+		s, err := kv.Settings.Get(ctx, ns)
 		if err != nil {
 			return 0, err
 		}

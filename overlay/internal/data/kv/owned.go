@@ -26,7 +26,7 @@ const (
 // owned signs what this peer writes in owned namespaces. Namespace "@ID" belongs to the peer of that ID,
 // which can grant others the right to write there.
 type owned struct {
-	n     *Store
+	store *Store
 	Key   store.PublicKey // this peer's own
 	keyed bool            // Key is set: this peer can own a namespace
 
@@ -41,9 +41,9 @@ type cachedGrant struct {
 
 // newOwned returns the signer of this peer's records. A peer whose key is not of type Ed25519 can own no
 // namespace.
-func newOwned(n *Store) *owned {
-	o := &owned{n: n}
-	if key, err := passes.KeyOf(n.mesh.Self.Peer); err == nil {
+func newOwned(kv *Store) *owned {
+	o := &owned{store: kv}
+	if key, err := passes.KeyOf(kv.mesh.Self.Peer); err == nil {
 		o.Key, o.keyed = store.PublicKey(key), true
 	}
 	return o
@@ -58,7 +58,7 @@ func (o *owned) Sign(ctx context.Context, rec *store.Record) error {
 	if err != nil {
 		return err
 	}
-	return store.SignOwned(o.n.mesh.Ring.ID, rec, g, o.n.mesh.Key.Sign)
+	return store.SignOwned(o.store.mesh.Ring.ID, rec, g, o.store.mesh.Key.Sign)
 }
 
 // MayWrite returns nil if this peer may write in a namespace, or else the reason why not.
@@ -94,17 +94,17 @@ func (o *owned) grant(ctx context.Context, ns string, owner store.PublicKey) (st
 	if have = have && now.UnixMilli() < g.Expires; have && now.Sub(held.ReadAt) < GrantMaxAge {
 		return g, nil
 	}
-	rec, err := o.n.LookUp(ctx, ns, grantKey(o.n.mesh.Self.Peer, o.n), store.LevelQuorum)
+	rec, err := o.store.LookUp(ctx, ns, grantKey(o.store.mesh.Self.Peer, o.store), store.LevelQuorum)
 	if err == nil {
 		if g, err = store.DecodeGrant(rec.Value); err == nil {
-			err = g.Check(o.n.mesh.Ring.ID, owner)
+			err = g.Check(o.store.mesh.Ring.ID, owner)
 		}
 	}
 	switch {
 	case errors.Is(err, client.ErrNotFound), err == nil && (g.Writer != o.Key || g.Expires <= now.UnixMilli()):
 		return g, &client.Error{
 			Code: client.CodeNotOwner, Message: fmt.Sprintf("namespace %s belongs to the peer of that ID, and this one has no grant from it", ns),
-			Fix: "peer grant " + o.n.mesh.ID() + " (at the owner)",
+			Fix: "peer grant " + o.store.mesh.ID() + " (at the owner)",
 		}
 	case err != nil:
 		return g, fmt.Errorf("look for a grant: %w", err)
@@ -114,37 +114,37 @@ func (o *owned) grant(ctx context.Context, ns string, owner store.PublicKey) (st
 }
 
 // grantKey returns the key of the record, in the owner's namespace, that holds the grant of a writer.
-func grantKey(writer chord.PeerID, n *Store) string {
-	return store.GrantsPrefix + n.mesh.FormatID(writer)
+func grantKey(writer chord.PeerID, kv *Store) string {
+	return store.GrantsPrefix + kv.mesh.FormatID(writer)
 }
 
 // Grant does the work of Node.Grant, where it is documented.
-func (n *Store) Grant(ctx context.Context, spec client.GrantSpec) (client.Grant, error) {
+func (kv *Store) Grant(ctx context.Context, spec client.GrantSpec) (client.Grant, error) {
 	if spec.Expires == 0 {
 		spec.Expires = grantFor
 	}
 	if spec.Expires < 0 || spec.Expires > maxGrantFor {
 		return client.Grant{}, mesh.Usage("grant: for %v: want more than 0 and at most ten years", spec.Expires)
 	}
-	id, err := n.mesh.FindPeer(spec.Peer)
+	id, err := kv.mesh.FindPeer(spec.Peer)
 	if err != nil {
 		return client.Grant{}, err
 	}
 	writer, err := passes.KeyOf(id)
-	if err != nil || !n.Owned.keyed {
+	if err != nil || !kv.Owned.keyed {
 		return client.Grant{}, mesh.Usage("grant: both peers need Ed25519 keys")
 	}
-	out := client.Grant{Peer: n.mesh.FormatID(id), Namespace: store.OwnedPrefix + n.mesh.ID(), Revoked: spec.Revoke}
-	key := store.JoinKey(out.Namespace, grantKey(id, n))
+	out := client.Grant{Peer: kv.mesh.FormatID(id), Namespace: store.OwnedPrefix + kv.mesh.ID(), Revoked: spec.Revoke}
+	key := store.JoinKey(out.Namespace, grantKey(id, kv))
 	if spec.Revoke {
-		_, err := n.Delete(ctx, key)
+		_, err := kv.Delete(ctx, key)
 		return out, err
 	}
 	out.Expires = time.Now().Add(spec.Expires)
-	g, err := store.NewGrant(n.mesh.Ring.ID, n.Owned.Key, store.PublicKey(writer), out.Expires, n.mesh.Key.Sign)
+	g, err := store.NewGrant(kv.mesh.Ring.ID, kv.Owned.Key, store.PublicKey(writer), out.Expires, kv.mesh.Key.Sign)
 	if err != nil {
 		return client.Grant{}, err
 	}
-	_, err = n.Put(ctx, key, g.AppendTo(nil), client.WithTTL(spec.Expires))
+	_, err = kv.Put(ctx, key, g.AppendTo(nil), client.WithTTL(spec.Expires))
 	return out, err
 }

@@ -14,9 +14,9 @@ import (
 // A near peer that is busy gets no second call soon: the writes wait, and share the next one.
 func TestBusyPeerGetsOneCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := openStore(t)
-		n.mesh.Group.Close() // whoever wants to start a call fails
-		o, to := n.batches, store.Voter{Peer: "b", Incarnation: 1}
+		kv := openStore(t)
+		kv.mesh.Group.Close() // whoever wants to start a call fails
+		o, to := kv.batches, store.Voter{Peer: "b", Incarnation: 1}
 		o.queues[to.Peer] = &peerQueue{peer: to.Peer, waiting: new(batch), senders: 1, lastSent: time.Now()}
 		write := func() error {
 			return o.send(to, 0, replica.CallOptions{}, []byte("record"), replySlot[store.WriteReply]{})

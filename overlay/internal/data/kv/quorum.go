@@ -40,8 +40,8 @@ type sendFunc[R any] func(to store.Voter, by replica.CallOptions, s replySlot[R]
 //
 // The goroutines that receive answers advance the operation. So the caller wakes only once, at the end.
 // When runQuorum has returned, no late answer touches op any more.
-func runQuorum[R any](ctx context.Context, n *Store, op operation[R], st store.Step, send sendFunc[R], hedge time.Duration, slow func() store.Step) (end store.Outcome, why error) {
-	r := &execution[R]{store: n, op: op, send: send, until: time.Now().Add(mesh.OpTimeout), ended: make(chan struct{})}
+func runQuorum[R any](ctx context.Context, kv *Store, op operation[R], st store.Step, send sendFunc[R], hedge time.Duration, slow func() store.Step) (end store.Outcome, why error) {
+	r := &execution[R]{store: kv, op: op, send: send, until: time.Now().Add(mesh.OpTimeout), ended: make(chan struct{})}
 	r.step(func() store.Step { return st })
 	var late <-chan time.Time
 	if hedge > 0 {
@@ -126,12 +126,12 @@ var errMissing = &rpc.Error{Code: rpc.CodeUnreachable, Message: "silent, and the
 // isMissing reports whether a peer is missing from the ring: either this peer sees the whole ring and the
 // other one is not in it, or it was there and has dropped out. In a large ring a peer may be there and
 // unknown here.
-func (n *Store) isMissing(id chord.PeerID) bool {
-	v := n.mesh.View()
+func (kv *Store) isMissing(id chord.PeerID) bool {
+	v := kv.mesh.View()
 	if _, ok := v.Peer(id); ok {
 		return false
 	}
-	return v.Complete() || !n.mesh.Seen.Lost(id, v).Gone.IsZero()
+	return v.Complete() || !kv.mesh.Seen.Lost(id, v).Gone.IsZero()
 }
 
 // waitBriefly has the request of a slot fail after missingPatience. The caller holds the lock.
@@ -214,9 +214,9 @@ func (r *execution[R]) abandon(because error) (store.Outcome, error) {
 // async makes a sendFunc of a call that blocks. The call runs on a goroutine of its own. Its context is
 // the peer's, not the operation's: a replica that is slower than the quorum is to get the request all the
 // same.
-func async[R any](n *Store, call func(ctx context.Context, to store.Voter, by replica.CallOptions) (R, error)) sendFunc[R] {
+func async[R any](kv *Store, call func(ctx context.Context, to store.Voter, by replica.CallOptions) (R, error)) sendFunc[R] {
 	return func(to store.Voter, by replica.CallOptions, s replySlot[R]) error {
-		if !n.mesh.Group.Start(func() { s.fill(call(n.mesh.Ctx, to, by)) }) {
+		if !kv.mesh.Group.Start(func() { s.fill(call(kv.mesh.Ctx, to, by)) }) {
 			return client.ErrClosed
 		}
 		return nil

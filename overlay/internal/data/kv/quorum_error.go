@@ -16,13 +16,13 @@ import (
 // appendMembers appends the names of members of an operation, for an error. It leaves this peer out,
 // whose own answer is only ever late. The member that failed first has its reason beside its name; told
 // reports that.
-func (n *Store) appendMembers(b *strings.Builder, sep string, q *store.Quorum, members store.Set, why *failure) (told bool) {
+func (kv *Store) appendMembers(b *strings.Builder, sep string, q *store.Quorum, members store.Set, why *failure) (told bool) {
 	for i := range members.All() {
 		v := q.Member(i)
-		if v == n.mesh.Self {
+		if v == kv.mesh.Self {
 			continue
 		}
-		b.WriteString(sep + n.mesh.DisplayName(v.Peer))
+		b.WriteString(sep + kv.mesh.DisplayName(v.Peer))
 		if why != nil && v.Peer == why.peer {
 			b.WriteString(" (" + mesh.Reason(why.err) + ")")
 			told = true
@@ -33,7 +33,7 @@ func (n *Store) appendMembers(b *strings.Builder, sep string, q *store.Quorum, m
 }
 
 // shortfall says how many replicas an operation needed, which of them did not answer, and why.
-func (n *Store) shortfall(q *store.Quorum, why error) string {
+func (kv *Store) shortfall(q *store.Quorum, why error) string {
 	need, of := q.Need()
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d of %d replicas are needed", need, of)
@@ -43,15 +43,15 @@ func (n *Store) shortfall(q *store.Quorum, why error) string {
 	if code, _ := mesh.LacksRoom(why); code != "" {
 		failed = "; not stored at "
 	}
-	told := n.appendMembers(&b, failed, q, q.Failed(), first)
-	n.appendMembers(&b, "; no answer from ", q, q.Awaited(), nil)
+	told := kv.appendMembers(&b, failed, q, q.Failed(), first)
+	kv.appendMembers(&b, "; no answer from ", q, q.Awaited(), nil)
 	if q.Skewed() != 0 {
 		fmt.Fprintf(&b, "; the clock of this peer, or of some of them, is off by more than %v", store.DefaultSkew)
 	}
 	switch {
 	case told || why == nil:
 	case first != nil: // of this peer, or of one that was asked under another configuration
-		b.WriteString(" (" + n.mesh.DisplayName(first.peer) + ": " + mesh.Reason(first.err) + ")")
+		b.WriteString(" (" + kv.mesh.DisplayName(first.peer) + ": " + mesh.Reason(first.err) + ")")
 	default:
 		b.WriteString(" (" + why.Error() + ")")
 	}
@@ -60,14 +60,14 @@ func (n *Store) shortfall(q *store.Quorum, why error) string {
 
 // quorumError returns the error of an operation on a key that too few replicas answered. If replicas
 // refused for want of room, its code says that.
-func (n *Store) quorumError(ctx context.Context, verb, key string, q *store.Quorum, why error) error {
+func (kv *Store) quorumError(ctx context.Context, verb, key string, q *store.Quorum, why error) error {
 	switch {
-	case n.mesh.Ctx.Err() != nil:
+	case kv.mesh.Ctx.Err() != nil:
 		return fmt.Errorf("%s %q: %w", verb, key, client.ErrClosed)
 	case errors.Is(ctx.Err(), context.Canceled):
 		return fmt.Errorf("%s %q: %w", verb, key, ctx.Err())
 	}
-	how := n.shortfall(q, why)
+	how := kv.shortfall(q, why)
 	if code, fix := mesh.LacksRoom(why); code != "" {
 		return &client.Error{Code: code, Message: fmt.Sprintf("%s %q: %s", verb, key, how), Fix: fix}
 	}

@@ -12,7 +12,7 @@ import (
 // An answer that comes once the operation goes by a newer configuration is of a member that
 // the newer one may not have.
 func TestLateFailureOfFormerMember(t *testing.T) {
-	n, voters := openStore(t), voters("a", "b", "c", "d")
+	kv, voters := openStore(t), voters("a", "b", "c", "d")
 	joint := store.Config{Epoch: 2, Voters: voters[:3], Next: voters[1:]}
 	later := store.Config{Epoch: 3, Voters: voters[:3]}
 
@@ -22,7 +22,7 @@ func TestLateFailureOfFormerMember(t *testing.T) {
 		return nil
 	}
 	r := new(store.Read)
-	run := &execution[store.ReadReply]{store: n, op: r, send: send, ended: make(chan struct{})}
+	run := &execution[store.ReadReply]{store: kv, op: r, send: send, ended: make(chan struct{})}
 	run.step(func() store.Step { return r.Start(joint, store.LevelAll, "", "key", nil) })
 	former := asked
 	if len(former) != len(voters) {
@@ -33,8 +33,8 @@ func TestLateFailureOfFormerMember(t *testing.T) {
 		t.Fatalf("it goes by epoch %d", r.Config().Epoch)
 	}
 	former[3].fill(store.ReadReply{}, errors.New("out of reach"))
-	if run.why == nil || !strings.HasPrefix(run.why.Error(), n.mesh.FormatID(voters[3].Peer)+":") {
-		t.Errorf("the reason is %v, of %s", run.why, n.mesh.FormatID(voters[3].Peer))
+	if run.why == nil || !strings.HasPrefix(run.why.Error(), kv.mesh.FormatID(voters[3].Peer)+":") {
+		t.Errorf("the reason is %v, of %s", run.why, kv.mesh.FormatID(voters[3].Peer))
 	}
 	for _, s := range asked[len(former):] {
 		s.fill(store.ReadReply{Status: store.StatusOK}, nil)
@@ -47,14 +47,14 @@ func TestLateFailureOfFormerMember(t *testing.T) {
 
 // A replica that answers is no reason for the failure, though the ring misses it.
 func TestMissingReplicaAnswers(t *testing.T) {
-	n, voters := openStore(t), voters("a", "b", "c")
+	kv, voters := openStore(t), voters("a", "b", "c")
 	var asked []replySlot[store.ReadReply]
 	send := func(_ store.Voter, _ replica.CallOptions, s replySlot[store.ReadReply]) error {
 		asked = append(asked, s)
 		return nil
 	}
 	r := new(store.Read)
-	run := &execution[store.ReadReply]{store: n, op: r, send: send, ended: make(chan struct{})}
+	run := &execution[store.ReadReply]{store: kv, op: r, send: send, ended: make(chan struct{})}
 	run.step(func() store.Step {
 		return r.Start(store.Config{Epoch: 1, Voters: voters}, store.LevelAll, "", "key", nil)
 	})

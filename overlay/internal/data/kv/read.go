@@ -14,16 +14,16 @@ import (
 )
 
 // Get does the work of Node.Get, where it is documented.
-func (n *Store) Get(ctx context.Context, key string, opts ...client.GetOption) (client.Record, error) {
+func (kv *Store) Get(ctx context.Context, key string, opts ...client.GetOption) (client.Record, error) {
 	ns, name := store.SplitKey(key)
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return client.Record{}, err
 	}
-	level, err := n.ReadLevel(ctx, ns, client.NewGetOptions(opts...))
+	level, err := kv.ReadLevel(ctx, ns, client.NewGetOptions(opts...))
 	if err != nil {
 		return client.Record{}, fmt.Errorf("get %q: %w", key, err)
 	}
-	rec, err := n.Read(ctx, ns, name, level)
+	rec, err := kv.Read(ctx, ns, name, level)
 	if err == nil && rec.Large {
 		return client.Record{}, mesh.NeedsStream(key)
 	}
@@ -31,20 +31,20 @@ func (n *Store) Get(ctx context.Context, key string, opts ...client.GetOption) (
 }
 
 // Read reads a key at a level, and counts as a get in the metrics.
-func (n *Store) Read(ctx context.Context, ns, name string, level store.Level) (_ client.Record, err error) {
-	defer n.ended("get", times.Get, time.Now(), &err)
-	n.mesh.Times.Touched(func() string { return store.JoinKey(ns, name) })
-	return n.LookUp(ctx, ns, name, level)
+func (kv *Store) Read(ctx context.Context, ns, name string, level store.Level) (_ client.Record, err error) {
+	defer kv.ended("get", times.Get, time.Now(), &err)
+	kv.mesh.Times.Touched(func() string { return store.JoinKey(ns, name) })
+	return kv.LookUp(ctx, ns, name, level)
 }
 
 // LookUp reads a key at a level, for the peer's own use: it does not count in the metrics. It returns
 // large values as their manifests. The error is client.ErrNotFound for a key that is not there, was
 // deleted or has expired.
-func (n *Store) LookUp(ctx context.Context, ns, name string, level store.Level) (client.Record, error) {
+func (kv *Store) LookUp(ctx context.Context, ns, name string, level store.Level) (client.Record, error) {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
 	key := store.JoinKey(ns, name)
-	p, err := n.Locate(ctx, "get", replica.PlacementNamespace(ns, name), key, store.Route(ns, name))
+	p, err := kv.Locate(ctx, "get", replica.PlacementNamespace(ns, name), key, store.Route(ns, name))
 	if err != nil {
 		return client.Record{}, err
 	}
@@ -53,20 +53,20 @@ func (n *Store) LookUp(ctx context.Context, ns, name string, level store.Level) 
 	for {
 		shard := p.Shard
 		send := func(to store.Voter, by replica.CallOptions, s replySlot[store.ReadReply]) error {
-			return n.reads.send(keyRead{to: to, shard: shard, by: by, ns: ns, key: name, answer: s})
+			return kv.reads.send(keyRead{to: to, shard: shard, by: by, ns: ns, key: name, answer: s})
 		}
-		st := r.Start(p.Config, level, ns, name, n.mesh.RankByRTT)
-		end, why := runQuorum(ctx, n, r, st, send, n.mesh.HedgeAfter(p.Config), r.Hedge)
-		n.LearnConfig(shard, p.Config, r.Config())
+		st := r.Start(p.Config, level, ns, name, kv.mesh.RankByRTT)
+		end, why := runQuorum(ctx, kv, r, st, send, kv.mesh.HedgeAfter(p.Config), r.Hedge)
+		kv.LearnConfig(shard, p.Config, r.Config())
 		if end == store.Done {
-			rec, found, err := n.foundRecord(key, r)
-			n.repairStale(shard, r)
+			rec, found, err := kv.foundRecord(key, r)
+			kv.repairStale(shard, r)
 			if err == nil && !found {
 				err = mesh.NotFound(key)
 			}
 			return rec, err
 		}
-		if err := n.retry(ctx, p, &r.Quorum, why); err != nil {
+		if err := kv.retry(ctx, p, &r.Quorum, why); err != nil {
 			return client.Record{}, err
 		}
 	}
@@ -74,7 +74,7 @@ func (n *Store) LookUp(ctx context.Context, ns, name string, level store.Level) 
 
 // foundRecord returns the newest record among the answers to a read. found is false if it is a tombstone,
 // has expired, or there is none.
-func (n *Store) foundRecord(key string, r *store.Read) (rec client.Record, found bool, err error) {
+func (kv *Store) foundRecord(key string, r *store.Read) (rec client.Record, found bool, err error) {
 	encoded, version := r.Result()
 	if version.IsZero() {
 		return client.Record{}, false, nil
@@ -94,14 +94,14 @@ func (n *Store) foundRecord(key string, r *store.Read) (rec client.Record, found
 		rec.Expires = time.UnixMilli(at)
 	}
 	for _, voter := range r.Config().Voters {
-		rec.Holders = append(rec.Holders, n.mesh.FormatID(voter.Peer))
+		rec.Holders = append(rec.Holders, kv.mesh.FormatID(voter.Peer))
 	}
 	return rec, true, nil
 }
 
 // repairStale sends the newest record to the replicas that answered with an older one (read repair). It
 // does not wait for them.
-func (n *Store) repairStale(shard store.ShardID, r *store.Read) {
+func (kv *Store) repairStale(shard store.ShardID, r *store.Read) {
 	stale := r.Stale()
 	encoded, _ := r.Result()
 	if stale == 0 || len(encoded) == 0 {
@@ -111,12 +111,12 @@ func (n *Store) repairStale(shard store.ShardID, r *store.Read) {
 	by := replica.CallOptions{Config: r.Config()}
 	for i := range stale.All() {
 		to := r.Member(i)
-		n.mesh.Group.Start(func() {
-			ctx, cancel := context.WithTimeout(n.mesh.Ctx, mesh.OpTimeout)
+		kv.mesh.Group.Start(func() {
+			ctx, cancel := context.WithTimeout(kv.mesh.Ctx, mesh.OpTimeout)
 			defer cancel()
 			// If this fails, the next comparison of the shard's replicas finds the difference.
-			if _, err := n.replica.AskWrite(ctx, to, shard, by, encoded, true); err != nil {
-				n.mesh.Log.Debug("read repair", "peer", n.mesh.FormatID(to.Peer), "err", err)
+			if _, err := kv.replica.AskWrite(ctx, to, shard, by, encoded, true); err != nil {
+				kv.mesh.Log.Debug("read repair", "peer", kv.mesh.FormatID(to.Peer), "err", err)
 			}
 		})
 	}

@@ -60,10 +60,10 @@ const readsPerCall = 32
 const askOlderAfter = time.Minute
 
 // newReadBatcher returns a readBatcher without reads.
-func newReadBatcher(n *Store) *readBatcher {
+func newReadBatcher(kv *Store) *readBatcher {
 	return &readBatcher{
-		replicas: n.replica, check: n.replica.Verifier.CheckReply,
-		start: func(run func(context.Context)) bool { return n.mesh.Group.Start(func() { run(n.mesh.Ctx) }) },
+		replicas: kv.replica, check: kv.replica.Verifier.CheckReply,
+		start: func(run func(context.Context)) bool { return kv.mesh.Group.Start(func() { run(kv.mesh.Ctx) }) },
 		open:  make(map[chord.PeerID]*readBatch), older: make(map[chord.PeerID]time.Time),
 	}
 }

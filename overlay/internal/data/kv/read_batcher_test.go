@@ -34,20 +34,20 @@ func (c *countedReads) AskReads(ctx context.Context, to chord.PeerID, reads []wi
 }
 
 // readTogether begins reads of the keys 0 to count-1 before any goroutine of the batcher runs, and returns them when all have ended.
-func readTogether(t *testing.T, n *Store, count int) (reads []*store.Read, why []error) {
+func readTogether(t *testing.T, kv *Store, count int) (reads []*store.Read, why []error) {
 	t.Helper()
 	var waiting []func(context.Context)
-	n.reads.start = func(run func(context.Context)) bool { waiting = append(waiting, run); return true }
+	kv.reads.start = func(run func(context.Context)) bool { waiting = append(waiting, run); return true }
 	var running []*execution[store.ReadReply]
 	for i := range count {
 		key, r := fmt.Sprint(i), new(store.Read)
-		shard := store.Shard(store.Route("", key), n.mesh.Ring.Shards)
-		e := &execution[store.ReadReply]{store: n, op: r, ended: make(chan struct{})}
+		shard := store.Shard(store.Route("", key), kv.mesh.Ring.Shards)
+		e := &execution[store.ReadReply]{store: kv, op: r, ended: make(chan struct{})}
 		e.send = func(to store.Voter, by replica.CallOptions, s replySlot[store.ReadReply]) error {
-			return n.reads.send(keyRead{to: to, shard: shard, by: by, key: key, answer: s})
+			return kv.reads.send(keyRead{to: to, shard: shard, by: by, key: key, answer: s})
 		}
 		r.Believe(replica.MaxClock())
-		e.step(func() store.Step { return r.Start(n.replica.Shards.Config(shard), store.LevelQuorum, "", key, nil) })
+		e.step(func() store.Step { return r.Start(kv.replica.Shards.Config(shard), store.LevelQuorum, "", key, nil) })
 		reads, running = append(reads, r), append(running, e)
 	}
 	for i := 0; i < len(waiting); i++ {
@@ -59,8 +59,8 @@ func readTogether(t *testing.T, n *Store, count int) (reads []*store.Read, why [
 		}
 		why = append(why, e.why)
 	}
-	if len(n.reads.open) > 0 {
-		t.Errorf("%d batches are still open", len(n.reads.open))
+	if len(kv.reads.open) > 0 {
+		t.Errorf("%d batches are still open", len(kv.reads.open))
 	}
 	return reads, why
 }
@@ -79,18 +79,18 @@ func TestReadsShareCalls(t *testing.T) {
 		{name: "earlier release", count: 5, size: 10, err: &rpc.Error{Code: rpc.CodeUnknownMethod}, alone: 10, batches: 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			n := openStore(t)
+			kv := openStore(t)
 			for i := range tt.count {
-				if _, err := n.Put(t.Context(), fmt.Sprint(i), bytes.Repeat([]byte{byte(i)}, tt.size)); err != nil {
+				if _, err := kv.Put(t.Context(), fmt.Sprint(i), bytes.Repeat([]byte{byte(i)}, tt.size)); err != nil {
 					t.Fatal(err)
 				}
 			}
-			calls := &countedReads{readers: n.replica, err: tt.err}
-			n.reads.replicas = calls
+			calls := &countedReads{readers: kv.replica, err: tt.err}
+			kv.reads.replicas = calls
 			for range 2 {
-				reads, why := readTogether(t, n, tt.count)
+				reads, why := readTogether(t, kv, tt.count)
 				for i, r := range reads {
-					rec, _, err := n.foundRecord(fmt.Sprint(i), r)
+					rec, _, err := kv.foundRecord(fmt.Sprint(i), r)
 					if err = errors.Join(err, why[i]); err != nil || !bytes.Equal(rec.Value, bytes.Repeat([]byte{byte(i)}, tt.size)) {
 						t.Errorf("read %d: %.20q, %v", i, rec.Value, err)
 					}
@@ -105,9 +105,9 @@ func TestReadsShareCalls(t *testing.T) {
 
 // If the call of a batch fails, each of its reads hears why.
 func TestReadsFailTogether(t *testing.T) {
-	n := openStore(t)
-	n.reads.replicas = &countedReads{err: rpc.ErrBusy}
-	_, why := readTogether(t, n, 3)
+	kv := openStore(t)
+	kv.reads.replicas = &countedReads{err: rpc.ErrBusy}
+	_, why := readTogether(t, kv, 3)
 	for i, err := range why {
 		if !errors.Is(err, rpc.ErrBusy) {
 			t.Errorf("read %d: %v", i, err)

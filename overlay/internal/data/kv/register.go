@@ -14,27 +14,27 @@ import (
 )
 
 // CompareAndSwap does the work of Node.CompareAndSwap, where it is documented.
-func (n *Store) CompareAndSwap(ctx context.Context, key string, version uint64, value []byte) (client.Register, error) {
-	return n.setRegister(ctx, key, store.Change{Expect: version, Value: value}, false)
+func (kv *Store) CompareAndSwap(ctx context.Context, key string, version uint64, value []byte) (client.Register, error) {
+	return kv.setRegister(ctx, key, store.Change{Expect: version, Value: value}, false)
 }
 
 // ReadRegister does the work of Node.ReadRegister, where it is documented.
-func (n *Store) ReadRegister(ctx context.Context, key string) (client.Register, error) {
-	_, reg, err := n.ChangeRegister(ctx, "read", key, store.Change{Read: true}, false)
+func (kv *Store) ReadRegister(ctx context.Context, key string) (client.Register, error) {
+	_, reg, err := kv.ChangeRegister(ctx, "read", key, store.Change{Read: true}, false)
 	return reg, err
 }
 
 // SetRegister does the work of Node.SetRegister, where it is documented.
-func (n *Store) SetRegister(ctx context.Context, key string, version uint64, value []byte, opts ...client.PutOption) (client.Register, error) {
+func (kv *Store) SetRegister(ctx context.Context, key string, version uint64, value []byte, opts ...client.PutOption) (client.Register, error) {
 	ttl, err := client.RegisterTTL(key, opts)
 	if err != nil {
 		return client.Register{}, err
 	}
-	return n.setRegister(ctx, key, store.Change{Expect: version, Value: value, TTL: ttl.Milliseconds()}, true)
+	return kv.setRegister(ctx, key, store.Change{Expect: version, Value: value, TTL: ttl.Milliseconds()}, true)
 }
 
 // DeleteRegister does the work of Node.DeleteRegister, where it is documented.
-func (n *Store) DeleteRegister(ctx context.Context, key string, version uint64) error {
+func (kv *Store) DeleteRegister(ctx context.Context, key string, version uint64) error {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
 	for pause := outbidPause; ; pause = min(2*pause, outbidPauseMax) {
@@ -42,7 +42,7 @@ func (n *Store) DeleteRegister(ctx context.Context, key string, version uint64) 
 		// tried again if others change the register in between.
 		at := version
 		if version == client.AnyVersion || version == 0 {
-			reg, err := n.ReadRegister(ctx, key)
+			reg, err := kv.ReadRegister(ctx, key)
 			switch {
 			case err != nil || reg.Version == 0:
 				return err
@@ -51,7 +51,7 @@ func (n *Store) DeleteRegister(ctx context.Context, key string, version uint64) 
 			}
 			at = reg.Version
 		}
-		_, err := n.setRegister(ctx, key, store.Change{Expect: at, Delete: true}, true)
+		_, err := kv.setRegister(ctx, key, store.Change{Expect: at, Delete: true}, true)
 		if version != client.AnyVersion || !errors.Is(err, client.ErrConflict) || !mesh.Sleep(ctx, rand.N(pause)) {
 			return err
 		}
@@ -59,31 +59,31 @@ func (n *Store) DeleteRegister(ctx context.Context, key string, version uint64) 
 }
 
 // Update does the work of Node.Update, where it is documented.
-func (n *Store) Update(ctx context.Context, key string, change func(old []byte, exists bool) ([]byte, error), opts ...client.PutOption) (client.Register, error) {
-	done, err := n.updates.wait(ctx, key)
+func (kv *Store) Update(ctx context.Context, key string, change func(old []byte, exists bool) ([]byte, error), opts ...client.PutOption) (client.Register, error) {
+	done, err := kv.updates.wait(ctx, key)
 	if err != nil {
 		return client.Register{}, err
 	}
 	defer done()
-	return client.UpdateAt(ctx, n, key, change, opts...)
+	return client.UpdateAt(ctx, kv, key, change, opts...)
 }
 
 // Count does the work of Node.Count, where it is documented.
-func (n *Store) Count(ctx context.Context, key string, by int64) (int64, error) {
+func (kv *Store) Count(ctx context.Context, key string, by int64) (int64, error) {
 	sum := int64(0)
-	_, err := n.Update(ctx, key, client.Add(key, by, &sum))
+	_, err := kv.Update(ctx, key, client.Add(key, by, &sum))
 	return sum, err
 }
 
 // setRegister checks a change other than a read against the limits and settings, and makes it. For insist
 // see runCAS.
-func (n *Store) setRegister(ctx context.Context, key string, change store.Change, insist bool) (client.Register, error) {
+func (kv *Store) setRegister(ctx context.Context, key string, change store.Change, insist bool) (client.Register, error) {
 	if len(change.Value) > store.MaxRegister {
 		return client.Register{}, registerTooLarge(key, len(change.Value))
 	}
 	ns, _ := store.SplitKey(key)
 	o := client.PutOptions{W: client.LevelQuorum, Forever: true, Size: int64(len(change.Value))}
-	if _, _, err := n.WriteOptions(ctx, ns, o); err != nil {
+	if _, _, err := kv.WriteOptions(ctx, ns, o); err != nil {
 		return client.Register{}, fmt.Errorf("set register %q: %w", key, err)
 	}
 	// The caller may change its value after this call, when the slowest replica has yet to be asked.
@@ -92,7 +92,7 @@ func (n *Store) setRegister(ctx context.Context, key string, change store.Change
 	if change.Delete {
 		verb = "delete"
 	}
-	verdict, reg, err := n.ChangeRegister(ctx, verb, key, change, insist)
+	verdict, reg, err := kv.ChangeRegister(ctx, verb, key, change, insist)
 	if err == nil && verdict == store.Conflict {
 		err = reg.Conflict(change.Expect)
 	}
@@ -110,7 +110,7 @@ func registerTooLarge(key string, size int) error {
 
 // ChangeRegister changes or reads a register of a user's. verb names the operation in errors. For insist
 // see runCAS.
-func (n *Store) ChangeRegister(ctx context.Context, verb, key string, change store.Change, insist bool) (verdict store.Verdict, _ client.Register, err error) {
+func (kv *Store) ChangeRegister(ctx context.Context, verb, key string, change store.Change, insist bool) (verdict store.Verdict, _ client.Register, err error) {
 	ns, name := store.SplitKey(key)
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return 0, client.Register{}, err
@@ -118,10 +118,10 @@ func (n *Store) ChangeRegister(ctx context.Context, verb, key string, change sto
 	if store.IsOwned(ns) {
 		return 0, client.Register{}, mesh.Usage("%s %.60q: an owned namespace has no registers: nothing signs them", verb, key)
 	}
-	defer n.Metrics.End("cas", n.Metrics.Begin(), &err)
+	defer kv.Metrics.End("cas", kv.Metrics.Begin(), &err)
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
-	verdict, state, err := n.runCAS(ctx, verb, key, change, insist)
+	verdict, state, err := kv.runCAS(ctx, verb, key, change, insist)
 	if err != nil {
 		return 0, client.Register{}, err
 	}

@@ -14,11 +14,11 @@ import (
 
 // expireRegisters removes expired registers, until the context ends. A register expires when somebody
 // reads it after its time, and some are never read again; their room is given back here.
-func (n *Store) expireRegisters(ctx context.Context) {
-	for mesh.Sleep(ctx, n.replica.Policy.ReclaimAfter) {
-		for id := range n.replica.Shards.All() {
-			if err := n.expireIn(ctx, id); err != nil && ctx.Err() == nil {
-				n.mesh.Log.Debug("expire registers", "shard", id, "err", err)
+func (kv *Store) expireRegisters(ctx context.Context) {
+	for mesh.Sleep(ctx, kv.replica.Policy.ReclaimAfter) {
+		for id := range kv.replica.Shards.All() {
+			if err := kv.expireIn(ctx, id); err != nil && ctx.Err() == nil {
+				kv.mesh.Log.Debug("expire registers", "shard", id, "err", err)
 			}
 		}
 	}
@@ -30,21 +30,21 @@ const maxExpireErrors = 3
 
 // expireIn reads the registers of a shard whose time is long over, which removes them. Normally the first
 // voter does it. Each of the others waits longer than the one before.
-func (n *Store) expireIn(ctx context.Context, id store.ShardID) error {
-	seat := slices.Index(n.replica.Shards.Config(id).Voters, n.mesh.Self)
+func (kv *Store) expireIn(ctx context.Context, id store.ShardID) error {
+	seat := slices.Index(kv.replica.Shards.Config(id).Voters, kv.mesh.Self)
 	if seat < 0 {
 		return nil
 	}
 	var failed []error
-	before := time.Now().Add(-time.Duration(seat+1) * n.replica.Policy.ReclaimAfter).UnixMilli()
-	for page, err := range n.replica.Disk.Pages(id, disk.Query{Prefix: replica.RegisterPrefix}) {
+	before := time.Now().Add(-time.Duration(seat+1) * kv.replica.Policy.ReclaimAfter).UnixMilli()
+	for page, err := range kv.replica.Disk.Pages(id, disk.Query{Prefix: replica.RegisterPrefix}) {
 		if err != nil {
 			return err
 		}
 		for _, e := range page.Entries {
 			ns, key := store.SplitKey(e.Key)
 			expired := false
-			_, err := n.replica.Disk.View(id, ns, key, func(v store.View) error {
+			_, err := kv.replica.Disk.View(id, ns, key, func(v store.View) error {
 				reg, err := store.RegisterOf(v)
 				at := reg.State.Expires()
 				expired = err == nil && at > 0 && at <= before
@@ -54,7 +54,7 @@ func (n *Store) expireIn(ctx context.Context, id store.ShardID) error {
 				continue // the repair of damaged records is elsewhere
 			}
 			call, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
-			_, _, err = n.CAS(call, "expire", key, store.Change{Read: true})
+			_, _, err = kv.CAS(call, "expire", key, store.Change{Read: true})
 			cancel()
 			if err == nil {
 				continue

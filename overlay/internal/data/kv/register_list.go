@@ -13,14 +13,14 @@ const (
 )
 
 // Registers does the work of Node.Registers, where it is documented.
-func (n *Store) Registers(ctx context.Context, prefix, after string, limit int) ([]client.Register, error) {
+func (kv *Store) Registers(ctx context.Context, prefix, after string, limit int) ([]client.Register, error) {
 	if limit <= 0 || limit > DefaultPage {
 		limit = DefaultPage
 	}
 	if after != "" {
 		after = replica.RegisterPrefix + after
 	}
-	iter := n.NewKeyIterator(replica.RegisterPrefix+prefix, after, limit*3/2/n.mesh.Ring.Shards+SparePage)
+	iter := kv.NewKeyIterator(replica.RegisterPrefix+prefix, after, limit*3/2/kv.mesh.Ring.Shards+SparePage)
 	iter.space = replica.RegisterPrefix
 	var list []client.Register
 	for size := 0; len(list) < limit && size < maxRegisterBytes; {
@@ -38,8 +38,8 @@ func (n *Store) Registers(ctx context.Context, prefix, after string, limit int) 
 		if len(some) == 0 {
 			break
 		}
-		err := n.mesh.Each(ctx, len(some), func(ctx context.Context, i int) (err error) {
-			some[i], err = n.ReadRegister(ctx, some[i].Key)
+		err := kv.mesh.Each(ctx, len(some), func(ctx context.Context, i int) (err error) {
+			some[i], err = kv.ReadRegister(ctx, some[i].Key)
 			return err
 		})
 		if err != nil {

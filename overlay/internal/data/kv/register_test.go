@@ -13,32 +13,32 @@ import (
 // Callers who update one register at a peer take turns, and nothing is left of the queue when the last
 // is done, or gives up.
 func TestUpdatesTakeTurns(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	const callers = 50
-	if err := n.mesh.Each(t.Context(), callers, func(ctx context.Context, _ int) error {
-		_, err := n.Count(ctx, "visits", 1)
+	if err := kv.mesh.Each(t.Context(), callers, func(ctx context.Context, _ int) error {
+		_, err := kv.Count(ctx, "visits", 1)
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
-	reg, err := n.ReadRegister(t.Context(), "visits")
+	reg, err := kv.ReadRegister(t.Context(), "visits")
 	if err != nil || string(reg.Value) != fmt.Sprint(callers) || reg.Version != callers {
 		t.Errorf("%s after %d changes, want %d without an attempt in vain: %v", reg.Value, reg.Version, callers, err)
 	}
-	done, err := n.updates.wait(t.Context(), "visits")
+	done, err := kv.updates.wait(t.Context(), "visits")
 	if err != nil {
 		t.Fatal(err)
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := n.Count(gone, "visits", 1); !errors.Is(err, context.Canceled) {
+	if _, err := kv.Count(gone, "visits", 1); !errors.Is(err, context.Canceled) {
 		t.Errorf("update without time: %v", err)
 	}
 	done()
-	if len(n.updates.queues) != 0 {
-		t.Errorf("%d queues are left", len(n.updates.queues))
+	if len(kv.updates.queues) != 0 {
+		t.Errorf("%d queues are left", len(kv.updates.queues))
 	}
-	if _, err := n.CompareAndSwap(t.Context(), "visits", 1, nil); !errors.Is(err, client.ErrConflict) {
+	if _, err := kv.CompareAndSwap(t.Context(), "visits", 1, nil); !errors.Is(err, client.ErrConflict) {
 		t.Errorf("a change of an old version: %v", err)
 	}
 }

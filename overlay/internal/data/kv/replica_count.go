@@ -47,7 +47,7 @@ func (s *settingsCache) readReplicas(ctx context.Context, name string) (ReplicaC
 	if name == "" {
 		return ReplicaCount{}, nil
 	}
-	_, state, err := s.n.CAS(ctx, "read", store.JoinKey(SettingsNamespace, name), store.Change{Read: true})
+	_, state, err := s.store.CAS(ctx, "read", store.JoinKey(SettingsNamespace, name), store.Change{Read: true})
 	if err != nil {
 		return ReplicaCount{}, fmt.Errorf("replicas of namespace %q: %w", name, err)
 	}
@@ -67,7 +67,7 @@ func (s *settingsCache) parseReplicas(name string, state store.CASState) (Replic
 	}
 	for _, n := range [2]int{has.N, has.Want} {
 		if err == nil {
-			err = store.CheckReplicas(n, s.n.mesh.Ring.Shards)
+			err = store.CheckReplicas(n, s.store.mesh.Ring.Shards)
 		}
 	}
 	if err != nil {
@@ -76,7 +76,7 @@ func (s *settingsCache) parseReplicas(name string, state store.CASState) (Replic
 	if has.choice().isOwn() {
 		s.cacheReplicas(name, has.choice())
 	}
-	return has, s.n.replica.Clock.Observe(store.Version{Clock: has.At})
+	return has, s.store.replica.Clock.Observe(store.Version{Clock: has.At})
 }
 
 // DecideReplicas changes the register, unless somebody else has changed it since has was read. It returns
@@ -90,7 +90,7 @@ func (s *settingsCache) DecideReplicas(ctx context.Context, name string, has Rep
 	if err != nil {
 		return ReplicaCount{}, false, err
 	}
-	verdict, state, err := s.n.CAS(ctx, "swap", store.JoinKey(SettingsNamespace, name), store.Change{Expect: has.version, Value: value})
+	verdict, state, err := s.store.CAS(ctx, "swap", store.JoinKey(SettingsNamespace, name), store.Change{Expect: has.version, Value: value})
 	switch {
 	case err != nil:
 		return ReplicaCount{}, false, fmt.Errorf("replicas of namespace %q: %w", name, err)
@@ -124,26 +124,26 @@ func (c ReplicaCountJSON) choice() choice { return choice{c.N, c.Ordered} }
 // setReplicas gives a namespace a number of replicas of its own, or makes it ordered. That is possible
 // once, and only while the namespace has no keys. The steps are in the documentation of this package, and
 // the proof is in that of package store (Banks and fences).
-func (n *Store) setReplicas(ctx context.Context, name string, want choice) error {
-	return n.attempt(ctx, name, want, func(ReplicaCount) bool { return true })
+func (kv *Store) setReplicas(ctx context.Context, name string, want choice) error {
+	return kv.attempt(ctx, name, want, func(ReplicaCount) bool { return true })
 }
 
 // finishOrdered continues an attempt to make a namespace ordered, whose peer may have died. It does so in the background, since that
 // may take longer than an operation waits. It gives way to anybody else who changes the register, so that many callers do not keep
 // overtaking each other.
-func (n *Store) finishOrdered(name string, stalled ReplicaCount) {
-	n.mesh.Group.Start(func() {
+func (kv *Store) finishOrdered(name string, stalled ReplicaCount) {
+	kv.mesh.Group.Start(func() {
 		same := func(has ReplicaCount) bool { return has.version == stalled.version }
-		if err := n.attempt(n.mesh.Ctx, name, choice{stalled.Want, true}, same); err != nil {
-			n.mesh.Log.Debug("finish making a namespace ordered", "namespace", name, "err", err)
+		if err := kv.attempt(kv.mesh.Ctx, name, choice{stalled.Want, true}, same); err != nil {
+			kv.mesh.Log.Debug("finish making a namespace ordered", "namespace", name, "err", err)
 		}
 	})
 }
 
 // attempt does the work of setReplicas, as long as wanted is true of the register.
-func (n *Store) attempt(ctx context.Context, name string, want choice, wanted func(ReplicaCount) bool) error {
+func (kv *Store) attempt(ctx context.Context, name string, want choice, wanted func(ReplicaCount) bool) error {
 	for {
-		has, err := n.Settings.readReplicas(ctx, name)
+		has, err := kv.Settings.readReplicas(ctx, name)
 		switch {
 		case err != nil:
 			return err
@@ -154,25 +154,25 @@ func (n *Store) attempt(ctx context.Context, name string, want choice, wanted fu
 		case has.N != 0:
 			return replicasFixed(name, fmt.Sprintf("its keys have %d replicas, which was decided before the first", has.N))
 		}
-		if err := n.OpenBank(ctx, want.bank()); err != nil {
+		if err := kv.OpenBank(ctx, want.bank()); err != nil {
 			return err
 		}
-		at, err := n.replica.Clock.Next(ctx)
+		at, err := kv.replica.Clock.Next(ctx)
 		if err != nil {
-			return n.mesh.OrClosed(err)
+			return kv.mesh.OrClosed(err)
 		}
-		has, mine, err := n.Settings.DecideReplicas(ctx, name, has, ReplicaCountJSON{Want: want.replicas, WantOrdered: want.ordered, At: at})
+		has, mine, err := kv.Settings.DecideReplicas(ctx, name, has, ReplicaCountJSON{Want: want.replicas, WantOrdered: want.ordered, At: at})
 		if err != nil {
 			return err
 		}
 		if !mine {
 			continue // somebody was faster, and may want the same number
 		}
-		switch err := n.FenceOff(ctx, name, at); {
+		switch err := kv.FenceOff(ctx, name, at); {
 		case errors.Is(err, ErrOvertaken):
 			continue
 		case errors.Is(err, replica.ErrHasKeys):
-			if mine, err := n.GiveUp(ctx, name, has, n.ShardsOfBank(0)...); err != nil {
+			if mine, err := kv.GiveUp(ctx, name, has, kv.ShardsOfBank(0)...); err != nil {
 				return err
 			} else if !mine {
 				continue
@@ -181,7 +181,7 @@ func (n *Store) attempt(ctx context.Context, name string, want choice, wanted fu
 		case err != nil:
 			return fmt.Errorf("set namespace %q: %w", name, err)
 		}
-		if _, mine, err = n.Settings.DecideReplicas(ctx, name, has, ReplicaCountJSON{N: want.replicas, Ordered: want.ordered, At: at}); err != nil || mine {
+		if _, mine, err = kv.Settings.DecideReplicas(ctx, name, has, ReplicaCountJSON{N: want.replicas, Ordered: want.ordered, At: at}); err != nil || mine {
 			return err
 		}
 	}
@@ -197,10 +197,10 @@ func replicasFixed(name, why string) error {
 }
 
 // ShardsOfBank returns the shards of a bank that can have keys, in order.
-func (n *Store) ShardsOfBank(bank int) []store.ShardID {
-	ids := make([]store.ShardID, 0, n.mesh.Ring.Shards)
-	for i := range n.mesh.Ring.Shards {
-		if id := store.ShardID(i).In(bank, n.mesh.Ring.Shards); bank < store.OrderedBank || id.HasLog(n.mesh.Ring.Shards) {
+func (kv *Store) ShardsOfBank(bank int) []store.ShardID {
+	ids := make([]store.ShardID, 0, kv.mesh.Ring.Shards)
+	for i := range kv.mesh.Ring.Shards {
+		if id := store.ShardID(i).In(bank, kv.mesh.Ring.Shards); bank < store.OrderedBank || id.HasLog(kv.mesh.Ring.Shards) {
 			ids = append(ids, id)
 		}
 	}
@@ -208,29 +208,29 @@ func (n *Store) ShardsOfBank(bank int) []store.ShardID {
 }
 
 // OrderedShard returns the shard that has all keys of an ordered namespace, or an error that says that it is not ordered.
-func (n *Store) OrderedShard(ctx context.Context, name string) (store.ShardID, error) {
-	ns, err := n.Settings.Get(ctx, name)
+func (kv *Store) OrderedShard(ctx context.Context, name string) (store.ShardID, error) {
+	ns, err := kv.Settings.Get(ctx, name)
 	if err == nil && ns.Class != client.ClassOrdered {
 		var has ReplicaCount
-		if has, err = n.Settings.readReplicas(ctx, name); err == nil && !has.Ordered {
+		if has, err = kv.Settings.readReplicas(ctx, name); err == nil && !has.Ordered {
 			return 0, &client.Error{
 				Code:    client.CodeWrongClass,
 				Message: fmt.Sprintf("namespace %q is not ordered", name),
 				Fix:     "peer ns set NAMESPACE --class ordered (before its first key)",
 			}
 		}
-		ns.Replicas = cmp.Or(has.N, n.mesh.Ring.Replicas)
+		ns.Replicas = cmp.Or(has.N, kv.mesh.Ring.Replicas)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return store.OrderedShard(store.Route("", name), store.OrderedBank+n.bankFor(ns.Replicas), n.mesh.Ring.Shards), nil
+	return store.OrderedShard(store.Route("", name), store.OrderedBank+kv.bankFor(ns.Replicas), kv.mesh.Ring.Shards), nil
 }
 
 // IsOrdered reports whether a namespace is ordered, as far as this peer knows without asking. If it does
 // not know, the operation on a plain key fails with ErrOrdered.
-func (n *Store) IsOrdered(ctx context.Context, name string) bool {
-	ns, err := n.Settings.cachedReplicas(ctx, name)
+func (kv *Store) IsOrdered(ctx context.Context, name string) bool {
+	ns, err := kv.Settings.cachedReplicas(ctx, name)
 	return err == nil && ns.Class == client.ClassOrdered
 }
 
@@ -250,14 +250,14 @@ func orderedError(verb, key, name string) error {
 // FenceOff writes the fence against a namespace to a majority of the voters of each shard of bank 0. From
 // then on they refuse its keys. The error is replica.ErrHasKeys if one of them already has a key of the
 // namespace.
-func (n *Store) FenceOff(ctx context.Context, name string, at uint64) error {
-	ids := n.ShardsOfBank(0)
-	return n.mesh.EachAbreast(ctx, len(ids), MaxBatch, func(ctx context.Context, i int) error {
-		newest, err := n.writeFence(ctx, ids[i], n.fenceRecord(ids[i], name, at), n.sendFence)
+func (kv *Store) FenceOff(ctx context.Context, name string, at uint64) error {
+	ids := kv.ShardsOfBank(0)
+	return kv.mesh.EachAbreast(ctx, len(ids), MaxBatch, func(ctx context.Context, i int) error {
+		newest, err := kv.writeFence(ctx, ids[i], kv.fenceRecord(ids[i], name, at), kv.sendFence)
 		if errors.Is(err, ErrOvertaken) {
 			// The next attempt has to be newer than what the shard has, or is settled up to. If this peer's clock is
 			// too far behind for that, no attempt would succeed.
-			if skewed := n.replica.Clock.Observe(newest); skewed != nil {
+			if skewed := kv.replica.Clock.Observe(newest); skewed != nil {
 				return skewed
 			}
 		}
@@ -267,18 +267,18 @@ func (n *Store) FenceOff(ctx context.Context, name string, at uint64) error {
 
 // GiveUp ends an attempt to change the number of replicas, and removes its fences from the given shards.
 // mine is false if somebody else has continued the attempt, and then the fences stay.
-func (n *Store) GiveUp(ctx context.Context, name string, has ReplicaCount, from ...store.ShardID) (mine bool, err error) {
-	at, err := n.replica.Clock.Next(ctx)
+func (kv *Store) GiveUp(ctx context.Context, name string, has ReplicaCount, from ...store.ShardID) (mine bool, err error) {
+	at, err := kv.replica.Clock.Next(ctx)
 	if err != nil {
-		return false, n.mesh.OrClosed(err)
+		return false, kv.mesh.OrClosed(err)
 	}
-	if _, mine, err = n.Settings.DecideReplicas(ctx, name, has, ReplicaCountJSON{At: at}); err != nil || !mine {
+	if _, mine, err = kv.Settings.DecideReplicas(ctx, name, has, ReplicaCountJSON{At: at}); err != nil || !mine {
 		return false, err
 	}
-	return true, n.mesh.Each(ctx, len(from), func(ctx context.Context, i int) error {
-		rec := n.fenceRecord(from[i], name, at)
+	return true, kv.mesh.Each(ctx, len(from), func(ctx context.Context, i int) error {
+		rec := kv.fenceRecord(from[i], name, at)
 		rec.Tombstone = true
-		_, err := n.writeFence(ctx, from[i], rec, n.batches.send)
+		_, err := kv.writeFence(ctx, from[i], rec, kv.batches.send)
 		if errors.Is(err, ErrOvertaken) {
 			return nil
 		}
@@ -287,20 +287,20 @@ func (n *Store) GiveUp(ctx context.Context, name string, has ReplicaCount, from 
 }
 
 // fenceRecord returns the record of a fence in a shard, at the clock of its attempt.
-func (n *Store) fenceRecord(id store.ShardID, name string, at uint64) store.Record {
+func (kv *Store) fenceRecord(id store.ShardID, name string, at uint64) store.Record {
 	return store.Record{
-		Namespace: replica.FenceNamespace, Key: name, Position: store.ShardStart(id, n.mesh.Ring.Shards),
-		Version: store.Version{Clock: at, Writer: n.mesh.Self.Incarnation}, Dot: store.Dot{Actor: n.mesh.Self.Incarnation, Counter: at},
+		Namespace: replica.FenceNamespace, Key: name, Position: store.ShardStart(id, kv.mesh.Ring.Shards),
+		Version: store.Version{Clock: at, Writer: kv.mesh.Self.Incarnation}, Dot: store.Dot{Actor: kv.mesh.Self.Incarnation, Counter: at},
 	}
 }
 
 // writeFence writes a fence, or its tombstone, to a majority of the voters of a shard. Its results are those of WriteAt.
-func (n *Store) writeFence(ctx context.Context, id store.ShardID, rec store.Record, send sendRecord) (newest store.Version, err error) {
+func (kv *Store) writeFence(ctx context.Context, id store.ShardID, rec store.Record, send sendRecord) (newest store.Version, err error) {
 	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
 	defer cancel()
-	p, err := n.LocateIn(ctx, "fence", rec.Key, id)
+	p, err := kv.LocateIn(ctx, "fence", rec.Key, id)
 	if err != nil {
 		return store.Version{}, err
 	}
-	return n.writeAt(ctx, p, encode(&rec), rec.Version, send)
+	return kv.writeAt(ctx, p, encode(&rec), rec.Version, send)
 }

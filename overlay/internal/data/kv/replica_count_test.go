@@ -11,10 +11,10 @@ import (
 
 // A peer whose clock is behind the horizon of a shard can give a namespace replicas of its own.
 func TestFenceAboveHorizon(t *testing.T) {
-	n := openStore(t)
+	kv := openStore(t)
 	ahead := store.ClockAt(time.Now().Add(store.DefaultSkew / 2))
-	for _, id := range n.ShardsOfBank(0) {
-		if _, err := n.replica.Shards.Update(t.Context(), id, func(s *store.State) (bool, error) {
+	for _, id := range kv.ShardsOfBank(0) {
+		if _, err := kv.replica.Shards.Update(t.Context(), id, func(s *store.State) (bool, error) {
 			s.Closed = ahead
 			return true, nil
 		}); err != nil {
@@ -23,10 +23,10 @@ func TestFenceAboveHorizon(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	if _, err := n.ChangeNamespace(ctx, client.Namespace{Name: "ns", Replicas: 1}, "n"); err != nil {
+	if _, err := kv.ChangeNamespace(ctx, client.Namespace{Name: "ns", Replicas: 1}, "n"); err != nil {
 		t.Fatal(err)
 	}
-	if ns, err := n.Namespace(ctx, "ns"); err != nil || ns.Replicas != 1 {
+	if ns, err := kv.Namespace(ctx, "ns"); err != nil || ns.Replicas != 1 {
 		t.Errorf("%+v, %v", ns, err)
 	}
 }

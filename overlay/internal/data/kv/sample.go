@@ -34,38 +34,38 @@ const (
 var errSelf = errors.New("this is the peer itself")
 
 // Sample asks a peer, or this one, how long the voters of some keys take to answer it.
-func (n *Store) Sample(ctx context.Context, at chord.PeerID, r wire.SampleRequest) ([]wire.Sample, error) {
-	if at == n.mesh.Self.Peer {
-		return n.sampleAll(ctx, r)
+func (kv *Store) Sample(ctx context.Context, at chord.PeerID, r wire.SampleRequest) ([]wire.Sample, error) {
+	if at == kv.mesh.Self.Peer {
+		return kv.sampleAll(ctx, r)
 	}
 	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
 	defer cancel()
-	return mesh.Call(ctx, n.mesh, at, rpc.Header{Method: wire.MethodSample}, wire.AppendSampleRequest(nil, r), wire.ParseSamples)
+	return mesh.Call(ctx, kv.mesh, at, rpc.Header{Method: wire.MethodSample}, wire.AppendSampleRequest(nil, r), wire.ParseSamples)
 }
 
 // Register adds the calls of other peers that this part serves.
-func (n *Store) Register(add rpc.Add) {
-	add(wire.MethodSample, rpc.Spec{Name: "store.sample"}, replica.Parked(n.ServeSample))
-	add(wire.MethodHint, rpc.Spec{Name: "store.hint", MaxBytes: replica.MaxRecordCall}, replica.Parked(n.ServeHint))
+func (kv *Store) Register(add rpc.Add) {
+	add(wire.MethodSample, rpc.Spec{Name: "store.sample"}, replica.Parked(kv.ServeSample))
+	add(wire.MethodHint, rpc.Spec{Name: "store.hint", MaxBytes: replica.MaxRecordCall}, replica.Parked(kv.ServeHint))
 }
 
 // ServeSample answers the Sample of another peer.
-func (n *Store) ServeSample(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (kv *Store) ServeSample(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	r, err := wire.ParseSampleRequest(req.Payload)
 	if err != nil {
 		return nil, err
 	}
-	samples, err := n.sampleAll(ctx, r)
+	samples, err := kv.sampleAll(ctx, r)
 	return wire.AppendSamples(nil, samples), err
 }
 
 // sampleAll takes samples one after the other, for one caller at a time. If the time is up, there are fewer of them.
-func (n *Store) sampleAll(ctx context.Context, r wire.SampleRequest) ([]wire.Sample, error) {
+func (kv *Store) sampleAll(ctx context.Context, r wire.SampleRequest) ([]wire.Sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, samplesTimeout)
 	defer cancel()
 	select {
-	case n.sampling <- struct{}{}:
-		defer func() { <-n.sampling }()
+	case kv.sampling <- struct{}{}:
+		defer func() { <-kv.sampling }()
 	case <-ctx.Done():
 		return nil, &rpc.Error{Code: rpc.CodeBusy, Message: "others measure at this peer"}
 	}
@@ -73,7 +73,7 @@ func (n *Store) sampleAll(ctx context.Context, r wire.SampleRequest) ([]wire.Sam
 	_, _ = rand.Read(value) // never fails
 	var samples []wire.Sample
 	for range r.Keys {
-		s, err := n.sample(ctx, client.SampleKey(random.IntN(client.SampleKeys)), value)
+		s, err := kv.sample(ctx, client.SampleKey(random.IntN(client.SampleKeys)), value)
 		if len(samples) > 0 && (err != nil || ctx.Err() != nil) {
 			break
 		}
@@ -86,28 +86,28 @@ func (n *Store) sampleAll(ctx context.Context, r wire.SampleRequest) ([]wire.Sam
 }
 
 // sample writes a key to all of its voters at once, reads it and pings them, as calls on keys do. It takes the time of each.
-func (n *Store) sample(ctx context.Context, key string, value []byte) (wire.Sample, error) {
+func (kv *Store) sample(ctx context.Context, key string, value []byte) (wire.Sample, error) {
 	ns, name := store.SplitKey(key)
 	rec := store.Record{Namespace: ns, Key: name, Position: store.Route(ns, name), Value: value, Expires: time.Now().Add(sampleTTL).UnixMilli()}
 	// The calls below follow no referral, so a read learns the newest configuration of the shard first.
-	if _, err := n.LookUp(ctx, ns, name, store.LevelQuorum); err != nil && !errors.Is(err, client.ErrNotFound) {
+	if _, err := kv.LookUp(ctx, ns, name, store.LevelQuorum); err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
 	if !mesh.Sleep(ctx, samplePause+time.Duration(len(value))*sampleCost) {
 		return nil, ctx.Err()
 	}
 	began := time.Now()
-	p, err := n.Locate(ctx, "put", ns, key, rec.Position)
+	p, err := kv.Locate(ctx, "put", ns, key, rec.Position)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.Stamp(ctx, &rec); err != nil {
+	if err := kv.Stamp(ctx, &rec); err != nil {
 		return nil, err
 	}
 	// What follows measures in four steps, and sets one field of all answers in each: all voters write, the nearest one
 	// reads alone, the others read, and all are pinged.
 	voters, encoded := slices.Clone(p.Config.Voters), encode(&rec)
-	slices.SortStableFunc(voters, func(a, b store.Voter) int { return n.mesh.RankByRTT(a) - n.mesh.RankByRTT(b) })
+	slices.SortStableFunc(voters, func(a, b store.Voter) int { return kv.mesh.RankByRTT(a) - kv.mesh.RankByRTT(b) })
 	answers := make(wire.Sample, len(voters))
 	// timeAll makes a call to the voters from one index to another, at the same time, and keeps how long each took. in
 	// returns the field for that, which stays 0 if the call fails.
@@ -130,15 +130,15 @@ func (n *Store) sample(ctx context.Context, key string, value []byte) (wire.Samp
 	timeAll(0, len(voters), func(ctx context.Context, i int) error {
 		one := &oneWrite{config: p.Config, voter: voters[i]}
 		send := func(to store.Voter, by replica.CallOptions, s replySlot[store.WriteReply]) error {
-			return n.batches.send(to, p.Shard, by, encoded, s)
+			return kv.batches.send(to, p.Shard, by, encoded, s)
 		}
-		if end, why := runQuorum(ctx, n, one, store.Step{Send: 1}, send, 0, nil); end != store.Done {
+		if end, why := runQuorum(ctx, kv, one, store.Step{Send: 1}, send, 0, nil); end != store.Done {
 			return fmt.Errorf("write: %w", why)
 		}
 		return nil
 	}, func(a *wire.SampleAnswer) *time.Duration { return &a.Write })
 	read := func(ctx context.Context, i int) error {
-		r, err := n.replica.AskRead(ctx, voters[i], p.Shard, by, ns, name)
+		r, err := kv.replica.AskRead(ctx, voters[i], p.Shard, by, ns, name)
 		if err == nil && r.Status != store.StatusOK {
 			err = fmt.Errorf("read: status %d", r.Status)
 		}
@@ -148,10 +148,10 @@ func (n *Store) sample(ctx context.Context, key string, value []byte) (wire.Samp
 	timeAll(0, min(1, len(voters)), read, readTime) // alone, as at level one
 	timeAll(1, len(voters), read, readTime)
 	timeAll(0, len(voters), func(ctx context.Context, i int) error {
-		if answers[i].Peer = voters[i].Peer; answers[i].Peer == n.mesh.Self.Peer {
+		if answers[i].Peer = voters[i].Peer; answers[i].Peer == kv.mesh.Self.Peer {
 			return errSelf
 		}
-		_, err := n.mesh.RoundTrip(ctx, voters[i].Peer, sampleTimeout)
+		_, err := kv.mesh.RoundTrip(ctx, voters[i].Peer, sampleTimeout)
 		return err
 	}, func(a *wire.SampleAnswer) *time.Duration { return &a.Ping })
 	return answers, nil

@@ -34,7 +34,7 @@ const (
 // settingsCache keeps the settings of the namespaces that this peer uses, so that operations need not
 // read them each time.
 type settingsCache struct {
-	n      *Store
+	store  *Store
 	MaxAge time.Duration // settingsMaxAge; tests have another
 
 	// banks has the banks of namespaces that chose one. Such a choice never changes.
@@ -52,8 +52,8 @@ type cachedSettings struct {
 }
 
 // newSettingsCache returns an empty cache.
-func newSettingsCache(n *Store) *settingsCache {
-	return &settingsCache{n: n, MaxAge: settingsMaxAge, entries: make(map[string]*cachedSettings)}
+func newSettingsCache(kv *Store) *settingsCache {
+	return &settingsCache{store: kv, MaxAge: settingsMaxAge, entries: make(map[string]*cachedSettings)}
 }
 
 // Get returns the settings of a namespace. It waits for them only if the cache has none, or has them for
@@ -95,7 +95,7 @@ func (s *settingsCache) cached(name string) (ns client.Namespace, cached bool, r
 	age := time.Since(k.at)
 	if age > s.MaxAge/2 && k.refreshed == nil {
 		k.refreshed = make(chan struct{})
-		if !s.n.mesh.Group.Start(func() { s.refresh(name, k) }) {
+		if !s.store.mesh.Group.Start(func() { s.refresh(name, k) }) {
 			k.refreshed = nil
 		}
 	}
@@ -108,11 +108,11 @@ func (s *settingsCache) cached(name string) (ns client.Namespace, cached bool, r
 // refresh reads settings again. If no quorum has them in time, the old ones hold for another MaxAge: the
 // shard of the settings is another than those of the keys, and its loss must not stop the namespace.
 func (s *settingsCache) refresh(name string, k *cachedSettings) {
-	ctx, cancel := context.WithTimeout(s.n.mesh.Ctx, settingsPatience)
+	ctx, cancel := context.WithTimeout(s.store.mesh.Ctx, settingsPatience)
 	defer cancel()
 	_, err := s.read(ctx, name)
 	if err != nil {
-		s.n.mesh.Log.Debug("read settings", "namespace", name, "err", err)
+		s.store.mesh.Log.Debug("read settings", "namespace", name, "err", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +149,7 @@ func (s *settingsCache) load(ctx context.Context, name string) (client.Namespace
 		return ns, err
 	}
 	if ns, one := s.readAt(ctx, name, store.LevelOne); one == nil {
-		s.n.mesh.Log.Info("no quorum answers for the settings of a namespace: using those of one replica", "namespace", name, "err", err)
+		s.store.mesh.Log.Info("no quorum answers for the settings of a namespace: using those of one replica", "namespace", name, "err", err)
 		return ns, nil
 	}
 	return ns, err
@@ -162,12 +162,12 @@ func (s *settingsCache) read(ctx context.Context, name string) (client.Namespace
 
 // readAt is read at a level.
 func (s *settingsCache) readAt(ctx context.Context, name string, level store.Level) (client.Namespace, error) {
-	ns := client.Namespace{Name: name, Class: client.ClassEventual, Replicas: s.n.mesh.Ring.Replicas}
+	ns := client.Namespace{Name: name, Class: client.ClassEventual, Replicas: s.store.mesh.Ring.Replicas}
 	began := time.Now()
-	rec, err := s.n.LookUp(ctx, SettingsNamespace, name, level)
+	rec, err := s.store.LookUp(ctx, SettingsNamespace, name, level)
 	switch {
 	case err == nil:
-		if err := ParseSettings(rec, s.n.mesh.Ring.Shards, &ns); err != nil {
+		if err := ParseSettings(rec, s.store.mesh.Ring.Shards, &ns); err != nil {
 			return client.Namespace{}, err
 		}
 	case !errors.Is(err, client.ErrNotFound):
@@ -180,7 +180,7 @@ func (s *settingsCache) readAt(ctx context.Context, name string, level store.Lev
 			if len(s.entries) < maxCachedSettings {
 				break
 			}
-			if own || k.Replicas == s.n.mesh.Ring.Replicas {
+			if own || k.Replicas == s.store.mesh.Ring.Replicas {
 				delete(s.entries, other)
 			}
 		}
@@ -191,7 +191,7 @@ func (s *settingsCache) readAt(ctx context.Context, name string, level store.Lev
 		s.entries[name] = k
 	}
 	if k.Name == "" || k.Version < ns.Version { // of two concurrent reads, the older one may end last
-		if k.Replicas != 0 && ns.Replicas == s.n.mesh.Ring.Replicas {
+		if k.Replicas != 0 && ns.Replicas == s.store.mesh.Ring.Replicas {
 			ns.Replicas = k.Replicas // the register says so
 		}
 		if k.Class == client.ClassOrdered {
@@ -220,7 +220,7 @@ func (s *settingsCache) cacheReplicas(name string, c choice) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if k := s.entries[name]; k != nil {
-		k.Replicas = cmp.Or(c.replicas, s.n.mesh.Ring.Replicas)
+		k.Replicas = cmp.Or(c.replicas, s.store.mesh.Ring.Replicas)
 		if c.ordered {
 			k.Class = client.ClassOrdered
 		}

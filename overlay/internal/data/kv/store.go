@@ -32,21 +32,21 @@ func New(mesh *mesh.Peer, replica *replica.Local, repair Learner) *Store {
 }
 
 // Open readies the Store. The disk is open by then.
-func (n *Store) Open() (err error) {
-	n.Owned, n.Settings = newOwned(n), newSettingsCache(n)
-	n.batches, n.fences = newBatcher(n), newFenceBatcher(n)
-	n.reads = newReadBatcher(n)
-	n.Hints, err = loadHints(n)
+func (kv *Store) Open() (err error) {
+	kv.Owned, kv.Settings = newOwned(kv), newSettingsCache(kv)
+	kv.batches, kv.fences = newBatcher(kv), newFenceBatcher(kv)
+	kv.reads = newReadBatcher(kv)
+	kv.Hints, err = loadHints(kv)
 	return mesh.DiskError(err)
 }
 
 // Start delivers hints and removes expired registers in the background, until the peer stops.
-func (n *Store) Start() { n.mesh.Loop(n.expireRegisters, n.Hints.Run) }
+func (kv *Store) Start() { kv.mesh.Loop(kv.expireRegisters, kv.Hints.Run) }
 
 // ended counts an operation that ends now, with the error *err.
-func (n *Store) ended(op string, stage times.Stage, began time.Time, err *error) {
-	n.mesh.Times.Since(stage, began, 1)
-	n.Metrics.End(op, began, err)
+func (kv *Store) ended(op string, stage times.Stage, began time.Time, err *error) {
+	kv.mesh.Times.Since(stage, began, 1)
+	kv.Metrics.End(op, began, err)
 }
 
 // metrics measures operations: Begin returns when one began, and End is told how it ended. Package report

@@ -12,11 +12,11 @@ import (
 func openStore(t *testing.T) *Store {
 	t.Helper()
 	local := repairtest.Open(t)
-	n := New(local.Mesh, local.Replica, local.Repair)
-	if err := n.Open(); err != nil {
+	kv := New(local.Mesh, local.Replica, local.Repair)
+	if err := kv.Open(); err != nil {
 		t.Fatal(err)
 	}
-	return n
+	return kv
 }
 
 // voters returns voters of other peers than this one.

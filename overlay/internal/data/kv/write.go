@@ -15,37 +15,37 @@ import (
 )
 
 // Put does the work of Node.Put, where it is documented.
-func (n *Store) Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error) {
+func (kv *Store) Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error) {
 	if len(value) > store.MaxValue {
 		return client.Receipt{}, mesh.ValueTooLarge(key, strconv.Itoa(len(value)), store.MaxValue)
 	}
-	return n.PutRecord(ctx, key, store.Record{Value: value}, opts)
+	return kv.PutRecord(ctx, key, store.Record{Value: value}, opts)
 }
 
 // Delete does the work of Node.Delete, where it is documented.
-func (n *Store) Delete(ctx context.Context, key string, opts ...client.PutOption) (client.Receipt, error) {
-	return n.PutRecord(ctx, key, store.Record{Tombstone: true}, opts)
+func (kv *Store) Delete(ctx context.Context, key string, opts ...client.PutOption) (client.Receipt, error) {
+	return kv.PutRecord(ctx, key, store.Record{Tombstone: true}, opts)
 }
 
 // PutRecord writes a value, a tombstone, or the manifest of a large value, at the level and with the
 // expiry that the options and the namespace's settings say. rec lacks its key and version.
-func (n *Store) PutRecord(ctx context.Context, key string, rec store.Record, opts []client.PutOption) (client.Receipt, error) {
+func (kv *Store) PutRecord(ctx context.Context, key string, rec store.Record, opts []client.PutOption) (client.Receipt, error) {
 	ns, name := store.SplitKey(key)
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return client.Receipt{}, err
 	}
 	o := client.NewPutOptions(opts...)
-	write := n.Write
+	write := kv.Write
 	if o.W == client.LevelSloppy {
 		if rec.Large {
 			return client.Receipt{}, SloppyLarge(key)
 		}
-		o.W, write = client.LevelQuorum, n.writeSloppy
+		o.W, write = client.LevelQuorum, kv.writeSloppy
 	}
 	if !rec.Large { // the size of a large value is in the options
 		o.Size = int64(len(rec.Value))
 	}
-	level, expires, err := n.WriteOptions(ctx, ns, o)
+	level, expires, err := kv.WriteOptions(ctx, ns, o)
 	if err != nil {
 		return client.Receipt{}, fmt.Errorf("put %q: %w", key, err)
 	}
@@ -58,14 +58,14 @@ func (n *Store) PutRecord(ctx context.Context, key string, rec store.Record, opt
 
 // Write gives a record a new version and writes it to a quorum. placedBy is the namespace whose settings
 // decide the number of replicas; it is empty for records of the system.
-func (n *Store) Write(ctx context.Context, placedBy string, rec store.Record, level store.Level) (client.Receipt, error) {
-	return n.writing(ctx, placedBy, rec, func(ctx context.Context, p *Location, rec *store.Record) (client.Receipt, error) {
+func (kv *Store) Write(ctx context.Context, placedBy string, rec store.Record, level store.Level) (client.Receipt, error) {
+	return kv.writing(ctx, placedBy, rec, func(ctx context.Context, p *Location, rec *store.Record) (client.Receipt, error) {
 		// short is the error of the last attempt that too few replicas answered.
 		for short := error(nil); ; {
 			w := new(store.Write)
-			why, err := n.runWrite(ctx, w, p, rec, level)
+			why, err := kv.runWrite(ctx, w, p, rec, level)
 			if err == nil {
-				return n.receipt(p.key, w), nil
+				return kv.receipt(p.key, w), nil
 			}
 			if !errors.Is(err, client.ErrQuorum) {
 				if errors.Is(err, context.DeadlineExceeded) && short != nil {
@@ -73,8 +73,8 @@ func (n *Store) Write(ctx context.Context, placedBy string, rec store.Record, le
 				}
 				return client.Receipt{}, err
 			}
-			short = n.quorumError(ctx, p.verb, p.key, &w.Quorum, why)
-			if err := n.retry(ctx, p, &w.Quorum, why); err != nil {
+			short = kv.quorumError(ctx, p.verb, p.key, &w.Quorum, why)
+			if err := kv.retry(ctx, p, &w.Quorum, why); err != nil {
 				return client.Receipt{}, err
 			}
 		}
@@ -83,16 +83,16 @@ func (n *Store) Write(ctx context.Context, placedBy string, rec store.Record, le
 
 // writing locates a record and runs a write of it. It bounds the write if the caller has not, and
 // measures it.
-func (n *Store) writing(ctx context.Context, placedBy string, rec store.Record, run func(context.Context, *Location, *store.Record) (client.Receipt, error)) (_ client.Receipt, err error) {
+func (kv *Store) writing(ctx context.Context, placedBy string, rec store.Record, run func(context.Context, *Location, *store.Record) (client.Receipt, error)) (_ client.Receipt, err error) {
 	op := "put"
 	if rec.Tombstone {
 		op = "delete"
 	}
-	defer n.ended(op, times.Put, time.Now(), &err)
-	n.mesh.Times.Touched(func() string { return store.JoinKey(rec.Namespace, rec.Key) })
+	defer kv.ended(op, times.Put, time.Now(), &err)
+	kv.mesh.Times.Touched(func() string { return store.JoinKey(rec.Namespace, rec.Key) })
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
-	p, err := n.Locate(ctx, op, placedBy, store.JoinKey(rec.Namespace, rec.Key), rec.Position)
+	p, err := kv.Locate(ctx, op, placedBy, store.JoinKey(rec.Namespace, rec.Key), rec.Position)
 	if err != nil {
 		return client.Receipt{}, err
 	}
@@ -103,8 +103,8 @@ func (n *Store) writing(ctx context.Context, placedBy string, rec store.Record, 
 // to. If a replica holds a newer version, the record is stamped above it and sent again, so that the
 // later put wins. If too few replicas answered, err is client.ErrQuorum, and why is the failure of one of
 // them.
-func (n *Store) runWrite(ctx context.Context, w *store.Write, p *Location, rec *store.Record, level store.Level) (why, err error) {
-	if err := n.Stamp(ctx, rec); err != nil {
+func (kv *Store) runWrite(ctx context.Context, w *store.Write, p *Location, rec *store.Record, level store.Level) (why, err error) {
+	if err := kv.Stamp(ctx, rec); err != nil {
 		return nil, err
 	}
 	encoded := encode(rec)
@@ -114,21 +114,21 @@ func (n *Store) runWrite(ctx context.Context, w *store.Write, p *Location, rec *
 	// record is stamped anew.
 	send := func(encoded []byte) sendFunc[store.WriteReply] {
 		return func(to store.Voter, by replica.CallOptions, s replySlot[store.WriteReply]) error {
-			return n.batches.send(to, shard, by, encoded, s)
+			return kv.batches.send(to, shard, by, encoded, s)
 		}
 	}
 	st := w.Start(p.Config, level, rec.Version)
 	for {
-		end, why := runQuorum(ctx, n, w, st, send(encoded), 0, nil)
-		n.LearnConfig(shard, p.Config, w.Config())
+		end, why := runQuorum(ctx, kv, w, st, send(encoded), 0, nil)
+		kv.LearnConfig(shard, p.Config, w.Config())
 		switch end {
 		case store.Done:
 			return nil, nil
 		case store.Stamp:
-			if err := n.replica.Clock.Observe(w.Newest()); err != nil {
+			if err := kv.replica.Clock.Observe(w.Newest()); err != nil {
 				return nil, fmt.Errorf("put %q: %w", rec.Key, err)
 			}
-			if err := n.Stamp(ctx, rec); err != nil {
+			if err := kv.Stamp(ctx, rec); err != nil {
 				return nil, err
 			}
 			encoded = encode(rec)
@@ -140,25 +140,25 @@ func (n *Store) runWrite(ctx context.Context, w *store.Write, p *Location, rec *
 }
 
 // Stamp gives a record the next version of this peer's clock and, in an owned namespace, a signature.
-func (n *Store) Stamp(ctx context.Context, rec *store.Record) error {
-	t, err := n.replica.Clock.Next(ctx)
+func (kv *Store) Stamp(ctx context.Context, rec *store.Record) error {
+	t, err := kv.replica.Clock.Next(ctx)
 	if err != nil {
-		return fmt.Errorf("issue a version: %w", n.mesh.OrClosed(err))
+		return fmt.Errorf("issue a version: %w", kv.mesh.OrClosed(err))
 	}
-	rec.Version = store.Version{Clock: t, Writer: n.mesh.Self.Incarnation}
-	rec.Dot = store.Dot{Actor: n.mesh.Self.Incarnation, Counter: t}
-	return n.Owned.Sign(ctx, rec)
+	rec.Version = store.Version{Clock: t, Writer: kv.mesh.Self.Incarnation}
+	rec.Dot = store.Dot{Actor: kv.mesh.Self.Incarnation, Counter: t}
+	return kv.Owned.Sign(ctx, rec)
 }
 
 // receipt says which replicas stored a write. Members that the shard is only moving to are listed apart,
 // since they do not count as replicas yet.
-func (n *Store) receipt(key string, w *store.Write) client.Receipt {
+func (kv *Store) receipt(key string, w *store.Write) client.Receipt {
 	need, of := w.Need()
 	r := client.Receipt{Key: key, Version: w.Version().String(), Hints: []string{}, W: need, N: of, Epoch: w.Config().Epoch}
 	r.Acks = make([]client.Ack, 0, of)
 	for i := range w.Acks().All() {
-		ack := client.Ack{Peer: n.mesh.FormatID(w.Member(i).Peer), Synced: w.Synced().Has(i)}
-		if p, ok := n.mesh.View().Peer(w.Member(i).Peer); ok && p.Name != mesh.ShortID(ack.Peer) {
+		ack := client.Ack{Peer: kv.mesh.FormatID(w.Member(i).Peer), Synced: w.Synced().Has(i)}
+		if p, ok := kv.mesh.View().Peer(w.Member(i).Peer); ok && p.Name != mesh.ShortID(ack.Peer) {
 			ack.Name = p.Name
 		}
 		if i < of { // voters come first among the members

@@ -25,19 +25,19 @@ type sendRecord func(to store.Voter, id store.ShardID, by replica.CallOptions, r
 // have it. A put gets a new version when a replica holds a newer one; a record that is handed on,
 // restored or collected must not win over what was written after it. In that case the error is
 // ErrOvertaken, and newest is the version that the record would have to exceed.
-func (n *Store) WriteAt(ctx context.Context, p *Location, record []byte, v store.Version) (newest store.Version, err error) {
-	return n.writeAt(ctx, p, record, v, n.batches.send)
+func (kv *Store) WriteAt(ctx context.Context, p *Location, record []byte, v store.Version) (newest store.Version, err error) {
+	return kv.writeAt(ctx, p, record, v, kv.batches.send)
 }
 
-func (n *Store) writeAt(ctx context.Context, p *Location, record []byte, v store.Version, send sendRecord) (newest store.Version, err error) {
+func (kv *Store) writeAt(ctx context.Context, p *Location, record []byte, v store.Version, send sendRecord) (newest store.Version, err error) {
 	w := new(store.Write)
 	w.Believe(replica.MaxClock())
 	for {
 		shard := p.Shard
-		end, why := runQuorum(ctx, n, w, w.Start(p.Config, store.LevelQuorum, v), func(to store.Voter, by replica.CallOptions, s replySlot[store.WriteReply]) error {
+		end, why := runQuorum(ctx, kv, w, w.Start(p.Config, store.LevelQuorum, v), func(to store.Voter, by replica.CallOptions, s replySlot[store.WriteReply]) error {
 			return send(to, shard, by, record, s)
 		}, 0, nil)
-		n.LearnConfig(shard, p.Config, w.Config())
+		kv.LearnConfig(shard, p.Config, w.Config())
 		switch {
 		case end == store.Done:
 			return store.Version{}, nil
@@ -46,7 +46,7 @@ func (n *Store) writeAt(ctx context.Context, p *Location, record []byte, v store
 		case errors.Is(why, replica.ErrHasKeys): // the answer of a fence, which no retry changes
 			return store.Version{}, why
 		}
-		if err := n.retry(ctx, p, &w.Quorum, why); err != nil {
+		if err := kv.retry(ctx, p, &w.Quorum, why); err != nil {
 			return store.Version{}, err
 		}
 	}
@@ -54,30 +54,30 @@ func (n *Store) writeAt(ctx context.Context, p *Location, record []byte, v store
 
 // sendFence asks a replica to fence a namespace off. The fences of all shards, and those of namespaces that are set
 // at the same time, share calls.
-func (n *Store) sendFence(to store.Voter, id store.ShardID, by replica.CallOptions, record []byte, s replySlot[store.WriteReply]) error {
+func (kv *Store) sendFence(to store.Voter, id store.ShardID, by replica.CallOptions, record []byte, s replySlot[store.WriteReply]) error {
 	if !by.Push {
-		return n.fences.send(to, id, by, record, s)
+		return kv.fences.send(to, id, by, record, s)
 	}
-	return async(n, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.WriteReply, error) {
+	return async(kv, func(ctx context.Context, to store.Voter, by replica.CallOptions) (store.WriteReply, error) {
 		w := wire.Write{Shard: id, Epoch: by.Config.Epoch, Request: store.WriteRequest{Target: by.Target(to), Record: record}}
-		return n.fenceOne(ctx, to.Peer, &w)
+		return kv.fenceOne(ctx, to.Peer, &w)
 	})(to, by, s)
 }
 
 // fenceOne asks a replica for one fence.
-func (n *Store) fenceOne(ctx context.Context, to chord.PeerID, w *wire.Write) (store.WriteReply, error) {
-	if to == n.mesh.Self.Peer {
-		return n.replica.Server.Fence(ctx, w.Shard, w.Epoch, w.Request)
+func (kv *Store) fenceOne(ctx context.Context, to chord.PeerID, w *wire.Write) (store.WriteReply, error) {
+	if to == kv.mesh.Self.Peer {
+		return kv.replica.Server.Fence(ctx, w.Shard, w.Epoch, w.Request)
 	}
 	h := rpc.Header{Method: wire.MethodFence, Shard: uint32(w.Shard), Epoch: w.Epoch, Deadline: time.Now().Add(mesh.OpTimeout)}
-	return mesh.Call(ctx, n.mesh, to, h, wire.AppendWriteRequest(nil, &w.Request), wire.ParseWriteReply)
+	return mesh.Call(ctx, kv.mesh, to, h, wire.AppendWriteRequest(nil, &w.Request), wire.ParseWriteReply)
 }
 
 // fenceApart asks a peer of an older release for several fences, which it takes one by one.
-func (n *Store) fenceApart(to chord.PeerID, writes []wire.Write) []wire.WriteResult {
+func (kv *Store) fenceApart(to chord.PeerID, writes []wire.Write) []wire.WriteResult {
 	results := make([]wire.WriteResult, len(writes))
-	err := n.mesh.Each(n.mesh.Ctx, len(writes), func(ctx context.Context, i int) error {
-		results[i].Reply, results[i].Err = n.fenceOne(ctx, to, &writes[i])
+	err := kv.mesh.Each(kv.mesh.Ctx, len(writes), func(ctx context.Context, i int) error {
+		results[i].Reply, results[i].Err = kv.fenceOne(ctx, to, &writes[i])
 		return nil
 	})
 	if err != nil { // this peer stops, and some were not asked

@@ -12,35 +12,35 @@ import (
 
 // A record that is written at its version never wins over a newer one.
 func TestWriteAt(t *testing.T) {
-	n, ctx := openStore(t), t.Context()
+	kv, ctx := openStore(t), t.Context()
 	rec := store.Record{Key: "k", Position: store.Route("", "k"), Value: []byte("restored")}
-	if err := n.Stamp(ctx, &rec); err != nil {
+	if err := kv.Stamp(ctx, &rec); err != nil {
 		t.Fatal(err)
 	}
-	p, err := n.Locate(ctx, "restore", "", "k", rec.Position)
+	p, err := kv.Locate(ctx, "restore", "", "k", rec.Position)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the second time changes nothing
-		if _, err := n.WriteAt(ctx, p, encode(&rec), rec.Version); err != nil {
+		if _, err := kv.WriteAt(ctx, p, encode(&rec), rec.Version); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r, err := n.Put(ctx, "k", []byte("newer"))
+	r, err := kv.Put(ctx, "k", []byte("newer"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if newest, err := n.WriteAt(ctx, p, encode(&rec), rec.Version); !errors.Is(err, ErrOvertaken) || newest.String() != r.Version {
+	if newest, err := kv.WriteAt(ctx, p, encode(&rec), rec.Version); !errors.Is(err, ErrOvertaken) || newest.String() != r.Version {
 		t.Errorf("below %v: %v, %v", r.Version, newest, err)
 	}
-	if got, err := n.Get(ctx, "k"); err != nil || string(got.Value) != "newer" {
+	if got, err := kv.Get(ctx, "k"); err != nil || string(got.Value) != "newer" {
 		t.Errorf("then: %+v, %v", got, err)
 	}
 }
 
 // A place with Once has one attempt; others are asked again for as long as the caller waits.
 func TestWriteAtOnce(t *testing.T) {
-	n, v := openStore(t), store.Version{Clock: 1, Writer: 1}
+	kv, v := openStore(t), store.Version{Clock: 1, Writer: 1}
 	for _, once := range []bool{true, false} {
 		asked := 0
 		late := func(_ store.Voter, _ store.ShardID, _ replica.CallOptions, _ []byte, s replySlot[store.WriteReply]) error {
@@ -50,8 +50,8 @@ func TestWriteAtOnce(t *testing.T) {
 			go s.fill(store.WriteReply{Status: store.StatusOK, Synced: true}, nil)
 			return nil
 		}
-		p := &Location{verb: "restore", key: "k", Config: store.Config{Epoch: 1, Voters: []store.Voter{n.mesh.Self}}, Once: once}
-		_, err := n.writeAt(t.Context(), p, nil, v, late)
+		p := &Location{verb: "restore", key: "k", Config: store.Config{Epoch: 1, Voters: []store.Voter{kv.mesh.Self}}, Once: once}
+		_, err := kv.writeAt(t.Context(), p, nil, v, late)
 		if want := map[bool]int{true: 1, false: 3}[once]; asked != want || errors.Is(err, client.ErrQuorum) != once || (err != nil) != once {
 			t.Errorf("once %t: asked %d times, %v", once, asked, err)
 		}

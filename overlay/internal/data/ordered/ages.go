@@ -142,7 +142,7 @@ func (a *ages) notice(key leaseKey) []byte {
 
 // pledge has a leader say that it writes notices, once in its term, and only if there are ages.
 func (g *group) pledge() error {
-	if g.leases.pledged || len(g.ages.of) == 0 || g.isFull() || !g.n.ownRoom().writes {
+	if g.leases.pledged || len(g.ages.of) == 0 || g.isFull() || !g.logs.ownRoom().writes {
 		return nil
 	}
 	err := g.log.Propose(make([]byte, pledgeSize))

@@ -101,7 +101,7 @@ func (g *group) saveClock() {
 		}
 	}
 	g.state.RUnlock()
-	if g.unsaved.IsZero() && g.n.ownRoom().Disk > 0 {
+	if g.unsaved.IsZero() && g.logs.ownRoom().Disk > 0 {
 		g.unsaved = a.saved
 	}
 }

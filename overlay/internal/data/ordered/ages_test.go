@@ -47,7 +47,7 @@ func (g *group) restarted(t *testing.T) *group {
 	t.Helper()
 	g.saveClock()
 	g.rest(t)
-	next := newGroup(g.n, g.id)
+	next := newGroup(g.logs, g.id)
 	if err := next.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}

@@ -38,42 +38,42 @@ var _ service.Service = (*Logs)(nil)
 // It asks one member after the other. One that does not lead names the leader, or a newer configuration of the shard. One
 // that is silent becomes the suspect: the next member sees to it that another one leads, if the suspect is really gone. When
 // all members were asked in vain it begins again, after a pause, until the context ends.
-func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op wire.LogOp, body []byte) (out []byte, refused, err error) {
+func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op wire.LogOp, body []byte) (out []byte, refused, err error) {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
-	c, err := n.kv.ConfigOf(ctx, id)
+	c, err := lg.kv.ConfigOf(ctx, id)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
 	req := wire.LogRequest{Op: op, Body: body}
 	local := op == wire.LogLocal // any member may answer, and not just the leader
-	to, tried := n.first(id, c, local, &req)
+	to, tried := lg.first(id, c, local, &req)
 	at := paceOf{id, op == wire.LogDo}
-	patience := n.patience(ctx, at)
+	patience := lg.patience(ctx, at)
 	pause := retryPause
 	for why := error(nil); ; {
 		if err := ctx.Err(); err != nil {
-			return nil, nil, n.noLeader(ctx, verb, key, c, why)
+			return nil, nil, lg.noLeader(ctx, verb, key, c, why)
 		}
 		began := time.Now()
-		r, err := n.askOne(ctx, patience, to, id, c, &req)
+		r, err := lg.askOne(ctx, patience, to, id, c, &req)
 		next, found := store.Voter{}, false
 		switch {
 		case err != nil:
 			if errors.Is(err, client.ErrClosed) {
 				return nil, nil, err
 			}
-			why = fmt.Errorf("%s: %s", n.mesh.DisplayName(to.Peer), mesh.Reason(err))
+			why = fmt.Errorf("%s: %s", lg.mesh.DisplayName(to.Peer), mesh.Reason(err))
 			req.Suspect = to.Incarnation
 			patience = min(2*patience, maxTryTime)
-			n.mu.Lock()
-			n.silent[id] = to
-			n.mu.Unlock()
-			if newer := n.replica.Shards.Config(id); newer.Epoch > c.Epoch {
+			lg.mu.Lock()
+			lg.silent[id] = to
+			lg.mu.Unlock()
+			if newer := lg.replica.Shards.Config(id); newer.Epoch > c.Epoch {
 				c = newer
 			}
 		case r.Status == wire.LogReferral:
-			n.kv.LearnConfig(id, c, r.Config)
+			lg.kv.LearnConfig(id, c, r.Config)
 			if r.Config.Epoch > c.Epoch {
 				c = r.Config
 				clear(tried)
@@ -88,7 +88,7 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 			}
 		default:
 			if !local {
-				n.answered(at, to, time.Since(began))
+				lg.answered(at, to, time.Since(began))
 			}
 			if r.Status == wire.LogRefused {
 				res, err := mvcc.DecodeResult(r.Body)
@@ -98,15 +98,15 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 		}
 		tried[to] = true
 		if !found {
-			next, found = n.untried(c, tried)
+			next, found = lg.untried(c, tried)
 		}
 		if !found {
 			clear(tried)
-			next = n.nearest(c)[0]
+			next = lg.nearest(c)[0]
 			if pause == maxRetryPause {
-				n.shortage(c.Voters, 0, 0) // asks for what noLeader may have to tell
+				lg.shortage(c.Voters, 0, 0) // asks for what noLeader may have to tell
 			}
-			if newer, ok := n.kv.NewerConfig(ctx, id, c); ok {
+			if newer, ok := lg.kv.NewerConfig(ctx, id, c); ok {
 				c = newer
 			}
 			if !mesh.Sleep(ctx, pause) {
@@ -119,12 +119,12 @@ func (n *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op w
 }
 
 // answered notes which leader has answered a request, and how long that took.
-func (n *Logs) answered(at paceOf, leader store.Voter, took time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.leaders[at.shard] = leader
-	delete(n.silent, at.shard)
-	n.paces[at] = max(took, n.paces[at]*7/8)
+func (lg *Logs) answered(at paceOf, leader store.Voter, took time.Duration) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	lg.leaders[at.shard] = leader
+	delete(lg.silent, at.shard)
+	lg.paces[at] = max(took, lg.paces[at]*7/8)
 }
 
 // paceOf names the requests to a log that take about as long. Writes wait for disks, and reads do not.
@@ -136,10 +136,10 @@ type paceOf struct {
 // patience returns how long a member may take to answer before it becomes the suspect. That follows the answers of late: where
 // machines or disks have too much to do, all answers are late, and to ask twice would add to the load. It leaves the
 // caller time for another attempt.
-func (n *Logs) patience(ctx context.Context, at paceOf) time.Duration {
-	n.mu.Lock()
-	most := min(tryPaces*n.paces[at], maxTryTime)
-	n.mu.Unlock()
+func (lg *Logs) patience(ctx context.Context, at paceOf) time.Duration {
+	lg.mu.Lock()
+	most := min(tryPaces*lg.paces[at], maxTryTime)
+	lg.mu.Unlock()
 	if end, ok := ctx.Deadline(); ok {
 		most = min(most, time.Until(end)/2)
 	}
@@ -148,50 +148,50 @@ func (n *Logs) patience(ctx context.Context, at paceOf) time.Duration {
 
 // first returns whom to ask first: the leader of the last call, or else the nearest member. If the last call ended with a
 // member that did not answer, that one is in tried, and the suspect of the request.
-func (n *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.LogRequest) (to store.Voter, tried map[store.Voter]bool) {
+func (lg *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.LogRequest) (to store.Voter, tried map[store.Voter]bool) {
 	tried = make(map[store.Voter]bool)
-	n.mu.Lock()
-	to, known := n.leaders[id]
-	if silent, ok := n.silent[id]; ok {
+	lg.mu.Lock()
+	to, known := lg.leaders[id]
+	if silent, ok := lg.silent[id]; ok {
 		req.Suspect, tried[silent] = silent.Incarnation, true
 	}
-	n.mu.Unlock()
+	lg.mu.Unlock()
 	if known && !local && c.IsMember(to) && !tried[to] {
 		return to, tried
 	}
-	if to, known = n.untried(c, tried); !known {
+	if to, known = lg.untried(c, tried); !known {
 		clear(tried)
-		to = n.nearest(c)[0]
+		to = lg.nearest(c)[0]
 	}
 	return to, tried
 }
 
 // askOne sends a request to one member, through a third peer if the link to it is cut.
-func (n *Logs) askOne(ctx context.Context, patience time.Duration, to store.Voter, id store.ShardID, c store.Config, req *wire.LogRequest) (wire.LogReply, error) {
+func (lg *Logs) askOne(ctx context.Context, patience time.Duration, to store.Voter, id store.ShardID, c store.Config, req *wire.LogRequest) (wire.LogReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	req.Member = to.Incarnation
-	if to.Peer == n.mesh.Self.Peer {
-		r := n.serve(ctx, to.Peer, id, c.Epoch, req)
+	if to.Peer == lg.mesh.Self.Peer {
+		r := lg.serve(ctx, to.Peer, id, c.Epoch, req)
 		if r.Status == wire.LogElsewhere && ctx.Err() != nil {
 			return r, ctx.Err() // as a call to another peer would end
 		}
 		return r, nil
 	}
 	h := rpc.Header{Method: wire.MethodLog, Shard: uint32(id), Epoch: c.Epoch}
-	return n.call(ctx, to.Peer, h, req)
+	return lg.call(ctx, to.Peer, h, req)
 }
 
 // nearest returns the members of a configuration, this peer first, then by their round trips.
-func (n *Logs) nearest(c store.Config) []store.Voter {
+func (lg *Logs) nearest(c store.Config) []store.Voter {
 	list := slices.Clone(c.Members())
-	slices.SortStableFunc(list, func(a, b store.Voter) int { return n.mesh.RankByRTT(a) - n.mesh.RankByRTT(b) })
+	slices.SortStableFunc(list, func(a, b store.Voter) int { return lg.mesh.RankByRTT(a) - lg.mesh.RankByRTT(b) })
 	return list
 }
 
 // untried returns the nearest member that was not tried yet.
-func (n *Logs) untried(c store.Config, tried map[store.Voter]bool) (store.Voter, bool) {
-	for _, v := range n.nearest(c) {
+func (lg *Logs) untried(c store.Config, tried map[store.Voter]bool) (store.Voter, bool) {
+	for _, v := range lg.nearest(c) {
 		if !tried[v] {
 			return v, true
 		}
@@ -209,13 +209,13 @@ func memberOf(c store.Config, incarnation uint64) (store.Voter, bool) {
 }
 
 // noLeader is the error of a request that no leader answered in time.
-func (n *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, why error) error {
-	if err := n.mesh.OrClosed(nil); err != nil {
+func (lg *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, why error) error {
+	if err := lg.mesh.OrClosed(nil); err != nil {
 		return err
 	}
 	away := 0
 	for _, v := range c.Voters {
-		if !n.mesh.Present(v) {
+		if !lg.mesh.Present(v) {
 			away++
 		}
 	}
@@ -223,8 +223,8 @@ func (n *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, w
 	if why != nil {
 		text += " (" + why.Error() + ")"
 	}
-	if s := n.shortage(c.Voters, 0, 0); s.refuses { // the outcome is unknown, so the code is not that of a refusal
-		err := mesh.QuorumLost(verb, key, text+"; no byte is left on the disk at "+n.names(s.disk))
+	if s := lg.shortage(c.Voters, 0, 0); s.refuses { // the outcome is unknown, so the code is not that of a refusal
+		err := mesh.QuorumLost(verb, key, text+"; no byte is left on the disk at "+lg.names(s.disk))
 		err.Fix, err.Err = diskFix, ctx.Err()
 		return err
 	}
@@ -232,27 +232,27 @@ func (n *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, w
 }
 
 // Do implements service.Service.
-func (n *Logs) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
+func (lg *Logs) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	if err := c.Check(); err != nil {
 		return mvcc.Result{Err: err}, nil
 	}
-	id, err := n.kv.OrderedShard(ctx, c.Namespace)
+	id, err := lg.kv.OrderedShard(ctx, c.Namespace)
 	if err != nil {
 		return mvcc.Result{}, err
 	}
-	return n.doAt(ctx, id, c.Namespace, c)
+	return lg.doAt(ctx, id, c.Namespace, c)
 }
 
 // doAt has a shard carry out a command. ns is for errors: not all commands are of one namespace.
-func (n *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Command) (mvcc.Result, error) {
+func (lg *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Command) (mvcc.Result, error) {
 	for again := true; ; again = false {
-		end := n.number(id, &c.ID)
+		end := lg.number(id, &c.ID)
 		command := c.AppendTo(nil)
 		if len(command) > maxEntry && (c.Restore == nil || len(command) > maxEntry+restoreRoom) {
 			end(0)
 			return mvcc.Result{Err: mvcc.ErrTooLarge}, nil
 		}
-		body, refused, err := n.ask(ctx, "change", ns, id, wire.LogDo, command)
+		body, refused, err := lg.ask(ctx, "change", ns, id, wire.LogDo, command)
 		r := mvcc.Result{Err: refused}
 		if err == nil && refused == nil {
 			r, err = mvcc.DecodeResult(body)
@@ -264,7 +264,7 @@ func (n *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Com
 			continue
 		}
 		if errors.Is(r.Err, mvcc.ErrNoSpace) {
-			r.Err = n.noRoom(ctx, id, &c)
+			r.Err = lg.noRoom(ctx, id, &c)
 		}
 		return r, err
 	}
@@ -272,16 +272,16 @@ func (n *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Com
 
 // number gives a command its mvcc.RequestID. The caller calls end when it sends the command no more, with the index of the
 // answer, or 0 if there was none.
-func (n *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uint64)) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (lg *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uint64)) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
 	// The shard remembers a bounded number of answers to a session. So one that waits for an old command takes only as many
 	// more, and others take the rest.
-	list := n.sessions[id]
+	list := lg.sessions[id]
 	i := slices.IndexFunc(list, func(s *session) bool { return len(s.open) == 0 || s.seq-s.open[0] < mvcc.MaxRequests-1 })
 	if i < 0 {
 		i, list = len(list), append(list, newSession())
-		n.sessions[id] = list
+		lg.sessions[id] = list
 	}
 	s := list[i]
 	for _, other := range list {
@@ -292,8 +292,8 @@ func (n *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uint
 	s.open = append(s.open, seq)
 	*to = mvcc.RequestID{Client: s.client, Seq: seq, Done: s.open[0], Known: s.known}
 	return func(index uint64) {
-		n.mu.Lock()
-		defer n.mu.Unlock()
+		lg.mu.Lock()
+		defer lg.mu.Unlock()
 		s.known = max(s.known, index)
 		if i, ok := slices.BinarySearch(s.open, seq); ok {
 			s.open = slices.Delete(s.open, i, i+1)
@@ -302,12 +302,12 @@ func (n *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uint
 }
 
 // castLater sends a message to a peer to which there is no connection yet.
-func (n *Logs) castLater(to chord.PeerID, h rpc.Header, data []byte) {
-	n.mesh.Group.Start(func() {
-		ctx, cancel := context.WithTimeout(n.mesh.Ctx, mesh.ConfigTimeout)
+func (lg *Logs) castLater(to chord.PeerID, h rpc.Header, data []byte) {
+	lg.mesh.Group.Start(func() {
+		ctx, cancel := context.WithTimeout(lg.mesh.Ctx, mesh.ConfigTimeout)
 		defer cancel()
-		if err := n.mesh.Host.Cast(ctx, to, h, data); err != nil {
-			n.mesh.Log.Debug("send to a member of a log", "shard", h.Shard, "peer", n.mesh.FormatID(to), "err", err)
+		if err := lg.mesh.Host.Cast(ctx, to, h, data); err != nil {
+			lg.mesh.Log.Debug("send to a member of a log", "shard", h.Shard, "peer", lg.mesh.FormatID(to), "err", err)
 		}
 	})
 }

@@ -144,7 +144,7 @@ func (g *group) watchCopiers() {
 	b, now := &g.backlog, time.Now()
 	b.looked = now
 	maps.DeleteFunc(b.copiers, func(peer chord.PeerID, c *copier) bool {
-		if size, ok := g.n.spoolSize(c.spool); ok {
+		if size, ok := g.logs.spoolSize(c.spool); ok {
 			c.size, c.heard = size, now
 			return false
 		}
@@ -179,7 +179,7 @@ func (g *group) keepBacklog(upTo uint64) {
 		return
 	}
 	if err := g.extendBacklog(upTo, limit); err != nil {
-		g.n.mesh.Log.Warn("a replica that catches up has to copy the state again", "shard", g.id, "err", err)
+		g.logs.mesh.Log.Warn("a replica that catches up has to copy the state again", "shard", g.id, "err", err)
 		b.clear()
 	}
 }
@@ -190,10 +190,10 @@ func (g *group) extendBacklog(upTo uint64, limit int64) error {
 	switch {
 	case b.size > limit:
 		return errors.New("more is written than the replica receives: give it a faster connection, or write less")
-	case g.n.ownRoom().Disk <= 0:
+	case g.logs.ownRoom().Disk <= 0:
 		return errors.New("this disk has no room for the entries that the replica lacks")
 	case b.file == nil:
-		file, err := g.n.tempFile()
+		file, err := g.logs.tempFile()
 		if err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (g *group) called(from chord.PeerID) {
 // can be otherwise a moment later, so follow tries it again and again.
 func (g *group) follow() error {
 	now := time.Now()
-	if g.wanted == "" || g.wanted == g.n.mesh.Self.Peer || now.Sub(g.followed) < followPause {
+	if g.wanted == "" || g.wanted == g.logs.mesh.Self.Peer || now.Sub(g.followed) < followPause {
 		return nil
 	}
 	g.followed = now
@@ -76,7 +76,7 @@ func (g *group) follow() error {
 	}
 	has := g.log.Holds(g.applied())
 	i := slices.IndexFunc(has, func(v store.Voter) bool { return v.Peer == g.wanted })
-	if i < 0 || !g.isWell(has[i]) || g.n.compareDisk(has[i]) < 0 {
+	if i < 0 || !g.isWell(has[i]) || g.logs.compareDisk(has[i]) < 0 {
 		return nil
 	}
 	g.handing, g.wanted = now, "" // handOver gives it up if nobody takes over in time

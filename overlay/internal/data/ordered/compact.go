@@ -83,8 +83,8 @@ func (h *history) see(ns string, revision int64) {
 // lookBack proposes to compact the namespaces up to revisions that are old enough. Compaction is an entry, so that all
 // replicas can read the same revisions. The room is freed by collect, at each replica by itself.
 func (g *group) lookBack() error {
-	now, keep, h := time.Now(), g.n.Keep, &g.history
-	if g.n.ownRoom().Disk <= 0 && g.n.shortage(g.log.Config().Voters, 1, 0).refuses {
+	now, keep, h := time.Now(), g.logs.Keep, &g.history
+	if g.logs.ownRoom().Disk <= 0 && g.logs.shortage(g.log.Config().Voters, 1, 0).refuses {
 		keep.Revisions = 0 // deletes free space only when their past goes
 	}
 	h.begin(now, g.written, keep)
@@ -93,7 +93,7 @@ func (g *group) lookBack() error {
 	for _, ns := range g.machine.Namespaces() {
 		s, _ := g.machine.Status(ns)
 		h.see(ns, s.Revision)
-		to := min(max(h.old[ns], s.Revision-keep.Revisions), g.copies.oldest(ns, now), g.n.holds.oldest(ns, now))
+		to := min(max(h.old[ns], s.Revision-keep.Revisions), g.copies.oldest(ns, now), g.logs.holds.oldest(ns, now))
 		// Each compaction is an entry: steps below a hundredth of what stays are not worth one.
 		if to > s.Compacted+max((s.Revision-to)/100, 1) {
 			list = append(list, mvcc.Command{Namespace: ns, Compact: to})

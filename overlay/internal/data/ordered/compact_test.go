@@ -44,7 +44,7 @@ func TestHistory(t *testing.T) {
 // After the last write a leader compacts what is too old by then, and rests.
 func TestCompactsAfterLastWrite(t *testing.T) {
 	g := alone(t)
-	g.n.Keep = Keep{Age: time.Hour, Revisions: 10, Written: 1 << 30, Every: 50 * time.Millisecond}
+	g.logs.Keep = Keep{Age: time.Hour, Revisions: 10, Written: 1 << 30, Every: 50 * time.Millisecond}
 	g.campaign(t)
 	const puts = 100
 	for range puts {

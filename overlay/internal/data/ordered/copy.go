@@ -50,16 +50,16 @@ type spool struct {
 
 // spoolState writes the state as it is now to a file for a peer, and returns its number.
 func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spool, error) {
-	n := g.n
+	lg := g.logs
 	select {
-	case n.spooling <- struct{}{}: // dropSpool takes it out
+	case lg.spooling <- struct{}{}: // dropSpool takes it out
 	case <-ctx.Done():
 		return 0, nil, fmt.Errorf("wait for other copies that are being read: %w", ctx.Err())
 	}
 	s, number := &spool{ready: make(chan struct{})}, rand.Uint64()
-	n.mu.Lock()
-	n.spools[number] = s
-	n.mu.Unlock()
+	lg.mu.Lock()
+	lg.spools[number] = s
+	lg.mu.Unlock()
 	begun := make(chan error, 1)
 	g.do(func() {
 		// The loop waits only until the walk has begun: it shows the state of that moment.
@@ -72,7 +72,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 			return
 		}
 		// The group needs these writes, whatever becomes of the caller.
-		if err := errors.Join(g.save(n.mesh.Ctx, nil), g.settle(n.mesh.Ctx, true)); err != nil {
+		if err := errors.Join(g.save(lg.mesh.Ctx, nil), g.settle(lg.mesh.Ctx, true)); err != nil {
 			begun <- err
 			return
 		}
@@ -84,7 +84,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 		}
 		s.term = term
 		started := make(chan struct{})
-		if !n.mesh.Group.Start(func() { s.err = s.fill(g, g.shelf.gen, started); close(s.ready) }) {
+		if !lg.mesh.Group.Start(func() { s.err = s.fill(g, g.shelf.gen, started); close(s.ready) }) {
 			begun <- errMoved
 			return
 		}
@@ -95,40 +95,40 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 	var err error
 	select {
 	case err = <-begun:
-	case <-n.mesh.Ctx.Done(): // the loop has ended, and may not have begun
-		return 0, nil, n.mesh.Ctx.Err()
+	case <-lg.mesh.Ctx.Done(): // the loop has ended, and may not have begun
+		return 0, nil, lg.mesh.Ctx.Err()
 	}
 	if err == nil {
 		<-s.ready
 		err = s.err
 	}
 	if err != nil {
-		n.dropSpool(number)
+		lg.dropSpool(number)
 		return 0, nil, err
 	}
-	s.expiry = time.AfterFunc(copyKept, func() { n.dropSpool(number) })
+	s.expiry = time.AfterFunc(copyKept, func() { lg.dropSpool(number) })
 	return number, s, nil
 }
 
-func (n *Logs) dropSpool(number uint64) {
-	n.mu.Lock()
-	s := n.spools[number]
-	delete(n.spools, number)
-	n.mu.Unlock()
+func (lg *Logs) dropSpool(number uint64) {
+	lg.mu.Lock()
+	s := lg.spools[number]
+	delete(lg.spools, number)
+	lg.mu.Unlock()
 	if s == nil {
 		return
 	}
-	<-n.spooling
+	<-lg.spooling
 	if s.file != nil {
 		_ = s.file.Close() // nothing is lost with it
 	}
 }
 
 // spoolSize returns the bytes of a copy, and whether it is still kept. The size is 0 while the copy is being written.
-func (n *Logs) spoolSize(number uint64) (size int64, ok bool) {
-	n.mu.Lock()
-	s := n.spools[number]
-	n.mu.Unlock()
+func (lg *Logs) spoolSize(number uint64) (size int64, ok bool) {
+	lg.mu.Lock()
+	s := lg.spools[number]
+	lg.mu.Unlock()
 	if s == nil {
 		return 0, false
 	}
@@ -141,9 +141,9 @@ func (n *Logs) spoolSize(number uint64) (size int64, ok bool) {
 }
 
 // tempFile returns a file without a name, which the system frees when it is closed.
-func (n *Logs) tempFile() (*os.File, error) {
+func (lg *Logs) tempFile() (*os.File, error) {
 	folder := "" // the system's for temporary files, which may lie in memory, as a peer without a folder does
-	if home := n.mesh.Home; home != nil && !home.InMemory() {
+	if home := lg.mesh.Home; home != nil && !home.InMemory() {
 		folder = home.Dir()
 	}
 	f, err := os.CreateTemp(folder, ".copy-*")
@@ -166,7 +166,7 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 		}
 	}
 	defer begin()
-	f, err := g.n.tempFile()
+	f, err := g.logs.tempFile()
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 	err = g.shelf.disk.CopyValues(g.id, []byte{stateKey[0], gen}, func(key, value []byte) bool {
 		key = key[2:]
 		begin()
-		if failed = g.n.mesh.Ctx.Err(); failed != nil {
+		if failed = g.logs.mesh.Ctx.Err(); failed != nil {
 			return false
 		}
 		var head [2 * binary.MaxVarintLen64]byte
@@ -196,8 +196,8 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 // ServeCopy answers a replica that fetches a copy: with the number, size, index and term of a new one if
 // the request names none, and else with a part of it. A request for what is behind the last part says that the copy is
 // not needed any more.
-func (n *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) {
-	id, err := n.replica.ShardNamed(req)
+func (lg *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
 		return nil, err
 	}
@@ -207,8 +207,8 @@ func (n *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) 
 	}
 	req.Park()
 	if number == 0 {
-		g := n.group(id)
-		if g == nil || !n.replica.Shards.Config(id).IsMember(n.mesh.Self) {
+		g := lg.group(id)
+		if g == nil || !lg.replica.Shards.Config(id).IsMember(lg.mesh.Self) {
 			return nil, errMoved
 		}
 		number, s, err := g.spoolState(ctx, req.From)
@@ -217,15 +217,15 @@ func (n *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) 
 		}
 		return appendNumbers(nil, int64(number), s.size, int64(s.index), int64(s.term)), nil
 	}
-	n.mu.Lock()
-	s := n.spools[uint64(number)]
-	n.mu.Unlock()
+	lg.mu.Lock()
+	s := lg.spools[uint64(number)]
+	lg.mu.Unlock()
 	if s == nil || offset < 0 || offset > s.size {
 		return nil, errors.New("no such copy, or not any more")
 	}
 	if offset == s.size {
 		s.expiry.Stop()
-		n.dropSpool(uint64(number))
+		lg.dropSpool(uint64(number))
 		return nil, nil
 	}
 	s.expiry.Reset(copyKept)
@@ -251,16 +251,16 @@ type fetching struct {
 
 // fetch begins to copy the state of another replica. The loop goes on meanwhile, and fetched ends it.
 func (g *group) fetch(f *raftlog.Fetch) {
-	ctx, cancel := context.WithCancel(g.n.mesh.Ctx)
+	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
 	w := &fetching{f.From, cancel, make(chan struct{})}
 	gen := g.shelf.gen + 1
 	g.fetching = w
-	started := g.n.mesh.Group.Start(func() {
+	started := g.logs.mesh.Group.Start(func() {
 		defer cancel()
 		index, term, err := g.copyFrom(ctx, f.From.Peer, gen, 0)
 		close(w.done)
 		if err != nil {
-			g.n.mesh.Log.Info("copy the state of a log", "shard", g.id, "peer", g.n.mesh.FormatID(f.From.Peer), "err", err)
+			g.logs.mesh.Log.Info("copy the state of a log", "shard", g.id, "peer", g.logs.mesh.FormatID(f.From.Peer), "err", err)
 		}
 		g.do(func() { g.fetched(w, f, gen, index, term, err) })
 	})
@@ -289,7 +289,7 @@ func (g *group) fetched(w *fetching, f *raftlog.Fetch, gen byte, index, term uin
 // copyFrom writes a copy as a generation of the state. It fails if the other member has yet to apply the entry at the index
 // least. When it returns, no write of the copy is under way.
 func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least uint64) (index, term uint64, err error) {
-	life := g.n.mesh.Ctx // a write whose context ends may still happen
+	life := g.logs.mesh.Ctx // a write whose context ends may still happen
 	if err := g.shelf.drop(life, []byte{stateKey[0], gen}); err != nil {
 		return 0, 0, err
 	}
@@ -301,7 +301,7 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		h := rpc.Header{Method: wire.MethodCopy, Shard: uint32(g.id)}
-		return g.n.mesh.Host.Call(ctx, from, h, appendNumbers(nil, number, offset))
+		return g.logs.mesh.Host.Call(ctx, from, h, appendNumbers(nil, number, offset))
 	}
 	b, err := call(0, 0)
 	if err != nil {

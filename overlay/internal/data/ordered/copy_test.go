@@ -44,7 +44,7 @@ func carryOut(t *testing.T, g *raftlog.Group) (list []raftlog.Message, fetch *ra
 func TestEntryComesWithCopy(t *testing.T) {
 	a, b := store.Voter{Peer: "b", Incarnation: 1}, store.Voter{Peer: "c", Incarnation: 2}
 	g := alone(t, a, b)
-	self := g.n.mesh.Self
+	self := g.logs.mesh.Self
 	all := map[store.Voter]*raftlog.Group{self: g.log}
 	for _, v := range []store.Voter{a, b} {
 		var err error
@@ -129,11 +129,11 @@ func TestEntryComesWithCopy(t *testing.T) {
 	if w.Save == nil || !w.Save.Installed || len(w.Save.Entries) != 1 {
 		t.Fatalf("%+v has no copy with an entry", w.Save)
 	}
-	g.n.mesh.Group.Close() // there is nobody to send the answers to
+	g.logs.mesh.Group.Close() // there is nobody to send the answers to
 	if err := g.install(t.Context(), w.Save); err != nil {
 		t.Fatal(err)
 	}
-	again := newGroup(g.n, g.id)
+	again := newGroup(g.logs, g.id)
 	if err := again.open(t.Context()); err != nil {
 		t.Fatalf("after a restart: %v", err)
 	}
@@ -155,7 +155,7 @@ func TestCopyOfFormerLife(t *testing.T) {
 	if err := g.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	g.fetched(w, &raftlog.Fetch{From: g.n.mesh.Self, Index: 1}, 1, 1, 1, nil)
+	g.fetched(w, &raftlog.Fetch{From: g.logs.mesh.Self, Index: 1}, 1, 1, 1, nil)
 	if g.copied != nil {
 		t.Error("the copy counts")
 	}
@@ -164,7 +164,7 @@ func TestCopyOfFormerLife(t *testing.T) {
 // A replica that asks for a copy and is gone before the copy begins does not harm the log from which it wanted it.
 func TestCopyWithoutCaller(t *testing.T) {
 	g := alone(t)
-	if !g.n.mesh.Group.Start(func() { g.run(g.n.mesh.Ctx) }) {
+	if !g.logs.mesh.Group.Start(func() { g.run(g.logs.mesh.Ctx) }) {
 		t.Fatal("the loop does not run")
 	}
 	busy, gone := make(chan struct{}), make(chan error)
@@ -215,7 +215,7 @@ func TestRestOfCopy(t *testing.T) {
 	if err := g.shelf.put(t.Context(), []disk.Write{{Key: []byte(headKey)}, {Key: []byte(stateKey + "\x00h")}}); err != nil {
 		t.Fatal(err)
 	}
-	again := newGroup(g.n, g.id)
+	again := newGroup(g.logs, g.id)
 	if err := again.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestRestOfCopy(t *testing.T) {
 // What a peer has of a shard that has other members goes when it is started again. What it has as a member stays.
 func TestUnusedStateIsDropped(t *testing.T) {
 	g := alone(t)
-	self, d := g.n.mesh.Self, g.n.replica.Disk
+	self, d := g.logs.mesh.Self, g.logs.replica.Disk
 	mine, other := store.ShardID(0).In(store.OrderedBank, 4), store.ShardID(1).In(store.OrderedBank, 4)
 	for _, id := range []store.ShardID{mine, other} {
 		s := shelf{disk: d, shard: id}
@@ -243,8 +243,8 @@ func TestUnusedStateIsDropped(t *testing.T) {
 		mine:  {Config: store.Config{Epoch: 1, Voters: []store.Voter{self}}},
 		other: {Config: store.Config{Epoch: 1, Voters: []store.Voter{{Peer: "b", Incarnation: 1}}}},
 	}
-	g.n.replica.Shards = replica.NewShards(self, d, 4, saved)
-	g.n.resume(t.Context())
+	g.logs.replica.Shards = replica.NewShards(self, d, 4, saved)
+	g.logs.resume(t.Context())
 	for id, want := range map[store.ShardID]bool{mine: true, other: false} {
 		if _, found, err := d.Value(id, []byte("s")); err != nil || found != want {
 			t.Errorf("shard %d: %v, %v", id, found, err)

@@ -53,11 +53,11 @@ func (r *routes) via(to chord.PeerID) chord.PeerID {
 
 // call sends a request of MethodLog or MethodFollow to another peer, through a third one if it has to. After a failure it looks
 // for another route in the background, for the caller's next attempt.
-func (n *Logs) call(ctx context.Context, to chord.PeerID, h rpc.Header, req *wire.LogRequest) (wire.LogReply, error) {
-	via := n.routes.via(to)
-	b, err := n.callVia(ctx, via, to, h, wire.AppendLogRequest(nil, req))
+func (lg *Logs) call(ctx context.Context, to chord.PeerID, h rpc.Header, req *wire.LogRequest) (wire.LogReply, error) {
+	via := lg.routes.via(to)
+	b, err := lg.callVia(ctx, via, to, h, wire.AppendLogRequest(nil, req))
 	if via != "" || err != nil && !errors.Is(err, context.Canceled) {
-		n.probe(to)
+		lg.probe(to)
 	}
 	if err != nil {
 		return wire.LogReply{}, err
@@ -66,18 +66,18 @@ func (n *Logs) call(ctx context.Context, to chord.PeerID, h rpc.Header, req *wir
 }
 
 // callVia calls a peer through another one, or directly if via is "".
-func (n *Logs) callVia(ctx context.Context, via, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
+func (lg *Logs) callVia(ctx context.Context, via, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
 	if via == "" {
-		return n.mesh.Host.Call(ctx, to, h, payload)
+		return lg.mesh.Host.Call(ctx, to, h, payload)
 	}
 	payload = append(appendNumbers(appendName(nil, string(to)), int64(h.Method)), payload...)
 	h.Method = wire.MethodForward
-	return n.mesh.Host.Call(ctx, via, h, payload)
+	return lg.mesh.Host.Call(ctx, via, h, payload)
 }
 
 // ServeForward passes a call on to the peer that the request names, and returns that peer's answer. The request has the peer's
 // ID with its length in front, the method in 8 bytes, and the payload. A call is passed on only once.
-func (n *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (lg *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	to, rest, err := cutName(req.Detach())
 	var method int64
 	if err == nil {
@@ -92,12 +92,12 @@ func (n *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, erro
 	req.Park()
 	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
 	defer cancel()
-	return n.mesh.Host.Call(ctx, chord.PeerID(to), rpc.Header{Method: rpc.Method(method), Shard: req.Shard, Epoch: req.Epoch}, rest)
+	return lg.mesh.Host.Call(ctx, chord.PeerID(to), rpc.Header{Method: rpc.Method(method), Shard: req.Shard, Epoch: req.Epoch}, rest)
 }
 
 // probe begins to look for the route to a peer, unless that is under way or has just been done.
-func (n *Logs) probe(to chord.PeerID) {
-	r := &n.routes
+func (lg *Logs) probe(to chord.PeerID) {
+	r := &lg.routes
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	old := r.to[to]
@@ -108,32 +108,32 @@ func (n *Logs) probe(to chord.PeerID) {
 		r.to = make(map[chord.PeerID]route)
 	}
 	r.to[to] = route{via: old.via, probing: true}
-	n.mesh.Group.Start(func() {
-		via := n.findRoute(to, old.via)
+	lg.mesh.Group.Start(func() {
+		via := lg.findRoute(to, old.via)
 		r.mu.Lock()
 		r.to[to] = route{via: via, probed: time.Now()}
 		r.mu.Unlock()
 		if via != "" && old.via == "" {
-			n.mesh.Log.Warn("a peer does not answer directly: ordered calls to it go through a third peer",
-				"peer", n.mesh.DisplayName(to), "via", n.mesh.DisplayName(via))
+			lg.mesh.Log.Warn("a peer does not answer directly: ordered calls to it go through a third peer",
+				"peer", lg.mesh.DisplayName(to), "via", lg.mesh.DisplayName(via))
 		}
 	})
 }
 
 // findRoute pings a peer directly and through a few others, the present detour among them. It returns the third peer through
 // which the first answer came, or "" if the peer answers directly or not at all.
-func (n *Logs) findRoute(to, present chord.PeerID) (via chord.PeerID) {
-	ctx, cancel := context.WithTimeout(n.mesh.Ctx, probeTime)
+func (lg *Logs) findRoute(to, present chord.PeerID) (via chord.PeerID) {
+	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, probeTime)
 	defer cancel()
-	ways := append(n.thirdPeers(to, present), "")
+	ways := append(lg.thirdPeers(to, present), "")
 	type answer struct {
 		via chord.PeerID
 		err error
 	}
 	answers := make(chan answer, len(ways))
 	for _, way := range ways {
-		n.mesh.Group.Start(func() {
-			_, err := n.callVia(ctx, way, to, rpc.Header{Method: wire.MethodPing}, nil)
+		lg.mesh.Group.Start(func() {
+			_, err := lg.callVia(ctx, way, to, rpc.Header{Method: wire.MethodPing}, nil)
 			answers <- answer{way, err}
 		})
 	}
@@ -158,14 +158,14 @@ func (n *Logs) findRoute(to, present chord.PeerID) (via chord.PeerID) {
 
 // thirdPeers returns up to maxProbed peers that may reach another one. They are drawn at random, so that a later search tries
 // others. The present detour and peers that are connected come first.
-func (n *Logs) thirdPeers(to, present chord.PeerID) []chord.PeerID {
-	list := slices.DeleteFunc(n.mesh.Others(), func(id chord.PeerID) bool { return id == to })
+func (lg *Logs) thirdPeers(to, present chord.PeerID) []chord.PeerID {
+	list := slices.DeleteFunc(lg.mesh.Others(), func(id chord.PeerID) bool { return id == to })
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	rank := func(id chord.PeerID) int {
 		switch {
 		case id == present:
 			return 0
-		case n.mesh.Host.Connected(id):
+		case lg.mesh.Host.Connected(id):
 			return 1
 		}
 		return 2

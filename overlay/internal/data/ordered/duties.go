@@ -11,33 +11,33 @@ import (
 // This file tells the parts above which peer should do the work on a namespace that one peer can do for all.
 
 // LastLeader returns the peer that led the log of a namespace when this peer last asked it for something, or "".
-func (n *Logs) LastLeader(ctx context.Context, ns string) chord.PeerID {
-	id, err := n.kv.OrderedShard(ctx, ns)
+func (lg *Logs) LastLeader(ctx context.Context, ns string) chord.PeerID {
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return ""
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.leaders[id].Peer
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return lg.leaders[id].Peer
 }
 
 // Assigned returns the namespaces of which this peer is the first voter that is in the ring, each with its revision at this peer.
 // Peers that see the same ring agree on that peer, also while a log is idle and has no leader. It sends no message.
-func (n *Logs) Assigned() map[string]int64 {
+func (lg *Logs) Assigned() map[string]int64 {
 	revisions := make(map[string]int64)
-	for id := range n.replica.Shards.All() {
-		if !id.HasLog(n.mesh.Ring.Shards) {
+	for id := range lg.replica.Shards.All() {
+		if !id.HasLog(lg.mesh.Ring.Shards) {
 			continue
 		}
-		voters := n.replica.Shards.SavedConfig(id).Voters
-		if first := slices.IndexFunc(voters, n.mesh.Present); first < 0 || voters[first] != n.mesh.Self {
+		voters := lg.replica.Shards.SavedConfig(id).Voters
+		if first := slices.IndexFunc(voters, lg.mesh.Present); first < 0 || voters[first] != lg.mesh.Self {
 			continue
 		}
-		_, names := n.Held(id, math.MaxInt)
+		_, names := lg.Held(id, math.MaxInt)
 		if len(names) == 0 {
 			continue
 		}
-		if g := n.group(id); g != nil {
+		if g := lg.group(id); g != nil {
 			g.readRevisions(names, revisions)
 		}
 	}

@@ -41,7 +41,7 @@ func (g *group) elect(suspect uint64) {
 		return
 	}
 	defer g.electing.Store(false)
-	ctx := g.n.mesh.Ctx
+	ctx := g.logs.mesh.Ctx
 	if l := g.leader.Load(); l != nil {
 		if l.Incarnation != suspect || g.isAlive(ctx, *l) {
 			return
@@ -98,8 +98,8 @@ func (g *group) isNew(ctx context.Context) bool {
 // it in the configuration and seems to be well, and a bit more by chance.
 func (g *group) turn(suspect uint64) time.Duration {
 	before := 0
-	for _, v := range g.n.replica.Shards.SavedConfig(g.id).Members() {
-		if v == g.n.mesh.Self {
+	for _, v := range g.logs.replica.Shards.SavedConfig(g.id).Members() {
+		if v == g.logs.mesh.Self {
 			break
 		}
 		if v.Incarnation != suspect && g.isWell(v) {
@@ -122,7 +122,7 @@ func (g *group) isAlive(ctx context.Context, leader store.Voter) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		if leader == g.n.mesh.Self {
+		if leader == g.logs.mesh.Self {
 			if !g.isStalled() {
 				return true
 			}
@@ -139,19 +139,19 @@ func (g *group) isAlive(ctx context.Context, leader store.Voter) bool {
 // tell this member of it.
 func (g *group) askAlive(ctx context.Context, member store.Voter) (wire.LogReply, error) {
 	req := wire.LogRequest{Op: wire.LogAlive, Member: member.Incarnation}
-	h := rpc.Header{Method: wire.MethodLog, Shard: uint32(g.id), Epoch: g.n.replica.Shards.Config(g.id).Epoch}
-	return mesh.Call(ctx, g.n.mesh, member.Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
+	h := rpc.Header{Method: wire.MethodLog, Shard: uint32(g.id), Epoch: g.logs.replica.Shards.Config(g.id).Epoch}
+	return mesh.Call(ctx, g.logs.mesh, member.Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
 }
 
 // isLed asks all other members whether they lead. After a restart a member does not know of a leader, who sends nothing as long
 // as all members have all entries.
 func (g *group) isLed(c store.Config) bool {
-	ctx, cancel := context.WithTimeout(g.n.mesh.Ctx, maxAliveTime) // there may be no connection yet
+	ctx, cancel := context.WithTimeout(g.logs.mesh.Ctx, maxAliveTime) // there may be no connection yet
 	defer cancel()
 	var led atomic.Bool
 	members := c.Members()
-	_ = g.n.mesh.Each(ctx, len(members), func(ctx context.Context, i int) error {
-		if members[i] == g.n.mesh.Self {
+	_ = g.logs.mesh.Each(ctx, len(members), func(ctx context.Context, i int) error {
+		if members[i] == g.logs.mesh.Self {
 			return nil
 		}
 		if r, err := g.askAlive(ctx, members[i]); err == nil && r.Status == wire.LogOK {

@@ -24,8 +24,8 @@ const (
 // Export returns a page of a namespace for a backup: the keys from one on, as of a revision, or as of now if that is 0. It
 // says which revision that is, and all further pages ask for the same. Unless the leader changes, it is not compacted
 // while pages are read. Otherwise the error may have the code client.CodeLapsed.
-func (n *Logs) Export(ctx context.Context, ns string, from []byte, revision int64) (page mvcc.RangeResult, err error) {
-	b, err := n.request(ctx, "back up", ns, wire.LogExport, append(appendNumbers(nil, revision), from...))
+func (lg *Logs) Export(ctx context.Context, ns string, from []byte, revision int64) (page mvcc.RangeResult, err error) {
+	b, err := lg.request(ctx, "back up", ns, wire.LogExport, append(appendNumbers(nil, revision), from...))
 	if err != nil {
 		return page, clientError("back up", ns, err)
 	}
@@ -34,8 +34,8 @@ func (n *Logs) Export(ctx context.Context, ns string, from []byte, revision int6
 
 // Expiry returns when the keys of a lease expire, at the latest. It is the zero time for the lease of a lock or of a session of
 // ZooKeeper, whose keys belong to a program that runs, and for one that has ended.
-func (n *Logs) Expiry(ctx context.Context, ns string, lease int64) (time.Time, error) {
-	_, left, keys, err := n.TimeToLive(ctx, ns, lease)
+func (lg *Logs) Expiry(ctx context.Context, ns string, lease int64) (time.Time, error) {
+	_, left, keys, err := lg.TimeToLive(ctx, ns, lease)
 	if errors.Is(err, mvcc.ErrLeaseNotFound) || slices.ContainsFunc(keys, func(key []byte) bool { return namesLease(key, lease) }) {
 		return time.Time{}, nil
 	}
@@ -58,8 +58,8 @@ func (g *group) export(ns string, body []byte) wire.LogReply {
 }
 
 // Guards returns the guards of a namespace whose prefixes are above after, and whether there are more.
-func (n *Logs) Guards(ctx context.Context, ns string, after []byte) (list []mvcc.Guard, more bool, err error) {
-	b, err := n.request(ctx, "back up", ns, wire.LogGuards, after)
+func (lg *Logs) Guards(ctx context.Context, ns string, after []byte) (list []mvcc.Guard, more bool, err error) {
+	b, err := lg.request(ctx, "back up", ns, wire.LogGuards, after)
 	if err != nil {
 		return nil, false, err
 	}

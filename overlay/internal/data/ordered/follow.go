@@ -28,7 +28,7 @@ const (
 // follower reads the changes of a namespace from any member, a page at a time. Since it asks from a revision on, it may change
 // members at any time: each has the same changes in the same order. A member that has no changes answers after followWait.
 type follower struct {
-	n      *Logs
+	logs   *Logs
 	ns     string
 	shard  store.ShardID
 	from   int64           // the first revision that was not returned yet
@@ -38,20 +38,20 @@ type follower struct {
 }
 
 // Follow implements service.Service.
-func (n *Logs) Follow(ctx context.Context, ns string, from int64) (service.Follower, error) {
-	id, err := n.kv.OrderedShard(ctx, ns)
+func (lg *Logs) Follow(ctx context.Context, ns string, from int64) (service.Follower, error) {
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return nil, err
 	}
 	if from == 0 {
-		s, err := n.Status(ctx, ns)
+		s, err := lg.Status(ctx, ns)
 		if err != nil {
 			return nil, err
 		}
 		from = s.Revision + 1
 	}
-	f := &follower{n: n, ns: ns, shard: id, from: from}
-	f.ctx, f.cancel = context.WithCancel(n.mesh.Ctx)
+	f := &follower{logs: lg, ns: ns, shard: id, from: from}
+	f.ctx, f.cancel = context.WithCancel(lg.mesh.Ctx)
 	return f, nil
 }
 
@@ -68,15 +68,15 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 	defer context.AfterFunc(f.ctx, cancel)()
 	tried := make(map[store.Voter]bool)
 	for {
-		c, err := f.n.kv.ConfigOf(ctx, f.shard)
+		c, err := f.logs.kv.ConfigOf(ctx, f.shard)
 		if err != nil {
 			return nil, 0, f.ended(ctx, err)
 		}
 		if !c.IsVoter(f.at) || tried[f.at] {
-			v, ok := f.n.untried(c, tried)
+			v, ok := f.logs.untried(c, tried)
 			if !ok {
 				clear(tried)
-				f.n.kv.NewerConfig(ctx, f.shard, c)
+				f.logs.kv.NewerConfig(ctx, f.shard, c)
 				if !mesh.Sleep(ctx, fencePause) {
 					return nil, 0, f.ended(ctx, ctx.Err())
 				}
@@ -111,7 +111,7 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 func (f *follower) lags(ctx context.Context, next int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	s, err := f.n.Status(ctx, f.ns)
+	s, err := f.logs.Status(ctx, f.ns)
 	return err == nil && s.Revision >= next
 }
 
@@ -131,7 +131,7 @@ func (f *follower) ended(ctx context.Context, err error) error {
 
 // ask asks the member that is followed for changes, and returns the revision to ask from next.
 func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64, error) {
-	body, err := f.n.poll(ctx, f.at, f.shard, c, wire.LogRequest{Body: appendNumbers(appendName(nil, f.ns), f.from)})
+	body, err := f.logs.poll(ctx, f.at, f.shard, c, wire.LogRequest{Body: appendNumbers(appendName(nil, f.ns), f.from)})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -144,18 +144,18 @@ func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64
 }
 
 // poll asks a member for what it answers when something has happened, or after followWait.
-func (n *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c store.Config, req wire.LogRequest) ([]byte, error) {
+func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c store.Config, req wire.LogRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
 	defer cancel()
 	var r wire.LogReply
 	var err error
 	req.Member = at.Incarnation
-	if at.Peer == n.mesh.Self.Peer {
-		r = n.follow(ctx, id, c.Epoch, &req)
+	if at.Peer == lg.mesh.Self.Peer {
+		r = lg.follow(ctx, id, c.Epoch, &req)
 	} else {
 		h := rpc.Header{Method: wire.MethodFollow, Shard: uint32(id), Epoch: c.Epoch}
-		n.mesh.Group.Start(func() { n.cancelIfCut(ctx, cancel, at) })
-		r, err = n.call(ctx, at.Peer, h, &req)
+		lg.mesh.Group.Start(func() { lg.cancelIfCut(ctx, cancel, at) })
+		r, err = lg.call(ctx, at.Peer, h, &req)
 	}
 	if err != nil {
 		return nil, err
@@ -167,7 +167,7 @@ func (n *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c sto
 		res, err := mvcc.DecodeResult(r.Body)
 		return nil, errors.Join(err, res.Err)
 	case wire.LogReferral:
-		n.kv.LearnConfig(id, c, r.Config)
+		lg.kv.LearnConfig(id, c, r.Config)
 	default:
 	}
 	return nil, errMoved
@@ -175,15 +175,15 @@ func (n *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c sto
 
 // cancelIfCut ends a long call to a member if the ring suspects the peer to which the call was sent, and that peer answers no
 // ping. It returns when the call ends.
-func (n *Logs) cancelIfCut(ctx context.Context, cancel context.CancelFunc, at store.Voter) {
-	first := cmp.Or(n.routes.via(at.Peer), at.Peer)
+func (lg *Logs) cancelIfCut(ctx context.Context, cancel context.CancelFunc, at store.Voter) {
+	first := cmp.Or(lg.routes.via(at.Peer), at.Peer)
 	for mesh.Sleep(ctx, touchEvery) {
-		view := n.mesh.View()
+		view := lg.mesh.View()
 		if _, present := view.Peer(first); present && !view.Suspect(first) {
 			continue
 		}
-		n.probe(at.Peer)
-		if _, err := n.mesh.RoundTrip(ctx, first, probeTime/2); err != nil {
+		lg.probe(at.Peer)
+		if _, err := lg.mesh.RoundTrip(ctx, first, probeTime/2); err != nil {
 			cancel()
 		}
 	}
@@ -200,7 +200,7 @@ func (g *group) await(ctx context.Context, news <-chan struct{}, end time.Time) 
 			return false
 		case <-time.After(min(touchEvery, time.Until(end))):
 		}
-		if l := g.leader.Load(); l == nil || *l != g.n.mesh.Self && (!g.isWell(*l) || g.n.routes.via(l.Peer) != "") {
+		if l := g.leader.Load(); l == nil || *l != g.logs.mesh.Self && (!g.isWell(*l) || g.logs.routes.via(l.Peer) != "") {
 			break
 		}
 	}
@@ -208,8 +208,8 @@ func (g *group) await(ctx context.Context, news <-chan struct{}, end time.Time) 
 }
 
 // ServeFollow answers a peer that follows a namespace.
-func (n *Logs) ServeFollow(ctx context.Context, req *rpc.Request) ([]byte, error) {
-	id, err := n.replica.ShardNamed(req)
+func (lg *Logs) ServeFollow(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
 		return nil, err
 	}
@@ -218,18 +218,18 @@ func (n *Logs) ServeFollow(ctx context.Context, req *rpc.Request) ([]byte, error
 		return nil, err
 	}
 	req.Park()
-	r := n.follow(ctx, id, req.Epoch, &in)
+	r := lg.follow(ctx, id, req.Epoch, &in)
 	return wire.AppendLogReply(nil, &r), nil
 }
 
 // follow answers a follower at this member: with changes as soon as there are some, or with none after followWait. A request
 // of Op LogTurn waits for the turn of a lock instead.
-func (n *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req *wire.LogRequest) wire.LogReply {
-	c := n.replica.Shards.Config(id)
-	if c.Epoch > epoch || !c.IsVoter(n.mesh.Self) || req.Member != n.mesh.Self.Incarnation {
+func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req *wire.LogRequest) wire.LogReply {
+	c := lg.replica.Shards.Config(id)
+	if c.Epoch > epoch || !c.IsVoter(lg.mesh.Self) || req.Member != lg.mesh.Self.Incarnation {
 		return wire.LogReply{Status: wire.LogReferral, Config: c}
 	}
-	g := n.group(id)
+	g := lg.group(id)
 	if g != nil && req.Op == wire.LogTurn {
 		return g.serveTurn(ctx, req.Body)
 	}

@@ -16,16 +16,16 @@ import (
 // Longest returns which of the survivors of a shard has the log that ends last. It has each entry that a
 // majority had, if one of them has it. So the shard goes on from there when it is forced. All survivors have
 // to answer.
-func (n *Logs) Longest(ctx context.Context, id store.ShardID, c store.Config, survivors []store.Voter) (best store.Voter, err error) {
+func (lg *Logs) Longest(ctx context.Context, id store.ShardID, c store.Config, survivors []store.Voter) (best store.Voter, err error) {
 	var term, index int64 = -1, -1
 	for _, v := range survivors {
 		req := wire.LogRequest{Op: wire.LogEnd, Member: v.Incarnation}
 		var r wire.LogReply
-		if v == n.mesh.Self {
-			r = n.serve(ctx, n.mesh.Self.Peer, id, c.Epoch, &req)
+		if v == lg.mesh.Self {
+			r = lg.serve(ctx, lg.mesh.Self.Peer, id, c.Epoch, &req)
 		} else {
 			h := rpc.Header{Method: wire.MethodLog, Shard: uint32(id), Epoch: c.Epoch}
-			r, err = mesh.Call(ctx, n.mesh, v.Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
+			r, err = mesh.Call(ctx, lg.mesh, v.Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
 		}
 		var t, i int64
 		if err == nil && r.Status == wire.LogOK {
@@ -34,7 +34,7 @@ func (n *Logs) Longest(ctx context.Context, id store.ShardID, c store.Config, su
 			err = fmt.Errorf("it goes by another configuration")
 		}
 		if err != nil {
-			return best, fmt.Errorf("log of %s: %w", n.mesh.DisplayName(v.Peer), err)
+			return best, fmt.Errorf("log of %s: %w", lg.mesh.DisplayName(v.Peer), err)
 		}
 		if t > term || t == term && i > index {
 			best, term, index = v, t, i
@@ -66,7 +66,7 @@ func (g *group) force(ctx context.Context, c store.Config, s raftlog.Saved, appl
 
 // reopenForced has open call force. The commit index has to be on disk before that, as force puts the jump behind it.
 func (g *group) reopenForced() error {
-	ctx := g.n.mesh.Ctx
+	ctx := g.logs.mesh.Ctx
 	h := g.log.Head() // with the latest commit index
 	g.head = &h
 	if err := g.save(ctx, nil); err != nil {

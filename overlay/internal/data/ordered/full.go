@@ -25,11 +25,11 @@ type shortage struct {
 
 // shortage returns who lacks room for a write that takes toDisk bytes on a disk, and toQuota bytes of a quota. It goes by what
 // is known, and asks voters in the background whose answers are old.
-func (n *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortage) {
+func (lg *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortage) {
 	able := 0
 	for _, v := range voters {
-		switch r, _ := n.roomOf(v, roomEvery); {
-		case v != n.mesh.Self && !n.mesh.Present(v):
+		switch r, _ := lg.roomOf(v, roomEvery); {
+		case v != lg.mesh.Self && !lg.mesh.Present(v):
 		case !r.writes || toDisk > max(r.Disk, 0):
 			s.disk = append(s.disk, v)
 		case toQuota > max(r.Quota, 0):
@@ -47,29 +47,29 @@ func (s shortage) any() bool { return len(s.disk)+len(s.quota) > 0 }
 // admit decides whether the leader may propose a command. The error is mvcc.ErrNoSpace if too few voters have room for it, and
 // raftlog.ErrBusy if this member is handing the lead to one with a better disk.
 func (g *group) admit(ctx context.Context, c *mvcc.Command) error {
-	n, adds := g.n, growth(c, nil)
-	own := n.ownRoom()
+	lg, adds := g.logs, growth(c, nil)
+	own := lg.ownRoom()
 	if adds == 0 && own.Disk > 0 {
 		return nil
 	}
-	voters := n.replica.Shards.Config(g.id).Voters
-	s := n.shortage(voters, adds, adds)
+	voters := lg.replica.Shards.Config(g.id).Voters
+	s := lg.shortage(voters, adds, adds)
 	if s.any() || own.Disk <= 0 {
-		n.refreshRooms(ctx, voters, 2*roomEvery)
+		lg.refreshRooms(ctx, voters, 2*roomEvery)
 		if own.Disk <= 0 && g.yields(ctx) {
 			return raftlog.ErrBusy
 		}
-		s = n.shortage(voters, adds, adds)
+		s = lg.shortage(voters, adds, adds)
 	}
 	if s.refuses {
-		n.refreshRooms(ctx, voters, roomFresh)
-		s = n.shortage(voters, adds, g.netGrowth(c))
+		lg.refreshRooms(ctx, voters, roomFresh)
+		s = lg.shortage(voters, adds, g.netGrowth(c))
 	}
 	if !own.writes || s.refuses && !g.isRepeated(ctx, c.ID) {
-		n.replica.Shortage.Note(disk.ErrFull) // for the health of the ring
+		lg.replica.Shortage.Note(disk.ErrFull) // for the health of the ring
 		return mvcc.ErrNoSpace
 	}
-	n.rooms.spend(voters, adds)
+	lg.rooms.spend(voters, adds)
 	return nil
 }
 
@@ -141,12 +141,12 @@ func (g *group) yields(ctx context.Context) bool {
 // yield hands the lead over if this member's disk is full and that of another voter is better. A leader applies only what its
 // own disk has, so the namespace would stop when the last bytes here are gone.
 func (g *group) yield() error {
-	if !g.handing.IsZero() || g.n.ownRoom().Disk > 0 {
+	if !g.handing.IsZero() || g.logs.ownRoom().Disk > 0 {
 		return nil
 	}
 	c := g.log.Config()
 	for _, v := range g.log.Holds(g.applied()) {
-		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isWell(v) && g.n.compareDisk(v) > 0 {
+		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isWell(v) && g.logs.compareDisk(v) > 0 {
 			g.handing = time.Now() // handOver gives it up if nobody takes over in time
 			return g.log.Transfer(v)
 		}
@@ -156,42 +156,42 @@ func (g *group) yield() error {
 
 // compareDisk returns a positive number if a voter has told lately that its disk is fitter than this peer's, a negative one if
 // it is less fit or has yet to tell, and else 0.
-func (n *Logs) compareDisk(v store.Voter) int {
-	n.roomOf(v, roomEvery) // so that the answer is renewed before it is too old
-	r, asking := n.roomOf(v, 2*roomEvery)
+func (lg *Logs) compareDisk(v store.Voter) int {
+	lg.roomOf(v, roomEvery) // so that the answer is renewed before it is too old
+	r, asking := lg.roomOf(v, 2*roomEvery)
 	if asking != nil {
 		return -1
 	}
-	return r.diskRank() - n.ownRoom().diskRank()
+	return r.diskRank() - lg.ownRoom().diskRank()
 }
 
 // diskFix is the advice after an error that names peers with full disks.
 const diskFix = "free some space on the disks of these peers (peer peers shows how much is free)"
 
 // names returns the names of some voters, for people.
-func (n *Logs) names(voters []store.Voter) string {
+func (lg *Logs) names(voters []store.Voter) string {
 	all := make([]string, len(voters))
 	for i, v := range voters {
-		all[i] = n.mesh.DisplayName(v.Peer)
+		all[i] = lg.mesh.DisplayName(v.Peer)
 	}
 	return mesh.JoinNames(all)
 }
 
 // noRoom returns the error for users of a command that the leader has refused for want of room. It names the peers that are
 // full, which the leader's answer does not.
-func (n *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) error {
-	voters, adds := n.replica.Shards.Config(id).Voters, growth(c, nil)
-	n.refreshRooms(ctx, voters, roomFresh)
-	s := n.shortage(voters, adds, adds)
+func (lg *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) error {
+	voters, adds := lg.replica.Shards.Config(id).Voters, growth(c, nil)
+	lg.refreshRooms(ctx, voters, roomFresh)
+	s := lg.shortage(voters, adds, adds)
 	e := &client.Error{Code: client.CodeDiskFull, Fix: diskFix, Err: mvcc.ErrNoSpace}
 	e.Message = fmt.Sprintf("write to namespace %q: %d of %d replicas need room", c.Namespace, store.Majority(len(voters)), len(voters))
 	if len(s.disk) > 0 {
-		e.Message += "; the disk is full at " + n.names(s.disk)
+		e.Message += "; the disk is full at " + lg.names(s.disk)
 	}
 	if len(s.quota) > 0 {
-		e.Message += "; the quota is used up at " + n.names(s.quota)
+		e.Message += "; the quota is used up at " + lg.names(s.quota)
 	}
-	if len(s.disk) == 0 && (len(s.quota) > 0 || n.replica.Policy.Quota > 0 && n.ownRoom().Disk > 0) {
+	if len(s.disk) == 0 && (len(s.quota) > 0 || lg.replica.Policy.Quota > 0 && lg.ownRoom().Disk > 0) {
 		e.Code, e.Fix = client.CodeQuotaExceeded, "delete keys or tables, or give these peers a larger --quota"
 	}
 	return e
@@ -200,7 +200,7 @@ func (n *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) er
 // checkRoomForCopy returns an error if a copy of a shard's state does not fit. A member is not held to its quota, since it has
 // to keep up with the log.
 func (g *group) checkRoomForCopy(size int64) error {
-	r := g.n.measureRoom()
+	r := g.logs.measureRoom()
 	if size > r.Disk && (size > smallState || !r.writes) || size > r.Quota && !g.isMember() {
 		return fmt.Errorf("a copy of %d bytes does not fit into this peer's disk or quota", size)
 	}
@@ -214,14 +214,14 @@ func (g *group) chargeCopy(bytes int64) {
 	}
 }
 
-func (g *group) isMember() bool { return g.n.replica.Shards.Config(g.id).IsMember(g.n.mesh.Self) }
+func (g *group) isMember() bool { return g.logs.replica.Shards.Config(g.id).IsMember(g.logs.mesh.Self) }
 
 // chargeIdle counts the keys of a log that has no group yet. s has read the head.
-func (n *Logs) chargeIdle(s *shelf) error {
+func (lg *Logs) chargeIdle(s *shelf) error {
 	size, err := mvcc.PeekSize(storage{s.disk, s.shard, s.gen})
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.groups[s.shard] == nil && size > 0 {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	if lg.groups[s.shard] == nil && size > 0 {
 		s.disk.Charge(s.shard, size)
 	}
 	return err

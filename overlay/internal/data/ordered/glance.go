@@ -23,8 +23,8 @@ type Glance struct {
 }
 
 // Glance returns the logs that run at this peer, by their shards. It begins none, and waits for nothing.
-func (n *Logs) Glance() []Glance {
-	groups := n.running()
+func (lg *Logs) Glance() []Glance {
+	groups := lg.running()
 	all := make([]Glance, len(groups))
 	for i, g := range groups {
 		state := wire.ReplicaState(g.health.state.Load())
@@ -40,10 +40,10 @@ func (n *Logs) Glance() []Glance {
 }
 
 // running returns the groups that have begun, by their shards.
-func (n *Logs) running() []*group {
-	n.mu.Lock()
-	groups := slices.Collect(maps.Values(n.groups))
-	n.mu.Unlock()
+func (lg *Logs) running() []*group {
+	lg.mu.Lock()
+	groups := slices.Collect(maps.Values(lg.groups))
+	lg.mu.Unlock()
 	slices.SortFunc(groups, func(a, b *group) int { return cmp.Compare(a.id, b.id) })
 	return groups
 }
@@ -57,8 +57,8 @@ type Local struct {
 }
 
 // Locals returns the namespaces of the logs that run at this peer.
-func (n *Logs) Locals() (all []Local) {
-	for _, g := range n.running() {
+func (lg *Logs) Locals() (all []Local) {
+	for _, g := range lg.running() {
 		g.state.RLock()
 		if g.machine != nil {
 			for _, name := range g.machine.Namespaces() {

@@ -47,7 +47,7 @@ const (
 // A group begins when this peer becomes a member of the shard, and ends with the peer. When the shard has moved on to others,
 // the group stays with an empty log, since this peer may become a member again.
 type group struct {
-	n     *Logs
+	logs  *Logs
 	id    store.ShardID
 	shelf shelf
 
@@ -144,9 +144,9 @@ type answer struct {
 // So they ask that one with the same RequestID, which has a command count once.
 var errMoved = errors.New("the leader of the log has changed")
 
-func newGroup(n *Logs, id store.ShardID) *group {
+func newGroup(lg *Logs, id store.ShardID) *group {
 	return &group{
-		n: n, id: id, shelf: shelf{disk: n.replica.Disk, shard: id}, wake: make(chan struct{}, 1), news: make(chan struct{}),
+		logs: lg, id: id, shelf: shelf{disk: lg.replica.Disk, shard: id}, wake: make(chan struct{}, 1), news: make(chan struct{}),
 		waiting: make(map[uint64]chan<- answer), leases: newLeases(),
 		tag: rand.Uint64(), // entries that an earlier process has tagged may still be applied here
 	}
@@ -170,7 +170,7 @@ func (g *group) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
-			g.failAll(g.n.mesh.OrClosed(ctx.Err()))
+			g.failAll(g.logs.mesh.OrClosed(ctx.Err()))
 			return
 		case <-g.wake:
 		case <-timer.C:
@@ -223,7 +223,7 @@ func (g *group) open(ctx context.Context) error {
 	// No state comes to the disk before a head, but for a copy of another replica's. So without a head there is at most the begin
 	// of a copy that was interrupted, and an empty machine must not find its keys. MustForget tells that the shard has gone on by
 	// force without this replica's entries.
-	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.n.mesh.Self, c, saved.Head) {
+	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) {
 		saved = raftlog.Saved{}
 		if err := g.shelf.drop(ctx, nil); err != nil {
 			return err
@@ -233,12 +233,12 @@ func (g *group) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if raftlog.GoesOnAlone(g.n.mesh.Self, c, saved.Head) {
+	if raftlog.GoesOnAlone(g.logs.mesh.Self, c, saved.Head) {
 		if saved, err = g.force(ctx, c, saved, m.Applied()); err != nil {
 			return err
 		}
 	}
-	log, err := raftlog.New(g.n.mesh.Self, c, saved, m.Applied())
+	log, err := raftlog.New(g.logs.mesh.Self, c, saved, m.Applied())
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (g *group) open(ctx context.Context) error {
 
 // config returns the newest configuration of the shard that is on disk. The log may go by no other: see raftlog.Group.Learn.
 func (g *group) config() store.Config {
-	c := g.n.replica.Shards.SavedConfig(g.id)
+	c := g.logs.replica.Shards.SavedConfig(g.id)
 	if g.told.Epoch > c.Epoch {
 		c = g.told // it is on disk already, and SavedConfig is about to show it
 	}
@@ -276,7 +276,7 @@ func (g *group) config() store.Config {
 // fail stops the group after an error of its disk or its log. After a pause the loop opens it again. Until then callers are
 // sent to other members.
 func (g *group) fail(err error) {
-	g.n.mesh.Log.Warn("pausing the log of a shard", "shard", g.id, "err", err)
+	g.logs.mesh.Log.Warn("pausing the log of a shard", "shard", g.id, "err", err)
 	if time.Since(g.reopen) > maxReopenAfter {
 		g.failing = reopenAfter
 	} else {
@@ -308,23 +308,23 @@ func (g *group) learn(c store.Config) {
 		g.told = c
 	}
 	if g.log == nil {
-		if c.IsMember(g.n.mesh.Self) {
+		if c.IsMember(g.logs.mesh.Self) {
 			g.aside = false
 		}
 		g.reopen = time.Now() // refill may wait for members that are none any more
 		return                // open goes by it
 	}
-	if err := g.settle(g.n.mesh.Ctx, true); err != nil {
+	if err := g.settle(g.logs.mesh.Ctx, true); err != nil {
 		g.fail(err)
 		return
 	}
-	if raftlog.MustForget(g.n.mesh.Self, c, g.log.Head()) {
+	if raftlog.MustForget(g.logs.mesh.Self, c, g.log.Head()) {
 		if err := g.forget(); err != nil {
 			g.fail(err)
 		}
 		return
 	}
-	if raftlog.GoesOnAlone(g.n.mesh.Self, c, g.log.Head()) {
+	if raftlog.GoesOnAlone(g.logs.mesh.Self, c, g.log.Head()) {
 		if err := g.reopenForced(); err != nil {
 			g.fail(err)
 		}
@@ -335,7 +335,7 @@ func (g *group) learn(c store.Config) {
 		g.fail(err)
 		return
 	}
-	if c.Stable() && !c.IsMember(g.n.mesh.Self) {
+	if c.Stable() && !c.IsMember(g.logs.mesh.Self) {
 		if err := g.forget(); err != nil {
 			g.fail(err)
 		}
@@ -344,16 +344,16 @@ func (g *group) learn(c store.Config) {
 	g.standing = 0 // a joint configuration needs its marker at once
 	if ok && !c.IsMember(led) {
 		g.noteLeader() // elect does nothing as long as a leader is known
-		g.n.mesh.Group.Start(func() { g.elect(0) })
+		g.logs.mesh.Group.Start(func() { g.elect(0) })
 	}
 }
 
 // forget drops all that this peer has of the shard, and begins with an empty log. Either the shard has other members, or it
 // has gone on by force without the entries that are here.
 func (g *group) forget() error {
-	ctx := g.n.mesh.Ctx
+	ctx := g.logs.mesh.Ctx
 	g.abandon()
-	g.n.dropPrepared(g.id)
+	g.logs.dropPrepared(g.id)
 	g.shelf.gen = 0
 	if err := g.shelf.drop(ctx, nil); err != nil {
 		return err
@@ -399,7 +399,7 @@ func (g *group) step(ctx context.Context) error {
 		g.saveClock()
 	}
 	if g.isStateDue(saveAfter) {
-		if !g.n.ownRoom().writes { // a write that fails would stop reads too, and the log has these changes
+		if !g.logs.ownRoom().writes { // a write that fails would stop reads too, and the log has these changes
 			g.unsaved = time.Now()
 			return nil
 		}

@@ -71,11 +71,11 @@ func (g *group) publishHealth() {
 
 // Examine returns how the logs are of which this peer is a member. It reads through the leader of each log that has a namespace,
 // as a caller would, so a log without a leader holds an election. It returns when the context ends at the latest.
-func (n *Logs) Examine(ctx context.Context) []wire.LogReport {
+func (lg *Logs) Examine(ctx context.Context) []wire.LogReport {
 	var groups []*group
-	for id := range n.replica.Shards.All() {
-		if id.HasLog(n.mesh.Ring.Shards) && n.replica.Shards.Config(id).IsMember(n.mesh.Self) {
-			if g := n.usedGroup(id); g != nil {
+	for id := range lg.replica.Shards.All() {
+		if id.HasLog(lg.mesh.Ring.Shards) && lg.replica.Shards.Config(id).IsMember(lg.mesh.Self) {
+			if g := lg.usedGroup(id); g != nil {
 				groups = append(groups, g)
 			}
 		}
@@ -143,8 +143,8 @@ func (g *group) startProbe(ns string, valid time.Duration) *probe {
 		return h.last
 	}
 	p := &probe{began: time.Now(), done: make(chan struct{}), state: wire.ReplicaLeaderless}
-	started := g.n.mesh.Group.Start(func() {
-		p.state = g.probe(g.n.mesh.Ctx, p, ns)
+	started := g.logs.mesh.Group.Start(func() {
+		p.state = g.probe(g.logs.mesh.Ctx, p, ns)
 		p.ended = time.Now()
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -183,25 +183,25 @@ func (g *group) outcome(ctx context.Context, p *probe, began time.Time) wire.Rep
 // probe reads through the leader, asks it where its log ends, and waits until this replica has come as far. Leaders of earlier
 // releases answer both questions.
 func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaState {
-	n := g.n
+	lg := g.logs
 	present := 0
-	voters := n.replica.Shards.Config(g.id).Voters
+	voters := lg.replica.Shards.Config(g.id).Voters
 	for _, v := range voters {
-		if n.mesh.Present(v) {
+		if lg.mesh.Present(v) {
 			present++
 		}
 	}
 	if present < store.Majority(len(voters)) {
 		return wire.ReplicaLeaderless
 	}
-	if _, refused, err := n.ask(ctx, "examine", ns, g.id, wire.LogStatus, appendName(nil, ns)); err != nil || refused != nil {
+	if _, refused, err := lg.ask(ctx, "examine", ns, g.id, wire.LogStatus, appendName(nil, ns)); err != nil || refused != nil {
 		return wire.ReplicaLeaderless
 	}
 	p.served.Store(true)
-	n.mu.Lock()
-	leader := n.leaders[g.id]
-	n.mu.Unlock()
-	end, ok := n.LastIndex(ctx, g.id, leader)
+	lg.mu.Lock()
+	leader := lg.leaders[g.id]
+	lg.mu.Unlock()
+	end, ok := lg.LastIndex(ctx, g.id, leader)
 	if !ok {
 		return wire.ReplicaBehind
 	}
@@ -214,8 +214,8 @@ func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaStat
 }
 
 // LastIndex asks a member of a shard for the index of the last entry in its log. ok is false if the member does not tell in time.
-func (n *Logs) LastIndex(ctx context.Context, id store.ShardID, member store.Voter) (index uint64, ok bool) {
-	r, err := n.askOne(ctx, mesh.OpTimeout, member, id, n.replica.Shards.Config(id), &wire.LogRequest{Op: wire.LogEnd})
+func (lg *Logs) LastIndex(ctx context.Context, id store.ShardID, member store.Voter) (index uint64, ok bool) {
+	r, err := lg.askOne(ctx, mesh.OpTimeout, member, id, lg.replica.Shards.Config(id), &wire.LogRequest{Op: wire.LogEnd})
 	if err != nil || r.Status != wire.LogOK {
 		return 0, false
 	}

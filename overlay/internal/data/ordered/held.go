@@ -11,8 +11,8 @@ const openTime = time.Second
 
 // Held returns how many keys a shard has in ordered namespaces, as far as this peer has them, and the names of up to so many
 // namespaces, in order.
-func (n *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
-	g := n.usedGroup(id)
+func (lg *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
+	g := lg.usedGroup(id)
 	if g == nil {
 		return 0, nil
 	}
@@ -38,17 +38,17 @@ func (n *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
 }
 
 // usedGroup returns the group of a shard, and begins it if the disk has a log of the shard. It returns nil if there is neither.
-func (n *Logs) usedGroup(id store.ShardID) *group {
-	n.mu.Lock()
-	g := n.groups[id]
-	n.mu.Unlock()
+func (lg *Logs) usedGroup(id store.ShardID) *group {
+	lg.mu.Lock()
+	g := lg.groups[id]
+	lg.mu.Unlock()
 	if g != nil {
 		return g
 	}
-	if _, used, err := n.replica.Disk.Value(id, []byte(headKey)); err != nil || !used {
+	if _, used, err := lg.replica.Disk.Value(id, []byte(headKey)); err != nil || !used {
 		return nil
 	}
-	return n.group(id)
+	return lg.group(id)
 }
 
 func (g *group) isOpen() bool {

@@ -39,32 +39,32 @@ type hold struct {
 
 // Hold begins or renews the hold of a backup at the members of some shards. revisions replaces what it has spared before. A
 // member that does not answer, or is of an older release, holds nothing: the backup finds out by checking what it has read.
-func (n *Logs) Hold(ctx context.Context, backup uint64, shards []store.ShardID, revisions map[string]int64) {
+func (lg *Logs) Hold(ctx context.Context, backup uint64, shards []store.ShardID, revisions map[string]int64) {
 	body := appendNumbers(nil, int64(backup), 1)
 	for _, ns := range slices.Sorted(maps.Keys(revisions)) {
 		body = appendNumbers(appendName(body, ns), revisions[ns])
 	}
-	n.tellMembers(ctx, shards, body)
+	lg.tellMembers(ctx, shards, body)
 }
 
 // Release ends the hold of a backup.
-func (n *Logs) Release(ctx context.Context, backup uint64, shards []store.ShardID) {
-	n.tellMembers(ctx, shards, appendNumbers(nil, int64(backup), 0))
+func (lg *Logs) Release(ctx context.Context, backup uint64, shards []store.ShardID) {
+	lg.tellMembers(ctx, shards, appendNumbers(nil, int64(backup), 0))
 }
 
 // tellMembers sends a request of wire.LogHold once to each peer that is a member of one of the shards.
-func (n *Logs) tellMembers(ctx context.Context, shards []store.ShardID, body []byte) {
+func (lg *Logs) tellMembers(ctx context.Context, shards []store.ShardID, body []byte) {
 	told := make(map[chord.PeerID]bool)
 	var all sync.WaitGroup
 	for _, id := range shards {
-		c, err := n.kv.ConfigOf(ctx, id)
+		c, err := lg.kv.ConfigOf(ctx, id)
 		if err != nil {
 			continue
 		}
 		for _, v := range c.Members() {
-			if !told[v.Peer] && n.mesh.Present(v) {
+			if !told[v.Peer] && lg.mesh.Present(v) {
 				told[v.Peer] = true
-				all.Go(func() { _, _ = n.askOne(ctx, tellTime, v, id, c, &wire.LogRequest{Op: wire.LogHold, Body: body}) })
+				all.Go(func() { _, _ = lg.askOne(ctx, tellTime, v, id, c, &wire.LogRequest{Op: wire.LogHold, Body: body}) })
 			}
 		}
 	}
@@ -73,24 +73,24 @@ func (n *Logs) tellMembers(ctx context.Context, shards []store.ShardID, body []b
 
 // BackedUp reports whether a backup may still need plain keys to which the namespace referred earlier. Whoever deletes such keys
 // first takes the reference away, and then asks. If the answer is false, no backup can have seen the reference.
-func (n *Logs) BackedUp(ctx context.Context, ns string) (bool, error) {
-	if n.holds.any(time.Now()) {
+func (lg *Logs) BackedUp(ctx context.Context, ns string) (bool, error) {
+	if lg.holds.any(time.Now()) {
 		return true, nil
 	}
-	id, err := n.kv.OrderedShard(ctx, ns)
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return false, err
 	}
-	out, _, err := n.ask(ctx, "look for backups of", ns, id, wire.LogHeld, appendName(nil, ns)) // an older leader refuses
+	out, _, err := lg.ask(ctx, "look for backups of", ns, id, wire.LogHeld, appendName(nil, ns)) // an older leader refuses
 	return len(out) > 0, err
 }
 
 // serveBackup answers the requests about backups that any peer answers.
-func (n *Logs) serveBackup(req *wire.LogRequest) wire.LogReply {
+func (lg *Logs) serveBackup(req *wire.LogRequest) wire.LogReply {
 	if req.Op == wire.LogRestores {
 		return wire.LogReply{}
 	}
-	return n.holds.serve(req.Body, time.Now())
+	return lg.holds.serve(req.Body, time.Now())
 }
 
 // serve answers wire.LogHold.

@@ -22,9 +22,9 @@ import (
 
 // Serves reports whether a key is in an ordered namespace, as far as this peer knows without asking. If it
 // does not know, calls on plain keys fail with kv.ErrOrdered.
-func (n *Logs) Serves(ctx context.Context, key string) bool {
+func (lg *Logs) Serves(ctx context.Context, key string) bool {
 	ns, _ := store.SplitKey(key)
-	return n.kv.IsOrdered(ctx, ns)
+	return lg.kv.IsOrdered(ctx, ns)
 }
 
 // split returns the namespace and the name of a key that users may have in an ordered namespace.
@@ -37,7 +37,7 @@ func split(key string) (ns, name string, err error) {
 }
 
 // Put does the work of Node.Put for a key of an ordered namespace.
-func (n *Logs) Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error) {
+func (lg *Logs) Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error) {
 	ns, name, err := split(key)
 	if err != nil {
 		return client.Receipt{}, err
@@ -45,7 +45,7 @@ func (n *Logs) Put(ctx context.Context, key string, value []byte, opts ...client
 	if len(value) > store.MaxValue {
 		return client.Receipt{}, TooLarge(key)
 	}
-	o, err := n.putOptions(ctx, ns, client.NewPutOptions(opts...), len(value))
+	o, err := lg.putOptions(ctx, ns, client.NewPutOptions(opts...), len(value))
 	if err != nil {
 		return client.Receipt{}, fmt.Errorf("put %q: %w", key, err)
 	}
@@ -54,7 +54,7 @@ func (n *Logs) Put(ctx context.Context, key string, value []byte, opts ...client
 	if t.Token, err = tokenOf(o.Token, ns); err != nil {
 		return client.Receipt{}, err
 	}
-	return n.receipt(ctx, "put", key, ns, t)
+	return lg.receipt(ctx, "put", key, ns, t)
 }
 
 // TooLarge returns the error of a put whose value is larger than an ordered namespace takes.
@@ -77,11 +77,11 @@ func putOf(t *mvcc.Txn, name string, value []byte, ttl time.Duration) *mvcc.Put 
 }
 
 // Delete does the work of Node.Delete for a key of an ordered namespace.
-func (n *Logs) Delete(ctx context.Context, key string, opts ...client.PutOption) (client.Receipt, error) {
+func (lg *Logs) Delete(ctx context.Context, key string, opts ...client.PutOption) (client.Receipt, error) {
 	ns, name, err := split(key)
 	o := client.NewPutOptions(opts...)
 	if err == nil {
-		_, err = n.putOptions(ctx, ns, o, 0)
+		_, err = lg.putOptions(ctx, ns, o, 0)
 	}
 	t := mvcc.Txn{Then: []mvcc.Op{{Delete: &mvcc.Delete{Key: []byte(name)}}}}
 	if err == nil {
@@ -90,19 +90,19 @@ func (n *Logs) Delete(ctx context.Context, key string, opts ...client.PutOption)
 	if err != nil {
 		return client.Receipt{}, err
 	}
-	return n.receipt(ctx, "delete", key, ns, t)
+	return lg.receipt(ctx, "delete", key, ns, t)
 }
 
 // putOptions completes the options of a write by the settings of the namespace. Each write is at a majority,
 // so other levels are refused.
-func (n *Logs) putOptions(ctx context.Context, ns string, o client.PutOptions, size int) (client.PutOptions, error) {
+func (lg *Logs) putOptions(ctx context.Context, ns string, o client.PutOptions, size int) (client.PutOptions, error) {
 	if o.W != "" && o.W != client.LevelQuorum {
 		return o, noLevels(string(o.W))
 	}
 	if o.TTL < 0 {
 		return o, mesh.Usage("a time to live of %v is negative", o.TTL)
 	}
-	settings, err := n.kv.CachedSettings(ctx, ns)
+	settings, err := lg.kv.CachedSettings(ctx, ns)
 	if err != nil {
 		return o, err
 	}
@@ -120,25 +120,25 @@ func noLevels(level string) error {
 
 // receipt carries out a write, and says who keeps the key. A majority has synced it, but the log tells of none but the leader
 // which member that was. So the receipt names the leader alone.
-func (n *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (_ client.Receipt, err error) {
-	defer n.kv.EndOp(verb, n.kv.BeginOp(), &err)
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
+func (lg *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (_ client.Receipt, err error) {
+	defer lg.kv.EndOp(verb, lg.kv.BeginOp(), &err)
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
 	if err = clientError(verb, key, errors.Join(err, r.Err)); err != nil {
 		return client.Receipt{}, err
 	}
-	id, err := n.kv.OrderedShard(ctx, ns)
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return client.Receipt{}, err
 	}
-	c := n.replica.Shards.Config(id)
+	c := lg.replica.Shards.Config(id)
 	need := store.Majority(len(c.Voters))
 	out := client.Receipt{Key: key, Version: strconv.FormatInt(r.Revision, 10), Acks: []client.Ack{}, Hints: []string{}, W: need, N: len(c.Voters), Epoch: c.Epoch}
-	n.mu.Lock()
-	leader := n.leaders[id]
-	n.mu.Unlock()
+	lg.mu.Lock()
+	leader := lg.leaders[id]
+	lg.mu.Unlock()
 	if leader.Peer != "" { // the others that have it are not told
-		ack := client.Ack{Peer: n.mesh.FormatID(leader.Peer), Synced: true}
-		if p, ok := n.mesh.View().Peer(leader.Peer); ok && p.Name != mesh.ShortID(ack.Peer) {
+		ack := client.Ack{Peer: lg.mesh.FormatID(leader.Peer), Synced: true}
+		if p, ok := lg.mesh.View().Peer(leader.Peer); ok && p.Name != mesh.ShortID(ack.Peer) {
 			ack.Name = p.Name
 		}
 		out.Acks = append(out.Acks, ack)
@@ -148,8 +148,8 @@ func (n *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (_
 
 // Get does the work of Node.Get for a key of an ordered namespace. Level one reads any replica, which may be
 // behind.
-func (n *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (_ client.Record, err error) {
-	defer n.kv.EndOp("get", n.kv.BeginOp(), &err)
+func (lg *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (_ client.Record, err error) {
+	defer lg.kv.EndOp("get", lg.kv.BeginOp(), &err)
 	ns, name, err := split(key)
 	if err != nil {
 		return client.Record{}, err
@@ -158,7 +158,7 @@ func (n *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (_
 	if o.R == client.LevelAll {
 		return client.Record{}, fmt.Errorf("get %q: %w", key, noLevels(string(o.R)))
 	}
-	page, err := n.Range(ctx, ns, mvcc.Range{Key: []byte(name)}, o.R == client.LevelOne)
+	page, err := lg.Range(ctx, ns, mvcc.Range{Key: []byte(name)}, o.R == client.LevelOne)
 	if err != nil {
 		return client.Record{}, clientError("get", key, err)
 	}
@@ -175,7 +175,7 @@ func record(key string, kv mvcc.KV) client.Record {
 
 // List returns up to limit keys of an ordered namespace that begin with prefix and sort behind after. Both
 // are full keys.
-func (n *Logs) List(ctx context.Context, ns, prefix, after string, limit int) (keys []string, err error) {
+func (lg *Logs) List(ctx context.Context, ns, prefix, after string, limit int) (keys []string, err error) {
 	start := ns + "/"
 	r := mvcc.Range{Key: []byte{0}, End: []byte{0}, KeysOnly: true, Limit: int64(limit)}
 	if name, ok := strings.CutPrefix(prefix, start); ok && name != "" {
@@ -190,7 +190,7 @@ func (n *Logs) List(ctx context.Context, ns, prefix, after string, limit int) (k
 		return nil, nil
 	}
 	for {
-		page, err := n.Range(ctx, ns, r, false)
+		page, err := lg.Range(ctx, ns, r, false)
 		if err != nil {
 			return nil, clientError("list", prefix, err)
 		}
@@ -216,8 +216,8 @@ func prefixEnd(prefix string) []byte {
 }
 
 // Txn does the work of Node.Txn, where it is documented.
-func (n *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err error) {
-	defer n.kv.EndOp("txn", n.kv.BeginOp(), &err)
+func (lg *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err error) {
+	defer lg.kv.EndOp("txn", lg.kv.BeginOp(), &err)
 	var ns string
 	name := func(key string) ([]byte, error) {
 		of, name, err := split(key)
@@ -277,7 +277,7 @@ func (n *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err e
 		}
 		out.Token = &mvcc.Token{Lock: lock, Revision: t.Token.Revision}
 	}
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &out})
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &out})
 	if err = clientError("transaction in", ns, errors.Join(err, r.Err)); err != nil {
 		return client.TxnResult{}, err
 	}

@@ -50,7 +50,7 @@ func (g *group) handOver() error {
 		return nil
 	case !g.handing.IsZero(): // nobody took over in time, and a log that is being handed over takes no entries
 		g.handing = time.Time{}
-		return g.log.Transfer(g.n.mesh.Self)
+		return g.log.Transfer(g.logs.mesh.Self)
 	}
 	g.looked = time.Now()
 	p, to := g.overtaken()
@@ -140,7 +140,7 @@ const (
 // stand sees to it that there is a leader although nobody uses the log: without one it gets no marker, and no lease ends.
 func (g *group) stand() {
 	c := g.log.Config()
-	if !c.IsMember(g.n.mesh.Self) || !g.wantsMarker(c) && (g.leader.Load() != nil || !g.mayHoldLeases()) {
+	if !c.IsMember(g.logs.mesh.Self) || !g.wantsMarker(c) && (g.leader.Load() != nil || !g.mayHoldLeases()) {
 		g.standing = 0
 		return
 	}
@@ -155,7 +155,7 @@ func (g *group) stand() {
 	if g.log.Leads() {
 		return
 	}
-	g.n.mesh.Group.Start(func() {
+	g.logs.mesh.Group.Start(func() {
 		// An election would depose a leader that is well, and prolong leases.
 		if suspect != 0 || !g.isLed(c) {
 			g.elect(suspect)
@@ -172,7 +172,7 @@ func (g *group) tickDue() time.Duration {
 	}
 	due := max(tickEvery-since, g.reads.due())
 	for _, v := range g.log.Lagging() {
-		if g.n.mesh.Present(v) {
+		if g.logs.mesh.Present(v) {
 			return tickEvery - since
 		}
 		due = min(due, awayEvery-since)

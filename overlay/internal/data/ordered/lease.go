@@ -75,7 +75,7 @@ func (g *group) renew(c *leaseClock) (noticed chan answer) {
 	g.leases.renew(c)
 	if notice := g.ages.notice(c.leaseKey); notice != nil {
 		noticed = make(chan answer, 1)
-		if g.n.ownRoom().writes {
+		if g.logs.ownRoom().writes {
 			g.propose(notice, noticed)
 		} else { // a write that fails would stop reads too
 			noticed <- answer{err: raftlog.ErrBusy}

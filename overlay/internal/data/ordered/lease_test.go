@@ -22,7 +22,7 @@ func TestEndIsProposedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := &group{n: alone(t).n, log: members[voters[0]], leases: newLeases()}
+	g := &group{logs: alone(t).logs, log: members[voters[0]], leases: newLeases()}
 	if err := g.log.Campaign(); err != nil {
 		t.Fatal(err)
 	}
@@ -107,21 +107,21 @@ func TestWakeAll(t *testing.T) {
 
 // A session that waits for an old command takes only as many more as the shard remembers.
 func TestSessionEnds(t *testing.T) {
-	n := &Logs{sessions: make(map[store.ShardID][]*session)}
+	lg := &Logs{sessions: make(map[store.ShardID][]*session)}
 	var slow, next mvcc.RequestID
-	end := n.number(1, &slow)
+	end := lg.number(1, &slow)
 	for range mvcc.MaxRequests - 1 {
-		n.number(1, &next)(1)
+		lg.number(1, &next)(1)
 	}
 	if next.Client != slow.Client {
 		t.Error("the session has ended too early")
 	}
-	if n.number(1, &next)(1); next.Client == slow.Client {
+	if lg.number(1, &next)(1); next.Client == slow.Client {
 		t.Error("the answer to the first command will be forgotten")
 	}
 	end(1)
-	if n.number(1, &next)(1); next.Client != slow.Client || len(n.sessions[1]) != 2 {
-		t.Errorf("the first session is not used again, and there are %d", len(n.sessions[1]))
+	if lg.number(1, &next)(1); next.Client != slow.Client || len(lg.sessions[1]) != 2 {
+		t.Errorf("the first session is not used again, and there are %d", len(lg.sessions[1]))
 	}
 }
 

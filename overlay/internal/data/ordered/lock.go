@@ -25,7 +25,7 @@ func waiters(lock []byte) mvcc.Range {
 }
 
 // Lock carries out one step of taking, keeping or leaving a lock. The package client has the program's side.
-func (n *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (now wire.ControlLocked, holder []byte, err error) {
+func (lg *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (now wire.ControlLocked, holder []byte, err error) {
 	ns, lock, err := split(in.Lock)
 	if err != nil {
 		return now, nil, err
@@ -36,16 +36,16 @@ func (n *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (now
 	key := []byte(lock + "/" + strconv.FormatInt(in.Lease, 16))
 	switch in.Do {
 	case wire.LockEnter, wire.LockTry:
-		now, holder, err = n.enter(ctx, ns, []byte(lock), key, value, &in)
+		now, holder, err = lg.enter(ctx, ns, []byte(lock), key, value, &in)
 	case wire.LockWait:
 		now.Revision = in.Revision
-		now.Held, err = n.turn(ctx, ns, key, in.Revision)
+		now.Held, err = lg.turn(ctx, ns, key, in.Revision)
 	case wire.LockRenew:
 		now.Revision = in.Revision
-		err = n.renewLock(ctx, ns, key, &in)
+		err = lg.renewLock(ctx, ns, key, &in)
 	case wire.LockLeave:
 		var r mvcc.Result
-		r, err = n.Do(ctx, mvcc.Command{Namespace: ns, Revoke: in.Lease})
+		r, err = lg.Do(ctx, mvcc.Command{Namespace: ns, Revoke: in.Lease})
 		err = errors.Join(err, r.Err)
 	default:
 		err = mesh.Usage("lock %q: %.20q is no step", in.Lock, in.Do)
@@ -59,7 +59,7 @@ func (n *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (now
 // enter puts a candidate into the queue of a lock, and looks who is the first, in one entry of the log. LockTry takes no place
 // behind others. If the call is repeated, since its answer was lost, the candidate's lease exists already: then it keeps its
 // place, and enter only looks.
-func (n *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, in *wire.ControlLock) (now wire.ControlLocked, holder []byte, err error) {
+func (lg *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, in *wire.ControlLock) (now wire.ControlLocked, holder []byte, err error) {
 	first := waiters(lock)
 	free := mvcc.Compare{Key: key, Target: mvcc.TargetCreate}
 	if in.Do == wire.LockTry {
@@ -71,12 +71,12 @@ func (n *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, in
 		Then:   []mvcc.Op{{Put: &mvcc.Put{Key: key, Value: value, Lease: in.Lease}}, {Range: &first}},
 		Else:   []mvcc.Op{{Range: &mvcc.Range{Key: key, KeysOnly: true}}, {Range: &first}},
 	}
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
 	if errors.Is(r.Err, mvcc.ErrLeaseExists) {
-		if _, err := n.Renew(ctx, ns, in.Lease); err != nil { // the caller counts its time to live from this call
+		if _, err := lg.Renew(ctx, ns, in.Lease); err != nil { // the caller counts its time to live from this call
 			return now, nil, err
 		}
-		r, err = n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &mvcc.Txn{Then: t.Else}})
+		r, err = lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &mvcc.Txn{Then: t.Else}})
 		r.Succeeded = false
 		if len(r.Responses) == 2 && len(r.Responses[0].Range.KVs) == 0 {
 			return now, nil, mvcc.ErrTokenLost // somebody has deleted its key
@@ -99,11 +99,11 @@ func (n *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, in
 }
 
 // renewLock has the lease of a lock begin anew, if the holder's or waiter's key is still there.
-func (n *Logs) renewLock(ctx context.Context, ns string, key []byte, in *wire.ControlLock) error {
-	if _, err := n.Renew(ctx, ns, in.Lease); err != nil {
+func (lg *Logs) renewLock(ctx context.Context, ns string, key []byte, in *wire.ControlLock) error {
+	if _, err := lg.Renew(ctx, ns, in.Lease); err != nil {
 		return err
 	}
-	own, err := n.Range(ctx, ns, mvcc.Range{Key: key, KeysOnly: true}, false)
+	own, err := lg.Range(ctx, ns, mvcc.Range{Key: key, KeysOnly: true}, false)
 	if err == nil && (len(own.KVs) == 0 || own.KVs[0].Create != in.Revision) {
 		err = mvcc.ErrTokenLost // somebody has deleted it
 	}
@@ -112,7 +112,7 @@ func (n *Logs) renewLock(ctx context.Context, ns string, key []byte, in *wire.Co
 
 // Leader returns who leads an election or holds a lock. If that is as the caller has seen it, Leader waits for a
 // change.
-func (n *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.ControlLed, value []byte, err error) {
+func (lg *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.ControlLed, value []byte, err error) {
 	ns, lock, err := split(in.Lock)
 	if err != nil {
 		return now, nil, err
@@ -120,7 +120,7 @@ func (n *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Cont
 	bounded, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	for {
-		page, err := n.Range(ctx, ns, waiters([]byte(lock)), false)
+		page, err := lg.Range(ctx, ns, waiters([]byte(lock)), false)
 		if err != nil {
 			return now, nil, clientError("election", in.Lock, err)
 		}
@@ -131,7 +131,7 @@ func (n *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Cont
 		if in.Seen == nil || *in.Seen != now.Version {
 			return now, value, nil
 		}
-		if err := n.waitersChanged(bounded, ns, lock+"/", page.Revision+1); err != nil {
+		if err := lg.waitersChanged(bounded, ns, lock+"/", page.Revision+1); err != nil {
 			if bounded.Err() != nil {
 				err = ctx.Err()
 			}
@@ -142,8 +142,8 @@ func (n *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Cont
 
 // waitersChanged returns when a key with a prefix has changed, from a revision on. A caller that was away for too long looks
 // at the keys anyway.
-func (n *Logs) waitersChanged(ctx context.Context, ns, prefix string, from int64) error {
-	w := &Watch{n: n, ns: ns, prefix: prefix, news: make(chan struct{}, 1)}
+func (lg *Logs) waitersChanged(ctx context.Context, ns, prefix string, from int64) error {
+	w := &Watch{logs: lg, ns: ns, prefix: prefix, news: make(chan struct{}, 1)}
 	if err := w.begin(ctx, from); err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func (n *Logs) waitersChanged(ctx context.Context, ns, prefix string, from int64
 }
 
 // Guard has a lock protect all keys of its namespace that begin with a prefix, or ends that if the lock is "".
-func (n *Logs) Guard(ctx context.Context, in wire.ControlGuard) error {
+func (lg *Logs) Guard(ctx context.Context, in wire.ControlGuard) error {
 	ns, prefix, found := strings.Cut(in.Prefix, "/")
 	if !found {
 		return mesh.Usage("guard %q: want NS/PREFIX", in.Prefix)
@@ -176,15 +176,15 @@ func (n *Logs) Guard(ctx context.Context, in wire.ControlGuard) error {
 		}
 		g.Lock = []byte(lock)
 	}
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Guard: &g})
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Guard: &g})
 	return clientError("guard", in.Prefix, errors.Join(err, r.Err))
 }
 
 // GuardList returns all guards of a namespace.
-func (n *Logs) GuardList(ctx context.Context, ns string) ([]wire.ControlGuard, error) {
+func (lg *Logs) GuardList(ctx context.Context, ns string) ([]wire.ControlGuard, error) {
 	list := []wire.ControlGuard{}
 	for after, more := []byte(nil), true; more; {
-		page, rest, err := n.Guards(ctx, ns, after)
+		page, rest, err := lg.Guards(ctx, ns, after)
 		if err != nil {
 			return nil, clientError("guards of", ns, err)
 		}

@@ -56,43 +56,43 @@ type Logs struct {
 
 // New returns the part. Start begins its work.
 func New(mesh *mesh.Peer, local *replica.Local, repair Learner, kv Store) *Logs {
-	n := &Logs{
+	lg := &Logs{
 		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep,
 		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),
 		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), paces: make(map[paceOf]time.Duration), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
 	}
-	local.ConfigSaved = n.configSaved
-	return n
+	local.ConfigSaved = lg.configSaved
+	return lg
 }
 
 // group returns the group of a shard, and begins it if this peer is a member. It returns nil if it is none.
-func (n *Logs) group(id store.ShardID) *group {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	g := n.groups[id]
-	if g != nil || !id.HasLog(n.mesh.Ring.Shards) || !n.replica.Shards.SavedConfig(id).IsMember(n.mesh.Self) {
+func (lg *Logs) group(id store.ShardID) *group {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	g := lg.groups[id]
+	if g != nil || !id.HasLog(lg.mesh.Ring.Shards) || !lg.replica.Shards.SavedConfig(id).IsMember(lg.mesh.Self) {
 		return g
 	}
-	g = newGroup(n, id)
-	g.copying = n.prepared[id]
-	if !n.mesh.Group.Start(func() { g.run(n.mesh.Ctx) }) {
+	g = newGroup(lg, id)
+	g.copying = lg.prepared[id]
+	if !lg.mesh.Group.Start(func() { g.run(lg.mesh.Ctx) }) {
 		return nil
 	}
-	n.groups[id] = g
+	lg.groups[id] = g
 	return g
 }
 
 // configSaved is told of each configuration of a shard, in order, when it is on disk.
-func (n *Logs) configSaved(id store.ShardID, c store.Config) {
-	if !id.HasLog(n.mesh.Ring.Shards) {
+func (lg *Logs) configSaved(id store.ShardID, c store.Config) {
+	if !id.HasLog(lg.mesh.Ring.Shards) {
 		return
 	}
-	n.mu.Lock()
-	g := n.groups[id]
-	n.mu.Unlock()
-	if g == nil && !c.Stable() && c.IsMember(n.mesh.Self) {
+	lg.mu.Lock()
+	g := lg.groups[id]
+	lg.mu.Unlock()
+	if g == nil && !c.Stable() && c.IsMember(lg.mesh.Self) {
 		// The configuration is not visible as saved before this call returns, so the group begins behind it.
-		n.mesh.Group.Start(func() { n.group(id) })
+		lg.mesh.Group.Start(func() { lg.group(id) })
 		return
 	}
 	if g != nil {
@@ -102,62 +102,62 @@ func (n *Logs) configSaved(id store.ShardID, c store.Config) {
 
 // IsMarked reports whether a joint configuration of a shard may settle, as far as the log is concerned: its marker is applied
 // here, so a majority of the new voters has all that was committed before. See package raftlog.
-func (n *Logs) IsMarked(id store.ShardID, c store.Config) bool {
-	if !id.HasLog(n.mesh.Ring.Shards) {
+func (lg *Logs) IsMarked(id store.ShardID, c store.Config) bool {
+	if !id.HasLog(lg.mesh.Ring.Shards) {
 		return true
 	}
-	g := n.group(id)
+	g := lg.group(id)
 	return g != nil && g.epoch.Load() >= c.Epoch
 }
 
 // Start begins the logs with leases that this peer had before it was started again. Leases end only if somebody leads the
 // log, and it may be that nobody asks for their keys. All other logs begin when they are needed. It also drops what the disk
 // has of shards that belong to others.
-func (n *Logs) Start() { n.mesh.Loop(n.resume) }
+func (lg *Logs) Start() { lg.mesh.Loop(lg.resume) }
 
-func (n *Logs) resume(ctx context.Context) {
+func (lg *Logs) resume(ctx context.Context) {
 	var unused []store.ShardID
-	for id := range n.replica.Shards.All() {
+	for id := range lg.replica.Shards.All() {
 		if ctx.Err() != nil {
 			return
 		}
-		c := n.replica.Shards.SavedConfig(id)
-		if !id.HasLog(n.mesh.Ring.Shards) || c.Epoch == 0 {
+		c := lg.replica.Shards.SavedConfig(id)
+		if !id.HasLog(lg.mesh.Ring.Shards) || c.Epoch == 0 {
 			continue
 		}
-		if !c.IsMember(n.mesh.Self) {
+		if !c.IsMember(lg.mesh.Self) {
 			if c.Stable() {
 				unused = append(unused, id) // the peer may have stopped before it dropped a copy, or a log that has moved away
 			}
 			continue
 		}
-		s := shelf{disk: n.replica.Disk, shard: id}
+		s := shelf{disk: lg.replica.Disk, shard: id}
 		work, err := s.hasWork()
 		if err == nil {
-			err = n.chargeIdle(&s)
+			err = lg.chargeIdle(&s)
 		}
 		if err != nil {
-			n.mesh.Log.Warn("look for leases", "shard", id, "err", err)
+			lg.mesh.Log.Warn("look for leases", "shard", id, "err", err)
 		}
 		if work || isDamage(err) {
-			n.group(id)
+			lg.group(id)
 		}
 	}
 	for _, id := range unused {
 		if ctx.Err() == nil {
-			n.dropUnused(id)
+			lg.dropUnused(id)
 		}
 	}
 }
 
 // PeerDown is told that a peer has dropped out of the ring. Logs that it led get a new leader if they have leases, which would
 // not end otherwise. The others wait until somebody uses them.
-func (n *Logs) PeerDown(id chord.PeerID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, g := range n.groups {
+func (lg *Logs) PeerDown(id chord.PeerID) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for _, g := range lg.groups {
 		if l := g.leader.Load(); l != nil && l.Peer == id {
-			n.mesh.Group.Start(func() {
+			lg.mesh.Group.Start(func() {
 				if g.holdsLeases() {
 					g.elect(l.Incarnation)
 				}

@@ -41,25 +41,25 @@ type prepared struct {
 // Prepare has peers copy the state of a shard before they become members. Under a joint configuration nothing
 // is committed until a majority of the new members has everything, so writes would wait for the copies. It
 // fails if a copy is not ready when the context ends; it is then being made, and a later call finds it.
-func (n *Logs) Prepare(ctx context.Context, id store.ShardID, c store.Config, peers []store.Voter) error {
-	g := n.group(id)
-	if !id.HasLog(n.mesh.Ring.Shards) || g == nil || g.isSmall() {
+func (lg *Logs) Prepare(ctx context.Context, id store.ShardID, c store.Config, peers []store.Voter) error {
+	g := lg.group(id)
+	if !id.HasLog(lg.mesh.Ring.Shards) || g == nil || g.isSmall() {
 		return nil
 	}
-	n.mu.Lock()
-	since, waits := n.waits[id]
+	lg.mu.Lock()
+	since, waits := lg.waits[id]
 	if !waits || since.epoch != c.Epoch {
 		since = waiting{c.Epoch, time.Now()}
-		n.waits[id] = since
+		lg.waits[id] = since
 	}
-	n.mu.Unlock()
+	lg.mu.Unlock()
 	if time.Since(since.at) > prepareFor {
 		return nil
 	}
-	return n.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) error {
-		req := wire.LogRequest{Op: wire.LogCopy, Member: peers[i].Incarnation, Body: []byte(n.mesh.Self.Peer)}
+	return lg.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) error {
+		req := wire.LogRequest{Op: wire.LogCopy, Member: peers[i].Incarnation, Body: []byte(lg.mesh.Self.Peer)}
 		h := rpc.Header{Method: wire.MethodLog, Shard: uint32(id), Epoch: c.Epoch}
-		r, err := mesh.Call(ctx, n.mesh, peers[i].Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
+		r, err := mesh.Call(ctx, lg.mesh, peers[i].Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
 		if err == nil && r.Status != wire.LogOK {
 			err = errNotCopied
 		}
@@ -91,19 +91,19 @@ func (g *group) isSmall() bool {
 }
 
 // prepare copies the state of a shard of which this peer is no member yet.
-func (n *Logs) prepare(ctx context.Context, id store.ShardID, c store.Config, from chord.PeerID) wire.LogReply {
-	n.mu.Lock()
-	p := n.prepared[id]
+func (lg *Logs) prepare(ctx context.Context, id store.ShardID, c store.Config, from chord.PeerID) wire.LogReply {
+	lg.mu.Lock()
+	p := lg.prepared[id]
 	if p == nil {
 		p = &prepared{done: make(chan struct{})}
-		earlier := n.groups[id]
-		if n.mesh.Group.Start(func() { n.copyAhead(p, earlier, id, c, from) }) {
-			n.prepared[id] = p
+		earlier := lg.groups[id]
+		if lg.mesh.Group.Start(func() { lg.copyAhead(p, earlier, id, c, from) }) {
+			lg.prepared[id] = p
 		} else {
 			p = nil
 		}
 	}
-	n.mu.Unlock()
+	lg.mu.Unlock()
 	if p == nil {
 		return wire.LogReply{Status: wire.LogElsewhere}
 	}
@@ -119,52 +119,52 @@ func (n *Logs) prepare(ctx context.Context, id store.ShardID, c store.Config, fr
 
 // copyAhead makes the copy, and drops it if this peer does not become a member. earlier is the group of a peer that was
 // one before, and may be nil.
-func (n *Logs) copyAhead(p *prepared, earlier *group, id store.ShardID, c store.Config, from chord.PeerID) {
-	g := newGroup(n, id) // it has no loop, and only copies
-	if p.err = errNotCopied; earlier == nil || earlier.setAside(n.mesh.Ctx, p) {
-		p.err = g.copyAhead(n.mesh.Ctx, c, from)
+func (lg *Logs) copyAhead(p *prepared, earlier *group, id store.ShardID, c store.Config, from chord.PeerID) {
+	g := newGroup(lg, id) // it has no loop, and only copies
+	if p.err = errNotCopied; earlier == nil || earlier.setAside(lg.mesh.Ctx, p) {
+		p.err = g.copyAhead(lg.mesh.Ctx, c, from)
 	}
 	close(p.done)
 	if p.err == nil {
-		mesh.Sleep(n.mesh.Ctx, preparedFor)
+		mesh.Sleep(lg.mesh.Ctx, preparedFor)
 	}
-	n.mu.Lock()
-	if earlier != nil || n.groups[id] != nil {
-		if n.prepared[id] == p { // otherwise the copy was dropped, and there may be another one
-			delete(n.prepared, id)
+	lg.mu.Lock()
+	if earlier != nil || lg.groups[id] != nil {
+		if lg.prepared[id] == p { // otherwise the copy was dropped, and there may be another one
+			delete(lg.prepared, id)
 		}
-		n.mu.Unlock()
+		lg.mu.Unlock()
 		if earlier != nil {
 			earlier.do(func() { earlier.takeBack(p) })
 		}
 		return
 	}
-	delete(n.prepared, id)
-	n.mu.Unlock()
-	n.dropUnused(id)
+	delete(lg.prepared, id)
+	lg.mu.Unlock()
+	lg.dropUnused(id)
 }
 
 // dropUnused drops what is on disk of a shard that has neither a group nor a copy here. A group that begins meanwhile waits for
 // the end of that, as for a copy.
-func (n *Logs) dropUnused(id store.ShardID) {
+func (lg *Logs) dropUnused(id store.ShardID) {
 	p := &prepared{done: make(chan struct{}), err: errNotCopied}
-	n.mu.Lock()
-	used := n.groups[id] != nil || n.prepared[id] != nil
+	lg.mu.Lock()
+	used := lg.groups[id] != nil || lg.prepared[id] != nil
 	if !used {
-		n.prepared[id] = p
+		lg.prepared[id] = p
 	}
-	n.mu.Unlock()
+	lg.mu.Unlock()
 	if used {
 		return
 	}
-	s := shelf{disk: n.replica.Disk, shard: id}
-	if err := s.drop(n.mesh.Ctx, nil); err != nil {
-		n.mesh.Log.Debug("drop the copy of a log", "shard", id, "err", err)
+	s := shelf{disk: lg.replica.Disk, shard: id}
+	if err := s.drop(lg.mesh.Ctx, nil); err != nil {
+		lg.mesh.Log.Debug("drop the copy of a log", "shard", id, "err", err)
 	}
 	s.disk.Charge(id, 0)
-	n.mu.Lock()
-	delete(n.prepared, id)
-	n.mu.Unlock()
+	lg.mu.Lock()
+	delete(lg.prepared, id)
+	lg.mu.Unlock()
 	close(p.done)
 }
 
@@ -180,7 +180,7 @@ func (g *group) copyAhead(ctx context.Context, c store.Config, from chord.PeerID
 		err = g.shelf.write(ctx, []disk.Write{g.shelf.encodeHead(&h)})
 	}
 	if err != nil {
-		g.n.mesh.Log.Info("copy the state of a log ahead", "shard", g.id, "peer", g.n.mesh.FormatID(from), "err", err)
+		g.logs.mesh.Log.Info("copy the state of a log ahead", "shard", g.id, "peer", g.logs.mesh.FormatID(from), "err", err)
 	}
 	return err
 }
@@ -190,7 +190,7 @@ func (g *group) copyAhead(ctx context.Context, c store.Config, from chord.PeerID
 func (g *group) setAside(ctx context.Context, p *prepared) bool {
 	aside := make(chan bool, 1)
 	g.do(func() {
-		if g.config().IsMember(g.n.mesh.Self) {
+		if g.config().IsMember(g.logs.mesh.Self) {
 			aside <- false
 			return
 		}
@@ -208,13 +208,13 @@ func (g *group) setAside(ctx context.Context, p *prepared) bool {
 }
 
 // dropPrepared forgets that there is a copy, as it is dropped with the state. The next one is made anew.
-func (n *Logs) dropPrepared(id store.ShardID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if p := n.prepared[id]; p != nil {
+func (lg *Logs) dropPrepared(id store.ShardID) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	if p := lg.prepared[id]; p != nil {
 		select {
 		case <-p.done:
-			delete(n.prepared, id)
+			delete(lg.prepared, id)
 		default: // it has yet to be written
 		}
 	}

@@ -56,7 +56,7 @@ func (g *group) refill(ctx context.Context, c store.Config) (bool, error) {
 	if there, err := g.shelf.readHead(headKey, &h); err != nil || !there {
 		return false, err
 	}
-	if !c.IsMember(g.n.mesh.Self) || raftlog.MustForget(g.n.mesh.Self, c, h) {
+	if !c.IsMember(g.logs.mesh.Self) || raftlog.MustForget(g.logs.mesh.Self, c, h) {
 		return false, g.shelf.drop(ctx, nil) // none of it counts any more
 	}
 	whole := false
@@ -82,12 +82,12 @@ func isWhole(s raftlog.Saved) bool {
 // copyOther begins to copy another member's state. h is the head of this replica's log, and whole says whether all entries are
 // there.
 func (g *group) copyOther(h raftlog.Head, whole bool) {
-	g.n.mesh.Log.Warn("copying the state of a log from another replica, since this one's is damaged", "shard", g.id)
+	g.logs.mesh.Log.Warn("copying the state of a log from another replica, since this one's is damaged", "shard", g.id)
 	g.renewed = time.Now()
 	c, gen := g.config(), g.shelf.gen+1
-	ctx, cancel := context.WithCancel(g.n.mesh.Ctx)
+	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
 	w := &fetching{cancel: cancel, done: make(chan struct{})}
-	begun := g.n.mesh.Group.Start(func() {
+	begun := g.logs.mesh.Group.Start(func() {
 		defer cancel()
 		index, term, err := g.copyAny(ctx, c, h, whole, gen)
 		close(w.done)
@@ -108,19 +108,19 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 		least = h.Last
 		// The log of the others may be shorter. If there is no majority to make it longer, one of them may have enough already.
 		for last := uint64(0); last < least && err == nil; {
-			r, why := g.n.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // changes nothing: no shard has a lower epoch
+			r, why := g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // changes nothing: no shard has a lower epoch
 			last, err = r.Index, errors.Join(why, r.Err)
 		}
 	}
-	g.n.mu.Lock()
-	leader := g.n.leaders[g.id]
-	g.n.mu.Unlock()
-	list := g.n.nearest(c)
+	g.logs.mu.Lock()
+	leader := g.logs.leaders[g.id]
+	g.logs.mu.Unlock()
+	list := g.logs.nearest(c)
 	if i := slices.Index(list, leader); i > 0 {
 		list[0], list[i] = list[i], list[0]
 	}
 	for _, v := range list {
-		if v == g.n.mesh.Self {
+		if v == g.logs.mesh.Self {
 			continue
 		}
 		index, term, why := g.copyFrom(ctx, v.Peer, gen, least)
@@ -136,7 +136,7 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 		if why == nil {
 			return index, term, nil
 		}
-		err = errors.Join(err, fmt.Errorf("copy from %s: %w", g.n.mesh.FormatID(v.Peer), why))
+		err = errors.Join(err, fmt.Errorf("copy from %s: %w", g.logs.mesh.FormatID(v.Peer), why))
 	}
 	return 0, 0, errors.Join(errors.New("no member has a copy"), err)
 }
@@ -154,7 +154,7 @@ func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint
 	}
 	if err == nil {
 		g.abandon()
-		err = g.takeOver(g.n.mesh.Ctx, c, gen, index, term, whole)
+		err = g.takeOver(g.logs.mesh.Ctx, c, gen, index, term, whole)
 		g.log, g.reopen = nil, time.Now()
 		g.noteLeader()
 		g.failAll(errMoved)
@@ -162,7 +162,7 @@ func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint
 		g.reopen = time.Now().Add(maxReopenAfter)
 	}
 	if err != nil {
-		g.n.mesh.Log.Warn("copy the state of a damaged log", "shard", g.id, "err", err)
+		g.logs.mesh.Log.Warn("copy the state of a damaged log", "shard", g.id, "err", err)
 	}
 }
 

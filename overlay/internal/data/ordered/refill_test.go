@@ -14,7 +14,7 @@ import (
 // would stop the shard.
 func TestDamagedValueKeepsLog(t *testing.T) {
 	g := alone(t, store.Voter{Peer: "b", Incarnation: 1}, store.Voter{Peer: "c", Incarnation: 2})
-	g.n.mesh.Group.Close() // there is nobody to copy from
+	g.logs.mesh.Group.Close() // there is nobody to copy from
 	g.found(mvcc.ErrCorrupt)
 	for _, fn := range g.inbox {
 		fn()
@@ -61,7 +61,7 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 		w := &fetching{}
 		g.fetching = w
 		g.refilled(w, g.config(), 1, index, term, whole, nil)
-		again := newGroup(g.n, g.id)
+		again := newGroup(g.logs, g.id)
 		if err := again.open(t.Context()); err != nil {
 			t.Fatalf("whole %v: %v", whole, err)
 		}

@@ -15,14 +15,14 @@ const resignTime = 200 * time.Millisecond
 
 // Resign hands the lead of each log over to another member, and returns when those lead. A peer calls it before it stops, so
 // that callers wait for no election.
-func (n *Logs) Resign() {
-	leading := n.leading()
+func (lg *Logs) Resign() {
+	leading := lg.leading()
 	if len(leading) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(n.mesh.Ctx, resignTime)
+	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, resignTime)
 	defer cancel()
-	_ = n.mesh.EachAbreast(ctx, len(leading), len(leading), func(ctx context.Context, i int) error {
+	_ = lg.mesh.EachAbreast(ctx, len(leading), len(leading), func(ctx context.Context, i int) error {
 		g, begun := leading[i], make(chan bool, 1)
 		g.do(func() {
 			ok, err := g.resign()
@@ -36,7 +36,7 @@ func (n *Logs) Resign() {
 			// This member stays until it knows the next leader, who may need its vote.
 			for ok && mesh.Sleep(ctx, time.Millisecond) {
 				l := g.leader.Load()
-				ok = l == nil || *l == n.mesh.Self
+				ok = l == nil || *l == lg.mesh.Self
 			}
 		case <-ctx.Done():
 		}
@@ -45,19 +45,19 @@ func (n *Logs) Resign() {
 }
 
 // Leading returns how many logs this peer leads.
-func (n *Logs) Leading() int { return len(n.leading()) }
+func (lg *Logs) Leading() int { return len(lg.leading()) }
 
-func (n *Logs) leading() []*group {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.DeleteFunc(slices.Collect(maps.Values(n.groups)), func(g *group) bool { return !g.leads.Load() })
+func (lg *Logs) leading() []*group {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Values(lg.groups)), func(g *group) bool { return !g.leads.Load() })
 }
 
 // resignIfReplaced hands the lead over if the shard moves to voters of which this member is none. It waits for the marker of
 // the move: a member that has the marker knows the joint configuration, and any other would drop the message. It tries once
 // for each move, since the log takes no entries meanwhile.
 func (g *group) resignIfReplaced(c store.Config) error {
-	if c.Stable() || slices.Contains(c.Next, g.n.mesh.Self) || g.epoch.Load() < c.Epoch || g.resigned == c.Epoch {
+	if c.Stable() || slices.Contains(c.Next, g.logs.mesh.Self) || g.epoch.Load() < c.Epoch || g.resigned == c.Epoch {
 		return nil
 	}
 	ok, err := g.resign()
@@ -79,7 +79,7 @@ func (g *group) resign() (ok bool, err error) {
 	c := g.log.Config()
 	for _, v := range g.log.Holds(g.applied()) {
 		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isWell(v) {
-			g.n.mesh.Log.Debug("handing over the lead of a log", "shard", g.id, "peer", g.n.mesh.FormatID(v.Peer))
+			g.logs.mesh.Log.Debug("handing over the lead of a log", "shard", g.id, "peer", g.logs.mesh.FormatID(v.Peer))
 			g.handing = time.Now() // handOver gives it up if nobody takes over in time
 			return true, g.log.Transfer(v)
 		}
@@ -89,5 +89,5 @@ func (g *group) resign() (ok bool, err error) {
 
 // isWell reports whether a member is in the ring, and has answered of late.
 func (g *group) isWell(v store.Voter) bool {
-	return g.n.mesh.Present(v) && !g.n.mesh.View().Suspect(v.Peer)
+	return g.logs.mesh.Present(v) && !g.logs.mesh.View().Suspect(v.Peer)
 }

@@ -24,17 +24,17 @@ func jumps(from, above int64) (list []mvcc.Command) {
 
 // GoAbove makes sure that a namespace is not below a revision which its original had. If it is, the revisions of its whole
 // shard jump forward, so that none comes again with other changes.
-func (n *Logs) GoAbove(ctx context.Context, ns string, revision int64) error {
-	s, err := n.Status(ctx, ns)
+func (lg *Logs) GoAbove(ctx context.Context, ns string, revision int64) error {
+	s, err := lg.Status(ctx, ns)
 	if err != nil || s.Revision >= revision {
 		return err
 	}
-	id, err := n.kv.OrderedShard(ctx, ns)
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return err
 	}
 	for _, c := range jumps(s.Revision, revision) {
-		r, err := n.doAt(ctx, id, ns, c)
+		r, err := lg.doAt(ctx, id, ns, c)
 		if err = errors.Join(err, r.Err); err != nil {
 			return err
 		}
@@ -51,26 +51,26 @@ const (
 
 // Restore puts those keys of a backup that a namespace lacks, and counts what became of each. A key that exists stays:
 // revisions only rise, so it is as new as that of the backup, or newer.
-func (n *Logs) Restore(ctx context.Context, ns string, entries []backupfmt.Entry) (done client.Restored, err error) {
+func (lg *Logs) Restore(ctx context.Context, ns string, entries []backupfmt.Entry) (done client.Restored, err error) {
 	for len(entries) > 0 && err == nil {
 		count, size := 0, 0
 		for count < min(len(entries), restoreKeys) && (count == 0 || size < restoreBytes) {
 			size += len(entries[count].Key) + len(entries[count].Value)
 			count++
 		}
-		err = n.restore(ctx, ns, entries[:count], &done)
+		err = lg.restore(ctx, ns, entries[:count], &done)
 		entries = entries[count:]
 	}
 	return done, err
 }
 
 // restore restores some keys in one transaction. If a lock guards one of them, each gets its own.
-func (n *Logs) restore(ctx context.Context, ns string, entries []backupfmt.Entry, done *client.Restored) error {
+func (lg *Logs) restore(ctx context.Context, ns string, entries []backupfmt.Entry, done *client.Restored) error {
 	t := mvcc.Txn{Then: make([]mvcc.Op, len(entries))}
 	for i, e := range entries {
 		t.Then[i].Txn = restoreKey(e)
 	}
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
 	switch {
 	case err != nil:
 		return err
@@ -79,13 +79,13 @@ func (n *Logs) restore(ctx context.Context, ns string, entries []backupfmt.Entry
 		return nil
 	case errors.Is(r.Err, mvcc.ErrGuarded):
 		for i := range entries {
-			if err := n.restore(ctx, ns, entries[i:i+1], done); err != nil {
+			if err := lg.restore(ctx, ns, entries[i:i+1], done); err != nil {
 				return err
 			}
 		}
 		return nil
 	case errors.Is(r.Err, mvcc.ErrTooLarge) && len(entries) == 1:
-		return n.restoreLarge(ctx, ns, entries[0], done)
+		return lg.restoreLarge(ctx, ns, entries[0], done)
 	case r.Err != nil:
 		return clientError("restore", ns+"/"+string(entries[0].Key), r.Err)
 	}
@@ -101,8 +101,8 @@ func (n *Logs) restore(ctx context.Context, ns string, entries []backupfmt.Entry
 }
 
 // restoreLarge restores a key whose value leaves no room for a comparison in the same entry.
-func (n *Logs) restoreLarge(ctx context.Context, ns string, e backupfmt.Entry, done *client.Restored) error {
-	page, err := n.Range(ctx, ns, mvcc.Range{Key: e.Key, KeysOnly: true}, false)
+func (lg *Logs) restoreLarge(ctx context.Context, ns string, e backupfmt.Entry, done *client.Restored) error {
+	page, err := lg.Range(ctx, ns, mvcc.Range{Key: e.Key, KeysOnly: true}, false)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (n *Logs) restoreLarge(ctx context.Context, ns string, e backupfmt.Entry, d
 		done.Kept++
 		return nil
 	}
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Txn: &mvcc.Txn{Then: []mvcc.Op{{Put: &mvcc.Put{Key: e.Key, Value: e.Value}}}}})
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &mvcc.Txn{Then: []mvcc.Op{{Put: &mvcc.Put{Key: e.Key, Value: e.Value}}}}})
 	if err = errors.Join(err, r.Err); err != nil {
 		return clientError("restore", ns+"/"+string(e.Key), err)
 	}
@@ -129,12 +129,12 @@ func restoreKey(e backupfmt.Entry) *mvcc.Txn {
 }
 
 // RestoreGuards has locks guard prefixes as they did in a backup. A prefix that is guarded now stays as it is.
-func (n *Logs) RestoreGuards(ctx context.Context, ns string, entries []backupfmt.Entry) error {
+func (lg *Logs) RestoreGuards(ctx context.Context, ns string, entries []backupfmt.Entry) error {
 	has := make(map[string]bool)
 	for after, more := []byte(nil), true; more; {
 		var page []mvcc.Guard
 		var err error
-		if page, more, err = n.Guards(ctx, ns, after); err != nil {
+		if page, more, err = lg.Guards(ctx, ns, after); err != nil {
 			return err
 		}
 		for _, guard := range page {
@@ -145,7 +145,7 @@ func (n *Logs) RestoreGuards(ctx context.Context, ns string, entries []backupfmt
 		if has[string(e.Key)] {
 			continue
 		}
-		r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Guard: &mvcc.Guard{Prefix: e.Key, Lock: e.Value}})
+		r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Guard: &mvcc.Guard{Prefix: e.Key, Lock: e.Value}})
 		if err = errors.Join(err, r.Err); err != nil {
 			return clientError("restore", ns+"/"+string(e.Key), err)
 		}

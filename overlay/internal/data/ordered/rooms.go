@@ -80,45 +80,45 @@ func (r *rooms) spend(voters []store.Voter, bytes int64) {
 }
 
 // ownRoom returns the room of this peer. While there is room, it asks the file system at most once in roomFresh.
-func (n *Logs) ownRoom() room {
-	d := n.replica.Disk
-	n.rooms.mu.Lock()
-	t := n.rooms.of(n.mesh.Self.Peer)
+func (lg *Logs) ownRoom() room {
+	d := lg.replica.Disk
+	lg.rooms.mu.Lock()
+	t := lg.rooms.of(lg.mesh.Self.Peer)
 	r, old := t.room, time.Since(t.at) > roomFresh || t.Disk <= 0
-	n.rooms.mu.Unlock()
+	lg.rooms.mu.Unlock()
 	if old {
-		r = n.measureRoom()
-		n.rooms.mu.Lock()
+		r = lg.measureRoom()
+		lg.rooms.mu.Lock()
 		t.room, t.at = r, time.Now()
-		n.rooms.mu.Unlock()
+		lg.rooms.mu.Unlock()
 	}
-	if quota := n.replica.Policy.Quota; quota > 0 {
+	if quota := lg.replica.Policy.Quota; quota > 0 {
 		r.Quota = quota - d.Totals().Bytes
 	}
 	return r
 }
 
 // measureRoom asks this peer's disk for its room.
-func (n *Logs) measureRoom() room {
-	r := n.replica.Disk.Room()
-	return room{r, r.Disk > 0 || n.replica.Disk.TakesBatches()}
+func (lg *Logs) measureRoom() room {
+	r := lg.replica.Disk.Room()
+	return room{r, r.Disk > 0 || lg.replica.Disk.TakesBatches()}
 }
 
 // roomOf returns what is known of a voter's room, without waiting. If that is older than maxAge, it asks the voter, and the
 // channel is closed when the question has ended. Otherwise the channel is nil.
-func (n *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct{}) {
-	if v == n.mesh.Self {
-		return n.ownRoom(), nil
+func (lg *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct{}) {
+	if v == lg.mesh.Self {
+		return lg.ownRoom(), nil
 	}
-	n.rooms.mu.Lock()
-	defer n.rooms.mu.Unlock()
-	t := n.rooms.of(v.Peer)
-	if time.Since(t.at) <= maxAge || !n.mesh.Present(v) {
+	lg.rooms.mu.Lock()
+	defer lg.rooms.mu.Unlock()
+	t := lg.rooms.of(v.Peer)
+	if time.Since(t.at) <= maxAge || !lg.mesh.Present(v) {
 		return t.room, nil
 	}
 	if t.asking == nil {
 		done := make(chan struct{})
-		if n.mesh.Group.Start(func() { n.askRoom(v.Peer, t, done) }) {
+		if lg.mesh.Group.Start(func() { lg.askRoom(v.Peer, t, done) }) {
 			t.asking = done
 		}
 	}
@@ -127,24 +127,24 @@ func (n *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct{
 
 // askRoom asks a peer for its room, and keeps the answer in t. Without an answer the peer counts as one with room: if it is
 // down, the log finds that out by itself.
-func (n *Logs) askRoom(peer chord.PeerID, t *toldRoom, done chan struct{}) {
+func (lg *Logs) askRoom(peer chord.PeerID, t *toldRoom, done chan struct{}) {
 	defer close(done)
-	ctx, cancel := context.WithTimeout(n.mesh.Ctx, mesh.ConfigTimeout)
+	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, mesh.ConfigTimeout)
 	defer cancel()
-	r, err := mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodLogRoom}, nil, parseRoom)
+	r, err := mesh.Call(ctx, lg.mesh, peer, rpc.Header{Method: wire.MethodLogRoom}, nil, parseRoom)
 	if err != nil {
 		r = ample
 	}
-	n.rooms.mu.Lock()
-	defer n.rooms.mu.Unlock()
+	lg.rooms.mu.Lock()
+	defer lg.rooms.mu.Unlock()
 	t.room, t.at, t.asking = r, time.Now(), nil
 }
 
 // refreshRooms returns when what is known of the voters' room is no older than maxAge, or after roomWait.
-func (n *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge time.Duration) {
+func (lg *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge time.Duration) {
 	var open []<-chan struct{}
 	for _, v := range voters {
-		if _, asking := n.roomOf(v, maxAge); asking != nil {
+		if _, asking := lg.roomOf(v, maxAge); asking != nil {
 			open = append(open, asking)
 		}
 	}
@@ -163,8 +163,8 @@ func (n *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge ti
 
 // ServeRoom tells a leader how much room this peer has: the bytes by its quota, those on its disk, and 1 if the disk takes
 // the writes of a log. Each number has 8 bytes, big-endian.
-func (n *Logs) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
-	r, writes := n.measureRoom(), int64(0)
+func (lg *Logs) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
+	r, writes := lg.measureRoom(), int64(0)
 	if r.writes {
 		writes = 1
 	}

@@ -112,7 +112,7 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 	if err != nil {
 		return err
 	}
-	started := g.n.mesh.Group.Start(func() {
+	started := g.logs.mesh.Group.Start(func() {
 		_, p.err = t.Wait(ctx)
 		g.synced()
 		close(p.done)
@@ -127,7 +127,7 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 
 // synced is called when a write is on disk, for tests.
 func (g *group) synced() {
-	if fn := g.n.Synced.Load(); fn != nil {
+	if fn := g.logs.Synced.Load(); fn != nil {
 		(*fn)()
 	}
 }

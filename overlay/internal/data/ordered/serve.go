@@ -23,8 +23,8 @@ const MaxCall = mvcc.MaxCommand + 4<<10
 const busyPause = 20 * time.Millisecond
 
 // ServeLog answers another peer that asks for something of a shard's log.
-func (n *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) {
-	id, err := n.replica.ShardNamed(req)
+func (lg *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (n *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) {
 		return nil, err
 	}
 	req.Park()
-	r := n.serve(ctx, req.From, id, req.Epoch, &in)
+	r := lg.serve(ctx, req.From, id, req.Epoch, &in)
 	return wire.AppendLogReply(nil, &r), nil
 }
 
@@ -43,18 +43,18 @@ func (n *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) {
 //   - LogOK or LogRefused, with the result, as the leader;
 //   - LogReferral with the shard's configuration, if the caller has an older one, or takes this peer for a member by mistake;
 //   - LogElsewhere with the leader, if it is known, when somebody else should be asked.
-func (n *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, epoch uint64, req *wire.LogRequest) wire.LogReply {
-	c := n.replica.Shards.Config(id)
-	if req.Op == wire.LogCopy && req.Member == n.mesh.Self.Incarnation && !c.IsMember(n.mesh.Self) {
-		return n.prepare(ctx, id, c, chord.PeerID(req.Body))
+func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, epoch uint64, req *wire.LogRequest) wire.LogReply {
+	c := lg.replica.Shards.Config(id)
+	if req.Op == wire.LogCopy && req.Member == lg.mesh.Self.Incarnation && !c.IsMember(lg.mesh.Self) {
+		return lg.prepare(ctx, id, c, chord.PeerID(req.Body))
 	}
 	if req.Op == wire.LogHold || req.Op == wire.LogRestores {
-		return n.serveBackup(req)
+		return lg.serveBackup(req)
 	}
-	if c.Epoch > epoch || !c.IsMember(n.mesh.Self) || req.Member != n.mesh.Self.Incarnation {
+	if c.Epoch > epoch || !c.IsMember(lg.mesh.Self) || req.Member != lg.mesh.Self.Incarnation {
 		return wire.LogReply{Status: wire.LogReferral, Config: c}
 	}
-	g := n.group(id)
+	g := lg.group(id)
 	if g == nil {
 		return wire.LogReply{Status: wire.LogElsewhere}
 	}
@@ -86,11 +86,11 @@ func (n *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, e
 		case errors.Is(err, raftlog.ErrBusy):
 			mesh.Sleep(ctx, busyPause)
 		case !errors.Is(err, errMoved) && !errors.Is(err, raftlog.ErrNotLeader):
-			n.mesh.Log.Debug("request for a log", "shard", id, "err", err)
+			lg.mesh.Log.Debug("request for a log", "shard", id, "err", err)
 			return wire.LogReply{Status: wire.LogElsewhere}
 		}
 	}
-	if l := g.leader.Load(); l != nil && *l != n.mesh.Self {
+	if l := g.leader.Load(); l != nil && *l != lg.mesh.Self {
 		return wire.LogReply{Status: wire.LogElsewhere, Leader: l.Incarnation}
 	}
 	return wire.LogReply{Status: wire.LogElsewhere}
@@ -196,7 +196,7 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 	case wire.LogExport:
 		return g.export(ns, rest)
 	case wire.LogHeld:
-		return g.n.holds.tell(time.Now())
+		return g.logs.holds.tell(time.Now())
 	case wire.LogGuards:
 		return g.guards(ns, rest)
 	default:
@@ -297,24 +297,24 @@ func (g *group) withKeys(body []byte, key leaseKey) (wire.LogReply, error) {
 const maxLeaseKeys = 512 << 10
 
 // Register adds the calls of other peers that this part serves.
-func (n *Logs) Register(add rpc.Add) {
-	add(wire.MethodRaft, rpc.Spec{Name: "log.raft", MaxBytes: MaxCall, Inline: true}, n.ServeRaft)
-	add(wire.MethodLog, rpc.Spec{Name: "log.ask", MaxBytes: MaxCall}, n.ServeLog)
-	add(wire.MethodFollow, rpc.Spec{Name: "log.follow"}, n.ServeFollow)
-	add(wire.MethodForward, rpc.Spec{Name: "log.forward", MaxBytes: MaxCall + 1<<10}, n.ServeForward)
-	add(wire.MethodLogRoom, rpc.Spec{Name: "log.room"}, n.ServeRoom)
-	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, n.ServeCopy)
+func (lg *Logs) Register(add rpc.Add) {
+	add(wire.MethodRaft, rpc.Spec{Name: "log.raft", MaxBytes: MaxCall, Inline: true}, lg.ServeRaft)
+	add(wire.MethodLog, rpc.Spec{Name: "log.ask", MaxBytes: MaxCall}, lg.ServeLog)
+	add(wire.MethodFollow, rpc.Spec{Name: "log.follow"}, lg.ServeFollow)
+	add(wire.MethodForward, rpc.Spec{Name: "log.forward", MaxBytes: MaxCall + 1<<10}, lg.ServeForward)
+	add(wire.MethodLogRoom, rpc.Spec{Name: "log.room"}, lg.ServeRoom)
+	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, lg.ServeCopy)
 }
 
 // ServeRaft takes in a message of another member of a shard's Raft group.
-func (n *Logs) ServeRaft(_ context.Context, req *rpc.Request) ([]byte, error) {
-	id, err := n.replica.ShardNamed(req)
+func (lg *Logs) ServeRaft(_ context.Context, req *rpc.Request) ([]byte, error) {
+	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
 		return nil, err
 	}
-	g := n.group(id)
+	g := lg.group(id)
 	if g == nil {
-		n.catchUp(id, req.From, req.Epoch)
+		lg.catchUp(id, req.From, req.Epoch)
 		return nil, nil
 	}
 	from, epoch, data := req.From, req.Epoch, req.Detach()
@@ -335,7 +335,7 @@ func (g *group) receive(peer chord.PeerID, epoch uint64, data []byte) {
 	}
 	c := g.log.Config()
 	if epoch != c.Epoch {
-		g.n.catchUp(g.id, peer, epoch)
+		g.logs.catchUp(g.id, peer, epoch)
 		return
 	}
 	for _, v := range c.Members() {
@@ -346,44 +346,44 @@ func (g *group) receive(peer chord.PeerID, epoch uint64, data []byte) {
 			g.fail(err)
 			return
 		} else if err != nil {
-			g.n.mesh.Log.Info("refused a message of a log", "shard", g.id, "peer", g.n.mesh.FormatID(peer), "err", err)
+			g.logs.mesh.Log.Info("refused a message of a log", "shard", g.id, "peer", g.logs.mesh.FormatID(peer), "err", err)
 		}
 	}
 }
 
 // catchUp has this peer and another one exchange the newest configuration of a shard. It does so once at a time for each
 // shard. Raft repeats the messages that were dropped meanwhile.
-func (n *Logs) catchUp(id store.ShardID, peer chord.PeerID, epoch uint64) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.learning[id] {
+func (lg *Logs) catchUp(id store.ShardID, peer chord.PeerID, epoch uint64) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	if lg.learning[id] {
 		return
 	}
-	n.learning[id] = true
-	started := n.mesh.Group.Start(func() {
+	lg.learning[id] = true
+	started := lg.mesh.Group.Start(func() {
 		defer func() {
-			mesh.Sleep(n.mesh.Ctx, busyPause)
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			delete(n.learning, id)
+			mesh.Sleep(lg.mesh.Ctx, busyPause)
+			lg.mu.Lock()
+			defer lg.mu.Unlock()
+			delete(lg.learning, id)
 		}()
-		ctx, cancel := context.WithTimeout(n.mesh.Ctx, mesh.ConfigTimeout)
+		ctx, cancel := context.WithTimeout(lg.mesh.Ctx, mesh.ConfigTimeout)
 		defer cancel()
-		c := n.replica.Shards.Config(id)
+		c := lg.replica.Shards.Config(id)
 		if epoch > c.Epoch {
-			_ = n.kv.FetchConfigs(ctx, peer, []store.ShardID{id}) // the next message tries again
+			_ = lg.kv.FetchConfigs(ctx, peer, []store.ShardID{id}) // the next message tries again
 			return
 		}
 		for _, v := range c.Members() {
 			if v.Peer == peer {
-				_, _ = n.repair.AskLearn(ctx, v, store.ShardInfo{Shard: id, Config: c})
+				_, _ = lg.repair.AskLearn(ctx, v, store.ShardInfo{Shard: id, Config: c})
 				return
 			}
 		}
-		_, _ = n.repair.AskLearn(ctx, store.Voter{Peer: peer}, store.ShardInfo{Shard: id, Config: c})
+		_, _ = lg.repair.AskLearn(ctx, store.Voter{Peer: peer}, store.ShardInfo{Shard: id, Config: c})
 	})
 	if !started {
-		delete(n.learning, id)
+		delete(lg.learning, id)
 	}
 }
 

@@ -11,22 +11,22 @@ import (
 
 // request asks the leader of a namespace's log for something. The body is the name of the namespace, and the rest as op wants
 // it.
-func (n *Logs) request(ctx context.Context, verb, ns string, op wire.LogOp, rest []byte) ([]byte, error) {
-	id, err := n.kv.OrderedShard(ctx, ns)
+func (lg *Logs) request(ctx context.Context, verb, ns string, op wire.LogOp, rest []byte) ([]byte, error) {
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return nil, err
 	}
-	out, refused, err := n.ask(ctx, verb, ns, id, op, append(appendName(nil, ns), rest...))
+	out, refused, err := lg.ask(ctx, verb, ns, id, op, append(appendName(nil, ns), rest...))
 	return out, errors.Join(err, refused)
 }
 
 // Range implements service.Service.
-func (n *Logs) Range(ctx context.Context, ns string, r mvcc.Range, serializable bool) (mvcc.RangeResult, error) {
+func (lg *Logs) Range(ctx context.Context, ns string, r mvcc.Range, serializable bool) (mvcc.RangeResult, error) {
 	op := wire.LogRange
 	if serializable {
 		op = wire.LogLocal
 	}
-	b, err := n.request(ctx, "read", ns, op, r.AppendTo(nil))
+	b, err := lg.request(ctx, "read", ns, op, r.AppendTo(nil))
 	if err != nil {
 		return mvcc.RangeResult{}, err
 	}
@@ -34,8 +34,8 @@ func (n *Logs) Range(ctx context.Context, ns string, r mvcc.Range, serializable 
 }
 
 // Status implements service.Service.
-func (n *Logs) Status(ctx context.Context, ns string) (s mvcc.Status, err error) {
-	b, err := n.request(ctx, "status of", ns, wire.LogStatus, nil)
+func (lg *Logs) Status(ctx context.Context, ns string) (s mvcc.Status, err error) {
+	b, err := lg.request(ctx, "status of", ns, wire.LogStatus, nil)
 	if err == nil {
 		_, err = cutNumbers(b, &s.Revision, &s.Compacted, &s.Keys, &s.Bytes)
 	}
@@ -43,8 +43,8 @@ func (n *Logs) Status(ctx context.Context, ns string) (s mvcc.Status, err error)
 }
 
 // Renew implements service.Service.
-func (n *Logs) Renew(ctx context.Context, ns string, lease int64) (ttl int64, err error) {
-	b, err := n.request(ctx, "renew a lease of", ns, wire.LogRenew, appendNumbers(nil, lease))
+func (lg *Logs) Renew(ctx context.Context, ns string, lease int64) (ttl int64, err error) {
+	b, err := lg.request(ctx, "renew a lease of", ns, wire.LogRenew, appendNumbers(nil, lease))
 	if err == nil {
 		_, err = cutNumbers(b, &ttl)
 	}
@@ -52,8 +52,8 @@ func (n *Logs) Renew(ctx context.Context, ns string, lease int64) (ttl int64, er
 }
 
 // TimeToLive implements service.Service.
-func (n *Logs) TimeToLive(ctx context.Context, ns string, lease int64) (l mvcc.Lease, remaining int64, keys [][]byte, err error) {
-	b, err := n.request(ctx, "lease of", ns, wire.LogLease, appendNumbers(nil, lease))
+func (lg *Logs) TimeToLive(ctx context.Context, ns string, lease int64) (l mvcc.Lease, remaining int64, keys [][]byte, err error) {
+	b, err := lg.request(ctx, "lease of", ns, wire.LogLease, appendNumbers(nil, lease))
 	if err != nil {
 		return l, 0, nil, err
 	}
@@ -74,8 +74,8 @@ func (n *Logs) TimeToLive(ctx context.Context, ns string, lease int64) (l mvcc.L
 }
 
 // Leases implements service.Service.
-func (n *Logs) Leases(ctx context.Context, ns string) (ids []int64, err error) {
-	b, err := n.request(ctx, "leases of", ns, wire.LogLeases, nil)
+func (lg *Logs) Leases(ctx context.Context, ns string) (ids []int64, err error) {
+	b, err := lg.request(ctx, "leases of", ns, wire.LogLeases, nil)
 	for err == nil && len(b) > 0 {
 		var id int64
 		if b, err = cutNumbers(b, &id); err == nil {

@@ -21,30 +21,30 @@ const restoreRoom = 64
 
 // CanRestore returns an error with client.CodeNotAvailable if a member of the namespace's shard does not know mvcc.Restore. A
 // member that is away is not asked. If that one is of an older release, it stops at the entry until it is updated, or gets a copy.
-func (n *Logs) CanRestore(ctx context.Context, ns string) error {
-	id, err := n.kv.OrderedShard(ctx, ns)
+func (lg *Logs) CanRestore(ctx context.Context, ns string) error {
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return err
 	}
-	if _, err := n.Status(ctx, ns); err != nil { // by that this peer learns the newest configuration
+	if _, err := lg.Status(ctx, ns); err != nil { // by that this peer learns the newest configuration
 		return err
 	}
-	c, err := n.kv.ConfigOf(ctx, id)
+	c, err := lg.kv.ConfigOf(ctx, id)
 	if err != nil {
 		return err
 	}
 	members := c.Members()
-	return n.mesh.Each(ctx, len(members), func(ctx context.Context, i int) error {
+	return lg.mesh.Each(ctx, len(members), func(ctx context.Context, i int) error {
 		v := members[i]
-		for try := 1; n.mesh.Present(v); try++ {
-			r, err := n.askOne(ctx, maxTryTime, v, id, c, &wire.LogRequest{Op: wire.LogRestores, Body: appendName(nil, ns)})
+		for try := 1; lg.mesh.Present(v); try++ {
+			r, err := lg.askOne(ctx, maxTryTime, v, id, c, &wire.LogRequest{Op: wire.LogRestores, Body: appendName(nil, ns)})
 			switch {
 			case err == nil && r.Status == wire.LogOK:
 				return nil
 			case err == nil:
-				return &client.Error{Code: client.CodeNotAvailable, Message: fmt.Sprintf("peer %s is of an older release", n.mesh.DisplayName(v.Peer))}
+				return &client.Error{Code: client.CodeNotAvailable, Message: fmt.Sprintf("peer %s is of an older release", lg.mesh.DisplayName(v.Peer))}
 			case try == restoreAsks || !mesh.Sleep(ctx, time.Second):
-				return mesh.QuorumLost("restore", ns, fmt.Sprintf("peer %s does not say of which release it is: %s", n.mesh.DisplayName(v.Peer), mesh.Reason(err)))
+				return mesh.QuorumLost("restore", ns, fmt.Sprintf("peer %s does not say of which release it is: %s", lg.mesh.DisplayName(v.Peer), mesh.Reason(err)))
 			}
 		}
 		return nil
@@ -56,37 +56,37 @@ const restoreAsks = 10
 
 // Vacant reports whether a namespace has no guard, and no key but those that begin with leftovers, if that is not empty. It returns
 // the revision for which that holds.
-func (n *Logs) Vacant(ctx context.Context, ns, leftovers string) (vacant bool, revision int64, err error) {
-	all, err := n.Range(ctx, ns, mvcc.Range{Key: []byte{0}, End: []byte{0}, CountOnly: true}, false)
+func (lg *Logs) Vacant(ctx context.Context, ns, leftovers string) (vacant bool, revision int64, err error) {
+	all, err := lg.Range(ctx, ns, mvcc.Range{Key: []byte{0}, End: []byte{0}, CountOnly: true}, false)
 	var left mvcc.RangeResult
 	if err == nil && all.Count > 0 && leftovers != "" {
-		left, err = n.Range(ctx, ns, mvcc.Range{Key: []byte(leftovers), End: prefixEnd(leftovers), Revision: all.Revision, CountOnly: true}, false)
+		left, err = lg.Range(ctx, ns, mvcc.Range{Key: []byte(leftovers), End: prefixEnd(leftovers), Revision: all.Revision, CountOnly: true}, false)
 	}
 	if err != nil || all.Count > left.Count {
 		return false, all.Revision, err
 	}
-	guards, _, err := n.Guards(ctx, ns, nil)
+	guards, _, err := lg.Guards(ctx, ns, nil)
 	return len(guards) == 0, all.Revision, err
 }
 
 // BeginRestore prepares a namespace whose revision is now, and was in the backup, for RestoreKeys. If it is behind the backup, it
 // goes on far above, so that no revision comes again with other changes. With a stage other than 0 the keys stay hidden until Publish.
-func (n *Logs) BeginRestore(ctx context.Context, ns string, stage uint64, now, was int64) error {
+func (lg *Logs) BeginRestore(ctx context.Context, ns string, stage uint64, now, was int64) error {
 	r := mvcc.Restore{Step: mvcc.RestoreBegin, Stage: stage}
 	if now < was {
 		r.Revision = was + restoreJump
 	} else if stage == 0 {
 		return nil
 	}
-	_, err := n.restoreStep(ctx, ns, r)
+	_, err := lg.restoreStep(ctx, ns, r)
 	return err
 }
 
 // RestoreKeys puts those keys that the namespace, or its stage, lacks, and counts what became of each.
-func (n *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys []backupfmt.Key) (client.Restored, error) {
+func (lg *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys []backupfmt.Key) (client.Restored, error) {
 	return restoreKeysBy(keys, func(r mvcc.Restore) (mvcc.Result, error) {
 		r.Stage = stage
-		return n.restoreStep(ctx, ns, r)
+		return lg.restoreStep(ctx, ns, r)
 	})
 }
 
@@ -120,19 +120,19 @@ func restoreKeysBy(keys []backupfmt.Key, do func(mvcc.Restore) (mvcc.Result, err
 }
 
 // Publish makes all keys of a stage visible at once. It reports false if the namespace is no longer at the revision that Vacant told.
-func (n *Logs) Publish(ctx context.Context, ns string, stage uint64, revision int64) (bool, error) {
-	r, err := n.restoreStep(ctx, ns, mvcc.Restore{Step: mvcc.RestorePublish, Stage: stage, Revision: revision})
+func (lg *Logs) Publish(ctx context.Context, ns string, stage uint64, revision int64) (bool, error) {
+	r, err := lg.restoreStep(ctx, ns, mvcc.Restore{Step: mvcc.RestorePublish, Stage: stage, Revision: revision})
 	return r.Succeeded, err
 }
 
 // Abandon drops a stage.
-func (n *Logs) Abandon(ctx context.Context, ns string, stage uint64) error {
-	_, err := n.restoreStep(ctx, ns, mvcc.Restore{Step: mvcc.RestoreAbandon, Stage: stage})
+func (lg *Logs) Abandon(ctx context.Context, ns string, stage uint64) error {
+	_, err := lg.restoreStep(ctx, ns, mvcc.Restore{Step: mvcc.RestoreAbandon, Stage: stage})
 	return err
 }
 
-func (n *Logs) restoreStep(ctx context.Context, ns string, step mvcc.Restore) (mvcc.Result, error) {
-	r, err := n.Do(ctx, mvcc.Command{Namespace: ns, Restore: &step})
+func (lg *Logs) restoreStep(ctx context.Context, ns string, step mvcc.Restore) (mvcc.Result, error) {
+	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Restore: &step})
 	if errors.Is(r.Err, mvcc.ErrKeyNotFound) {
 		return r, &client.Error{
 			Code: client.CodeConflict, Message: fmt.Sprintf("restore %q: another restore of this namespace has begun", ns),

@@ -47,16 +47,16 @@ type change struct {
 
 // join has w told all changes from w.next on. It returns false if the tail does not have the first of them any more: then w
 // reads by itself.
-func (t *tails) join(n *Logs, w *Watch) bool {
+func (t *tails) join(lg *Logs, w *Watch) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at := t.list[w.ns]
 	if at == nil {
 		at = &tail{next: w.next, first: w.next, watches: make(map[string]map[*Watch]struct{}), lengths: make(map[int]int)}
 		var ctx context.Context
-		ctx, at.stop = context.WithCancel(n.mesh.Ctx)
-		f := &follower{n: n, ns: w.ns, shard: w.from.shard, from: w.next, ctx: ctx, cancel: at.stop}
-		if !n.mesh.Group.Start(func() { t.read(at, f) }) {
+		ctx, at.stop = context.WithCancel(lg.mesh.Ctx)
+		f := &follower{logs: lg, ns: w.ns, shard: w.from.shard, from: w.next, ctx: ctx, cancel: at.stop}
+		if !lg.mesh.Group.Start(func() { t.read(at, f) }) {
 			at.stop()
 			return false
 		}

@@ -108,27 +108,27 @@ func (t *turns) wakeAll() {
 
 // turn returns true when nobody is before a waiter in the queue of a lock, and false if that takes longer than followWait:
 // then the caller asks again. The waiter's key was created at the revision create.
-func (n *Logs) turn(ctx context.Context, ns string, key []byte, create int64) (held bool, err error) {
-	id, err := n.kv.OrderedShard(ctx, ns)
+func (lg *Logs) turn(ctx context.Context, ns string, key []byte, create int64) (held bool, err error) {
+	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return false, err
 	}
-	c, err := n.kv.ConfigOf(ctx, id)
+	c, err := lg.kv.ConfigOf(ctx, id)
 	if err != nil {
 		return false, err
 	}
 	body := append(appendNumbers(appendName(nil, ns), create), key...)
-	n.mu.Lock()
-	at, known := n.leaders[id] // any member can tell, but the leader hears first of what is committed
-	n.mu.Unlock()
+	lg.mu.Lock()
+	at, known := lg.leaders[id] // any member can tell, but the leader hears first of what is committed
+	lg.mu.Unlock()
 	tried := make(map[store.Voter]bool)
 	for why := errMoved; ; {
 		if !known || !c.IsVoter(at) || tried[at] {
-			if at, known = n.untried(c, tried); !known {
+			if at, known = lg.untried(c, tried); !known {
 				return false, why
 			}
 		}
-		told, err := n.poll(ctx, at, id, c, wire.LogRequest{Op: wire.LogTurn, Body: body})
+		told, err := lg.poll(ctx, at, id, c, wire.LogRequest{Op: wire.LogTurn, Body: body})
 		switch {
 		case err == nil && len(told) == 1:
 			return told[0] != 0, nil
@@ -136,7 +136,7 @@ func (n *Logs) turn(ctx context.Context, ns string, key []byte, create int64) (h
 			return false, errors.Join(err, ctx.Err())
 		}
 		tried[at], why = true, err
-		if newer := n.replica.Shards.Config(id); newer.Epoch > c.Epoch {
+		if newer := lg.replica.Shards.Config(id); newer.Epoch > c.Epoch {
 			c = newer
 		}
 	}

@@ -16,7 +16,7 @@ import (
 //
 // It reads by itself until it has seen all that is there, and is told the rest by the tail of the namespace.
 type Watch struct {
-	n          *Logs
+	logs       *Logs
 	ns, prefix string
 	from       *follower
 	events     []client.Event // that were not returned yet
@@ -35,7 +35,7 @@ const cursorMark = "rev-"
 
 // Watch begins to follow a namespace. The cursor is a revision: a watch that goes on there misses and repeats
 // nothing.
-func (n *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error) {
+func (lg *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error) {
 	ns, prefix, _ := strings.Cut(spec.Prefix, "/")
 	if spec.Registers {
 		return nil, &client.Error{
@@ -43,7 +43,7 @@ func (n *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error)
 			Fix: "watch its keys",
 		}
 	}
-	w := &Watch{n: n, ns: ns, prefix: prefix, news: make(chan struct{}, 1)}
+	w := &Watch{logs: lg, ns: ns, prefix: prefix, news: make(chan struct{}, 1)}
 	from := int64(0)
 	if spec.Cursor != "" {
 		rest, ok := strings.CutPrefix(spec.Cursor, cursorMark)
@@ -53,13 +53,13 @@ func (n *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error)
 		}
 		from = at
 	} else {
-		s, err := n.Status(ctx, ns)
+		s, err := lg.Status(ctx, ns)
 		if err != nil {
 			return nil, clientError("watch", spec.Prefix, err)
 		}
 		from = s.Revision + 1
 		if spec.Existing {
-			if err := w.readExisting(ctx, n, s.Revision); err != nil {
+			if err := w.readExisting(ctx, lg, s.Revision); err != nil {
 				return nil, clientError("watch", spec.Prefix, err)
 			}
 		}
@@ -69,7 +69,7 @@ func (n *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error)
 
 // begin has the watch go on from a revision.
 func (w *Watch) begin(ctx context.Context, next int64) error {
-	f, err := w.n.Follow(ctx, w.ns, next)
+	f, err := w.logs.Follow(ctx, w.ns, next)
 	if err != nil {
 		return err
 	}
@@ -78,13 +78,13 @@ func (w *Watch) begin(ctx context.Context, next int64) error {
 }
 
 // readExisting has the keys come first that are there at a revision.
-func (w *Watch) readExisting(ctx context.Context, n *Logs, revision int64) error {
+func (w *Watch) readExisting(ctx context.Context, lg *Logs, revision int64) error {
 	r := mvcc.Range{Key: []byte{0}, End: []byte{0}, Revision: revision, KeysOnly: true}
 	if w.prefix != "" {
 		r.Key, r.End = []byte(w.prefix), prefixEnd(w.prefix)
 	}
 	for {
-		page, err := n.Range(ctx, w.ns, r, false)
+		page, err := lg.Range(ctx, w.ns, r, false)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (w *Watch) Take(ctx context.Context, limit int) ([]client.Event, error) {
 // more waits until there is something to look at. It may return without any event, since the changes that it read by itself
 // need not have the prefix.
 func (w *Watch) more(ctx context.Context) error {
-	t := &w.n.tails
+	t := &w.logs.tails
 	t.mu.Lock()
 	if len(w.told) > 0 {
 		w.events, w.told = w.told, nil
@@ -137,7 +137,7 @@ func (w *Watch) more(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if joined || t.join(w.n, w) {
+	if joined || t.join(w.logs, w) {
 		select {
 		case <-w.news:
 			return nil
@@ -175,7 +175,7 @@ func eventOf(ns string, e *mvcc.Event) client.Event {
 // Cursor implements control.Watch. In the middle of a transaction it is that transaction's revision, so that
 // whoever goes on there sees it whole.
 func (w *Watch) Cursor() string {
-	t := &w.n.tails
+	t := &w.logs.tails
 	t.mu.Lock()
 	next, waiting := w.next, w.events
 	if len(waiting) == 0 {
@@ -198,7 +198,7 @@ func (w *Watch) Ended() <-chan struct{} { return w.from.ctx.Done() }
 
 // Close implements control.Watch.
 func (w *Watch) Close() error {
-	t := &w.n.tails
+	t := &w.logs.tails
 	t.mu.Lock()
 	t.leave(w, 0)
 	t.mu.Unlock()

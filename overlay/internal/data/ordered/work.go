@@ -54,7 +54,7 @@ func (g *group) work(ctx context.Context) error {
 	case w.Fetch == nil:
 	case g.fetching == nil:
 		g.fetch(w.Fetch)
-	case g.fetching.from != w.Fetch.From && !g.n.mesh.Present(g.fetching.from): // another member leads, and the former one is gone
+	case g.fetching.from != w.Fetch.From && !g.logs.mesh.Present(g.fetching.from): // another member leads, and the former one is gone
 		g.fetching.cancel() // the leader repeats its offer
 	}
 	return nil
@@ -110,7 +110,7 @@ func (g *group) apply(entries []raftlog.Entry) error {
 	g.litter = true // there may have been a compaction among them
 	if epoch := g.machine.Epoch(); epoch > g.epoch.Load() {
 		g.epoch.Store(epoch)
-		g.n.Marked(g.id)
+		g.logs.Marked(g.id)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func (g *group) propose(command []byte, to chan<- answer) {
 	}
 	g.tag++
 	// The incarnation keeps the tags of two leaders apart.
-	tag := g.n.mesh.Self.Incarnation<<32 ^ g.tag
+	tag := g.logs.mesh.Self.Incarnation<<32 ^ g.tag
 	entry := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(command)), tag)
 	g.proposed = append(g.proposed, append(entry, command...))
 	g.waiting[tag] = to
@@ -164,7 +164,7 @@ func (g *group) proposeAll() error {
 
 // proposeOwn appends a command of the leader's own to the log. Nobody waits for its answer, so it has no tag.
 func (g *group) proposeOwn(c mvcc.Command) error {
-	if g.isFull() || !g.n.ownRoom().writes { // a write that fails would stop reads and renewals too
+	if g.isFull() || !g.logs.ownRoom().writes { // a write that fails would stop reads and renewals too
 		return raftlog.ErrBusy
 	}
 	return g.log.Propose(c.AppendTo(make([]byte, 8)))
@@ -221,11 +221,11 @@ func (g *group) compact(ctx context.Context) error {
 func (g *group) send(list []raftlog.Message) {
 	for _, m := range list {
 		h := rpc.Header{Method: wire.MethodRaft, Shard: uint32(g.id), Epoch: m.Epoch}
-		if g.n.mesh.Host.Connected(m.To.Peer) {
-			if err := g.n.mesh.Host.Cast(g.n.mesh.Ctx, m.To.Peer, h, m.Data); err == nil {
+		if g.logs.mesh.Host.Connected(m.To.Peer) {
+			if err := g.logs.mesh.Host.Cast(g.logs.mesh.Ctx, m.To.Peer, h, m.Data); err == nil {
 				continue
 			}
 		}
-		g.n.castLater(m.To.Peer, h, m.Data)
+		g.logs.castLater(m.To.Peer, h, m.Data)
 	}
 }

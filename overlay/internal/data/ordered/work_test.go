@@ -26,7 +26,7 @@ func TestCutWhileCommitWaits(t *testing.T) {
 		t.Fatal("nothing was cut")
 	}
 	g.rest(t)
-	again := newGroup(g.n, g.id)
+	again := newGroup(g.logs, g.id)
 	if err := again.open(t.Context()); err != nil {
 		t.Errorf("after a restart: %v", err)
 	}

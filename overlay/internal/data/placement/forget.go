@@ -14,8 +14,8 @@ import (
 )
 
 // Forget does the work of Node.Forget, where it is documented.
-func (n *Placement) Forget(ctx context.Context, spec client.ForgetSpec) (client.Forgotten, error) {
-	list, err := n.ForgetAll(ctx, client.ForgetAllSpec{Peers: []string{spec.Peer}, Force: spec.Force})
+func (pl *Placement) Forget(ctx context.Context, spec client.ForgetSpec) (client.Forgotten, error) {
+	list, err := pl.ForgetAll(ctx, client.ForgetAllSpec{Peers: []string{spec.Peer}, Force: spec.Force})
 	if err != nil {
 		return client.Forgotten{}, err
 	}
@@ -23,11 +23,11 @@ func (n *Placement) Forget(ctx context.Context, spec client.ForgetSpec) (client.
 }
 
 // ForgetAll does the work of Node.ForgetAll, where it is documented.
-func (n *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) ([]client.Forgotten, error) {
+func (pl *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) ([]client.Forgotten, error) {
 	if spec.Force {
-		n.learnConfigs(ctx) // this peer may have to go on with shards that it never had a seat in
+		pl.learnConfigs(ctx) // this peer may have to go on with shards that it never had a seat in
 	}
-	named, err := n.deadPeers(spec.Peers)
+	named, err := pl.deadPeers(spec.Peers)
 	if err != nil {
 		return nil, err
 	}
@@ -35,31 +35,31 @@ func (n *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) ([
 	for _, p := range named {
 		voters = append(voters, p.voters...)
 	}
-	short := n.blockedBy(voters) // these have no majority left that could replace the voters
+	short := pl.blockedBy(voters) // these have no majority left that could replace the voters
 	if len(short) > 0 && !spec.Force {
-		return nil, n.refuseForget(ctx, named, short)
+		return nil, pl.refuseForget(ctx, named, short)
 	}
 	more := wire.Forgotten{Voters: voters}
 	if spec.Force {
 		for _, v := range voters {
-			more.Forces = append(more.Forces, wire.Force{Voter: v, By: n.mesh.Self.Peer, At: time.Now()})
+			more.Forces = append(more.Forces, wire.Force{Voter: v, By: pl.mesh.Self.Peer, At: time.Now()})
 		}
 	}
-	if _, err := n.Forgotten.mark(ctx, more); err != nil {
+	if _, err := pl.Forgotten.mark(ctx, more); err != nil {
 		return nil, mesh.DiskError(err)
 	}
 	// A full list takes in nobody, which is no error of mark.
 	for _, v := range voters {
-		if !n.Forgotten.has(v) || spec.Force && !n.Forgotten.forced(v) {
-			return nil, fmt.Errorf("forget %s: %d peers are being forgotten already", n.mesh.DisplayName(v.Peer), wire.MaxForgotten)
+		if !pl.Forgotten.has(v) || spec.Force && !pl.Forgotten.forced(v) {
+			return nil, fmt.Errorf("forget %s: %d peers are being forgotten already", pl.mesh.DisplayName(v.Peer), wire.MaxForgotten)
 		}
 	}
-	n.retire(voters)
+	pl.retire(voters)
 	var list []client.Forgotten
 	for _, p := range named {
-		list = append(list, n.forgetResult(p, spec.Force))
+		list = append(list, pl.forgetResult(p, spec.Force))
 	}
-	told, of := n.broadcastForgotten(ctx)
+	told, of := pl.broadcastForgotten(ctx)
 	for i := range list {
 		list[i].Told, list[i].Of = told, of
 	}
@@ -68,27 +68,27 @@ func (n *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) ([
 
 // retire ends the warnings about forgotten voters that are missing. The list of forgotten voters would not do: a voter leaves
 // it as soon as it has no seat.
-func (n *Placement) retire(voters []store.Voter) {
-	view := n.mesh.View()
+func (pl *Placement) retire(voters []store.Voter) {
+	view := pl.mesh.View()
 	for _, v := range voters {
 		if _, here := view.Peer(v.Peer); !here {
-			n.mesh.Seen.Retire(v.Peer)
+			pl.mesh.Seen.Retire(v.Peer)
 		}
 	}
 }
 
 // forgetResult says what becomes of the shards of a peer that was just forgotten.
-func (n *Placement) forgetResult(p deadPeer, force bool) client.Forgotten {
-	f := client.Forgotten{ID: n.mesh.FormatID(p.id), Shards: p.shards}
-	short := n.blockedBy(p.voters)
-	n.mesh.Log.Warn("peer is forgotten", "peer", f.ID, "shards", p.shards, "force", force, "without_majority", len(short))
+func (pl *Placement) forgetResult(p deadPeer, force bool) client.Forgotten {
+	f := client.Forgotten{ID: pl.mesh.FormatID(p.id), Shards: p.shards}
+	short := pl.blockedBy(p.voters)
+	pl.mesh.Log.Warn("peer is forgotten", "peer", f.ID, "shards", p.shards, "force", force, "without_majority", len(short))
 	if !force {
 		return f
 	}
-	f.Waits = n.waitedFor(short)
+	f.Waits = pl.waitedFor(short)
 	for _, id := range short {
 		f.Forced = append(f.Forced, int(id))
-		if !slices.ContainsFunc(n.replica.Shards.Config(id).Members(), n.mesh.Present) {
+		if !slices.ContainsFunc(pl.replica.Shards.Config(id).Members(), pl.mesh.Present) {
 			f.Lost = append(f.Lost, int(id))
 		}
 	}
@@ -97,9 +97,9 @@ func (n *Placement) forgetResult(p deadPeer, force bool) client.Forgotten {
 
 // blockedBy returns the shards that have lost the majority of their voters, and count one of the given voters among those
 // that are away. Only force gets them going without the voter.
-func (n *Placement) blockedBy(voters []store.Voter) (short []store.ShardID) {
-	for id := range n.replica.Shards.All() {
-		missing, _ := MissingVoters(n.replica.Shards.Config(id), n.mesh.Present)
+func (pl *Placement) blockedBy(voters []store.Voter) (short []store.ShardID) {
+	for id := range pl.replica.Shards.All() {
+		missing, _ := MissingVoters(pl.replica.Shards.Config(id), pl.mesh.Present)
 		if slices.ContainsFunc(voters, func(v store.Voter) bool { return slices.Contains(missing, v) }) {
 			short = append(short, id)
 		}
@@ -109,12 +109,12 @@ func (n *Placement) blockedBy(voters []store.Voter) (short []store.ShardID) {
 
 // waitedFor names the peers that shards without a majority still wait for: those that are away and not
 // forgotten by force.
-func (n *Placement) waitedFor(short []store.ShardID) []string {
+func (pl *Placement) waitedFor(short []store.ShardID) []string {
 	waits := make(map[string]bool)
 	for _, id := range short {
-		for _, v := range n.replica.Shards.Config(id).Members() {
-			if !n.mesh.Present(v) && !n.Forgotten.forced(v) {
-				waits[n.mesh.FormatID(v.Peer)] = true
+		for _, v := range pl.replica.Shards.Config(id).Members() {
+			if !pl.mesh.Present(v) && !pl.Forgotten.forced(v) {
+				waits[pl.mesh.FormatID(v.Peer)] = true
 			}
 		}
 	}
@@ -122,12 +122,12 @@ func (n *Placement) waitedFor(short []store.ShardID) []string {
 }
 
 // Forces returns the peers that were forgotten by force, and how many shards have gone on by force.
-func (n *Placement) Forces() (forced []client.ForcedPeer, shards int) {
-	for _, f := range n.Forgotten.List().Forces {
-		forced = append(forced, client.ForcedPeer{Peer: n.mesh.FormatID(f.Voter.Peer), By: n.mesh.FormatID(f.By), At: f.At, Done: f.Done})
+func (pl *Placement) Forces() (forced []client.ForcedPeer, shards int) {
+	for _, f := range pl.Forgotten.List().Forces {
+		forced = append(forced, client.ForcedPeer{Peer: pl.mesh.FormatID(f.Voter.Peer), By: pl.mesh.FormatID(f.By), At: f.At, Done: f.Done})
 	}
-	for id := range n.replica.Shards.All() {
-		if c := n.replica.Shards.Config(id); c.Forces() > 0 && !c.Restored() {
+	for id := range pl.replica.Shards.All() {
+		if c := pl.replica.Shards.Config(id); c.Forces() > 0 && !c.Restored() {
 			shards++
 		}
 	}

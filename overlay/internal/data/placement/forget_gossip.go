@@ -15,16 +15,16 @@ import (
 
 // broadcastForgotten tells all peers of the ring who is forgotten. It returns how many of them know
 // now, this one included, and how many there are.
-func (n *Placement) broadcastForgotten(ctx context.Context) (told, of int) {
-	n.Kick()
+func (pl *Placement) broadcastForgotten(ctx context.Context) (told, of int) {
+	pl.Kick()
 	told, of = 1, 1
-	for _, p := range n.mesh.View().Peers() {
-		if p.ID == n.mesh.Self.Peer {
+	for _, p := range pl.mesh.View().Peers() {
+		if p.ID == pl.mesh.Self.Peer {
 			continue
 		}
 		of++
-		if err := n.exchangeForgotten(ctx, p.ID); err != nil {
-			n.mesh.Log.Info("tell who is forgotten", "peer", n.mesh.FormatID(p.ID), "err", err)
+		if err := pl.exchangeForgotten(ctx, p.ID); err != nil {
+			pl.mesh.Log.Info("tell who is forgotten", "peer", pl.mesh.FormatID(p.ID), "err", err)
 			continue
 		}
 		told++
@@ -35,26 +35,26 @@ func (n *Placement) broadcastForgotten(ctx context.Context) (told, of int) {
 // GossipForgotten tells some peers who is forgotten, since they may have been away when the operator
 // said it. Before that it takes voters off the list that need not be on it any more. Each round of
 // repair begins with it.
-func (n *Placement) GossipForgotten(ctx context.Context, peers []chord.PeerID) {
+func (pl *Placement) GossipForgotten(ctx context.Context, peers []chord.PeerID) {
 	var done []store.Voter
-	for _, v := range n.Forgotten.List().Voters {
-		if n.mayUnmark(v) {
+	for _, v := range pl.Forgotten.List().Voters {
+		if pl.mayUnmark(v) {
 			done = append(done, v)
 		}
 	}
-	if err := n.Forgotten.unmark(ctx, done); err != nil {
-		n.mesh.Log.Warn("save who is forgotten", "err", err)
+	if err := pl.Forgotten.unmark(ctx, done); err != nil {
+		pl.mesh.Log.Warn("save who is forgotten", "err", err)
 	}
-	left := n.Forgotten.List().Voters
+	left := pl.Forgotten.List().Voters
 	if len(left) == 0 {
 		return
 	}
-	outside := n.seatsOutside(left)
+	outside := pl.seatsOutside(left)
 	for _, peer := range peers {
-		if err := n.exchangeForgotten(ctx, peer); err != nil {
-			n.mesh.Log.Debug("tell who is forgotten", "peer", n.mesh.FormatID(peer), "err", err)
+		if err := pl.exchangeForgotten(ctx, peer); err != nil {
+			pl.mesh.Log.Debug("tell who is forgotten", "peer", pl.mesh.FormatID(peer), "err", err)
 		} else if len(outside) > 0 {
-			_ = n.kv.FetchConfigs(ctx, peer, outside) // which logs its error
+			_ = pl.kv.FetchConfigs(ctx, peer, outside) // which logs its error
 		}
 	}
 }
@@ -62,9 +62,9 @@ func (n *Placement) GossipForgotten(ctx context.Context, peers []chord.PeerID) {
 // seatsOutside returns the shards in which forgotten voters have seats, as far as this peer knows, and this peer has
 // none. Nobody tells this peer when such a voter has lost its seat, so it has to ask. Otherwise the voter would stay on
 // the list for ever.
-func (n *Placement) seatsOutside(forgotten []store.Voter) (ids []store.ShardID) {
-	for id := range n.replica.Shards.All() {
-		if c := n.replica.Shards.Config(id); !c.IsMember(n.mesh.Self) && slices.ContainsFunc(forgotten, c.IsMember) {
+func (pl *Placement) seatsOutside(forgotten []store.Voter) (ids []store.ShardID) {
+	for id := range pl.replica.Shards.All() {
+		if c := pl.replica.Shards.Config(id); !c.IsMember(pl.mesh.Self) && slices.ContainsFunc(forgotten, c.IsMember) {
 			ids = append(ids, id)
 		}
 	}
@@ -73,82 +73,82 @@ func (n *Placement) seatsOutside(forgotten []store.Voter) (ids []store.ShardID) 
 
 // exchangeForgotten sends this peer's list of forgotten voters to another one, and takes in the list
 // of that peer.
-func (n *Placement) exchangeForgotten(ctx context.Context, peer chord.PeerID) error {
+func (pl *Placement) exchangeForgotten(ctx context.Context, peer chord.PeerID) error {
 	ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 	defer cancel()
-	list := n.Forgotten.active()
-	theirs, err := mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodForget}, wire.AppendForgotten(nil, &list), wire.ParseForgotten)
+	list := pl.Forgotten.active()
+	theirs, err := mesh.Call(ctx, pl.mesh, peer, rpc.Header{Method: wire.MethodForget}, wire.AppendForgotten(nil, &list), wire.ParseForgotten)
 	if err != nil {
 		return err
 	}
-	return n.mergeForgotten(ctx, theirs)
+	return pl.mergeForgotten(ctx, theirs)
 }
 
 // Register adds the calls of other peers that this part serves.
-func (n *Placement) Register(add rpc.Add) {
-	add(wire.MethodForget, rpc.Spec{Name: "store.forget", MaxBytes: 256 << 10}, replica.Parked(n.ServeForget))
+func (pl *Placement) Register(add rpc.Add) {
+	add(wire.MethodForget, rpc.Spec{Name: "store.forget", MaxBytes: 256 << 10}, replica.Parked(pl.ServeForget))
 }
 
 // ServeForget answers exchangeForgotten of another peer.
-func (n *Placement) ServeForget(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (pl *Placement) ServeForget(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	list, err := wire.ParseForgotten(req.Payload)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.mergeForgotten(ctx, list); err != nil {
+	if err := pl.mergeForgotten(ctx, list); err != nil {
 		return nil, err
 	}
-	list = n.Forgotten.active()
+	list = pl.Forgotten.active()
 	return wire.AppendForgotten(nil, &list), nil
 }
 
 // mergeForgotten takes in another peer's list. If that list names voters that were forgotten by force,
 // this peer also asks for the configurations of the shards that it may have to reopen.
-func (n *Placement) mergeForgotten(ctx context.Context, list wire.Forgotten) error {
-	if slices.Contains(list.Voters, n.mesh.Self) {
+func (pl *Placement) mergeForgotten(ctx context.Context, list wire.Forgotten) error {
+	if slices.Contains(list.Voters, pl.mesh.Self) {
 		return errors.New("this peer is not to be forgotten: it answers")
 	}
 	// A voter is added to the list only if it has a seat, as far as this peer knows. Of shards in which this peer never had
 	// one it may know no configuration yet.
-	if slices.ContainsFunc(list.Forces, func(f wire.Force) bool { return !n.Forgotten.knows(f) }) {
+	if slices.ContainsFunc(list.Forces, func(f wire.Force) bool { return !pl.Forgotten.knows(f) }) {
 		// This asks many peers, and the caller waits for an answer. So it goes on in the background, and then marks
 		// the voters of the shards that were not known before.
-		n.mesh.Group.Start(func() {
-			n.learnConfigs(n.mesh.Ctx)
-			if err := n.markForgotten(n.mesh.Ctx, list); err != nil {
-				n.mesh.Log.Warn("save who is forgotten", "err", err)
+		pl.mesh.Group.Start(func() {
+			pl.learnConfigs(pl.mesh.Ctx)
+			if err := pl.markForgotten(pl.mesh.Ctx, list); err != nil {
+				pl.mesh.Log.Warn("save who is forgotten", "err", err)
 			}
-			n.Kick()
+			pl.Kick()
 		})
 	}
-	return n.markForgotten(ctx, list)
+	return pl.markForgotten(ctx, list)
 }
 
 // markForgotten adds voters to the list, except those that need not be on it.
-func (n *Placement) markForgotten(ctx context.Context, list wire.Forgotten) error {
-	n.retire(list.Voters)
+func (pl *Placement) markForgotten(ctx context.Context, list wire.Forgotten) error {
+	pl.retire(list.Voters)
 	list.Voters = slices.Clone(list.Voters)
-	list.Voters = slices.DeleteFunc(list.Voters, n.mayUnmark)
-	changed, err := n.Forgotten.mark(ctx, list)
+	list.Voters = slices.DeleteFunc(list.Voters, pl.mayUnmark)
+	changed, err := pl.Forgotten.mark(ctx, list)
 	for _, f := range list.Forces {
-		if changed && n.Forgotten.forced(f.Voter) {
-			n.mesh.Log.Warn("peer is forgotten by force", "peer", n.mesh.FormatID(f.Voter.Peer), "by", n.mesh.FormatID(f.By), "at", f.At)
+		if changed && pl.Forgotten.forced(f.Voter) {
+			pl.mesh.Log.Warn("peer is forgotten by force", "peer", pl.mesh.FormatID(f.Voter.Peer), "by", pl.mesh.FormatID(f.By), "at", f.At)
 		}
 	}
 	if changed {
-		n.Kick()
+		pl.Kick()
 	}
 	return err
 }
 
 // mayUnmark reports whether a voter need not be on the list: it is in the ring, or has no seat in any
 // configuration that this peer knows.
-func (n *Placement) mayUnmark(v store.Voter) bool {
-	if n.mesh.Present(v) {
+func (pl *Placement) mayUnmark(v store.Voter) bool {
+	if pl.mesh.Present(v) {
 		return true
 	}
-	for id := range n.replica.Shards.All() {
-		if n.replica.Shards.Config(id).IsMember(v) {
+	for id := range pl.replica.Shards.All() {
+		if pl.replica.Shards.Config(id).IsMember(v) {
 			return false
 		}
 	}

@@ -25,18 +25,18 @@ type deadPeer struct {
 
 // deadPeers finds the peers that the operator named, among the members of all configurations that this
 // peer knows, and the missing peers whose seats others have taken. It refuses one that is in the ring.
-func (n *Placement) deadPeers(names []string) ([]deadPeer, error) {
+func (pl *Placement) deadPeers(names []string) ([]deadPeer, error) {
 	if len(names) == 0 {
 		return nil, mesh.Usage("forget: no peer is named")
 	}
 	// A peer that came back without its disk has another incarnation, and may have seats under several.
 	seats := make(map[chord.PeerID]*deadPeer)
-	for id := range n.replica.Shards.All() {
+	for id := range pl.replica.Shards.All() {
 		seated := make(map[chord.PeerID]bool)
-		for _, v := range n.replica.Shards.Config(id).Members() {
+		for _, v := range pl.replica.Shards.Config(id).Members() {
 			p := seats[v.Peer]
 			if p == nil {
-				p = &deadPeer{id: v.Peer, name: n.mesh.NameOf(v.Peer)}
+				p = &deadPeer{id: v.Peer, name: pl.mesh.NameOf(v.Peer)}
 				seats[v.Peer] = p
 			}
 			if !slices.Contains(p.voters, v) {
@@ -48,19 +48,19 @@ func (n *Placement) deadPeers(names []string) ([]deadPeer, error) {
 			}
 		}
 	}
-	for _, p := range n.Away() {
+	for _, p := range pl.Away() {
 		if seats[p.ID] == nil { // the incarnation of a peer that was never seen is not known, and no voter has 0
 			seats[p.ID] = &deadPeer{id: p.ID, name: p.Name, voters: []store.Voter{{Peer: p.ID, Incarnation: max(p.Incarnation, 1)}}}
 		}
 	}
 	var list []deadPeer
 	for _, name := range names {
-		id, err := n.deadPeerNamed(name, seats)
+		id, err := pl.deadPeerNamed(name, seats)
 		if err != nil {
 			return nil, err
 		}
 		p := seats[id]
-		if p.voters = slices.DeleteFunc(p.voters, n.mesh.Present); len(p.voters) == 0 {
+		if p.voters = slices.DeleteFunc(p.voters, pl.mesh.Present); len(p.voters) == 0 {
 			return nil, &client.Error{
 				Code: client.CodeUsage, Message: fmt.Sprintf("forget %s: the peer is in the ring", name),
 				Fix: "peer leave (on its host), or stop it first",
@@ -75,12 +75,12 @@ func (n *Placement) deadPeers(names []string) ([]deadPeer, error) {
 
 // deadPeerNamed returns which of the members of shards has a name or ID. A peer that is away goes
 // before one in the ring, which may have taken over the name of the peer that it replaced.
-func (n *Placement) deadPeerNamed(name string, seats map[chord.PeerID]*deadPeer) (chord.PeerID, error) {
+func (pl *Placement) deadPeerNamed(name string, seats map[chord.PeerID]*deadPeer) (chord.PeerID, error) {
 	var away, here []chord.PeerID
 	for id, p := range seats {
 		switch {
-		case !mesh.MatchesPeer(name, n.mesh.FormatID(id), p.name) && !(id == n.mesh.Self.Peer && name == n.mesh.Name()):
-		case slices.ContainsFunc(p.voters, func(v store.Voter) bool { return !n.mesh.Present(v) }):
+		case !mesh.MatchesPeer(name, pl.mesh.FormatID(id), p.name) && !(id == pl.mesh.Self.Peer && name == pl.mesh.Name()):
+		case slices.ContainsFunc(p.voters, func(v store.Voter) bool { return !pl.mesh.Present(v) }):
 			away = append(away, id)
 		default:
 			here = append(here, id)
@@ -99,43 +99,43 @@ func (n *Placement) deadPeerNamed(name string, seats map[chord.PeerID]*deadPeer)
 	case 1:
 		return found[0], nil
 	}
-	return "", n.mesh.Ambiguous("forget", name, found)
+	return "", pl.mesh.Ambiguous("forget", name, found)
 }
 
 // PlanForget does the work of Node.PlanForget, where it is documented.
-func (n *Placement) PlanForget(ctx context.Context, peers ...string) (client.ForgetPlan, error) {
-	held := n.replica.Survey(ctx)
-	named, err := n.deadPeers(peers)
+func (pl *Placement) PlanForget(ctx context.Context, peers ...string) (client.ForgetPlan, error) {
+	held := pl.replica.Survey(ctx)
+	named, err := pl.deadPeers(peers)
 	if err != nil {
 		return client.ForgetPlan{}, err
 	}
-	return n.planForget(held, named), n.mesh.OrClosed(ctx.Err())
+	return pl.planForget(held, named), pl.mesh.OrClosed(ctx.Err())
 }
 
 // planForget says what forgetting some peers would mean. held has what the peers that are there say of their shards, and so
 // how many keys would be left.
-func (n *Placement) planForget(held map[store.ShardID]wire.ShardReport, named []deadPeer) client.ForgetPlan {
+func (pl *Placement) planForget(held map[store.ShardID]wire.ShardReport, named []deadPeer) client.ForgetPlan {
 	var plan client.ForgetPlan
 	var voters []store.Voter
 	for _, p := range named {
-		known := n.mesh.LastKnown(p.id)
-		plan.Peers = append(plan.Peers, client.MissingPeer{ID: known.ID, Name: cmp.Or(known.Name, p.name), Since: known.Since, Shards: p.shards, Emptied: n.emptied(p.voters[0])})
+		known := pl.mesh.LastKnown(p.id)
+		plan.Peers = append(plan.Peers, client.MissingPeer{ID: known.ID, Name: cmp.Or(known.Name, p.name), Since: known.Since, Shards: p.shards, Emptied: pl.emptied(p.voters[0])})
 		voters = append(voters, p.voters...)
 	}
-	for id := range n.replica.Shards.All() {
-		if slices.ContainsFunc(n.replica.Shards.Config(id).Members(), func(v store.Voter) bool { return slices.Contains(voters, v) }) {
+	for id := range pl.replica.Shards.All() {
+		if slices.ContainsFunc(pl.replica.Shards.Config(id).Members(), func(v store.Voter) bool { return slices.Contains(voters, v) }) {
 			plan.Shards++
 		}
 	}
 	var others []blockedShard // with the members that such a shard waits for besides
-	for _, id := range n.blockedBy(voters) {
-		c := n.replica.Shards.Config(id)
-		risk := client.ShardAtRisk{Shard: int(id), Keys: held[id].Keys, Since: n.lostMajority(c)}
+	for _, id := range pl.blockedBy(voters) {
+		c := pl.replica.Shards.Config(id)
+		risk := client.ShardAtRisk{Shard: int(id), Keys: held[id].Keys, Since: pl.lostMajority(c)}
 		var missing []store.Voter
 		for _, v := range c.Members() {
-			if n.mesh.Present(v) {
+			if pl.mesh.Present(v) {
 				risk.Left++
-			} else if !slices.Contains(voters, v) && !n.Forgotten.forced(v) {
+			} else if !slices.Contains(voters, v) && !pl.Forgotten.forced(v) {
 				missing = append(missing, v)
 			}
 		}
@@ -147,7 +147,7 @@ func (n *Placement) planForget(held map[store.ShardID]wire.ShardReport, named []
 	slices.Sort(plan.Ordered)
 	plan.Ordered = plan.Ordered[:min(len(plan.Ordered), maxOrdered)]
 	plan.Force = len(plan.AtRisk) > 0
-	if waits := n.missingOf(others); len(waits) > 0 {
+	if waits := pl.missingOf(others); len(waits) > 0 {
 		plan.Waits = waits
 	}
 	slices.SortFunc(plan.AtRisk, func(a, b client.ShardAtRisk) int { return cmp.Compare(a.Shard, b.Shard) })
@@ -156,12 +156,12 @@ func (n *Placement) planForget(held map[store.ShardID]wire.ShardReport, named []
 
 // lostMajority returns when a configuration lost its majority, or the zero time if that is not known. A set of voters loses
 // it with the first one that goes while no spare ones are left, and a joint configuration with the first of its two sets.
-func (n *Placement) lostMajority(c store.Config) (lost time.Time) {
+func (pl *Placement) lostMajority(c store.Config) (lost time.Time) {
 	for _, set := range [2][]store.Voter{c.Voters, c.Next} {
 		var went []time.Time
 		for _, v := range set {
-			if !n.mesh.Present(v) {
-				went = append(went, n.mesh.LastKnown(v.Peer).Since)
+			if !pl.mesh.Present(v) {
+				went = append(went, pl.mesh.LastKnown(v.Peer).Since)
 			}
 		}
 		spare := len(set) - store.Majority(len(set)) // may be away
@@ -177,8 +177,8 @@ func (n *Placement) lostMajority(c store.Config) (lost time.Time) {
 }
 
 // refuseForget is the error for an operator who did not say force: it tells what may be lost.
-func (n *Placement) refuseForget(ctx context.Context, named []deadPeer, short []store.ShardID) error {
-	plan := n.planForget(n.replica.Survey(ctx), named)
+func (pl *Placement) refuseForget(ctx context.Context, named []deadPeer, short []store.ShardID) error {
+	plan := pl.planForget(pl.replica.Survey(ctx), named)
 	names := make([]string, 0, len(plan.Peers))
 	for _, p := range plan.Peers {
 		names = append(names, p.ID)

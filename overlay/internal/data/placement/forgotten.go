@@ -100,7 +100,7 @@ func (f *Forgotten) List() wire.Forgotten {
 }
 
 // ForgottenVoters returns the voters that the operator has said will not come back.
-func (n *Placement) ForgottenVoters() []store.Voter { return n.Forgotten.List().Voters }
+func (pl *Placement) ForgottenVoters() []store.Voter { return pl.Forgotten.List().Voters }
 
 // active returns what other peers need to know: List without the decisions that are done.
 func (f *Forgotten) active() wire.Forgotten {

@@ -38,22 +38,22 @@ func TestForgottenIsSavedLater(t *testing.T) {
 
 // A voter leaves the list when it has lost its seats, also in shards that are no business of this peer.
 func TestForgottenWithoutSeat(t *testing.T) {
-	n, _ := openPlacement(t)
-	member := addVoter(t, n, func() error { return nil })
+	pl, _ := openPlacement(t)
+	member := addVoter(t, pl, func() error { return nil })
 	gone := store.Voter{Peer: "gone", Incarnation: 1}
 	member.state.Config = store.Config{Epoch: 9, Voters: []store.Voter{member.Voter}}
 	const id = store.ShardID(3)
-	if _, err := n.replica.Shards.Learn(t.Context(), id, store.Config{Epoch: 7, Voters: []store.Voter{gone, member.Voter}}); err != nil {
+	if _, err := pl.replica.Shards.Learn(t.Context(), id, store.Config{Epoch: 7, Voters: []store.Voter{gone, member.Voter}}); err != nil {
 		t.Fatal(err)
 	}
-	setView(n, member)
-	if _, err := n.Forgotten.mark(t.Context(), wire.Forgotten{Voters: []store.Voter{gone}}); err != nil {
+	setView(pl, member)
+	if _, err := pl.Forgotten.mark(t.Context(), wire.Forgotten{Voters: []store.Voter{gone}}); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the second round knows who has the seats
-		n.GossipForgotten(t.Context(), []chord.PeerID{member.Peer})
+		pl.GossipForgotten(t.Context(), []chord.PeerID{member.Peer})
 	}
-	if n.Forgotten.has(gone) {
+	if pl.Forgotten.has(gone) {
 		t.Error("the voter stays on the list")
 	}
 }

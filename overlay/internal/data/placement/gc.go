@@ -27,34 +27,34 @@ const (
 // Collect drops dead records until the context ends: tombstones and expired keys that a horizon
 // settled. It goes through all shards twice in Config.ReclaimAfter, and every horizonPoll through
 // those whose horizon has risen.
-func (n *Placement) Collect(ctx context.Context) {
-	every := n.replica.Policy.ReclaimAfter / 2
+func (pl *Placement) Collect(ctx context.Context) {
+	every := pl.replica.Policy.ReclaimAfter / 2
 	for last := time.Now(); mesh.Sleep(ctx, min(every, horizonPoll)); {
 		all := time.Since(last) >= every
 		if all {
 			last = time.Now()
 		}
-		n.collectPass(ctx, all)
+		pl.collectPass(ctx, all)
 	}
 }
 
 // collectPass goes through all shards, or only through those whose horizon has risen since the last
 // time.
-func (n *Placement) collectPass(ctx context.Context, all bool) {
+func (pl *Placement) collectPass(ctx context.Context, all bool) {
 	due := make(chan store.ShardID)
 	var workers sync.WaitGroup
 	for range collectWorkers {
 		workers.Go(func() {
 			for id := range due {
-				if err := n.CollectShard(ctx, id); err != nil && ctx.Err() == nil {
-					n.mesh.Log.Debug("collect garbage", "shard", id, "err", err)
+				if err := pl.CollectShard(ctx, id); err != nil && ctx.Err() == nil {
+					pl.mesh.Log.Debug("collect garbage", "shard", id, "err", err)
 				}
 			}
 		})
 	}
-	for id := range n.replica.Shards.All() {
+	for id := range pl.replica.Shards.All() {
 		// A shard that fails now gets its next try when all shards are due.
-		if risen := n.noteCollected(id, n.replica.Shards.Config(id).Horizon); all || risen {
+		if risen := pl.noteCollected(id, pl.replica.Shards.Config(id).Horizon); all || risen {
 			due <- id
 		}
 	}
@@ -64,32 +64,32 @@ func (n *Placement) collectPass(ctx context.Context, all bool) {
 
 // noteCollected remembers that a shard's dead records are dropped up to a horizon. It reports whether
 // that is a higher one than the last.
-func (n *Placement) noteCollected(id store.ShardID, horizon uint64) (risen bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	risen = horizon > n.collected[id]
-	n.collected[id] = max(horizon, n.collected[id])
+func (pl *Placement) noteCollected(id store.ShardID, horizon uint64) (risen bool) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	risen = horizon > pl.collected[id]
+	pl.collected[id] = max(horizon, pl.collected[id])
 	return risen
 }
 
 // CollectShard drops the dead records of one shard up to its horizon. If newer ones are old enough to
 // go as well, and this peer leads the shard, it raises the horizon and drops them too.
-func (n *Placement) CollectShard(ctx context.Context, id store.ShardID) error {
+func (pl *Placement) CollectShard(ctx context.Context, id store.ShardID) error {
 	// First drop what the present horizon covers. That needs no other peer.
-	counts := n.replica.Disk.Counts(id)
+	counts := pl.replica.Disk.Counts(id)
 	if counts.Tombstones+counts.Expiring == 0 {
-		n.gcBlockers.noteExpired(id, 0)
+		pl.gcBlockers.noteExpired(id, 0)
 		return nil
 	}
-	found, c, err := n.dropSettled(ctx, id)
+	found, c, err := pl.dropSettled(ctx, id)
 	if err != nil {
 		return err
 	}
-	n.gcBlockers.noteExpired(id, found.expired)
+	pl.gcBlockers.noteExpired(id, found.expired)
 	if !found.whole && len(c.Voters) > 1 {
 		// A damaged record may be a delete that another voter missed. Repair has to bring it back first.
-		err := refusals{{n.mesh.Self.Peer, replica.ErrDamaged}}
-		n.gcBlockers.noteRaise(id, c.Epoch, err)
+		err := refusals{{pl.mesh.Self.Peer, replica.ErrDamaged}}
+		pl.gcBlockers.noteRaise(id, c.Epoch, err)
 		return err
 	}
 	if found.target == 0 {
@@ -99,22 +99,22 @@ func (n *Placement) CollectShard(ctx context.Context, id store.ShardID) error {
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
 	dead := int(counts.Tombstones) + found.expired
-	state, mine := n.claimToRaise(ctx, id, dead > int(counts.Live)-found.expired)
+	state, mine := pl.claimToRaise(ctx, id, dead > int(counts.Live)-found.expired)
 	if !mine {
 		return nil
 	}
-	defer n.release(id)
-	raise, err := store.NewRaise(n.mesh.Self, state.Config, found.target)
+	defer pl.release(id)
+	raise, err := store.NewRaise(pl.mesh.Self, state.Config, found.target)
 	if err != nil {
 		return err
 	}
-	err = n.RaiseHorizon(ctx, id, raise)
-	n.gcBlockers.noteRaise(id, state.Config.Epoch, err)
+	err = pl.RaiseHorizon(ctx, id, raise)
+	pl.gcBlockers.noteRaise(id, state.Config.Epoch, err)
 	if err != nil {
 		return fmt.Errorf("raise horizon: %w", err)
 	}
-	if err = n.dropCandidates(ctx, id, &found); err == nil {
-		n.gcBlockers.noteExpired(id, found.expired)
+	if err = pl.dropCandidates(ctx, id, &found); err == nil {
+		pl.gcBlockers.noteExpired(id, found.expired)
 	}
 	return err
 }
@@ -130,20 +130,20 @@ type remaining struct {
 
 // dropSettled drops a shard's dead records up to its horizon. It returns the configuration that has
 // that horizon.
-func (n *Placement) dropSettled(ctx context.Context, id store.ShardID) (remaining, store.Config, error) {
-	c, err := n.syncedConfig(ctx, id)
+func (pl *Placement) dropSettled(ctx context.Context, id store.ShardID) (remaining, store.Config, error) {
+	c, err := pl.syncedConfig(ctx, id)
 	if err != nil {
 		return remaining{}, c, err
 	}
-	n.noteCollected(id, c.Horizon)
-	left, err := n.dropUntil(ctx, id, c.Horizon)
+	pl.noteCollected(id, c.Horizon)
+	left, err := pl.dropUntil(ctx, id, c.Horizon)
 	return left, c, err
 }
 
 // syncedConfig returns the shard's configuration once every write is on disk that was accepted before
 // the horizon was raised.
-func (n *Placement) syncedConfig(ctx context.Context, id store.ShardID) (store.Config, error) {
-	status, c, err := n.replica.Shards.AdmitSync(ctx, id, n.mesh.Self.Incarnation, n.replica.Shards.Config(id).Epoch)
+func (pl *Placement) syncedConfig(ctx context.Context, id store.ShardID) (store.Config, error) {
+	status, c, err := pl.replica.Shards.AdmitSync(ctx, id, pl.mesh.Self.Incarnation, pl.replica.Shards.Config(id).Epoch)
 	if err == nil && status != store.StatusOK {
 		err = fmt.Errorf("this peer answers %s", status)
 	}
@@ -152,19 +152,19 @@ func (n *Placement) syncedConfig(ctx context.Context, id store.ShardID) (store.C
 
 // dropCandidates drops the remembered records that the horizon covers by now. If there were too many
 // to remember, it goes through the shard again.
-func (n *Placement) dropCandidates(ctx context.Context, id store.ShardID, left *remaining) error {
+func (pl *Placement) dropCandidates(ctx context.Context, id store.ShardID, left *remaining) error {
 	if left.more {
 		var err error
-		*left, _, err = n.dropSettled(ctx, id)
+		*left, _, err = pl.dropSettled(ctx, id)
 		return err
 	}
-	c, err := n.syncedConfig(ctx, id)
+	c, err := pl.syncedConfig(ctx, id)
 	if err != nil {
 		return err
 	}
-	n.noteCollected(id, c.Horizon)
+	pl.noteCollected(id, c.Horizon)
 	dead := slices.DeleteFunc(left.candidates, func(e store.Entry) bool { return e.Version.Clock > c.Horizon })
-	if err := n.remove(ctx, id, dead); err != nil {
+	if err := pl.remove(ctx, id, dead); err != nil {
 		return err
 	}
 	for _, e := range dead {
@@ -176,17 +176,17 @@ func (n *Placement) dropCandidates(ctx context.Context, id store.ShardID, left *
 }
 
 // dropUntil drops a shard's dead records up to a horizon, and returns what a higher one could settle.
-func (n *Placement) dropUntil(ctx context.Context, id store.ShardID, horizon uint64) (remaining, error) {
+func (pl *Placement) dropUntil(ctx context.Context, id store.ShardID, horizon uint64) (remaining, error) {
 	now := time.Now()
-	oldEnough := store.ClockAt(now.Add(-n.replica.Policy.ReclaimAfter))
+	oldEnough := store.ClockAt(now.Add(-pl.replica.Policy.ReclaimAfter))
 	left := remaining{whole: true}
-	for page, err := range n.replica.Disk.Pages(id, disk.Query{}) {
+	for page, err := range pl.replica.Disk.Pages(id, disk.Query{}) {
 		if err != nil {
 			return remaining{}, err
 		}
 		if len(page.Corrupt) > 0 {
 			left.whole = false
-			n.repair.Damage(id, page.Corrupt...)
+			pl.repair.Damage(id, page.Corrupt...)
 		}
 		var dead []store.Entry
 		for _, e := range page.Entries {
@@ -203,7 +203,7 @@ func (n *Placement) dropUntil(ctx context.Context, id store.ShardID, horizon uin
 				}
 			}
 		}
-		if err := n.remove(ctx, id, dead); err != nil {
+		if err := pl.remove(ctx, id, dead); err != nil {
 			return remaining{}, err
 		}
 	}
@@ -212,16 +212,16 @@ func (n *Placement) dropUntil(ctx context.Context, id store.ShardID, horizon uin
 
 // remove drops dead records, many with one sync. No order is needed among them: a record that comes
 // back after a power failure is as dead as before.
-func (n *Placement) remove(ctx context.Context, id store.ShardID, dead []store.Entry) error {
+func (pl *Placement) remove(ctx context.Context, id store.ShardID, dead []store.Entry) error {
 	for len(dead) > 0 {
 		some := dead
 		// While clients wait for this disk, it gets small portions, with pauses.
-		if n.replica.Server.Throttle.Busy() {
+		if pl.replica.Server.Throttle.Busy() {
 			some = dead[:min(len(dead), replica.StepRecords)]
 		}
-		err := n.replica.Server.Throttle.Step(ctx, func() error {
-			removed, err := n.replica.Disk.RemoveMany(ctx, id, some)
-			n.replica.Repairs.Reclaimed.Add(uint64(removed))
+		err := pl.replica.Server.Throttle.Step(ctx, func() error {
+			removed, err := pl.replica.Disk.RemoveMany(ctx, id, some)
+			pl.replica.Repairs.Reclaimed.Add(uint64(removed))
 			return err
 		})
 		if err != nil {

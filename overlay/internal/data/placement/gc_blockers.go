@@ -83,24 +83,24 @@ func (b *gcBlockers) get(id store.ShardID, epoch uint64) (expired int, by refusa
 // GCBlockers counts the records of deleted and expired keys on this peer that no horizon settled, and
 // says for whom they wait. That is each voter that is not live and, in the shards that this peer
 // leads, each that refused the last raise.
-func (n *Placement) GCBlockers() (waiting int, blockers []client.Blocker) {
-	by, view := make(map[chord.PeerID]*client.Blocker), n.mesh.View()
-	for id := range n.replica.Shards.All() {
-		state := n.replica.Shards.Snapshot(id)
-		expired, refused := n.gcBlockers.get(id, state.Config.Epoch)
-		keys := int(n.replica.Disk.Counts(id).Tombstones) + expired
+func (pl *Placement) GCBlockers() (waiting int, blockers []client.Blocker) {
+	by, view := make(map[chord.PeerID]*client.Blocker), pl.mesh.View()
+	for id := range pl.replica.Shards.All() {
+		state := pl.replica.Shards.Snapshot(id)
+		expired, refused := pl.gcBlockers.get(id, state.Config.Epoch)
+		keys := int(pl.replica.Disk.Counts(id).Tombstones) + expired
 		if keys == 0 {
 			continue
 		}
 		waiting += keys
 		blocker := func(p chord.PeerID) *client.Blocker {
 			if by[p] == nil {
-				by[p] = &client.Blocker{Peer: n.mesh.FormatID(p)}
+				by[p] = &client.Blocker{Peer: pl.mesh.FormatID(p)}
 			}
 			by[p].Keys += keys
 			return by[p]
 		}
-		situation := n.situation(view, id, state)
+		situation := pl.situation(view, id, state)
 		for _, v := range situation.Blockers() {
 			blocker(v.Peer)
 		}

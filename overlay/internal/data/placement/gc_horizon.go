@@ -22,34 +22,34 @@ var ErrClockBehind = errors.New("its clock is behind")
 // No horizon rises while newcomers hold copies without a vote. The shard takes the copies back from
 // them first, and they fetch everything anew afterwards. worth says whether there is enough to drop
 // for that.
-func (n *Placement) claimToRaise(ctx context.Context, id store.ShardID, worth bool) (state store.State, ok bool) {
-	state = n.replica.Shards.Snapshot(id)
-	s := n.situation(n.mesh.View(), id, state)
+func (pl *Placement) claimToRaise(ctx context.Context, id store.ShardID, worth bool) (state store.State, ok bool) {
+	state = pl.replica.Shards.Snapshot(id)
+	s := pl.situation(pl.mesh.View(), id, state)
 	value, pause := s.Pause()
-	if pause && !worth || !pause && !s.MayRaise() || !n.claim(id) {
+	if pause && !worth || !pause && !s.MayRaise() || !pl.claim(id) {
 		return state, false
 	}
 	defer func() {
 		if !ok {
-			n.release(id)
+			pl.release(id)
 			if pause {
-				n.tellMembers(id)
+				pl.tellMembers(id)
 			}
-			n.Touch(id)
+			pl.Touch(id)
 		}
 	}()
-	if pause && !n.decide(ctx, id, state.Config, value) {
+	if pause && !pl.decide(ctx, id, state.Config, value) {
 		return state, false
 	}
 	// The decision takes effect here at once. The other voters have yet to hear of it, which may take two attempts.
 	for range 3 {
-		state = n.replica.Shards.Snapshot(id)
-		s = n.situation(n.mesh.View(), id, state)
+		state = pl.replica.Shards.Snapshot(id)
+		s = pl.situation(pl.mesh.View(), id, state)
 		if s.MayRaise() {
 			return state, true
 		}
 		if plan := s.Next(); plan.Action == store.Await {
-			n.sendConfig(ctx, id, state.Config, plan.Await, make(map[store.Voter][]store.Voter), make(map[store.Voter]bool))
+			pl.sendConfig(ctx, id, state.Config, plan.Await, make(map[store.Voter][]store.Voter), make(map[store.Voter]bool))
 		}
 	}
 	return state, false
@@ -62,8 +62,8 @@ func (n *Placement) claimToRaise(ctx context.Context, id store.ShardID, worth bo
 // Nothing is settled if a damaged record turns up meanwhile. The Merkle trees by which replicas
 // compare count such a record as held, and it may have been replaced by an older copy. So this peer
 // may have collected less than it seemed.
-func (n *Placement) RaiseHorizon(ctx context.Context, id store.ShardID, raise *store.Raise) error {
-	c, damage := raise.Base(), n.replica.Disk.Damage()
+func (pl *Placement) RaiseHorizon(ctx context.Context, id store.ShardID, raise *store.Raise) error {
+	c, damage := raise.Base(), pl.replica.Disk.Damage()
 	for {
 		// Each phase has to succeed at all voters before the next one begins.
 		phase, left := raise.Next()
@@ -75,9 +75,9 @@ func (n *Placement) RaiseHorizon(ctx context.Context, id store.ShardID, raise *s
 		for i, v := range left {
 			wg.Go(func() {
 				if phase == store.RaiseCollect { // pull all that the voter holds
-					errs[i] = n.repair.PullFrom(ctx, id, c, v)
+					errs[i] = pl.repair.PullFrom(ctx, id, c, v)
 				} else {
-					errs[i] = n.askHorizon(ctx, id, c, v, raise.Request())
+					errs[i] = pl.askHorizon(ctx, id, c, v, raise.Request())
 				}
 			})
 		}
@@ -95,26 +95,26 @@ func (n *Placement) RaiseHorizon(ctx context.Context, id store.ShardID, raise *s
 			raise.Done(v)
 		}
 	}
-	if n.replica.Disk.Damage() != damage {
-		return refusals{{n.mesh.Self.Peer, replica.ErrDamaged}}
+	if pl.replica.Disk.Damage() != damage {
+		return refusals{{pl.mesh.Self.Peer, replica.ErrDamaged}}
 	}
-	if !n.decide(ctx, id, c, raise.Value()) {
+	if !pl.decide(ctx, id, c, raise.Value()) {
 		return errNotDecided
 	}
-	n.tellMembers(id)
-	n.Touch(id)
+	pl.tellMembers(id)
+	pl.Touch(id)
 	return nil
 }
 
 // askHorizon asks a voter to refuse writes below a horizon, or to confirm that it holds everything
 // there.
-func (n *Placement) askHorizon(ctx context.Context, id store.ShardID, c store.Config, v store.Voter, req store.HorizonRequest) error {
-	reply, err := n.replica.AskHorizon(ctx, v, id, replica.CallOptions{Config: c, Push: true}, req)
+func (pl *Placement) askHorizon(ctx context.Context, id store.ShardID, c store.Config, v store.Voter, req store.HorizonRequest) error {
+	reply, err := pl.replica.AskHorizon(ctx, v, id, replica.CallOptions{Config: c, Push: true}, req)
 	if err != nil {
 		return err
 	}
 	if reply.Status == store.StatusSkewed {
 		return ErrClockBehind
 	}
-	return n.repair.StatusError(ctx, id, reply.Status, reply.Config)
+	return pl.repair.StatusError(ctx, id, reply.Status, reply.Config)
 }

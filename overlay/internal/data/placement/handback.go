@@ -18,10 +18,10 @@ const metAsks = 8
 // are looked at. The former voters of such a shard had no part in that and may go by the old
 // configuration. Among themselves they may even be a majority of it, and then nobody refers them to the
 // new one.
-func (n *Placement) Met(found []chord.PeerID) {
+func (pl *Placement) Met(found []chord.PeerID) {
 	var forced []store.ShardID
-	for id := range n.replica.Shards.All() {
-		if n.replica.Shards.Config(id).Forces() > 0 {
+	for id := range pl.replica.Shards.All() {
+		if pl.replica.Shards.Config(id).Forces() > 0 {
 			forced = append(forced, id)
 		}
 	}
@@ -29,12 +29,12 @@ func (n *Placement) Met(found []chord.PeerID) {
 		return
 	}
 	// In a large ring a few of the peers are enough. Each decides by chance whether it is one of them.
-	size := n.mesh.View().Len()
+	size := pl.mesh.View().Len()
 	found = slices.DeleteFunc(slices.Clone(found), func(chord.PeerID) bool { return rand.IntN(size) >= metAsks })
-	n.mesh.Group.Start(func() {
-		_ = n.mesh.Each(n.mesh.Ctx, len(found), func(ctx context.Context, i int) error {
+	pl.mesh.Group.Start(func() {
+		_ = pl.mesh.Each(pl.mesh.Ctx, len(found), func(ctx context.Context, i int) error {
 			for ids := range slices.Chunk(forced, store.MaxInfos) {
-				n.compareConfigs(ctx, found[i], ids)
+				pl.compareConfigs(ctx, found[i], ids)
 			}
 			return nil
 		})
@@ -43,24 +43,24 @@ func (n *Placement) Met(found []chord.PeerID) {
 
 // compareConfigs asks a peer for its configurations of some shards. Of those that differ, the one of the two
 // peers that has the older one learns the newer one.
-func (n *Placement) compareConfigs(ctx context.Context, peer chord.PeerID, ids []store.ShardID) {
+func (pl *Placement) compareConfigs(ctx context.Context, peer chord.PeerID, ids []store.ShardID) {
 	bounded, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
-	infos, err := n.replica.AskConfigs(bounded, peer, ids)
+	infos, err := pl.replica.AskConfigs(bounded, peer, ids)
 	cancel()
 	if err != nil {
-		n.mesh.Log.Debug("compare configurations", "peer", n.mesh.FormatID(peer), "err", err)
+		pl.mesh.Log.Debug("compare configurations", "peer", pl.mesh.FormatID(peer), "err", err)
 		return
 	}
 	for _, info := range infos {
 		if !slices.Contains(ids, info.Shard) {
 			continue
 		}
-		switch c := n.replica.Shards.Config(info.Shard); {
+		switch c := pl.replica.Shards.Config(info.Shard); {
 		case info.Config.Epoch > c.Epoch:
-			n.kv.LearnConfig(info.Shard, c, info.Config)
+			pl.kv.LearnConfig(info.Shard, c, info.Config)
 		case info.Config.Epoch < c.Epoch:
-			if p, ok := n.mesh.View().Peer(peer); ok {
-				n.mesh.Group.Start(func() { n.tell(n.mesh.Ctx, info.Shard, store.Voter{Peer: peer, Incarnation: p.Incarnation}, c) })
+			if p, ok := pl.mesh.View().Peer(peer); ok {
+				pl.mesh.Group.Start(func() { pl.tell(pl.mesh.Ctx, info.Shard, store.Voter{Peer: peer, Incarnation: p.Incarnation}, c) })
 			}
 		}
 	}
@@ -77,55 +77,55 @@ type handback struct {
 // nothing to hand back.
 //
 // It does not wait until the peer has a vote again, which takes up to a day, and the peer may get none at all.
-func (n *Placement) handBack() (done bool) {
+func (pl *Placement) handBack() (done bool) {
 	done = true
 	var owed []store.ShardID
-	for id := range n.replica.Shards.All() {
-		if c := n.replica.Shards.Config(id); n.owesRecords(id, c) {
+	for id := range pl.replica.Shards.All() {
+		if c := pl.replica.Shards.Config(id); pl.owesRecords(id, c) {
 			done = false
-			if _, due := n.handbackPauses.due(id, c.Epoch, time.Now()); due {
+			if _, due := pl.handbackPauses.due(id, c.Epoch, time.Now()); due {
 				owed = append(owed, id)
 			}
 		}
 	}
-	if len(owed) == 0 || !n.handingBack.CompareAndSwap(false, true) {
+	if len(owed) == 0 || !pl.handingBack.CompareAndSwap(false, true) {
 		return done
 	}
-	if !n.mesh.Group.Start(func() {
-		defer n.handingBack.Store(false)
-		_ = n.mesh.Each(n.mesh.Ctx, len(owed), func(ctx context.Context, i int) error {
+	if !pl.mesh.Group.Start(func() {
+		defer pl.handingBack.Store(false)
+		_ = pl.mesh.Each(pl.mesh.Ctx, len(owed), func(ctx context.Context, i int) error {
 			id := owed[i]
-			c := n.replica.Shards.Config(id)
-			err := n.repair.HandBack(ctx, id, c)
-			n.handbackPauses.note(id, c.Epoch, err == nil, time.Now())
+			c := pl.replica.Shards.Config(id)
+			err := pl.repair.HandBack(ctx, id, c)
+			pl.handbackPauses.note(id, c.Epoch, err == nil, time.Now())
 			if err != nil {
-				n.mesh.Log.Debug("hand back records", "shard", id, "err", err) // a later sweep tries again
+				pl.mesh.Log.Debug("hand back records", "shard", id, "err", err) // a later sweep tries again
 				return nil
 			}
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.handbacks[id] = handback{force: c.Forces(), done: true}
+			pl.mu.Lock()
+			defer pl.mu.Unlock()
+			pl.handbacks[id] = handback{force: c.Forces(), done: true}
 			return nil
 		})
 	}) {
-		n.handingBack.Store(false)
+		pl.handingBack.Store(false)
 	}
 	return false
 }
 
 // owesRecords reports whether this peer has yet to hand back its records of a shard. What it held when it first
 // saw that the shard went on by force decides. A voter owes nothing, as others pull from it.
-func (n *Placement) owesRecords(id store.ShardID, c store.Config) bool {
+func (pl *Placement) owesRecords(id store.ShardID, c store.Config) bool {
 	if c.Forces() == 0 {
 		return false
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	h := n.handbacks[id]
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	h := pl.handbacks[id]
 	if h.force < c.Forces() {
-		counts := n.replica.Disk.Counts(id)
-		h = handback{force: c.Forces(), done: c.IsVoter(n.mesh.Self) || counts.Live+counts.Tombstones == 0}
-		n.handbacks[id] = h
+		counts := pl.replica.Disk.Counts(id)
+		h = handback{force: c.Forces(), done: c.IsVoter(pl.mesh.Self) || counts.Live+counts.Tombstones == 0}
+		pl.handbacks[id] = h
 	}
 	return !h.done
 }

@@ -27,19 +27,19 @@ const (
 // move takes one planned step after the other (store.Situation.Next), until the shard is in place, the
 // rest is another peer's part, nobody answers, or moveTimeout is over. It returns the epoch of the
 // last step, and whether that step got anywhere.
-func (n *Placement) move(whole context.Context, id store.ShardID) (epoch uint64, advanced bool) {
+func (pl *Placement) move(whole context.Context, id store.ShardID) (epoch uint64, advanced bool) {
 	ctx, cancel := context.WithTimeout(whole, moveTimeout)
 	defer cancel()
 	synced, silent := make(map[store.Voter][]store.Voter), make(map[store.Voter]bool)
 	pause := time.Duration(0)
-	begun := n.replica.Shards.Config(id).Epoch
+	begun := pl.replica.Shards.Config(id).Epoch
 	defer func() {
-		if n.replica.Shards.Config(id).Epoch > begun {
-			n.tellMembers(id)
+		if pl.replica.Shards.Config(id).Epoch > begun {
+			pl.tellMembers(id)
 		}
 	}()
 	for ctx.Err() == nil {
-		s := n.situation(n.mesh.View(), id, n.replica.Shards.Snapshot(id))
+		s := pl.situation(pl.mesh.View(), id, pl.replica.Shards.Snapshot(id))
 		if s.State.Config.Epoch != epoch {
 			// Each configuration has new voters to wait for, and they have to synchronise under it.
 			clear(synced)
@@ -53,18 +53,18 @@ func (n *Placement) move(whole context.Context, id store.ShardID) (epoch uint64,
 			return epoch, true
 		case store.Propose:
 			// A proposal that was accepted already has to be finished, whether its new voters answer or not.
-			if !s.State.Pending() && !n.probe(ctx, id, s.State.Config, plan.Value) {
+			if !s.State.Pending() && !pl.probe(ctx, id, s.State.Config, plan.Value) {
 				continue // plan again, without the peers that did not answer
 			}
 			if next := plan.Value; !next.Stable() && !s.State.Pending() {
 				fresh := slices.DeleteFunc(slices.Clone(next.Next), s.State.Config.IsMember)
-				if err := n.PrepareLog(ctx, id, s.State.Config, fresh); err != nil {
-					n.mesh.Log.Debug("prepare new members of a log", "shard", id, "err", err)
+				if err := pl.PrepareLog(ctx, id, s.State.Config, fresh); err != nil {
+					pl.mesh.Log.Debug("prepare new members of a log", "shard", id, "err", err)
 					return epoch, false
 				}
 			}
-			n.mesh.Log.Debug("move shard", "shard", id, "epoch", plan.Value.Epoch, "why", plan.Why)
-			if !n.decide(ctx, id, s.State.Config, plan.Value) {
+			pl.mesh.Log.Debug("move shard", "shard", id, "epoch", plan.Value.Epoch, "why", plan.Why)
+			if !pl.decide(ctx, id, s.State.Config, plan.Value) {
 				return epoch, false // a later sweep tries again
 			}
 		case store.Await: // until peers hold the configuration, or have synchronised
@@ -75,15 +75,15 @@ func (n *Placement) move(whole context.Context, id store.ShardID) (epoch uint64,
 				return epoch, true
 			}
 			pause = min(max(2*pause, pollFirst), pollMax)
-			n.sendConfig(ctx, id, s.State.Config, plan.Await, synced, silent)
+			pl.sendConfig(ctx, id, s.State.Config, plan.Await, synced, silent)
 		case store.Salvage: // the majority is lost for good, and this peer is among the survivors
-			if err := n.recoverQuorum(whole, id, s.State.Config, plan); err != nil {
-				n.mesh.Log.Info("force shard", "shard", id, "err", err)
+			if err := pl.recoverQuorum(whole, id, s.State.Config, plan); err != nil {
+				pl.mesh.Log.Info("force shard", "shard", id, "err", err)
 				return epoch, false
 			}
 		case store.Reopen: // all voters are lost for good
-			if err := n.reopen(whole, id, s.State.Config, plan.Value); err != nil {
-				n.mesh.Log.Info("reopen shard", "shard", id, "err", err)
+			if err := pl.reopen(whole, id, s.State.Config, plan.Value); err != nil {
+				pl.mesh.Log.Info("reopen shard", "shard", id, "err", err)
 				return epoch, false
 			}
 		}
@@ -94,23 +94,23 @@ func (n *Placement) move(whole context.Context, id store.ShardID) (epoch uint64,
 // sendConfig sends a configuration to some peers, to all at once. It adds to synced, for each peer
 // that holds the configuration now, the voters from which that peer has synchronised. silent says of
 // each peer whether it failed to answer.
-func (n *Placement) sendConfig(ctx context.Context, id store.ShardID, c store.Config, peers []store.Voter, synced map[store.Voter][]store.Voter, silent map[store.Voter]bool) {
+func (pl *Placement) sendConfig(ctx context.Context, id store.ShardID, c store.Config, peers []store.Voter, synced map[store.Voter][]store.Voter, silent map[store.Voter]bool) {
 	ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, v := range peers {
 		wg.Go(func() {
-			info, err := n.repair.AskLearn(ctx, v, store.ShardInfo{Shard: id, Config: c})
+			info, err := pl.repair.AskLearn(ctx, v, store.ShardInfo{Shard: id, Config: c})
 			if err == nil {
 				// The answer is the peer's own configuration, which may be newer.
-				n.kv.LearnConfig(id, c, info.Config)
-				n.noteConfirmed(id, v, info)
+				pl.kv.LearnConfig(id, c, info.Config)
+				pl.noteConfirmed(id, v, info)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			if silent[v] = err != nil; silent[v] {
-				n.mesh.Log.Debug("tell configuration", "shard", id, "peer", n.mesh.FormatID(v.Peer), "err", err)
+				pl.mesh.Log.Debug("tell configuration", "shard", id, "peer", pl.mesh.FormatID(v.Peer), "err", err)
 			} else if info.Config.Epoch == c.Epoch {
 				synced[v] = info.Synced
 			}
@@ -127,13 +127,13 @@ type confirmations struct {
 
 // noteConfirmed remembers the answer of a peer that was sent a configuration. Confirmations of older
 // epochs are dropped.
-func (n *Placement) noteConfirmed(id store.ShardID, v store.Voter, info store.ShardInfo) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	c, epoch := n.confirmed[id], info.Config.Epoch
+func (pl *Placement) noteConfirmed(id store.ShardID, v store.Voter, info store.ShardInfo) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	c, epoch := pl.confirmed[id], info.Config.Epoch
 	if c == nil || c.epoch < epoch {
 		c = &confirmations{epoch: epoch, synced: make(map[store.Voter][]store.Voter)}
-		n.confirmed[id] = c
+		pl.confirmed[id] = c
 	}
 	if c.epoch == epoch {
 		c.synced[v] = info.Synced
@@ -142,10 +142,10 @@ func (n *Placement) noteConfirmed(id store.ShardID, v store.Voter, info store.Sh
 
 // confirmedBy reports whether a peer has confirmed that it holds a shard's configuration of an epoch.
 // It returns the voters from which the peer had synchronised by then.
-func (n *Placement) confirmedBy(id store.ShardID, v store.Voter, epoch uint64) (synced []store.Voter, ok bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if c := n.confirmed[id]; c != nil && c.epoch == epoch {
+func (pl *Placement) confirmedBy(id store.ShardID, v store.Voter, epoch uint64) (synced []store.Voter, ok bool) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	if c := pl.confirmed[id]; c != nil && c.epoch == epoch {
 		synced, ok = c.synced[v]
 	}
 	return synced, ok
@@ -154,26 +154,26 @@ func (n *Placement) confirmedBy(id store.ShardID, v store.Voter, epoch uint64) (
 // probe asks the peers that are to get a seat whether they are there, and reports whether all
 // answered. A peer that did not gets no seat for probeBackoff: in a large ring the view also shows
 // peers that others merely speak of, and they may not exist.
-func (n *Placement) probe(ctx context.Context, id store.ShardID, base, next store.Config) bool {
+func (pl *Placement) probe(ctx context.Context, id store.ShardID, base, next store.Config) bool {
 	// Members of the present configuration are known to exist.
-	silent := n.kv.Unresponsive(ctx, id, slices.DeleteFunc(slices.Clone(next.Next), base.IsMember))
+	silent := pl.kv.Unresponsive(ctx, id, slices.DeleteFunc(slices.Clone(next.Next), base.IsMember))
 	if ctx.Err() != nil || len(silent) == 0 {
 		return ctx.Err() == nil
 	}
 	now := time.Now()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	maps.DeleteFunc(n.unreachable, func(_ store.Voter, until time.Time) bool { return now.After(until) })
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	maps.DeleteFunc(pl.unreachable, func(_ store.Voter, until time.Time) bool { return now.After(until) })
 	for _, v := range silent {
-		n.unreachable[v] = now.Add(probeBackoff)
+		pl.unreachable[v] = now.Add(probeBackoff)
 	}
 	return false
 }
 
 // isUnreachable reports whether a peer failed to answer a probe within the last probeBackoff.
-func (n *Placement) isUnreachable(v store.Voter) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	until, ok := n.unreachable[v]
+func (pl *Placement) isUnreachable(v store.Voter) bool {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	until, ok := pl.unreachable[v]
 	return ok && time.Now().Before(until)
 }

@@ -60,7 +60,7 @@ type Placement struct {
 
 // New returns the part. It starts nothing.
 func New(peer *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Placement {
-	n := &Placement{
+	pl := &Placement{
 		mesh: peer, replica: local, repair: repair, kv: kv,
 		IsMarked:   func(store.ShardID, store.Config) bool { return true },
 		PrepareLog: func(context.Context, store.ShardID, store.Config, []store.Voter) error { return nil },
@@ -82,36 +82,36 @@ func New(peer *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Plac
 	// has them, every write waits for a peer that refuses it.
 	local.Full.Noted = func(v store.Voter) {
 		peer.Log.Info("a new peer has no room for copies: sending it none for a while", "peer", peer.FormatID(v.Peer), "for", replica.FullFor)
-		n.Kick()
+		pl.Kick()
 	}
-	return n
+	return pl
 }
 
 // Open loads the list of forgotten peers. The disk must be open.
-func (n *Placement) Open() error {
-	list, _, err := n.replica.Disk.GetMeta(metaForgotten)
+func (pl *Placement) Open() error {
+	list, _, err := pl.replica.Disk.GetMeta(metaForgotten)
 	if err != nil {
 		return mesh.DiskError(err)
 	}
-	n.Forgotten, err = loadForgotten(list, func(ctx context.Context, b []byte) error { return n.replica.Disk.PutMeta(ctx, metaForgotten, b) })
+	pl.Forgotten, err = loadForgotten(list, func(ctx context.Context, b []byte) error { return pl.replica.Disk.PutMeta(ctx, metaForgotten, b) })
 	return err
 }
 
 // Start moves shards and collects garbage in the background, until the peer stops.
-func (n *Placement) Start() { n.mesh.Loop(n.run, n.Collect) }
+func (pl *Placement) Start() { pl.mesh.Loop(pl.run, pl.Collect) }
 
 // Kick asks for a sweep over all shards soon, since the ring changed.
-func (n *Placement) Kick() { mesh.Signal(n.sweepWanted) }
+func (pl *Placement) Kick() { mesh.Signal(pl.sweepWanted) }
 
 // Touch asks for a look at one shard soon, since its configuration changed.
-func (n *Placement) Touch(id store.ShardID) {
-	n.mu.Lock()
-	n.changed[id] = true
-	n.mu.Unlock()
-	mesh.Signal(n.checkWanted)
+func (pl *Placement) Touch(id store.ShardID) {
+	pl.mu.Lock()
+	pl.changed[id] = true
+	pl.mu.Unlock()
+	mesh.Signal(pl.checkWanted)
 }
 
 // AtRest reports whether this peer has nothing left to do for a shard.
-func (n *Placement) AtRest(id store.ShardID) bool {
-	return n.situation(n.mesh.View(), id, n.replica.Shards.Snapshot(id)).Next().Action == store.Rest
+func (pl *Placement) AtRest(id store.ShardID) bool {
+	return pl.situation(pl.mesh.View(), id, pl.replica.Shards.Snapshot(id)).Next().Action == store.Rest
 }

@@ -21,15 +21,15 @@ const seatPoll = 10 * time.Millisecond
 // is written next has all its replicas. If there is much to copy, it returns after
 // seatTimeout, and the rest follows in the background. A peer that returns with seats does not wait: it may not
 // have heard of all shards, and would take those for shards that lack it.
-func (n *Placement) WaitSeated(ctx context.Context) {
-	for id := range n.replica.Shards.All() {
-		if n.mesh.Returning && n.replica.Shards.Config(id).IsVoter(n.mesh.Self) {
+func (pl *Placement) WaitSeated(ctx context.Context) {
+	for id := range pl.replica.Shards.All() {
+		if pl.mesh.Returning && pl.replica.Shards.Config(id).IsVoter(pl.mesh.Self) {
 			return
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, seatTimeout)
 	defer cancel()
-	for n.Unseated() && mesh.Sleep(ctx, seatPoll) {
+	for pl.Unseated() && mesh.Sleep(ctx, seatPoll) {
 	}
 }
 
@@ -37,14 +37,14 @@ func (n *Placement) WaitSeated(ctx context.Context) {
 // one soon. That is so if the shard has a seat free, or if newcomers get theirs without a wait
 // (Config.SeatAfter). A shard with an absent voter does not count: it gives nobody a seat before
 // Config.ReplaceAfter.
-func (n *Placement) Unseated() bool {
-	view := n.mesh.View()
-	prompt := replica.KeepTrials*n.replica.Policy.SeatAfter < seatTimeout
-	for id := range n.replica.Shards.All() {
-		mine := slices.ContainsFunc(view.Successors(store.ShardStart(id, n.mesh.Ring.Shards), n.kv.Replicas(id)), func(p chord.Peer) bool {
-			return p.ID == n.mesh.Self.Peer
+func (pl *Placement) Unseated() bool {
+	view := pl.mesh.View()
+	prompt := replica.KeepTrials*pl.replica.Policy.SeatAfter < seatTimeout
+	for id := range pl.replica.Shards.All() {
+		mine := slices.ContainsFunc(view.Successors(store.ShardStart(id, pl.mesh.Ring.Shards), pl.kv.Replicas(id)), func(p chord.Peer) bool {
+			return p.ID == pl.mesh.Self.Peer
 		})
-		c := n.replica.Shards.Config(id)
+		c := pl.replica.Shards.Config(id)
 		missed := slices.ContainsFunc(c.Voters, func(v store.Voter) bool {
 			_, ok := view.Peer(v.Peer)
 			return !ok
@@ -52,8 +52,8 @@ func (n *Placement) Unseated() bool {
 		// Where members are missing, one newcomer alone gets a seat beside a single member, or where it makes
 		// the number odd. Otherwise it has to wait for a second newcomer.
 		members := len(c.Members())
-		free := members < n.kv.Replicas(id) && (members == 1 || members%2 == 0) && !c.IsMember(n.mesh.Self)
-		if mine && !missed && (free || prompt && !c.IsVoter(n.mesh.Self)) {
+		free := members < pl.kv.Replicas(id) && (members == 1 || members%2 == 0) && !c.IsMember(pl.mesh.Self)
+		if mine && !missed && (free || prompt && !c.IsVoter(pl.mesh.Self)) {
 			return true
 		}
 	}
@@ -63,30 +63,30 @@ func (n *Placement) Unseated() bool {
 // askRoom asks newcomers, which hold copies and have no votes yet, whether they have room for more.
 // The leaders take the copies back from one that has none. Asking finds it out even where no write of
 // this peer's is refused.
-func (n *Placement) askRoom() {
+func (pl *Placement) askRoom() {
 	asked := make(map[store.Voter]bool)
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !replica.IsGrowing(c) || !c.IsVoter(n.mesh.Self) {
+	for id := range pl.replica.Shards.All() {
+		c := pl.replica.Shards.Config(id)
+		if !replica.IsGrowing(c) || !c.IsVoter(pl.mesh.Self) {
 			continue
 		}
 		for _, v := range c.Next {
-			if !c.IsVoter(v) && !n.replica.Full.Has(v) {
+			if !c.IsVoter(v) && !pl.replica.Full.Has(v) {
 				asked[v] = true
 			}
 		}
 	}
-	if len(asked) == 0 || !n.askingRoom.CompareAndSwap(false, true) {
+	if len(asked) == 0 || !pl.askingRoom.CompareAndSwap(false, true) {
 		return
 	}
-	if !n.mesh.Group.Start(func() {
-		defer n.askingRoom.Store(false)
+	if !pl.mesh.Group.Start(func() {
+		defer pl.askingRoom.Store(false)
 		for v := range asked {
-			if room, err := n.replica.AskRoom(n.mesh.Ctx, v.Peer); err == nil && room == 0 {
-				n.replica.Full.Note(v)
+			if room, err := pl.replica.AskRoom(pl.mesh.Ctx, v.Peer); err == nil && room == 0 {
+				pl.replica.Full.Note(v)
 			}
 		}
 	}) {
-		n.askingRoom.Store(false)
+		pl.askingRoom.Store(false)
 	}
 }

@@ -29,111 +29,111 @@ const (
 
 // run looks at the shards until the context ends. It looks at all of them when the ring changed and
 // every sweepIdle, and at single ones when their configurations changed.
-func (n *Placement) run(ctx context.Context) {
+func (pl *Placement) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.checkWanted:
+		case <-pl.checkWanted:
 			if !mesh.Sleep(ctx, debounceConfigs) {
 				return
 			}
-			n.checkChanged(ctx)
+			pl.checkChanged(ctx)
 			continue
-		case <-n.sweepWanted:
-			if !mesh.Sleep(ctx, n.debounce()) {
+		case <-pl.sweepWanted:
+			if !mesh.Sleep(ctx, pl.debounce()) {
 				return
 			}
-			n.backoffs.endPauses()
+			pl.backoffs.endPauses()
 		case <-timer.C:
 		}
 		// The next sweep comes early if an absent voter may be replaced by then.
 		pause := sweepIdle
-		if !n.sweep(ctx) {
+		if !pl.sweep(ctx) {
 			pause = sweepBusy
 		}
-		timer.Reset(min(pause, n.untilNextGone()))
+		timer.Reset(min(pause, pl.untilNextGone()))
 	}
 }
 
 // debounce returns how long a sweep waits for more changes of the ring. Each move costs more than the
 // wait, except while this peer has no records, as in a ring that has just begun.
-func (n *Placement) debounce() time.Duration {
-	if n.replica.Disk.Totals().Bytes == 0 {
+func (pl *Placement) debounce() time.Duration {
+	if pl.replica.Disk.Totals().Bytes == 0 {
 		return debounceConfigs
 	}
 	return debounceViews
 }
 
 // checkChanged looks at the shards whose configurations changed.
-func (n *Placement) checkChanged(ctx context.Context) {
-	n.mu.Lock()
-	changed := n.changed
-	n.changed = make(map[store.ShardID]bool)
-	n.mu.Unlock()
-	view := n.mesh.View()
+func (pl *Placement) checkChanged(ctx context.Context) {
+	pl.mu.Lock()
+	changed := pl.changed
+	pl.changed = make(map[store.ShardID]bool)
+	pl.mu.Unlock()
+	view := pl.mesh.View()
 	for id := range changed {
-		n.reconcile(ctx, view, id)
+		pl.reconcile(ctx, view, id)
 	}
-	n.handBack()
+	pl.handBack()
 }
 
 // sweep looks at all shards, and reports whether all are in place.
-func (n *Placement) sweep(ctx context.Context) (inPlace bool) {
-	view := n.mesh.View()
+func (pl *Placement) sweep(ctx context.Context) (inPlace bool) {
+	view := pl.mesh.View()
 	if view.Len() == 0 {
 		return false
 	}
-	n.noteAbsent(view)
-	n.askRoom()
+	pl.noteAbsent(view)
+	pl.askRoom()
 	inPlace = true
-	for id := range n.replica.Shards.All() {
-		inPlace = n.reconcile(ctx, view, id) && inPlace
+	for id := range pl.replica.Shards.All() {
+		inPlace = pl.reconcile(ctx, view, id) && inPlace
 	}
-	return n.handBack() && inPlace
+	return pl.handBack() && inPlace
 }
 
 // reconcile looks at one shard, and starts to move it if this peer has a step to take for it. It
 // reports whether the shard is in place.
-func (n *Placement) reconcile(ctx context.Context, view *chord.View, id store.ShardID) (inPlace bool) {
+func (pl *Placement) reconcile(ctx context.Context, view *chord.View, id store.ShardID) (inPlace bool) {
 	// Peers that never had a seat in the shard leave it to those who have one.
-	if view.Len() == 0 || !n.replica.Shards.WasMember(id) && !n.mayReopen(view, id) {
+	if view.Len() == 0 || !pl.replica.Shards.WasMember(id) && !pl.mayReopen(view, id) {
 		return true
 	}
-	state := n.replica.Shards.Snapshot(id)
+	state := pl.replica.Shards.Snapshot(id)
 	// An open configuration is in place too: newcomers keep copies, and wait for their votes.
 	inPlace = !state.Pending() && (state.Config.Stable() || replica.IsGrowing(state.Config))
-	if !state.Config.IsMember(n.mesh.Self) && !n.owesRecords(id, state.Config) {
-		inPlace = n.dropUnseated(id, state.Config) && inPlace
+	if !state.Config.IsMember(pl.mesh.Self) && !pl.owesRecords(id, state.Config) {
+		inPlace = pl.dropUnseated(id, state.Config) && inPlace
 	}
 	// A new voter copies the shard by itself, whoever leads the move.
-	n.repair.CatchUp(id, state.Config)
-	if n.situation(view, id, state).Next().Action == store.Rest {
+	pl.repair.CatchUp(id, state.Config)
+	if pl.situation(view, id, state).Next().Action == store.Rest {
 		return inPlace
 	}
 	// There is a step to take. It may wait for other peers, so a goroutine takes it, one for each shard.
-	stuck, due := n.backoffs.due(id, state.Config.Epoch, time.Now())
-	if !due || !n.claim(id) {
+	stuck, due := pl.backoffs.due(id, state.Config.Epoch, time.Now())
+	if !due || !pl.claim(id) {
 		return false
 	}
-	slots := n.acquireSlot(ctx, stuck)
+	slots := pl.acquireSlot(ctx, stuck)
 	if slots == nil {
-		n.release(id)
+		pl.release(id)
 		return false
 	}
-	if !n.mesh.Group.Start(func() {
+	if !pl.mesh.Group.Start(func() {
 		defer func() { <-slots }()
-		defer n.release(id)
-		epoch, advanced := n.move(ctx, id)
-		n.backoffs.note(id, epoch, advanced, time.Now())
+		defer pl.release(id)
+		epoch, advanced := pl.move(ctx, id)
+		pl.backoffs.note(id, epoch, advanced, time.Now())
 		if stuck && advanced {
-			n.Kick() // a peer that answers again may answer for other shards, too
+			pl.Kick() // a peer that answers again may answer for other shards, too
 		}
 	}) {
 		<-slots
-		n.release(id)
+		pl.release(id)
 	}
 	return false
 }
@@ -141,37 +141,37 @@ func (n *Placement) reconcile(ctx context.Context, view *chord.View, id store.Sh
 // acquireSlot takes one of the places for moves, and returns the channel to which the caller gives it
 // back. A shard whose last move got nowhere takes one of the places for retries. It does not wait for
 // one: nil means that none is free.
-func (n *Placement) acquireSlot(ctx context.Context, stuck bool) chan struct{} {
+func (pl *Placement) acquireSlot(ctx context.Context, stuck bool) chan struct{} {
 	if stuck {
 		select {
-		case n.retries <- struct{}{}:
-			return n.retries
+		case pl.retries <- struct{}{}:
+			return pl.retries
 		default:
 			return nil
 		}
 	}
 	select {
-	case n.moves <- struct{}{}:
-		return n.moves
+	case pl.moves <- struct{}{}:
+		return pl.moves
 	case <-ctx.Done():
 		return nil
 	}
 }
 
 // claim gives a shard to the calling goroutine alone. It reports false if another one has it.
-func (n *Placement) claim(id store.ShardID) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.moving[id] {
+func (pl *Placement) claim(id store.ShardID) bool {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	if pl.moving[id] {
 		return false
 	}
-	n.moving[id] = true
+	pl.moving[id] = true
 	return true
 }
 
 // release ends a claim.
-func (n *Placement) release(id store.ShardID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.moving, id)
+func (pl *Placement) release(id store.ShardID) {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	delete(pl.moving, id)
 }

@@ -54,14 +54,14 @@ type blockedShard struct {
 
 // Unavailable describes the shards that have lost the majority of their replicas, and what brings them
 // back. It returns nil if there is none.
-func (n *Placement) Unavailable(shards map[store.ShardID]wire.ShardReport) *client.Unavailable {
+func (pl *Placement) Unavailable(shards map[store.ShardID]wire.ShardReport) *client.Unavailable {
 	var all []blockedShard
 	u := &client.Unavailable{Missing: []client.MissingPeer{}, Start: []string{}}
 	// Bank 0 has the shards with the ring's own number of replicas. They cut the whole key space into equal parts,
 	// so their share is the share of the keys.
 	first := 0
 	// One view serves for all shards. If the ring changed meanwhile, the answer would count some of them only.
-	view := n.mesh.View()
+	view := pl.mesh.View()
 	present := func(v store.Voter) bool {
 		p, ok := view.Peer(v.Peer)
 		return ok && p.Incarnation == v.Incarnation
@@ -74,47 +74,47 @@ func (n *Placement) Unavailable(shards map[store.ShardID]wire.ShardReport) *clie
 		all = append(all, blockedShard{missing, need})
 		u.Keys += s.Keys
 		u.Ordered = append(u.Ordered, s.Ordered...)
-		if id.Bank(n.mesh.Ring.Shards) == 0 {
+		if id.Bank(pl.mesh.Ring.Shards) == 0 {
 			first++
 		}
 	}
 	if len(all) == 0 {
 		return nil
 	}
-	u.Shards, u.Share = len(all), float64(first)/float64(n.mesh.Ring.Shards)
+	u.Shards, u.Share = len(all), float64(first)/float64(pl.mesh.Ring.Shards)
 	slices.Sort(u.Ordered)
 	u.Ordered = slices.Compact(u.Ordered)
 	u.Ordered = u.Ordered[:min(len(u.Ordered), maxOrdered)]
-	u.Missing = n.missingOf(all)
-	u.Waiting = n.Forgotten.forcing()
+	u.Missing = pl.missingOf(all)
+	u.Waiting = pl.Forgotten.forcing()
 	for _, p := range u.Missing {
 		u.Waiting = u.Waiting || !p.Since.IsZero() && time.Since(p.Since) < restartTime
 	}
-	for _, id := range fewestPeers(all, func(v store.Voter) bool { return !n.emptied(v) }) {
-		u.Start = append(u.Start, n.mesh.FormatID(id))
+	for _, id := range fewestPeers(all, func(v store.Voter) bool { return !pl.emptied(v) }) {
+		u.Start = append(u.Start, pl.mesh.FormatID(id))
 	}
 	u.Fix = fixUnavailable(u)
 	return u
 }
 
 // emptied reports whether a voter's peer is in the ring again without its former disk.
-func (n *Placement) emptied(v store.Voter) bool {
-	p, ok := n.mesh.View().Peer(v.Peer)
+func (pl *Placement) emptied(v store.Voter) bool {
+	p, ok := pl.mesh.View().Peer(v.Peer)
 	return ok && p.Incarnation != v.Incarnation
 }
 
 // missingOf lists the peers that shards wait for, those first that most shards need.
-func (n *Placement) missingOf(all []blockedShard) []client.MissingPeer {
+func (pl *Placement) missingOf(all []blockedShard) []client.MissingPeer {
 	count, empty := make(map[chord.PeerID]int), make(map[chord.PeerID]bool)
 	for _, s := range all {
 		for _, v := range s.missing {
 			count[v.Peer]++
-			empty[v.Peer] = n.emptied(v)
+			empty[v.Peer] = pl.emptied(v)
 		}
 	}
 	list := make([]client.MissingPeer, 0, len(count))
 	for id, shards := range count {
-		p := n.mesh.LastKnown(id)
+		p := pl.mesh.LastKnown(id)
 		list = append(list, client.MissingPeer{ID: p.ID, Name: p.Name, Since: p.Since, Shards: shards, Emptied: empty[id]})
 	}
 	slices.SortFunc(list, func(a, b client.MissingPeer) int {

@@ -14,53 +14,53 @@ const minFreeDisk = 4 << 30
 // dropUnseated drops the records of a shard in which this peer has had no seat for a while. Normally
 // that is a day: the peer may get its seat back, and then has little to fetch. Where space is scarce
 // it is Config.ReplaceAfter. It reports whether there is nothing to drop soon.
-func (n *Placement) dropUnseated(id store.ShardID, c store.Config) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	counts := n.replica.Disk.Counts(id)
+func (pl *Placement) dropUnseated(id store.ShardID, c store.Config) bool {
+	pl.mu.Lock()
+	defer pl.mu.Unlock()
+	counts := pl.replica.Disk.Counts(id)
 	if counts.Live+counts.Tombstones == 0 || !c.Stable() || c.Epoch == 0 {
-		delete(n.unseatedSince, id)
+		delete(pl.unseatedSince, id)
 		return true
 	}
-	since, ok := n.unseatedSince[id]
+	since, ok := pl.unseatedSince[id]
 	if !ok {
-		n.unseatedSince[id] = time.Now()
+		pl.unseatedSince[id] = time.Now()
 	}
 	switch age := time.Since(since); {
-	case !ok, age < n.replica.Policy.ReplaceAfter:
+	case !ok, age < pl.replica.Policy.ReplaceAfter:
 		return false
-	case age < replica.KeepTrials*n.replica.Policy.SeatAfter && !n.diskScarce():
+	case age < replica.KeepTrials*pl.replica.Policy.SeatAfter && !pl.diskScarce():
 		return true
 	}
-	delete(n.unseatedSince, id)
-	n.mesh.Group.Start(func() { n.dropRecords(id) })
+	delete(pl.unseatedSince, id)
+	pl.mesh.Group.Start(func() { pl.dropRecords(id) })
 	return false
 }
 
 // diskScarce reports whether half of this peer's quota is used, or its disk is filling up.
-func (n *Placement) diskScarce() bool {
-	held := n.replica.Disk.Totals().Bytes
-	if n.replica.Policy.Quota > 0 && held > n.replica.Policy.Quota/2 {
+func (pl *Placement) diskScarce() bool {
+	held := pl.replica.Disk.Totals().Bytes
+	if pl.replica.Policy.Quota > 0 && held > pl.replica.Policy.Quota/2 {
 		return true
 	}
-	free, known := n.replica.Disk.Free()
+	free, known := pl.replica.Disk.Free()
 	return known && free < max(held, minFreeDisk)
 }
 
 // dropRecords drops a shard's records, unless this peer has a seat in it again. The shard's
 // configuration cannot change meanwhile. Otherwise the peer could get a seat half-way, and drop what
 // it was just handed.
-func (n *Placement) dropRecords(id store.ShardID) {
-	err := n.replica.Shards.Freeze(n.mesh.Ctx, id, func(st store.State) {
-		if st.Config.IsMember(n.mesh.Self) {
+func (pl *Placement) dropRecords(id store.ShardID) {
+	err := pl.replica.Shards.Freeze(pl.mesh.Ctx, id, func(st store.State) {
+		if st.Config.IsMember(pl.mesh.Self) {
 			return
 		}
-		if err := n.replica.Disk.DropShard(n.mesh.Ctx, id); err != nil {
-			n.mesh.Log.Warn("drop shard", "shard", id, "err", err)
+		if err := pl.replica.Disk.DropShard(pl.mesh.Ctx, id); err != nil {
+			pl.mesh.Log.Warn("drop shard", "shard", id, "err", err)
 		}
-		n.replica.RecordsDropped(id)
+		pl.replica.RecordsDropped(id)
 	})
 	if err != nil {
-		n.mesh.Log.Debug("drop shard", "shard", id, "err", err)
+		pl.mesh.Log.Debug("drop shard", "shard", id, "err", err)
 	}
 }

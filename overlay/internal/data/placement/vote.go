@@ -27,16 +27,16 @@ var errNotDecided = errors.New("the vote came to nothing")
 // decide has the voters decide which configuration follows base, by single-decree Paxos. It proposes
 // want, but the outcome may be what another peer proposed. It tells the peers concerned, and reports
 // whether there was a decision.
-func (n *Placement) decide(ctx context.Context, id store.ShardID, base, want store.Config) bool {
-	p := store.NewProposer(n.mesh.Self.Incarnation, base, want)
+func (pl *Placement) decide(ctx context.Context, id store.ShardID, base, want store.Config) bool {
+	p := store.NewProposer(pl.mesh.Self.Incarnation, base, want)
 	for try := range maxBallots {
 		// A random pause lets one of several proposers get through both phases.
 		if try > 0 && !mesh.Sleep(ctx, time.Duration(1+rand.IntN(20<<try))*time.Millisecond) {
 			return false
 		}
-		decided, err := n.runBallot(ctx, id, p)
+		decided, err := pl.runBallot(ctx, id, p)
 		if decided {
-			n.announce(ctx, id, base, p.Outcome())
+			pl.announce(ctx, id, base, p.Outcome())
 		}
 		if decided || err != nil {
 			return decided
@@ -56,15 +56,15 @@ type vote struct {
 // runBallot runs both phases of one ballot. It reports whether that decided. The error says that too
 // few acceptors answered in time; without one, another proposer had a higher ballot, and the caller
 // may try again.
-func (n *Placement) runBallot(ctx context.Context, id store.ShardID, p *store.Proposer) (decided bool, err error) {
+func (pl *Placement) runBallot(ctx context.Context, id store.ShardID, p *store.Proposer) (decided bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
 	defer cancel()
 	votes := make(chan vote, 2*store.MaxVoters) // has room for both phases, so that late answers block nobody
 	for st := p.Start(); ; {
 		for i := range st.Send.All() {
 			to, proposal, round := p.Acceptors()[i], st.Proposal, st.Round
-			n.mesh.Group.Start(func() {
-				v, err := n.replica.AskVote(ctx, to, id, proposal)
+			pl.mesh.Group.Start(func() {
+				v, err := pl.replica.AskVote(ctx, to, id, proposal)
 				votes <- vote{round, i, v, err}
 			})
 		}
@@ -78,7 +78,7 @@ func (n *Placement) runBallot(ctx context.Context, id store.ShardID, p *store.Pr
 		select {
 		case v := <-votes:
 			if v.err != nil {
-				n.mesh.Log.Debug("vote", "shard", id, "peer", n.mesh.FormatID(p.Acceptors()[v.i].Peer), "err", v.err)
+				pl.mesh.Log.Debug("vote", "shard", id, "peer", pl.mesh.FormatID(p.Acceptors()[v.i].Peer), "err", v.err)
 				st = p.Fail(v.round, v.i)
 			} else {
 				st = p.Vote(v.round, v.i, v.vote)
@@ -91,24 +91,24 @@ func (n *Placement) runBallot(ctx context.Context, id store.ShardID, p *store.Pr
 
 // announce takes in a decided configuration, and sends it to the peers that lost their seats by it. Its
 // members get it when the move ends (tellMembers), unless the move itself tells them.
-func (n *Placement) announce(ctx context.Context, id store.ShardID, base, c store.Config) {
-	if err := n.replica.Server.Learn(ctx, id, c); err != nil {
-		n.mesh.Log.Error("learn configuration", "shard", id, "err", err)
+func (pl *Placement) announce(ctx context.Context, id store.ShardID, base, c store.Config) {
+	if err := pl.replica.Server.Learn(ctx, id, c); err != nil {
+		pl.mesh.Log.Error("learn configuration", "shard", id, "err", err)
 	}
 	for _, v := range base.Members() {
 		if !c.IsMember(v) {
-			n.mesh.Group.Start(func() { n.tell(n.mesh.Ctx, id, v, c) })
+			pl.mesh.Group.Start(func() { pl.tell(pl.mesh.Ctx, id, v, c) })
 		}
 	}
 }
 
 // tellMembers sends a shard's configuration to those of its members that have not confirmed it. Who
 // takes the next step depends on who is suspected, so it may be a member that nobody has told yet.
-func (n *Placement) tellMembers(id store.ShardID) {
-	c := n.replica.Shards.Config(id)
+func (pl *Placement) tellMembers(id store.ShardID) {
+	c := pl.replica.Shards.Config(id)
 	for _, v := range c.Members() {
-		if _, ok := n.confirmedBy(id, v, c.Epoch); !ok && v != n.mesh.Self {
-			n.mesh.Group.Start(func() { n.tell(n.mesh.Ctx, id, v, c) })
+		if _, ok := pl.confirmedBy(id, v, c.Epoch); !ok && v != pl.mesh.Self {
+			pl.mesh.Group.Start(func() { pl.tell(pl.mesh.Ctx, id, v, c) })
 		}
 	}
 }
@@ -117,17 +117,17 @@ func (n *Placement) tellMembers(id store.ShardID) {
 // may be that peer's, and nobody would take it if the only message got lost: by the configuration that
 // the peer knows, the step is another one's. tell gives up when the peer has left the ring, or when this peer
 // knows of a newer configuration. Then the peer learns from the first replica that refuses its calls.
-func (n *Placement) tell(ctx context.Context, id store.ShardID, v store.Voter, c store.Config) {
+func (pl *Placement) tell(ctx context.Context, id store.ShardID, v store.Voter, c store.Config) {
 	for pause := tellFirst; ; pause = min(2*pause, tellMax) {
 		bounded, cancel := context.WithTimeout(ctx, voteTimeout)
-		info, err := n.repair.AskLearn(bounded, v, store.ShardInfo{Shard: id, Config: c})
+		info, err := pl.repair.AskLearn(bounded, v, store.ShardInfo{Shard: id, Config: c})
 		cancel()
 		if err == nil {
-			n.noteConfirmed(id, v, info)
+			pl.noteConfirmed(id, v, info)
 			return
 		}
-		n.mesh.Log.Debug("tell configuration", "shard", id, "peer", n.mesh.FormatID(v.Peer), "err", err)
-		if !mesh.Sleep(ctx, pause) || !n.mesh.Present(v) || n.replica.Shards.Config(id).Epoch > c.Epoch {
+		pl.mesh.Log.Debug("tell configuration", "shard", id, "peer", pl.mesh.FormatID(v.Peer), "err", err)
+		if !mesh.Sleep(ctx, pause) || !pl.mesh.Present(v) || pl.replica.Shards.Config(id).Epoch > c.Epoch {
 			return
 		}
 	}

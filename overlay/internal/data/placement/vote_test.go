@@ -28,7 +28,7 @@ type voter struct {
 }
 
 // addVoter starts a voter that a placement can call.
-func addVoter(t *testing.T, n *Placement, told func() error) *voter {
+func addVoter(t *testing.T, pl *Placement, told func() error) *voter {
 	t.Helper()
 	key, err := bootstrap.NewIdentity(rand.Reader)
 	if err != nil {
@@ -43,7 +43,7 @@ func addVoter(t *testing.T, n *Placement, told func() error) *voter {
 	for method, handler := range map[rpc.Method]rpc.Handler{wire.MethodPrepare: v.vote, wire.MethodAccept: v.vote, wire.MethodLearn: v.learn, wire.MethodConfig: v.config, wire.MethodForget: v.forget} {
 		calls.Handle(method, rpc.Spec{Name: fmt.Sprint("test.", method), Role: rpc.RoleMember, MaxBytes: 1 << 20}, handler)
 	}
-	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: n.mesh.Ring.ID[:], Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Registry: calls, DisableKad: true})
+	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: pl.mesh.Ring.ID[:], Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Registry: calls, DisableKad: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func addVoter(t *testing.T, n *Placement, told func() error) *voter {
 			t.Error(err)
 		}
 	})
-	n.mesh.Host.AddPeer(v.Peer, host.Addrs())
+	pl.mesh.Host.AddPeer(v.Peer, host.Addrs())
 	return v
 }
 
@@ -107,12 +107,12 @@ func (v *voter) forget(context.Context, *rpc.Request) ([]byte, error) {
 }
 
 // setView has a placement see some voters in the ring, and itself.
-func setView(n *Placement, voters ...*voter) {
-	peers := []chord.Peer{{ID: n.mesh.Self.Peer, Incarnation: n.mesh.Self.Incarnation, Weight: 1, Indexes: []uint32{1}}}
+func setView(pl *Placement, voters ...*voter) {
+	peers := []chord.Peer{{ID: pl.mesh.Self.Peer, Incarnation: pl.mesh.Self.Incarnation, Weight: 1, Indexes: []uint32{1}}}
 	for _, v := range voters {
 		peers = append(peers, chord.Peer{ID: v.Peer, Incarnation: v.Incarnation, Weight: 1, Indexes: []uint32{1}})
 	}
-	n.mesh.Current.Store(chord.NewView(n.mesh.Self.Peer, peers))
+	pl.mesh.Current.Store(chord.NewView(pl.mesh.Self.Peer, peers))
 }
 
 // wantConfig waits until a voter has a configuration.
@@ -134,23 +134,23 @@ func (v *voter) wantConfig(t *testing.T, want store.Config) {
 // In a ring with more peers than are asked, a peer learns the configurations of the shards that the ring gives to it from those
 // that follow it there.
 func TestLearnsFromNeighbours(t *testing.T) {
-	n, _ := openPlacement(t)
-	v := addVoter(t, n, func() error { return nil })
+	pl, _ := openPlacement(t)
+	v := addVoter(t, pl, func() error { return nil })
 	v.state.Config = store.Config{Epoch: 9, Voters: []store.Voter{v.Voter}}
 	many := make([]uint32, 200) // so that these two are the first ones of most shards
 	for i := range many {
 		many[i] = uint32(i)
 	}
 	peers := []chord.Peer{
-		{ID: n.mesh.Self.Peer, Incarnation: n.mesh.Self.Incarnation, Weight: 1, Indexes: many},
+		{ID: pl.mesh.Self.Peer, Incarnation: pl.mesh.Self.Incarnation, Weight: 1, Indexes: many},
 		{ID: v.Peer, Incarnation: v.Incarnation, Weight: 1, Indexes: many},
 	}
 	for i := range 2 * maxPeersAsked { // these do not answer, and are before the voter in the list of all peers
 		peers = append(peers, chord.Peer{ID: chord.PeerID(fmt.Sprintf("\x00\x00%03d", i)), Incarnation: 1, Weight: 1, Indexes: []uint32{1}})
 	}
-	n.mesh.Current.Store(chord.NewView(n.mesh.Self.Peer, peers))
-	n.learnConfigs(t.Context())
-	if c := n.replica.Shards.Config(0); c.Epoch != v.state.Config.Epoch {
+	pl.mesh.Current.Store(chord.NewView(pl.mesh.Self.Peer, peers))
+	pl.learnConfigs(t.Context())
+	if c := pl.replica.Shards.Config(0); c.Epoch != v.state.Config.Epoch {
 		t.Errorf("the peer knows %+v, want %+v", c, v.state.Config)
 	}
 }
@@ -158,30 +158,30 @@ func TestLearnsFromNeighbours(t *testing.T) {
 // A voter that is out of reach while others decide a configuration is told of it when it is back, until it confirms. It may
 // lead the shard, and would go by the old configuration, while the others leave the next step to it.
 func TestMissedVoterIsTold(t *testing.T) {
-	n, _ := openPlacement(t)
-	there := addVoter(t, n, func() error { return nil })
+	pl, _ := openPlacement(t)
+	there := addVoter(t, pl, func() error { return nil })
 	var calls atomic.Int32
 	var missed *voter
-	missed = addVoter(t, n, func() error {
+	missed = addVoter(t, pl, func() error {
 		if calls.Add(1) < 3 {
-			setView(n, missed, there)
+			setView(pl, missed, there)
 			return errors.New("the message is lost")
 		}
 		return nil
 	})
-	setView(n, there)
+	setView(pl, there)
 
 	// The voters cannot move to Next, two of whom are away, so they decide to give the move up.
 	const id = store.ShardID(3)
-	voters := []store.Voter{missed.Voter, n.mesh.Self, there.Voter}
-	joint := store.Config{Epoch: 8, Voters: voters, Next: []store.Voter{missed.Voter, n.mesh.Self, {Peer: "another", Incarnation: 1}}}
-	if _, err := n.replica.Shards.Learn(t.Context(), id, joint); err != nil {
+	voters := []store.Voter{missed.Voter, pl.mesh.Self, there.Voter}
+	joint := store.Config{Epoch: 8, Voters: voters, Next: []store.Voter{missed.Voter, pl.mesh.Self, {Peer: "another", Incarnation: 1}}}
+	if _, err := pl.replica.Shards.Learn(t.Context(), id, joint); err != nil {
 		t.Fatal(err)
 	}
-	if _, advanced := n.move(t.Context(), id); !advanced {
+	if _, advanced := pl.move(t.Context(), id); !advanced {
 		t.Error("the shard gets nowhere")
 	}
-	decided := n.replica.Shards.Config(id)
+	decided := pl.replica.Shards.Config(id)
 	if decided.Epoch != joint.Epoch+1 || !decided.Stable() || !decided.IsVoter(missed.Voter) {
 		t.Fatalf("the shard goes on with %+v", decided)
 	}
@@ -190,25 +190,25 @@ func TestMissedVoterIsTold(t *testing.T) {
 
 // A former voter of a shard that went on by force hears of that when it is back, also if the first message is lost.
 func TestReturnedVoterIsTold(t *testing.T) {
-	n, _ := openPlacement(t)
+	pl, _ := openPlacement(t)
 	var calls atomic.Int32
-	back := addVoter(t, n, func() error {
+	back := addVoter(t, pl, func() error {
 		if calls.Add(1) < 3 {
 			return errors.New("the message is lost")
 		}
 		return nil
 	})
 	const id = store.ShardID(3)
-	old := store.Config{Epoch: 8, Voters: []store.Voter{back.Voter, n.mesh.Self}}
+	old := store.Config{Epoch: 8, Voters: []store.Voter{back.Voter, pl.mesh.Self}}
 	back.state.Config = old
-	forced, ok := old.Force([]store.Voter{n.mesh.Self})
+	forced, ok := old.Force([]store.Voter{pl.mesh.Self})
 	if !ok {
 		t.Fatal("no configuration follows by force")
 	}
-	if _, err := n.replica.Shards.Learn(t.Context(), id, forced); err != nil {
+	if _, err := pl.replica.Shards.Learn(t.Context(), id, forced); err != nil {
 		t.Fatal(err)
 	}
-	setView(n, back)
-	n.Met([]chord.PeerID{back.Peer})
+	setView(pl, back)
+	pl.Met([]chord.PeerID{back.Peer})
 	back.wantConfig(t, forced)
 }

@@ -45,11 +45,11 @@ func (r *Server) ScanBank(ctx context.Context, from store.ShardID, _ uint64, req
 }
 
 // AskScanBank asks a replica for a page of ScanBank. Peers of earlier releases do not know the call.
-func (n *Local) AskScanBank(ctx context.Context, to store.Voter, from store.ShardID, prefix string) (wire.BankPage, error) {
+func (l *Local) AskScanBank(ctx context.Context, to store.Voter, from store.ShardID, prefix string) (wire.BankPage, error) {
 	req := store.ScanRequest{Target: store.Target{Incarnation: to.Incarnation}, Prefix: prefix, Limit: store.MaxPage}
-	if to.Peer == n.mesh.Self.Peer {
-		return n.Server.ScanBank(ctx, from, 0, req)
+	if to.Peer == l.mesh.Self.Peer {
+		return l.Server.ScanBank(ctx, from, 0, req)
 	}
 	h := rpc.Header{Method: wire.MethodScanBank, Shard: uint32(from)}
-	return mesh.Call(ctx, n.mesh, to.Peer, h, wire.AppendScanRequest(nil, &req), wire.ParseBankPage)
+	return mesh.Call(ctx, l.mesh, to.Peer, h, wire.AppendScanRequest(nil, &req), wire.ParseBankPage)
 }

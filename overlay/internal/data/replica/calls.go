@@ -33,11 +33,11 @@ func ShardHeader(m rpc.Method, id store.ShardID, by CallOptions) rpc.Header {
 
 // callMeta is mesh.Call for requests by which replicas find out where they differ. It bounds them
 // by pullCallTimeout, and counts their bytes.
-func callMeta[R any](ctx context.Context, n *Local, to chord.PeerID, h rpc.Header, payload []byte, parse func([]byte) (R, error)) (R, error) {
+func callMeta[R any](ctx context.Context, l *Local, to chord.PeerID, h rpc.Header, payload []byte, parse func([]byte) (R, error)) (R, error) {
 	ctx, cancel := context.WithTimeout(ctx, pullCallTimeout)
 	defer cancel()
-	return mesh.Call(ctx, n.mesh, to, h, payload, func(b []byte) (R, error) {
-		n.Repairs.Meta.Add(uint64(len(payload) + len(b)))
+	return mesh.Call(ctx, l.mesh, to, h, payload, func(b []byte) (R, error) {
+		l.Repairs.Meta.Add(uint64(len(payload) + len(b)))
 		return parse(b)
 	})
 }
@@ -47,130 +47,130 @@ var writePayloads = sync.Pool{New: func() any { return new([]byte) }}
 
 // AskWrite has a replica store a record. repair tells that the record is not new, but passed on
 // between replicas: it does not count as a request that people wait for.
-func (n *Local) AskWrite(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, record []byte, repair bool) (store.WriteReply, error) {
+func (l *Local) AskWrite(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, record []byte, repair bool) (store.WriteReply, error) {
 	req := store.WriteRequest{Target: by.Target(to), Repair: repair, Record: record}
-	if to.Peer == n.mesh.Self.Peer {
-		return n.Server.Write(ctx, id, by.Config.Epoch, req)
+	if to.Peer == l.mesh.Self.Peer {
+		return l.Server.Write(ctx, id, by.Config.Epoch, req)
 	}
 	payload := writePayloads.Get().(*[]byte)
 	defer writePayloads.Put(payload)
 	*payload = wire.AppendWriteRequest((*payload)[:0], &req)
 	sent := time.Now()
-	reply, err := mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodWrite, id, by), *payload, wire.ParseWriteReply)
+	reply, err := mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(wire.MethodWrite, id, by), *payload, wire.ParseWriteReply)
 	if err == nil {
-		n.mesh.Times.Answered(string(to.Peer), sent, 1)
+		l.mesh.Times.Answered(string(to.Peer), sent, 1)
 	}
 	return reply, err
 }
 
 // AskRead asks a replica for its record of a key.
-func (n *Local) AskRead(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, ns, key string) (store.ReadReply, error) {
+func (l *Local) AskRead(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, ns, key string) (store.ReadReply, error) {
 	req := store.ReadRequest{Target: by.Target(to), Brief: by.Brief, Namespace: ns, Key: key}
-	if to.Peer == n.mesh.Self.Peer {
-		return n.Server.Read(ctx, id, by.Config.Epoch, req)
+	if to.Peer == l.mesh.Self.Peer {
+		return l.Server.Read(ctx, id, by.Config.Epoch, req)
 	}
 	sent := time.Now()
-	reply, err := mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodRead, id, by), wire.AppendReadRequest(nil, &req), wire.ParseReadReply)
+	reply, err := mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(wire.MethodRead, id, by), wire.AppendReadRequest(nil, &req), wire.ParseReadReply)
 	if err == nil {
-		n.mesh.Times.Since(times.Read, sent, 1)
+		l.mesh.Times.Since(times.Read, sent, 1)
 	}
 	return reply, err
 }
 
 // AskReads asks a replica for its records of several keys (Server.Reads), and returns a result for each.
-func (n *Local) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error) {
-	if to == n.mesh.Self.Peer {
-		return n.Server.Reads(ctx, reads), nil
+func (l *Local) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error) {
+	if to == l.mesh.Self.Peer {
+		return l.Server.Reads(ctx, reads), nil
 	}
 	sent := time.Now()
 	h := rpc.Header{Method: wire.MethodReads, Deadline: sent.Add(mesh.OpTimeout)}
-	results, err := mesh.Call(ctx, n.mesh, to, h, wire.AppendReads(nil, reads), wire.ParseReadResults)
+	results, err := mesh.Call(ctx, l.mesh, to, h, wire.AppendReads(nil, reads), wire.ParseReadResults)
 	if err != nil {
 		return nil, err
 	}
 	if len(results) != len(reads) {
 		return nil, fmt.Errorf("%d results of %d reads: %w", len(results), len(reads), store.ErrBadPeer)
 	}
-	n.mesh.Times.Since(times.Read, sent, len(reads))
+	l.mesh.Times.Since(times.Read, sent, len(reads))
 	return results, nil
 }
 
 // AskScan asks a replica for a page of keys.
-func (n *Local) AskScan(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.ScanRequest) (store.ScanReply, error) {
+func (l *Local) AskScan(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.ScanRequest) (store.ScanReply, error) {
 	req.Target = by.Target(to)
-	if to.Peer == n.mesh.Self.Peer {
-		return n.Server.Scan(ctx, id, by.Config.Epoch, req)
+	if to.Peer == l.mesh.Self.Peer {
+		return l.Server.Scan(ctx, id, by.Config.Epoch, req)
 	}
-	return mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodScan, id, by), wire.AppendScanRequest(nil, &req), wire.ParseScanReply)
+	return mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(wire.MethodScan, id, by), wire.AppendScanRequest(nil, &req), wire.ParseScanReply)
 }
 
 // AskSync asks a replica for a page of keys and versions, to catch up with it.
-func (n *Local) AskSync(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.SyncRequest) (store.SyncReply, error) {
+func (l *Local) AskSync(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.SyncRequest) (store.SyncReply, error) {
 	req.Target = by.Target(to)
-	return callMeta(ctx, n, to.Peer, ShardHeader(wire.MethodSync, id, by), wire.AppendSyncRequest(nil, &req), wire.ParseSyncReply)
+	return callMeta(ctx, l, to.Peer, ShardHeader(wire.MethodSync, id, by), wire.AppendSyncRequest(nil, &req), wire.ParseSyncReply)
 }
 
 // AskNodes asks a replica for nodes of its hash tree.
-func (n *Local) AskNodes(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.NodesRequest) (store.NodesReply, error) {
+func (l *Local) AskNodes(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.NodesRequest) (store.NodesReply, error) {
 	req.Target = by.Target(to)
-	return callMeta(ctx, n, to.Peer, ShardHeader(wire.MethodNodes, id, by), wire.AppendNodesRequest(nil, &req), wire.ParseNodesReply)
+	return callMeta(ctx, l, to.Peer, ShardHeader(wire.MethodNodes, id, by), wire.AppendNodesRequest(nil, &req), wire.ParseNodesReply)
 }
 
 // AskFetch asks a replica for the records of some keys.
-func (n *Local) AskFetch(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.FetchRequest) (store.FetchReply, error) {
+func (l *Local) AskFetch(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.FetchRequest) (store.FetchReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, pullCallTimeout)
 	defer cancel()
 	req.Target = by.Target(to)
 	payload := wire.AppendFetchRequest(nil, &req)
-	n.Repairs.Meta.Add(uint64(len(payload)))
-	return mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodFetch, id, by), payload, wire.ParseFetchReply)
+	l.Repairs.Meta.Add(uint64(len(payload)))
+	return mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(wire.MethodFetch, id, by), payload, wire.ParseFetchReply)
 }
 
 // AskHorizon asks a voter for a step towards the shard's next horizon (Server.Horizon).
-func (n *Local) AskHorizon(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.HorizonRequest) (store.HorizonReply, error) {
+func (l *Local) AskHorizon(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.HorizonRequest) (store.HorizonReply, error) {
 	req.Target = by.Target(to)
-	if to == n.mesh.Self {
-		return n.Server.Horizon(ctx, id, by.Config.Epoch, req)
+	if to == l.mesh.Self {
+		return l.Server.Horizon(ctx, id, by.Config.Epoch, req)
 	}
-	return mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodHorizon, id, by), wire.AppendHorizonRequest(nil, &req), wire.ParseHorizonReply)
+	return mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(wire.MethodHorizon, id, by), wire.AppendHorizonRequest(nil, &req), wire.ParseHorizonReply)
 }
 
 // AskCAS asks a replica about a register (Server.CAS).
-func (n *Local) AskCAS(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.CASRequest) (store.CASReply, error) {
+func (l *Local) AskCAS(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.CASRequest) (store.CASReply, error) {
 	req.Target = by.Target(to)
-	if to.Peer == n.mesh.Self.Peer {
-		return n.Server.CAS(ctx, id, by.Config.Epoch, req)
+	if to.Peer == l.mesh.Self.Peer {
+		return l.Server.CAS(ctx, id, by.Config.Epoch, req)
 	}
-	return mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(wire.MethodCAS, id, by), wire.AppendCASRequest(nil, &req), wire.ParseCASReply)
+	return mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(wire.MethodCAS, id, by), wire.AppendCASRequest(nil, &req), wire.ParseCASReply)
 }
 
 // AskVote asks an acceptor to prepare a proposal for the next configuration, or to accept it if it
 // has a value.
-func (n *Local) AskVote(ctx context.Context, to store.Voter, id store.ShardID, p store.Proposal) (store.Vote, error) {
-	if to == n.mesh.Self {
-		return n.Server.Vote(ctx, id, p.Base.Epoch, p)
+func (l *Local) AskVote(ctx context.Context, to store.Voter, id store.ShardID, p store.Proposal) (store.Vote, error) {
+	if to == l.mesh.Self {
+		return l.Server.Vote(ctx, id, p.Base.Epoch, p)
 	}
 	m := wire.MethodPrepare
 	if p.Value.Epoch > 0 {
 		m = wire.MethodAccept
 	}
-	return mesh.Call(ctx, n.mesh, to.Peer, ShardHeader(m, id, CallOptions{Config: p.Base}), wire.AppendProposal(nil, &p), wire.ParseVote)
+	return mesh.Call(ctx, l.mesh, to.Peer, ShardHeader(m, id, CallOptions{Config: p.Base}), wire.AppendProposal(nil, &p), wire.ParseVote)
 }
 
 // AskConfigs asks a peer for the newest configurations that it knows of some shards. It leaves out
 // those of which it knows nothing.
-func (n *Local) AskConfigs(ctx context.Context, peer chord.PeerID, ids []store.ShardID) ([]store.ShardInfo, error) {
+func (l *Local) AskConfigs(ctx context.Context, peer chord.PeerID, ids []store.ShardID) ([]store.ShardInfo, error) {
 	infos := make([]store.ShardInfo, len(ids))
 	for i, id := range ids {
 		infos[i].Shard = id
 	}
-	return mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodConfig}, wire.AppendShardInfos(nil, infos), wire.ParseShardInfos)
+	return mesh.Call(ctx, l.mesh, peer, rpc.Header{Method: wire.MethodConfig}, wire.AppendShardInfos(nil, infos), wire.ParseShardInfos)
 }
 
 // AskFingerprints sends a peer this one's fingerprints of some shards. The answer has those shards
 // whose fingerprint or configuration is another one there.
-func (n *Local) AskFingerprints(ctx context.Context, peer chord.PeerID, infos []store.ShardInfo) ([]store.ShardInfo, error) {
-	return callMeta(ctx, n, peer, rpc.Header{Method: wire.MethodFingerprint}, wire.AppendShardInfos(nil, infos), wire.ParseShardInfos)
+func (l *Local) AskFingerprints(ctx context.Context, peer chord.PeerID, infos []store.ShardInfo) ([]store.ShardInfo, error) {
+	return callMeta(ctx, l, peer, rpc.Header{Method: wire.MethodFingerprint}, wire.AppendShardInfos(nil, infos), wire.ParseShardInfos)
 }
 
 // MaxClock returns the highest clock of a version that this peer accepts now. Versions above it are

@@ -340,8 +340,8 @@ func (r *Server) holds(shard store.ShardID, prefix string) (bool, error) {
 }
 
 // RecordsDropped takes in that records of a shard were dropped.
-func (n *Local) RecordsDropped(id store.ShardID) {
-	if err := n.Fences.reload(n.Disk, id); err != nil {
-		n.mesh.Log.Warn("look for fences", "shard", id, "err", err)
+func (l *Local) RecordsDropped(id store.ShardID) {
+	if err := l.Fences.reload(l.Disk, id); err != nil {
+		l.mesh.Log.Warn("look for fences", "shard", id, "err", err)
 	}
 }

@@ -81,62 +81,62 @@ func New(mesh *mesh.Peer, policy Policy, options disk.Options) *Local {
 //
 // It reports whether this peer is the first of its ring: it is alone, and has kept nothing yet.
 // Found then has to make it the voter of all shards.
-func (n *Local) Open(ctx context.Context, alone bool, syncer Syncer, configChanged func(store.ShardID), checkSignature func(store.View) error) (first bool, err error) {
-	saved, err := loadStates(n.Disk)
+func (l *Local) Open(ctx context.Context, alone bool, syncer Syncer, configChanged func(store.ShardID), checkSignature func(store.View) error) (first bool, err error) {
+	saved, err := loadStates(l.Disk)
 	if err != nil {
 		return false, mesh.DiskError(err)
 	}
-	if first, err = n.founding(ctx, alone && len(saved) == 0); err != nil {
+	if first, err = l.founding(ctx, alone && len(saved) == 0); err != nil {
 		return false, mesh.DiskError(err)
 	}
-	floor, err := LoadCeiling(n.Disk)
+	floor, err := LoadCeiling(l.Disk)
 	if err != nil {
 		return false, mesh.DiskError(err)
 	}
-	n.Clock = NewClock(floor, func(ctx context.Context, ceiling uint64) error { return SaveCeiling(ctx, n.Disk, ceiling) })
-	n.Verifier = &Verifier{Ring: n.mesh.Ring.ID, Log: n.mesh.Log}
-	n.Shards = NewShards(n.mesh.Self, n.Disk, n.mesh.Ring.Shards, saved)
-	n.Shards.dropped, n.Shards.saved = n.RecordsDropped, n.ConfigSaved
-	if n.Fences, err = loadFences(n.Disk, n.Shards); err != nil {
+	l.Clock = NewClock(floor, func(ctx context.Context, ceiling uint64) error { return SaveCeiling(ctx, l.Disk, ceiling) })
+	l.Verifier = &Verifier{Ring: l.mesh.Ring.ID, Log: l.mesh.Log}
+	l.Shards = NewShards(l.mesh.Self, l.Disk, l.mesh.Ring.Shards, saved)
+	l.Shards.dropped, l.Shards.saved = l.RecordsDropped, l.ConfigSaved
+	if l.Fences, err = loadFences(l.Disk, l.Shards); err != nil {
 		return false, mesh.DiskError(err)
 	}
-	n.Server = &Server{
-		shards: n.Shards, disk: n.Disk, clock: n.Clock, fences: n.Fences, residents: &n.Changes.residents, Throttle: newThrottle(), promises: new(promises), now: n.mesh.Now,
+	l.Server = &Server{
+		shards: l.Shards, disk: l.Disk, clock: l.Clock, fences: l.Fences, residents: &l.Changes.residents, Throttle: newThrottle(), promises: new(promises), now: l.mesh.Now,
 		Syncer:        syncer,
-		configChanged: configChanged, checkSignature: checkSignature, noteFailure: n.Shortage.Note,
+		configChanged: configChanged, checkSignature: checkSignature, noteFailure: l.Shortage.Note,
 	}
-	n.loadNames()
-	n.Stays = newStays(n)
+	l.loadNames()
+	l.Stays = newStays(l)
 	return first, nil
 }
 
 // Start saves in the background how long peers have stayed, and what they are called.
-func (n *Local) Start() {
-	n.mesh.Loop(func(ctx context.Context) { n.Stays.keepSaved(ctx, n) }, n.keepNames)
+func (l *Local) Start() {
+	l.mesh.Loop(func(ctx context.Context) { l.Stays.keepSaved(ctx, l) }, l.keepNames)
 }
 
 // founding reports whether this peer has yet to found its ring. The disk keeps that it has begun:
 // if the peer crashes before it is done, the next start goes on. Otherwise some shards would have
 // no voter for ever.
-func (n *Local) founding(ctx context.Context, new bool) (bool, error) {
-	b, found, err := n.Disk.GetMeta(MetaFounder)
+func (l *Local) founding(ctx context.Context, new bool) (bool, error) {
+	b, found, err := l.Disk.GetMeta(MetaFounder)
 	if err != nil || found || !new {
 		return string(b) == "begun", err
 	}
-	return true, n.Disk.PutMeta(ctx, MetaFounder, []byte("begun"))
+	return true, l.Disk.PutMeta(ctx, MetaFounder, []byte("begun"))
 }
 
 // Found makes this peer the only voter of all shards of a new ring. It may be repeated.
-func (n *Local) Found(ctx context.Context) error {
-	genesis := store.Genesis(n.mesh.Self)
+func (l *Local) Found(ctx context.Context) error {
+	genesis := store.Genesis(l.mesh.Self)
 	var wg sync.WaitGroup
-	errs := make([]error, n.mesh.Ring.Shards)
-	for i := range n.mesh.Ring.Shards {
-		wg.Go(func() { _, errs[i] = n.Shards.Learn(ctx, store.ShardID(i), genesis) })
+	errs := make([]error, l.mesh.Ring.Shards)
+	for i := range l.mesh.Ring.Shards {
+		wg.Go(func() { _, errs[i] = l.Shards.Learn(ctx, store.ShardID(i), genesis) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
 		return mesh.DiskError(err)
 	}
-	return mesh.DiskError(n.Disk.PutMeta(ctx, MetaFounder, []byte("done")))
+	return mesh.DiskError(l.Disk.PutMeta(ctx, MetaFounder, []byte("done")))
 }

@@ -28,45 +28,45 @@ type namesJSON struct {
 }
 
 // loadNames reads the list. The peer can do without it, so damage is only logged.
-func (n *Local) loadNames() {
-	n.mesh.Names.ByID = make(map[chord.PeerID]mesh.KnownPeer)
-	b, found, err := n.Disk.GetMeta(MetaNames)
+func (l *Local) loadNames() {
+	l.mesh.Names.ByID = make(map[chord.PeerID]mesh.KnownPeer)
+	b, found, err := l.Disk.GetMeta(MetaNames)
 	var list namesJSON
 	if err == nil && found {
 		err = json.Unmarshal(b, &list)
 	}
 	if err != nil {
-		n.mesh.Log.Warn("read names of peers", "err", err)
+		l.mesh.Log.Warn("read names of peers", "err", err)
 	}
 	for _, p := range list.Peers {
-		if id, err := p2p.ParsePeerID(p.ID); err == nil && list.Format == 1 && len(n.mesh.Names.ByID) < mesh.MaxNames {
-			n.mesh.Names.ByID[id] = p
+		if id, err := p2p.ParsePeerID(p.ID); err == nil && list.Format == 1 && len(l.mesh.Names.ByID) < mesh.MaxNames {
+			l.mesh.Names.ByID[id] = p
 		}
 	}
 }
 
 // keepNames saves the list whenever it has changed, until the context ends. Fields that a newer
 // release wrote stay as they are.
-func (n *Local) keepNames(ctx context.Context) {
-	saved := n.noteNames()
+func (l *Local) keepNames(ctx context.Context) {
+	saved := l.noteNames()
 	failed := false // a full disk is logged once, and not every namesEvery
 	for mesh.Sleep(ctx, namesEvery) {
-		peers := n.noteNames()
+		peers := l.noteNames()
 		if slices.Equal(peers, saved) {
 			continue
 		}
-		old, _, err := n.Disk.GetMeta(MetaNames)
+		old, _, err := l.Disk.GetMeta(MetaNames)
 		var b []byte
 		if err == nil {
 			b, err = jsonrest.Marshal(namesJSON{Format: 1, Peers: peers}, old)
 		}
 		if err == nil {
-			err = n.Disk.PutMeta(ctx, MetaNames, b)
+			err = l.Disk.PutMeta(ctx, MetaNames, b)
 		}
 		if err == nil {
 			saved = peers
 		} else if ctx.Err() == nil && !failed {
-			n.mesh.Log.Warn("save names of peers", "err", err)
+			l.mesh.Log.Warn("save names of peers", "err", err)
 		}
 		failed = err != nil
 	}
@@ -74,24 +74,24 @@ func (n *Local) keepNames(ctx context.Context) {
 
 // noteNames makes the list anew and returns it in order: the other peers in the ring, and voters of
 // this peer's shards that are away.
-func (n *Local) noteNames() []mesh.KnownPeer {
+func (l *Local) noteNames() []mesh.KnownPeer {
 	now := make(map[chord.PeerID]mesh.KnownPeer)
-	view := n.mesh.View()
+	view := l.mesh.View()
 	for _, p := range view.Peers() {
-		if p.ID != n.mesh.Self.Peer && len(now) < mesh.MaxNames {
-			now[p.ID] = mesh.KnownPeer{ID: n.mesh.FormatID(p.ID), Name: p.Name}
+		if p.ID != l.mesh.Self.Peer && len(now) < mesh.MaxNames {
+			now[p.ID] = mesh.KnownPeer{ID: l.mesh.FormatID(p.ID), Name: p.Name}
 		}
 	}
-	for id := range n.Shards.All() {
-		for _, v := range n.Shards.Config(id).Members() {
-			if _, known := now[v.Peer]; known || v.Peer == n.mesh.Self.Peer || len(now) >= 2*mesh.MaxNames {
+	for id := range l.Shards.All() {
+		for _, v := range l.Shards.Config(id).Members() {
+			if _, known := now[v.Peer]; known || v.Peer == l.mesh.Self.Peer || len(now) >= 2*mesh.MaxNames {
 				continue
 			}
-			now[v.Peer] = n.mesh.LastKnown(v.Peer)
+			now[v.Peer] = l.mesh.LastKnown(v.Peer)
 		}
 	}
-	n.mesh.Names.Mu.Lock()
-	n.mesh.Names.ByID = now
-	n.mesh.Names.Mu.Unlock()
+	l.mesh.Names.Mu.Lock()
+	l.mesh.Names.ByID = now
+	l.mesh.Names.Mu.Unlock()
 	return slices.SortedFunc(maps.Values(now), func(a, b mesh.KnownPeer) int { return cmp.Compare(a.ID, b.ID) })
 }

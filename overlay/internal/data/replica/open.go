@@ -24,31 +24,31 @@ const (
 // If its files are damaged and there are other peers, the folder is set aside, and the peer starts
 // with an empty disk. That disk has a new incarnation, so to the shards this is a new peer: they
 // make it a voter again when it has copied their records.
-func (n *Local) OpenDisk(ctx context.Context, others bool) error {
+func (l *Local) OpenDisk(ctx context.Context, others bool) error {
 	dir := ""
-	if n.InFolder() {
-		dir = n.mesh.Home.Path(bootstrap.DataDir)
+	if l.InFolder() {
+		dir = l.mesh.Home.Path(bootstrap.DataDir)
 	}
-	err := n.openData(ctx, dir)
+	err := l.openData(ctx, dir)
 	if errors.Is(err, disk.ErrCorrupt) && others && dir != "" {
-		n.mesh.Log.Warn("damaged data set aside, to be copied from other peers", "folder", dir+DamagedSuffix, "err", err)
-		if err := n.SetAside(DamagedSuffix); err != nil {
+		l.mesh.Log.Warn("damaged data set aside, to be copied from other peers", "folder", dir+DamagedSuffix, "err", err)
+		if err := l.SetAside(DamagedSuffix); err != nil {
 			return err
 		}
-		err = n.openData(ctx, dir)
+		err = l.openData(ctx, dir)
 	}
 	if err != nil {
 		return mesh.DiskError(err)
 	}
-	n.mesh.Self.Incarnation = n.Disk.Incarnation()
+	l.mesh.Self.Incarnation = l.Disk.Incarnation()
 	return nil
 }
 
 // openData opens a data folder and reads what a peer starts from. Damage there counts as damage of
 // the folder. Single damaged records do not: they are fetched from other replicas later.
-func (n *Local) openData(ctx context.Context, dir string) error {
-	o := n.DiskOptions
-	o.Shards, o.Listener, o.Times = n.mesh.Ring.Shards, n.Changes, n.mesh.Times
+func (l *Local) openData(ctx context.Context, dir string) error {
+	o := l.DiskOptions
+	o.Shards, o.Listener, o.Times = l.mesh.Ring.Shards, l.Changes, l.mesh.Times
 	d, err := disk.Open(ctx, dir, o)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (n *Local) openData(ctx context.Context, dir string) error {
 	if err := readAhead(d); err != nil {
 		return errors.Join(err, d.Close())
 	}
-	n.Disk = d
+	l.Disk = d
 	return nil
 }
 
@@ -78,8 +78,8 @@ func readAhead(d *disk.Store) error {
 // SetAside renames the data folder, which is closed, so that the peer starts with an empty disk. It fails if there is a
 // folder of the new name already: a disk to which this happens again and again has to be looked at by somebody, and the
 // copies would fill it up.
-func (n *Local) SetAside(suffix string) error {
-	dir := n.mesh.Home.Path(bootstrap.DataDir)
+func (l *Local) SetAside(suffix string) error {
+	dir := l.mesh.Home.Path(bootstrap.DataDir)
 	aside := dir + suffix
 	if _, err := os.Stat(aside); err == nil {
 		return &client.Error{
@@ -95,4 +95,4 @@ func (n *Local) SetAside(suffix string) error {
 }
 
 // InFolder reports whether the peer keeps its files in a folder, and not in memory.
-func (n *Local) InFolder() bool { return n.mesh.Home != nil && !n.mesh.Home.InMemory() }
+func (l *Local) InFolder() bool { return l.mesh.Home != nil && !l.mesh.Home.InMemory() }

@@ -18,12 +18,12 @@ func TestSetAside(t *testing.T) {
 	}
 	defer home.Close()
 	dir := home.Path(bootstrap.DataDir)
-	n := &Local{mesh: &mesh.Peer{Home: home}}
+	l := &Local{mesh: &mesh.Peer{Home: home}}
 	setAside := func() error {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		return n.SetAside(DamagedSuffix)
+		return l.SetAside(DamagedSuffix)
 	}
 	if err := setAside(); err != nil {
 		t.Fatal(err)

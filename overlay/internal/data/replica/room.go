@@ -44,9 +44,9 @@ func (r *Shortage) Recently() bool {
 }
 
 // votes reports whether this peer is a voter of any shard.
-func (n *Local) votes() bool {
-	for id := range n.Shards.All() {
-		if n.Shards.Config(id).IsVoter(n.mesh.Self) {
+func (l *Local) votes() bool {
+	for id := range l.Shards.All() {
+		if l.Shards.Config(id).IsVoter(l.mesh.Self) {
 			return true
 		}
 	}
@@ -87,19 +87,19 @@ func (f *FullPeers) Note(v store.Voter) {
 
 // ServeRoom tells how many more bytes this peer may keep. It says 0 after it lacked room, but only
 // while it is no voter: a shard can choose another peer then, and a voter has to stay.
-func (n *Local) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
-	if (n.Shortage.Recently() || n.Disk.Room().Disk == 0) && !n.votes() {
+func (l *Local) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
+	if (l.Shortage.Recently() || l.Disk.Room().Disk == 0) && !l.votes() {
 		return wire.AppendRoom(nil, 0), nil
 	}
-	return wire.AppendRoom(nil, n.Disk.Room().Quota), nil
+	return wire.AppendRoom(nil, l.Disk.Room().Quota), nil
 }
 
 // AskRoom asks a peer how many more bytes it may keep.
-func (n *Local) AskRoom(ctx context.Context, peer chord.PeerID) (int64, error) {
-	if peer == n.mesh.Self.Peer {
-		return n.Disk.Room().Quota, nil
+func (l *Local) AskRoom(ctx context.Context, peer chord.PeerID) (int64, error) {
+	if peer == l.mesh.Self.Peer {
+		return l.Disk.Room().Quota, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, roomTimeout)
 	defer cancel()
-	return mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodRoom}, nil, wire.ParseRoom)
+	return mesh.Call(ctx, l.mesh, peer, rpc.Header{Method: wire.MethodRoom}, nil, wire.ParseRoom)
 }

@@ -38,10 +38,10 @@ type Stays struct {
 }
 
 // newStays returns the stays that the home has, or none for a peer in memory.
-func newStays(n *Local) *Stays {
-	s := &Stays{self: n.mesh.Self.Peer, trial: n.Policy.SeatAfter, Created: n.mesh.Ring.Created}
-	if n.mesh.Home != nil {
-		s.Book = n.mesh.Home.Stays(awayTrials*s.trial, time.Now())
+func newStays(l *Local) *Stays {
+	s := &Stays{self: l.mesh.Self.Peer, trial: l.Policy.SeatAfter, Created: l.mesh.Ring.Created}
+	if l.mesh.Home != nil {
+		s.Book = l.mesh.Home.Stays(awayTrials*s.trial, time.Now())
 	} else {
 		s.Book = bootstrap.NewStays(awayTrials * s.trial)
 	}
@@ -89,8 +89,8 @@ func (s *Stays) Known() store.Stays {
 }
 
 // keepSaved saves the stays now and then, and once more when the context ends.
-func (s *Stays) keepSaved(ctx context.Context, n *Local) {
-	if n.mesh.Home == nil {
+func (s *Stays) keepSaved(ctx context.Context, l *Local) {
+	if l.mesh.Home == nil {
 		return
 	}
 	failed := false // a full disk is logged once
@@ -100,9 +100,9 @@ func (s *Stays) keepSaved(ctx context.Context, n *Local) {
 		s.Mu.Lock()
 		book := s.Book.Clone(now) // others need the lock while the disk is slow
 		s.Mu.Unlock()
-		err := n.mesh.Home.SaveStays(book, now)
+		err := l.mesh.Home.SaveStays(book, now)
 		if err != nil && !failed {
-			n.mesh.Log.Warn("save how long peers have stayed", "err", err)
+			l.mesh.Log.Warn("save how long peers have stayed", "err", err)
 		}
 		failed = err != nil
 	}

@@ -90,13 +90,13 @@ func (w *Watcher) setBegun(id store.ShardID) {
 func (w *Watcher) assign(s shard) bool {
 	ctx, cancel := context.WithTimeout(w.ctx, mesh.ConfigTimeout)
 	defer cancel()
-	c, err := w.n.kv.ConfigOf(ctx, s.id)
+	c, err := w.watches.kv.ConfigOf(ctx, s.id)
 	if err != nil {
 		return false
 	}
 	if !slices.ContainsFunc(c.Voters, func(v store.Voter) bool { return w.failedAt(v).IsZero() }) {
 		// All have failed. Perhaps they are not the voters any more.
-		if newer, found := w.n.kv.NewerConfig(ctx, s.id, c); found {
+		if newer, found := w.watches.kv.NewerConfig(ctx, s.id, c); found {
 			c = newer
 		}
 	}
@@ -105,7 +105,7 @@ func (w *Watcher) assign(s shard) bool {
 		if f := w.failedAt(a).Compare(w.failedAt(b)); f != 0 {
 			return f
 		}
-		return w.n.mesh.RankByRTT(a) - w.n.mesh.RankByRTT(b)
+		return w.watches.mesh.RankByRTT(a) - w.watches.mesh.RankByRTT(b)
 	})
 	w.followerOf(best, nil).add(s)
 	return true
@@ -141,12 +141,12 @@ func (w *Watcher) widen() {
 	ctx, cancel := context.WithTimeout(w.ctx, mesh.ConfigTimeout)
 	defer cancel()
 	prefix := replica.TrimRegisterPrefix(w.spec.Prefix)
-	banks, err := w.n.kv.BankMapOf(ctx, prefix)
+	banks, err := w.watches.kv.BankMapOf(ctx, prefix)
 	if err != nil {
-		w.n.mesh.Log.Debug("watch: look for namespaces", "prefix", w.spec.Prefix, "err", err)
+		w.watches.mesh.Log.Debug("watch: look for namespaces", "prefix", w.spec.Prefix, "err", err)
 		return
 	}
-	if ns, _, within := strings.Cut(prefix, "/"); within && w.n.kv.IsOrdered(ctx, ns) {
+	if ns, _, within := strings.Cut(prefix, "/"); within && w.watches.kv.IsOrdered(ctx, ns) {
 		w.cancel(&client.Error{
 			Code:    client.CodeLapsed,
 			Message: fmt.Sprintf("watch %q: the namespace has become ordered since the watch began", prefix),
@@ -162,7 +162,7 @@ func (w *Watcher) widen() {
 		if slices.Contains(known, bank) {
 			continue
 		}
-		for _, id := range w.n.kv.ShardsOfBank(bank) {
+		for _, id := range w.watches.kv.ShardsOfBank(bank) {
 			w.mu.Lock()
 			w.shards++
 			w.mu.Unlock()
@@ -177,7 +177,7 @@ func (w *Watcher) isStray(id store.ShardID, key string) bool {
 	ns, _ := store.SplitKey(replica.TrimRegisterPrefix(key))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.banks.Bank(ns) != id.Bank(w.n.mesh.Ring.Shards)
+	return w.banks.Bank(ns) != id.Bank(w.watches.mesh.Ring.Shards)
 }
 
 // review looks for voters that are followed and were replaced. Such a voter may not know of that
@@ -189,8 +189,8 @@ func (w *Watcher) review() {
 	ask := make(map[store.Voter][]store.ShardID)
 	for v, f := range followers {
 		for id := range f.following().All() {
-			c := w.n.replica.Shards.Config(id)
-			if i := slices.IndexFunc(c.Voters, func(o store.Voter) bool { return o != v && o != w.n.mesh.Self }); i >= 0 {
+			c := w.watches.replica.Shards.Config(id)
+			if i := slices.IndexFunc(c.Voters, func(o store.Voter) bool { return o != v && o != w.watches.mesh.Self }); i >= 0 {
 				ask[c.Voters[i]] = append(ask[c.Voters[i]], id)
 			}
 		}
@@ -198,14 +198,14 @@ func (w *Watcher) review() {
 	for v, ids := range ask {
 		for part := range slices.Chunk(ids, store.MaxInfos) {
 			ctx, cancel := context.WithTimeout(w.ctx, mesh.ConfigTimeout)
-			infos, err := w.n.replica.AskConfigs(ctx, v.Peer, part)
+			infos, err := w.watches.replica.AskConfigs(ctx, v.Peer, part)
 			cancel()
 			if err != nil {
 				break
 			}
 			for _, info := range infos {
-				if w.n.replica.Shards.Valid(info.Shard) {
-					w.n.kv.LearnConfig(info.Shard, w.n.replica.Shards.Config(info.Shard), info.Config)
+				if w.watches.replica.Shards.Valid(info.Shard) {
+					w.watches.kv.LearnConfig(info.Shard, w.watches.replica.Shards.Config(info.Shard), info.Config)
 				}
 			}
 		}
@@ -213,7 +213,7 @@ func (w *Watcher) review() {
 	// By now this peer knows the newest configurations. Shards whose voter was replaced need another one.
 	for _, f := range followers {
 		for id := range f.following().All() {
-			if !w.n.replica.Shards.Config(id).IsVoter(f.voter) {
+			if !w.watches.replica.Shards.Config(id).IsVoter(f.voter) {
 				f.remove(id)
 			}
 		}

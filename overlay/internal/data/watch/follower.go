@@ -134,7 +134,7 @@ func (f *follower) begin(added []shard) bool {
 	for i, s := range added {
 		if s.scan && !same.Has(s.id) {
 			if err := f.scan(s); err != nil {
-				f.w.n.mesh.Log.Debug("watch: scan shard", "shard", s.id, "peer", f.w.n.mesh.FormatID(f.voter.Peer), "err", err)
+				f.w.watches.mesh.Log.Debug("watch: scan shard", "shard", s.id, "peer", f.w.watches.mesh.FormatID(f.voter.Peer), "err", err)
 				f.fail(added[i:])
 				return false
 			}
@@ -179,7 +179,7 @@ func (f *follower) poll() {
 		f.fail(nil)
 		return
 	case r.Gap:
-		f.w.n.mesh.Log.Debug("watch: changes were missed", "peer", f.w.n.mesh.FormatID(f.voter.Peer))
+		f.w.watches.mesh.Log.Debug("watch: changes were missed", "peer", f.w.watches.mesh.FormatID(f.voter.Peer))
 		if r.Run == f.logRun {
 			f.dropSums() // the disk may be in doubt about what it holds
 		}
@@ -214,14 +214,14 @@ func (f *follower) isInterrupted() bool { return len(f.added) > 0 || !f.removed.
 
 // ask asks the voter, which may be this peer.
 func (f *follower) ask(ctx context.Context, req wire.WatchRequest) (wire.WatchReply, error) {
-	n := f.w.n
+	ws := f.w.watches
 	req.Incarnation = f.voter.Incarnation
-	if f.voter == n.mesh.Self {
-		r := n.poll(ctx, req)
+	if f.voter == ws.mesh.Self {
+		r := ws.poll(ctx, req)
 		return r, ctx.Err()
 	}
 	h := rpc.Header{Method: wire.MethodWatch, Deadline: time.Now().Add(req.Wait + mesh.OpTimeout)}
-	return mesh.Call(ctx, n.mesh, f.voter.Peer, h, wire.AppendWatchRequest(nil, &req), wire.ParseWatchReply)
+	return mesh.Call(ctx, ws.mesh, f.voter.Peer, h, wire.AppendWatchRequest(nil, &req), wire.ParseWatchReply)
 }
 
 // beginAgain has the follower begin anew with all its shards, by a scan: the log does not tell what has

@@ -31,7 +31,7 @@ type lateRegister struct {
 
 // shardOf returns the shard of a register.
 func (w *Watcher) shardOf(key string) store.ShardID {
-	shards := w.n.mesh.Ring.Shards
+	shards := w.watches.mesh.Ring.Shards
 	ns, _ := store.SplitKey(replica.TrimRegisterPrefix(key))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -53,7 +53,7 @@ func (w *Watcher) postpone(id store.ShardID, it item) {
 		return
 	}
 	l.reads.Add(1)
-	if !w.n.mesh.Group.Start(func() { defer l.reads.Done(); w.readLate(id, it) }) {
+	if !w.watches.mesh.Group.Start(func() { defer l.reads.Done(); w.readLate(id, it) }) {
 		l.reads.Done()
 	}
 }
@@ -62,7 +62,7 @@ func (w *Watcher) postpone(id store.ShardID, it item) {
 func (w *Watcher) readLate(id store.ShardID, it item) {
 	for mesh.Sleep(w.ctx, RetryEvery) {
 		ctx, cancel := context.WithTimeout(w.ctx, mesh.OpTimeout)
-		state, err := w.n.read(ctx, it.event.Key)
+		state, err := w.watches.read(ctx, it.event.Key)
 		cancel()
 		if err != nil {
 			continue

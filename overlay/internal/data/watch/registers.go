@@ -111,13 +111,13 @@ func (w *Watcher) eventOf(ctx context.Context, it item) (e client.Event, news bo
 			return e, false, nil
 		}
 		call, cancel := context.WithTimeout(ctx, readPatience)
-		state, err := w.n.read(call, key)
+		state, err := w.watches.read(call, key)
 		cancel()
 		switch {
 		case err == nil:
 			it.state = &state
 		case w.ctx.Err() != nil:
-			return e, false, w.n.mesh.OrClosed(context.Cause(w.ctx))
+			return e, false, w.watches.mesh.OrClosed(context.Cause(w.ctx))
 		case ctx.Err() != nil:
 			w.early = slices.Insert(w.early, 0, it)
 			return e, false, ctx.Err()

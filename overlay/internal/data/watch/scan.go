@@ -17,20 +17,20 @@ import (
 // scan sends all that the voter holds of a shard to the reader. If deletes may have been missed, it ends
 // the watch.
 func (f *follower) scan(s shard) error {
-	n, spec := f.w.n, f.w.spec
+	ws, spec := f.w.watches, f.w.spec
 	if !s.quiet && !f.w.send(item{event: client.Event{Kind: client.EventResync}}) {
 		return f.w.ctx.Err()
 	}
 	for after, more := "", true; more; {
 		ctx, cancel := context.WithTimeout(f.w.ctx, mesh.OpTimeout)
-		by := replica.CallOptions{Config: n.replica.Shards.Config(s.id), Push: true}
-		r, err := n.replica.AskScan(ctx, f.voter, s.id, by, store.ScanRequest{Prefix: spec.Prefix, After: after, Limit: pageSize})
+		by := replica.CallOptions{Config: ws.replica.Shards.Config(s.id), Push: true}
+		r, err := ws.replica.AskScan(ctx, f.voter, s.id, by, store.ScanRequest{Prefix: spec.Prefix, After: after, Limit: pageSize})
 		cancel()
 		if err != nil {
 			return err
 		}
 		if r.Status == store.StatusReferral {
-			n.kv.LearnConfig(s.id, n.replica.Shards.Config(s.id), r.Config)
+			ws.kv.LearnConfig(s.id, ws.replica.Shards.Config(s.id), r.Config)
 		}
 		// Records that are damaged there show in the log once repair has restored them.
 		if r.Status != store.StatusOK && r.Status != store.StatusDamaged || r.More && len(r.Entries) == 0 {
@@ -49,14 +49,14 @@ func (f *follower) scan(s shard) error {
 			switch {
 			case replica.IsSystemKey(key): // people do not see these: the scan goes on behind their namespace
 				after = max(after, kv.PastNamespace(e.Key[:len(e.Key)-len(key)]+ns))
-			case f.w.isStray(s.id, e.Key), !spec.Registers && s.wasSent(e, n.replica.Policy.ReclaimAfter):
+			case f.w.isStray(s.id, e.Key), !spec.Registers && s.wasSent(e, ws.replica.Policy.ReclaimAfter):
 			case !f.send(e, s.quiet):
 				return f.w.ctx.Err()
 			}
 		}
 		more = r.More
 	}
-	if c := n.replica.Shards.Config(s.id); !spec.Registers && s.mayMissDeletes(c.Horizon) {
+	if c := ws.replica.Shards.Config(s.id); !spec.Registers && s.mayMissDeletes(c.Horizon) {
 		f.w.cancel(lapsed(spec.Prefix, s.since))
 		return f.w.ctx.Err()
 	}

@@ -11,30 +11,30 @@ import (
 )
 
 // Register adds the calls of other peers that this part serves.
-func (n *Watches) Register(add rpc.Add) {
-	add(wire.MethodWatch, rpc.Spec{Name: "store.watch"}, replica.Parked(n.ServeWatch))
+func (ws *Watches) Register(add rpc.Add) {
+	add(wire.MethodWatch, rpc.Spec{Name: "store.watch"}, replica.Parked(ws.ServeWatch))
 }
 
 // ServeWatch answers a peer that follows this one.
-func (n *Watches) ServeWatch(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (ws *Watches) ServeWatch(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	in, err := wire.ParseWatchRequest(req.Payload)
 	if err != nil {
 		return nil, err
 	}
-	out := n.poll(ctx, in)
+	out := ws.poll(ctx, in)
 	return wire.AppendWatchReply(nil, &out), nil
 }
 
 // poll waits for changes of shards of which this peer is a voter, and returns them. It names those of
 // which it is none.
-func (n *Watches) poll(ctx context.Context, in wire.WatchRequest) wire.WatchReply {
+func (ws *Watches) poll(ctx context.Context, in wire.WatchRequest) wire.WatchReply {
 	// The request is for the disk that this peer had before. What it has now is another replica.
-	if in.Incarnation != n.mesh.Self.Incarnation {
-		return wire.WatchReply{Run: n.replica.Changes.Run, Gap: true, Lost: in.Shards}
+	if in.Incarnation != ws.mesh.Self.Incarnation {
+		return wire.WatchReply{Run: ws.replica.Changes.Run, Gap: true, Lost: in.Shards}
 	}
 	lost := func() (s wire.ShardSet) {
 		for id := range in.Shards.All() {
-			if !n.replica.Shards.Valid(id) || !n.replica.Shards.Config(id).IsVoter(n.mesh.Self) {
+			if !ws.replica.Shards.Valid(id) || !ws.replica.Shards.Config(id).IsVoter(ws.mesh.Self) {
 				s.Add(id)
 			}
 		}
@@ -47,12 +47,12 @@ func (n *Watches) poll(ctx context.Context, in wire.WatchRequest) wire.WatchRepl
 	// The safe time and the checksums come before the changes. They must not tell of any that the reply
 	// does not have.
 	shards := slices.Collect(in.Shards.All())
-	lag := n.repair.SafeTimeLag(shards)
+	lag := ws.repair.SafeTimeLag(shards)
 	var sums []uint64
 	if in.Sums {
-		sums = n.sumsOf(shards)
+		sums = ws.sumsOf(shards)
 	}
-	out := n.replica.Changes.Poll(ctx, in)
+	out := ws.replica.Changes.Poll(ctx, in)
 	if len(out.Changes) < in.Limit {
 		out.Sums = sums
 	}
@@ -62,11 +62,11 @@ func (n *Watches) poll(ctx context.Context, in wire.WatchRequest) wire.WatchRepl
 }
 
 // sumsOf returns the checksums of shards as this peer holds them; 0 for those that the ring does not have.
-func (n *Watches) sumsOf(shards []store.ShardID) []uint64 {
+func (ws *Watches) sumsOf(shards []store.ShardID) []uint64 {
 	list := make([]uint64, len(shards))
 	for i, id := range shards {
-		if n.replica.Shards.Valid(id) {
-			list[i] = ChecksumOf(n.replica.Disk.Fingerprint(id))
+		if ws.replica.Shards.Valid(id) {
+			list[i] = ChecksumOf(ws.replica.Disk.Fingerprint(id))
 		}
 	}
 	return list

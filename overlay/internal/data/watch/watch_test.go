@@ -263,7 +263,7 @@ func TestRegistersSeen(t *testing.T) {
 func TestRegistersOfLostShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := watcher(t)
-		w.spec.Registers, w.n.mesh.Ring.Shards = true, 2
+		w.spec.Registers, w.watches.mesh.Ring.Shards = true, 2
 		key := func(shard store.ShardID, i int) string {
 			for ; w.shardOf(fmt.Sprint(i)) != shard; i += 10 {
 			}
@@ -271,7 +271,7 @@ func TestRegistersOfLostShard(t *testing.T) {
 		}
 		var lost atomic.Bool
 		lost.Store(true)
-		w.n.read = func(ctx context.Context, register string) (store.CASState, error) {
+		w.watches.read = func(ctx context.Context, register string) (store.CASState, error) {
 			if w.shardOf(register) == 1 && lost.Load() {
 				<-ctx.Done()
 				return store.CASState{}, ctx.Err()
@@ -303,8 +303,8 @@ func TestRegistersOfLostShard(t *testing.T) {
 		if w.Cursor() == before {
 			t.Error("the cursor stands still")
 		}
-		w.n.mesh.Cancel()
-		w.n.mesh.Group.Close()
+		w.watches.mesh.Cancel()
+		w.watches.mesh.Group.Close()
 	})
 }
 

@@ -32,9 +32,9 @@ const (
 // there (follower.go). They send events through one channel, and between them moves of the cursor. So
 // the cursor is never ahead of the events that were read.
 type Watcher struct {
-	n     *Watches
-	spec  client.WatchSpec // whose prefix is that of records, also for registers
-	stall time.Duration
+	watches *Watches
+	spec    client.WatchSpec // whose prefix is that of records, also for registers
+	stall   time.Duration
 
 	ctx     context.Context //nolint:containedctx // the watch's life
 	cancel  context.CancelCauseFunc
@@ -73,14 +73,14 @@ type item struct {
 }
 
 // newWatcher returns a watch that follows no shard yet. from is its cursor.
-func newWatcher(n *Watches, spec client.WatchSpec, from cursor) *Watcher {
+func newWatcher(ws *Watches, spec client.WatchSpec, from cursor) *Watcher {
 	w := &Watcher{
-		n: n, spec: spec, stall: n.Stall, items: make(chan item, Buffer), cursor: from, sent: maps.Clone(from.sums),
+		watches: ws, spec: spec, stall: ws.Stall, items: make(chan item, Buffer), cursor: from, sent: maps.Clone(from.sums),
 		wake: make(chan struct{}, 1), ready: make(chan struct{}),
 		begun: make(map[store.ShardID]bool), followers: make(map[store.Voter]*follower),
 		late: lateRegisters{shards: make(map[store.ShardID][]item), back: make(chan lateRegister)},
 	}
-	w.ctx, w.cancel = context.WithCancelCause(n.mesh.Ctx)
+	w.ctx, w.cancel = context.WithCancelCause(ws.mesh.Ctx)
 	return w
 }
 
@@ -96,7 +96,7 @@ func (w *Watcher) Next(ctx context.Context) (client.Event, error) {
 			select {
 			case it, ok = <-items:
 				if !ok {
-					return client.Event{}, w.n.mesh.OrClosed(context.Cause(w.ctx))
+					return client.Event{}, w.watches.mesh.OrClosed(context.Cause(w.ctx))
 				}
 			case <-ended:
 				continue
@@ -196,7 +196,7 @@ func (w *Watcher) awaitReady(ctx context.Context) error {
 		select {
 		case it, open := <-items:
 			if !open {
-				return w.n.mesh.OrClosed(context.Cause(w.ctx))
+				return w.watches.mesh.OrClosed(context.Cause(w.ctx))
 			}
 			w.takeEarly(it)
 		case <-w.ready:
@@ -245,7 +245,7 @@ func (w *Watcher) notReady() error {
 // start runs a goroutine of the watch.
 func (w *Watcher) start(fn func()) {
 	w.running.Add(1)
-	if !w.n.mesh.Group.Start(func() { defer w.running.Done(); fn() }) {
+	if !w.watches.mesh.Group.Start(func() { defer w.running.Done(); fn() }) {
 		w.running.Done()
 	}
 }

@@ -35,20 +35,20 @@ func New(mesh *mesh.Peer, replica *replica.Local, repair SafeTimes, kv Store, st
 }
 
 // Watch does the work of Node.Watch, where it is documented.
-func (n *Watches) Watch(ctx context.Context, spec client.WatchSpec) (*Watcher, error) {
+func (ws *Watches) Watch(ctx context.Context, spec client.WatchSpec) (*Watcher, error) {
 	if spec.Registers {
 		spec.Prefix = replica.RegisterPrefix + spec.Prefix
 	}
 	goesOn := spec.Cursor != ""
-	from, since, err := parseCursor(spec, n.mesh.Ring.Shards)
+	from, since, err := parseCursor(spec, ws.mesh.Ring.Shards)
 	if err != nil {
 		return nil, err
 	}
-	banks, err := n.kv.BankMapOf(ctx, replica.TrimRegisterPrefix(spec.Prefix))
+	banks, err := ws.kv.BankMapOf(ctx, replica.TrimRegisterPrefix(spec.Prefix))
 	if err != nil {
 		return nil, err
 	}
-	w := newWatcher(n, spec, from)
+	w := newWatcher(ws, spec, from)
 	w.banks = banks
 
 	// Shards that the cursor has are followed at the same voters again. The others wait for the coordinator, which finds
@@ -65,7 +65,7 @@ func (n *Watches) Watch(ctx context.Context, spec client.WatchSpec) (*Watcher, e
 		until = time.Now() // whoever goes on from here is to hear of deletes from now on
 	}
 	for _, bank := range banks.Banks() {
-		for _, id := range n.kv.ShardsOfBank(bank) {
+		for _, id := range ws.kv.ShardsOfBank(bank) {
 			if assigned[id] {
 				continue
 			}
@@ -86,7 +86,7 @@ func (n *Watches) Watch(ctx context.Context, spec client.WatchSpec) (*Watcher, e
 	}
 	w.start(w.coordinate)
 	// When the last goroutine that sends has ended, the channel of items is closed.
-	if !n.mesh.Group.Start(func() { w.running.Wait(); close(w.items) }) {
+	if !ws.mesh.Group.Start(func() { w.running.Wait(); close(w.items) }) {
 		w.cancel(client.ErrClosed)
 		return nil, client.ErrClosed
 	}

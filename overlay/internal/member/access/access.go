@@ -49,11 +49,11 @@ func New(mesh *mesh.Peer, replica *replica.Local, wants Config) *Access {
 }
 
 // Start begins to spread revocations, and to keep the list of guests. In an open ring it does nothing.
-func (n *Access) Start() {
-	if n.Gossip != nil {
-		n.mesh.Loop(n.Gossip.Run, n.Door.keepGuests)
+func (a *Access) Start() {
+	if a.Gossip != nil {
+		a.mesh.Loop(a.Gossip.Run, a.Door.keepGuests)
 	}
 }
 
 // IsGuest reports whether this peer's pass has a role below member.
-func (n *Access) IsGuest() bool { return n.Door != nil && n.Door.Role() < passes.Member }
+func (a *Access) IsGuest() bool { return a.Door != nil && a.Door.Role() < passes.Member }

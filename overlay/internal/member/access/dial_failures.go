@@ -53,7 +53,7 @@ func (f *dialError) Unwrap() error { return f.err }
 
 // note returns err as a dialError, and logs it if the reason is new. It leaves a refusal as it is,
 // and the error of a search that has ended.
-func (f *dialFailures) note(ctx context.Context, n *Access, addr string, err error) error {
+func (f *dialFailures) note(ctx context.Context, a *Access, addr string, err error) error {
 	if err == nil || IsRefusal(err) || errors.Is(ctx.Err(), context.Canceled) { // another one answered, or the caller gave up
 		return err
 	}
@@ -73,7 +73,7 @@ func (f *dialFailures) note(ctx context.Context, n *Access, addr string, err err
 			f.seen = make(map[string]string)
 		}
 		f.seen[addr] = why
-		n.mesh.Log.Warn("an address of the ring does not answer: trying again", "addr", addr, "err", why)
+		a.mesh.Log.Warn("an address of the ring does not answer: trying again", "addr", addr, "err", why)
 	}
 	return &dialError{why, err}
 }

@@ -68,55 +68,55 @@ var (
 )
 
 // openDoor returns the Door of a closed ring to which the home belongs already.
-func (n *Access) openDoor(ring bootstrap.Ring) (*Door, error) {
-	d, err := n.newDoor(ring)
+func (a *Access) openDoor(ring bootstrap.Ring) (*Door, error) {
+	d, err := a.newDoor(ring)
 	if err != nil {
 		return nil, err
 	}
-	if d.Authority, err = n.mesh.Home.Authority(ring); err != nil {
+	if d.Authority, err = a.mesh.Home.Authority(ring); err != nil {
 		return nil, err
 	}
 	d.cacheDecrees()
-	if d.ringKey, err = n.mesh.Home.RingKey(d.Authority.Root()); err != nil {
+	if d.ringKey, err = a.mesh.Home.RingKey(d.Authority.Root()); err != nil {
 		return nil, err
 	}
-	if d.Chain, err = n.mesh.Home.Pass(); errors.Is(err, fs.ErrNotExist) && d.ringKey != nil {
-		d.Chain, err = n.restorePass(d)
+	if d.Chain, err = a.mesh.Home.Pass(); errors.Is(err, fs.ErrNotExist) && d.ringKey != nil {
+		d.Chain, err = a.restorePass(d)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if d.spent, err = n.mesh.Home.Spent(); err != nil {
+	if d.spent, err = a.mesh.Home.Spent(); err != nil {
 		return nil, err
 	}
-	d.guests = n.mesh.Home.Guests()
+	d.guests = a.mesh.Home.Guests()
 	return d, nil
 }
 
 // restorePass makes this peer's pass with the ring's key. A home needs that which was restored from
 // a backup, and has another identity than the one in the backup.
-func (n *Access) restorePass(d *Door) (passes.Chain, error) {
-	chain, err := bootstrap.NewPass(d.ring, d.ringKey, n.mesh.Key, n.mesh.Now())
+func (a *Access) restorePass(d *Door) (passes.Chain, error) {
+	chain, err := bootstrap.NewPass(d.ring, d.ringKey, a.mesh.Key, a.mesh.Now())
 	if err != nil {
 		return passes.Chain{}, err
 	}
-	return chain, n.mesh.Home.SavePass(chain)
+	return chain, a.mesh.Home.SavePass(chain)
 }
 
 // newDoor returns the Door of a ring that this peer has just learnt of. It has no pass yet.
-func (n *Access) newDoor(ring bootstrap.Ring) (*Door, error) {
-	if n.Config.Host != nil {
+func (a *Access) newDoor(ring bootstrap.Ring) (*Door, error) {
+	if a.Config.Host != nil {
 		return nil, &bootstrap.Error{
 			Code: bootstrap.CodeNotAvailable, Message: "a closed ring's gate stands in the transports, which a host that is given has made already",
 			Fix: "leave Config.Host out, or use an open ring",
 		}
 	}
-	key, err := bootstrap.KeyOf(n.mesh.Key)
+	key, err := bootstrap.KeyOf(a.mesh.Key)
 	if err != nil {
 		return nil, err
 	}
 	d := &Door{
-		ring: ring, home: n.mesh.Home, Key: key, Sign: n.mesh.Key.Sign, Now: n.mesh.Now, log: n.mesh.Log,
+		ring: ring, home: a.mesh.Home, Key: key, Sign: a.mesh.Key.Sign, Now: a.mesh.Now, log: a.mesh.Log,
 		Authority: passes.NewAuthority(ring.ID, ring.Key), spent: &passes.Spent{},
 		guests: &bootstrap.Guests{}, guestsChanged: make(chan struct{}, 1),
 		saving: make(chan struct{}, 1), rotating: make(chan struct{}, 1), spending: make(chan struct{}, 1),

@@ -31,11 +31,11 @@ func newRing(t *testing.T) *Access {
 	if peer.Self.Peer, err = p2p.IDOf(peer.Key); err != nil {
 		t.Fatal(err)
 	}
-	n := New(peer, nil, Config{Create: true, Ring: "test", Shards: 16, Replicas: 3, Successors: 8})
-	if _, err := n.FindRing(t.Context()); err != nil {
+	a := New(peer, nil, Config{Create: true, Ring: "test", Shards: 16, Replicas: 3, Successors: 8})
+	if _, err := a.FindRing(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return n
+	return a
 }
 
 // newKey returns the key of a peer that is in no ring yet.

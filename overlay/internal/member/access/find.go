@@ -30,34 +30,34 @@ func WithSearchTimeout(ctx context.Context) (context.Context, context.CancelFunc
 // leads to, or a new one. It sets mesh.Peer.Ring, and makes the Door of a closed ring. It returns
 // the peers of the ring that are worth a try: those in the configuration, and those that the home
 // remembers.
-func (n *Access) FindRing(ctx context.Context) ([]bootstrap.Contact, error) {
-	places, err := bootstrap.ParsePlaces(n.Config.Peers)
+func (a *Access) FindRing(ctx context.Context) ([]bootstrap.Contact, error) {
+	places, err := bootstrap.ParsePlaces(a.Config.Peers)
 	if err != nil {
 		return nil, HomeError(err)
 	}
 	book := &bootstrap.Book{}
-	if n.mesh.Home != nil {
-		book = n.mesh.Home.Book()
+	if a.mesh.Home != nil {
+		book = a.mesh.Home.Book()
 	}
-	have, noRing := n.homeRing()
-	if places, err = n.withoutSelf(places, noRing != nil); err != nil {
+	have, noRing := a.homeRing()
+	if places, err = a.withoutSelf(places, noRing != nil); err != nil {
 		return nil, HomeError(err)
 	}
-	f := Finder{n: n, places: places, book: book, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
+	f := Finder{access: a, places: places, book: book, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
 	named := slices.Concat(places.Contacts, places.Relays)
 	for _, c := range named {
-		n.mesh.Given = append(n.mesh.Given, c.Addrs...)
+		a.mesh.Given = append(a.mesh.Given, c.Addrs...)
 	}
 	f.contacts = bootstrap.Order(named, book.Contacts(), f.rng)
 	err = noRing
 	switch {
-	case err == nil && n.mesh.Home.Left() && len(named) == 0:
+	case err == nil && a.mesh.Home.Left() && len(named) == 0:
 		err = &bootstrap.Error{
-			Code: bootstrap.CodeNoRing, Message: fmt.Sprintf("home %s belongs to no ring any more: its peer has left ring %q", n.mesh.Home.Dir(), have.Name),
+			Code: bootstrap.CodeNoRing, Message: fmt.Sprintf("home %s belongs to no ring any more: its peer has left ring %q", a.mesh.Home.Dir(), have.Name),
 			Fix: "peer run --join MULTIADDR (of a peer of that ring; peer status there shows it), to join it again",
 		}
 	case err == nil: // the home belongs to a ring: the peer stays in it, wherever the configuration leads
-		n.mesh.Ring, n.mesh.Returning = have, !n.mesh.Home.Left()
+		a.mesh.Ring, a.mesh.Returning = have, !a.mesh.Home.Left()
 		err = f.checkRing(ctx)
 	case !errors.Is(err, bootstrap.ErrNoRing): // the home cannot be read
 	case len(places.Tokens) > 0:
@@ -68,96 +68,96 @@ func (n *Access) FindRing(ctx context.Context) ([]bootstrap.Contact, error) {
 		ctx, cancel := WithSearchTimeout(ctx)
 		defer cancel()
 		err = f.joinRing(ctx)
-	case n.Config.Create:
+	case a.Config.Create:
 		f.contacts = nil // those that the home remembers are of another ring
-		err = n.createRing()
+		err = a.createRing()
 	default:
-		err = n.explainNoRing(err)
+		err = a.explainNoRing(err)
 	}
 	if err != nil {
 		return nil, HomeError(err)
 	}
-	return f.contacts, n.checkName(n.mesh.Ring)
+	return f.contacts, a.checkName(a.mesh.Ring)
 }
 
 // withoutSelf takes this peer out of the places to join by. It may be there where all peers have
 // the same configuration. If no other place is left, and the peer has to join a ring, that is an
 // error.
-func (n *Access) withoutSelf(p bootstrap.Places, joins bool) (bootstrap.Places, error) {
-	rest := mesh.ContactsExcept(p.Contacts, n.mesh.Self.Peer)
+func (a *Access) withoutSelf(p bootstrap.Places, joins bool) (bootstrap.Places, error) {
+	rest := mesh.ContactsExcept(p.Contacts, a.mesh.Self.Peer)
 	if len(rest) == len(p.Contacts) {
 		return p, nil
 	}
 	if joins && len(rest) == 0 {
 		return p, &bootstrap.Error{
-			Code: bootstrap.CodeBadAddress, Message: fmt.Sprintf("what to join by names this peer itself, %s: a peer joins a ring by another one", n.mesh.ID()),
+			Code: bootstrap.CodeBadAddress, Message: fmt.Sprintf("what to join by names this peer itself, %s: a peer joins a ring by another one", a.mesh.ID()),
 			Fix: "peer status (at a peer of the ring, for its address), or peer init (here, to make a new ring)",
 		}
 	}
-	n.mesh.Log.Info("an address in --join is this peer's own: ignoring it")
+	a.mesh.Log.Info("an address in --join is this peer's own: ignoring it")
 	p.Contacts = rest
 	return p, nil
 }
 
 // explainNoRing adds this peer's ID to the error of a home without a ring. Whoever invites the peer
 // may need it.
-func (n *Access) explainNoRing(err error) error {
+func (a *Access) explainNoRing(err error) error {
 	var e *bootstrap.Error
-	if n.mesh.Home == nil || !errors.As(err, &e) {
+	if a.mesh.Home == nil || !errors.As(err, &e) {
 		return err
 	}
-	return &bootstrap.Error{Code: e.Code, Message: fmt.Sprintf("%s; the ID of its peer is %s", e.Message, n.mesh.ID()), Fix: e.Fix, Err: err}
+	return &bootstrap.Error{Code: e.Code, Message: fmt.Sprintf("%s; the ID of its peer is %s", e.Message, a.mesh.ID()), Fix: e.Fix, Err: err}
 }
 
 // checkName returns an error if the ring has another name than the configuration asks for.
-func (n *Access) checkName(r bootstrap.Ring) error {
-	if n.Config.Ring == "" || n.Config.Ring == r.Name || n.Config.Create {
+func (a *Access) checkName(r bootstrap.Ring) error {
+	if a.Config.Ring == "" || a.Config.Ring == r.Name || a.Config.Create {
 		return nil
 	}
 	return &client.Error{
 		Code:    client.CodeWrongRing,
-		Message: fmt.Sprintf("the ring is called %q, not %q", r.Name, n.Config.Ring),
+		Message: fmt.Sprintf("the ring is called %q, not %q", r.Name, a.Config.Ring),
 		Fix:     "leave the ring's name out, or use the address of a peer of the other ring",
 	}
 }
 
 // homeRing returns the ring to which the home belongs, or bootstrap.ErrNoRing.
-func (n *Access) homeRing() (bootstrap.Ring, error) {
-	if n.mesh.Home == nil {
+func (a *Access) homeRing() (bootstrap.Ring, error) {
+	if a.mesh.Home == nil {
 		return bootstrap.Ring{}, bootstrap.ErrNoRing
 	}
-	return n.mesh.Home.Ring()
+	return a.mesh.Home.Ring()
 }
 
 // createRing makes a new ring, and the home one of it.
-func (n *Access) createRing() error {
-	if n.Config.Open {
-		ring, err := bootstrap.NewRing(n.Config.Ring, passes.Key{}, n.Config.Shards, n.Config.Replicas, n.Config.Successors, time.Now())
+func (a *Access) createRing() error {
+	if a.Config.Open {
+		ring, err := bootstrap.NewRing(a.Config.Ring, passes.Key{}, a.Config.Shards, a.Config.Replicas, a.Config.Successors, time.Now())
 		if err != nil {
 			return mesh.Usage("create ring: %w", err)
 		}
-		n.mesh.Ring = ring
-		if n.mesh.Home == nil {
+		a.mesh.Ring = ring
+		if a.mesh.Home == nil {
 			return nil
 		}
-		return n.mesh.Home.Create(ring)
+		return a.mesh.Home.Create(ring)
 	}
-	ring, ringKey, err := bootstrap.NewClosedRing(n.Config.Ring, n.Config.Shards, n.Config.Replicas, n.Config.Successors, n.mesh.Now())
+	ring, ringKey, err := bootstrap.NewClosedRing(a.Config.Ring, a.Config.Shards, a.Config.Replicas, a.Config.Successors, a.mesh.Now())
 	if err != nil {
 		return mesh.Usage("create ring: %w", err)
 	}
-	n.mesh.Ring = ring
-	if n.mesh.Home != nil {
-		if err := n.mesh.Home.CreateClosed(ring, ringKey, n.mesh.Now()); err != nil {
+	a.mesh.Ring = ring
+	if a.mesh.Home != nil {
+		if err := a.mesh.Home.CreateClosed(ring, ringKey, a.mesh.Now()); err != nil {
 			return err
 		}
-		n.Door, err = n.openDoor(ring)
+		a.Door, err = a.openDoor(ring)
 		return err
 	}
-	if n.Door, err = n.newDoor(ring); err != nil {
+	if a.Door, err = a.newDoor(ring); err != nil {
 		return err
 	}
-	n.Door.ringKey = ringKey
-	n.Door.Chain, err = bootstrap.NewPass(ring, ringKey, n.mesh.Key, n.mesh.Now())
+	a.Door.ringKey = ringKey
+	a.Door.Chain, err = bootstrap.NewPass(ring, ringKey, a.mesh.Key, a.mesh.Now())
 	return err
 }

@@ -18,7 +18,7 @@ import (
 
 // Finder asks other peers which ring they belong to, and whether they let this one in.
 type Finder struct {
-	n        *Access
+	access   *Access
 	places   bootstrap.Places    // in the configuration
 	contacts []bootstrap.Contact // these and those that the home remembers, in the order to try them
 	book     *bootstrap.Book     // the peers that the home remembers
@@ -28,7 +28,7 @@ type Finder struct {
 
 // NewAsker returns a Finder that can only Ask. It needs no peer, only a key to prove who asks.
 func NewAsker(key crypto.PrivKey, rng *rand.Rand) Finder {
-	return Finder{n: New(&mesh.Peer{Key: key}, nil, Config{}), rng: rng}
+	return Finder{access: New(&mesh.Peer{Key: key}, nil, Config{}), rng: rng}
 }
 
 // checkTime bounds what a peer that has a ring asks others before it starts. They may be down as well.
@@ -39,14 +39,14 @@ const checkTime = 2 * time.Second
 // error.
 func (f *Finder) checkRing(ctx context.Context) error {
 	for _, t := range f.places.Tokens {
-		if !isOf(t, f.n.mesh.Ring) {
+		if !isOf(t, f.access.mesh.Ring) {
 			return &bootstrap.Error{
-				Code: bootstrap.CodeWrongRing, Message: "the token is of another ring than home " + f.n.mesh.Home.Dir(),
+				Code: bootstrap.CodeWrongRing, Message: "the token is of another ring than home " + f.access.mesh.Home.Dir(),
 				Fix: "join from another home (--home DIR), or start this one without --join",
 			}
 		}
 	}
-	if !f.n.mesh.Ring.Open {
+	if !f.access.mesh.Ring.Open {
 		return f.checkPass(ctx)
 	}
 	if len(f.places.Contacts) == 0 {
@@ -59,11 +59,11 @@ func (f *Finder) checkRing(ctx context.Context) error {
 	var e *bootstrap.Error
 	switch {
 	case err == nil:
-		return f.n.mesh.Home.Join(ring)
+		return f.access.mesh.Home.Join(ring)
 	case errors.As(err, &e) && e.Code == bootstrap.CodeNotInvited:
 		return err
 	}
-	f.n.mesh.Log.Info("the peers in --join do not answer", "err", err)
+	f.access.mesh.Log.Info("the peers in --join do not answer", "err", err)
 	return nil
 }
 
@@ -75,10 +75,10 @@ func isOf(t passes.Token, r bootstrap.Ring) bool {
 // checkPass opens the Door of the home's ring. It returns an error if all peers that answer refuse
 // this peer's pass.
 func (f *Finder) checkPass(ctx context.Context) (err error) {
-	if f.n.Door, err = f.n.openDoor(f.n.mesh.Ring); err != nil {
+	if f.access.Door, err = f.access.openDoor(f.access.mesh.Ring); err != nil {
 		return err
 	}
-	if err := f.n.Door.CheckSelf(); err != nil {
+	if err := f.access.Door.CheckSelf(); err != nil {
 		return err
 	}
 	if len(f.contacts) == 0 {
@@ -89,7 +89,7 @@ func (f *Finder) checkPass(ctx context.Context) (err error) {
 	f.failures.giveUpOn(f.contacts, cancel)
 	refusal, err := f.showPass(ctx, f.contacts)
 	if refusal == nil && err != nil {
-		f.n.mesh.Log.Info("peers of the ring do not answer", "err", err)
+		f.access.mesh.Log.Info("peers of the ring do not answer", "err", err)
 		return nil
 	}
 	return refusal
@@ -100,7 +100,7 @@ func (f *Finder) checkPass(ctx context.Context) (err error) {
 // err is set.
 func (f *Finder) showPass(ctx context.Context, contacts []bootstrap.Contact) (refusal, err error) {
 	refused := make(chan error, 1)
-	a, err := f.askIn(ctx, contacts, bootstrap.AdmissionRequest{Pass: f.n.Door.Pass()}, func(_ bootstrap.Contact, refusal error) {
+	a, err := f.askIn(ctx, contacts, bootstrap.AdmissionRequest{Pass: f.access.Door.Pass()}, func(_ bootstrap.Contact, refusal error) {
 		select {
 		case refused <- refusal:
 		default:
@@ -113,9 +113,9 @@ func (f *Finder) showPass(ctx context.Context, contacts []bootstrap.Contact) (re
 		}
 		return refusal, err
 	}
-	fresh, err := f.n.Door.Learn(ctx, a.Decrees)
-	if f.n.Gossip != nil {
-		f.n.Gossip.Spread(fresh)
+	fresh, err := f.access.Door.Learn(ctx, a.Decrees)
+	if f.access.Gossip != nil {
+		f.access.Gossip.Spread(fresh)
 	}
 	return nil, err
 }
@@ -126,7 +126,7 @@ func (f *Finder) joinRing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := f.n.checkName(ring); err != nil {
+	if err := f.access.checkName(ring); err != nil {
 		return err // the home stays free to join another one
 	}
 	return f.enter(ring)
@@ -142,10 +142,10 @@ func (f *Finder) redeem(ctx context.Context) error {
 			errs = append(errs, err)
 			continue
 		}
-		if err := f.n.checkName(a.Ring); err != nil {
+		if err := f.access.checkName(a.Ring); err != nil {
 			return err
 		}
-		d, err := f.n.newDoor(a.Ring)
+		d, err := f.access.newDoor(a.Ring)
 		if err != nil {
 			return err
 		}
@@ -155,18 +155,18 @@ func (f *Finder) redeem(ctx context.Context) error {
 		if err := d.CheckSelf(); err != nil {
 			return err
 		}
-		if f.n.mesh.Home != nil {
+		if f.access.mesh.Home != nil {
 			// An earlier attempt to join may have left the decrees of another ring.
-			if err := f.n.mesh.Home.DropDecrees(); err != nil {
+			if err := f.access.mesh.Home.DropDecrees(); err != nil {
 				return err
 			}
 		}
 		if _, err := d.Learn(ctx, a.Decrees); err != nil {
 			return err
 		}
-		f.n.Door = d
-		if f.n.mesh.Home != nil {
-			if err := f.n.mesh.Home.SavePass(a.Pass); err != nil {
+		f.access.Door = d
+		if f.access.mesh.Home != nil {
+			if err := f.access.mesh.Home.SavePass(a.Pass); err != nil {
 				return err
 			}
 		}
@@ -178,18 +178,18 @@ func (f *Finder) redeem(ctx context.Context) error {
 // redeemToken has a token redeemed. A guest gives its name, too, which an inviter of an earlier
 // release refuses: then it asks again without.
 func (f *Finder) redeemToken(ctx context.Context, t passes.Token) (bootstrap.Admission, error) {
-	if err := t.CheckClock(f.n.mesh.Now()); err != nil {
+	if err := t.CheckClock(f.access.mesh.Now()); err != nil {
 		return bootstrap.Admission{}, bootstrap.PassError("the token", err)
 	}
-	if t.Bound && t.For.PeerID() != f.n.mesh.Self.Peer {
+	if t.Bound && t.For.PeerID() != f.access.mesh.Self.Peer {
 		return bootstrap.Admission{}, &bootstrap.Error{
-			Code: bootstrap.CodeRefused, Message: fmt.Sprintf("the token is made out to another peer, %s; the ID of this one is %s", f.n.mesh.FormatID(t.For.PeerID()), f.n.mesh.ID()),
-			Fix: fmt.Sprintf("peer invite --for %s (at the peer that made the token)", f.n.mesh.ID()), Err: passes.ErrSubject,
+			Code: bootstrap.CodeRefused, Message: fmt.Sprintf("the token is made out to another peer, %s; the ID of this one is %s", f.access.mesh.FormatID(t.For.PeerID()), f.access.mesh.ID()),
+			Fix: fmt.Sprintf("peer invite --for %s (at the peer that made the token)", f.access.mesh.ID()), Err: passes.ErrSubject,
 		}
 	}
 	r := bootstrap.AdmissionRequest{Token: t.String()}
-	if t.Right.Role < passes.Member && f.n.Config.Name != "" {
-		r.Name = f.n.Config.Name
+	if t.Right.Role < passes.Member && f.access.Config.Name != "" {
+		r.Name = f.access.Config.Name
 		a, err := f.present(ctx, t, r)
 		var e *bootstrap.Error
 		if !errors.As(err, &e) || e.Code != bootstrap.CodeRefused {
@@ -238,17 +238,17 @@ func (f *Finder) present(ctx context.Context, t passes.Token, r bootstrap.Admiss
 // enter makes the home one of a ring. It saves the contacts first: after a crash in between, a home
 // that belongs to a ring and knows nobody would take itself for the first peer of the ring.
 func (f *Finder) enter(ring bootstrap.Ring) error {
-	f.n.mesh.Ring = ring
-	if f.n.mesh.Home == nil {
+	f.access.mesh.Ring = ring
+	if f.access.mesh.Home == nil {
 		return nil
 	}
 	for _, c := range slices.Concat(f.places.Contacts, f.places.Relays) {
 		f.book.Seen(c, time.Now())
 	}
-	if err := f.n.mesh.Home.SaveBook(f.book); err != nil {
+	if err := f.access.mesh.Home.SaveBook(f.book); err != nil {
 		return err
 	}
-	return f.n.mesh.Home.Join(ring)
+	return f.access.mesh.Home.Join(ring)
 }
 
 // askRing asks contacts for the description of their open ring, until one answers. A peer of a
@@ -257,7 +257,7 @@ func (f *Finder) askRing(ctx context.Context, contacts []bootstrap.Contact) (boo
 	return bootstrap.Find(ctx, contacts, f.rng, func(ctx context.Context, c bootstrap.Contact) (bootstrap.Ring, error) {
 		var errs []error
 		for _, addr := range c.Multiaddrs() {
-			text, err := p2p.AskRing(ctx, f.n.Config.Host, f.n.Config.Network, addr)
+			text, err := p2p.AskRing(ctx, f.access.Config.Host, f.access.Config.Network, addr)
 			if err == nil {
 				return bootstrap.ParseRing(text)
 			}
@@ -266,7 +266,7 @@ func (f *Finder) askRing(ctx context.Context, contacts []bootstrap.Contact) (boo
 			if _, refusal := f.Ask(ctx, addr, []byte(`{"format":1}`)); IsRefusal(refusal) {
 				return bootstrap.Ring{}, refusal
 			}
-			errs = append(errs, f.failures.note(ctx, f.n, addr, err))
+			errs = append(errs, f.failures.note(ctx, f.access, addr, err))
 		}
 		return bootstrap.Ring{}, errors.Join(errs...)
 	})
@@ -296,13 +296,13 @@ func (f *Finder) askIn(ctx context.Context, contacts []bootstrap.Contact, r boot
 		if IsRefusal(err) {
 			refused(c, err)
 		}
-		return a, f.failures.note(ctx, f.n, c.Multiaddrs()[0], err)
+		return a, f.failures.note(ctx, f.access, c.Multiaddrs()[0], err)
 	})
 }
 
 // Ask sends a request for admission to one address (bootstrap.AdmissionRequest), and returns the answer.
 func (f *Finder) Ask(ctx context.Context, addr string, request []byte) (bootstrap.Admission, error) {
-	b, err := p2p.AskAdmissionOver(ctx, f.n.Config.Network, f.n.mesh.Key, addr, request)
+	b, err := p2p.AskAdmissionOver(ctx, f.access.Config.Network, f.access.mesh.Key, addr, request)
 	if errors.Is(err, p2p.ErrNoAdmission) {
 		return bootstrap.Admission{}, &bootstrap.Error{
 			Code: bootstrap.CodeWrongRing, Message: addr + " is of no closed ring", Err: err,

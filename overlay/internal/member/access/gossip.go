@@ -38,9 +38,9 @@ const (
 
 // Gossip spreads decrees among the peers of a closed ring: revocations, and keys of the ring.
 type Gossip struct {
-	n     *Access
-	every time.Duration
-	wake  chan struct{} // holds a token while something waits to be pushed
+	access *Access
+	every  time.Duration
+	wake   chan struct{} // holds a token while something waits to be pushed
 	// Reachable returns the peers that this one can call: for a member all others, for a guest its
 	// contacts.
 	Reachable func() []chord.PeerID
@@ -51,13 +51,13 @@ type Gossip struct {
 }
 
 // OpenGossip makes the gossip of this peer, and has the Door tell it of new decrees. That of a guest gets another Reachable.
-func (n *Access) OpenGossip() {
+func (a *Access) OpenGossip() {
 	every := gossipEvery
-	if n.Config.GossipEvery != 0 {
-		every = n.Config.GossipEvery
+	if a.Config.GossipEvery != 0 {
+		every = a.Config.GossipEvery
 	}
-	n.Gossip = &Gossip{n: n, every: every, wake: make(chan struct{}, 1), Reachable: n.mesh.Others}
-	n.Door.Announce, n.Door.CatchUp = n.Gossip.Spread, n.Gossip.CatchUp
+	a.Gossip = &Gossip{access: a, every: every, wake: make(chan struct{}, 1), Reachable: a.mesh.Others}
+	a.Door.Announce, a.Door.CatchUp = a.Gossip.Spread, a.Gossip.CatchUp
 }
 
 // Spread has new decrees pushed to other peers, and has this peer act on them. Both happen in Run,
@@ -66,7 +66,7 @@ func (s *Gossip) Spread(fresh []passes.Decree) {
 	if len(fresh) == 0 {
 		return
 	}
-	s.n.mesh.Log.Info("revocations or key changes received", "count", len(fresh))
+	s.access.mesh.Log.Info("revocations or key changes received", "count", len(fresh))
 	s.mu.Lock()
 	s.pending = append(s.pending, fresh...)
 	if len(s.pending) > passes.MaxDecrees {
@@ -87,7 +87,7 @@ func (s *Gossip) Run(ctx context.Context) {
 		select {
 		// Something is new: act on it here first, and then tell others.
 		case <-s.wake:
-			s.n.mesh.Host.Recheck()
+			s.access.mesh.Host.Recheck()
 			s.renewPass(ctx)
 			s.push(ctx)
 			continue
@@ -99,7 +99,7 @@ func (s *Gossip) Run(ctx context.Context) {
 		s.renewPass(ctx)
 		s.startReconciling(ctx)
 		if time.Since(rechecked) >= min(recheckEvery, 6*s.every) {
-			s.n.mesh.Host.Recheck()
+			s.access.mesh.Host.Recheck()
 			rechecked = time.Now()
 		}
 		timer.Reset(s.every/2 + rand.N(s.every))
@@ -108,16 +108,16 @@ func (s *Gossip) Run(ctx context.Context) {
 
 // CatchUp learns the decrees of a few peers, as far as they answer within catchUpTime.
 func (s *Gossip) CatchUp() {
-	if !s.n.mesh.Up.Load() {
+	if !s.access.mesh.Up.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.n.mesh.Ctx, catchUpTime)
+	ctx, cancel := context.WithTimeout(s.access.mesh.Ctx, catchUpTime)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, peer := range s.randomPeers(fanout) {
 		wg.Go(func() {
 			if err := s.pull(ctx, peer); err != nil {
-				s.n.mesh.Log.Debug("ask for decrees", "peer", s.n.mesh.FormatID(peer), "err", err)
+				s.access.mesh.Log.Debug("ask for decrees", "peer", s.access.mesh.FormatID(peer), "err", err)
 			}
 		})
 	}
@@ -129,20 +129,20 @@ func (s *Gossip) CatchUp() {
 func (s *Gossip) Exchange(ctx context.Context, peer chord.PeerID, from int, page []byte) (wire.DecreesReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTime)
 	defer cancel()
-	request := wire.DecreesRequest{Digest: s.n.Door.Digest(), From: from, Decrees: page}
-	return mesh.Call(ctx, s.n.mesh, peer, rpc.Header{Method: wire.MethodDecrees}, wire.AppendDecreesRequest(nil, &request), wire.ParseDecreesReply)
+	request := wire.DecreesRequest{Digest: s.access.Door.Digest(), From: from, Decrees: page}
+	return mesh.Call(ctx, s.access.mesh, peer, rpc.Header{Method: wire.MethodDecrees}, wire.AppendDecreesRequest(nil, &request), wire.ParseDecreesReply)
 }
 
 // Register adds the calls of other peers that this part serves.
-func (n *Access) Register(add rpc.Add) {
-	if n.Door == nil {
+func (a *Access) Register(add rpc.Add) {
+	if a.Door == nil {
 		return // an open ring has no decrees
 	}
-	add(wire.MethodDecrees, rpc.Spec{Name: "ring.decrees", Role: rpc.RoleRead, MaxBytes: wire.MaxDecreesPage + 4<<10}, n.ServeDecrees)
+	add(wire.MethodDecrees, rpc.Spec{Name: "ring.decrees", Role: rpc.RoleRead, MaxBytes: wire.MaxDecreesPage + 4<<10}, a.ServeDecrees)
 }
 
 // ServeDecrees answers Exchange.
-func (n *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (a *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	in, err := wire.ParseDecreesRequest(req.Payload)
 	if err != nil {
 		return nil, err
@@ -151,12 +151,12 @@ func (n *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := n.Door.learnFor(ctx, list, req.Park)
-	n.Gossip.Spread(fresh)
+	fresh, err := a.Door.learnFor(ctx, list, req.Park)
+	a.Gossip.Spread(fresh)
 	if err != nil && len(list) > 0 { // who only asks can do without what this peer could not keep
 		return nil, err
 	}
-	mine, digest := n.Door.Decrees()
+	mine, digest := a.Door.Decrees()
 	out := wire.DecreesReply{Digest: digest, Total: len(mine)}
 	if out.Digest != in.Digest {
 		out.Decrees, _ = firstPage(mine[min(in.From, len(mine)):])
@@ -168,16 +168,16 @@ func (n *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, er
 // peer under the new key, and renews this peer's pass once it is time. The certificate goes on
 // showing the pass of the start, which others renew by the same decrees.
 func (s *Gossip) renewPass(ctx context.Context) {
-	list, err := s.n.Door.reissueRevocations()
+	list, err := s.access.Door.reissueRevocations()
 	if err == nil && len(list) > 0 {
-		list, err = s.n.Door.Learn(ctx, list)
+		list, err = s.access.Door.Learn(ctx, list)
 		s.Spread(list)
 	}
 	if err != nil {
-		s.n.mesh.Log.Warn("repeat revocations under the ring's new key", "err", err)
+		s.access.mesh.Log.Warn("repeat revocations under the ring's new key", "err", err)
 	}
-	if err := s.n.Door.renewPass(); err != nil {
-		s.n.mesh.Log.Warn("renew pass", "err", err)
+	if err := s.access.Door.renewPass(); err != nil {
+		s.access.mesh.Log.Warn("renew pass", "err", err)
 	}
 }
 
@@ -189,9 +189,9 @@ func (s *Gossip) push(ctx context.Context) {
 	s.mu.Unlock()
 	for _, page := range pages(fresh) {
 		for _, peer := range s.randomPeers(fanout) {
-			s.n.mesh.Group.Start(func() {
+			s.access.mesh.Group.Start(func() {
 				if _, err := s.Exchange(ctx, peer, 0, page); err != nil {
-					s.n.mesh.Log.Debug("tell of decrees", "peer", s.n.mesh.FormatID(peer), "err", err)
+					s.access.mesh.Log.Debug("tell of decrees", "peer", s.access.mesh.FormatID(peer), "err", err)
 				}
 			})
 		}
@@ -204,7 +204,7 @@ func (s *Gossip) pushNow(ctx context.Context, list []passes.Decree) int {
 	peers := s.randomPeers(fanout)
 	answers := make(chan error, len(peers))
 	for _, peer := range peers {
-		told := s.n.mesh.Group.Start(func() {
+		told := s.access.mesh.Group.Start(func() {
 			var err error
 			for _, page := range pages(list) {
 				_, bad := s.Exchange(ctx, peer, 0, page)
@@ -262,12 +262,12 @@ func (s *Gossip) startReconciling(ctx context.Context) {
 	if s.reconciling {
 		return
 	}
-	s.reconciling = s.n.mesh.Group.Start(func() {
+	s.reconciling = s.access.mesh.Group.Start(func() {
 		ctx, cancel := context.WithTimeout(ctx, reconcileTime)
 		defer cancel()
 		s.reconcile(ctx)
 		// If no peer can be reached, all others may have gone over to a new key of the ring.
-		if s.n.Door.unknownKey.Swap(false) || len(s.Reachable()) == 0 {
+		if s.access.Door.unknownKey.Swap(false) || len(s.Reachable()) == 0 {
 			s.fetchRingKeys(ctx)
 		}
 		s.mu.Lock()
@@ -279,12 +279,12 @@ func (s *Gossip) startReconciling(ctx context.Context) {
 // reconcile compares the decrees of this peer with those of a random one. Both know the same afterwards.
 func (s *Gossip) reconcile(ctx context.Context) {
 	peers := s.randomPeers(1)
-	if p := s.n.Config.GossipWith; p != "" {
+	if p := s.access.Config.GossipWith; p != "" {
 		peers = []chord.PeerID{p}
 	}
 	for _, peer := range peers {
 		if err := s.pull(ctx, peer); err != nil {
-			s.n.mesh.Log.Debug("compare decrees", "peer", s.n.mesh.FormatID(peer), "err", err)
+			s.access.mesh.Log.Debug("compare decrees", "peer", s.access.mesh.FormatID(peer), "err", err)
 		}
 	}
 }
@@ -302,7 +302,7 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 		if err != nil {
 			return err
 		}
-		fresh, err := s.n.Door.Learn(ctx, list)
+		fresh, err := s.access.Door.Learn(ctx, list)
 		s.Spread(fresh)
 		if err != nil {
 			return err
@@ -316,7 +316,7 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 		}
 	}
 	// Whatever this peer knows beyond that, the other one lacks. It does not say what, so it gets all.
-	mine, digest := s.n.Door.Decrees()
+	mine, digest := s.access.Door.Decrees()
 	if wire.Digest(digest) == theirs {
 		return nil
 	}
@@ -333,18 +333,18 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 // know. It also learns that it was revoked in this way, since connections that end do not say why.
 // The log and the doctor tell of that.
 func (s *Gossip) fetchRingKeys(ctx context.Context) {
-	contacts := s.n.mesh.Seen.Contacts(maxAskedForKeys)
-	f := Finder{n: s.n, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
+	contacts := s.access.mesh.Seen.Contacts(maxAskedForKeys)
+	f := Finder{access: s.access, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}
 	ctx, cancel := context.WithTimeout(ctx, exchangeTime)
 	defer cancel()
 	refusal, err := f.showPass(ctx, contacts)
 	var why *bootstrap.Error
 	switch {
 	case err == nil:
-		s.n.Door.Refusal.Store(nil)
+		s.access.Door.Refusal.Store(nil)
 	case errors.As(refusal, &why):
-		if s.n.Door.Refusal.Swap(why) == nil {
-			s.n.mesh.Log.Warn("the ring refuses this peer", "err", refusal)
+		if s.access.Door.Refusal.Swap(why) == nil {
+			s.access.mesh.Log.Warn("the ring refuses this peer", "err", refusal)
 		}
 	}
 }

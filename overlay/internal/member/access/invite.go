@@ -29,10 +29,10 @@ const (
 )
 
 // Invite does the work of Node.Invite, where it is documented.
-func (n *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invitation, error) {
-	if n.Door == nil {
+func (a *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invitation, error) {
+	if a.Door == nil {
 		return client.Invitation{}, &client.Error{
-			Code: client.CodeUsage, Message: fmt.Sprintf("ring %q is open: peers join it by address, without a token", n.mesh.Ring.Name),
+			Code: client.CodeUsage, Message: fmt.Sprintf("ring %q is open: peers join it by address, without a token", a.mesh.Ring.Name),
 			Fix: "peer status (for the addresses), then peer run --join MULTIADDR (at the newcomer)",
 		}
 	}
@@ -47,9 +47,9 @@ func (n *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invit
 	case err != nil:
 		return client.Invitation{}, mesh.Usage("invite: %w", err)
 	}
-	t.Expires = n.Door.Now().Add(spec.Expires)
-	t.Addrs = tokenAddrs(n.mesh.Host.Addrs())
-	if t, err = n.Door.invite(t); err != nil {
+	t.Expires = a.Door.Now().Add(spec.Expires)
+	t.Addrs = tokenAddrs(a.mesh.Host.Addrs())
+	if t, err = a.Door.invite(t); err != nil {
 		return client.Invitation{}, HomeError(err)
 	}
 	if len(t.Addrs) == 0 {
@@ -59,7 +59,7 @@ func (n *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invit
 		}
 	}
 	return client.Invitation{
-		Token: t.String(), Ring: n.mesh.Ring.Name, Role: t.Right.Role.String(), Inviter: t.Right.Invite,
+		Token: t.String(), Ring: a.mesh.Ring.Name, Role: t.Right.Role.String(), Inviter: t.Right.Invite,
 		Once: t.Once, For: spec.For, Expires: t.Expires,
 	}, nil
 }

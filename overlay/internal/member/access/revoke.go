@@ -13,11 +13,11 @@ import (
 )
 
 // Revoke does the work of Node.Revoke, where it is documented.
-func (n *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error) {
-	if n.Door == nil {
-		return client.Revoked{}, n.errOpenRing("revoke")
+func (a *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error) {
+	if a.Door == nil {
+		return client.Revoked{}, a.errOpenRing("revoke")
 	}
-	id, err := n.mesh.FindPeer(peer, n.Door.Guests()...)
+	id, err := a.mesh.FindPeer(peer, a.Door.Guests()...)
 	if err != nil {
 		return client.Revoked{}, err
 	}
@@ -25,11 +25,11 @@ func (n *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error
 	if err != nil {
 		return client.Revoked{}, mesh.Usage("revoke %s: %w", peer, err)
 	}
-	decree, err := n.Door.Revoke(key, n.mesh.Host.PassOf(id))
+	decree, err := a.Door.Revoke(key, a.mesh.Host.PassOf(id))
 	if err != nil {
 		return client.Revoked{}, HomeError(err)
 	}
-	told, err := n.enforce(ctx, []passes.Decree{decree})
+	told, err := a.enforce(ctx, []passes.Decree{decree})
 	if errors.Is(err, passes.ErrFull) {
 		return client.Revoked{}, &client.Error{
 			Code: client.CodeRefused, Message: fmt.Sprintf("revoke %s: %v", peer, err),
@@ -39,8 +39,8 @@ func (n *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error
 	if err != nil {
 		return client.Revoked{}, fmt.Errorf("revoke %s: %w", peer, err)
 	}
-	n.mesh.Log.Warn("peer revoked", "peer", n.mesh.FormatID(id))
-	return client.Revoked{ID: p2p.FormatPeerID(id), Told: told, Of: n.mesh.View().Len(), Stranded: n.stranded()}, nil
+	a.mesh.Log.Warn("peer revoked", "peer", a.mesh.FormatID(id))
+	return client.Revoked{ID: p2p.FormatPeerID(id), Told: told, Of: a.mesh.View().Len(), Stranded: a.stranded()}, nil
 }
 
 // Revoke makes the decree that revokes a key, and with it the tokens that were made before. It does
@@ -75,24 +75,24 @@ func (d *Door) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
 
 // enforce puts decrees of this peer in force: it ends the connections that they forbid, and tells
 // other peers. It returns how many peers know of them, this one included.
-func (n *Access) enforce(ctx context.Context, list []passes.Decree) (told int, err error) {
-	fresh, err := n.Door.Learn(ctx, list)
+func (a *Access) enforce(ctx context.Context, list []passes.Decree) (told int, err error) {
+	fresh, err := a.Door.Learn(ctx, list)
 	if err != nil {
 		return 0, err
 	}
-	n.mesh.Host.Recheck()
-	n.Gossip.Spread(fresh)
-	return n.Gossip.pushNow(ctx, list), nil
+	a.mesh.Host.Recheck()
+	a.Gossip.Spread(fresh)
+	return a.Gossip.pushNow(ctx, list), nil
 }
 
 // stranded counts the shards that have lost half of their voters or more by revocations, as far as
 // this peer knows. No quorum of them is left.
-func (n *Access) stranded() (shards int) {
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
+func (a *Access) stranded() (shards int) {
+	for id := range a.replica.Shards.All() {
+		c := a.replica.Shards.Config(id)
 		out := 0
 		for _, v := range c.Voters {
-			if key, err := passes.KeyOf(v.Peer); err == nil && n.Door.Revoked(key) {
+			if key, err := passes.KeyOf(v.Peer); err == nil && a.Door.Revoked(key) {
 				out++
 			}
 		}
@@ -105,9 +105,9 @@ func (n *Access) stranded() (shards int) {
 }
 
 // errOpenRing returns the error of a verb that only closed rings have.
-func (n *Access) errOpenRing(verb string) error {
+func (a *Access) errOpenRing(verb string) error {
 	return &client.Error{
-		Code: client.CodeUsage, Message: fmt.Sprintf("%s: ring %q is open: nobody rules it", verb, n.mesh.Ring.Name),
+		Code: client.CodeUsage, Message: fmt.Sprintf("%s: ring %q is open: nobody rules it", verb, a.mesh.Ring.Name),
 		Fix: "peer init (makes a closed ring)",
 	}
 }

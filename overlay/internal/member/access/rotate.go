@@ -22,9 +22,9 @@ const (
 )
 
 // RotateKey does the work of Node.RotateKey, where it is documented.
-func (n *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.Rotation, error) {
-	if n.Door == nil {
-		return client.Rotation{}, n.errOpenRing("rotate")
+func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.Rotation, error) {
+	if a.Door == nil {
+		return client.Rotation{}, a.errOpenRing("rotate")
 	}
 	if overlap == 0 {
 		overlap = defaultOverlap
@@ -32,17 +32,17 @@ func (n *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.R
 	if overlap < minOverlap || overlap > maxOverlap {
 		return client.Rotation{}, mesh.Usage("rotate: an overlap of %v: want %v to a year", overlap, minOverlap)
 	}
-	fresh, err := n.Door.rotate(ctx, overlap)
+	fresh, err := a.Door.rotate(ctx, overlap)
 	if err != nil {
 		return client.Rotation{}, HomeError(err)
 	}
-	n.Gossip.Spread(fresh)
-	r := client.Rotation{Ring: n.mesh.Ring.Name, Told: n.Gossip.pushNow(ctx, fresh), Of: n.mesh.View().Len()}
-	n.Door.Mu.RLock()
-	defer n.Door.Mu.RUnlock()
-	_, r.Until = n.Door.Authority.Rotated()
-	r.Inviters = len(n.Door.Authority.Inviters())
-	n.mesh.Log.Warn("the ring's key was replaced", "until", r.Until)
+	a.Gossip.Spread(fresh)
+	r := client.Rotation{Ring: a.mesh.Ring.Name, Told: a.Gossip.pushNow(ctx, fresh), Of: a.mesh.View().Len()}
+	a.Door.Mu.RLock()
+	defer a.Door.Mu.RUnlock()
+	_, r.Until = a.Door.Authority.Rotated()
+	r.Inviters = len(a.Door.Authority.Inviters())
+	a.mesh.Log.Warn("the ring's key was replaced", "until", r.Until)
 	return r, nil
 }
 

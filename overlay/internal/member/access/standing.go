@@ -11,29 +11,29 @@ import (
 )
 
 // IsClosed reports whether the ring lets in only peers with a pass. It is known once FindRing has returned.
-func (n *Access) IsClosed() bool { return n.Door != nil }
+func (a *Access) IsClosed() bool { return a.Door != nil }
 
 // Role returns the role of this peer's pass. The ring must be closed.
-func (n *Access) Role() passes.Role { return n.Door.Role() }
+func (a *Access) Role() passes.Role { return a.Door.Role() }
 
 // Right returns what this peer's pass allows, and when it ends; zero: never. The ring must be closed.
-func (n *Access) Right() (right passes.Right, expires time.Time) { return n.Door.Right() }
+func (a *Access) Right() (right passes.Right, expires time.Time) { return a.Door.Right() }
 
 // CanInvite reports whether this peer can invite others to a closed ring.
-func (n *Access) CanInvite() bool { return n.IsClosed() && n.Door.CanInvite() }
+func (a *Access) CanInvite() bool { return a.IsClosed() && a.Door.CanInvite() }
 
 // HasRingKey reports whether this peer has the key of a closed ring.
-func (n *Access) HasRingKey() bool { return n.IsClosed() && n.Door.HasRingKey() }
+func (a *Access) HasRingKey() bool { return a.IsClosed() && a.Door.HasRingKey() }
 
 // Revoked reports whether a key was put out of a closed ring.
-func (n *Access) Revoked(key passes.Key) bool { return n.IsClosed() && n.Door.Revoked(key) }
+func (a *Access) Revoked(key passes.Key) bool { return a.IsClosed() && a.Door.Revoked(key) }
 
 // Guests returns this peer's list of guests. An open ring has none.
-func (n *Access) Guests() []client.Guest {
-	if !n.IsClosed() {
+func (a *Access) Guests() []client.Guest {
+	if !a.IsClosed() {
 		return nil
 	}
-	return n.Door.Guests()
+	return a.Door.Guests()
 }
 
 // Standing says whether this peer is welcome in its closed ring.
@@ -45,19 +45,19 @@ type Standing struct {
 }
 
 // Standing checks this peer's pass. The ring must be closed.
-func (n *Access) Standing() Standing {
-	decrees, _ := n.Door.Decrees()
-	return Standing{Invalid: n.Door.CheckSelf(), Refusal: n.Door.Refusal.Load(), Decrees: len(decrees), At: n.Door.Now()}
+func (a *Access) Standing() Standing {
+	decrees, _ := a.Door.Decrees()
+	return Standing{Invalid: a.Door.CheckSelf(), Refusal: a.Door.Refusal.Load(), Decrees: len(decrees), At: a.Door.Now()}
 }
 
 // DecreesDiffer asks a peer whether it knows other decrees than this one. It reports false in an open ring, and if
 // the peer does not answer.
-func (n *Access) DecreesDiffer(ctx context.Context, peer chord.PeerID) bool {
-	if n.Gossip == nil {
+func (a *Access) DecreesDiffer(ctx context.Context, peer chord.PeerID) bool {
+	if a.Gossip == nil {
 		return false
 	}
-	digest := n.Door.Digest()
+	digest := a.Door.Digest()
 	// The position is behind all decrees, so the answer has the digest only.
-	reply, err := n.Gossip.Exchange(ctx, peer, 1<<16, nil)
+	reply, err := a.Gossip.Exchange(ctx, peer, 1<<16, nil)
 	return err == nil && reply.Digest != digest
 }

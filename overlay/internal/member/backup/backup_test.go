@@ -47,11 +47,11 @@ func record(key, value string) store.Record {
 }
 
 // apply puts records on the disk of a peer, and returns the shard of the last one.
-func apply(t *testing.T, n *Backups, records ...store.Record) (id store.ShardID) {
+func apply(t *testing.T, bk *Backups, records ...store.Record) (id store.ShardID) {
 	t.Helper()
 	for _, r := range records {
-		id = store.Shard(r.Position, n.mesh.Ring.Shards)
-		if _, err := n.replica.Disk.Apply(t.Context(), id, r.AppendTo(nil)); err != nil {
+		id = store.Shard(r.Position, bk.mesh.Ring.Shards)
+		if _, err := bk.replica.Disk.Apply(t.Context(), id, r.AppendTo(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,35 +107,35 @@ func all(t *testing.T, ask func(after string) (wire.ExportReply, error)) (pages 
 // A shard of several pages is copied whole, by either way: live keys once and in order, and nothing that was
 // deleted, has expired, or is a chunk, which comes with its value.
 func TestCopyShard(t *testing.T) {
-	n, id := openSnapshots(t), store.ShardID(3)
-	keys := inShard(id, n.mesh.Ring.Shards, 8)
+	bk, id := openSnapshots(t), store.ShardID(3)
+	keys := inShard(id, bk.mesh.Ring.Shards, 8)
 	var records []store.Record
 	for _, k := range keys {
 		records = append(records, record(k, strings.Repeat("v", exportBytes/4)))
 	}
 	records[6].Tombstone, records[6].Value = true, nil
 	records[7].Expires = time.Now().Add(-time.Second).UnixMilli()
-	apply(t, n, records...)
+	apply(t, bk, records...)
 	chunk := record("", "part of a value")
-	for i := 0; store.Shard(chunk.Position, n.mesh.Ring.Shards) != id; i++ {
+	for i := 0; store.Shard(chunk.Position, bk.mesh.Ring.Shards) != id; i++ {
 		chunk.Namespace, chunk.Key = replica.ChunkNamespace, fmt.Sprintf("%064x", i)
 		chunk.Position = store.Route(chunk.Namespace, chunk.Key)
 	}
-	apply(t, n, chunk)
+	apply(t, bk, chunk)
 
-	c := n.replica.Shards.Config(id)
+	c := bk.replica.Shards.Config(id)
 	pages, got := all(t, func(after string) (wire.ExportReply, error) {
-		return n.AskExport(t.Context(), n.mesh.Self, id, replica.CallOptions{Config: c}, wire.ExportRequest{After: after})
+		return bk.AskExport(t.Context(), bk.mesh.Self, id, replica.CallOptions{Config: c}, wire.ExportRequest{After: after})
 	})
 	if diff := cmp.Diff(keys[:6], got); diff != "" || pages < 2 {
 		t.Errorf("%d pages of one voter (-want +got):\n%s", pages, diff)
 	}
-	_, got = all(t, func(after string) (wire.ExportReply, error) { return n.GatherPage(t.Context(), id, "", after) })
+	_, got = all(t, func(after string) (wire.ExportReply, error) { return bk.GatherPage(t.Context(), id, "", after) })
 	if diff := cmp.Diff(keys[:6], got); diff != "" {
 		t.Errorf("gathered from a quorum (-want +got):\n%s", diff)
 	}
 	for key, want := range map[string][]string{keys[2]: {keys[2]}, keys[6]: nil, "no such key": nil} {
-		page, err := n.GatherKey(t.Context(), id, key)
+		page, err := bk.GatherKey(t.Context(), id, key)
 		if err != nil || page.More || !cmp.Equal(keysOf(t, page), want) {
 			t.Errorf("the record of %q alone: %q, %v", key, keysOf(t, page), err)
 		}
@@ -144,13 +144,13 @@ func TestCopyShard(t *testing.T) {
 
 // A peer that asks for another incarnation of this voter is referred to the present configuration.
 func TestServeExport(t *testing.T) {
-	n := openSnapshots(t)
-	id := apply(t, n, record("k", "v"))
+	bk := openSnapshots(t)
+	id := apply(t, bk, record("k", "v"))
 	ask := func(incarnation uint64) wire.ExportReply {
 		t.Helper()
 		q := wire.ExportRequest{Target: store.Target{Incarnation: incarnation}}
-		req := &rpc.Request{Header: rpc.Header{Shard: uint32(id), Epoch: n.replica.Shards.Config(id).Epoch}, Payload: wire.AppendExportRequest(nil, &q)}
-		b, err := n.ServeExport(t.Context(), req)
+		req := &rpc.Request{Header: rpc.Header{Shard: uint32(id), Epoch: bk.replica.Shards.Config(id).Epoch}, Payload: wire.AppendExportRequest(nil, &q)}
+		b, err := bk.ServeExport(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,34 +160,34 @@ func TestServeExport(t *testing.T) {
 		}
 		return r
 	}
-	if r := ask(n.mesh.Self.Incarnation); r.Status != store.StatusOK || !cmp.Equal(keysOf(t, r), []string{"k"}) {
+	if r := ask(bk.mesh.Self.Incarnation); r.Status != store.StatusOK || !cmp.Equal(keysOf(t, r), []string{"k"}) {
 		t.Errorf("status %v, keys %q", r.Status, keysOf(t, r))
 	}
-	if r := ask(n.mesh.Self.Incarnation + 1); r.Status == store.StatusOK || len(r.Records) > 0 {
+	if r := ask(bk.mesh.Self.Incarnation + 1); r.Status == store.StatusOK || len(r.Records) > 0 {
 		t.Errorf("as another incarnation: %+v", r)
 	}
 }
 
 // A voter whose quorum does not answer cannot tell that it has everything.
 func TestExportNeedsQuorum(t *testing.T) {
-	n := openSnapshots(t)
-	id := apply(t, n, record("k", "v"))
-	config := store.Config{Epoch: 9, Voters: []store.Voter{n.mesh.Self, {Peer: "gone", Incarnation: 1}}}
-	if err := n.makeWhole(t.Context(), id, n.replica.Shards.Config(id)); err != nil {
+	bk := openSnapshots(t)
+	id := apply(t, bk, record("k", "v"))
+	config := store.Config{Epoch: 9, Voters: []store.Voter{bk.mesh.Self, {Peer: "gone", Incarnation: 1}}}
+	if err := bk.makeWhole(t.Context(), id, bk.replica.Shards.Config(id)); err != nil {
 		t.Errorf("the only voter: %v", err)
 	}
-	n.mesh.Group.Close() // so that nobody is asked
-	if err := n.makeWhole(t.Context(), id, config); !errors.Is(err, errPartial) {
+	bk.mesh.Group.Close() // so that nobody is asked
+	if err := bk.makeWhole(t.Context(), id, config); !errors.Is(err, errPartial) {
 		t.Errorf("one of two voters: %v", err)
 	}
 }
 
 // A page of another peer is refused whole if one of its records cannot be there.
 func TestCheckExport(t *testing.T) {
-	n, rec := openSnapshots(t), record("k", "v")
-	id := store.Shard(rec.Position, n.mesh.Ring.Shards)
+	bk, rec := openSnapshots(t), record("k", "v")
+	id := store.Shard(rec.Position, bk.mesh.Ring.Shards)
 	good := backupfmt.AppendItem(nil, rec.AppendTo(nil))
-	if err := n.checkExport(id, wire.ExportReply{Records: good}); err != nil {
+	if err := bk.checkExport(id, wire.ExportReply{Records: good}); err != nil {
 		t.Error(err)
 	}
 	for name, c := range map[string]struct {
@@ -198,7 +198,7 @@ func TestCheckExport(t *testing.T) {
 		"cut short":        {id, good[:len(good)-1]},
 		"damaged":          {id, append(slices.Clone(good[:len(good)-1]), good[len(good)-1]+1)},
 	} {
-		if err := n.checkExport(c.id, wire.ExportReply{Records: c.records}); !errors.Is(err, store.ErrBadPeer) {
+		if err := bk.checkExport(c.id, wire.ExportReply{Records: c.records}); !errors.Is(err, store.ErrBadPeer) {
 			t.Errorf("a record %s: %v", name, err)
 		}
 	}
@@ -206,17 +206,17 @@ func TestCheckExport(t *testing.T) {
 
 // A restored record comes back after a delete, and never replaces what was written since the backup.
 func TestRestoreRecords(t *testing.T) {
-	n, ctx := openSnapshots(t), t.Context()
-	keys := n.kv.(*kv.Store)
+	bk, ctx := openSnapshots(t), t.Context()
+	keys := bk.kv.(*kv.Store)
 	old := map[string]store.Record{"new": record("new", "old"), "deleted": record("deleted", "old"), "changed": record("changed", "old")}
-	apply(t, n, old["deleted"], old["changed"])
+	apply(t, bk, old["deleted"], old["changed"])
 	if _, err := keys.Delete(ctx, "deleted"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := keys.Put(ctx, "changed", []byte("since")); err != nil {
 		t.Fatal(err)
 	}
-	r := Restoring{N: n}
+	r := Restoring{N: bk}
 	for _, k := range []string{"new", "deleted", "changed"} {
 		r.Records = append(r.Records, encodedView(ptr(old[k])))
 	}

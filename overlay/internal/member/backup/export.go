@@ -37,13 +37,13 @@ const (
 var errPartial = &rpc.Error{Code: "partial", Message: "the replica may lack records"}
 
 // Register adds the calls of other peers that this part serves.
-func (n *Backups) Register(add rpc.Add) {
-	add(wire.MethodExport, rpc.Spec{Name: "store.export"}, n.ServeExport)
+func (bk *Backups) Register(add rpc.Add) {
+	add(wire.MethodExport, rpc.Spec{Name: "store.export"}, bk.ServeExport)
 }
 
 // ServeExport answers a peer that makes a backup with a page of a shard.
-func (n *Backups) ServeExport(ctx context.Context, req *rpc.Request) ([]byte, error) {
-	id, err := n.replica.ShardNamed(req)
+func (bk *Backups) ServeExport(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	id, err := bk.replica.ShardNamed(req)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (n *Backups) ServeExport(ctx context.Context, req *rpc.Request) ([]byte, er
 		return nil, err
 	}
 	req.Park()
-	r, err := n.export(ctx, id, req.Epoch, q)
+	r, err := bk.export(ctx, id, req.Epoch, q)
 	if err != nil {
 		return nil, err
 	}
@@ -60,24 +60,24 @@ func (n *Backups) ServeExport(ctx context.Context, req *rpc.Request) ([]byte, er
 }
 
 // export returns a page of a shard of which this peer is a voter.
-func (n *Backups) export(ctx context.Context, id store.ShardID, epoch uint64, q wire.ExportRequest) (wire.ExportReply, error) {
-	if err := n.replica.Server.Learn(ctx, id, q.Push); err != nil {
+func (bk *Backups) export(ctx context.Context, id store.ShardID, epoch uint64, q wire.ExportRequest) (wire.ExportReply, error) {
+	if err := bk.replica.Server.Learn(ctx, id, q.Push); err != nil {
 		return wire.ExportReply{}, err
 	}
-	status, c, err := n.replica.Shards.AdmitSync(ctx, id, q.Incarnation, epoch)
+	status, c, err := bk.replica.Shards.AdmitSync(ctx, id, q.Incarnation, epoch)
 	if err != nil || status != store.StatusOK {
 		return wire.ExportReply{Status: status, Config: replica.Referral(status, c)}, err
 	}
 	// This is the first page, or the configuration has changed since the last one.
 	if q.Whole != c.Epoch {
-		if err := n.makeWhole(ctx, id, c); err != nil {
+		if err := bk.makeWhole(ctx, id, c); err != nil {
 			return wire.ExportReply{}, err
 		}
 	}
 	r := wire.ExportReply{Config: c, After: q.After, Records: make([]byte, 0, exportBytes+exportBytes/8)}
 	now, seen, damaged := time.Now(), 0, ""
-	defer n.Exports.yield(ctx, n.replica.Server.Throttle)()
-	err = n.replica.Disk.Walk(id, q.Prefix, q.After, func(full string, v store.View, err error) bool {
+	defer bk.Exports.yield(ctx, bk.replica.Server.Throttle)()
+	err = bk.replica.Disk.Walk(id, q.Prefix, q.After, func(full string, v store.View, err error) bool {
 		if len(r.Records) >= exportBytes || seen >= exportWalk {
 			r.More = true
 			return false
@@ -97,7 +97,7 @@ func (n *Backups) export(ctx context.Context, id store.ShardID, epoch uint64, q 
 		return true
 	})
 	if damaged != "" {
-		n.repair.Damage(id, damaged)
+		bk.repair.Damage(id, damaged)
 		return wire.ExportReply{}, errPartial
 	}
 	return r, err
@@ -133,14 +133,14 @@ func exported(prefix, full string, v store.View, now time.Time) bool {
 }
 
 // makeWhole makes sure that this peer, a voter, has everything that was acknowledged before the call.
-func (n *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Config) error {
+func (bk *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Config) error {
 	members, tally := c.Members(), store.NewTally(c, store.LevelQuorum)
 	// These are the members of which this peer has everything. The first is the peer itself.
-	whole := store.Set(1) << slices.Index(members, n.mesh.Self)
+	whole := store.Set(1) << slices.Index(members, bk.mesh.Self)
 	if tally.Reached(whole) {
 		return nil
 	}
-	info := store.ShardInfo{Shard: id, Epoch: c.Epoch, Fingerprint: n.replica.Disk.Fingerprint(id)}
+	info := store.ShardInfo{Shard: id, Epoch: c.Epoch, Fingerprint: bk.replica.Disk.Fingerprint(id)}
 	ctx, cancel := context.WithTimeout(ctx, exportTime)
 	defer cancel()
 	type answer struct {
@@ -150,10 +150,10 @@ func (n *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Confi
 	// Which of the other voters have the same records? They count at once.
 	answers, waiting := make(chan answer, len(members)), 0
 	for i, v := range members {
-		if v != n.mesh.Self && n.mesh.Group.Start(func() {
+		if v != bk.mesh.Self && bk.mesh.Group.Start(func() {
 			ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 			defer cancel()
-			differ, err := n.replica.AskFingerprints(ctx, v.Peer, []store.ShardInfo{info}) // the answer is empty if both have the same
+			differ, err := bk.replica.AskFingerprints(ctx, v.Peer, []store.ShardInfo{info}) // the answer is empty if both have the same
 			answers <- answer{i, err == nil && len(differ) == 0}
 		}) {
 			waiting++
@@ -172,8 +172,8 @@ func (n *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Confi
 		if tally.Reached(whole) {
 			break
 		}
-		if all, err := n.repair.Reconcile(ctx, id, c, members[i]); err != nil {
-			n.mesh.Log.Debug("backup: pull what is missing", "shard", id, "peer", n.mesh.FormatID(members[i].Peer), "err", err)
+		if all, err := bk.repair.Reconcile(ctx, id, c, members[i]); err != nil {
+			bk.mesh.Log.Debug("backup: pull what is missing", "shard", id, "peer", bk.mesh.FormatID(members[i].Peer), "err", err)
 		} else if all {
 			whole |= 1 << i
 		}
@@ -185,22 +185,22 @@ func (n *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Confi
 }
 
 // AskExport asks a voter for a page. The voter may be this peer.
-func (n *Backups) AskExport(ctx context.Context, to store.Voter, id store.ShardID, by replica.CallOptions, q wire.ExportRequest) (wire.ExportReply, error) {
+func (bk *Backups) AskExport(ctx context.Context, to store.Voter, id store.ShardID, by replica.CallOptions, q wire.ExportRequest) (wire.ExportReply, error) {
 	q.Target = by.Target(to)
-	if to == n.mesh.Self {
-		return n.export(ctx, id, by.Config.Epoch, q)
+	if to == bk.mesh.Self {
+		return bk.export(ctx, id, by.Config.Epoch, q)
 	}
 	ctx, cancel := context.WithTimeout(ctx, exportTime)
 	defer cancel()
-	r, err := mesh.Call(ctx, n.mesh, to.Peer, replica.ShardHeader(wire.MethodExport, id, by), wire.AppendExportRequest(nil, &q), wire.ParseExportReply)
+	r, err := mesh.Call(ctx, bk.mesh, to.Peer, replica.ShardHeader(wire.MethodExport, id, by), wire.AppendExportRequest(nil, &q), wire.ParseExportReply)
 	if err == nil {
-		err = n.checkExport(id, r)
+		err = bk.checkExport(id, r)
 	}
 	return r, err
 }
 
 // checkExport refuses a page of another peer if a correct peer could not have sent it.
-func (n *Backups) checkExport(id store.ShardID, r wire.ExportReply) error {
+func (bk *Backups) checkExport(id store.ShardID, r wire.ExportReply) error {
 	for raw, err := range backupfmt.Items(r.Records) {
 		var v store.View
 		if err == nil {
@@ -210,9 +210,9 @@ func (n *Backups) checkExport(id store.ShardID, r wire.ExportReply) error {
 			err = v.Verify()
 		}
 		if err == nil {
-			err = n.replica.Verifier.Check(v)
+			err = bk.replica.Verifier.Check(v)
 		}
-		if err == nil && store.Shard(v.Position(), n.mesh.Ring.Shards) != id.Index(n.mesh.Ring.Shards) {
+		if err == nil && store.Shard(v.Position(), bk.mesh.Ring.Shards) != id.Index(bk.mesh.Ring.Shards) {
 			err = replica.ErrNoShard
 		}
 		if err != nil {

@@ -28,13 +28,13 @@ const (
 // GatherPage makes a page of a shard from the list of keys of a quorum, and from the records of single
 // voters. It works with earlier releases, which do not know MethodExport, and if no voter has everything.
 // It takes several times as long as an export.
-func (n *Backups) GatherPage(ctx context.Context, id store.ShardID, prefix, after string) (wire.ExportReply, error) {
-	return n.gather(ctx, id, store.ScanRequest{Prefix: prefix, After: after, Limit: kv.DefaultPage})
+func (bk *Backups) GatherPage(ctx context.Context, id store.ShardID, prefix, after string) (wire.ExportReply, error) {
+	return bk.gather(ctx, id, store.ScanRequest{Prefix: prefix, After: after, Limit: kv.DefaultPage})
 }
 
 // GatherKey returns a page with the record of one full key. The page is empty if the key is gone.
-func (n *Backups) GatherKey(ctx context.Context, id store.ShardID, full string) (wire.ExportReply, error) {
-	r, err := n.gather(ctx, id, store.ScanRequest{Prefix: full, Limit: 1})
+func (bk *Backups) GatherKey(ctx context.Context, id store.ShardID, full string) (wire.ExportReply, error) {
+	r, err := bk.gather(ctx, id, store.ScanRequest{Prefix: full, Limit: 1})
 	// If the first key with this prefix is a longer one, the key is gone.
 	if r.After != full {
 		r.Records = nil
@@ -44,9 +44,9 @@ func (n *Backups) GatherKey(ctx context.Context, id store.ShardID, full string) 
 }
 
 // gather repeats tryGather while keys change.
-func (n *Backups) gather(ctx context.Context, id store.ShardID, req store.ScanRequest) (r wire.ExportReply, err error) {
+func (bk *Backups) gather(ctx context.Context, id store.ShardID, req store.ScanRequest) (r wire.ExportReply, err error) {
 	for range GatherTries {
-		if r, err = n.tryGather(ctx, id, req); !errors.Is(err, errPartial) {
+		if r, err = bk.tryGather(ctx, id, req); !errors.Is(err, errPartial) {
 			return r, err
 		}
 		if !mesh.Sleep(ctx, repair.SettleFor) { // a write is under way, or a voter restarts
@@ -57,12 +57,12 @@ func (n *Backups) gather(ctx context.Context, id store.ShardID, req store.ScanRe
 }
 
 // tryGather makes one page. It returns errPartial if no voter has the newest version of some key.
-func (n *Backups) tryGather(ctx context.Context, id store.ShardID, req store.ScanRequest) (r wire.ExportReply, err error) {
-	entries, more, err := n.kv.ScanShard(ctx, id, store.LevelQuorum, req)
+func (bk *Backups) tryGather(ctx context.Context, id store.ShardID, req store.ScanRequest) (r wire.ExportReply, err error) {
+	entries, more, err := bk.kv.ScanShard(ctx, id, store.LevelQuorum, req)
 	if err != nil {
 		return r, err
 	}
-	r.After, r.More, r.Config = req.After, more, n.replica.Shards.Config(id)
+	r.After, r.More, r.Config = req.After, more, bk.replica.Shards.Config(id)
 	now := time.Now()
 	for some := range slices.Chunk(entries, gatherKeys) {
 		if len(r.Records) >= exportBytes {
@@ -73,7 +73,7 @@ func (n *Backups) tryGather(ctx context.Context, id store.ShardID, req store.Sca
 		wanted := slices.DeleteFunc(slices.Clone(some), func(e store.Entry) bool {
 			return e.Deleted || e.Expires != 0 && e.Expires <= now.UnixMilli() || strings.HasPrefix(e.Key, replica.ChunkNamespace+"/")
 		})
-		records, err := n.newest(ctx, id, r.Config, wanted)
+		records, err := bk.newest(ctx, id, r.Config, wanted)
 		if err != nil {
 			return r, err
 		}
@@ -88,10 +88,10 @@ func (n *Backups) tryGather(ctx context.Context, id store.ShardID, req store.Sca
 
 // newest returns the records of some entries by their full keys. Each comes from the nearest voter that has
 // this version or a newer one.
-func (n *Backups) newest(ctx context.Context, id store.ShardID, c store.Config, entries []store.Entry) (map[string]store.View, error) {
+func (bk *Backups) newest(ctx context.Context, id store.ShardID, c store.Config, entries []store.Entry) (map[string]store.View, error) {
 	found := make(map[string]store.View, len(entries))
 	members := slices.Clone(c.Members())
-	slices.SortStableFunc(members, func(a, b store.Voter) int { return n.mesh.RankByRTT(a) - n.mesh.RankByRTT(b) })
+	slices.SortStableFunc(members, func(a, b store.Voter) int { return bk.mesh.RankByRTT(a) - bk.mesh.RankByRTT(b) })
 	for _, from := range members {
 		wanted := make(map[string]store.Version)
 		var keys []string
@@ -103,13 +103,13 @@ func (n *Backups) newest(ctx context.Context, id store.ShardID, c store.Config, 
 		}
 		// A voter answers with as many records as a message holds. Then it is asked for the rest.
 		for len(keys) > 0 {
-			r, err := n.fetchFrom(ctx, from, id, replica.CallOptions{Config: c, Push: true}, keys)
+			r, err := bk.fetchFrom(ctx, from, id, replica.CallOptions{Config: c, Push: true}, keys)
 			if err != nil || r.Status != store.StatusOK || r.Done < 1 || r.Done > len(keys) {
 				break
 			}
 			for _, raw := range r.Records {
 				v, err := store.OpenRecord(raw)
-				if err != nil || v.Verify() != nil || n.replica.Verifier.Check(v) != nil {
+				if err != nil || v.Verify() != nil || bk.replica.Verifier.Check(v) != nil {
 					continue
 				}
 				full := store.JoinKey(string(v.Namespace()), string(v.Key()))
@@ -128,9 +128,9 @@ func (n *Backups) newest(ctx context.Context, id store.ShardID, c store.Config, 
 }
 
 // fetchFrom gets records from a voter. The voter may be this peer.
-func (n *Backups) fetchFrom(ctx context.Context, from store.Voter, id store.ShardID, by replica.CallOptions, keys []string) (store.FetchReply, error) {
-	if from == n.mesh.Self {
-		return n.replica.Server.Fetch(ctx, id, by.Config.Epoch, store.FetchRequest{Target: by.Target(from), Keys: keys})
+func (bk *Backups) fetchFrom(ctx context.Context, from store.Voter, id store.ShardID, by replica.CallOptions, keys []string) (store.FetchReply, error) {
+	if from == bk.mesh.Self {
+		return bk.replica.Server.Fetch(ctx, id, by.Config.Epoch, store.FetchRequest{Target: by.Target(from), Keys: keys})
 	}
-	return n.replica.AskFetch(ctx, from, id, by, store.FetchRequest{Keys: keys})
+	return bk.replica.AskFetch(ctx, from, id, by, store.FetchRequest{Keys: keys})
 }

@@ -18,18 +18,18 @@ import (
 )
 
 // Ordered returns the ordered namespaces, and the configurations of the shards that can have some.
-func (n *Backups) Ordered(ctx context.Context) (names []string, logs map[int][]byte, err error) {
-	banks, err := n.kv.BankMapOf(ctx, "")
+func (bk *Backups) Ordered(ctx context.Context) (names []string, logs map[int][]byte, err error) {
+	banks, err := bk.kv.BankMapOf(ctx, "")
 	if err != nil {
 		return nil, nil, err
 	}
-	shards, err := n.logShards(ctx)
+	shards, err := bk.logShards(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	logs = make(map[int][]byte)
 	for _, id := range shards {
-		c, err := n.kv.ConfigOf(ctx, id)
+		c, err := bk.kv.ConfigOf(ctx, id)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -39,20 +39,20 @@ func (n *Backups) Ordered(ctx context.Context) (names []string, logs map[int][]b
 }
 
 // logShards returns the shards that can have ordered namespaces.
-func (n *Backups) logShards(ctx context.Context) (shards []store.ShardID, err error) {
-	for bank := store.OrderedBank; bank <= store.MaxBank && store.CheckBank(bank, n.mesh.Ring.Shards) == nil; bank++ {
-		if first, err := n.kv.FirstConfigs(ctx, bank); err != nil {
+func (bk *Backups) logShards(ctx context.Context) (shards []store.ShardID, err error) {
+	for bank := store.OrderedBank; bank <= store.MaxBank && store.CheckBank(bank, bk.mesh.Ring.Shards) == nil; bank++ {
+		if first, err := bk.kv.FirstConfigs(ctx, bank); err != nil {
 			return nil, err
 		} else if first != nil {
-			shards = append(shards, n.kv.ShardsOfBank(bank)...)
+			shards = append(shards, bk.kv.ShardsOfBank(bank)...)
 		}
 	}
 	return shards, nil
 }
 
 // OrderedPage returns the next page of an ordered namespace, as a block of a backup.
-func (n *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered) (next wire.ControlBackupOrdered, block []byte, err error) {
-	id, err := n.kv.OrderedShard(ctx, in.Namespace)
+func (bk *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered) (next wire.ControlBackupOrdered, block []byte, err error) {
+	id, err := bk.kv.OrderedShard(ctx, in.Namespace)
 	if err != nil {
 		return in, nil, err
 	}
@@ -60,7 +60,7 @@ func (n *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered)
 	var entries []byte
 	if in.Guards {
 		var list []mvcc.Guard
-		list, next.More, err = n.Logs.Guards(ctx, in.Namespace, in.After)
+		list, next.More, err = bk.Logs.Guards(ctx, in.Namespace, in.After)
 		for _, g := range list {
 			entries = backupfmt.AppendEntry(entries, backupfmt.Entry{Key: g.Prefix, Value: g.Lock})
 			next.After = g.Prefix
@@ -72,10 +72,10 @@ func (n *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered)
 			from = append(from[:len(from):len(from)], 0)
 		}
 		var page mvcc.RangeResult
-		page, err = n.Logs.Export(ctx, in.Namespace, from, in.Revision)
+		page, err = bk.Logs.Export(ctx, in.Namespace, from, in.Revision)
 		next.Revision, next.More = page.Revision, page.More
 		if err == nil {
-			entries, err = n.entriesOf(ctx, page.KVs, &next)
+			entries, err = bk.entriesOf(ctx, page.KVs, &next)
 		}
 	}
 	if err != nil {
@@ -87,7 +87,7 @@ func (n *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered)
 }
 
 // entriesOf encodes the keys of a page, and notes in next up to which it reaches, and how many it leaves out.
-func (n *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.ControlBackupOrdered) (entries []byte, err error) {
+func (bk *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.ControlBackupOrdered) (entries []byte, err error) {
 	var leases []int64
 	for _, kv := range kvs {
 		if next.Full && kv.Lease != 0 {
@@ -97,8 +97,8 @@ func (n *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.Contr
 	slices.Sort(leases)
 	leases = slices.Compact(leases)
 	ends := make([]time.Time, len(leases))
-	if err := n.mesh.Each(ctx, len(leases), func(ctx context.Context, i int) (err error) {
-		ends[i], err = n.Logs.Expiry(ctx, next.Namespace, leases[i])
+	if err := bk.mesh.Each(ctx, len(leases), func(ctx context.Context, i int) (err error) {
+		ends[i], err = bk.Logs.Expiry(ctx, next.Namespace, leases[i])
 		return err
 	}); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (n *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.Contr
 // backup comes first: it prepares the ring.
 //
 // Clients of older releases send the keys of all tables and trees this way. Those of a table or a tree that the ring has are dropped.
-func (n *Backups) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (done client.Restored, err error) {
+func (bk *Backups) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (done client.Restored, err error) {
 	o, entries, err := orderedEntries(body, string(in.Prefix))
 	if err != nil {
 		return done, err
@@ -134,48 +134,48 @@ func (n *Backups) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBloc
 	switch backupfmt.Kind(in.Kind) {
 	case backupfmt.KindOrdered:
 		all := len(entries)
-		if prefix, used := n.inUse.Load(ns); used {
+		if prefix, used := bk.inUse.Load(ns); used {
 			entries = slices.DeleteFunc(entries, func(e backupfmt.Entry) bool { return strings.HasPrefix(string(e.Key), prefix.(string)) })
 		}
-		done, err = n.Logs.Restore(ctx, ns, entries)
+		done, err = bk.Logs.Restore(ctx, ns, entries)
 		done.Kept += int64(all - len(entries))
 		return done, err
 	case backupfmt.KindGuards:
-		return done, n.Logs.RestoreGuards(ctx, ns, entries)
+		return done, bk.Logs.RestoreGuards(ctx, ns, entries)
 	case backupfmt.KindOrderedDone:
 		// No key of this namespace begins with the prefix to restore.
 		if start := ns + "/"; !strings.HasPrefix(start, string(in.Prefix)) && !strings.HasPrefix(string(in.Prefix), start) {
 			return done, nil
 		}
-		if err := n.makeOrdered(ctx, ns); err != nil {
+		if err := bk.makeOrdered(ctx, ns); err != nil {
 			return done, err
 		}
-		if err := n.noteUse(ctx, ns); err != nil {
+		if err := bk.noteUse(ctx, ns); err != nil {
 			return done, err
 		}
-		return done, n.Logs.GoAbove(ctx, ns, o.Revision)
+		return done, bk.Logs.GoAbove(ctx, ns, o.Revision)
 	default:
 		return done, fmt.Errorf("restore: a block of kind %d is not of an ordered namespace", in.Kind)
 	}
 }
 
 // noteUse notes the prefix of the keys of a namespace that belong to a table or a tree of the ring, if it has one.
-func (n *Backups) noteUse(ctx context.Context, ns string) error {
-	head, err := n.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(tablefmt.HeadKey[1:])}, false)
+func (bk *Backups) noteUse(ctx context.Context, ns string) error {
+	head, err := bk.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(tablefmt.HeadKey[1:])}, false)
 	if err != nil {
 		return err
 	}
 	if len(head.KVs) > 0 {
 		if _, bad := tablefmt.ParseHead(head.KVs[0].Value); bad == nil {
-			n.inUse.Store(ns, "")
+			bk.inUse.Store(ns, "")
 			return nil
 		}
 	}
-	nodes, err := n.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(contents.TreeNodes + "/"), End: []byte(contents.TreeNodes + "0"), CountOnly: true}, false)
+	nodes, err := bk.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(contents.TreeNodes + "/"), End: []byte(contents.TreeNodes + "0"), CountOnly: true}, false)
 	if nodes.Count > 0 {
-		n.inUse.Store(ns, contents.TreePrefix)
+		bk.inUse.Store(ns, contents.TreePrefix)
 	} else if err == nil {
-		n.inUse.Delete(ns)
+		bk.inUse.Delete(ns)
 	}
 	return err
 }
@@ -197,12 +197,12 @@ func orderedEntries(content []byte, prefix string) (o backupfmt.Ordered, entries
 }
 
 // makeOrdered makes sure that a namespace is ordered. Its settings were restored before.
-func (n *Backups) makeOrdered(ctx context.Context, ns string) error {
-	_, err := n.kv.OrderedShard(ctx, ns)
+func (bk *Backups) makeOrdered(ctx context.Context, ns string) error {
+	_, err := bk.kv.OrderedShard(ctx, ns)
 	if !errors.Is(err, &client.Error{Code: client.CodeWrongClass}) {
 		return err
 	}
-	_, err = n.kv.ApplySettings(ctx, nil, client.Namespace{Name: ns, Class: client.ClassOrdered}, []string{"class"})
+	_, err = bk.kv.ApplySettings(ctx, nil, client.Namespace{Name: ns, Class: client.ClassOrdered}, []string{"class"})
 	if errors.Is(err, &client.Error{Code: client.CodeReplicasFixed}) {
 		return &client.Error{
 			Code:    client.CodeWrongClass,

@@ -24,12 +24,12 @@ import (
 // Most records are written as they are, with the version that they had. Registers and the settings of
 // namespaces go through the protocol that all writes of theirs take. Durable jobs are counted and not
 // restored: another ring does not go on with them.
-func (n *Backups) RestoreRecords(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (client.Restored, error) {
+func (bk *Backups) RestoreRecords(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (client.Restored, error) {
 	_, items, err := backupfmt.ShardNumber(body)
 	if err != nil {
 		return client.Restored{}, err
 	}
-	r := Restoring{N: n}
+	r := Restoring{N: bk}
 	var apart []store.View // registers and settings
 	for raw, err := range backupfmt.Items(items) {
 		var v store.View
@@ -58,7 +58,7 @@ func (n *Backups) RestoreRecords(ctx context.Context, in wire.ControlRestoreBloc
 	if err := r.WriteAll(ctx); err != nil {
 		return client.Restored{}, err
 	}
-	err = n.mesh.Each(ctx, len(apart), func(ctx context.Context, i int) error {
+	err = bk.mesh.Each(ctx, len(apart), func(ctx context.Context, i int) error {
 		if in.Settings {
 			return r.Settings(ctx, apart[i])
 		}
@@ -151,7 +151,7 @@ func (r *Restoring) Register(ctx context.Context, v store.View) error {
 
 // RestoreChunk stores a chunk of a large value. Together with the first chunk it stores the note that the
 // value has chunks.
-func (n *Backups) RestoreChunk(ctx context.Context, c backupfmt.Chunk, first bool) error {
+func (bk *Backups) RestoreChunk(ctx context.Context, c backupfmt.Chunk, first bool) error {
 	key := string(c.Key)
 	if first {
 		ns, _ := store.SplitKey(key)
@@ -159,10 +159,10 @@ func (n *Backups) RestoreChunk(ctx context.Context, c backupfmt.Chunk, first boo
 		if err := note.Check(); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
-		if _, err := n.kv.Write(ctx, ns, note, store.LevelQuorum); err != nil {
+		if _, err := bk.kv.Write(ctx, ns, note, store.LevelQuorum); err != nil {
 			return err
 		}
 	}
-	_, err := n.blob.PutChunk(ctx, blob.Chunk{Key: key, Hash: sha256.Sum256(c.Data), Data: c.Data}, client.LevelQuorum)
+	_, err := bk.blob.PutChunk(ctx, blob.Chunk{Key: key, Hash: sha256.Sum256(c.Data), Data: c.Data}, client.LevelQuorum)
 	return err
 }

@@ -50,18 +50,18 @@ func (r *run) what() string {
 
 // Run begins, renews or ends a backup or a restore. A backup holds what it has yet to read for as long as it is renewed. The
 // error has the code client.CodeLapsed if the run was not renewed in time.
-func (n *Backups) Run(ctx context.Context, in wire.ControlRun) (out wire.ControlRun, err error) {
+func (bk *Backups) Run(ctx context.Context, in wire.ControlRun) (out wire.ControlRun, err error) {
 	var r *run
 	if in.ID == 0 {
-		r, err = n.beginRun(in.Restore)
+		r, err = bk.beginRun(in.Restore)
 	} else {
-		r, err = n.runs.get(in.ID)
+		r, err = bk.runs.get(in.ID)
 	}
 	if err != nil {
 		return out, err
 	}
 	if in.End {
-		n.endRun(ctx, r, in)
+		bk.endRun(ctx, r, in)
 		return out, nil
 	}
 	select {
@@ -69,29 +69,29 @@ func (n *Backups) Run(ctx context.Context, in wire.ControlRun) (out wire.Control
 	default:
 	}
 	if !r.restore {
-		n.hold(ctx, r, in.Revisions)
+		bk.hold(ctx, r, in.Revisions)
 	}
 	return wire.ControlRun{ID: r.id}, nil
 }
 
-func (n *Backups) beginRun(restore bool) (*run, error) {
+func (bk *Backups) beginRun(restore bool) (*run, error) {
 	r := &run{
 		id: 1 + rand.Uint64N(1<<53), restore: restore, began: time.Now(),
 		renewed: make(chan struct{}, 1), ended: make(chan struct{}), staged: make(map[string]int64),
 	}
-	n.runs.mu.Lock()
-	defer n.runs.mu.Unlock()
-	if len(n.runs.list) == maxRuns {
+	bk.runs.mu.Lock()
+	defer bk.runs.mu.Unlock()
+	if len(bk.runs.list) == maxRuns {
 		return nil, &client.Error{
 			Code: client.CodeOverloaded, Message: fmt.Sprintf("the peer serves %d backups and restores already", maxRuns),
 			Fix: "the same command, when one of them has ended",
 		}
 	}
-	if !n.mesh.Group.Start(func() { n.watchRun(n.mesh.Ctx, r) }) {
+	if !bk.mesh.Group.Start(func() { bk.watchRun(bk.mesh.Ctx, r) }) {
 		return nil, client.ErrClosed
 	}
-	n.runs.list[r.id] = r
-	n.mesh.Log.Info(r.what()+" began", "run", r.id)
+	bk.runs.list[r.id] = r
+	bk.mesh.Log.Info(r.what()+" began", "run", r.id)
 	return r, nil
 }
 
@@ -119,19 +119,19 @@ func (s *runs) take(r *run) bool {
 }
 
 // hold renews the hold of a backup. If the shards cannot be listed now, those of the last time will do.
-func (n *Backups) hold(ctx context.Context, r *run, revisions map[string]int64) {
-	shards, err := n.logShards(ctx)
-	n.runs.mu.Lock()
+func (bk *Backups) hold(ctx context.Context, r *run, revisions map[string]int64) {
+	shards, err := bk.logShards(ctx)
+	bk.runs.mu.Lock()
 	if err == nil {
 		r.shards = shards
 	}
 	shards = r.shards
-	n.runs.mu.Unlock()
-	n.Logs.Hold(ctx, r.id, shards, revisions)
+	bk.runs.mu.Unlock()
+	bk.Logs.Hold(ctx, r.id, shards, revisions)
 }
 
 // watchRun ends a run whose client has died or stands still.
-func (n *Backups) watchRun(ctx context.Context, r *run) {
+func (bk *Backups) watchRun(ctx context.Context, r *run) {
 	for {
 		select {
 		case <-r.renewed:
@@ -140,44 +140,44 @@ func (n *Backups) watchRun(ctx context.Context, r *run) {
 		case <-ctx.Done():
 			return
 		case <-time.After(ordered.HoldTime):
-			if n.runs.take(r) {
-				n.mesh.Log.Warn(r.what()+" lapsed: its command has died or stands still", "run", r.id, "took", time.Since(r.began).Round(time.Second))
-				n.Ended(r.what(), false)
-				n.cleanUp(ctx, r)
+			if bk.runs.take(r) {
+				bk.mesh.Log.Warn(r.what()+" lapsed: its command has died or stands still", "run", r.id, "took", time.Since(r.began).Round(time.Second))
+				bk.Ended(r.what(), false)
+				bk.cleanUp(ctx, r)
 			}
 			return
 		}
 	}
 }
 
-func (n *Backups) endRun(ctx context.Context, r *run, in wire.ControlRun) {
-	if !n.runs.take(r) {
+func (bk *Backups) endRun(ctx context.Context, r *run, in wire.ControlRun) {
+	if !bk.runs.take(r) {
 		return
 	}
 	close(r.ended)
-	n.Ended(r.what(), in.Failure == "")
+	bk.Ended(r.what(), in.Failure == "")
 	took := time.Since(r.began).Round(time.Millisecond)
 	if in.Failure == "" {
-		n.mesh.Log.Info(r.what()+" ended", "run", r.id, "took", took, "keys", in.Keys)
+		bk.mesh.Log.Info(r.what()+" ended", "run", r.id, "took", took, "keys", in.Keys)
 	} else {
-		n.mesh.Log.Warn(r.what()+" failed", "run", r.id, "took", took, "err", in.Failure)
+		bk.mesh.Log.Warn(r.what()+" failed", "run", r.id, "took", took, "err", in.Failure)
 	}
-	n.cleanUp(ctx, r)
+	bk.cleanUp(ctx, r)
 }
 
 // cleanUp ends the hold of a backup, and drops what a restore has not published. If that fails, the hold lapses, and the next restore
 // of a namespace drops what this one has left.
-func (n *Backups) cleanUp(ctx context.Context, r *run) {
+func (bk *Backups) cleanUp(ctx context.Context, r *run) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTime)
 	defer cancel()
-	defer context.AfterFunc(n.mesh.Ctx, cancel)()
-	n.runs.mu.Lock()
+	defer context.AfterFunc(bk.mesh.Ctx, cancel)()
+	bk.runs.mu.Lock()
 	shards, staged := r.shards, slices.Sorted(maps.Keys(r.staged))
-	n.runs.mu.Unlock()
-	n.Logs.Release(ctx, r.id, shards)
-	_ = n.mesh.Each(ctx, len(staged), func(ctx context.Context, i int) error {
-		if err := n.Logs.Abandon(ctx, staged[i], r.id); err != nil {
-			n.mesh.Log.Debug("drop the keys of a restore that has ended", "namespace", staged[i], "err", err)
+	bk.runs.mu.Unlock()
+	bk.Logs.Release(ctx, r.id, shards)
+	_ = bk.mesh.Each(ctx, len(staged), func(ctx context.Context, i int) error {
+		if err := bk.Logs.Abandon(ctx, staged[i], r.id); err != nil {
+			bk.mesh.Log.Debug("drop the keys of a restore that has ended", "namespace", staged[i], "err", err)
 		}
 		return nil
 	})

@@ -12,13 +12,13 @@ import (
 
 // BeginNamespace prepares an ordered namespace for the keys of a restore. If it is vacant, and the client wants that, the keys stay
 // hidden until PublishNamespace. The error has the code client.CodeNotAvailable if a replica is of an older release.
-func (n *Backups) BeginNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (out wire.ControlRestoreNamespace, err error) {
-	r, err := n.runs.get(in.Run)
+func (bk *Backups) BeginNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (out wire.ControlRestoreNamespace, err error) {
+	r, err := bk.runs.get(in.Run)
 	if err == nil {
-		err = n.makeOrdered(ctx, in.Namespace)
+		err = bk.makeOrdered(ctx, in.Namespace)
 	}
 	if err == nil {
-		err = n.Logs.CanRestore(ctx, in.Namespace)
+		err = bk.Logs.CanRestore(ctx, in.Namespace)
 	}
 	if err != nil {
 		return out, err
@@ -27,25 +27,25 @@ func (n *Backups) BeginNamespace(ctx context.Context, in wire.ControlRestoreName
 	if in.Tree {
 		leftovers = contents.TreeCounters
 	}
-	vacant, revision, err := n.Logs.Vacant(ctx, in.Namespace, leftovers)
+	vacant, revision, err := bk.Logs.Vacant(ctx, in.Namespace, leftovers)
 	switch {
 	case err != nil:
 		return out, err
 	case vacant && in.Stage:
-		n.runs.mu.Lock()
+		bk.runs.mu.Lock()
 		r.staged[in.Namespace] = revision
-		n.runs.mu.Unlock()
+		bk.runs.mu.Unlock()
 		out.Stage = true
-		return out, n.Logs.BeginRestore(ctx, in.Namespace, r.id, revision, in.Revision)
+		return out, bk.Logs.BeginRestore(ctx, in.Namespace, r.id, revision, in.Revision)
 	case in.Merge:
-		return out, n.Logs.BeginRestore(ctx, in.Namespace, 0, revision, in.Revision)
+		return out, bk.Logs.BeginRestore(ctx, in.Namespace, 0, revision, in.Revision)
 	}
 	return out, nil
 }
 
 // RestoreKeys restores a block of the kind backupfmt.KindKeys, after BeginNamespace.
-func (n *Backups) RestoreKeys(ctx context.Context, in wire.ControlRestoreNamespace, body []byte) (done client.Restored, err error) {
-	r, err := n.runs.get(in.Run)
+func (bk *Backups) RestoreKeys(ctx context.Context, in wire.ControlRestoreNamespace, body []byte) (done client.Restored, err error) {
+	r, err := bk.runs.get(in.Run)
 	if err != nil {
 		return done, err
 	}
@@ -64,27 +64,27 @@ func (n *Backups) RestoreKeys(ctx context.Context, in wire.ControlRestoreNamespa
 	if in.Stage {
 		stage = r.id
 	}
-	return n.Logs.RestoreKeys(ctx, string(o.Namespace), stage, keys)
+	return bk.Logs.RestoreKeys(ctx, string(o.Namespace), stage, keys)
 }
 
 // PublishNamespace makes the hidden keys of a namespace visible. It reports false if somebody has written to the namespace since
 // BeginNamespace: then it stays as it is.
-func (n *Backups) PublishNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (bool, error) {
-	r, err := n.runs.get(in.Run)
+func (bk *Backups) PublishNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (bool, error) {
+	r, err := bk.runs.get(in.Run)
 	if err != nil {
 		return false, err
 	}
-	n.runs.mu.Lock()
+	bk.runs.mu.Lock()
 	revision, staged := r.staged[in.Namespace]
-	n.runs.mu.Unlock()
+	bk.runs.mu.Unlock()
 	if !staged {
 		return false, mesh.Usage("restore: namespace %q has no hidden keys", in.Namespace)
 	}
-	done, err := n.Logs.Publish(ctx, in.Namespace, r.id, revision)
+	done, err := bk.Logs.Publish(ctx, in.Namespace, r.id, revision)
 	if done {
-		n.runs.mu.Lock()
+		bk.runs.mu.Lock()
 		delete(r.staged, in.Namespace)
-		n.runs.mu.Unlock()
+		bk.runs.mu.Unlock()
 	}
 	return done, err
 }

@@ -112,18 +112,18 @@ func (r *Restoring) WriteAll(ctx context.Context) error {
 // If the key was deleted since the backup, or its shard is settled beyond the record's version, the record
 // gets the next higher version. A value that somebody writes at the same time is newer, and stays.
 func (r *Restoring) Write(ctx context.Context, rec store.Record) error {
-	n, full, was := r.N, store.JoinKey(rec.Namespace, rec.Key), rec.Version
+	bk, full, was := r.N, store.JoinKey(rec.Namespace, rec.Key), rec.Version
 	ctx, cancel := context.WithTimeout(ctx, restoreTime)
 	defer cancel()
-	p, err := n.kv.Locate(ctx, "restore", replica.PlacementNamespace(rec.Namespace, rec.Key), full, rec.Position)
+	p, err := bk.kv.Locate(ctx, "restore", replica.PlacementNamespace(rec.Namespace, rec.Key), full, rec.Position)
 	if err != nil {
 		return err
 	}
-	signed := n.replica.Verifier.Check(encodedView(&rec)) == nil // or it needs no signature
+	signed := bk.replica.Verifier.Check(encodedView(&rec)) == nil // or it needs no signature
 	// Each turn looks at what a quorum holds, and writes the record at a version above that. settled is the clock up
 	// to which the shard refuses writes, once a refusal has told it.
 	for settled, tries := (store.Version{}), 0; ; {
-		held, err := n.heldOf(ctx, p, full)
+		held, err := bk.heldOf(ctx, p, full)
 		if err != nil {
 			return err
 		}
@@ -144,10 +144,10 @@ func (r *Restoring) Write(ctx context.Context, rec store.Record) error {
 			before = settled
 		}
 		if rec.Version = was; !before.Less(was) {
-			rec.Version = store.Version{Clock: before.Clock + 1, Writer: n.mesh.Self.Incarnation}
+			rec.Version = store.Version{Clock: before.Clock + 1, Writer: bk.mesh.Self.Incarnation}
 		}
 		if rec.Version != was || !signed {
-			if err := n.kv.Sign(ctx, &rec); err != nil {
+			if err := bk.kv.Sign(ctx, &rec); err != nil {
 				r.count(client.Restored{Refused: 1})
 				return nil
 			}
@@ -155,7 +155,7 @@ func (r *Restoring) Write(ctx context.Context, rec store.Record) error {
 		if err := rec.Check(); err != nil {
 			return fmt.Errorf("restore: %w", err)
 		}
-		newest, err := n.kv.WriteAt(ctx, p, rec.AppendTo(nil), rec.Version)
+		newest, err := bk.kv.WriteAt(ctx, p, rec.AppendTo(nil), rec.Version)
 		switch {
 		case err == nil:
 			r.count(client.Restored{Keys: 1})
@@ -187,8 +187,8 @@ func encodedView(rec *store.Record) store.View {
 
 // heldOf returns what a quorum has of a key. That may be a tombstone or an expired record. It is the zero
 // Entry if there is nothing.
-func (n *Backups) heldOf(ctx context.Context, p *kv.Location, full string) (store.Entry, error) {
-	page, _, err := n.kv.ScanShard(ctx, p.Shard, store.LevelQuorum, store.ScanRequest{Prefix: full, Limit: 1})
+func (bk *Backups) heldOf(ctx context.Context, p *kv.Location, full string) (store.Entry, error) {
+	page, _, err := bk.kv.ScanShard(ctx, p.Shard, store.LevelQuorum, store.ScanRequest{Prefix: full, Limit: 1})
 	if err != nil || len(page) == 0 || page[0].Key != full {
 		return store.Entry{}, err
 	}

@@ -43,14 +43,14 @@ func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints) *Guard {
 }
 
 // Start looks for a twin in the background, until the peer stops.
-func (n *Guard) Start() { n.mesh.Loop(n.watch) }
+func (g *Guard) Start() { g.mesh.Loop(g.watch) }
 
 // watch asks this peer's neighbours again and again for a twin, and stops the peer if there is one
 // that served the ring before it.
-func (n *Guard) watch(ctx context.Context) {
+func (g *Guard) watch(ctx context.Context) {
 	for {
-		if twin := n.Find(ctx, n.witnesses()); twin != nil {
-			n.Yield(ctx, twin)
+		if twin := g.Find(ctx, g.witnesses()); twin != nil {
+			g.Yield(ctx, twin)
 			return
 		}
 		if !mesh.Sleep(ctx, watchEvery/2+rand.N(watchEvery)) {
@@ -60,13 +60,13 @@ func (n *Guard) watch(ctx context.Context) {
 }
 
 // witnesses returns two peers that come next on the ring. A twin would be connected to them, too.
-func (n *Guard) witnesses() []chord.PeerID {
+func (g *Guard) witnesses() []chord.PeerID {
 	const count = 2
 	var ids []chord.PeerID
-	self := n.ring.Self()
+	self := g.ring.Self()
 	at := chord.Position(self.ID, self.Indexes[rand.N(len(self.Indexes))])
-	for _, p := range n.mesh.View().Successors(at, 2*count) {
-		if p.ID != n.mesh.Self.Peer {
+	for _, p := range g.mesh.View().Successors(at, 2*count) {
+		if p.ID != g.mesh.Self.Peer {
 			ids = append(ids, p.ID)
 		}
 	}
@@ -76,7 +76,7 @@ func (n *Guard) witnesses() []chord.PeerID {
 
 // Find asks peers whether another process with this peer's identity served the ring before this one.
 // It returns that process, or nil. It waits for the first peer that can tell, and for askGrace longer.
-func (n *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
+func (g *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
 	ids = ids[:min(len(ids), maxAsked)]
 	type answer struct {
 		twin *p2p.Twin
@@ -86,8 +86,8 @@ func (n *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for _, id := range ids {
-		n.mesh.Group.Start(func() {
-			twin, err := n.others.FindTwin(ctx, id)
+		g.mesh.Group.Start(func() {
+			twin, err := g.others.FindTwin(ctx, id)
 			answers <- answer{twin, err}
 		})
 	}
@@ -112,18 +112,18 @@ func (n *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
 }
 
 // Refusal returns the error with which this peer gives way to its twin.
-func (n *Guard) Refusal(t *p2p.Twin) *client.Error {
+func (g *Guard) Refusal(t *p2p.Twin) *client.Error {
 	return &client.Error{
 		Code: client.CodeTwin,
 		Message: fmt.Sprintf("another process runs with the identity of this peer, %s, since %s: a peer answers from %s. One of the two homes is a copy of the other, and one identity cannot run twice",
-			n.mesh.ID(), t.Started.Local().Format(time.DateTime), t.Addr),
+			g.mesh.ID(), t.Started.Local().Format(time.DateTime), t.Addr),
 		Fix: "to have one more peer, give it a home of its own: peer run --home NEW --join TOKEN; to move this peer to this machine, stop the other process first, then start this one",
 	}
 }
 
 // Err does the work of Node.Err, where it is documented.
-func (n *Guard) Err() error {
-	if e := n.cause.Load(); e != nil {
+func (g *Guard) Err() error {
+	if e := g.cause.Load(); e != nil {
 		return e
 	}
 	return nil

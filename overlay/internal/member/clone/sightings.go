@@ -24,14 +24,14 @@ type Sighting struct {
 }
 
 // Sighted takes in that an identity, this peer's or another one's, answered from two places.
-func (n *Guard) Sighted(s p2p.Sighting) {
-	if n.sightings.note(s.ID, Sighting{time.Now(), s.Addrs}) {
-		n.mesh.Log.Warn("two processes run with one identity: a home was copied; the later one is told to stop", "peer", n.mesh.FormatID(s.ID), "at", strings.Join(s.Addrs, " and "))
+func (g *Guard) Sighted(s p2p.Sighting) {
+	if g.sightings.note(s.ID, Sighting{time.Now(), s.Addrs}) {
+		g.mesh.Log.Warn("two processes run with one identity: a home was copied; the later one is told to stop", "peer", g.mesh.FormatID(s.ID), "at", strings.Join(s.Addrs, " and "))
 	}
 }
 
 // Sightings returns the identities that answered from two places within the last ten minutes.
-func (n *Guard) Sightings() map[chord.PeerID]Sighting { return n.sightings.recent(time.Now()) }
+func (g *Guard) Sightings() map[chord.PeerID]Sighting { return g.sightings.recent(time.Now()) }
 
 // sightings remembers the last sighting of each identity.
 type sightings struct {

@@ -24,48 +24,48 @@ const (
 var errYielding = &rpc.Error{Code: rpc.CodeBusy, Message: "the peer stops, since another process has its identity"}
 
 // Accepts says why this peer must not store a record, or returns nil.
-func (n *Guard) Accepts(v store.View) error {
-	if n.yielding.Load() {
+func (g *Guard) Accepts(v store.View) error {
+	if g.yielding.Load() {
 		return errYielding
 	}
-	return n.replica.Verifier.Check(v)
+	return g.replica.Verifier.Check(v)
 }
 
 // Yield stops this peer for its twin.
 //
 // The other peers count this one and its twin as one replica, but each write reached only one of the
 // two. So this peer first writes what it may have taken to the other replicas.
-func (n *Guard) Yield(ctx context.Context, twin *p2p.Twin) {
-	why := n.Refusal(twin)
-	n.mesh.Log.Error("this peer stops: "+why.Message, "fix", why.Fix)
+func (g *Guard) Yield(ctx context.Context, twin *p2p.Twin) {
+	why := g.Refusal(twin)
+	g.mesh.Log.Error("this peer stops: "+why.Message, "fix", why.Fix)
 	// From now on no write comes in that the hand-over could miss.
-	n.yielding.Store(true)
+	g.yielding.Store(true)
 	bounded, cancel := context.WithTimeout(ctx, yieldTimeout)
 	defer cancel()
 	left := 0
-	for id := range n.replica.Shards.All() {
-		if c := n.replica.Shards.Config(id); c.IsMember(n.mesh.Self) {
-			left += n.handOverShard(bounded, id, c)
+	for id := range g.replica.Shards.All() {
+		if c := g.replica.Shards.Config(id); c.IsMember(g.mesh.Self) {
+			left += g.handOverShard(bounded, id, c)
 		}
 	}
 	if left > 0 {
-		n.mesh.Log.Error("no other peer accepted some of the latest writes: they are only in this home", "keys", left)
+		g.mesh.Log.Error("no other peer accepted some of the latest writes: they are only in this home", "keys", left)
 	}
-	n.cause.Store(why)
-	n.mesh.Halt()
+	g.cause.Store(why)
+	g.mesh.Halt()
 }
 
 // handOverShard writes the records of a shard that this peer may have taken since its start to the
 // shard's other replicas. It returns how many records no other peer has taken.
-func (n *Guard) handOverShard(ctx context.Context, id store.ShardID, c store.Config) (left int) {
+func (g *Guard) handOverShard(ctx context.Context, id store.ShardID, c store.Config) (left int) {
 	// Writes that were accepted before this peer began to refuse them have to be on disk first.
-	if err := n.replica.Shards.DrainAll(ctx, id); err != nil {
+	if err := g.replica.Shards.DrainAll(ctx, id); err != nil {
 		return 0
 	}
-	since := n.mesh.Started.Add(-clockSkew)
-	for page, err := range n.replica.Disk.Pages(id, disk.Query{}) {
+	since := g.mesh.Started.Add(-clockSkew)
+	for page, err := range g.replica.Disk.Pages(id, disk.Query{}) {
 		if err != nil {
-			n.mesh.Log.Warn("read shard", "shard", id, "err", err)
+			g.mesh.Log.Warn("read shard", "shard", id, "err", err)
 			return left
 		}
 		for _, e := range page.Entries {
@@ -75,11 +75,11 @@ func (n *Guard) handOverShard(ctx context.Context, id store.ShardID, c store.Con
 				continue
 			}
 			var record []byte
-			_, err := n.replica.Disk.View(id, ns, key, func(v store.View) error {
+			_, err := g.replica.Disk.View(id, ns, key, func(v store.View) error {
 				record = slices.Clone(v.Raw())
 				return nil
 			})
-			if err == nil && record != nil && !n.handOverRecord(ctx, id, c, record) {
+			if err == nil && record != nil && !g.handOverRecord(ctx, id, c, record) {
 				left++
 			}
 		}
@@ -89,13 +89,13 @@ func (n *Guard) handOverShard(ctx context.Context, id store.ShardID, c store.Con
 
 // handOverRecord writes a record to the other members of its shard. If they are no majority, another
 // peer keeps it as a hint, for them and for the twin. It reports whether any peer has taken it.
-func (n *Guard) handOverRecord(ctx context.Context, id store.ShardID, c store.Config, record []byte) bool {
+func (g *Guard) handOverRecord(ctx context.Context, id store.ShardID, c store.Config, record []byte) bool {
 	stored := 0
 	for _, v := range c.Members() {
-		if v.Peer == n.mesh.Self.Peer {
+		if v.Peer == g.mesh.Self.Peer {
 			continue
 		}
-		if r, err := n.others.AskWrite(ctx, v, id, replica.CallOptions{Config: c, Push: true}, record, true); err == nil && r.Status == store.StatusOK {
+		if r, err := g.others.AskWrite(ctx, v, id, replica.CallOptions{Config: c, Push: true}, record, true); err == nil && r.Status == store.StatusOK {
 			stored++
 		}
 	}
@@ -103,11 +103,11 @@ func (n *Guard) handOverRecord(ctx context.Context, id store.ShardID, c store.Co
 	if stored >= store.Majority(len(c.Voters)) {
 		return true
 	}
-	for _, p := range n.mesh.View().Peers() {
-		if p.ID == n.mesh.Self.Peer {
+	for _, p := range g.mesh.View().Peers() {
+		if p.ID == g.mesh.Self.Peer {
 			continue
 		}
-		if _, err := n.kv.SendHint(ctx, p.ID, id, record); err == nil {
+		if _, err := g.kv.SendHint(ctx, p.ID, id, record); err == nil {
 			return true
 		}
 	}

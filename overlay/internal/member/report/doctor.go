@@ -31,7 +31,7 @@ const (
 )
 
 // Doctor implements Node.Doctor.
-func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
+func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	var (
 		status  client.Status
 		health  client.Health
@@ -45,35 +45,35 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	wg.Go(func() {
 		bounded, cancel := context.WithTimeout(ctx, VisitTime+silence)
 		defer cancel()
-		status, failed[0] = n.Status(bounded)
+		status, failed[0] = rp.Status(bounded)
 	})
 	wg.Go(func() {
 		began := time.Now()
-		health, survey, failed[1] = n.survey(ctx)
+		health, survey, failed[1] = rp.survey(ctx)
 		// The first look may have caused an election, which is no failure.
 		if slices.ContainsFunc(health.Problems, func(c client.Check) bool { return c.Fix == noLeader.fix }) && time.Since(began) < reportTime {
-			health, survey, failed[1] = n.survey(ctx)
+			health, survey, failed[1] = rp.survey(ctx)
 		}
 	})
-	wg.Go(func() { lines = n.lines(ctx) })
-	visits := n.visitPeers(ctx)
+	wg.Go(func() { lines = rp.lines(ctx) })
+	visits := rp.visitPeers(ctx)
 	if wg.Wait(); errors.Join(failed[:]...) != nil {
 		return client.Diagnosis{}, errors.Join(failed[:]...)
 	}
 	checks := append(checkPeers(visits),
-		checkReach(n.mesh.Host.Reach(), n.mesh.Host.Addrs()),
-		CheckClock(n.mesh.Now(), visits),
-		n.checkDisk(),
+		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()),
+		CheckClock(rp.mesh.Now(), visits),
+		rp.checkDisk(),
 		checkAgreement(status),
 		checkCopies(status, health),
-		n.CheckDoor(visits),
-		n.checkIdentity(),
-		CheckLimits(n.mesh.Host.Libp2p().Network().Conns()),
+		rp.CheckDoor(visits),
+		rp.checkIdentity(),
+		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	)
-	checks = append(checks, n.checkOthers(checks, visits)...)
+	checks = append(checks, rp.checkOthers(checks, visits)...)
 	checks = append(checks, checkKinds(health, survey)...)
-	checks = append(checks, checkReleases(survey.peers, n.mesh.DisplayName)...)
-	speed := n.compareSpeed(lines, visits)
+	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
+	speed := rp.compareSpeed(lines, visits)
 	if len(speed) == 0 {
 		told := 1
 		for _, v := range visits {
@@ -84,10 +84,10 @@ func (n *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		speed = append(speed, Fine("speed", "no peer's disk, network or answers are slow beside the others, as %d peers measured", told))
 	}
 	checks = append(checks, speed...)
-	suggestLeave(checks, survey, n.mesh.Ring.Replicas)
+	suggestLeave(checks, survey, rp.mesh.Ring.Replicas)
 	sortChecks(checks)
-	n.nameRemedies(checks)
-	return client.Diagnosis{Checks: checks}, n.mesh.OrClosed(ctx.Err())
+	rp.nameRemedies(checks)
+	return client.Diagnosis{Checks: checks}, rp.mesh.OrClosed(ctx.Err())
 }
 
 // order has the names of the checks, causes before what they bring about. What the operator may want as it is comes last.
@@ -115,14 +115,14 @@ func place(c client.Check) int {
 
 // checkOthers returns what is wrong with this peer's speed, and what other peers find wrong with themselves. What several peers
 // say stands there once, with the names of all of them. Where own says it already, the names are added there.
-func (n *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client.Check) {
+func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client.Check) {
 	add := func(name string, c client.Check) {
 		same := func(o client.Check) bool {
 			return o.Name == c.Name && o.State == c.State && o.About == c.About && (c.About != "" || o.Detail == c.Detail)
 		}
 		if i := slices.IndexFunc(own, same); i >= 0 {
 			if own[i].Peers == nil {
-				own[i].Peers = []string{n.mesh.DisplayName(n.mesh.Self.Peer)}
+				own[i].Peers = []string{rp.mesh.DisplayName(rp.mesh.Self.Peer)}
 			}
 			own[i].Peers = append(own[i].Peers, name)
 			addPlace(own[i], name)
@@ -137,8 +137,8 @@ func (n *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client
 		addPlace(c, name)
 		all = append(all, c)
 	}
-	for _, c := range n.examineSpeed() {
-		add(n.mesh.DisplayName(n.mesh.Self.Peer), c)
+	for _, c := range rp.examineSpeed() {
+		add(rp.mesh.DisplayName(rp.mesh.Self.Peer), c)
 	}
 	for _, v := range visits {
 		for _, f := range v.told.Findings {
@@ -153,16 +153,16 @@ func (n *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client
 }
 
 // compareSpeed compares the peers of the ring, and the ways between them.
-func (n *Reporter) compareSpeed(lines []wire.Link, visits []Visit) []client.Check {
-	all := []pace{{n.mesh.Self.Peer, n.mesh.DisplayName(n.mesh.Self.Peer), n.ownTimes(steadySamples)}}
-	links := map[chord.PeerID][]wire.Link{n.mesh.Self.Peer: lines}
+func (rp *Reporter) compareSpeed(lines []wire.Link, visits []Visit) []client.Check {
+	all := []pace{{rp.mesh.Self.Peer, rp.mesh.DisplayName(rp.mesh.Self.Peer), rp.ownTimes(steadySamples)}}
+	links := map[chord.PeerID][]wire.Link{rp.mesh.Self.Peer: lines}
 	for _, v := range visits {
 		if v.Err == nil {
 			all = append(all, pace{v.id, v.Name, v.times})
 			links[v.id] = v.told.Links
 		}
 	}
-	bad := checkLinks(links, n.mesh.DisplayName)
+	bad := checkLinks(links, rp.mesh.DisplayName)
 	return append(bad, slices.DeleteFunc(checkSpeed(all), func(c client.Check) bool { // late answers follow from a bad network
 		return c.Name == "answers" && slices.ContainsFunc(bad, func(l client.Check) bool { return slices.Contains(l.Peers, c.Peers[0]) })
 	})...)
@@ -184,33 +184,33 @@ func Broken(name, fix, format string, args ...any) client.Check {
 }
 
 // Register adds the calls of other peers that this part serves.
-func (n *Reporter) Register(add rpc.Add) {
-	add(wire.MethodClock, rpc.Spec{Name: "ring.clock", Role: rpc.RoleRead}, n.ServeClock)
-	add(wire.MethodLoad, rpc.Spec{Name: "task.load"}, n.ServeLoad)
-	add(wire.MethodTimes, rpc.Spec{Name: "ring.times"}, n.ServeTimes)
-	add(wire.MethodRunLog, rpc.Spec{Name: "task.runs"}, n.ServeRuns)
-	add(wire.MethodFindings, rpc.Spec{Name: "ring.findings"}, n.ServeFindings)
-	add(wire.MethodReport, rpc.Spec{Name: "ring.report"}, n.ServeReport)
+func (rp *Reporter) Register(add rpc.Add) {
+	add(wire.MethodClock, rpc.Spec{Name: "ring.clock", Role: rpc.RoleRead}, rp.ServeClock)
+	add(wire.MethodLoad, rpc.Spec{Name: "task.load"}, rp.ServeLoad)
+	add(wire.MethodTimes, rpc.Spec{Name: "ring.times"}, rp.ServeTimes)
+	add(wire.MethodRunLog, rpc.Spec{Name: "task.runs"}, rp.ServeRuns)
+	add(wire.MethodFindings, rpc.Spec{Name: "ring.findings"}, rp.ServeFindings)
+	add(wire.MethodReport, rpc.Spec{Name: "ring.report"}, rp.ServeReport)
 }
 
 // ServeClock answers the doctor of another peer with this peer's time.
-func (n *Reporter) ServeClock(context.Context, *rpc.Request) ([]byte, error) {
-	return wire.AppendClock(nil, n.mesh.Now()), nil
+func (rp *Reporter) ServeClock(context.Context, *rpc.Request) ([]byte, error) {
+	return wire.AppendClock(nil, rp.mesh.Now()), nil
 }
 
 // checkDisk says whether the disk and this peer's quota have room.
-func (n *Reporter) checkDisk() client.Check {
-	free, known := n.replica.Disk.Free()
-	quota, short := checkQuota(n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota, n.quotaUsedUp())
-	space := checkSpace(free, n.replica.Disk.Capacity(), n.replica.Disk.Reserve(), n.replica.Policy.Quota > 0)
-	fault := n.replica.Disk.Fault()
+func (rp *Reporter) checkDisk() client.Check {
+	free, known := rp.replica.Disk.Free()
+	quota, short := checkQuota(rp.replica.Disk.Totals().Bytes, rp.replica.Policy.Quota, rp.quotaUsedUp())
+	space := checkSpace(free, rp.replica.Disk.Capacity(), rp.replica.Disk.Reserve(), rp.replica.Policy.Quota > 0)
+	fault := rp.replica.Disk.Fault()
 	switch {
 	case fault != nil && !errors.Is(fault, disk.ErrFull): // free says that
 		return here(Broken("disk", "the log of the system (dmesg) says what is wrong with the disk: repair or replace it. The peer goes on as soon as it can write",
 			"the disk refuses writes: %v", fault), "")
 	case quota.State == client.CheckFail:
 		return quota
-	case n.mesh.Home == nil || n.replica.DiskOptions.Engine == "memory":
+	case rp.mesh.Home == nil || rp.replica.DiskOptions.Engine == "memory":
 		return Fine("disk", "this peer keeps its keys in memory: they are gone when it stops")
 	case !known:
 		return Fine("disk", "this system does not tell how much space is free")
@@ -218,20 +218,20 @@ func (n *Reporter) checkDisk() client.Check {
 		return space
 	case short:
 		return quota
-	case n.damagedSince() != "":
+	case rp.damagedSince() != "":
 		return here(Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
-			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", n.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
+			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", rp.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
 	default:
 		return space
 	}
 }
 
 // damagedSince returns on which day damaged files were put aside, if they are still there.
-func (n *Reporter) damagedSince() string {
-	if !n.replica.InFolder() {
+func (rp *Reporter) damagedSince() string {
+	if !rp.replica.InFolder() {
 		return ""
 	}
-	info, err := os.Stat(n.mesh.Home.Path(bootstrap.DataDir) + replica.DamagedSuffix)
+	info, err := os.Stat(rp.mesh.Home.Path(bootstrap.DataDir) + replica.DamagedSuffix)
 	if err != nil {
 		return ""
 	}
@@ -248,11 +248,11 @@ func checkAgreement(s client.Status) client.Check {
 
 // CheckDoor says whether this peer's pass is accepted in a closed ring. In an open ring it warns that
 // everybody may join.
-func (n *Reporter) CheckDoor(visits []Visit) client.Check {
-	if !n.access.IsClosed() {
+func (rp *Reporter) CheckDoor(visits []Visit) client.Check {
+	if !rp.access.IsClosed() {
 		return Odd("pass", "run open rings only where every host that reaches them is trusted", "the ring is open: whoever reaches a peer can join")
 	}
-	standing := n.access.Standing()
+	standing := rp.access.Standing()
 	if err := standing.Invalid; err != nil {
 		var e *bootstrap.Error
 		fix := ""
@@ -270,7 +270,7 @@ func (n *Reporter) CheckDoor(visits []Visit) client.Check {
 			differ++
 		}
 	}
-	right, end := n.access.Right()
+	right, end := rp.access.Right()
 	switch {
 	case differ > 0:
 		return Odd("pass", "wait a minute: they spread by themselves", "%d of %d peers know of other revocations or keys of the ring than this one", differ, len(visits))

@@ -16,29 +16,29 @@ const fixTwin = "stop one of the two; to have both, give one a home of its own: 
 
 // checkIdentity looks for peers that others cannot tell apart: two processes with the same identity, and
 // peers with the same name.
-func (n *Reporter) checkIdentity() client.Check {
-	twice := n.twin.Sightings()
-	if s, ok := twice[n.mesh.Self.Peer]; ok {
+func (rp *Reporter) checkIdentity() client.Check {
+	twice := rp.twin.Sightings()
+	if s, ok := twice[rp.mesh.Self.Peer]; ok {
 		return Broken("names", fixTwin, "another process runs with the identity of this peer, or did %s ago, at %s: this home was copied",
 			time.Since(s.At).Round(time.Second), strings.Join(s.Addrs, " and "))
 	}
 	for _, id := range slices.Sorted(maps.Keys(twice)) {
 		s := twice[id]
 		return Odd("names", fixTwin, "the identity of %s (%s) answered from two places %s ago, %s: its home was copied",
-			n.mesh.DisplayName(id), n.mesh.FormatID(id), time.Since(s.At).Round(time.Second), strings.Join(s.Addrs, " and "))
+			rp.mesh.DisplayName(id), rp.mesh.FormatID(id), time.Since(s.At).Round(time.Second), strings.Join(s.Addrs, " and "))
 	}
-	if same := n.namesakes(); len(same) > 0 {
+	if same := rp.namesakes(); len(same) > 0 {
 		return Odd("names", "peer run --name NAME (at one of them; commands take the end of an ID as well)", "peers share a name: %s", strings.Join(same, "; "))
 	}
 	return Fine("names", "no two peers share an identity or a name")
 }
 
 // namesakes returns the names that several peers of the ring share, each with the IDs of these peers.
-func (n *Reporter) namesakes() (same []string) {
+func (rp *Reporter) namesakes() (same []string) {
 	by := make(map[string][]string)
-	for _, p := range n.mesh.View().Peers() {
+	for _, p := range rp.mesh.View().Peers() {
 		if p.Name != "" {
-			by[p.Name] = append(by[p.Name], mesh.ShortID(n.mesh.FormatID(p.ID)))
+			by[p.Name] = append(by[p.Name], mesh.ShortID(rp.mesh.FormatID(p.ID)))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(by)) {
@@ -50,10 +50,10 @@ func (n *Reporter) namesakes() (same []string) {
 }
 
 // WarnOfNamesakes logs a warning if another peer of the ring has the same name as this one.
-func (n *Reporter) WarnOfNamesakes() {
-	for _, p := range n.mesh.View().Peers() {
-		if p.ID != n.mesh.Self.Peer && p.Name == n.mesh.Name() {
-			n.mesh.Log.Warn("another peer of the ring has this peer's name: commands that take names need the ID for either; peer run --name gives another", "name", n.mesh.Name(), "peer", n.mesh.FormatID(p.ID))
+func (rp *Reporter) WarnOfNamesakes() {
+	for _, p := range rp.mesh.View().Peers() {
+		if p.ID != rp.mesh.Self.Peer && p.Name == rp.mesh.Name() {
+			rp.mesh.Log.Warn("another peer of the ring has this peer's name: commands that take names need the ID for either; peer run --name gives another", "name", rp.mesh.Name(), "peer", rp.mesh.FormatID(p.ID))
 			return
 		}
 	}

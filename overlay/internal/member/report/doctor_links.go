@@ -23,14 +23,14 @@ const (
 
 // lines returns what this peer knows of the network between it and others. Where calls take much longer than they once did, it
 // measures how long the packets take.
-func (n *Reporter) lines(ctx context.Context) []wire.Link {
-	lines := n.mesh.Host.Lines()
+func (rp *Reporter) lines(ctx context.Context) []wire.Link {
+	lines := rp.mesh.Host.Lines()
 	all := make([]wire.Link, len(lines))
 	var wg sync.WaitGroup
 	for i, l := range lines {
 		all[i] = wire.Link{Peer: l.Peer, Silent: l.Silent, Call: l.Call, Best: l.Best, Sent: l.Sent, Lost: l.Lost}
 		if isLonger(l.Call, l.Best) {
-			wg.Go(func() { all[i].RTT = n.mesh.Host.Distance(ctx, l.Peer) })
+			wg.Go(func() { all[i].RTT = rp.mesh.Host.Distance(ctx, l.Peer) })
 		}
 	}
 	wg.Wait()

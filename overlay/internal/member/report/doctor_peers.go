@@ -49,31 +49,31 @@ type Visit struct {
 
 // visitPeers asks the peers of the ring for their clocks, for what they find wrong with themselves, for their times and, in a
 // closed ring, for what they know of revocations. It also looks for those that the ring has dropped.
-func (n *Reporter) visitPeers(ctx context.Context) []Visit {
+func (rp *Reporter) visitPeers(ctx context.Context) []Visit {
 	ctx, cancel := context.WithTimeout(ctx, VisitTime)
 	defer cancel()
 	var visits []Visit
-	for _, p := range n.mesh.View().Peers() {
-		if p.ID != n.mesh.Self.Peer && len(visits) < maxVisited {
+	for _, p := range rp.mesh.View().Peers() {
+		if p.ID != rp.mesh.Self.Peer && len(visits) < maxVisited {
 			visits = append(visits, Visit{id: p.ID})
 		}
 	}
-	away := n.Away()
+	away := rp.Away()
 	var wg sync.WaitGroup
 	for i := range visits {
 		wg.Go(func() {
 			id := visits[i].id
 			answered, stop := context.WithCancel(ctx)
 			knocked := make(chan p2p.Knocked, 1)
-			go func() { knocked <- n.knockLate(answered, ctx, id) }()
-			v := n.VisitPeer(ctx, id)
+			go func() { knocked <- rp.knockLate(answered, ctx, id) }()
+			v := rp.VisitPeer(ctx, id)
 			if v.Err == nil { // peers of earlier releases know neither question: checkReleases names them
 				stop()
 				var told sync.WaitGroup
 				told.Go(func() {
-					v.told, _ = mesh.Call(ctx, n.mesh, id, rpc.Header{Method: wire.MethodFindings}, nil, wire.ParseFindings)
+					v.told, _ = mesh.Call(ctx, rp.mesh, id, rpc.Header{Method: wire.MethodFindings}, nil, wire.ParseFindings)
 				})
-				v.times, _ = n.askTimes(ctx, id, steadySamples)
+				v.times, _ = rp.askTimes(ctx, id, steadySamples)
 				told.Wait()
 			}
 			v.knocked = <-knocked
@@ -84,7 +84,7 @@ func (n *Reporter) visitPeers(ctx context.Context) []Visit {
 	gone := make([]Visit, len(away))
 	for i, p := range away {
 		wg.Go(func() {
-			gone[i] = Visit{id: p.ID, Name: cmp.Or(p.Name, n.mesh.DisplayName(p.ID)), Err: errAway, digest: true, since: p.Gone, knocked: n.mesh.Host.Knock(ctx, p.ID, p.Addrs)}
+			gone[i] = Visit{id: p.ID, Name: cmp.Or(p.Name, rp.mesh.DisplayName(p.ID)), Err: errAway, digest: true, since: p.Gone, knocked: rp.mesh.Host.Knock(ctx, p.ID, p.Addrs)}
 		})
 	}
 	wg.Wait()
@@ -92,45 +92,45 @@ func (n *Reporter) visitPeers(ctx context.Context) []Visit {
 }
 
 // knockLate knocks at the machine of a peer, unless the peer answers soon.
-func (n *Reporter) knockLate(answered, ctx context.Context, id chord.PeerID) p2p.Knocked {
+func (rp *Reporter) knockLate(answered, ctx context.Context, id chord.PeerID) p2p.Knocked {
 	if !mesh.Sleep(answered, answersSoon) {
 		return p2p.KnockedUnknown
 	}
-	p, _ := n.mesh.View().Peer(id)
-	return n.mesh.Host.Knock(ctx, id, p.Addrs)
+	p, _ := rp.mesh.View().Peer(id)
+	return rp.mesh.Host.Knock(ctx, id, p.Addrs)
 }
 
 // Away returns the peers that the ring has dropped lately because they did not answer, and those that have not come back since this
 // peer was started. Those that left, were forgotten or were revoked are not among them.
-func (n *Reporter) Away() []mesh.SeenPeer {
-	forgotten := n.placement.ForgottenVoters()
-	all := slices.DeleteFunc(append(n.mesh.Seen.Away(n.mesh.View()), n.neverSeen()...), func(p mesh.SeenPeer) bool {
-		if n.mesh.Seen.IsRetired(p.ID) {
+func (rp *Reporter) Away() []mesh.SeenPeer {
+	forgotten := rp.placement.ForgottenVoters()
+	all := slices.DeleteFunc(append(rp.mesh.Seen.Away(rp.mesh.View()), rp.neverSeen()...), func(p mesh.SeenPeer) bool {
+		if rp.mesh.Seen.IsRetired(p.ID) {
 			return true
 		}
 		if p.Weight == 0 || time.Since(p.Gone) > awayCounts || slices.ContainsFunc(forgotten, func(v store.Voter) bool { return v.Peer == p.ID }) {
 			return true
 		}
 		key, err := passes.KeyOf(p.ID)
-		return err == nil && n.access.Revoked(key)
+		return err == nil && rp.access.Revoked(key)
 	})
 	return all[:min(len(all), maxVisited)]
 }
 
 // VisitPeer asks one peer for its clock. In a closed ring it also asks for the digest of the peer's
 // revocations.
-func (n *Reporter) VisitPeer(ctx context.Context, id chord.PeerID) Visit {
-	v := Visit{id: id, Name: n.mesh.DisplayName(id), digest: true}
+func (rp *Reporter) VisitPeer(ctx context.Context, id chord.PeerID) Visit {
+	v := Visit{id: id, Name: rp.mesh.DisplayName(id), digest: true}
 	var asked sync.WaitGroup
-	if n.access.IsClosed() {
-		asked.Go(func() { v.digest = !n.access.DecreesDiffer(ctx, id) })
+	if rp.access.IsClosed() {
+		asked.Go(func() { v.digest = !rp.access.DecreesDiffer(ctx, id) })
 	}
 	start := time.Now()
 	var at time.Time
-	at, v.Err = mesh.Call(ctx, n.mesh, id, rpc.Header{Method: wire.MethodClock}, nil, wire.ParseClock)
+	at, v.Err = mesh.Call(ctx, rp.mesh, id, rpc.Header{Method: wire.MethodClock}, nil, wire.ParseClock)
 	v.Unsure = time.Since(start) / 2
 	// The answer was written about half a round trip ago.
-	v.Ahead = at.Sub(n.mesh.Now().Add(-v.Unsure))
+	v.Ahead = at.Sub(rp.mesh.Now().Add(-v.Unsure))
 	asked.Wait()
 	return v
 }

@@ -34,8 +34,8 @@ const (
 )
 
 // examineSpeed returns what this peer finds wrong with its own speed, and whether it has caught panics.
-func (n *Reporter) examineSpeed() []client.Check {
-	t := n.mesh.Times
+func (rp *Reporter) examineSpeed() []client.Check {
+	t := rp.mesh.Times
 	late, _ := t.Newest(times.Late, enoughStarts)
 	awake, _ := t.Newest(times.Awake, enoughTimers)
 	runs, _ := t.Newest(times.TaskRun, enoughTasks)
@@ -46,27 +46,27 @@ func (n *Reporter) examineSpeed() []client.Check {
 		checkMemory(work, since, heapInUse(), debug.SetMemoryLimit(-1)),
 		checkLate(late, awake),
 		checkGrain(runs, steals, minutes),
-		n.checkRelays(),
-		checkPanics(n.mesh.Panics.Count()),
+		rp.checkRelays(),
+		checkPanics(rp.mesh.Panics.Count()),
 	)
 }
 
 // ServeFindings tells the doctor of another peer what is wrong with this one, and with the network to others.
-func (n *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (rp *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	// The network is measured for half of the time that the caller has left. The answer needs the rest where packets take long.
 	ctx, cancel := context.WithTimeout(ctx, time.Until(req.Deadline)/2)
 	defer cancel()
 	checks := []client.Check{
-		checkReach(n.mesh.Host.Reach(), n.mesh.Host.Addrs()), n.checkDisk(), n.CheckDoor(nil), n.checkIdentity(),
-		CheckLimits(n.mesh.Host.Libp2p().Network().Conns()),
+		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()), rp.checkDisk(), rp.CheckDoor(nil), rp.checkIdentity(),
+		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	}
 	var all []wire.Finding
-	for _, c := range append(checks, n.examineSpeed()...) {
+	for _, c := range append(checks, rp.examineSpeed()...) {
 		if c.State != client.CheckOK {
 			all = append(all, findingOf(c))
 		}
 	}
-	return wire.AppendFindings(nil, wire.PeerFindings{Findings: all, Links: n.lines(ctx)}), nil
+	return wire.AppendFindings(nil, wire.PeerFindings{Findings: all, Links: rp.lines(ctx)}), nil
 }
 
 // findingOf turns a check into what another peer is told.
@@ -190,13 +190,13 @@ func round(d time.Duration) time.Duration {
 }
 
 // checkRelays looks for peers that have a public address and are reached by a relay nevertheless.
-func (n *Reporter) checkRelays() (all []client.Check) {
-	for _, p := range n.mesh.View().Peers() {
-		path, ok := n.mesh.Host.Path(p.ID)
+func (rp *Reporter) checkRelays() (all []client.Check) {
+	for _, p := range rp.mesh.View().Peers() {
+		path, ok := rp.mesh.Host.Path(p.ID)
 		if !ok || !path.Relayed {
 			continue
 		}
-		if c, odd := checkRelay(n.mesh.DisplayName(p.ID), n.mesh.Host.RTT(p.ID), p.Addrs); odd {
+		if c, odd := checkRelay(rp.mesh.DisplayName(p.ID), rp.mesh.Host.RTT(p.ID), p.Addrs); odd {
 			all = append(all, c)
 		}
 	}

@@ -25,44 +25,44 @@ const (
 )
 
 // report returns the state of this peer and of the shards that it keeps.
-func (n *Reporter) report(ctx context.Context) wire.PeerReport {
+func (rp *Reporter) report(ctx context.Context) wire.PeerReport {
 	r := wire.PeerReport{
-		Version: Version(), Uptime: time.Since(n.mesh.Started), Bytes: n.replica.Disk.Totals().Bytes, Quota: n.replica.Policy.Quota, Free: -1,
+		Version: Version(), Uptime: time.Since(rp.mesh.Started), Bytes: rp.replica.Disk.Totals().Bytes, Quota: rp.replica.Policy.Quota, Free: -1,
 	}
-	if free, known := n.replica.Disk.Free(); known {
+	if free, known := rp.replica.Disk.Free(); known {
 		r.Free = free
 	}
-	logs := n.examineLogs(ctx)
-	r.Examined, r.Full, r.Logs = true, n.refusal() != "", logs[:min(len(logs), wire.MaxShardReports)]
-	for _, c := range n.problemsHere() {
+	logs := rp.examineLogs(ctx)
+	r.Examined, r.Full, r.Logs = true, rp.refusal() != "", logs[:min(len(logs), wire.MaxShardReports)]
+	for _, c := range rp.problemsHere() {
 		r.Problems = append(r.Problems, findingOf(c))
 	}
 	unwell := make(map[store.ShardID]bool)
 	for _, l := range logs {
 		unwell[l.Shard] = !l.State.Well()
 	}
-	fences, seats := n.replica.Fences.Count(), make(map[int]*wire.Seats)
+	fences, seats := rp.replica.Fences.Count(), make(map[int]*wire.Seats)
 	behind := false
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !c.IsMember(n.mesh.Self) {
-			if n.replica.Shards.WasMember(id) && !n.placement.AtRest(id) { // another peer takes its place, and the others do not know yet
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		if !c.IsMember(rp.mesh.Self) {
+			if rp.replica.Shards.WasMember(id) && !rp.placement.AtRest(id) { // another peer takes its place, and the others do not know yet
 				r.Unwell++
 				r.Shards = append(r.Shards, wire.ShardReport{Shard: id, Config: c, Moving: true})
 			}
 			continue
 		}
-		bank := id.Bank(n.mesh.Ring.Shards)
+		bank := id.Bank(rp.mesh.Ring.Shards)
 		if seats[bank] == nil {
 			seats[bank] = &wire.Seats{Bank: bank}
 		}
-		seats[bank].Set(int(id.Index(n.mesh.Ring.Shards)))
-		s := n.shardHealth(id, c, fences[id])
+		seats[bank].Set(int(id.Index(rp.mesh.Ring.Shards)))
+		s := rp.shardHealth(id, c, fences[id])
 		r.Keys += s.Keys
 		r.Lacking += s.Lacking
 		behind = behind || s.Behind
 		s.Behind = s.Behind || unwell[id] // so peers of earlier releases wait for it, too
-		missing, _ := placement.MissingVoters(c, n.mesh.Present)
+		missing, _ := placement.MissingVoters(c, rp.mesh.Present)
 		if len(missing) > 0 || s.Lacking > 0 || s.Moving || s.Behind {
 			r.Unwell++
 			r.Shards = append(r.Shards, s)
@@ -73,15 +73,15 @@ func (n *Reporter) report(ctx context.Context) wire.PeerReport {
 		r.Seats = append(r.Seats, *seats[bank])
 	}
 	if behind {
-		n.repair.Kick() // somebody is waiting for the result of the comparison
+		rp.repair.Kick() // somebody is waiting for the result of the comparison
 	}
 	return r
 }
 
 // ServeReport answers another peer that asks for this peer's state.
-func (n *Reporter) ServeReport(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (rp *Reporter) ServeReport(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	req.Park()
-	r := n.report(ctx)
+	r := rp.report(ctx)
 	return wire.AppendPeerReport(nil, &r), nil
 }
 
@@ -102,15 +102,15 @@ type Survey struct {
 }
 
 // Survey asks all peers of the ring at the same time for their state.
-func (n *Reporter) Survey(ctx context.Context) Survey {
+func (rp *Reporter) Survey(ctx context.Context) Survey {
 	ctx, cancel := context.WithTimeout(ctx, reportTime)
 	defer cancel()
-	peers := n.mesh.View().Peers()
+	peers := rp.mesh.View().Peers()
 	s := Survey{peers: make([]heard, min(len(peers), maxReports)), Shards: make(map[store.ShardID]wire.ShardReport)}
 	var wg sync.WaitGroup
 	for i := range s.peers {
 		s.peers[i].Peer = peers[i]
-		wg.Go(func() { n.askReport(ctx, &s.peers[i]) })
+		wg.Go(func() { rp.askReport(ctx, &s.peers[i]) })
 	}
 	wg.Wait()
 	seated := make(map[store.ShardID]bool)
@@ -119,13 +119,13 @@ func (n *Reporter) Survey(ctx context.Context) Survey {
 			continue
 		}
 		for _, shard := range p.report.Shards {
-			if n.replica.Shards.Valid(shard.Shard) {
+			if rp.replica.Shards.Valid(shard.Shard) {
 				s.add(shard)
 			}
 		}
 		for _, seats := range p.report.Seats {
-			for i := range n.mesh.Ring.Shards {
-				if id := store.ShardID(i).In(seats.Bank, n.mesh.Ring.Shards); seats.Has(i) {
+			for i := range rp.mesh.Ring.Shards {
+				if id := store.ShardID(i).In(seats.Bank, rp.mesh.Ring.Shards); seats.Has(i) {
 					seated[id] = true
 				}
 			}
@@ -133,9 +133,9 @@ func (n *Reporter) Survey(ctx context.Context) Survey {
 	}
 	// If no voter of a shard is left, nobody has reported the shard. This peer may still know its
 	// configuration.
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if c.Epoch > 0 && !seated[id] && !slices.ContainsFunc(c.Members(), n.mesh.Present) {
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		if c.Epoch > 0 && !seated[id] && !slices.ContainsFunc(c.Members(), rp.mesh.Present) {
 			s.add(wire.ShardReport{Shard: id, Config: c})
 		}
 	}
@@ -156,14 +156,14 @@ func (s *Survey) add(shard wire.ShardReport) {
 }
 
 // askReport asks one peer for its state. p is filled in.
-func (n *Reporter) askReport(ctx context.Context, p *heard) {
-	if p.ID == n.mesh.Self.Peer {
-		r := n.report(ctx)
+func (rp *Reporter) askReport(ctx context.Context, p *heard) {
+	if p.ID == rp.mesh.Self.Peer {
+		r := rp.report(ctx)
 		p.report = &r
 		return
 	}
 	start := time.Now()
-	r, err := mesh.Call(ctx, n.mesh, p.ID, rpc.Header{Method: wire.MethodReport}, nil, wire.ParsePeerReport)
+	r, err := mesh.Call(ctx, rp.mesh, p.ID, rpc.Header{Method: wire.MethodReport}, nil, wire.ParsePeerReport)
 	var e *rpc.Error
 	switch {
 	case err == nil:
@@ -174,22 +174,22 @@ func (n *Reporter) askReport(ctx context.Context, p *heard) {
 		p.err = err
 		return
 	}
-	if p.rtt = n.mesh.Host.RTT(p.ID); p.rtt == 0 {
+	if p.rtt = rp.mesh.Host.RTT(p.ID); p.rtt == 0 {
 		p.rtt = time.Since(start)
 	}
 }
 
 // Peers implements Node.Peers.
-func (n *Reporter) Peers(ctx context.Context) ([]client.PeerHealth, error) {
-	return n.healthOf(n.Survey(ctx)), n.mesh.OrClosed(ctx.Err())
+func (rp *Reporter) Peers(ctx context.Context) ([]client.PeerHealth, error) {
+	return rp.healthOf(rp.Survey(ctx)), rp.mesh.OrClosed(ctx.Err())
 }
 
 // healthOf returns how the peers of a survey are, in the order of their names, and then those that are gone.
-func (n *Reporter) healthOf(s Survey) []client.PeerHealth {
-	view := n.mesh.View()
+func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
+	view := rp.mesh.View()
 	list := make([]client.PeerHealth, 0, len(s.peers))
 	for _, p := range s.peers {
-		row := client.PeerHealth{ID: n.mesh.FormatID(p.ID), Name: p.Name, State: "alive", RTTus: micros(p.rtt)}
+		row := client.PeerHealth{ID: rp.mesh.FormatID(p.ID), Name: p.Name, State: "alive", RTTus: micros(p.rtt)}
 		switch {
 		case p.err != nil:
 			row.State, row.Error = "silent", mesh.Reason(p.err)
@@ -206,7 +206,7 @@ func (n *Reporter) healthOf(s Survey) []client.PeerHealth {
 		list = append(list, row)
 	}
 	slices.SortFunc(list, func(a, b client.PeerHealth) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	for _, p := range n.gone(view) {
+	for _, p := range rp.gone(view) {
 		if slices.ContainsFunc(list, func(row client.PeerHealth) bool { return row.ID == p.ID }) {
 			continue // it has left the view since it was asked
 		}
@@ -216,45 +216,45 @@ func (n *Reporter) healthOf(s Survey) []client.PeerHealth {
 }
 
 // Health implements Node.Health.
-func (n *Reporter) Health(ctx context.Context) (client.Health, error) {
-	h, _, err := n.survey(ctx)
+func (rp *Reporter) Health(ctx context.Context) (client.Health, error) {
+	h, _, err := rp.survey(ctx)
 	return h, err
 }
 
 // survey returns how all peers are, and what they have reported.
-func (n *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
+func (rp *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
 	var found Survey
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		found = n.Survey(ctx)
-		found.logs = n.compareLogs(ctx, found.peers)
+		found = rp.Survey(ctx)
+		found.logs = rp.compareLogs(ctx, found.peers)
 	})
-	agree, of, _, err := n.ring.Agreement(ctx)
+	agree, of, _, err := rp.ring.Agreement(ctx)
 	wg.Wait()
 	if err != nil {
 		return client.Health{}, found, err
 	}
-	h := n.judge(found)
+	h := rp.judge(found)
 	h.Agree, h.Of = agree+1, of+1
 	if h.Agree < h.Of {
 		h.Why = append(h.Why, fmt.Sprintf("%d of %d peers see the same ring", h.Agree, h.Of))
 	}
 	h.Well = len(h.Why) == 0
-	n.judgeStop(&h, found)
-	return h, found, n.mesh.OrClosed(ctx.Err())
+	rp.judgeStop(&h, found)
+	return h, found, rp.mesh.OrClosed(ctx.Err())
 }
 
 // judge lists the problems that a survey shows.
-func (n *Reporter) judge(s Survey) client.Health {
-	h := client.Health{Peers: n.mesh.View().Len(), Why: []string{}}
+func (rp *Reporter) judge(s Survey) client.Health {
+	h := client.Health{Peers: rp.mesh.View().Len(), Why: []string{}}
 	var silent []string
 	for _, p := range s.peers {
 		switch {
 		case p.err != nil:
-			h.Silent = append(h.Silent, n.mesh.FormatID(p.ID))
-			silent = append(silent, n.mesh.DisplayName(p.ID))
+			h.Silent = append(h.Silent, rp.mesh.FormatID(p.ID))
+			silent = append(silent, rp.mesh.DisplayName(p.ID))
 		case p.older:
-			h.Older = append(h.Older, n.mesh.FormatID(p.ID))
+			h.Older = append(h.Older, rp.mesh.FormatID(p.ID))
 		}
 	}
 	for id, shard := range s.Shards {
@@ -262,15 +262,15 @@ func (n *Reporter) judge(s Survey) client.Health {
 		if shard.Moving {
 			h.Moving++
 		}
-		if shard.Behind && !id.HasLog(n.mesh.Ring.Shards) {
+		if shard.Behind && !id.HasLog(rp.mesh.Ring.Shards) {
 			h.Checking++
 		}
 	}
 	// While a peer is missing, some peers may have reported their shards before they noticed, and others
 	// after. So all shards of this peer are judged again, by one view of the ring.
-	shards := n.shardsHere()
+	shards := rp.shardsHere()
 	maps.Copy(shards, s.Shards)
-	if h.Unavailable = n.placement.Unavailable(shards); h.Unavailable != nil {
+	if h.Unavailable = rp.placement.Unavailable(shards); h.Unavailable != nil {
 		h.Why = append(h.Why, placement.UnavailableText(h.Unavailable))
 	}
 	add := func(count int, format string, args ...any) {
@@ -279,7 +279,7 @@ func (n *Reporter) judge(s Survey) client.Health {
 		}
 	}
 	add(len(h.Silent), "no answer from %s", mesh.JoinNames(silent))
-	h.Problems = n.problems(s)
+	h.Problems = rp.problems(s)
 	for _, c := range h.Problems[:min(len(h.Problems), maxNamed)] {
 		h.Why = append(h.Why, c.Detail)
 	}

@@ -25,7 +25,7 @@ const (
 // journal writes to the log what an operator needs to know afterwards. It compares states and asks no other peer, so the other
 // parts need not tell it anything, and an idle ring stays silent. One goroutine runs it.
 type journal struct {
-	n *Reporter
+	reporter *Reporter
 
 	view     *chord.View // nil before the first round
 	missed   map[chord.PeerID]bool
@@ -39,12 +39,12 @@ type journal struct {
 }
 
 // Start begins to log the changes of peers, leaders, copies, the disk, tables and streams.
-func (n *Reporter) Start() {
-	j := &journal{n: n, missed: make(map[chord.PeerID]bool), gone: make(map[chord.PeerID]bool)}
+func (rp *Reporter) Start() {
+	j := &journal{reporter: rp, missed: make(map[chord.PeerID]bool), gone: make(map[chord.PeerID]bool)}
 	j.peers.key, j.problems.key = "peer", "name"
 	j.leaders.key, j.leaders.describe = "namespaces", j.namespacesIn
 	j.copies.key, j.copies.describe = "namespaces", j.namespacesIn
-	n.mesh.Loop(j.run)
+	rp.mesh.Loop(j.run)
 }
 
 func (j *journal) run(ctx context.Context) {
@@ -60,7 +60,7 @@ func (j *journal) run(ctx context.Context) {
 		j.lookAtLogs(now)
 		j.lookAtRoom(now)
 		for _, t := range []*topic{&j.peers, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
-			t.flush(ctx, now, j.n.mesh.Log)
+			t.flush(ctx, now, j.reporter.mesh.Log)
 		}
 		if !mesh.Sleep(ctx, journalEvery) {
 			return
@@ -70,7 +70,7 @@ func (j *journal) run(ctx context.Context) {
 
 // lookAtPeers notes who came and went, and reports whether anybody did.
 func (j *journal) lookAtPeers(now time.Time) (changed bool) {
-	was, view := j.view, j.n.mesh.View()
+	was, view := j.view, j.reporter.mesh.View()
 	if j.view = view; was == view {
 		return false
 	}
@@ -105,7 +105,7 @@ func (j *journal) lookAtPeers(now time.Time) (changed bool) {
 		if _, stays := view.Peer(p.ID); stays {
 			continue
 		}
-		switch last := j.n.mesh.Seen.Lost(p.ID, view); { // a leave may begin and end between two rounds
+		switch last := j.reporter.mesh.Seen.Lost(p.ID, view); { // a leave may begin and end between two rounds
 		case p.Weight == 0 || last.Incarnation != 0 && last.Weight == 0:
 			note(p.ID, slog.LevelInfo, "peer has left the ring")
 		default:
@@ -121,8 +121,8 @@ func (j *journal) lookAtPeers(now time.Time) (changed bool) {
 
 // subject names a peer in the log. The end of the ID tells peers of the same name apart, and commands accept it.
 func (j *journal) subject(id chord.PeerID) string {
-	short := mesh.ShortID(j.n.mesh.FormatID(id))
-	if name := j.n.mesh.NameOf(id); name != "" && name != short {
+	short := mesh.ShortID(j.reporter.mesh.FormatID(id))
+	if name := j.reporter.mesh.NameOf(id); name != "" && name != short {
 		return name + " (" + short + ")"
 	}
 	return short
@@ -130,7 +130,7 @@ func (j *journal) subject(id chord.PeerID) string {
 
 // lookAtMissed notes the peers that have not come back since this one was started.
 func (j *journal) lookAtMissed(now time.Time) {
-	for _, p := range j.n.neverSeen() {
+	for _, p := range j.reporter.neverSeen() {
 		if !j.missed[p.ID] {
 			j.missed[p.ID] = true
 			j.peers.note(now, j.subject(p.ID), news{level: slog.LevelWarn, message: "peer has not come back since this one was started"})
@@ -141,9 +141,9 @@ func (j *journal) lookAtMissed(now time.Time) {
 // lookAtMajorities notes when shards of this peer lose the majority of their voters, and when all have one again.
 func (j *journal) lookAtMajorities(now time.Time) {
 	blocked := false
-	for id := range j.n.replica.Shards.All() {
-		if c := j.n.replica.Shards.Config(id); !blocked && c.IsMember(j.n.mesh.Self) {
-			_, need := placement.MissingVoters(c, j.n.mesh.Present)
+	for id := range j.reporter.replica.Shards.All() {
+		if c := j.reporter.replica.Shards.Config(id); !blocked && c.IsMember(j.reporter.mesh.Self) {
+			_, need := placement.MissingVoters(c, j.reporter.mesh.Present)
 			blocked = need > 0
 		}
 	}
@@ -159,7 +159,7 @@ func (j *journal) lookAtMajorities(now time.Time) {
 // lookAtLogs notes new leaders, and replicas that copy another one or have paused.
 func (j *journal) lookAtLogs(now time.Time) {
 	logs := make(map[store.ShardID]ordered.Glance, len(j.logs))
-	for _, g := range j.n.logs.Glance() {
+	for _, g := range j.reporter.logs.Glance() {
 		old, shard := j.logs[g.Shard], strconv.Itoa(int(g.Shard))
 		if g.Leader == "" || !g.Used {
 			g.Leader = old.Leader // an election is news when it has a winner, and the log has a namespace
@@ -186,7 +186,7 @@ func (j *journal) lookAtLogs(now time.Time) {
 // namespacesIn names the namespaces of some shards, which are given as numbers.
 func (j *journal) namespacesIn(shards []string) string {
 	var names []string
-	for _, l := range j.n.logs.Locals() {
+	for _, l := range j.reporter.logs.Locals() {
 		if _, found := slices.BinarySearch(shards, strconv.Itoa(int(l.Shard))); found {
 			names = append(names, l.Name)
 		}
@@ -200,7 +200,7 @@ func (j *journal) namespacesIn(shards []string) string {
 
 // lookAtRoom notes when this peer begins to refuse new keys, and when it takes them again.
 func (j *journal) lookAtRoom(now time.Time) {
-	switch why := j.n.refusal(); why {
+	switch why := j.reporter.refusal(); why {
 	case j.refusal:
 	case "":
 		j.refusal = why
@@ -214,7 +214,7 @@ func (j *journal) lookAtRoom(now time.Time) {
 // lookAtProblems notes the tables and streams that have begun to fail, and those that no longer do.
 func (j *journal) lookAtProblems(now time.Time) {
 	troubled := make(map[string]bool)
-	for _, c := range j.n.problemsHere() {
+	for _, c := range j.reporter.problemsHere() {
 		if c.State != client.CheckFail {
 			continue
 		}

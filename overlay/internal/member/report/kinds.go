@@ -23,7 +23,7 @@ type Kind struct {
 	KeptAs string
 	// look tells what this peer has of the kind. It asks no other peer. It is nil if the kind is counted as a part of KeptAs, and
 	// can have no problem of its own.
-	look func(n *Reporter, spaces []ordered.Local) holding
+	look func(rp *Reporter, spaces []ordered.Local) holding
 }
 
 // Kinds lists all kinds of state. The health, the doctor, the metrics and the log walk this list, and so does a test of package
@@ -50,30 +50,30 @@ type holding struct {
 }
 
 // holdings returns what this peer has of each kind that is counted by itself, by the names of the kinds.
-func (n *Reporter) holdings() map[string]holding {
-	spaces, all := n.logs.Locals(), make(map[string]holding)
+func (rp *Reporter) holdings() map[string]holding {
+	spaces, all := rp.logs.Locals(), make(map[string]holding)
 	for _, k := range Kinds {
 		if k.look != nil {
-			all[k.Name] = k.look(n, spaces)
+			all[k.Name] = k.look(rp, spaces)
 		}
 	}
 	return all
 }
 
 // problemsHere returns the problems that this peer finds in what it keeps.
-func (n *Reporter) problemsHere() (all []client.Check) {
-	held := n.holdings()
+func (rp *Reporter) problemsHere() (all []client.Check) {
+	held := rp.holdings()
 	for _, k := range Kinds {
 		all = append(all, held[k.Name].problems...)
 	}
 	return all
 }
 
-func (n *Reporter) lookAtKeys([]ordered.Local) (h holding) {
-	fences := n.replica.Fences.Count()
-	for id := range n.replica.Shards.All() {
-		if !id.HasLog(n.mesh.Ring.Shards) {
-			counts := n.replica.Disk.Counts(id)
+func (rp *Reporter) lookAtKeys([]ordered.Local) (h holding) {
+	fences := rp.replica.Fences.Count()
+	for id := range rp.replica.Shards.All() {
+		if !id.HasLog(rp.mesh.Ring.Shards) {
+			counts := rp.replica.Disk.Counts(id)
 			h.items, h.bytes = h.items+max(int(counts.Live)-fences[id], 0), h.bytes+counts.Bytes
 		}
 	}

@@ -24,10 +24,10 @@ const (
 )
 
 // examineLogs returns how the logs are at this peer.
-func (n *Reporter) examineLogs(ctx context.Context) []wire.LogReport {
+func (rp *Reporter) examineLogs(ctx context.Context) []wire.LogReport {
 	ctx, cancel := context.WithTimeout(ctx, examineTime)
 	defer cancel()
-	return n.logs.Examine(ctx)
+	return rp.logs.Examine(ctx)
 }
 
 // logHealth is what the members of an ordered shard have told about its log.
@@ -44,11 +44,11 @@ func (l *logHealth) isWhole(member chord.PeerID) bool {
 
 // compareLogs puts together what the peers have reported about logs. A member that has missed the first write of a log does not
 // know of it, and one of an earlier release reports no logs. Both are behind unless they have the entries that others have applied.
-func (n *Reporter) compareLogs(ctx context.Context, peers []heard) map[store.ShardID]*logHealth {
+func (rp *Reporter) compareLogs(ctx context.Context, peers []heard) map[store.ShardID]*logHealth {
 	logs := make(map[store.ShardID]*logHealth)
 	for _, p := range peers {
 		for _, r := range p.logs() {
-			if r.State == wire.ReplicaUnused || !n.replica.Shards.Valid(r.Shard) {
+			if r.State == wire.ReplicaUnused || !rp.replica.Shards.Valid(r.Shard) {
 				continue
 			}
 			if logs[r.Shard] == nil {
@@ -67,7 +67,7 @@ func (n *Reporter) compareLogs(ctx context.Context, peers []heard) map[store.Sha
 		for id, l := range logs {
 			_, told := l.members[p.ID]
 			switch {
-			case told || !n.isSeated(p, id):
+			case told || !rp.isSeated(p, id):
 			case !p.report.Examined:
 				older = append(older, olderReplica{id, store.Voter{Peer: p.ID, Incarnation: p.Incarnation}})
 			case applied[id] < l.index && len(p.report.Logs) < wire.MaxShardReports:
@@ -75,7 +75,7 @@ func (n *Reporter) compareLogs(ctx context.Context, peers []heard) map[store.Sha
 			}
 		}
 	}
-	n.askOlder(ctx, logs, older)
+	rp.askOlder(ctx, logs, older)
 	return logs
 }
 
@@ -88,8 +88,8 @@ func (p heard) logs() []wire.LogReport {
 }
 
 // isSeated reports whether a peer has said that it is a member of a shard.
-func (n *Reporter) isSeated(p heard, id store.ShardID) bool {
-	shards := n.mesh.Ring.Shards
+func (rp *Reporter) isSeated(p heard, id store.ShardID) bool {
+	shards := rp.mesh.Ring.Shards
 	return p.report != nil && slices.ContainsFunc(p.report.Seats, func(s wire.Seats) bool {
 		return s.Bank == id.Bank(shards) && s.Has(int(id.Index(shards)))
 	})
@@ -103,13 +103,13 @@ type olderReplica struct {
 
 // askOlder asks members of earlier releases where their logs end, and notes those that are behind. If this peer is no member of
 // the shard, its configuration may be too old for the question, so the lack of an answer says nothing.
-func (n *Reporter) askOlder(ctx context.Context, logs map[store.ShardID]*logHealth, older []olderReplica) {
+func (rp *Reporter) askOlder(ctx context.Context, logs map[store.ShardID]*logHealth, older []olderReplica) {
 	ctx, cancel := context.WithTimeout(ctx, olderTime)
 	defer cancel()
 	answered, whole := make([]bool, len(older)), make([]bool, len(older))
-	_ = n.mesh.Each(ctx, len(older), func(ctx context.Context, i int) error {
+	_ = rp.mesh.Each(ctx, len(older), func(ctx context.Context, i int) error {
 		for range 3 { // under load the last entries are still on their way
-			index, ok := n.logs.LastIndex(ctx, older[i].shard, older[i].member)
+			index, ok := rp.logs.LastIndex(ctx, older[i].shard, older[i].member)
 			answered[i], whole[i] = answered[i] || ok, ok && index >= logs[older[i].shard].index
 			if !ok || whole[i] || !mesh.Sleep(ctx, olderTime/8) {
 				break
@@ -118,7 +118,7 @@ func (n *Reporter) askOlder(ctx context.Context, logs map[store.ShardID]*logHeal
 		return nil
 	})
 	for i, o := range older {
-		if !whole[i] && (answered[i] || n.replica.Shards.Config(o.shard).IsMember(n.mesh.Self)) {
+		if !whole[i] && (answered[i] || rp.replica.Shards.Config(o.shard).IsMember(rp.mesh.Self)) {
 			logs[o.shard].members[o.member.Peer] = wire.ReplicaBehind
 		}
 	}
@@ -170,15 +170,15 @@ func troubleOf(state wire.ReplicaState) logTrouble {
 }
 
 // logProblems returns one check for each trouble that logs have, however many logs and peers have it.
-func (n *Reporter) logProblems(s Survey) (all []client.Check) {
+func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 	namespaces, peers := make(map[logTrouble][]string), make(map[logTrouble][]string)
 	for id, l := range s.logs {
 		c := s.Shards[id].Config // it has no voters if no member has a problem
-		if missing, _ := placement.MissingVoters(c, n.mesh.Present); len(missing) > 0 {
+		if missing, _ := placement.MissingVoters(c, rp.mesh.Present); len(missing) > 0 {
 			continue // Health.Unavailable tells of it
 		}
 		lacking, _ := placement.MissingVoters(c, func(v store.Voter) bool {
-			return n.mesh.Present(v) && (l.isWhole(v.Peer) || l.members[v.Peer] == wire.ReplicaLeaderless)
+			return rp.mesh.Present(v) && (l.isWhole(v.Peer) || l.members[v.Peer] == wire.ReplicaLeaderless)
 		})
 		for member, state := range l.members {
 			if state.Well() {
@@ -188,7 +188,7 @@ func (n *Reporter) logProblems(s Survey) (all []client.Check) {
 			if len(lacking) > 0 && t.state != client.CheckFail {
 				t = noWholeMajority
 			}
-			namespaces[t], peers[t] = append(namespaces[t], l.namespaces...), append(peers[t], n.mesh.DisplayName(member))
+			namespaces[t], peers[t] = append(namespaces[t], l.namespaces...), append(peers[t], rp.mesh.DisplayName(member))
 		}
 	}
 	for _, t := range []logTrouble{pausedLog, noWholeMajority, noLeader, copyingLog, laggingLog} {

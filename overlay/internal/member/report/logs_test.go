@@ -24,11 +24,11 @@ func (e endsAt) LastIndex(context.Context, store.ShardID, store.Voter) (uint64, 
 // What the members of a log report becomes one finding. A member that does not know of the log, or is of an earlier release, is
 // judged by its last entry.
 func TestLogProblems(t *testing.T) {
-	n, _ := openReporter(t)
+	rp, _ := openReporter(t)
 	const id = store.ShardID(3)
 	config := store.Config{Epoch: 9}
 	for _, peer := range []chord.PeerID{"a", "b", "c"} {
-		joins(n, peer)
+		joins(rp, peer)
 		config.Voters = append(config.Voters, store.Voter{Peer: peer, Incarnation: 1})
 	}
 	seats := []wire.Seats{{Bits: []byte{1 << id}}}
@@ -53,12 +53,12 @@ func TestLogProblems(t *testing.T) {
 		{"one cannot write", whole, tells(wire.ReplicaPaused, 7), 0, "fail cannot be stored"},
 		{"two are behind", tells(wire.ReplicaBehind, 1), tells(wire.ReplicaCopying, 0), 0, "fail cannot be written"},
 	} {
-		n.logs = endsAt{index: tt.olderEnd}
+		rp.logs = endsAt{index: tt.olderEnd}
 		s := Survey{Shards: map[store.ShardID]wire.ShardReport{id: {Shard: id, Config: config}}}
-		s.logs = n.compareLogs(t.Context(), []heard{
+		s.logs = rp.compareLogs(t.Context(), []heard{
 			{Peer: chord.Peer{ID: "a"}, report: whole}, {Peer: chord.Peer{ID: "b"}, report: tt.b}, {Peer: chord.Peer{ID: "c"}, report: tt.c},
 		})
-		got := n.logProblems(s)
+		got := rp.logProblems(s)
 		state, text, wrong := strings.Cut(tt.want, " ")
 		if wrong != (len(got) == 1) || wrong == s.logs[id].isWhole("c") || wrong && (string(got[0].State) != state || !strings.Contains(got[0].Detail, text)) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
@@ -68,18 +68,18 @@ func TestLogProblems(t *testing.T) {
 
 // Peers that are still in the ring and do not answer are a failure when they are the majority of a shard.
 func TestSilentMajorityFails(t *testing.T) {
-	n, _ := openReporter(t)
-	joins(n, "b")
-	joins(n, "c")
-	voters := []store.Voter{n.mesh.Self, {Peer: "b", Incarnation: 1}, {Peer: "c", Incarnation: 1}}
-	if _, err := n.replica.Shards.Learn(t.Context(), 3, store.Config{Epoch: 9, Voters: voters}); err != nil {
+	rp, _ := openReporter(t)
+	joins(rp, "b")
+	joins(rp, "c")
+	voters := []store.Voter{rp.mesh.Self, {Peer: "b", Incarnation: 1}, {Peer: "c", Incarnation: 1}}
+	if _, err := rp.replica.Shards.Learn(t.Context(), 3, store.Config{Epoch: 9, Voters: voters}); err != nil {
 		t.Fatal(err)
 	}
 	silent := []heard{{Peer: chord.Peer{ID: "b"}, err: context.DeadlineExceeded}, {Peer: chord.Peer{ID: "c"}, err: context.DeadlineExceeded}}
-	if h := n.judge(Survey{peers: silent[:1]}); len(h.Problems) != 0 {
+	if h := rp.judge(Survey{peers: silent[:1]}); len(h.Problems) != 0 {
 		t.Errorf("one of three is silent: %+v", h.Problems)
 	}
-	h := n.judge(Survey{peers: silent})
+	h := rp.judge(Survey{peers: silent})
 	if c := checkCopies(client.Status{}, h); len(h.Problems) != 1 || c.State != client.CheckFail || len(c.Peers) != 2 {
 		t.Errorf("two of three are silent: %+v, and the doctor says %+v", h.Problems, c)
 	}

@@ -20,30 +20,30 @@ import (
 const restFor = time.Second
 
 // Lookups implements Node.Lookups.
-func (n *Reporter) Lookups(ctx context.Context, spec client.LookupSpec) (client.Lookups, error) {
+func (rp *Reporter) Lookups(ctx context.Context, spec client.LookupSpec) (client.Lookups, error) {
 	if spec.Count < 1 || spec.Count > client.MaxLookups {
 		return client.Lookups{}, mesh.Usage("look up %d positions: from 1 to %d are possible", spec.Count, client.MaxLookups)
 	}
-	if !slices.Contains(n.ways(), spec.Way) {
+	if !slices.Contains(rp.ways(), spec.Way) {
 		return client.Lookups{}, mesh.Usage("look up positions: this peer has no way %q", spec.Way)
 	}
 	l := client.Lookups{Way: spec.Way, N: spec.Count}
-	before := n.traffic(spec.Way).Total()
+	before := rp.traffic(spec.Way).Total()
 	if !mesh.Sleep(ctx, restFor) {
 		return l, ctx.Err()
 	}
-	l.RestBS = float64(n.traffic(spec.Way).Total()-before) / restFor.Seconds()
+	l.RestBS = float64(rp.traffic(spec.Way).Total()-before) / restFor.Seconds()
 
 	rng := rand.New(rand.NewPCG(spec.Seed, 0))
 	var took []float64
 	var last string
 	hops, oneHop, messages := 0, 0, 0
-	before, start := n.traffic(spec.Way).Total(), time.Now()
+	before, start := rp.traffic(spec.Way).Total(), time.Now()
 	for range spec.Count {
 		preimage := randomPreimage(rng)
-		w := n.walk(ctx, spec.Way, preimage)
-		if ctx.Err() != nil || n.mesh.Ctx.Err() != nil {
-			return l, n.mesh.OrClosed(errors.Join(ctx.Err(), n.mesh.Ctx.Err()))
+		w := rp.walk(ctx, spec.Way, preimage)
+		if ctx.Err() != nil || rp.mesh.Ctx.Err() != nil {
+			return l, rp.mesh.OrClosed(errors.Join(ctx.Err(), rp.mesh.Ctx.Err()))
 		}
 		messages += w.Messages
 		if w.Error != "" || len(w.Found) == 0 {
@@ -51,7 +51,7 @@ func (n *Reporter) Lookups(ctx context.Context, spec client.LookupSpec) (client.
 			last = w.Error
 			continue
 		}
-		if w.Found[0] != n.expected(spec.Way, chord.HashID(preimage)) {
+		if w.Found[0] != rp.expected(spec.Way, chord.HashID(preimage)) {
 			l.Wrong++
 		}
 		if w.Hops <= 1 {
@@ -63,7 +63,7 @@ func (n *Reporter) Lookups(ctx context.Context, spec client.LookupSpec) (client.
 	}
 	l.S = time.Since(start).Seconds()
 	// What the peer would have sent at rest does not count.
-	bytes := float64(n.traffic(spec.Way).Total()-before) - l.RestBS*l.S
+	bytes := float64(rp.traffic(spec.Way).Total()-before) - l.RestBS*l.S
 	l.Bytes = max(0, bytes) / float64(spec.Count)
 	l.Messages = float64(messages) / float64(spec.Count)
 	if len(took) == 0 {
@@ -86,28 +86,28 @@ func randomPreimage(rng *rand.Rand) []byte {
 }
 
 // traffic returns the bytes on the streams that lookups of this kind use.
-func (n *Reporter) traffic(way client.Way) p2p.Traffic {
+func (rp *Reporter) traffic(way client.Way) p2p.Traffic {
 	if way == client.WayKademlia {
-		return n.mesh.Host.KadTraffic()
+		return rp.mesh.Host.KadTraffic()
 	}
-	return n.mesh.Host.CallTraffic()
+	return rp.mesh.Host.CallTraffic()
 }
 
 // expected returns the peer that a lookup of a position should find first.
-func (n *Reporter) expected(way client.Way, target chord.ID) string {
+func (rp *Reporter) expected(way client.Way, target chord.ID) string {
 	switch way {
 	case client.WayKademlia:
-		return n.mesh.FormatID(ClosestByXOR(n.mesh.View(), target))
+		return rp.mesh.FormatID(ClosestByXOR(rp.mesh.View(), target))
 	case client.WayChord:
-		return n.mesh.FormatID(ring.PlainOwner(n.mesh.View(), target))
+		return rp.mesh.FormatID(ring.PlainOwner(rp.mesh.View(), target))
 	default:
-		return n.mesh.FormatID(n.mesh.View().Owner(target).ID)
+		return rp.mesh.FormatID(rp.mesh.View().Owner(target).ID)
 	}
 }
 
 // ways returns the kinds of lookup that this peer supports.
-func (n *Reporter) ways() []client.Way {
-	return slices.DeleteFunc(client.Ways(), func(way client.Way) bool { return way == client.WayChord && !n.ring.HasPlain() })
+func (rp *Reporter) ways() []client.Way {
+	return slices.DeleteFunc(client.Ways(), func(way client.Way) bool { return way == client.WayChord && !rp.ring.HasPlain() })
 }
 
 // quantile returns the smallest value that is at least as large as the given share of all values. sorted

@@ -89,16 +89,16 @@ func (m *Meter) End(op string, began time.Time, err *error) {
 }
 
 // CountBackup counts a "backup" or a "restore" that has ended, if metrics are on.
-func (n *Reporter) CountBackup(op string, succeeded bool) {
-	if n.Meter == nil {
+func (rp *Reporter) CountBackup(op string, succeeded bool) {
+	if rp.Meter == nil {
 		return
 	}
 	if !succeeded {
-		n.Meter.backups.WithLabelValues(op, "error").Inc()
+		rp.Meter.backups.WithLabelValues(op, "error").Inc()
 		return
 	}
-	n.Meter.backups.WithLabelValues(op, "ok").Inc()
+	rp.Meter.backups.WithLabelValues(op, "ok").Inc()
 	if op == "backup" {
-		n.Meter.backedUp.SetToCurrentTime()
+		rp.Meter.backedUp.SetToCurrentTime()
 	}
 }

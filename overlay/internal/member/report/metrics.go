@@ -24,14 +24,14 @@ import (
 )
 
 // Metrics implements Node.Metrics.
-func (n *Reporter) Metrics() http.Handler {
+func (rp *Reporter) Metrics() http.Handler {
 	own := prometheus.NewRegistry()
-	own.MustRegister(figureCollector{n}, timeCollector{n}, stateCollector{n}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	own.MustRegister(figureCollector{rp}, timeCollector{rp}, stateCollector{rp}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	sources := prometheus.Gatherers{own}
-	if n.Meter != nil {
-		sources = append(sources, n.Meter.registry, n.Meter.kad)
+	if rp.Meter != nil {
+		sources = append(sources, rp.Meter.registry, rp.Meter.kad)
 	}
-	return n.mesh.Panics.Handler("metrics", promhttp.HandlerFor(sources, promhttp.HandlerOpts{ErrorLog: collectorPanics{n.mesh.Panics}}))
+	return rp.mesh.Panics.Handler("metrics", promhttp.HandlerFor(sources, promhttp.HandlerOpts{ErrorLog: collectorPanics{rp.mesh.Panics}}))
 }
 
 // collectorPanics reports the panics of collectors. Prometheus recovers them itself, and returns them as errors that hold the stack.
@@ -69,32 +69,32 @@ type figures struct {
 const gatherTime = 2 * time.Second
 
 // figures reads the current figures.
-func (n *Reporter) figures(ctx context.Context) (figures, error) {
+func (rp *Reporter) figures(ctx context.Context) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
-	if n.mesh.AsGuest {
-		return figures{peers: n.mesh.View().Len(), calls: n.mesh.Host.Stats(), panics: n.mesh.Panics.Count()}, nil // a guest has no other parts
+	if rp.mesh.AsGuest {
+		return figures{peers: rp.mesh.View().Len(), calls: rp.mesh.Host.Stats(), panics: rp.mesh.Panics.Count()}, nil // a guest has no other parts
 	}
-	f := figures{peers: n.mesh.View().Len(), held: n.replica.Disk.Totals(), calls: n.mesh.Host.Stats(), tables: n.tables.Stats(), panics: n.mesh.Panics.Count()}
-	if kad := n.mesh.Host.Kad(); kad != nil {
+	f := figures{peers: rp.mesh.View().Len(), held: rp.replica.Disk.Totals(), calls: rp.mesh.Host.Stats(), tables: rp.tables.Stats(), panics: rp.mesh.Panics.Count()}
+	if kad := rp.mesh.Host.Kad(); kad != nil {
 		f.table = kad.RoutingTable().Size()
 	}
-	f.keys, f.underReplicated = n.CountKeys()
-	waiting, blockers := n.placement.GCBlockers()
-	f.hints, f.waiting, f.blockers = n.kv.CountHints(), waiting, len(blockers)
-	f.repaired, f.repairMeta = n.replica.Repairs.Records.Load(), n.replica.Repairs.Meta.Load()
-	f.reclaimed, f.forged = n.replica.Repairs.Reclaimed.Load(), n.replica.Verifier.Refused.Load()
-	membership, tasks := n.ring.Stats(), n.job.Stats()
+	f.keys, f.underReplicated = rp.CountKeys()
+	waiting, blockers := rp.placement.GCBlockers()
+	f.hints, f.waiting, f.blockers = rp.kv.CountHints(), waiting, len(blockers)
+	f.repaired, f.repairMeta = rp.replica.Repairs.Records.Load(), rp.replica.Repairs.Meta.Load()
+	f.reclaimed, f.forged = rp.replica.Repairs.Reclaimed.Load(), rp.replica.Verifier.Refused.Load()
+	membership, tasks := rp.ring.Stats(), rp.job.Stats()
 	f.back, f.ringFull = membership.Found, membership.Refused
 	f.funcs, f.modules, f.tasksFull = tasks.Funcs, tasks.Modules, tasks.Refused
-	err := n.ring.Look(ctx, func(core *chord.Ring) {
+	err := rp.ring.Look(ctx, func(core *chord.Ring) {
 		f.agree, f.of, _ = core.Agreement()
 		f.ring = core.Stats()
 	})
 	if err != nil {
 		return f, err
 	}
-	return f, n.job.Look(ctx, func(core *compute.Scheduler) { f.tasks = core.Stats() })
+	return f, rp.job.Look(ctx, func(core *compute.Scheduler) { f.tasks = core.Stats() })
 }
 
 // metric describes one of the figures for Prometheus.
@@ -210,7 +210,7 @@ var metrics = slices.Concat(refusals(), moduleFailures(), []metric{
 })
 
 // figureCollector reads the figures when Prometheus asks for them.
-type figureCollector struct{ n *Reporter }
+type figureCollector struct{ reporter *Reporter }
 
 var _ prometheus.Collector = figureCollector{}
 
@@ -223,7 +223,7 @@ func (figureCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c figureCollector) Collect(ch chan<- prometheus.Metric) {
-	f, err := c.n.figures(c.n.mesh.Ctx)
+	f, err := c.reporter.figures(c.reporter.mesh.Ctx)
 	for _, m := range metrics {
 		if err != nil {
 			ch <- prometheus.NewInvalidMetric(m.desc, err)

@@ -9,7 +9,7 @@ import (
 
 // stateCollector gives Prometheus what this peer has of each kind of state, and how its logs are. No label has the name of a
 // namespace, a table or a stream, so the number of series is fixed.
-type stateCollector struct{ n *Reporter }
+type stateCollector struct{ reporter *Reporter }
 
 var _ prometheus.Collector = stateCollector{}
 
@@ -48,12 +48,12 @@ func (stateCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
-	n := c.n
-	if n.mesh.AsGuest {
+	rp := c.reporter
+	if rp.mesh.AsGuest {
 		return // it keeps nothing
 	}
 	c.collectLogs(ch) // first, since it begins the logs that nobody has used since the start
-	for kind, h := range n.holdings() {
+	for kind, h := range rp.holdings() {
 		failing := 0
 		for _, p := range h.problems {
 			if p.State == client.CheckFail {
@@ -70,32 +70,32 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	var away client.Unavailable
-	if u := n.placement.Unavailable(n.shardsHere()); u != nil {
+	if u := rp.placement.Unavailable(rp.shardsHere()); u != nil {
 		away = *u
 	}
 	ch <- gaugeOf(blockedDesc, away.Shards)
 	ch <- gaugeOf(lostDesc, away.Keys)
 	refuses := 0
-	if n.refusal() != "" {
+	if rp.refusal() != "" {
 		refuses = 1
 	}
 	ch <- gaugeOf(refusesDesc, refuses)
 }
 
 func (c stateCollector) collectLogs(ch chan<- prometheus.Metric) {
-	n := c.n
+	rp := c.reporter
 	var entries, leads, changes, copies uint64
 	states := make(map[wire.ReplicaState]int)
-	for _, r := range n.examineLogs(n.mesh.Ctx) {
+	for _, r := range rp.examineLogs(rp.mesh.Ctx) {
 		states[r.State]++
 		entries += r.Index
 	}
 	for state, name := range replicaStates {
 		ch <- gaugeOf(replicasDesc, states[state], name)
 	}
-	for _, g := range n.logs.Glance() {
+	for _, g := range rp.logs.Glance() {
 		changes, copies = changes+g.LeaderChanges, copies+g.Copies
-		if g.Used && g.Leader == n.mesh.Self.Peer {
+		if g.Used && g.Leader == rp.mesh.Self.Peer {
 			leads++
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // timeCollector gives Prometheus how long the stages of this peer's work take, and what has labels or may be unknown.
-type timeCollector struct{ n *Reporter }
+type timeCollector struct{ reporter *Reporter }
 
 var _ prometheus.Collector = timeCollector{}
 
@@ -39,33 +39,33 @@ func (timeCollector) Describe(ch chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c timeCollector) Collect(ch chan<- prometheus.Metric) {
-	n := c.n
+	rp := c.reporter
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
 	gauge(versionDesc, 1, Version())
-	if n.mesh.AsGuest {
+	if rp.mesh.AsGuest {
 		return // it has no other parts
 	}
 	for stage := range times.Stages {
-		sum := n.mesh.Times.Total(stage)
+		sum := rp.mesh.Times.Total(stage)
 		below := make(map[float64]uint64, len(bounds))
 		for _, end := range bounds {
 			below[end.Seconds()] = sum.Below(end)
 		}
 		ch <- prometheus.MustNewConstHistogram(stageDesc, sum.Count, sum.Sum.Seconds(), below, stage.String())
 	}
-	for id, sum := range n.mesh.Times.Peers() {
-		gauge(answerDesc, sum.Quantile(0.5).Seconds(), mesh.ShortID(n.mesh.FormatID(chord.PeerID(id))))
+	for id, sum := range rp.mesh.Times.Peers() {
+		gauge(answerDesc, sum.Quantile(0.5).Seconds(), mesh.ShortID(rp.mesh.FormatID(chord.PeerID(id))))
 	}
-	if free, known := n.replica.Disk.Free(); known {
+	if free, known := rp.replica.Disk.Free(); known {
 		gauge(freeDesc, float64(free))
 	}
-	if quota := n.replica.Policy.Quota; quota > 0 {
+	if quota := rp.replica.Policy.Quota; quota > 0 {
 		gauge(quotaDesc, float64(quota))
 	}
-	if n.access.IsClosed() {
-		if _, end := n.access.Right(); !end.IsZero() {
+	if rp.access.IsClosed() {
+		if _, end := rp.access.Right(); !end.IsZero() {
 			gauge(passDesc, float64(end.Unix()))
 		}
 	}

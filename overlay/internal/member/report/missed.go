@@ -22,30 +22,30 @@ type missedPeers struct {
 }
 
 // neverSeen returns the peers that were voters of this peer's shards after its start, and have not been in the ring since then.
-func (n *Reporter) neverSeen() []mesh.SeenPeer {
-	view, all := n.mesh.View(), make(map[chord.PeerID]mesh.SeenPeer)
+func (rp *Reporter) neverSeen() []mesh.SeenPeer {
+	view, all := rp.mesh.View(), make(map[chord.PeerID]mesh.SeenPeer)
 	seen := func(id chord.PeerID) bool {
 		_, present := view.Peer(id)
-		return present || n.mesh.Seen.Lost(id, view).Incarnation != 0 // of a mere contact only the addresses are known
+		return present || rp.mesh.Seen.Lost(id, view).Incarnation != 0 // of a mere contact only the addresses are known
 	}
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !c.IsVoter(n.mesh.Self) {
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		if !c.IsVoter(rp.mesh.Self) {
 			continue
 		}
 		for _, v := range c.Voters {
 			if _, noted := all[v.Peer]; !noted && !seen(v.Peer) {
-				known := n.mesh.LastKnown(v.Peer)
-				all[v.Peer] = mesh.SeenPeer{Peer: chord.Peer{ID: v.Peer, Name: known.Name, Weight: 1}, Gone: n.mesh.Started}
+				known := rp.mesh.LastKnown(v.Peer)
+				all[v.Peer] = mesh.SeenPeer{Peer: chord.Peer{ID: v.Peer, Name: known.Name, Weight: 1}, Gone: rp.mesh.Started}
 			}
 		}
 	}
-	n.missed.mu.Lock()
-	defer n.missed.mu.Unlock()
-	maps.Copy(all, n.missed.byID)
+	rp.missed.mu.Lock()
+	defer rp.missed.mu.Unlock()
+	maps.Copy(all, rp.missed.byID)
 	maps.DeleteFunc(all, func(id chord.PeerID, _ mesh.SeenPeer) bool { return seen(id) })
-	if time.Since(n.mesh.Started) > catchUpTime { // before that a voter may be a peer that has left while this one was down
-		n.missed.byID = all
+	if time.Since(rp.mesh.Started) > catchUpTime { // before that a voter may be a peer that has left while this one was down
+		rp.missed.byID = all
 	}
 	return slices.SortedFunc(maps.Values(all), func(a, b mesh.SeenPeer) int { return cmp.Compare(a.ID, b.ID) })
 }

@@ -8,14 +8,14 @@ import (
 )
 
 // Overview returns the ring at a glance. overlay/client documents it.
-func (n *Reporter) Overview(ctx context.Context) (client.Overview, error) {
-	o := client.Overview{ID: n.mesh.ID(), Name: n.mesh.Name(), Ring: n.mesh.Ring.Name}
+func (rp *Reporter) Overview(ctx context.Context) (client.Overview, error) {
+	o := client.Overview{ID: rp.mesh.ID(), Name: rp.mesh.Name(), Ring: rp.mesh.Ring.Name}
 	var loads []client.PeerLoad
 	var wg sync.WaitGroup
-	wg.Go(func() { loads, _ = n.Top(ctx) }) // it fails if the survey does
+	wg.Go(func() { loads, _ = rp.Top(ctx) }) // it fails if the survey does
 	var found Survey
 	var err error
-	o.Health, found, err = n.survey(ctx)
+	o.Health, found, err = rp.survey(ctx)
 	wg.Wait()
 	if err != nil {
 		return client.Overview{}, err
@@ -27,12 +27,12 @@ func (n *Reporter) Overview(ctx context.Context) (client.Overview, error) {
 		}
 	}
 	stands := make(map[string]client.PeerInfo)
-	v := n.mesh.View()
+	v := rp.mesh.View()
 	for _, p := range v.Peers() {
-		info := n.infoOf(v, p)
+		info := rp.infoOf(v, p)
 		stands[info.ID] = info
 	}
-	for _, p := range n.healthOf(found) {
+	for _, p := range rp.healthOf(found) {
 		one := client.PeerOverview{PeerHealth: p, Positions: []string{}, Load: load[p.ID]}
 		if info, ok := stands[p.ID]; ok {
 			one.Owns, one.Positions = info.Owns, info.Positions

@@ -16,8 +16,8 @@ import (
 const olderReserve = 128 << 20
 
 // problems returns the Problems of the ring's health, those first that make calls fail.
-func (n *Reporter) problems(s Survey) []client.Check {
-	all := slices.Concat(n.silenceProblems(s), n.roomProblems(s), n.logProblems(s))
+func (rp *Reporter) problems(s Survey) []client.Check {
+	all := slices.Concat(rp.silenceProblems(s), rp.roomProblems(s), rp.logProblems(s))
 	for _, p := range s.peers {
 		if p.report == nil {
 			continue
@@ -33,19 +33,19 @@ func (n *Reporter) problems(s Survey) []client.Check {
 		}
 	}
 	sortChecks(all)
-	n.nameRemedies(all)
+	rp.nameRemedies(all)
 	return all
 }
 
 // refusal returns why this peer refuses new keys, or "" if it takes them.
-func (n *Reporter) refusal() string {
-	d := n.replica.Disk
+func (rp *Reporter) refusal() string {
+	d := rp.replica.Disk
 	switch fault := d.Fault(); {
 	case fault != nil && !errors.Is(fault, disk.ErrFull): // the free space tells whether the disk is still full
 		return "the disk fails"
 	case d.Room().Disk <= 0:
 		return "the disk is full"
-	case n.quotaUsedUp():
+	case rp.quotaUsedUp():
 		return "the quota is used up"
 	default:
 		return ""
@@ -54,9 +54,9 @@ func (n *Reporter) refusal() string {
 
 // quotaUsedUp reports whether this peer refuses keys because of its quota. The last bytes of a quota are seldom filled, so a
 // nearly full one counts if a key was refused within the last minute.
-func (n *Reporter) quotaUsedUp() bool {
-	kept, quota := n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota
-	return quota > 0 && kept >= quota || nearQuota(kept, quota) && n.replica.Shortage.Recently()
+func (rp *Reporter) quotaUsedUp() bool {
+	kept, quota := rp.replica.Disk.Totals().Bytes, rp.replica.Policy.Quota
+	return quota > 0 && kept >= quota || nearQuota(kept, quota) && rp.replica.Shortage.Recently()
 }
 
 // nearQuota reports whether so little of a quota is left that a write may not fit.
@@ -82,18 +82,18 @@ func (s Survey) fullPeers() map[chord.PeerID]bool {
 }
 
 // roomProblems names the peers that refuse new keys. That is a failure if the other voters of some shard are no majority.
-func (n *Reporter) roomProblems(s Survey) []client.Check {
+func (rp *Reporter) roomProblems(s Survey) []client.Check {
 	full := s.fullPeers()
 	if len(full) == 0 {
 		return nil
 	}
 	c := Odd("disk", "free space or raise --quota there, or delete keys; peer doctor says which of these helps", "")
 	for id := range full {
-		c.Peers = append(c.Peers, n.mesh.DisplayName(id))
+		c.Peers = append(c.Peers, rp.mesh.DisplayName(id))
 	}
 	slices.Sort(c.Peers)
 	c.Detail = fmt.Sprintf("the disk or the quota is full at %s, or the disk fails", someOf(c.Peers))
-	if n.needsOneOf(full) {
+	if rp.needsOneOf(full) {
 		c.State, c.Detail = client.CheckFail, "new keys are refused: "+c.Detail
 	}
 	return []client.Check{atPeers(c, "")}
@@ -101,15 +101,15 @@ func (n *Reporter) roomProblems(s Survey) []client.Check {
 
 // silenceProblems names the peers that do not answer, if some shard has no majority without them. Once the ring has dropped them,
 // Health.Unavailable tells of it.
-func (n *Reporter) silenceProblems(s Survey) []client.Check {
+func (rp *Reporter) silenceProblems(s Survey) []client.Check {
 	silent := make(map[chord.PeerID]bool)
 	var names []string
 	for _, p := range s.peers {
 		if p.err != nil {
-			silent[p.ID], names = true, append(names, n.mesh.DisplayName(p.ID))
+			silent[p.ID], names = true, append(names, rp.mesh.DisplayName(p.ID))
 		}
 	}
-	if len(silent) == 0 || !n.needsOneOf(silent) {
+	if len(silent) == 0 || !rp.needsOneOf(silent) {
 		return nil
 	}
 	slices.Sort(names)
@@ -119,11 +119,11 @@ func (n *Reporter) silenceProblems(s Survey) []client.Check {
 }
 
 // needsOneOf reports whether some shard has a majority of voters in the ring, and none without these peers.
-func (n *Reporter) needsOneOf(peers map[chord.PeerID]bool) bool {
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		_, lacksNow := placement.MissingVoters(c, n.mesh.Present)
-		_, lacksThen := placement.MissingVoters(c, func(v store.Voter) bool { return n.mesh.Present(v) && !peers[v.Peer] })
+func (rp *Reporter) needsOneOf(peers map[chord.PeerID]bool) bool {
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		_, lacksNow := placement.MissingVoters(c, rp.mesh.Present)
+		_, lacksThen := placement.MissingVoters(c, func(v store.Voter) bool { return rp.mesh.Present(v) && !peers[v.Peer] })
 		if lacksThen > 0 && lacksNow == 0 {
 			return true
 		}

@@ -19,14 +19,14 @@ func atPeers(c client.Check, command string) client.Check {
 }
 
 // nameRemedies completes the remedies that concern this peer: by its name, or by Here.
-func (n *Reporter) nameRemedies(checks []client.Check) {
-	self := n.mesh.DisplayName(n.mesh.Self.Peer)
+func (rp *Reporter) nameRemedies(checks []client.Check) {
+	self := rp.mesh.DisplayName(rp.mesh.Self.Peer)
 	for _, c := range checks {
 		switch r := c.Remedy; {
 		case r == nil:
 		case r.Here && !slices.Contains(r.At, self):
 			r.At = slices.Insert(r.At, 0, self)
-		case slices.Contains(r.At, self) && len(n.namesakes()) == 0:
+		case slices.Contains(r.At, self) && len(rp.namesakes()) == 0:
 			r.Here = true
 		}
 	}

@@ -68,30 +68,30 @@ func putKeys(t *testing.T, keys *kv.Store, names ...string) {
 }
 
 // joins puts another peer into this peer's view of the ring. It stores nothing yet.
-func joins(n *Reporter, id chord.PeerID) {
-	peers := append(n.mesh.View().Peers(), chord.Peer{ID: id, Incarnation: 1, Weight: 1, Indexes: []uint32{2}})
-	n.mesh.Current.Store(chord.NewView(n.mesh.Self.Peer, peers))
+func joins(rp *Reporter, id chord.PeerID) {
+	peers := append(rp.mesh.View().Peers(), chord.Peer{ID: id, Incarnation: 1, Weight: 1, Indexes: []uint32{2}})
+	rp.mesh.Current.Store(chord.NewView(rp.mesh.Self.Peer, peers))
 }
 
 // Keys have all copies that the ring can have while the peer is alone, and lack one as soon as another
 // peer is there.
 func TestCountKeys(t *testing.T) {
-	n, keys := openReporter(t)
+	rp, keys := openReporter(t)
 	putKeys(t, keys, "a", "b", "c")
-	if all, lacking := n.CountKeys(); all != 3 || lacking != 0 {
+	if all, lacking := rp.CountKeys(); all != 3 || lacking != 0 {
 		t.Errorf("alone: %d keys, of which %d lack a copy", all, lacking)
 	}
-	joins(n, "other")
-	if all, lacking := n.CountKeys(); all != 3 || lacking != 3 {
+	joins(rp, "other")
+	if all, lacking := rp.CountKeys(); all != 3 || lacking != 3 {
 		t.Errorf("with another peer: %d keys, of which %d lack a copy", all, lacking)
 	}
 }
 
 // A peer reports all shards that it keeps, and only those with a problem one by one.
 func TestReport(t *testing.T) {
-	n, keys := openReporter(t)
+	rp, keys := openReporter(t)
 	putKeys(t, keys, "a", "b", "c")
-	sent := n.report(t.Context())
+	sent := rp.report(t.Context())
 	r, err := wire.ParsePeerReport(wire.AppendPeerReport(nil, &sent))
 	if err != nil {
 		t.Fatal(err)
@@ -103,12 +103,12 @@ func TestReport(t *testing.T) {
 		t.Errorf("while all is well: %+v", r)
 	}
 
-	id := store.Shard(store.Route("", "a"), n.mesh.Ring.Shards)
-	config := store.Config{Epoch: 9, Voters: []store.Voter{n.mesh.Self, {Peer: "gone", Incarnation: 1}, {Peer: "away", Incarnation: 1}}}
-	if _, err := n.replica.Shards.Learn(t.Context(), id, config); err != nil {
+	id := store.Shard(store.Route("", "a"), rp.mesh.Ring.Shards)
+	config := store.Config{Epoch: 9, Voters: []store.Voter{rp.mesh.Self, {Peer: "gone", Incarnation: 1}, {Peer: "away", Incarnation: 1}}}
+	if _, err := rp.replica.Shards.Learn(t.Context(), id, config); err != nil {
 		t.Fatal(err)
 	}
-	r = n.report(t.Context())
+	r = rp.report(t.Context())
 	if r.Unwell != 1 || len(r.Shards) != 1 || r.Shards[0].Shard != id || r.Shards[0].Config.Epoch != 9 || r.Shards[0].Lacking == 0 {
 		t.Errorf("with two of three voters gone: %+v", r.Shards)
 	}
@@ -132,16 +132,16 @@ func TestSurveyAdds(t *testing.T) {
 
 // A survey that reaches nobody but this peer still tells of a shard whose voters are all gone.
 func TestSurveyOfLostShard(t *testing.T) {
-	n, _ := openReporter(t)
+	rp, _ := openReporter(t)
 	lost := store.Config{Epoch: 9, Voters: []store.Voter{{Peer: "gone", Incarnation: 1}}}
-	if _, err := n.replica.Shards.Learn(t.Context(), 5, lost); err != nil {
+	if _, err := rp.replica.Shards.Learn(t.Context(), 5, lost); err != nil {
 		t.Fatal(err)
 	}
-	s := n.Survey(t.Context())
+	s := rp.Survey(t.Context())
 	if got, ok := s.Shards[5]; !ok || got.Config.Epoch != 9 {
 		t.Errorf("the survey has %+v", s.Shards)
 	}
-	h := n.judge(s)
+	h := rp.judge(s)
 	if h.Unavailable == nil || h.Unavailable.Shards != 1 || len(h.Why) == 0 {
 		t.Errorf("health: %+v", h)
 	}
@@ -149,16 +149,16 @@ func TestSurveyOfLostShard(t *testing.T) {
 
 // A peer that does not answer is named, and one of an earlier release is no problem.
 func TestJudgeNamesSilentPeers(t *testing.T) {
-	n, _ := openReporter(t)
-	h := n.judge(Survey{peers: []heard{
+	rp, _ := openReporter(t)
+	h := rp.judge(Survey{peers: []heard{
 		{Peer: chord.Peer{ID: "silent"}, err: rpc.ErrUnreachable},
 		{Peer: chord.Peer{ID: "old"}, older: true},
 		{Peer: chord.Peer{ID: "fine"}, report: &wire.PeerReport{Free: -1}},
 	}})
-	if want := []string{n.mesh.FormatID("silent")}; !cmp.Equal(h.Silent, want) {
+	if want := []string{rp.mesh.FormatID("silent")}; !cmp.Equal(h.Silent, want) {
 		t.Errorf("silent peers %q, want %q", h.Silent, want)
 	}
-	if want := []string{n.mesh.FormatID("old")}; !cmp.Equal(h.Older, want) {
+	if want := []string{rp.mesh.FormatID("old")}; !cmp.Equal(h.Older, want) {
 		t.Errorf("peers of earlier releases %q, want %q", h.Older, want)
 	}
 	if len(h.Why) != 1 || !strings.Contains(h.Why[0], "no answer from") {
@@ -168,28 +168,28 @@ func TestJudgeNamesSilentPeers(t *testing.T) {
 
 // A peer may be stopped as long as nobody needs it: not while it alone has keys.
 func TestMayStop(t *testing.T) {
-	n, keys := openReporter(t)
+	rp, keys := openReporter(t)
 	putKeys(t, keys, "a", "b")
 	h := client.Health{Peers: 1}
-	n.judgeStop(&h, Survey{})
+	rp.judgeStop(&h, Survey{})
 	if h.MayStop || !h.NeedsPeers || h.StopKeys != 2 || !strings.Contains(h.StopWhy, "the ring has 1 peer;") {
 		t.Errorf("the only peer: %+v", h)
 	}
 	others := []store.Voter{{Peer: "b", Incarnation: 1}, {Peer: "c", Incarnation: 1}}
-	joins(n, "b")
-	joins(n, "c")
-	for id := range n.replica.Shards.All() {
-		if _, err := n.replica.Shards.Learn(t.Context(), id, store.Config{Epoch: 9, Voters: append(others, n.mesh.Self)}); err != nil {
+	joins(rp, "b")
+	joins(rp, "c")
+	for id := range rp.replica.Shards.All() {
+		if _, err := rp.replica.Shards.Learn(t.Context(), id, store.Config{Epoch: 9, Voters: append(others, rp.mesh.Self)}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	h = client.Health{Peers: 3}
-	n.judgeStop(&h, Survey{})
+	rp.judgeStop(&h, Survey{})
 	if !h.MayStop || h.StopWhy != "" {
 		t.Errorf("one of three: %+v", h)
 	}
 	h = client.Health{Peers: 3, Silent: []string{"b"}}
-	n.judgeStop(&h, Survey{})
+	rp.judgeStop(&h, Survey{})
 	if h.MayStop || h.StopWhy != "other peers do not answer" {
 		t.Errorf("one of three, while another is silent: %+v", h)
 	}
@@ -197,21 +197,21 @@ func TestMayStop(t *testing.T) {
 
 // A voter that left the ring is listed as gone, once, however many shards it had.
 func TestGone(t *testing.T) {
-	n, _ := openReporter(t)
-	if gone := n.gone(n.mesh.View()); gone == nil || len(gone) != 0 {
+	rp, _ := openReporter(t)
+	if gone := rp.gone(rp.mesh.View()); gone == nil || len(gone) != 0 {
 		t.Errorf("nobody is gone, and the list is %#v", gone)
 	}
 	for _, id := range []store.ShardID{2, 3} {
-		config := store.Config{Epoch: 9, Voters: []store.Voter{n.mesh.Self, {Peer: "gone", Incarnation: 77}}}
-		if _, err := n.replica.Shards.Learn(t.Context(), id, config); err != nil {
+		config := store.Config{Epoch: 9, Voters: []store.Voter{rp.mesh.Self, {Peer: "gone", Incarnation: 77}}}
+		if _, err := rp.replica.Shards.Learn(t.Context(), id, config); err != nil {
 			t.Fatal(err)
 		}
 	}
-	gone := n.gone(n.mesh.View())
-	if len(gone) != 1 || gone[0].ID != n.mesh.FormatID("gone") || gone[0].Incarnation != 77 || gone[0].State != "gone" {
+	gone := rp.gone(rp.mesh.View())
+	if len(gone) != 1 || gone[0].ID != rp.mesh.FormatID("gone") || gone[0].Incarnation != 77 || gone[0].State != "gone" {
 		t.Errorf("gone: %+v", gone)
 	}
-	all := n.healthOf(Survey{peers: []heard{{Peer: chord.Peer{ID: "gone"}, err: rpc.ErrUnreachable}}})
+	all := rp.healthOf(Survey{peers: []heard{{Peer: chord.Peer{ID: "gone"}, err: rpc.ErrUnreachable}}})
 	if len(all) != 1 || all[0].State != "silent" {
 		t.Errorf("a peer that left after it was asked: %+v", all)
 	}
@@ -233,9 +233,9 @@ func TestStateOf(t *testing.T) {
 
 // Lookups refuse what they cannot measure, before they send anything.
 func TestLookupsRefuse(t *testing.T) {
-	n, _ := openReporter(t)
+	rp, _ := openReporter(t)
 	for _, spec := range []client.LookupSpec{{Way: client.WayTable}, {Way: client.WayTable, Count: client.MaxLookups + 1}, {Way: "magic", Count: 1}} {
-		if _, err := n.Lookups(t.Context(), spec); err == nil {
+		if _, err := rp.Lookups(t.Context(), spec); err == nil {
 			t.Errorf("%+v is accepted", spec)
 		}
 	}
@@ -252,17 +252,17 @@ func TestQuantile(t *testing.T) {
 
 // Operations are counted by how they ended, and the figures of all parts are beside them.
 func TestMetrics(t *testing.T) {
-	n, _ := openReporter(t)
-	n.mesh.AsGuest = true // so that the parts which are missing here are not asked
+	rp, _ := openReporter(t)
+	rp.mesh.AsGuest = true // so that the parts which are missing here are not asked
 	var err error
-	if n.Meter, err = NewMeter(); err != nil {
+	if rp.Meter, err = NewMeter(); err != nil {
 		t.Fatal(err)
 	}
 	for _, err := range []error{nil, nil, client.ErrNotFound, client.ErrQuorum} {
-		n.Meter.End("get", n.Meter.Begin(), &err)
+		rp.Meter.End("get", rp.Meter.Begin(), &err)
 	}
 	page := httptest.NewRecorder()
-	n.Metrics().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	rp.Metrics().ServeHTTP(page, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	for _, want := range []string{
 		`chorus_store_operation_seconds_count{op="get",result="ok"} 2`,
 		`chorus_store_operation_seconds_count{op="get",result="not_found"} 1`,

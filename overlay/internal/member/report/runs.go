@@ -18,14 +18,14 @@ import (
 const maxRuns = 10_000
 
 // Runs returns what all peers of the ring ran lately. overlay/client documents it.
-func (n *Reporter) Runs(ctx context.Context, spec client.RunsSpec) ([]client.PeerRuns, error) {
-	peers := n.mesh.View().Peers()
+func (rp *Reporter) Runs(ctx context.Context, spec client.RunsSpec) ([]client.PeerRuns, error) {
+	peers := rp.mesh.View().Peers()
 	peers = peers[:min(len(peers), maxTop)]
 	all := make([]client.PeerRuns, len(peers))
-	_ = n.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) error {
-		p := client.PeerRuns{ID: n.mesh.FormatID(peers[i].ID), Name: peers[i].Name, Runs: []client.Run{}}
+	_ = rp.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) error {
+		p := client.PeerRuns{ID: rp.mesh.FormatID(peers[i].ID), Name: peers[i].Name, Runs: []client.Run{}}
 		asked := time.Now()
-		told, err := n.askRuns(ctx, peers[i].ID, wire.RunsRequest{After: spec.After[p.ID], Limit: maxRuns / len(peers)})
+		told, err := rp.askRuns(ctx, peers[i].ID, wire.RunsRequest{After: spec.After[p.ID], Limit: maxRuns / len(peers)})
 		if err != nil {
 			p.Error = err.Error()
 		}
@@ -38,7 +38,7 @@ func (n *Reporter) Runs(ctx context.Context, spec client.RunsSpec) ([]client.Pee
 				Worker: r.Worker, Outcome: string(r.Outcome),
 			}
 			if r.From != "" {
-				run.From = n.mesh.FormatID(r.From)
+				run.From = rp.mesh.FormatID(r.From)
 			}
 			p.Runs = append(p.Runs, run)
 		}
@@ -46,23 +46,23 @@ func (n *Reporter) Runs(ctx context.Context, spec client.RunsSpec) ([]client.Pee
 		return nil // the others are still asked
 	})
 	slices.SortFunc(all, func(a, b client.PeerRuns) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	return all, n.mesh.OrClosed(ctx.Err())
+	return all, rp.mesh.OrClosed(ctx.Err())
 }
 
 // askRuns asks a peer what it ran lately. The peer may be this one.
-func (n *Reporter) askRuns(ctx context.Context, peer chord.PeerID, ask wire.RunsRequest) (wire.PeerRuns, error) {
-	if peer == n.mesh.Self.Peer {
-		return n.ownRuns(ctx, ask)
+func (rp *Reporter) askRuns(ctx context.Context, peer chord.PeerID, ask wire.RunsRequest) (wire.PeerRuns, error) {
+	if peer == rp.mesh.Self.Peer {
+		return rp.ownRuns(ctx, ask)
 	}
 	ctx, cancel := context.WithTimeout(ctx, topTimeout)
 	defer cancel()
-	return mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodRunLog}, wire.AppendRunsRequest(nil, ask), wire.ParsePeerRuns)
+	return mesh.Call(ctx, rp.mesh, peer, rpc.Header{Method: wire.MethodRunLog}, wire.AppendRunsRequest(nil, ask), wire.ParsePeerRuns)
 }
 
 // ownRuns returns what this peer ran lately.
-func (n *Reporter) ownRuns(ctx context.Context, ask wire.RunsRequest) (p wire.PeerRuns, err error) {
+func (rp *Reporter) ownRuns(ctx context.Context, ask wire.RunsRequest) (p wire.PeerRuns, err error) {
 	var runs []compute.Run
-	err = n.job.Look(ctx, func(core *compute.Scheduler) { runs, p.Last = core.Runs(ask.After, ask.Limit) })
+	err = rp.job.Look(ctx, func(core *compute.Scheduler) { runs, p.Last = core.Runs(ask.After, ask.Limit) })
 	for _, r := range runs {
 		p.Runs = append(p.Runs, wire.PeerRun{
 			Job: r.Job, Task: r.Index, Part: r.Part, Code: r.Code.String(), From: r.From, Waited: r.Waited, Ago: time.Since(r.Started), Took: r.Elapsed,
@@ -73,12 +73,12 @@ func (n *Reporter) ownRuns(ctx context.Context, ask wire.RunsRequest) (p wire.Pe
 }
 
 // ServeRuns answers the Runs of another peer.
-func (n *Reporter) ServeRuns(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (rp *Reporter) ServeRuns(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	ask, err := wire.ParseRunsRequest(req.Payload)
 	if err != nil {
 		return nil, err
 	}
-	p, err := n.ownRuns(ctx, ask)
+	p, err := rp.ownRuns(ctx, ask)
 	if err != nil {
 		return nil, err
 	}

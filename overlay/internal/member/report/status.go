@@ -36,35 +36,35 @@ func Version() string {
 }
 
 // Status implements Node.Status.
-func (n *Reporter) Status(ctx context.Context) (client.Status, error) {
-	agree, of, _, err := n.ring.Agreement(ctx)
+func (rp *Reporter) Status(ctx context.Context) (client.Status, error) {
+	agree, of, _, err := rp.ring.Agreement(ctx)
 	s := client.Status{
-		ID: n.mesh.ID(), Name: n.mesh.Name(), Ring: n.mesh.Ring.Name, Open: n.mesh.Ring.Open, Role: passes.Member.String(), Version: Version(), Addrs: n.mesh.Addrs(),
-		UptimeS: time.Since(n.mesh.Started).Seconds(), Peers: n.mesh.View().Len(), Agree: agree + 1, Of: of + 1,
-		Functions: n.job.Functions(), Calls: n.mesh.Host.Stats().Calls,
+		ID: rp.mesh.ID(), Name: rp.mesh.Name(), Ring: rp.mesh.Ring.Name, Open: rp.mesh.Ring.Open, Role: passes.Member.String(), Version: Version(), Addrs: rp.mesh.Addrs(),
+		UptimeS: time.Since(rp.mesh.Started).Seconds(), Peers: rp.mesh.View().Len(), Agree: agree + 1, Of: of + 1,
+		Functions: rp.job.Functions(), Calls: rp.mesh.Host.Stats().Calls,
 	}
-	s.Inviter, s.Guests = n.access.CanInvite(), n.access.Guests()
-	s.Keys, s.UnderReplicated = n.CountKeys()
-	s.Deleted, s.Blockers = n.placement.GCBlockers()
-	s.Hints = n.kv.CountHints()
-	if n.Leaving != nil {
-		s.Leaving = n.Leaving()
+	s.Inviter, s.Guests = rp.access.CanInvite(), rp.access.Guests()
+	s.Keys, s.UnderReplicated = rp.CountKeys()
+	s.Deleted, s.Blockers = rp.placement.GCBlockers()
+	s.Hints = rp.kv.CountHints()
+	if rp.Leaving != nil {
+		s.Leaving = rp.Leaving()
 	}
-	s.Bytes, s.Quota = n.replica.Disk.Totals().Bytes, n.replica.Policy.Quota
-	if free, known := n.replica.Disk.Free(); known {
+	s.Bytes, s.Quota = rp.replica.Disk.Totals().Bytes, rp.replica.Policy.Quota
+	if free, known := rp.replica.Disk.Free(); known {
 		s.Free = max(free, 1)
 	}
-	s.Forced, s.ForcedShards = n.placement.Forces()
-	s.Unavailable = n.placement.Unavailable(n.shardsHere())
+	s.Forced, s.ForcedShards = rp.placement.Forces()
+	s.Unavailable = rp.placement.Unavailable(rp.shardsHere())
 	if err == nil {
-		s.Tasks, err = n.taskCounts(ctx)
+		s.Tasks, err = rp.taskCounts(ctx)
 	}
 	return s, err
 }
 
 // taskCounts returns how many tasks this peer has, and has run.
-func (n *Reporter) taskCounts(ctx context.Context) (c client.TaskCounts, err error) {
-	err = n.job.Look(ctx, func(core *compute.Scheduler) {
+func (rp *Reporter) taskCounts(ctx context.Context) (c client.TaskCounts, err error) {
+	err = rp.job.Look(ctx, func(core *compute.Scheduler) {
 		st := core.Stats()
 		c = client.TaskCounts{
 			Queued: st.Queued, Running: st.Running, Done: int(st.Done), StolenIn: int(st.StolenIn), StolenOut: int(st.StolenOut),
@@ -78,42 +78,42 @@ func (n *Reporter) taskCounts(ctx context.Context) (c client.TaskCounts, err err
 // CountKeys returns how many keys this peer stores as a voter, and how many of them lack a copy. Tombstones
 // and fences do not count. A replica that was away counts as one without any copy until it was compared. A
 // shard with damaged records here counts as one without copies here.
-func (n *Reporter) CountKeys() (keys, under int) {
-	fences := n.replica.Fences.Count()
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !slices.Contains(replica.Keepers(c), n.mesh.Self) {
+func (rp *Reporter) CountKeys() (keys, under int) {
+	fences := rp.replica.Fences.Count()
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		if !slices.Contains(replica.Keepers(c), rp.mesh.Self) {
 			continue
 		}
-		held := n.shardHere(id, c, fences[id]).Keys
+		held := rp.shardHere(id, c, fences[id]).Keys
 		keys += held
-		under += n.lacking(id, c, held)
+		under += rp.lacking(id, c, held)
 	}
 	return keys, under
 }
 
 // Ring implements Node.Ring.
-func (n *Reporter) Ring(ctx context.Context) (client.Ring, error) {
-	agree, of, differ, err := n.ring.Agreement(ctx)
+func (rp *Reporter) Ring(ctx context.Context) (client.Ring, error) {
+	agree, of, differ, err := rp.ring.Agreement(ctx)
 	if err != nil {
 		return client.Ring{}, err
 	}
-	v := n.mesh.View()
+	v := rp.mesh.View()
 	r := client.Ring{Peers: make([]client.PeerInfo, 0, v.Len()), Agree: agree + 1, Of: of + 1}
 	for _, id := range differ {
-		r.Disagrees = append(r.Disagrees, n.mesh.FormatID(id))
+		r.Disagrees = append(r.Disagrees, rp.mesh.FormatID(id))
 	}
 	for _, p := range v.Peers() {
-		r.Peers = append(r.Peers, n.infoOf(v, p))
+		r.Peers = append(r.Peers, rp.infoOf(v, p))
 	}
-	r.Gone = n.gone(v)
+	r.Gone = rp.gone(v)
 	return r, nil
 }
 
 // infoOf returns what a view has of a peer.
-func (n *Reporter) infoOf(v *chord.View, p chord.Peer) client.PeerInfo {
+func (rp *Reporter) infoOf(v *chord.View, p chord.Peer) client.PeerInfo {
 	info := client.PeerInfo{
-		ID: n.mesh.FormatID(p.ID), Name: p.Name, Owns: v.Owns(p.ID), Addrs: slices.Clone(p.Addrs), Incarnation: p.Incarnation, IncarnationHex: mesh.Hex64(p.Incarnation), State: "alive",
+		ID: rp.mesh.FormatID(p.ID), Name: p.Name, Owns: v.Owns(p.ID), Addrs: slices.Clone(p.Addrs), Incarnation: p.Incarnation, IncarnationHex: mesh.Hex64(p.Incarnation), State: "alive",
 	}
 	if v.Suspect(p.ID) {
 		info.State = "suspect"
@@ -127,12 +127,12 @@ func (n *Reporter) infoOf(v *chord.View, p chord.Peer) client.PeerInfo {
 
 // gone returns the voters of this peer's shards that are no longer in the ring. Only this peer's own shards
 // count: for others it may know an old configuration.
-func (n *Reporter) gone(v *chord.View) (gone []client.PeerInfo) {
+func (rp *Reporter) gone(v *chord.View) (gone []client.PeerInfo) {
 	known := make(map[chord.PeerID]bool)
 	gone = []client.PeerInfo{} // so that JSON has an empty list and not null
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !c.IsVoter(n.mesh.Self) {
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		if !c.IsVoter(rp.mesh.Self) {
 			continue
 		}
 		for _, voter := range c.Voters {
@@ -140,9 +140,9 @@ func (n *Reporter) gone(v *chord.View) (gone []client.PeerInfo) {
 				continue
 			}
 			known[voter.Peer] = true
-			p := n.mesh.LastKnown(voter.Peer)
+			p := rp.mesh.LastKnown(voter.Peer)
 			gone = append(gone, client.PeerInfo{
-				ID: p.ID, Name: p.Name, Positions: []string{}, Addrs: append([]string{}, n.mesh.Host.PeerAddrs(voter.Peer)...),
+				ID: p.ID, Name: p.Name, Positions: []string{}, Addrs: append([]string{}, rp.mesh.Host.PeerAddrs(voter.Peer)...),
 				Incarnation: voter.Incarnation, IncarnationHex: mesh.Hex64(voter.Incarnation), State: "gone", Since: p.Since,
 			})
 		}
@@ -152,35 +152,35 @@ func (n *Reporter) gone(v *chord.View) (gone []client.PeerInfo) {
 }
 
 // Sees implements Node.Sees.
-func (n *Reporter) Sees() (peers int, digest uint64) {
-	v := n.mesh.View()
+func (rp *Reporter) Sees() (peers int, digest uint64) {
+	v := rp.mesh.View()
 	return v.Len(), v.Digest()
 }
 
 // Ping implements Node.Ping.
-func (n *Reporter) Ping(ctx context.Context, peer string) (client.Pong, error) {
+func (rp *Reporter) Ping(ctx context.Context, peer string) (client.Pong, error) {
 	id, err := p2p.ParsePeerID(peer)
 	if err != nil {
 		return client.Pong{}, mesh.Usage("ping: %w", err)
 	}
-	if id == n.mesh.Self.Peer {
+	if id == rp.mesh.Self.Peer {
 		return client.Pong{Peer: peer, Via: client.ViaSelf}, nil
 	}
-	if _, ok := n.mesh.View().Peer(id); !ok {
+	if _, ok := rp.mesh.View().Peer(id); !ok {
 		return client.Pong{}, &client.Error{
 			Code: client.CodeNotFound, Message: fmt.Sprintf("ping: peer %s is not in the ring", peer), Fix: "peer ring (for the peers of the ring)",
 		}
 	}
-	rtt, err := n.mesh.RoundTrip(ctx, id, mesh.OpTimeout)
+	rtt, err := rp.mesh.RoundTrip(ctx, id, mesh.OpTimeout)
 	if err != nil {
 		code := client.CodeNoAnswer
 		if mesh.TimedOut(err) {
 			code = client.CodeTimeout
 		}
-		return client.Pong{}, &client.Error{Code: code, Message: fmt.Sprintf("ping %s: %s", n.mesh.DisplayName(id), mesh.Reason(err)), Fix: "peer ring"}
+		return client.Pong{}, &client.Error{Code: code, Message: fmt.Sprintf("ping %s: %s", rp.mesh.DisplayName(id), mesh.Reason(err)), Fix: "peer ring"}
 	}
 	pong := client.Pong{Peer: peer, RTTus: micros(rtt), Via: client.ViaDirect}
-	if path, ok := n.mesh.Host.Path(id); ok {
+	if path, ok := rp.mesh.Host.Path(id); ok {
 		pong.Transport, pong.Addr = path.Transport, path.Addr
 		if path.Relayed {
 			pong.Via = client.ViaRelay

@@ -14,14 +14,14 @@ import (
 const votesSoon = time.Minute
 
 // judgeStop decides whether this peer may be stopped without making keys unavailable.
-func (n *Reporter) judgeStop(h *client.Health, s Survey) {
+func (rp *Reporter) judgeStop(h *client.Health, s Survey) {
 	suffers, few := false, true               // suffers: some shard would lose its majority. few: that is so only because its namespaces have few replicas
 	juniors, votes := false, time.Duration(0) // juniors: some shard waits until its new peers get votes. votes: how long that takes
-	view, fences, stays := n.mesh.View(), n.replica.Fences.Count(), n.replica.Stays.Known()
+	view, fences, stays := rp.mesh.View(), rp.replica.Fences.Count(), rp.replica.Stays.Known()
 	full := s.fullPeers()
-	for id := range n.replica.Shards.All() {
-		c := n.replica.Shards.Config(id)
-		if !c.IsMember(n.mesh.Self) {
+	for id := range rp.replica.Shards.All() {
+		c := rp.replica.Shards.Config(id)
+		if !c.IsMember(rp.mesh.Self) {
 			continue
 		}
 		next := c.Next
@@ -29,24 +29,24 @@ func (n *Reporter) judgeStop(h *client.Health, s Survey) {
 			c.Next = nil // the present voters can end the change if the new peers are gone
 		}
 		others := func(v store.Voter) bool {
-			return v != n.mesh.Self && n.mesh.Present(v) && !view.Suspect(v.Peer) && !full[v.Peer] && s.logs[id].isWhole(v.Peer)
+			return v != rp.mesh.Self && rp.mesh.Present(v) && !view.Suspect(v.Peer) && !full[v.Peer] && s.logs[id].isWhole(v.Peer)
 		}
 		if missing, _ := placement.MissingVoters(c, others); len(missing) == 0 {
 			continue
 		}
-		keys := n.shardHere(id, c, fences[id]).Keys
-		if keys == 0 && id.Bank(n.mesh.Ring.Shards) != 0 {
+		keys := rp.shardHere(id, c, fences[id]).Keys
+		if keys == 0 && id.Bank(rp.mesh.Ring.Shards) != 0 {
 			continue // this bank holds no keys
 		}
 		suffers = true
 		h.StopKeys += keys
 		if len(next) > len(c.Voters) {
-			in := stays.VotesIn(next, n.kv.Replicas(id))
+			in := stays.VotesIn(next, rp.kv.Replicas(id))
 			juniors, votes = true, max(votes, in)
 			few = few && in.Abs() > votesSoon // otherwise the change is about to happen
 			continue
 		}
-		if missing, _ := placement.MissingVoters(c, func(v store.Voter) bool { return v != n.mesh.Self }); len(missing) == 0 || min(n.kv.Replicas(id), h.Peers) > 2 {
+		if missing, _ := placement.MissingVoters(c, func(v store.Voter) bool { return v != rp.mesh.Self }); len(missing) == 0 || min(rp.kv.Replicas(id), h.Peers) > 2 {
 			few = false
 		}
 	}

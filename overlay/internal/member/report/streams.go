@@ -24,14 +24,14 @@ type streamKeys struct {
 }
 
 // lookAtStreams finds the streams that are stuck or damaged, that no peer runs, or that have set windows aside.
-func (n *Reporter) lookAtStreams(spaces []ordered.Local) (h holding) {
+func (rp *Reporter) lookAtStreams(spaces []ordered.Local) (h holding) {
 	var streams []streamKeys
 	for _, s := range spaces {
 		if s.Name == client.StreamsNamespace {
 			streams, h.bytes = readStreams(s), s.Status.Bytes
 		}
 	}
-	idle := n.idle.update(streams)
+	idle := rp.idle.update(streams)
 	for _, s := range streams {
 		if !s.spec {
 			continue

@@ -11,11 +11,11 @@ import (
 const tablesTime = 300 * time.Millisecond
 
 // lookAtTables counts the tables, those that queries have made included, and finds the damaged ones.
-func (n *Reporter) lookAtTables(spaces []ordered.Local) (h holding) {
-	ctx, cancel := context.WithTimeout(n.mesh.Ctx, tablesTime)
+func (rp *Reporter) lookAtTables(spaces []ordered.Local) (h holding) {
+	ctx, cancel := context.WithTimeout(rp.mesh.Ctx, tablesTime)
 	defer cancel()
 	for _, s := range spaces {
-		info, isTable := n.tables.ExamineReplica(ctx, s.Name, s.Range)
+		info, isTable := rp.tables.ExamineReplica(ctx, s.Name, s.Range)
 		if !isTable {
 			continue
 		}

@@ -20,13 +20,13 @@ const topTimeout = time.Second
 const maxTop = 256
 
 // Top implements Node.Top.
-func (n *Reporter) Top(ctx context.Context) ([]client.PeerLoad, error) {
-	peers := n.mesh.View().Peers()
+func (rp *Reporter) Top(ctx context.Context) ([]client.PeerLoad, error) {
+	peers := rp.mesh.View().Peers()
 	peers = peers[:min(len(peers), maxTop)]
 	loads := make([]client.PeerLoad, len(peers))
-	_ = n.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) error {
-		loads[i] = client.PeerLoad{ID: n.mesh.FormatID(peers[i].ID), Name: peers[i].Name}
-		c, err := n.askLoad(ctx, peers[i].ID)
+	_ = rp.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) error {
+		loads[i] = client.PeerLoad{ID: rp.mesh.FormatID(peers[i].ID), Name: peers[i].Name}
+		c, err := rp.askLoad(ctx, peers[i].ID)
 		if err != nil {
 			loads[i].Error = err.Error()
 			return nil // the row shows the error, and the other peers are still asked
@@ -38,31 +38,31 @@ func (n *Reporter) Top(ctx context.Context) ([]client.PeerLoad, error) {
 		return nil
 	})
 	slices.SortFunc(loads, func(a, b client.PeerLoad) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	return loads, n.mesh.OrClosed(ctx.Err())
+	return loads, rp.mesh.OrClosed(ctx.Err())
 }
 
 // askLoad asks a peer how many tasks it has. The peer may be this one.
-func (n *Reporter) askLoad(ctx context.Context, peer chord.PeerID) (wire.TaskCounts, error) {
-	if peer == n.mesh.Self.Peer {
-		return n.ownLoad(ctx)
+func (rp *Reporter) askLoad(ctx context.Context, peer chord.PeerID) (wire.TaskCounts, error) {
+	if peer == rp.mesh.Self.Peer {
+		return rp.ownLoad(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, topTimeout)
 	defer cancel()
-	return mesh.Call(ctx, n.mesh, peer, rpc.Header{Method: wire.MethodLoad}, nil, wire.ParseTaskCounts)
+	return mesh.Call(ctx, rp.mesh, peer, rpc.Header{Method: wire.MethodLoad}, nil, wire.ParseTaskCounts)
 }
 
 // ownLoad returns how many tasks this peer has.
-func (n *Reporter) ownLoad(ctx context.Context) (wire.TaskCounts, error) {
-	c, err := n.taskCounts(ctx)
+func (rp *Reporter) ownLoad(ctx context.Context) (wire.TaskCounts, error) {
+	c, err := rp.taskCounts(ctx)
 	return wire.TaskCounts{
-		Slots: n.job.Slots(), Queued: c.Queued, Running: c.Running, Done: uint64(c.Done),
+		Slots: rp.job.Slots(), Queued: c.Queued, Running: c.Running, Done: uint64(c.Done),
 		StolenIn: uint64(c.StolenIn), StolenOut: uint64(c.StolenOut), Steals: c.Steals, StealSent: c.StealMessages,
 	}, err
 }
 
 // ServeLoad answers the Top of another peer.
-func (n *Reporter) ServeLoad(ctx context.Context, _ *rpc.Request) ([]byte, error) {
-	c, err := n.ownLoad(ctx)
+func (rp *Reporter) ServeLoad(ctx context.Context, _ *rpc.Request) ([]byte, error) {
+	c, err := rp.ownLoad(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -15,17 +15,17 @@ const walkTimeout = 2 * time.Second // for one request
 
 // walk looks up the position SHA-256(preimage) in one way. It gets the preimage and not the position, since
 // Kademlia only looks up what it has hashed itself.
-func (n *Reporter) walk(ctx context.Context, way client.Way, preimage []byte) client.Walk {
+func (rp *Reporter) walk(ctx context.Context, way client.Way, preimage []byte) client.Walk {
 	w := client.Walk{Way: way, Found: []string{}, Path: []client.Hop{}}
 	start := time.Now()
 	var err error
 	switch way {
 	case client.WayTable:
-		err = n.walkRing(ctx, n.ring.Lookup, chord.HashID(preimage), &w)
+		err = rp.walkRing(ctx, rp.ring.Lookup, chord.HashID(preimage), &w)
 	case client.WayChord:
-		err = n.walkRing(ctx, n.ring.LookupPlain, chord.HashID(preimage), &w)
+		err = rp.walkRing(ctx, rp.ring.LookupPlain, chord.HashID(preimage), &w)
 	case client.WayKademlia:
-		err = n.walkKademlia(ctx, preimage, &w)
+		err = rp.walkKademlia(ctx, preimage, &w)
 	default:
 		err = fmt.Errorf("there is no way %q", way)
 	}
@@ -47,13 +47,13 @@ func (n *Reporter) walk(ctx context.Context, way client.Way, preimage []byte) cl
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1e3 }
 
 // walkRing looks up a position by the Chord ring.
-func (n *Reporter) walkRing(ctx context.Context, lookup func(context.Context, chord.ID) (chord.LookupResult, error), target chord.ID, w *client.Walk) error {
+func (rp *Reporter) walkRing(ctx context.Context, lookup func(context.Context, chord.ID) (chord.LookupResult, error), target chord.ID, w *client.Walk) error {
 	res, err := lookup(ctx, target)
 	if err != nil {
 		return err
 	}
 	for i, h := range res.Path {
-		hop := n.hop(h.Peer, i+1, h.RTT)
+		hop := rp.hop(h.Peer, i+1, h.RTT)
 		if !h.Answered {
 			hop.Error = "no answer in time"
 		}
@@ -61,21 +61,21 @@ func (n *Reporter) walkRing(ctx context.Context, lookup func(context.Context, ch
 	}
 	w.Hops = res.Hops
 	for _, p := range res.Nodes {
-		w.Found = append(w.Found, n.mesh.FormatID(p.ID))
+		w.Found = append(w.Found, rp.mesh.FormatID(p.ID))
 	}
 	return res.Err
 }
 
 // walkKademlia looks up a position by Kademlia. Kademlia returns only other peers. If this peer is closer
 // than they are, it is the one that was looked for, after 0 hops.
-func (n *Reporter) walkKademlia(ctx context.Context, preimage []byte, w *client.Walk) error {
-	kad, err := n.mesh.Host.Walk(ctx, preimage)
+func (rp *Reporter) walkKademlia(ctx context.Context, preimage []byte, w *client.Walk) error {
+	kad, err := rp.mesh.Host.Walk(ctx, preimage)
 	found := kad.Closest
-	if len(found) > 0 && closerByXOR(chord.HashID(preimage), n.mesh.Self.Peer, found[0]) {
-		found = append([]chord.PeerID{n.mesh.Self.Peer}, found...)
+	if len(found) > 0 && closerByXOR(chord.HashID(preimage), rp.mesh.Self.Peer, found[0]) {
+		found = append([]chord.PeerID{rp.mesh.Self.Peer}, found...)
 	}
 	for _, s := range kad.Steps {
-		hop := n.hop(s.Peer, s.Depth, s.RTT)
+		hop := rp.hop(s.Peer, s.Depth, s.RTT)
 		hop.Error = s.Err
 		w.Path = append(w.Path, hop)
 		if len(found) > 0 && s.Peer == found[0] {
@@ -83,7 +83,7 @@ func (n *Reporter) walkKademlia(ctx context.Context, preimage []byte, w *client.
 		}
 	}
 	for _, id := range found {
-		w.Found = append(w.Found, n.mesh.FormatID(id))
+		w.Found = append(w.Found, rp.mesh.FormatID(id))
 	}
 	if err == nil && len(found) == 0 {
 		err = errors.New("it knows no other peer")
@@ -112,6 +112,6 @@ func closerByXOR(target chord.ID, a, b chord.PeerID) bool {
 }
 
 // hop returns the description of one request for people.
-func (n *Reporter) hop(id chord.PeerID, depth int, rtt time.Duration) client.Hop {
-	return client.Hop{Peer: n.mesh.FormatID(id), Name: n.mesh.NameOf(id), Depth: depth, RTTus: micros(rtt)}
+func (rp *Reporter) hop(id chord.PeerID, depth int, rtt time.Duration) client.Hop {
+	return client.Hop{Peer: rp.mesh.FormatID(id), Name: rp.mesh.NameOf(id), Depth: depth, RTTus: micros(rtt)}
 }

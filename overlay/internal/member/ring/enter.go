@@ -12,18 +12,18 @@ import (
 
 // Enter makes this peer a member of the ring, by the peers of it that are known. It returns when one of them has let it in, or with
 // an error when ctx ends. The first peer of a ring, and one that comes back and knows nobody, begin alone.
-func (n *Membership) Enter(ctx context.Context, known []chord.PeerID, first bool) error {
+func (m *Membership) Enter(ctx context.Context, known []chord.PeerID, first bool) error {
 	var member chord.PeerID
-	if n.mesh.Returning && slices.ContainsFunc(known, n.mesh.Host.Connected) {
-		if member = n.findMember(ctx, known); member != "" {
+	if m.mesh.Returning && slices.ContainsFunc(known, m.mesh.Host.Connected) {
+		if member = m.findMember(ctx, known); member != "" {
 			known = append([]chord.PeerID{member}, slices.DeleteFunc(slices.Clone(known), func(id chord.PeerID) bool { return id == member })...)
 		}
 	}
-	err := n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output {
+	err := m.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output {
 		switch {
-		case first, n.mesh.Returning && len(known) == 0:
+		case first, m.mesh.Returning && len(known) == 0:
 			return core.Create(now)
-		case n.mesh.Returning:
+		case m.mesh.Returning:
 			return core.Rejoin(now, known)
 		default:
 			return core.Join(now, known)
@@ -32,14 +32,14 @@ func (n *Membership) Enter(ctx context.Context, known []chord.PeerID, first bool
 	if err != nil {
 		return fmt.Errorf("enter ring: %w", err)
 	}
-	defer n.mesh.Progress.Wait(n.mesh.Log, "a peer that lets this one into the ring", "known", len(known))()
-	if n.mesh.Returning && member == "" && !n.isMember() {
-		if err := n.startTogether(ctx, known); err != nil {
+	defer m.mesh.Progress.Wait(m.mesh.Log, "a peer that lets this one into the ring", "known", len(known))()
+	if m.mesh.Returning && member == "" && !m.isMember() {
+		if err := m.startTogether(ctx, known); err != nil {
 			return fmt.Errorf("enter ring: %w", err)
 		}
 	}
 	select {
-	case <-n.Driver.Joined:
+	case <-m.Driver.Joined:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -48,13 +48,13 @@ func (n *Membership) Enter(ctx context.Context, known []chord.PeerID, first bool
 
 // ExpectOthers looks for the ring's other peers from now on, if this one came back and met none. It finds those that start later,
 // or have other addresses.
-func (n *Membership) ExpectOthers(contacts []bootstrap.Contact, known []chord.PeerID) {
-	if !n.mesh.Returning || n.mesh.View().Len() > 1 {
+func (m *Membership) ExpectOthers(contacts []bootstrap.Contact, known []chord.PeerID) {
+	if !m.mesh.Returning || m.mesh.View().Len() > 1 {
 		return
 	}
-	n.Healer.Expect(contacts)
+	m.Healer.Expect(contacts)
 	if len(known) > 0 {
-		n.mesh.Log.Warn("none of the peers that this one remembers answers: they are down, or have other addresses now",
+		m.mesh.Log.Warn("none of the peers that this one remembers answers: they are down, or have other addresses now",
 			"peers", len(known), "fix", "if they have moved: peer run --join MULTIADDR (peer status at one of them shows it)")
 	}
 }

@@ -70,8 +70,8 @@ type attempt struct {
 }
 
 // newHealer returns a healer that has yet to be started.
-func newHealer(n *Membership) *Healer {
-	return &Healer{membership: n, wake: make(chan struct{}, 1), tried: make(map[chord.PeerID]attempt)}
+func newHealer(m *Membership) *Healer {
+	return &Healer{membership: m, wake: make(chan struct{}, 1), tried: make(map[chord.PeerID]attempt)}
 }
 
 // Update takes in how the view changed: the peers that it lost, those that are new in it and, among

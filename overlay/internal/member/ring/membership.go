@@ -42,73 +42,73 @@ func New(mesh *mesh.Peer, replica *replica.Local, share Share, plain bool) *Memb
 // Open makes this peer's record and starts the core. The peer enters the ring later, by a command
 // to the Driver. changed is called on the core's loop after each change of the view, and must not
 // block.
-func (n *Membership) Open(ctx context.Context, contacts []bootstrap.Contact, core chord.Config, changed func()) error {
-	n.Record.addrsChanged = make(chan struct{}, 1)
-	n.Healer = newHealer(n)
-	record, err := n.makeRecord(ctx, contacts)
+func (m *Membership) Open(ctx context.Context, contacts []bootstrap.Contact, core chord.Config, changed func()) error {
+	m.Record.addrsChanged = make(chan struct{}, 1)
+	m.Healer = newHealer(m)
+	record, err := m.makeRecord(ctx, contacts)
 	if err != nil {
 		return err
 	}
-	core.Ring, core.SuccessorPeers = RingNumber(n.mesh.Ring), n.mesh.Ring.Successors
-	if n.Driver, err = newDriver(n.mesh, wire.MethodRing, core, record, &n.mesh.Current, changed, n.PlainChord); err != nil {
+	core.Ring, core.SuccessorPeers = RingNumber(m.mesh.Ring), m.mesh.Ring.Successors
+	if m.Driver, err = newDriver(m.mesh, wire.MethodRing, core, record, &m.mesh.Current, changed, m.PlainChord); err != nil {
 		return err
 	}
-	n.mesh.Host.OnDisconnect(n.Driver.unreachable)
-	n.mesh.Host.OnAddrs(func() { mesh.Signal(n.Record.addrsChanged) })
-	mesh.Signal(n.Record.addrsChanged) // the addresses may have changed since the record was made
-	return n.openPlain()
+	m.mesh.Host.OnDisconnect(m.Driver.unreachable)
+	m.mesh.Host.OnAddrs(func() { mesh.Signal(m.Record.addrsChanged) })
+	mesh.Signal(m.Record.addrsChanged) // the addresses may have changed since the record was made
+	return m.openPlain()
 }
 
 // Register adds the calls of other peers that this part serves: the messages of its cores. The drivers do not exist yet when the
 // calls are registered.
-func (n *Membership) Register(add rpc.Add) {
+func (m *Membership) Register(add rpc.Add) {
 	add(wire.MethodRing, rpc.Spec{Name: "ring", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
-		return n.Driver.Receive(ctx, req)
+		return m.Driver.Receive(ctx, req)
 	})
-	add(wire.MethodMember, rpc.Spec{Name: "ring.member", Inline: true}, n.ServeMember)
-	if n.PlainChord {
+	add(wire.MethodMember, rpc.Spec{Name: "ring.member", Inline: true}, m.ServeMember)
+	if m.PlainChord {
 		add(wire.MethodChord, rpc.Spec{Name: "ring.plain", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
-			return n.Plain.Receive(ctx, req)
+			return m.Plain.Receive(ctx, req)
 		})
 	}
 }
 
 // Start begins the work in the background: to announce new addresses, and to look for peers that
 // are out of sight.
-func (n *Membership) Start() { n.mesh.Loop(n.announceAddrs, n.Healer.retryFormer, n.Healer.run) }
+func (m *Membership) Start() { m.mesh.Loop(m.announceAddrs, m.Healer.retryFormer, m.Healer.run) }
 
 // Self returns the newest record of this peer.
-func (n *Membership) Self() chord.Peer { return n.Record.Get() }
+func (m *Membership) Self() chord.Peer { return m.Record.Get() }
 
 // Weight returns the weight that this peer has while it does not leave.
-func (n *Membership) Weight() uint32 { return n.Record.Weight }
+func (m *Membership) Weight() uint32 { return m.Record.Weight }
 
 // Leave tells the neighbours that this peer leaves for good. After an error it has told nobody.
-func (n *Membership) Leave(ctx context.Context) error {
-	return n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Leave(now) })
+func (m *Membership) Leave(ctx context.Context) error {
+	return m.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Leave(now) })
 }
 
 // Agreement is that of the Driver.
-func (n *Membership) Agreement(ctx context.Context) (agree, of int, differ []chord.PeerID, err error) {
-	return n.Driver.Agreement(ctx)
+func (m *Membership) Agreement(ctx context.Context) (agree, of int, differ []chord.PeerID, err error) {
+	return m.Driver.Agreement(ctx)
 }
 
 // Look lets a function read the state of the core. It runs on the core's loop, and must not block.
-func (n *Membership) Look(ctx context.Context, read func(*chord.Ring)) error {
-	return n.mesh.OrClosed(n.Driver.Loop.Do(ctx, read))
+func (m *Membership) Look(ctx context.Context, read func(*chord.Ring)) error {
+	return m.mesh.OrClosed(m.Driver.Loop.Do(ctx, read))
 }
 
 // Lookup looks up a position in the ring.
-func (n *Membership) Lookup(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
-	return n.Driver.Lookup(ctx, target)
+func (m *Membership) Lookup(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
+	return m.Driver.Lookup(ctx, target)
 }
 
 // HasPlain reports whether this peer takes part in a ring of textbook Chord, too.
-func (n *Membership) HasPlain() bool { return n.Plain != nil }
+func (m *Membership) HasPlain() bool { return m.Plain != nil }
 
 // LookupPlain looks up a position by textbook Chord. It requires HasPlain.
-func (n *Membership) LookupPlain(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
-	return n.Plain.Lookup(ctx, target)
+func (m *Membership) LookupPlain(ctx context.Context, target chord.ID) (chord.LookupResult, error) {
+	return m.Plain.Lookup(ctx, target)
 }
 
 // Stats are counters since the start of the peer.
@@ -118,6 +118,6 @@ type Stats struct {
 }
 
 // Stats returns the counters.
-func (n *Membership) Stats() Stats {
-	return Stats{Found: n.Healer.Stats(), Refused: n.Driver.Loop.Stats().Refused}
+func (m *Membership) Stats() Stats {
+	return Stats{Found: m.Healer.Stats(), Refused: m.Driver.Loop.Stats().Refused}
 }

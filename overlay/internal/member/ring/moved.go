@@ -48,14 +48,14 @@ func (m *Missing) some(n int, found func(chord.PeerID) bool) []bootstrap.Contact
 // LookForMoved adds guessed addresses of some peers to the address book, so that the next calls try
 // them, too. The guesses come first: the book has room for 16 addresses, which some peers have already. It returns
 // the IDs of the peers.
-func (n *Membership) LookForMoved(contacts []bootstrap.Contact) []chord.PeerID {
+func (m *Membership) LookForMoved(contacts []bootstrap.Contact) []chord.PeerID {
 	var told []string
 	for _, c := range contacts {
 		told = append(told, c.Addrs...)
 	}
 	var ids []chord.PeerID
 	for _, c := range contacts {
-		n.mesh.Host.AddPeer(c.ID, append(guessAddrs(c.Addrs, n.mesh.Host.Addrs(), told), c.Addrs...))
+		m.mesh.Host.AddPeer(c.ID, append(guessAddrs(c.Addrs, m.mesh.Host.Addrs(), told), c.Addrs...))
 		ids = append(ids, c.ID)
 	}
 	return ids

@@ -21,19 +21,19 @@ type Share struct {
 // A peer chooses its positions once, at its first start, so that they even out the ring which a
 // contact shows. They are saved before they are used. Later settings do not change them, since the
 // keys would have to move.
-func (n *Membership) positions(ctx context.Context, contacts []bootstrap.Contact) (indexes []uint32, weight uint32, err error) {
-	indexes, weight, err = replica.LoadPositions(n.replica.Disk)
+func (m *Membership) positions(ctx context.Context, contacts []bootstrap.Contact) (indexes []uint32, weight uint32, err error) {
+	indexes, weight, err = replica.LoadPositions(m.replica.Disk)
 	if err != nil {
 		return nil, 0, mesh.DiskError(err)
 	}
 	if len(indexes) > 0 {
-		if n.Share.Asked && n.Share.Weight != weight {
-			n.mesh.Log.Warn("weight not changed: a peer keeps the positions of its first start", "weight", weight, "asked", n.Share.Weight)
+		if m.Share.Asked && m.Share.Weight != weight {
+			m.mesh.Log.Warn("weight not changed: a peer keeps the positions of its first start", "weight", weight, "asked", m.Share.Weight)
 		}
 		return indexes, weight, nil
 	}
-	weight = n.Share.Weight
-	view := chord.NewView(n.mesh.Self.Peer, n.askPeers(ctx, contacts))
-	indexes = chord.NewIndexes(view, n.mesh.Self.Peer, chord.WeightedPositions(n.Share.Positions, weight))
-	return indexes, weight, mesh.DiskError(replica.SavePositions(ctx, n.replica.Disk, indexes, weight))
+	weight = m.Share.Weight
+	view := chord.NewView(m.mesh.Self.Peer, m.askPeers(ctx, contacts))
+	indexes = chord.NewIndexes(view, m.mesh.Self.Peer, chord.WeightedPositions(m.Share.Positions, weight))
+	return indexes, weight, mesh.DiskError(replica.SavePositions(ctx, m.replica.Disk, indexes, weight))
 }

@@ -42,23 +42,23 @@ func (r *OwnRecord) Get() chord.Peer {
 
 // makeRecord makes the first record of this start. Before that it finds out by the contacts at
 // which addresses this peer can be reached.
-func (n *Membership) makeRecord(ctx context.Context, contacts []bootstrap.Contact) (chord.Peer, error) {
-	n.mesh.Host.Settle(ctx, n.mesh.IntroduceContacts(contacts))
-	indexes, weight, err := n.positions(ctx, contacts)
+func (m *Membership) makeRecord(ctx context.Context, contacts []bootstrap.Contact) (chord.Peer, error) {
+	m.mesh.Host.Settle(ctx, m.mesh.IntroduceContacts(contacts))
+	indexes, weight, err := m.positions(ctx, contacts)
 	if err != nil {
 		return chord.Peer{}, err
 	}
-	n.Record.Weight = weight
-	n.Record.p, err = n.sign(chord.Peer{
-		ID: n.mesh.Self.Peer, Incarnation: n.mesh.Self.Incarnation, Seq: n.sequence(ctx), Indexes: indexes, Weight: weight,
-		Name: n.mesh.Name(), Addrs: n.recordAddrs(),
+	m.Record.Weight = weight
+	m.Record.p, err = m.sign(chord.Peer{
+		ID: m.mesh.Self.Peer, Incarnation: m.mesh.Self.Incarnation, Seq: m.sequence(ctx), Indexes: indexes, Weight: weight,
+		Name: m.mesh.Name(), Addrs: m.recordAddrs(),
 	})
-	return n.Record.p, err
+	return m.Record.p, err
 }
 
 // recordAddrs returns the addresses for the record.
-func (n *Membership) recordAddrs() []string {
-	addrs := n.mesh.Host.Addrs()
+func (m *Membership) recordAddrs() []string {
+	addrs := m.mesh.Host.Addrs()
 	return addrs[:min(len(addrs), maxAddrs)]
 }
 
@@ -68,9 +68,9 @@ func (n *Membership) recordAddrs() []string {
 // The time is the hybrid clock's, which goes on after a restart even if the wall clock was set
 // back. Otherwise the ring would return to the record of the former start. The wall clock has to do
 // if the hybrid clock is so far ahead that nobody would take the record, or if it cannot be saved.
-func (n *Membership) sequence(ctx context.Context) uint64 {
+func (m *Membership) sequence(ctx context.Context) uint64 {
 	now := time.Now()
-	if at, err := n.replica.Clock.Next(ctx); err == nil {
+	if at, err := m.replica.Clock.Next(ctx); err == nil {
 		if t := (store.Version{Clock: at}).Time(); t.Before(now.Add(store.DefaultSkew)) {
 			now = t
 		}
@@ -79,9 +79,9 @@ func (n *Membership) sequence(ctx context.Context) uint64 {
 }
 
 // sign gives a record the next sequence number, and signs it.
-func (n *Membership) sign(p chord.Peer) (chord.Peer, error) {
+func (m *Membership) sign(p chord.Peer) (chord.Peer, error) {
 	p.Seq++
-	record, err := wire.SignPeer(p, nil, n.mesh.Host.Sign)
+	record, err := wire.SignPeer(p, nil, m.mesh.Host.Sign)
 	if err != nil {
 		return chord.Peer{}, fmt.Errorf("sign own record: %w", err)
 	}
@@ -91,38 +91,38 @@ func (n *Membership) sign(p chord.Peer) (chord.Peer, error) {
 
 // Publish changes this peer's record and announces it to the ring. If two goroutines do so at once,
 // the record with the higher number has both changes.
-func (n *Membership) Publish(ctx context.Context, change func(*chord.Peer)) error {
-	p, err := n.changeRecord(n.sequence(ctx), change)
+func (m *Membership) Publish(ctx context.Context, change func(*chord.Peer)) error {
+	p, err := m.changeRecord(m.sequence(ctx), change)
 	if err != nil {
 		return err
 	}
-	return n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Announce(now, p) })
+	return m.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Announce(now, p) })
 }
 
 // changeRecord changes and signs the record. Its sequence number is at least seq.
-func (n *Membership) changeRecord(seq uint64, change func(*chord.Peer)) (chord.Peer, error) {
-	n.Record.mu.Lock()
-	defer n.Record.mu.Unlock()
-	p := n.Record.p
+func (m *Membership) changeRecord(seq uint64, change func(*chord.Peer)) (chord.Peer, error) {
+	m.Record.mu.Lock()
+	defer m.Record.mu.Unlock()
+	p := m.Record.p
 	p.Seq = max(p.Seq, seq)
 	change(&p)
-	p, err := n.sign(p)
+	p, err := m.sign(p)
 	if err == nil {
-		n.Record.p = p
+		m.Record.p = p
 	}
 	return p, err
 }
 
 // announceAddrs publishes a new record when this peer's addresses have changed, for instance when it got or
 // lost a relay. It publishes at most one every addrsEvery.
-func (n *Membership) announceAddrs(ctx context.Context) {
-	mesh.Paced(ctx, n.Record.addrsChanged, func() time.Duration {
-		addrs := n.recordAddrs()
-		if slices.Equal(addrs, n.Record.Get().Addrs) {
+func (m *Membership) announceAddrs(ctx context.Context) {
+	mesh.Paced(ctx, m.Record.addrsChanged, func() time.Duration {
+		addrs := m.recordAddrs()
+		if slices.Equal(addrs, m.Record.Get().Addrs) {
 			return 0
 		}
-		if err := n.Publish(ctx, func(p *chord.Peer) { p.Addrs = addrs }); err != nil && ctx.Err() == nil {
-			n.mesh.Log.Warn("announce addresses", "err", err)
+		if err := m.Publish(ctx, func(p *chord.Peer) { p.Addrs = addrs }); err != nil && ctx.Err() == nil {
+			m.mesh.Log.Warn("announce addresses", "err", err)
 		}
 		return addrsEvery
 	})
@@ -133,15 +133,15 @@ func RingNumber(r bootstrap.Ring) uint64 { return binary.BigEndian.Uint64(r.ID[:
 
 // askPeers returns the peers of the ring as the first contact that answers sees them. It returns
 // none if no contact answers.
-func (n *Membership) askPeers(ctx context.Context, contacts []bootstrap.Contact) []chord.Peer {
-	for _, id := range n.mesh.IntroduceContacts(contacts) {
+func (m *Membership) askPeers(ctx context.Context, contacts []bootstrap.Contact) []chord.Peer {
+	for _, id := range m.mesh.IntroduceContacts(contacts) {
 		ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
-		peers, err := mesh.Call(ctx, n.mesh, id, rpc.Header{Method: wire.MethodPeers}, nil, wire.ParsePeers)
+		peers, err := mesh.Call(ctx, m.mesh, id, rpc.Header{Method: wire.MethodPeers}, nil, wire.ParsePeers)
 		cancel()
 		if err == nil {
-			return n.mesh.VerifiedPeers(peers)
+			return m.mesh.VerifiedPeers(peers)
 		}
-		n.mesh.Log.Debug("ask for peers", "peer", n.mesh.FormatID(id), "err", err)
+		m.mesh.Log.Debug("ask for peers", "peer", m.mesh.FormatID(id), "err", err)
 	}
 	return nil
 }

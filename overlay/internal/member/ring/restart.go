@@ -25,17 +25,17 @@ const (
 )
 
 // ServeMember answers with one byte: 1 if this peer is a member of the ring, and 0 if it is still joining.
-func (n *Membership) ServeMember(context.Context, *rpc.Request) ([]byte, error) {
-	if n.isMember() {
+func (m *Membership) ServeMember(context.Context, *rpc.Request) ([]byte, error) {
+	if m.isMember() {
 		return []byte{1}, nil
 	}
-	n.othersStart.Store(true) // only peers that start ask
+	m.othersStart.Store(true) // only peers that start ask
 	return []byte{0}, nil
 }
 
-func (n *Membership) isMember() bool {
+func (m *Membership) isMember() bool {
 	select {
-	case <-n.Driver.Joined:
+	case <-m.Driver.Joined:
 		return true
 	default:
 		return false
@@ -44,16 +44,16 @@ func (n *Membership) isMember() bool {
 
 // findMember asks peers whether they are members. It returns the first that is, or "" if none says so in time. A peer of an earlier
 // release does not know the question, and counts as a member.
-func (n *Membership) findMember(ctx context.Context, known []chord.PeerID) chord.PeerID {
+func (m *Membership) findMember(ctx context.Context, known []chord.PeerID) chord.PeerID {
 	ctx, cancel := context.WithTimeout(ctx, mesh.PingTimeout)
 	defer cancel()
 	known = known[:min(len(known), maxAsked)]
 	answers := make(chan chord.PeerID, len(known))
 	for _, id := range known {
-		n.mesh.Group.Start(func() {
-			b, err := n.mesh.Host.Call(ctx, id, rpc.Header{Method: wire.MethodMember}, nil)
+		m.mesh.Group.Start(func() {
+			b, err := m.mesh.Host.Call(ctx, id, rpc.Header{Method: wire.MethodMember}, nil)
 			if err == nil && slices.Equal(b, []byte{0}) {
-				n.othersStart.Store(true)
+				m.othersStart.Store(true)
 				id = ""
 			} else if err != nil && !errors.Is(err, &rpc.Error{Code: rpc.CodeUnknownMethod}) {
 				id = ""
@@ -76,25 +76,25 @@ func (n *Membership) findMember(ctx context.Context, known []chord.PeerID) chord
 
 // startTogether is for a peer that has found no member. It begins a ring as soon as another peer turns out to be starting too. It
 // returns when this peer is a member, or can join one that is.
-func (n *Membership) startTogether(ctx context.Context, known []chord.PeerID) error {
-	for !n.othersStart.Load() {
-		if !mesh.Sleep(ctx, askEvery) || n.isMember() || n.findMember(ctx, known) != "" && !n.othersStart.Load() {
+func (m *Membership) startTogether(ctx context.Context, known []chord.PeerID) error {
+	for !m.othersStart.Load() {
+		if !mesh.Sleep(ctx, askEvery) || m.isMember() || m.findMember(ctx, known) != "" && !m.othersStart.Load() {
 			return nil
 		}
 	}
-	if err := n.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Create(now) }); err != nil {
+	if err := m.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Create(now) }); err != nil {
 		return err
 	}
 	// A peer answers for its ring only when it is a member, so those that have yet to begin theirs are asked again.
 	lacking := slices.Clone(known[:min(len(known), maxAsked)])
 	for end := time.Now().Add(mergeTime); time.Now().Before(end); {
-		n.Healer.Try(ctx, lacking, ByMemory)
+		m.Healer.Try(ctx, lacking, ByMemory)
 		if !mesh.Sleep(ctx, askEvery) {
 			break
 		}
 		lacking = slices.DeleteFunc(lacking, func(id chord.PeerID) bool {
-			_, ok := n.mesh.View().Peer(id)
-			return ok || !n.mesh.Host.Connected(id)
+			_, ok := m.mesh.View().Peer(id)
+			return ok || !m.mesh.Host.Connected(id)
 		})
 		if len(lacking) == 0 {
 			break

@@ -13,32 +13,32 @@ import (
 // openPlain starts a second core, which does Chord as the paper has it: each peer has one position,
 // which its ID gives, and finds others by successor lists and fingers. It has no table of all
 // peers. Lookups of the ring are measured against it.
-func (n *Membership) openPlain() error {
-	if !n.PlainChord {
+func (m *Membership) openPlain() error {
+	if !m.PlainChord {
 		return nil
 	}
-	self := n.Record.Get()
+	self := m.Record.Get()
 	// The first of the positions that follow from the peer's ID.
 	self.Indexes = []uint32{0}
-	self, err := n.sign(self)
+	self, err := m.sign(self)
 	if err != nil {
 		return err
 	}
-	n.Plain, err = newDriver(n.mesh, wire.MethodChord, chord.Config{Ring: RingNumber(n.mesh.Ring), TableSize: -1, Classic: true}, self, new(atomic.Pointer[chord.View]), func() {}, true)
+	m.Plain, err = newDriver(m.mesh, wire.MethodChord, chord.Config{Ring: RingNumber(m.mesh.Ring), TableSize: -1, Classic: true}, self, new(atomic.Pointer[chord.View]), func() {}, true)
 	if err != nil {
 		return err
 	}
-	n.mesh.Host.OnDisconnect(n.Plain.unreachable)
+	m.mesh.Host.OnDisconnect(m.Plain.unreachable)
 	return nil
 }
 
 // EnterPlain joins the ring of textbook Chord in which the contacts are. Without contacts it starts
 // that ring.
-func (n *Membership) EnterPlain(ctx context.Context, contacts []chord.PeerID) error {
-	if n.Plain == nil {
+func (m *Membership) EnterPlain(ctx context.Context, contacts []chord.PeerID) error {
+	if m.Plain == nil {
 		return nil
 	}
-	err := n.Plain.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output {
+	err := m.Plain.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output {
 		if len(contacts) == 0 {
 			return core.Create(now)
 		}
@@ -48,7 +48,7 @@ func (n *Membership) EnterPlain(ctx context.Context, contacts []chord.PeerID) er
 		return fmt.Errorf("enter plain ring: %w", err)
 	}
 	select {
-	case <-n.Plain.Joined:
+	case <-m.Plain.Joined:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("enter plain ring: %w", ctx.Err())

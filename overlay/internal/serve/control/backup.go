@@ -32,18 +32,18 @@ var homeFiles = []string{
 }
 
 // Backup does the work of Node.Backup, where it is documented.
-func (n *Server) Backup(ctx context.Context, w io.Writer, o client.BackupOptions) (client.BackupSummary, error) {
-	return n.inProcess().Backup(ctx, w, o)
+func (s *Server) Backup(ctx context.Context, w io.Writer, o client.BackupOptions) (client.BackupSummary, error) {
+	return s.inProcess().Backup(ctx, w, o)
 }
 
 // BackedUp reports whether a backup may still need the plain keys to which an ordered namespace has referred. A guest asks a member.
 // One of an older release knows of no backup.
-func (n *Server) BackedUp(ctx context.Context, ns string) (held bool, err error) {
+func (s *Server) BackedUp(ctx context.Context, ns string) (held bool, err error) {
 	payload, err := wire.AppendControl(nil, wire.ControlName{ID: ns}, nil)
 	if err != nil {
 		return false, err
 	}
-	answer, err := n.LockConn().Call(ctx, rpc.Header{Method: wire.MethodCtlBackedUp}, payload)
+	answer, err := s.LockConn().Call(ctx, rpc.Header{Method: wire.MethodCtlBackedUp}, payload)
 	if e := (*rpc.Error)(nil); errors.As(err, &e) && e.Code == rpc.CodeUnknownMethod {
 		return false, nil
 	}
@@ -55,8 +55,8 @@ func (n *Server) BackedUp(ctx context.Context, ns string) (held bool, err error)
 
 // inProcess returns a client of this peer that makes backups and restores them without a socket. So
 // Node.Backup and the command line share one implementation, which is in package client.
-func (n *Server) inProcess() *client.Client {
-	return client.New(newInProcess(n.mesh.Ctx, NewHandlers(n.mesh.Ctx, n).methods()))
+func (s *Server) inProcess() *client.Client {
+	return client.New(newInProcess(s.mesh.Ctx, NewHandlers(s.mesh.Ctx, s).methods()))
 }
 
 // inProcess is a connection to handlers in the same process.
@@ -89,8 +89,8 @@ func (c *inProcess) Close() error { return nil }
 
 // memberOnly returns an operation that only a member carries out: a guest answers that it cannot do what
 // the verb says.
-func memberOnly[In any](n *Server, verb string, op operation[In]) operation[In] {
-	if !n.mesh.AsGuest {
+func memberOnly[In any](s *Server, verb string, op operation[In]) operation[In] {
+	if !s.mesh.AsGuest {
 		return op
 	}
 	return func(context.Context, In, []byte) (any, []byte, error) {
@@ -104,29 +104,29 @@ func memberOnly[In any](n *Server, verb string, op operation[In]) operation[In] 
 // backup begins a backup. It answers with what comes first in the file: the home's files, facts about
 // the ring, and the shards to ask for.
 func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err error) {
-	n := d.server
-	about, err := n.mesh.Ring.Marshal()
+	s := d.server
+	about, err := s.mesh.Ring.Marshal()
 	if err != nil {
 		return doc, err
 	}
 	doc.Files, doc.Runs = map[string][]byte{bootstrap.RingFile: about}, true
 	for _, name := range homeFiles {
-		if n.mesh.Home == nil {
+		if s.mesh.Home == nil {
 			break
 		}
-		switch b, err := os.ReadFile(n.mesh.Home.Path(name)); {
+		switch b, err := os.ReadFile(s.mesh.Home.Path(name)); {
 		case err == nil:
 			doc.Files[name] = b
 		case !errors.Is(err, fs.ErrNotExist):
 			return doc, fmt.Errorf("backup: %w", err)
 		}
 	}
-	if n.access.IsClosed() && !n.access.HasRingKey() {
+	if s.access.IsClosed() && !s.access.HasRingKey() {
 		delete(doc.Files, bootstrap.RingKeyFile) // a rotation elsewhere has replaced it
 	}
 	info := client.BackupInfo{
-		Ring: n.mesh.Ring.Name, RingID: n.mesh.Ring.ID.String(), Open: n.mesh.Ring.Open, Shards: n.mesh.Ring.Shards, Replicas: n.mesh.Ring.Replicas,
-		Peer: n.mesh.ID(), PeerName: n.mesh.Name(), Addrs: n.mesh.Addrs(), Time: time.Now().UTC().Truncate(time.Millisecond),
+		Ring: s.mesh.Ring.Name, RingID: s.mesh.Ring.ID.String(), Open: s.mesh.Ring.Open, Shards: s.mesh.Ring.Shards, Replicas: s.mesh.Ring.Replicas,
+		Peer: s.mesh.ID(), PeerName: s.mesh.Name(), Addrs: s.mesh.Addrs(), Time: time.Now().UTC().Truncate(time.Millisecond),
 	}
 	_, info.RingKey = doc.Files[bootstrap.RingKeyFile]
 	if build, ok := debug.ReadBuildInfo(); ok {
@@ -137,19 +137,19 @@ func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err erro
 	}
 	// Namespaces with another number of replicas than the ring have shards of their own: a bank for each
 	// number, which exists once it is used.
-	for bank := 0; bank <= store.MaxN && store.CheckBank(bank, n.mesh.Ring.Shards) == nil; bank++ {
+	for bank := 0; bank <= store.MaxN && store.CheckBank(bank, s.mesh.Ring.Shards) == nil; bank++ {
 		if bank > 0 {
-			if first, err := n.kv.FirstConfigs(ctx, bank); err != nil {
+			if first, err := s.kv.FirstConfigs(ctx, bank); err != nil {
 				return doc, fmt.Errorf("backup: %w", err)
 			} else if first == nil {
 				continue
 			}
 		}
-		for _, id := range n.kv.ShardsOfBank(bank) {
+		for _, id := range s.kv.ShardsOfBank(bank) {
 			doc.Shards = append(doc.Shards, int(id))
 		}
 	}
-	if doc.Ordered, doc.Logs, err = n.snapshot.Ordered(ctx); err != nil {
+	if doc.Ordered, doc.Logs, err = s.snapshot.Ordered(ctx); err != nil {
 		return doc, fmt.Errorf("backup: %w", err)
 	}
 	return doc, nil
@@ -161,17 +161,17 @@ const gathered = "*"
 // backupPage answers with the next records of a shard. They come from the voter that had the page
 // before, so that pages fit together, or else from the nearest one.
 func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ []byte) (any, []byte, error) {
-	n, id := d.server, store.ShardID(in.Shard)
-	if in.Shard < 0 || in.Shard >= store.MaxShards || !n.replica.Shards.Valid(id) {
+	s, id := d.server, store.ShardID(in.Shard)
+	if in.Shard < 0 || in.Shard >= store.MaxShards || !s.replica.Shards.Valid(id) {
 		return nil, nil, mesh.Usage("backup: there is no shard %d", in.Shard)
 	}
 	var r wire.ExportReply
 	var err error
 	from := in.Part.From
 	if len(in.Key) > 0 {
-		r, err = n.snapshot.GatherKey(ctx, id, string(in.Key))
+		r, err = s.snapshot.GatherKey(ctx, id, string(in.Key))
 	} else {
-		r, from, err = n.backupFrom(ctx, id, in)
+		r, from, err = s.backupFrom(ctx, id, in)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -188,11 +188,11 @@ func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ 
 
 // backupFrom reads a page of a shard. It asks one voter after the other, and first the one that the
 // client names. Where none can serve the whole page, it merges what several have (GatherPage).
-func (n *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.ControlBackupPage) (r wire.ExportReply, from []byte, err error) {
+func (s *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.ControlBackupPage) (r wire.ExportReply, from []byte, err error) {
 	prefix, after := string(in.Prefix), string(in.Part.After)
 	if string(in.Part.From) != gathered {
 		for range backup.GatherTries {
-			c, err := n.kv.ConfigOf(ctx, id)
+			c, err := s.kv.ConfigOf(ctx, id)
 			if err != nil {
 				return r, nil, err
 			}
@@ -205,7 +205,7 @@ func (n *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.Contr
 					}
 					return 1
 				}
-				return n.mesh.RankByRTT(a) - n.mesh.RankByRTT(b)
+				return s.mesh.RankByRTT(a) - s.mesh.RankByRTT(b)
 			})
 			// This is the newest configuration that a voter has sent with its refusal.
 			newer := store.Config{}
@@ -214,7 +214,7 @@ func (n *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.Contr
 				if string(v.Peer) == string(in.Part.From) {
 					q.Whole = in.Part.Whole
 				}
-				r, err := n.snapshot.AskExport(ctx, v, id, replica.CallOptions{Config: c, Push: true}, q)
+				r, err := s.snapshot.AskExport(ctx, v, id, replica.CallOptions{Config: c, Push: true}, q)
 				if err == nil && r.Status == store.StatusOK {
 					return r, []byte(v.Peer), nil
 				}
@@ -230,10 +230,10 @@ func (n *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.Contr
 			if newer.Epoch <= c.Epoch {
 				break
 			}
-			n.kv.LearnConfig(id, c, newer)
+			s.kv.LearnConfig(id, c, newer)
 		}
 	}
-	r, err = n.snapshot.GatherPage(ctx, id, prefix, after)
+	r, err = s.snapshot.GatherPage(ctx, id, prefix, after)
 	return r, []byte(gathered), err
 }
 

@@ -29,7 +29,7 @@ func (g *GuestServer) submit(ctx context.Context, in client.JobSpec, body []byte
 		}
 	}
 	if in.Each != "" && len(in.Inputs) == 0 { // one task a key: they are listed here, since the bound on tasks needs their number
-		keys, err := g.n.kv.ListInputs(ctx, in.Each)
+		keys, err := g.server.kv.ListInputs(ctx, in.Each)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -41,7 +41,7 @@ func (g *GuestServer) submit(ctx context.Context, in client.JobSpec, body []byte
 		return nil, nil, err
 	}
 	in.Code.Module = body // the WebAssembly module travels as the body of the request
-	id, err := g.n.job.SubmitAs(ctx, in, by.ID)
+	id, err := g.server.job.SubmitAs(ctx, in, by.ID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,14 +93,14 @@ func (g *GuestServer) CheckRoom(ctx context.Context, guest chord.PeerID) error {
 	// go on.
 	durable := make(map[compute.ID]int) // tasks without a result of the durable jobs that this member owns
 	for _, id := range known {
-		if left := g.n.job.DurableLeft(id); left > 0 {
+		if left := g.server.job.DurableLeft(id); left > 0 {
 			durable[id] = left
 		}
 	}
 	var open int
 	var gone []compute.ID
 	var ended []compute.JobStatus
-	err := g.n.job.Look(ctx, func(core *compute.Scheduler) {
+	err := g.server.job.Look(ctx, func(core *compute.Scheduler) {
 		for _, id := range known {
 			switch st, ok := core.Job(id); {
 			case !ok && durable[id] == 0:
@@ -149,7 +149,7 @@ func (g *GuestServer) owns(ctx context.Context, guest chord.PeerID, id compute.I
 	}
 	// This member did not take the job, or has forgotten it. The record of a durable job says who submitted
 	// it.
-	rec, err := g.n.kv.LookUp(ctx, durable.Namespace, id.String()+"/spec", store.LevelQuorum)
+	rec, err := g.server.kv.LookUp(ctx, durable.Namespace, id.String()+"/spec", store.LevelQuorum)
 	if errors.Is(err, client.ErrNotFound) {
 		return false, nil
 	}
@@ -192,7 +192,7 @@ func ownJob[In any](g *GuestServer, which func(In) string, op operation[In]) ope
 func (g *GuestServer) list(ctx context.Context) ([]client.Job, error) {
 	by := mesh.CallerOf(ctx).ID
 	mine := []client.Job{}
-	jobs, err := g.n.calls.Jobs(ctx)
+	jobs, err := g.server.calls.Jobs(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ const (
 //
 // A guest sees the jobs that it submitted, and no others.
 type GuestServer struct {
-	n        *Server
+	server   *Server
 	handlers *Handlers
 	parts    reassembly // of large messages
 
@@ -52,16 +52,16 @@ type GuestServer struct {
 }
 
 // NewGuestServer returns a GuestServer that does its work with the parts of n.
-func NewGuestServer(n *Server) *GuestServer {
-	g := &GuestServer{n: n, handlers: NewHandlers(n.mesh.Ctx, n), callsBy: make(map[chord.PeerID]int), Submitters: make(map[compute.ID]chord.PeerID), Ended: make(map[compute.ID]time.Time), reserved: make(map[chord.PeerID]int)}
+func NewGuestServer(s *Server) *GuestServer {
+	g := &GuestServer{server: s, handlers: NewHandlers(s.mesh.Ctx, s), callsBy: make(map[chord.PeerID]int), Submitters: make(map[compute.ID]chord.PeerID), Ended: make(map[compute.ID]time.Time), reserved: make(map[chord.PeerID]int)}
 	g.handlers.ran = g.own
 	return g
 }
 
 // Register adds the calls of other peers that this part serves: those of guests, which only a closed ring has.
-func (n *Server) Register(add rpc.Add) {
-	if n.access.IsClosed() {
-		NewGuestServer(n).Register(add)
+func (s *Server) Register(add rpc.Add) {
+	if s.access.IsClosed() {
+		NewGuestServer(s).Register(add)
 	}
 }
 

@@ -56,8 +56,8 @@ type local struct {
 }
 
 // LockConn returns a connection to this peer for the calls about locks, and no others.
-func (n *Server) LockConn() client.Conn {
-	d := NewHandlers(n.mesh.Ctx, n)
+func (s *Server) LockConn() client.Conn {
+	d := NewHandlers(s.mesh.Ctx, s)
 	return local{d, d.lockMethods()}
 }
 

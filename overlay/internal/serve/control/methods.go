@@ -18,7 +18,7 @@ import (
 //
 // Operations on keys run inTime, since they wait for other peers.
 func (d *Handlers) methods() []method {
-	n, c := d.server, d.server.calls
+	s, c := d.server, d.server.calls
 	return slices.Concat([]method{
 		// Keys and registers.
 		answers(d, wire.MethodCtlPut, rpc.Spec{Name: "put", Role: rpc.RoleMember, MaxBytes: MaxPutRequest}, inTime(d.put)),
@@ -68,15 +68,15 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlRing, rpc.Spec{Name: "ring", Role: rpc.RoleRead}, forward(noInput(c.Ring))),
 		answers(d, wire.MethodCtlTop, rpc.Spec{Name: "top", Role: rpc.RoleSubmit}, forward(noInput(c.Top))),
 		answers(d, wire.MethodCtlTimes, rpc.Spec{Name: "times", Role: rpc.RoleControl}, forward(noInput(c.Times))),
-		answers(d, wire.MethodCtlRuns, rpc.Spec{Name: "runs", Role: rpc.RoleControl}, memberOnly(n, "see what peers ran", forward(n.report.Runs))),
-		answers(d, wire.MethodCtlOverview, rpc.Spec{Name: "overview", Role: rpc.RoleControl}, memberOnly(n, "see all peers", forward(noInput(n.report.Overview)))),
-		answers(d, wire.MethodCtlSample, rpc.Spec{Name: "sample", Role: rpc.RoleControl}, memberOnly(n, "measure replicas", forward(d.sample))),
+		answers(d, wire.MethodCtlRuns, rpc.Spec{Name: "runs", Role: rpc.RoleControl}, memberOnly(s, "see what peers ran", forward(s.report.Runs))),
+		answers(d, wire.MethodCtlOverview, rpc.Spec{Name: "overview", Role: rpc.RoleControl}, memberOnly(s, "see all peers", forward(noInput(s.report.Overview)))),
+		answers(d, wire.MethodCtlSample, rpc.Spec{Name: "sample", Role: rpc.RoleControl}, memberOnly(s, "measure replicas", forward(d.sample))),
 		answers(d, wire.MethodCtlTrace, rpc.Spec{Name: "trace", Role: rpc.RoleRead}, forward(func(ctx context.Context, in wire.ControlGet) (any, error) {
 			return c.Trace(ctx, in.Key)
 		})),
 		answers(d, wire.MethodCtlLookup, rpc.Spec{Name: "lookup", Role: rpc.RoleMember}, forward(c.Lookups)),
 		answers(d, wire.MethodCtlPing, rpc.Spec{Name: "ping", Role: rpc.RoleControl}, forward(func(ctx context.Context, in wire.ControlName) (any, error) {
-			return n.report.Ping(ctx, in.ID)
+			return s.report.Ping(ctx, in.ID)
 		})),
 		answers(d, wire.MethodCtlStatus, rpc.Spec{Name: "status", Role: rpc.RoleControl}, forward(noInput(c.Status))),
 		answers(d, wire.MethodCtlDoctor, rpc.Spec{Name: "doctor", Role: rpc.RoleControl}, forward(noInput(c.Doctor))),
@@ -84,12 +84,12 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlHealth, rpc.Spec{Name: "health", Role: rpc.RoleControl}, forward(noInput(c.Health))),
 
 		// Who is in the ring.
-		answers(d, wire.MethodCtlInvite, rpc.Spec{Name: "invite", Role: rpc.RoleControl}, forward(n.access.Invite)),
+		answers(d, wire.MethodCtlInvite, rpc.Spec{Name: "invite", Role: rpc.RoleControl}, forward(s.access.Invite)),
 		answers(d, wire.MethodCtlRevoke, rpc.Spec{Name: "revoke", Role: rpc.RoleControl}, forward(func(ctx context.Context, in wire.ControlName) (any, error) {
-			return n.access.Revoke(ctx, in.ID)
+			return s.access.Revoke(ctx, in.ID)
 		})),
 		answers(d, wire.MethodCtlRotate, rpc.Spec{Name: "rotate", Role: rpc.RoleControl}, forward(func(ctx context.Context, in wire.ControlRotate) (any, error) {
-			return n.access.RotateKey(ctx, time.Duration(in.OverlapMs)*time.Millisecond)
+			return s.access.RotateKey(ctx, time.Duration(in.OverlapMs)*time.Millisecond)
 		})),
 		answers(d, wire.MethodCtlForget, rpc.Spec{Name: "forget", Role: rpc.RoleControl}, forward(c.Forget)),
 		answers(d, wire.MethodCtlForgetPlan, rpc.Spec{Name: "forget.plan", Role: rpc.RoleControl}, forward(func(ctx context.Context, in client.ForgetAllSpec) (any, error) {
@@ -98,7 +98,7 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlForgetAll, rpc.Spec{Name: "forget.all", Role: rpc.RoleControl}, forward(c.ForgetAll)),
 		// The peer closes behind the answer: Close waits for this handler, and sends what it returned
 		// before the socket goes.
-		answers(d, wire.MethodCtlLeave, rpc.Spec{Name: "leave", Role: rpc.RoleControl}, forward(n.Leave)),
+		answers(d, wire.MethodCtlLeave, rpc.Spec{Name: "leave", Role: rpc.RoleControl}, forward(s.Leave)),
 	}, d.chunkMethods(), d.mapReduceMethods(), d.lockMethods(), d.tableMethods(), d.watchMethods(), d.backupMethods())
 }
 

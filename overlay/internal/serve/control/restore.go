@@ -14,18 +14,18 @@ import (
 )
 
 // Restore does the work of Node.Restore, where it is documented.
-func (n *Server) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreOptions) (client.BackupSummary, client.Restored, error) {
-	return n.inProcess().Restore(ctx, r, o)
+func (s *Server) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreOptions) (client.BackupSummary, client.Restored, error) {
+	return s.inProcess().Restore(ctx, r, o)
 }
 
 // restore begins a restore. It refuses a ring that has keys already, unless the client asks for a
 // merge.
 func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, error) {
-	n := d.server
+	s := d.server
 	if in.Merge {
 		return nil, nil
 	}
-	has, err := n.calls.List(ctx, "", "", 1)
+	has, err := s.calls.List(ctx, "", "", 1)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 	// after them, so the first one on either side is looked for.
 	registers := store.RegisterNamespace + "/"
 	for _, after := range []string{"", registers + "_\xff"} {
-		e, ok, err := n.kv.NewKeyIterator(registers, after, kv.SparePage).InBank(0).Next(ctx)
+		e, ok, err := s.kv.NewKeyIterator(registers, after, kv.SparePage).InBank(0).Next(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +46,7 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 	}
 	return nil, &client.Error{
 		Code:    client.CodeRingInUse,
-		Message: fmt.Sprintf("ring %s has keys of its own, such as %q", n.mesh.Ring.Name, has[0]),
+		Message: fmt.Sprintf("ring %s has keys of its own, such as %q", s.mesh.Ring.Name, has[0]),
 		Fix:     "the same command with --merge: it adds what the ring lacks, and of two versions of a key the newer one stays",
 	}
 }

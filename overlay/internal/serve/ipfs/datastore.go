@@ -10,8 +10,8 @@ import (
 )
 
 // Datastore does the work of Node.Datastore, where it is documented.
-func (n *Facade) Datastore(namespace string) datastore.Batching {
-	return &ringDatastore{facade: n, namespace: namespace}
+func (f *Facade) Datastore(namespace string) datastore.Batching {
+	return &ringDatastore{facade: f, namespace: namespace}
 }
 
 var _ datastore.Batching = (*ringDatastore)(nil)

@@ -18,8 +18,8 @@ import (
 )
 
 // NewRouting returns the ring as libp2p's routing. Without a validator (nil) it stores any value.
-func (n *Facade) NewRouting(v validator) routing.Routing {
-	return &ringRouting{facade: n, validator: v}
+func (f *Facade) NewRouting(v validator) routing.Routing {
+	return &ringRouting{facade: f, validator: v}
 }
 
 // routingNamespace is the namespace of the ring that holds the values of routing keys.
@@ -184,17 +184,17 @@ func (r *ringRouting) FindPeer(ctx context.Context, id peer.ID) (peer.AddrInfo, 
 	if err := id.Validate(); err != nil {
 		return peer.AddrInfo{}, err
 	}
-	n := r.facade
-	if chord.PeerID(id) == n.mesh.Self.Peer {
-		return addrInfo(id, n.mesh.Host.Addrs()), nil
+	f := r.facade
+	if chord.PeerID(id) == f.mesh.Self.Peer {
+		return addrInfo(id, f.mesh.Host.Addrs()), nil
 	}
-	if p, ok := n.mesh.View().Peer(chord.PeerID(id)); ok && len(p.Addrs) > 0 && !n.mesh.View().Suspect(p.ID) {
+	if p, ok := f.mesh.View().Peer(chord.PeerID(id)); ok && len(p.Addrs) > 0 && !f.mesh.View().Suspect(p.ID) {
 		return addrInfo(id, p.Addrs), nil
 	}
-	if n.mesh.AsGuest {
+	if f.mesh.AsGuest {
 		return peer.AddrInfo{}, routing.ErrNotFound
 	}
-	info, err := n.mesh.Host.Kad().FindPeer(ctx, id)
+	info, err := f.mesh.Host.Kad().FindPeer(ctx, id)
 	if p2p.IsAlone(err) {
 		err = routing.ErrNotFound
 	}

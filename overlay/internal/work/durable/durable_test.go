@@ -240,27 +240,27 @@ func TestDue(t *testing.T) {
 
 // Of jobs that ended so many are tracked, for as long as their results are kept; of others all.
 func TestEndedJobsAreBounded(t *testing.T) {
-	n := New(nil, nil, nil)
+	js := New(nil, nil, nil)
 	start := time.Unix(1e9, 0)
 	id := func(i int) compute.ID { return compute.ID{byte(i), byte(i >> 8), byte(i >> 16)} }
 	const open, all = 3, maxEnded + 100
 	for i := range all {
 		h := tracked{version: 1, ledger: compute.Ledger{Epoch: 1, Tasks: 1}}
-		n.track(id(i), h, start)
+		js.track(id(i), h, start)
 		if i >= open {
 			h.version, h.ledger.State = 2, compute.LedgerDone
-			n.track(id(i), h, start.Add(time.Duration(i)))
-			n.track(id(i), h, start.Add(time.Duration(i))) // repair writes it anew
+			js.track(id(i), h, start.Add(time.Duration(i)))
+			js.track(id(i), h, start.Add(time.Duration(i))) // repair writes it anew
 		}
 	}
-	if len(n.tracked) != open+maxEnded || n.tracked[id(open)] != nil || n.tracked[id(all-1)] == nil || n.tracked[id(0)] == nil {
-		t.Errorf("%d of %d are tracked", len(n.tracked), all)
+	if len(js.tracked) != open+maxEnded || js.tracked[id(open)] != nil || js.tracked[id(all-1)] == nil || js.tracked[id(0)] == nil {
+		t.Errorf("%d of %d are tracked", len(js.tracked), all)
 	}
-	if n.trim(start.Add(Retention)); len(n.tracked) != open+maxEnded {
-		t.Errorf("%d are tracked on the last day", len(n.tracked))
+	if js.trim(start.Add(Retention)); len(js.tracked) != open+maxEnded {
+		t.Errorf("%d are tracked on the last day", len(js.tracked))
 	}
-	if n.trim(start.Add(Retention + time.Second)); len(n.tracked) != open || len(n.ended) != 0 {
-		t.Errorf("%d are tracked after their results", len(n.tracked))
+	if js.trim(start.Add(Retention + time.Second)); len(js.tracked) != open || len(js.ended) != 0 {
+		t.Errorf("%d are tracked after their results", len(js.tracked))
 	}
 }
 
@@ -288,9 +288,9 @@ func TestEndedJobsExpire(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			n := New(r.peers["b"].mesh, nil, r) // it has just started
-			n.Changed(0, v)
-			return n.tracked[id] != nil
+			js := New(r.peers["b"].mesh, nil, r) // it has just started
+			js.Changed(0, v)
+			return js.tracked[id] != nil
 		}
 		if !onDisk(time.Now().Add(time.Second)) || onDisk(time.Now()) {
 			t.Error("the last second of its week is not told from the next one")

@@ -23,7 +23,7 @@ const (
 // expire with the job. A file is written once, by one peer. Whoever reads it has to know its size.
 
 // WriteFile writes a file of a job, and returns its size.
-func (n *Jobs) WriteFile(ctx context.Context, id compute.ID, name string, r io.Reader, expires time.Time) (size int64, err error) {
+func (js *Jobs) WriteFile(ctx context.Context, id compute.ID, name string, r io.Reader, expires time.Time) (size int64, err error) {
 	for first, last := int64(0), false; !last; {
 		var pieces [][]byte
 		for len(pieces) < piecesAbreast && !last {
@@ -37,8 +37,8 @@ func (n *Jobs) WriteFile(ctx context.Context, id compute.ID, name string, r io.R
 			}
 			size += int64(got)
 		}
-		err := n.mesh.EachAbreast(ctx, len(pieces), piecesAbreast, func(ctx context.Context, i int) error {
-			return n.write(ctx, id, store.Record{Key: pieceName(name, first+int64(i)), Value: pieces[i], Expires: expires.UnixMilli()})
+		err := js.mesh.EachAbreast(ctx, len(pieces), piecesAbreast, func(ctx context.Context, i int) error {
+			return js.write(ctx, id, store.Record{Key: pieceName(name, first+int64(i)), Value: pieces[i], Expires: expires.UnixMilli()})
 		})
 		if err != nil {
 			return size, err
@@ -52,15 +52,15 @@ func (n *Jobs) WriteFile(ctx context.Context, id compute.ID, name string, r io.R
 func pieceName(file string, i int64) string { return fmt.Sprintf("%s/%d", file, i) }
 
 // ReadFile fills p with the bytes of a file from an offset on.
-func (n *Jobs) ReadFile(ctx context.Context, id compute.ID, name string, p []byte, at int64) error {
+func (js *Jobs) ReadFile(ctx context.Context, id compute.ID, name string, p []byte, at int64) error {
 	if len(p) == 0 {
 		return nil
 	}
 	first, last := at/PieceBytes, (at+int64(len(p))-1)/PieceBytes
-	return n.mesh.EachAbreast(ctx, int(last-first+1), piecesAbreast, func(ctx context.Context, i int) error {
+	return js.mesh.EachAbreast(ctx, int(last-first+1), piecesAbreast, func(ctx context.Context, i int) error {
 		begins := (first + int64(i)) * PieceBytes // of the piece, in the file
 		from, to := max(at, begins), min(at+int64(len(p)), begins+PieceBytes)
-		piece, err := n.Get(ctx, id, pieceName(name, first+int64(i)))
+		piece, err := js.Get(ctx, id, pieceName(name, first+int64(i)))
 		if errors.Is(err, client.ErrNotFound) || err == nil && int64(len(piece)) < to-begins {
 			return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("job %s: a part of what it kept in the ring is gone", id), Fix: "start it again"}
 		}
@@ -70,8 +70,8 @@ func (n *Jobs) ReadFile(ctx context.Context, id compute.ID, name string, p []byt
 }
 
 // RemoveFile deletes a file. One that is not there is no error.
-func (n *Jobs) RemoveFile(ctx context.Context, id compute.ID, name string, size int64) error {
-	return n.mesh.EachAbreast(ctx, int((size+PieceBytes-1)/PieceBytes), piecesAbreast, func(ctx context.Context, i int) error {
-		return n.Remove(ctx, id, pieceName(name, int64(i)))
+func (js *Jobs) RemoveFile(ctx context.Context, id compute.ID, name string, size int64) error {
+	return js.mesh.EachAbreast(ctx, int((size+PieceBytes-1)/PieceBytes), piecesAbreast, func(ctx context.Context, i int) error {
+		return js.Remove(ctx, id, pieceName(name, int64(i)))
 	})
 }

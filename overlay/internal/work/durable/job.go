@@ -45,29 +45,29 @@ type Job struct {
 }
 
 // newJob returns a job that this peer may come to own. Its register has yet to be read or set.
-func newJob(n *Jobs, id compute.ID, spec wire.DurableSpec, inputs [][]byte) *Job {
-	return &Job{ID: id, jobs: n, spec: spec, inputs: inputs, core: compute.NewDurable(n.mesh.Self.Peer), wake: make(chan struct{}, 1)}
+func newJob(js *Jobs, id compute.ID, spec wire.DurableSpec, inputs [][]byte) *Job {
+	return &Job{ID: id, jobs: js, spec: spec, inputs: inputs, core: compute.NewDurable(js.mesh.Self.Peer), wake: make(chan struct{}, 1)}
 }
 
 // Claim makes this peer the owner of a job whose owner is gone. It writes the register under a new epoch,
 // by compare-and-swap, so that of several peers that try one succeeds. It returns nil if there is nothing
 // to work at: the job has ended, or another peer was faster.
-func (n *Jobs) Claim(ctx context.Context, id compute.ID) (*Job, error) {
-	version, value, err := n.ReadRegister(ctx, id)
+func (js *Jobs) Claim(ctx context.Context, id compute.ID) (*Job, error) {
+	version, value, err := js.ReadRegister(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	spec, inputs, err := n.SpecAndInputs(ctx, id)
+	spec, inputs, err := js.SpecAndInputs(ctx, id)
 	if errors.Is(err, client.ErrNotFound) {
-		return nil, n.Cancel(ctx, id) // its inputs are not kept any more, so nobody can finish it
+		return nil, js.Cancel(ctx, id) // its inputs are not kept any more, so nobody can finish it
 	}
 	if err != nil {
 		return nil, err
 	}
-	j := newJob(n, id, spec, inputs)
+	j := newJob(js, id, spec, inputs)
 	step, err := j.core.Claim(version, value)
 	if err == nil && !j.isWhole() {
-		return nil, n.Cancel(ctx, id)
+		return nil, js.Cancel(ctx, id)
 	}
 	if err == nil {
 		step, err = j.Settle(ctx, step)

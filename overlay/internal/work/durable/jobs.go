@@ -48,52 +48,52 @@ func New(mesh *mesh.Peer, replica *replica.Local, keys Keys) *Jobs {
 }
 
 // Open sets the scheduler. It must be called before any job is submitted or taken over.
-func (n *Jobs) Open(tasks Scheduler) { n.tasks = tasks }
+func (js *Jobs) Open(tasks Scheduler) { js.tasks = tasks }
 
 // Start begins to check, in the background, whether the owners of jobs still work at them.
-func (n *Jobs) Start() { n.mesh.Loop(n.keep, n.follow) }
+func (js *Jobs) Start() { js.mesh.Loop(js.keep, js.follow) }
 
 // Own records that this peer owns a job, and begins to work at it.
-func (n *Jobs) Own(j *Job) error {
-	n.mu.Lock()
-	n.owned[j.ID] = j
-	n.mu.Unlock()
-	if n.mesh.Group.Start(func() { j.work(n.mesh.Ctx) }) {
+func (js *Jobs) Own(j *Job) error {
+	js.mu.Lock()
+	js.owned[j.ID] = j
+	js.mu.Unlock()
+	if js.mesh.Group.Start(func() { j.work(js.mesh.Ctx) }) {
 		return nil
 	}
-	n.disown(j)
+	js.disown(j)
 	return client.ErrClosed
 }
 
 // disown forgets a job at which this peer works no more.
-func (n *Jobs) disown(j *Job) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (js *Jobs) disown(j *Job) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	// The job may have been taken over anew meanwhile, and then has another Job here.
-	if n.owned[j.ID] == j {
-		delete(n.owned, j.ID)
+	if js.owned[j.ID] == j {
+		delete(js.owned, j.ID)
 	}
 }
 
 // isOwned reports whether this peer owns a job, or is about to. The lock is held.
-func (n *Jobs) isOwned(id compute.ID) bool {
-	_, owned := n.owned[id]
-	return owned || n.opening[id]
+func (js *Jobs) isOwned(id compute.ID) bool {
+	_, owned := js.owned[id]
+	return owned || js.opening[id]
 }
 
 // Owned returns a job at which this peer works; nil if it does not.
-func (n *Jobs) Owned(id compute.ID) *Job {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.owned[id]
+func (js *Jobs) Owned(id compute.ID) *Job {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	return js.owned[id]
 }
 
 // Left returns how many tasks of a job have no result yet. It is 0 if this peer does not own the job.
-func (n *Jobs) Left(id compute.ID) int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	t := n.tracked[id]
-	if n.owned[id] == nil || t == nil {
+func (js *Jobs) Left(id compute.ID) int {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	t := js.tracked[id]
+	if js.owned[id] == nil || t == nil {
 		return 0
 	}
 	// The ledger counts committed results only.
@@ -101,37 +101,37 @@ func (n *Jobs) Left(id compute.ID) int {
 }
 
 // addRun records which job a run belongs to.
-func (n *Jobs) addRun(run compute.ID, j *Job) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.runs[run] = j
+func (js *Jobs) addRun(run compute.ID, j *Job) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	js.runs[run] = j
 }
 
 // removeRun forgets a run.
-func (n *Jobs) removeRun(run compute.ID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.runs, run)
+func (js *Jobs) removeRun(run compute.ID) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	delete(js.runs, run)
 }
 
 // IsRun reports whether a job of the scheduler's is the run of a durable job. People see the durable
 // job in its place.
-func (n *Jobs) IsRun(id compute.ID) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.runs[id] != nil
+func (js *Jobs) IsRun(id compute.ID) bool {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	return js.runs[id] != nil
 }
 
 // RunsChanged wakes the durable jobs whose runs are among some jobs of the scheduler's that changed.
 // The scheduler's goroutine calls it, so it does not block.
-func (n *Jobs) RunsChanged(ids []compute.ID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if len(n.runs) == 0 {
+func (js *Jobs) RunsChanged(ids []compute.ID) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	if len(js.runs) == 0 {
 		return
 	}
 	for _, id := range ids {
-		if j := n.runs[id]; j != nil {
+		if j := js.runs[id]; j != nil {
 			j.nudge()
 		}
 	}

@@ -24,40 +24,40 @@ const (
 )
 
 // keep finds the jobs whose registers are here, and then checks their owners until the context ends.
-func (n *Jobs) keep(ctx context.Context) {
-	for i := range n.mesh.Ring.Shards { // registers are in bank 0, whose shards have these IDs
-		if err := n.load(store.ShardID(i)); err != nil {
-			n.mesh.Log.Error("look for durable jobs", "shard", i, "err", err)
+func (js *Jobs) keep(ctx context.Context) {
+	for i := range js.mesh.Ring.Shards { // registers are in bank 0, whose shards have these IDs
+		if err := js.load(store.ShardID(i)); err != nil {
+			js.mesh.Log.Error("look for durable jobs", "shard", i, "err", err)
 		}
 	}
-	n.checkAll(ctx)
+	js.checkAll(ctx)
 }
 
 // checkAll checks the owners again and again, until ctx ends.
-func (n *Jobs) checkAll(ctx context.Context) {
+func (js *Jobs) checkAll(ctx context.Context) {
 	for mesh.Sleep(ctx, askEvery) {
-		n.checkOwners(ctx)
+		js.checkOwners(ctx)
 	}
 }
 
 // checkOwners asks the owners of the jobs that this peer keeps whether they work at them. It begins
 // to take over jobs at which nobody works.
-func (n *Jobs) checkOwners(ctx context.Context) {
+func (js *Jobs) checkOwners(ctx context.Context) {
 	// First the owners are asked. Each that does not answer, or does not work at its job, gets a miss.
-	n.askEach(ctx, wire.MethodOwns, n.ownersToAsk(), n.ownerAnswered)
+	js.askEach(ctx, wire.MethodOwns, js.ownersToAsk(), js.ownerAnswered)
 
 	// Where this peer does not hear an owner, another keeper may.
 	var mu sync.Mutex
 	heard := make(map[compute.ID]bool)
-	n.askEach(ctx, wire.MethodHear, n.keepersToAsk(), func(q wire.DurableQuery, answer []bool) {
+	js.askEach(ctx, wire.MethodHear, js.keepersToAsk(), func(q wire.DurableQuery, answer []bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		for i, yes := range answer[:min(len(answer), len(q.Jobs))] {
 			heard[q.Jobs[i]] = heard[q.Jobs[i]] || yes
 		}
 	})
-	for _, id := range n.abandoned(heard) {
-		n.TakeOver(id)
+	for _, id := range js.abandoned(heard) {
+		js.TakeOver(id)
 	}
 }
 
@@ -73,29 +73,29 @@ func (qs questions) add(to chord.PeerID, id compute.ID, version uint64) {
 }
 
 // ownersToAsk lists the jobs that others own and this peer is to keep, by owner.
-func (n *Jobs) ownersToAsk() questions {
-	view := n.mesh.View()
+func (js *Jobs) ownersToAsk() questions {
+	view := js.mesh.View()
 	live := func(id chord.PeerID) bool {
 		_, ok := view.Peer(id)
 		return ok
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	now := time.Now()
-	n.trim(now)
+	js.trim(now)
 	ask := make(questions)
-	for id, t := range n.tracked {
-		t.rank = rankOf(n.mesh.Self, n.replica.Shards.Config(t.shard).Voters, t.ledger.Owner, live)
+	for id, t := range js.tracked {
+		t.rank = rankOf(js.mesh.Self, js.replica.Shards.Config(t.shard).Voters, t.ledger.Owner, live)
 		// A job that this peer neither keeps nor owns is only listed here.
-		if t.rank < 0 && !n.isOwned(id) && now.Sub(t.updated) > Retention {
-			delete(n.tracked, id) // others keep it, and nobody told this peer how it ended
+		if t.rank < 0 && !js.isOwned(id) && now.Sub(t.updated) > Retention {
+			delete(js.tracked, id) // others keep it, and nobody told this peer how it ended
 			continue
 		}
-		if n.isOwned(id) || t.ledger.State != compute.LedgerRunning || t.rank < 0 {
+		if js.isOwned(id) || t.ledger.State != compute.LedgerRunning || t.rank < 0 {
 			t.misses, t.heard = 0, false
 			continue
 		}
-		if t.ledger.Owner == n.mesh.Self.Peer || !live(t.ledger.Owner) {
+		if t.ledger.Owner == js.mesh.Self.Peer || !live(t.ledger.Owner) {
 			// The owner has left the ring, or it was this peer before a restart. Nobody need be asked.
 			t.heard = false
 			t.misses += maxMisses
@@ -123,14 +123,14 @@ func rankOf(self store.Voter, voters []store.Voter, owner chord.PeerID, live fun
 
 // askEach asks all peers at once about their jobs, in parts of at most wire.MaxQueried jobs. It calls
 // answered with each part and its answer, from several goroutines.
-func (n *Jobs) askEach(ctx context.Context, method rpc.Method, ask questions, answered func(wire.DurableQuery, []bool)) {
+func (js *Jobs) askEach(ctx context.Context, method rpc.Method, ask questions, answered func(wire.DurableQuery, []bool)) {
 	var wg sync.WaitGroup
 	for peer, q := range ask {
 		wg.Go(func() {
 			for at := 0; at < len(q.Jobs); at += wire.MaxQueried {
 				end := min(at+wire.MaxQueried, len(q.Jobs))
 				part := wire.DurableQuery{Jobs: q.Jobs[at:end], Versions: q.Versions[at:end]}
-				answered(part, n.ask(ctx, peer, method, part))
+				answered(part, js.ask(ctx, peer, method, part))
 			}
 		})
 	}
@@ -139,25 +139,25 @@ func (n *Jobs) askEach(ctx context.Context, method rpc.Method, ask questions, an
 
 // ask asks a peer about jobs, and returns yes or no for each. A peer that does not answer in time
 // says nothing about any: the list is empty.
-func (n *Jobs) ask(ctx context.Context, peer chord.PeerID, method rpc.Method, q wire.DurableQuery) (answer []bool) {
+func (js *Jobs) ask(ctx context.Context, peer chord.PeerID, method rpc.Method, q wire.DurableQuery) (answer []bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	b, err := n.call(ctx, peer, method, wire.AppendDurableQuery(nil, &q))
+	b, err := js.call(ctx, peer, method, wire.AppendDurableQuery(nil, &q))
 	if err == nil {
 		answer, err = wire.ParseDurableAnswer(b)
 	}
 	if err != nil {
-		n.mesh.Log.Debug("ask for durable jobs", "peer", n.mesh.FormatID(peer), "err", err)
+		js.mesh.Log.Debug("ask for durable jobs", "peer", js.mesh.FormatID(peer), "err", err)
 	}
 	return answer
 }
 
 // ownerAnswered counts a miss for each job at which its owner does not work.
-func (n *Jobs) ownerAnswered(q wire.DurableQuery, works []bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (js *Jobs) ownerAnswered(q wire.DurableQuery, works []bool) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	for i, id := range q.Jobs {
-		t := n.tracked[id]
+		t := js.tracked[id]
 		if t == nil {
 			continue // it ended meanwhile
 		}
@@ -171,17 +171,17 @@ func (n *Jobs) ownerAnswered(q wire.DurableQuery, works []bool) {
 }
 
 // keepersToAsk lists the jobs that this peer would take over, by their other keepers.
-func (n *Jobs) keepersToAsk() questions {
-	view := n.mesh.View()
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (js *Jobs) keepersToAsk() questions {
+	view := js.mesh.View()
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	ask := make(questions)
-	for id, t := range n.tracked {
-		if n.isOwned(id) || !t.due() || t.ledger.Owner == n.mesh.Self.Peer {
+	for id, t := range js.tracked {
+		if js.isOwned(id) || !t.due() || t.ledger.Owner == js.mesh.Self.Peer {
 			continue
 		}
-		for _, v := range n.replica.Shards.Config(t.shard).Voters {
-			if _, there := view.Peer(v.Peer); there && v.Peer != t.ledger.Owner && v.Peer != n.mesh.Self.Peer {
+		for _, v := range js.replica.Shards.Config(t.shard).Voters {
+			if _, there := view.Peer(v.Peer); there && v.Peer != t.ledger.Owner && v.Peer != js.mesh.Self.Peer {
 				ask.add(v.Peer, id, t.version)
 			}
 		}
@@ -191,21 +191,21 @@ func (n *Jobs) keepersToAsk() questions {
 
 // abandoned returns jobs that this peer is to take over now. No other keeper heard their owners. There
 // are at most as many as may be taken over at once.
-func (n *Jobs) abandoned(heard map[compute.ID]bool) (ids []compute.ID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (js *Jobs) abandoned(heard map[compute.ID]bool) (ids []compute.ID) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	// A job in owned without a Job is one that is being taken over.
 	room := maxTakeovers
-	for _, j := range n.owned {
+	for _, j := range js.owned {
 		if j == nil {
 			room--
 		}
 	}
-	for id, t := range n.tracked {
+	for id, t := range js.tracked {
 		if len(ids) >= room {
 			break
 		}
-		if !n.isOwned(id) && t.due() && !heard[id] {
+		if !js.isOwned(id) && t.due() && !heard[id] {
 			t.misses = 0
 			ids = append(ids, id)
 		}
@@ -215,52 +215,52 @@ func (n *Jobs) abandoned(heard map[compute.ID]bool) (ids []compute.ID) {
 
 // TakeOver makes this peer the owner of a job in the background, unless it is already or the job has
 // ended.
-func (n *Jobs) TakeOver(id compute.ID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.isOwned(id) {
+func (js *Jobs) TakeOver(id compute.ID) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	if js.isOwned(id) {
 		return
 	}
 	// An entry without a Job says that the claim is under way. It keeps this peer from claiming the job
 	// twice.
-	n.owned[id] = nil
-	if !n.mesh.Group.Start(func() { n.takeOver(n.mesh.Ctx, id) }) {
-		delete(n.owned, id)
+	js.owned[id] = nil
+	if !js.mesh.Group.Start(func() { js.takeOver(js.mesh.Ctx, id) }) {
+		delete(js.owned, id)
 	}
 }
 
 // takeOver claims a job and works at it. It returns when the job has ended or belongs to another peer.
-func (n *Jobs) takeOver(ctx context.Context, id compute.ID) {
-	j, err := n.Claim(ctx, id)
-	n.mu.Lock()
+func (js *Jobs) takeOver(ctx context.Context, id compute.ID) {
+	j, err := js.Claim(ctx, id)
+	js.mu.Lock()
 	if j == nil {
-		delete(n.owned, id)
+		delete(js.owned, id)
 	} else {
-		n.owned[id] = j
+		js.owned[id] = j
 	}
-	n.mu.Unlock()
+	js.mu.Unlock()
 	switch {
 	case err != nil:
-		n.mesh.Log.Warn("continue durable job", "job", id.String(), "err", err)
+		js.mesh.Log.Warn("continue durable job", "job", id.String(), "err", err)
 	case j != nil:
-		n.mesh.Log.Info("continuing a durable job", "job", id.String(), "epoch", j.core.Epoch())
+		js.mesh.Log.Info("continuing a durable job", "job", id.String(), "epoch", j.core.Epoch())
 		j.work(ctx)
 	}
 }
 
 // Register adds the calls of other peers that this part serves.
-func (n *Jobs) Register(add rpc.Add) {
-	add(wire.MethodOwns, rpc.Spec{Name: "task.owns"}, n.ServeOwns)
-	add(wire.MethodHear, rpc.Spec{Name: "task.hear"}, n.ServeHear)
-	add(wire.MethodLive, rpc.Spec{Name: "task.live"}, n.ServeState)
+func (js *Jobs) Register(add rpc.Add) {
+	add(wire.MethodOwns, rpc.Spec{Name: "task.owns"}, js.ServeOwns)
+	add(wire.MethodHear, rpc.Spec{Name: "task.hear"}, js.ServeHear)
+	add(wire.MethodLive, rpc.Spec{Name: "task.live"}, js.ServeState)
 }
 
 // ServeOwns tells a keeper at which jobs this peer works, as their owner.
-func (n *Jobs) ServeOwns(_ context.Context, req *rpc.Request) ([]byte, error) {
-	return n.answer(req, func(id compute.ID, version uint64) bool {
-		j := n.owned[id]
+func (js *Jobs) ServeOwns(_ context.Context, req *rpc.Request) ([]byte, error) {
+	return js.answer(req, func(id compute.ID, version uint64) bool {
+		j := js.owned[id]
 		if j == nil {
-			return n.isOwned(id) // it is being submitted, or taken over
+			return js.isOwned(id) // it is being submitted, or taken over
 		}
 		j.askedAt.Store(time.Now().UnixNano())
 		j.Heard(version)
@@ -269,22 +269,22 @@ func (n *Jobs) ServeOwns(_ context.Context, req *rpc.Request) ([]byte, error) {
 }
 
 // ServeHear tells another keeper which owners this peer hears, as a keeper of their jobs.
-func (n *Jobs) ServeHear(_ context.Context, req *rpc.Request) ([]byte, error) {
-	return n.answer(req, func(id compute.ID, version uint64) bool {
-		t := n.tracked[id]
+func (js *Jobs) ServeHear(_ context.Context, req *rpc.Request) ([]byte, error) {
+	return js.answer(req, func(id compute.ID, version uint64) bool {
+		t := js.tracked[id]
 		return t != nil && t.heard && t.version >= version // an older version may be of an earlier owner
 	})
 }
 
 // answer answers a query of another peer job by job. The lock is held meanwhile.
-func (n *Jobs) answer(req *rpc.Request, yes func(id compute.ID, version uint64) bool) ([]byte, error) {
+func (js *Jobs) answer(req *rpc.Request, yes func(id compute.ID, version uint64) bool) ([]byte, error) {
 	q, err := wire.ParseDurableQuery(req.Payload)
 	if err != nil {
 		return nil, fmt.Errorf("read query: %w", err)
 	}
 	answer := make([]bool, len(q.Jobs))
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	for i, id := range q.Jobs {
 		answer[i] = yes(id, q.Versions[i])
 	}

@@ -42,12 +42,12 @@ type Led struct {
 }
 
 // LeadBy has jobs of a function led. It must be called before Open.
-func (n *Jobs) LeadBy(function string, l Leader) { n.leaders[function] = l }
+func (js *Jobs) LeadBy(function string, l Leader) { js.leaders[function] = l }
 
 // SubmitLed starts a led job, under an ID that was never used.
-func (n *Jobs) SubmitLed(ctx context.Context, id compute.ID, function string, input []byte, by chord.PeerID) error {
+func (js *Jobs) SubmitLed(ctx context.Context, id compute.ID, function string, input []byte, by chord.PeerID) error {
 	spec := compute.Spec{Code: compute.Code{Func: function}, Inputs: [][]byte{input}, MaxErrors: 1}
-	j, step, err := n.prepare(ctx, id, spec, false, by)
+	j, step, err := js.prepare(ctx, id, spec, false, by)
 	if err != nil {
 		return err
 	}
@@ -152,37 +152,37 @@ func passes(err error) bool {
 }
 
 // AddStep tells that a job of the scheduler's is a step of a led one. Until RemoveStep is called, people see the led job in its place.
-func (n *Jobs) AddStep(led, step compute.ID) {
-	if j := n.Owned(led); j != nil {
-		n.addRun(step, j)
+func (js *Jobs) AddStep(led, step compute.ID) {
+	if j := js.Owned(led); j != nil {
+		js.addRun(step, j)
 	}
 }
 
 // RemoveStep forgets a step, when it has ended.
-func (n *Jobs) RemoveStep(step compute.ID) { n.removeRun(step) }
+func (js *Jobs) RemoveStep(step compute.ID) { js.removeRun(step) }
 
 // Put writes a record of a job, beside those that this package writes. The name must not begin like theirs.
-func (n *Jobs) Put(ctx context.Context, id compute.ID, name string, value []byte, expires time.Time) error {
-	return n.write(ctx, id, store.Record{Key: name, Value: value, Expires: expires.UnixMilli()})
+func (js *Jobs) Put(ctx context.Context, id compute.ID, name string, value []byte, expires time.Time) error {
+	return js.write(ctx, id, store.Record{Key: name, Value: value, Expires: expires.UnixMilli()})
 }
 
 // Get reads a record that Put has written. The error is client.ErrNotFound if there is none.
-func (n *Jobs) Get(ctx context.Context, id compute.ID, name string) ([]byte, error) {
-	return n.get(ctx, id, name, store.LevelQuorum)
+func (js *Jobs) Get(ctx context.Context, id compute.ID, name string) ([]byte, error) {
+	return js.get(ctx, id, name, store.LevelQuorum)
 }
 
 // Remove deletes a record that Put has written.
-func (n *Jobs) Remove(ctx context.Context, id compute.ID, name string) error {
-	return n.write(ctx, id, store.Record{Key: name, Tombstone: true})
+func (js *Jobs) Remove(ctx context.Context, id compute.ID, name string) error {
+	return js.write(ctx, id, store.Record{Key: name, Tombstone: true})
 }
 
 // write writes a record of a job, whose Key is the name behind the ID.
-func (n *Jobs) write(ctx context.Context, id compute.ID, rec store.Record) error {
+func (js *Jobs) write(ctx context.Context, id compute.ID, rec store.Record) error {
 	rec.Namespace, rec.Key = Namespace, id.String()+"/"+rec.Key
 	rec.Position = store.Route(Namespace, rec.Key)
-	_, err := n.keys.Write(ctx, "", rec, store.LevelQuorum)
+	_, err := js.keys.Write(ctx, "", rec, store.LevelQuorum)
 	// An owner that cannot write gives the job up after a while, as one does that cannot commit results.
-	if j := n.Owned(id); j != nil && err == nil {
+	if j := js.Owned(id); j != nil && err == nil {
 		j.unsaved.Store(0)
 	} else if j != nil {
 		j.unsaved.CompareAndSwap(0, time.Now().UnixNano())

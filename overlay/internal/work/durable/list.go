@@ -44,25 +44,25 @@ type Summary struct {
 }
 
 // List returns the jobs that are known here, ordered by ID, with their ledgers as this peer heard last.
-func (n *Jobs) List(ctx context.Context) []Summary {
-	n.mu.Lock()
-	ids := slices.SortedFunc(maps.Keys(n.tracked), func(a, b compute.ID) int { return slices.Compare(a[:], b[:]) })
-	n.mu.Unlock()
-	n.readOrigins(ctx, ids)
+func (js *Jobs) List(ctx context.Context) []Summary {
+	js.mu.Lock()
+	ids := slices.SortedFunc(maps.Keys(js.tracked), func(a, b compute.ID) int { return slices.Compare(a[:], b[:]) })
+	js.mu.Unlock()
+	js.readOrigins(ctx, ids)
 	list := make([]Summary, 0, len(ids))
 	for _, id := range ids {
-		list = append(list, n.summary(id))
+		list = append(list, js.summary(id))
 	}
 	return list
 }
 
 // summary returns what is known here of a job.
-func (n *Jobs) summary(id compute.ID) Summary {
-	from, _ := n.origins.get(id)
+func (js *Jobs) summary(id compute.ID) Summary {
+	from, _ := js.origins.get(id)
 	s := Summary{ID: id, Origin: from}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if t := n.tracked[id]; t != nil {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	if t := js.tracked[id]; t != nil {
 		s.Ledger, s.First, s.Ended = t.ledger, t.first, t.ended
 	}
 	return s
@@ -70,46 +70,46 @@ func (n *Jobs) summary(id compute.ID) Summary {
 
 // Read returns a job with the ledger that its register has now. The error is compute.ErrNoJob if there
 // is no such job.
-func (n *Jobs) Read(ctx context.Context, id compute.ID) (Summary, error) {
-	version, value, err := n.ReadRegister(ctx, id)
+func (js *Jobs) Read(ctx context.Context, id compute.ID) (Summary, error) {
+	version, value, err := js.ReadRegister(ctx, id)
 	if err != nil {
 		return Summary{}, err
 	}
 	if version == 0 {
 		return Summary{}, compute.ErrNoJob
 	}
-	s := n.summary(id)
+	s := js.summary(id)
 	s.Ledger, err = compute.DecodeLedger(value)
 	return s, err
 }
 
 // readOrigins reads the origins of jobs that are not remembered, up to maxOrigins of them and for
 // originTimeout at most.
-func (n *Jobs) readOrigins(ctx context.Context, ids []compute.ID) {
+func (js *Jobs) readOrigins(ctx context.Context, ids []compute.ID) {
 	ctx, cancel := context.WithTimeout(ctx, originTimeout)
 	defer cancel()
 	missing := slices.DeleteFunc(slices.Clone(ids), func(id compute.ID) bool {
-		_, known := n.origins.get(id)
+		_, known := js.origins.get(id)
 		return known
 	})
 	// What cannot be read is left out of the list: there is no error to return.
-	_ = n.mesh.Each(ctx, min(len(missing), maxOrigins), func(ctx context.Context, i int) error {
-		b, err := n.get(ctx, missing[i], "spec", store.LevelOne)
+	_ = js.mesh.Each(ctx, min(len(missing), maxOrigins), func(ctx context.Context, i int) error {
+		b, err := js.get(ctx, missing[i], "spec", store.LevelOne)
 		if err != nil {
 			return nil //nolint:nilerr // the next list tries again
 		}
 		if spec, err := wire.ParseDurableSpec(b); err == nil {
-			n.origins.put(missing[i], OriginOf(&spec))
+			js.origins.put(missing[i], OriginOf(&spec))
 		}
 		return nil
 	})
 }
 
 // AskState asks the owner of a job how the tasks stand that have no result yet.
-func (n *Jobs) AskState(ctx context.Context, id compute.ID, owner chord.PeerID) (wire.DurableState, error) {
+func (js *Jobs) AskState(ctx context.Context, id compute.ID, owner chord.PeerID) (wire.DurableState, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	b, err := n.call(ctx, owner, wire.MethodLive, wire.AppendDurableQuery(nil, &wire.DurableQuery{Jobs: []compute.ID{id}, Versions: []uint64{0}}))
+	b, err := js.call(ctx, owner, wire.MethodLive, wire.AppendDurableQuery(nil, &wire.DurableQuery{Jobs: []compute.ID{id}, Versions: []uint64{0}}))
 	if err != nil {
 		return wire.DurableState{}, err
 	}
@@ -117,22 +117,22 @@ func (n *Jobs) AskState(ctx context.Context, id compute.ID, owner chord.PeerID) 
 }
 
 // ServeState answers AskState of another peer.
-func (n *Jobs) ServeState(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func (js *Jobs) ServeState(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	q, err := wire.ParseDurableQuery(req.Payload)
 	if err != nil || len(q.Jobs) != 1 {
 		return nil, fmt.Errorf("read query of %d jobs: %w", len(q.Jobs), cmp.Or(err, wire.ErrMalformed))
 	}
 	var state wire.DurableState
-	j := n.Owned(q.Jobs[0])
+	j := js.Owned(q.Jobs[0])
 	if j == nil {
 		return wire.AppendDurableState(nil, &state), nil
 	}
 	if j.IsLed() {
-		state.Tasks = []wire.DurableTask{{State: compute.TaskRunning.String(), Peer: n.mesh.Self.Peer, Attempts: 1}}
+		state.Tasks = []wire.DurableTask{{State: compute.TaskRunning.String(), Peer: js.mesh.Self.Peer, Attempts: 1}}
 		return wire.AppendDurableState(nil, &state), nil
 	}
 	run, indexes := j.Run()
-	err = n.tasks.Look(ctx, func(core *compute.Scheduler) {
+	err = js.tasks.Look(ctx, func(core *compute.Scheduler) {
 		if st, ok := core.Job(run); ok && st.State == compute.JobWaiting {
 			state.Waits, state.Able = st.Why, st.Able
 		}

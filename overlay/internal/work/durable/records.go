@@ -70,15 +70,15 @@ func (j *Job) put(ctx context.Context, name string, value []byte) error {
 }
 
 // get reads a record of a job.
-func (n *Jobs) get(ctx context.Context, id compute.ID, name string, level store.Level) ([]byte, error) {
-	rec, err := n.keys.LookUp(ctx, Namespace, id.String()+"/"+name, level)
+func (js *Jobs) get(ctx context.Context, id compute.ID, name string, level store.Level) ([]byte, error) {
+	rec, err := js.keys.LookUp(ctx, Namespace, id.String()+"/"+name, level)
 	return rec.Value, err
 }
 
 // Spec reads what was submitted as a job, without its inputs. The error is client.ErrNotFound once the
 // records of the job are gone.
-func (n *Jobs) Spec(ctx context.Context, id compute.ID) (wire.DurableSpec, error) {
-	b, err := n.get(ctx, id, "spec", store.LevelQuorum)
+func (js *Jobs) Spec(ctx context.Context, id compute.ID) (wire.DurableSpec, error) {
+	b, err := js.get(ctx, id, "spec", store.LevelQuorum)
 	if err != nil {
 		return wire.DurableSpec{}, err
 	}
@@ -86,17 +86,17 @@ func (n *Jobs) Spec(ctx context.Context, id compute.ID) (wire.DurableSpec, error
 	if err != nil {
 		return spec, fmt.Errorf("job %s: %w", id, err)
 	}
-	n.origins.put(id, OriginOf(&spec))
+	js.origins.put(id, OriginOf(&spec))
 	return spec, nil
 }
 
 // SpecAndInputs reads what was submitted as a job.
-func (n *Jobs) SpecAndInputs(ctx context.Context, id compute.ID) (spec wire.DurableSpec, inputs [][]byte, err error) {
-	if spec, err = n.Spec(ctx, id); err != nil {
+func (js *Jobs) SpecAndInputs(ctx context.Context, id compute.ID) (spec wire.DurableSpec, inputs [][]byte, err error) {
+	if spec, err = js.Spec(ctx, id); err != nil {
 		return spec, nil, err
 	}
 	for i := range spec.Inputs {
-		b, err := n.get(ctx, id, inputsName(i), store.LevelQuorum)
+		b, err := js.get(ctx, id, inputsName(i), store.LevelQuorum)
 		if err != nil {
 			return spec, nil, err
 		}
@@ -114,14 +114,14 @@ func (n *Jobs) SpecAndInputs(ctx context.Context, id compute.ID) (spec wire.Dura
 
 // Results reads a batch of results. Bare ones are without their outputs. They are remembered, as a
 // batch never changes: whoever waits for a job asks for all of them every other second.
-func (n *Jobs) Results(ctx context.Context, id compute.ID, b *compute.Batch, bare bool) ([]wire.DurableResult, error) {
+func (js *Jobs) Results(ctx context.Context, id compute.ID, b *compute.Batch, bare bool) ([]wire.DurableResult, error) {
 	name := BatchName(b.Epoch, b.Seq)
 	key := id.String() + "/" + name
 	// Only results without outputs are remembered, since outputs may be large.
-	if known, ok := n.batches.get(key); ok && bare {
+	if known, ok := js.batches.get(key); ok && bare {
 		return known, nil
 	}
-	value, err := n.get(ctx, id, name, store.LevelQuorum)
+	value, err := js.get(ctx, id, name, store.LevelQuorum)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func (n *Jobs) Results(ctx context.Context, id compute.ID, b *compute.Batch, bar
 	for i := range without {
 		without[i].Output = nil
 	}
-	n.batches.put(key, without)
+	js.batches.put(key, without)
 	if bare {
 		return without, nil
 	}

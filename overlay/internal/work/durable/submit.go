@@ -29,8 +29,8 @@ func Check(tasks int, bytes int64) error {
 // Submit starts a durable job for a peer, and returns its ID when the register says that this peer
 // owns it. From then on the job outlives this peer. If byKey is set its inputs are keys, and each task
 // runs near the replicas of its own.
-func (n *Jobs) Submit(ctx context.Context, spec compute.Spec, byKey bool, by chord.PeerID) (compute.ID, error) {
-	j, step, err := n.Prepare(ctx, spec, byKey, by)
+func (js *Jobs) Submit(ctx context.Context, spec compute.Spec, byKey bool, by chord.PeerID) (compute.ID, error) {
+	j, step, err := js.Prepare(ctx, spec, byKey, by)
 	if err != nil {
 		return compute.ID{}, err
 	}
@@ -39,14 +39,14 @@ func (n *Jobs) Submit(ctx context.Context, spec compute.Spec, byKey bool, by cho
 
 // Prepare stores the records of a new job and starts its tasks. What is left to do is to set the
 // register, which is the step that it returns.
-func (n *Jobs) Prepare(ctx context.Context, spec compute.Spec, byKey bool, by chord.PeerID) (*Job, compute.DurableStep, error) {
+func (js *Jobs) Prepare(ctx context.Context, spec compute.Spec, byKey bool, by chord.PeerID) (*Job, compute.DurableStep, error) {
 	var id compute.ID
 	rand.Read(id[:]) // it does not fail
-	return n.prepare(ctx, id, spec, byKey, by)
+	return js.prepare(ctx, id, spec, byKey, by)
 }
 
 // prepare is Prepare for a job whose ID the caller has chosen.
-func (n *Jobs) prepare(ctx context.Context, id compute.ID, spec compute.Spec, byKey bool, by chord.PeerID) (*Job, compute.DurableStep, error) {
+func (js *Jobs) prepare(ctx context.Context, id compute.ID, spec compute.Spec, byKey bool, by chord.PeerID) (*Job, compute.DurableStep, error) {
 	var none compute.DurableStep
 	size := int64(0)
 	for _, in := range spec.Inputs {
@@ -60,11 +60,11 @@ func (n *Jobs) prepare(ctx context.Context, id compute.ID, spec compute.Spec, by
 			return nil, none, fmt.Errorf("%w: input %d of a durable job has %d bytes, the limit is %d", compute.ErrTooLarge, i, len(in), MaxBlob)
 		}
 	}
-	j := newJob(n, id, wire.DurableSpec{
+	j := newJob(js, id, wire.DurableSpec{
 		Code: spec.Code, Limits: spec.Limits, Tasks: len(spec.Inputs), Submitted: time.Now(),
-		Priority: spec.Priority, Verify: spec.Verify, Retries: spec.MaxErrors - 1, Keys: byKey, Deadline: spec.Deadline, Submitter: by, At: n.mesh.Self.Peer,
+		Priority: spec.Priority, Verify: spec.Verify, Retries: spec.MaxErrors - 1, Keys: byKey, Deadline: spec.Deadline, Submitter: by, At: js.mesh.Self.Peer,
 	}, spec.Inputs)
-	n.origins.put(id, OriginOf(&j.spec))
+	js.origins.put(id, OriginOf(&j.spec))
 	// The nonce tells this peer's own ledger from another's, when the outcome of the first swap is not
 	// known. It is never 0.
 	nonce := 1 + mathrand.Uint64N(math.MaxUint64)
@@ -112,12 +112,12 @@ func (j *Job) Open(ctx context.Context, step compute.DurableStep) error {
 
 // SetOpening records that this peer begins, or is done, with the opening of a job. Meanwhile it
 // answers keepers that it owns the job, and does not take the job over from itself.
-func (n *Jobs) SetOpening(id compute.ID, opening bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (js *Jobs) SetOpening(id compute.ID, opening bool) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	if opening {
-		n.opening[id] = true
+		js.opening[id] = true
 	} else {
-		delete(n.opening, id)
+		delete(js.opening, id)
 	}
 }

@@ -68,7 +68,7 @@ func (t *tracked) fruitless() uint64 {
 
 // Changed takes in a record of the system that was written to this peer's disk. The goroutine that
 // writes calls it, so it does not block.
-func (n *Jobs) Changed(shard store.ShardID, v store.View) {
+func (js *Jobs) Changed(shard store.ShardID, v store.View) {
 	id, ok := jobOf(v)
 	if !ok {
 		return
@@ -87,10 +87,10 @@ func (n *Jobs) Changed(shard store.ShardID, v store.View) {
 			return
 		}
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.track(id, latest, time.Now())
-	if j := n.owned[id]; j != nil {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	js.track(id, latest, time.Now())
+	if j := js.owned[id]; j != nil {
 		j.Heard(reg.State.Version)
 	}
 }
@@ -107,27 +107,27 @@ func jobOf(v store.View) (id compute.ID, ok bool) {
 
 // learn takes in what was read of a job's register, unless this peer knows as much. Other peers may
 // be its only keepers.
-func (n *Jobs) learn(id compute.ID, version uint64, ledger compute.Ledger) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (js *Jobs) learn(id compute.ID, version uint64, ledger compute.Ledger) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
 	// Version 0 is a register that was never set.
-	if t := n.tracked[id]; version == 0 || t != nil && t.version >= version {
+	if t := js.tracked[id]; version == 0 || t != nil && t.version >= version {
 		return
 	}
-	shard := store.Shard(store.Route(store.RegisterNamespace, RegisterKey(id)), n.mesh.Ring.Shards)
-	n.track(id, tracked{shard: shard, version: version, ledger: ledger}, time.Now())
+	shard := store.Shard(store.Route(store.RegisterNamespace, RegisterKey(id)), js.mesh.Ring.Shards)
+	js.track(id, tracked{shard: shard, version: version, ledger: ledger}, time.Now())
 }
 
 // track takes in what the register of a job says: the shard, version and ledger of latest and, if it is known,
 // when the job ended. The lock is held.
-func (n *Jobs) track(id compute.ID, latest tracked, at time.Time) {
-	t := n.tracked[id]
+func (js *Jobs) track(id compute.ID, latest tracked, at time.Time) {
+	t := js.tracked[id]
 	if t == nil {
 		t = &tracked{first: at}
-		n.tracked[id] = t
+		js.tracked[id] = t
 	}
 	if latest.ledger.State != compute.LedgerRunning && t.ledger.State == compute.LedgerRunning {
-		n.ended = append(n.ended, endedJob{id, cmp.Or(latest.ended, at)})
+		js.ended = append(js.ended, endedJob{id, cmp.Or(latest.ended, at)})
 		// If the job had ended when this peer first heard of it, only the register may know the time of its end.
 		if t.ended = latest.ended; t.ended.IsZero() && !t.first.Equal(at) {
 			t.ended = at
@@ -137,34 +137,34 @@ func (n *Jobs) track(id compute.ID, latest tracked, at time.Time) {
 		t.misses, t.heard = 0, false // they were of the owner before
 	}
 	t.shard, t.version, t.ledger, t.updated = latest.shard, latest.version, latest.ledger, at
-	n.trim(at)
+	js.trim(at)
 }
 
 // trim forgets jobs that have ended: those whose results are gone, and those beyond maxEnded of which this peer
 // heard first. The lock is held.
-func (n *Jobs) trim(now time.Time) {
-	excess := len(n.ended) - maxEnded
-	n.ended = slices.DeleteFunc(n.ended, func(e endedJob) bool {
+func (js *Jobs) trim(now time.Time) {
+	excess := len(js.ended) - maxEnded
+	js.ended = slices.DeleteFunc(js.ended, func(e endedJob) bool {
 		if excess <= 0 && now.Sub(e.at) <= Retention {
 			return false
 		}
 		excess--
-		delete(n.tracked, e.id)
+		delete(js.tracked, e.id)
 		return true
 	})
 }
 
 // load finds the jobs of a shard whose registers are on this peer's disk since before it started.
-func (n *Jobs) load(shard store.ShardID) error {
+func (js *Jobs) load(shard store.ShardID) error {
 	registers := disk.Query{Prefix: store.JoinKey(store.RegisterNamespace, Namespace) + "/"}
-	for page, err := range n.replica.Disk.Pages(shard, registers) {
+	for page, err := range js.replica.Disk.Pages(shard, registers) {
 		if err != nil {
 			return err
 		}
 		for _, e := range page.Entries {
 			ns, name := store.SplitKey(e.Key)
-			_, err := n.replica.Disk.View(shard, ns, name, func(v store.View) error {
-				n.Changed(shard, v)
+			_, err := js.replica.Disk.View(shard, ns, name, func(v store.View) error {
+				js.Changed(shard, v)
 				return nil
 			})
 			if err != nil && !errors.Is(err, disk.ErrCorrupt) {
@@ -180,17 +180,17 @@ const followEvery = 2 * time.Second
 
 // follow reads the registers of jobs that are listed here and that no keeper tells this peer about,
 // until the context ends.
-func (n *Jobs) follow(ctx context.Context) {
+func (js *Jobs) follow(ctx context.Context) {
 	for mesh.Sleep(ctx, followEvery) {
-		for _, id := range n.unreported() {
-			version, value, err := n.ReadRegister(ctx, id)
+		for _, id := range js.unreported() {
+			version, value, err := js.ReadRegister(ctx, id)
 			if err != nil {
 				break // a register that cannot be read takes seconds: the next round begins anew
 			}
 			if ledger, err := compute.DecodeLedger(value); err == nil {
-				n.learn(id, version, ledger)
+				js.learn(id, version, ledger)
 			}
-			if j := n.Owned(id); j != nil {
+			if j := js.Owned(id); j != nil {
 				j.Heard(version)
 			}
 		}
@@ -199,12 +199,12 @@ func (n *Jobs) follow(ctx context.Context) {
 
 // unreported lists the jobs under way that other peers keep, unless a keeper still asks this peer for
 // them as their owner.
-func (n *Jobs) unreported() (ids []compute.ID) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for id, t := range n.tracked {
-		j := n.owned[id]
-		if t.rank < 0 && t.ledger.State == compute.LedgerRunning && (!n.isOwned(id) || j != nil && !j.isAsked()) {
+func (js *Jobs) unreported() (ids []compute.ID) {
+	js.mu.Lock()
+	defer js.mu.Unlock()
+	for id, t := range js.tracked {
+		j := js.owned[id]
+		if t.rank < 0 && t.ledger.State == compute.LedgerRunning && (!js.isOwned(id) || j != nil && !j.isAsked()) {
 			ids = append(ids, id)
 		}
 	}

@@ -43,30 +43,30 @@ func New(mesh *mesh.Peer, replica *replica.Local, kv Store) *Driver {
 }
 
 // Register adds the calls of other peers that this part serves. The scheduler does not exist yet when the calls are registered.
-func (n *Driver) Register(add rpc.Add) {
+func (d *Driver) Register(add rpc.Add) {
 	add(wire.MethodTask, rpc.Spec{Name: "task", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
-		return n.Scheduler.Receive(ctx, req)
+		return d.Scheduler.Receive(ctx, req)
 	})
-	n.Durable.Register(add)
+	d.Durable.Register(add)
 }
 
 // Start takes care of durable jobs in the background.
-func (n *Driver) Start() { n.Durable.Start() }
+func (d *Driver) Start() { d.Durable.Start() }
 
 // drainTimeout bounds Drain. What is not back by then runs again at its submitter, once that misses this peer.
 const drainTimeout = 1500 * time.Millisecond
 
 // Drain gives tasks of other peers back to them, as far as that is quick. Afterwards this peer takes no more.
-func (n *Driver) Drain() {
-	ctx, cancel := context.WithTimeout(n.mesh.Ctx, drainTimeout)
+func (d *Driver) Drain() {
+	ctx, cancel := context.WithTimeout(d.mesh.Ctx, drainTimeout)
 	defer cancel()
-	n.Scheduler.Drain(ctx)
+	d.Scheduler.Drain(ctx)
 }
 
 // IsReady reports whether tasks may run here.
-func (n *Driver) IsReady() bool {
+func (d *Driver) IsReady() bool {
 	select {
-	case <-n.Ready:
+	case <-d.Ready:
 		return true
 	default:
 		return false
@@ -74,21 +74,21 @@ func (n *Driver) IsReady() bool {
 }
 
 // Look lets a function read the state of the scheduler. It runs on the scheduler's loop, and must not block.
-func (n *Driver) Look(ctx context.Context, read func(*compute.Scheduler)) error {
-	return n.Scheduler.Look(ctx, read)
+func (d *Driver) Look(ctx context.Context, read func(*compute.Scheduler)) error {
+	return d.Scheduler.Look(ctx, read)
 }
 
 // CreateInputs makes a file for the inputs of a job that is about to be submitted.
-func (n *Driver) CreateInputs() (*InputFile, error) { return n.Inputs.Create() }
+func (d *Driver) CreateInputs() (*InputFile, error) { return d.Inputs.Create() }
 
 // DurableLeft returns how many tasks of a durable job have no result yet. It is 0 if this peer does not own the job.
-func (n *Driver) DurableLeft(id compute.ID) int { return n.Durable.Left(id) }
+func (d *Driver) DurableLeft(id compute.ID) int { return d.Durable.Left(id) }
 
 // Functions returns what can run here: the names of functions, and compute.CapWASM for modules.
-func (n *Driver) Functions() []string { return n.Workers.Names() }
+func (d *Driver) Functions() []string { return d.Workers.Names() }
 
 // Slots returns how many tasks run here at once.
-func (n *Driver) Slots() int { return n.Workers.Slots }
+func (d *Driver) Slots() int { return d.Workers.Slots }
 
 // Stats are counters since the start of the peer.
 type Stats struct {
@@ -98,10 +98,10 @@ type Stats struct {
 }
 
 // Stats returns the counters.
-func (n *Driver) Stats() Stats {
-	s := Stats{Funcs: n.Workers.Pool.Stats(), Refused: n.Scheduler.Loop.Stats().Refused}
-	if n.Workers.Sandbox != nil {
-		s.Modules = n.Workers.Sandbox.Stats()
+func (d *Driver) Stats() Stats {
+	s := Stats{Funcs: d.Workers.Pool.Stats(), Refused: d.Scheduler.Loop.Stats().Refused}
+	if d.Workers.Sandbox != nil {
+		s.Modules = d.Workers.Sandbox.Stats()
 	}
 	return s
 }

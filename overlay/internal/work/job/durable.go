@@ -19,25 +19,25 @@ import (
 // readDurable returns the state of a durable job as the job's register in the ring has it, without results.
 // The ledger is the content of that register: it says who owns the job, and which batches hold the results
 // of which tasks.
-func (n *Driver) readDurable(ctx context.Context, id compute.ID) (client.Job, *compute.Ledger, error) {
-	s, err := n.Durable.Read(ctx, id)
+func (d *Driver) readDurable(ctx context.Context, id compute.ID) (client.Job, *compute.Ledger, error) {
+	s, err := d.Durable.Read(ctx, id)
 	switch {
 	case errors.Is(err, compute.ErrNoJob):
 		return client.Job{}, nil, ErrNoJob(id)
 	case err != nil:
 		return client.Job{}, nil, fmt.Errorf("job %s: %w", id, err)
 	}
-	return n.durableOf(&s), &s.Ledger, nil
+	return d.durableOf(&s), &s.Ledger, nil
 }
 
 // durableOf returns a durable job as people see it, without results.
-func (n *Driver) durableOf(s *durable.Summary) client.Job {
+func (d *Driver) durableOf(s *durable.Summary) client.Job {
 	l := &s.Ledger
 	j := client.Job{
-		ID: s.ID.String(), Code: l.Code, Durable: true, Owner: n.mesh.FormatID(l.Owner), Epoch: l.Epoch, State: "running",
+		ID: s.ID.String(), Code: l.Code, Durable: true, Owner: d.mesh.FormatID(l.Owner), Epoch: l.Epoch, State: "running",
 		Tasks: int(l.Tasks), Done: l.Done() - int(l.Failed), Failed: int(l.Failed), ByPeer: make(map[string]int),
 	}
-	n.addOrigin(&j, s.Origin)
+	d.addOrigin(&j, s.Origin)
 	if l.State != compute.LedgerRunning {
 		j.Finished = s.Ended
 	}
@@ -53,22 +53,22 @@ func (n *Driver) durableOf(s *durable.Summary) client.Job {
 }
 
 // addOrigin adds when a job was submitted, and by whom, if that is known.
-func (n *Driver) addOrigin(j *client.Job, o durable.Origin) {
+func (d *Driver) addOrigin(j *client.Job, o durable.Origin) {
 	if j.Submitted = o.Submitted; o.By != "" {
-		j.By = n.mesh.FormatID(o.By)
+		j.By = d.mesh.FormatID(o.By)
 	}
 }
 
 // ShowDurable returns a durable job with the results from task q.From on, at least as many as the
 // query wants.
-func (n *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQuery) (client.Job, error) {
-	j, ledger, err := n.readDurable(ctx, id)
+func (d *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQuery) (client.Job, error) {
+	j, ledger, err := d.readDurable(ctx, id)
 	if err != nil {
 		return j, err
 	}
 	// The spec has what the register does not: code, limits and inputs. It is stored once, and expires
 	// after a week.
-	spec, err := n.Durable.Spec(ctx, id)
+	spec, err := d.Durable.Spec(ctx, id)
 	switch {
 	case errors.Is(err, client.ErrNotFound) && q.From == 0: // later on, the results would seem to end here
 		j.Why = "its inputs and results were kept for a week, and are gone"
@@ -77,8 +77,8 @@ func (n *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQue
 		return j, err
 	}
 	j.Verify, j.Priority, j.Deadline = spec.Verify, int(spec.Priority), spec.Deadline
-	n.addOrigin(&j, durable.OriginOf(&spec))
-	err = n.addResults(ctx, &j, id, ledger, q)
+	d.addOrigin(&j, durable.OriginOf(&spec))
+	err = d.addResults(ctx, &j, id, ledger, q)
 	// Results were placed by their index, so those before the first that is wanted are empty here.
 	j.Results = j.Results[min(q.From, len(j.Results)):]
 	return j, err
@@ -87,14 +87,14 @@ func (n *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQue
 // addResults adds the results that a ledger lists, and the states of the other tasks as the owner has
 // them. A query that begins with the first task gets all, since what is told of the whole job follows
 // from them.
-func (n *Driver) addResults(ctx context.Context, j *client.Job, id compute.ID, l *compute.Ledger, q client.JobQuery) error {
+func (d *Driver) addResults(ctx context.Context, j *client.Job, id compute.ID, l *compute.Ledger, q client.JobQuery) error {
 	// This is the state of a task of which nothing else is known. Only the owner's scheduler knows where a
 	// task runs.
 	state := "queued"
 	switch {
 	case l.State == compute.LedgerCancelled:
 		state = "cancelled"
-	case l.Owner != n.mesh.Self.Peer:
+	case l.Owner != d.mesh.Self.Peer:
 		state = "open"
 	}
 	j.Results = make([]client.TaskResult, l.Tasks)
@@ -104,10 +104,10 @@ func (n *Driver) addResults(ctx context.Context, j *client.Job, id compute.ID, l
 	// What the owner says comes first. Committed results then replace it, because they are final.
 	switch {
 	case l.State != compute.LedgerRunning:
-	case l.Owner != n.mesh.Self.Peer:
-		n.AskState(ctx, j, id, l.Owner)
+	case l.Owner != d.mesh.Self.Peer:
+		d.AskState(ctx, j, id, l.Owner)
 	default:
-		if err := n.addOwnState(ctx, j, id); err != nil {
+		if err := d.addOwnState(ctx, j, id); err != nil {
 			return err
 		}
 	}
@@ -117,7 +117,7 @@ func (n *Driver) addResults(ctx context.Context, j *client.Job, id compute.ID, l
 	for i := q.From; i < len(batches) && (q.From == 0 || q.Bytes == 0 || size < q.Bytes); i++ {
 		if b := batches[i]; b != nil {
 			bare := q.Bare || q.Bytes > 0 && size >= q.Bytes // cutJob would drop the outputs
-			if err := n.addBatch(ctx, j, id, b, bare); err != nil {
+			if err := d.addBatch(ctx, j, id, b, bare); err != nil {
 				return err
 			}
 			for _, t := range b.Tasks {
@@ -147,25 +147,25 @@ func batchesOf(l *compute.Ledger) []*compute.Batch {
 
 // addBatch reads a batch of results from the ring and adds them to the job. If bare is set, it leaves the
 // outputs out.
-func (n *Driver) addBatch(ctx context.Context, j *client.Job, id compute.ID, b *compute.Batch, bare bool) error {
-	results, err := n.Durable.Results(ctx, id, b, bare)
+func (d *Driver) addBatch(ctx context.Context, j *client.Job, id compute.ID, b *compute.Batch, bare bool) error {
+	results, err := d.Durable.Results(ctx, id, b, bare)
 	if err != nil {
 		return fmt.Errorf("results of job %s: %w", id, err)
 	}
 	for i := range results {
 		// The batch comes from the ring, so its indexes are checked.
 		if int(results[i].Index) < len(j.Results) {
-			n.addResult(j, &results[i])
+			d.addResult(j, &results[i])
 		}
 	}
 	return nil
 }
 
 // addResult adds the result of a task, and what follows from it for the whole job.
-func (n *Driver) addResult(j *client.Job, r *wire.DurableResult) {
+func (d *Driver) addResult(j *client.Job, r *wire.DurableResult) {
 	t := &j.Results[r.Index]
-	t.State, t.Peer, t.Attempts = "done", n.mesh.FormatID(r.Peer), r.Attempts
-	t.Votes = n.votesOf(r.Votes)
+	t.State, t.Peer, t.Attempts = "done", d.mesh.FormatID(r.Peer), r.Attempts
+	t.Votes = d.votesOf(r.Votes)
 	t.Output, t.Error, t.Log, t.MS = r.Output, r.Err, string(r.Log), inMS(r.Elapsed)
 	t.Code = codeOfResult(r.Code, r.Err)
 	outcome := compute.OutcomeOK
@@ -191,15 +191,15 @@ func (n *Driver) addResult(j *client.Job, r *wire.DurableResult) {
 	}
 	// The full history is stored only of a task that failed at least once. Of others the single attempt
 	// follows from the result.
-	if t.History = n.historyOf(r.History); len(t.History) == 0 {
+	if t.History = d.historyOf(r.History); len(t.History) == 0 {
 		t.History = []client.Attempt{last}
 	}
 }
 
 // addOwnState adds the state of the tasks that are running or queued in this peer's scheduler. This peer
 // must own the job.
-func (n *Driver) addOwnState(ctx context.Context, job *client.Job, id compute.ID) error {
-	j := n.Durable.Owned(id)
+func (d *Driver) addOwnState(ctx context.Context, job *client.Job, id compute.ID) error {
+	j := d.Durable.Owned(id)
 	if j == nil {
 		return nil
 	}
@@ -208,7 +208,7 @@ func (n *Driver) addOwnState(ctx context.Context, job *client.Job, id compute.ID
 		return nil
 	}
 	run, indexes := j.Run()
-	return n.Scheduler.Look(ctx, func(core *compute.Scheduler) {
+	return d.Scheduler.Look(ctx, func(core *compute.Scheduler) {
 		if st, ok := core.Job(run); ok && st.State == compute.JobWaiting {
 			job.State, job.Why, job.Able = string(st.State), st.Why, st.Able
 		}
@@ -216,7 +216,7 @@ func (n *Driver) addOwnState(ctx context.Context, job *client.Job, id compute.ID
 			if int(indexes[i]) >= len(job.Results) {
 				break // the register was changed by hand, and speaks of fewer tasks
 			}
-			r := n.resultOf(&st)
+			r := d.resultOf(&st)
 			r.Task, r.Index, r.Output = job.Results[indexes[i]].Task, int(indexes[i]), nil
 			if st.State.Final() {
 				r.State = "running" // its result is not committed yet
@@ -228,10 +228,10 @@ func (n *Driver) addOwnState(ctx context.Context, job *client.Job, id compute.ID
 
 // AskState adds the state of the open tasks of a job that another peer owns, by asking that peer. If it
 // does not answer, the job says so, and its tasks keep the states that they have.
-func (n *Driver) AskState(ctx context.Context, job *client.Job, id compute.ID, owner chord.PeerID) {
-	state, err := n.Durable.AskState(ctx, id, owner)
+func (d *Driver) AskState(ctx context.Context, job *client.Job, id compute.ID, owner chord.PeerID) {
+	state, err := d.Durable.AskState(ctx, id, owner)
 	if err != nil {
-		n.mesh.Log.Debug("ask for the state of a durable job", "peer", n.mesh.FormatID(owner), "err", err)
+		d.mesh.Log.Debug("ask for the state of a durable job", "peer", d.mesh.FormatID(owner), "err", err)
 		job.Why = "its owner does not answer, which alone knows how the open tasks stand"
 		return
 	}
@@ -245,19 +245,19 @@ func (n *Driver) AskState(ctx context.Context, job *client.Job, id compute.ID, o
 		}
 		r := &job.Results[t.Index]
 		if r.State, r.Attempts = t.State, t.Attempts; t.Peer != "" {
-			r.Peer = n.mesh.FormatID(t.Peer)
+			r.Peer = d.mesh.FormatID(t.Peer)
 		}
 	}
 }
 
 // waitDurable returns a durable job, with the results that are asked for, when it has ended.
-func (n *Driver) waitDurable(ctx context.Context, id compute.ID, q client.JobQuery) (p client.JobPart, err error) {
-	err = n.pollDurable(ctx, id, func() (bool, error) {
-		j, _, err := n.readDurable(ctx, id)
+func (d *Driver) waitDurable(ctx context.Context, id compute.ID, q client.JobQuery) (p client.JobPart, err error) {
+	err = d.pollDurable(ctx, id, func() (bool, error) {
+		j, _, err := d.readDurable(ctx, id)
 		if err != nil || !j.Ended() {
 			return false, err
 		}
-		j, err = n.ShowDurable(ctx, id, q)
+		j, err = d.ShowDurable(ctx, id, q)
 		p = cutJob(j, q)
 		return true, err
 	})
@@ -269,13 +269,13 @@ func (n *Driver) waitDurable(ctx context.Context, id compute.ID, q client.JobQue
 
 // pollDurable calls look until it is done or fails for good, with pauses that grow to a second. A
 // durable job goes on while its records cannot be read, so that does not end the wait for it.
-func (n *Driver) pollDurable(ctx context.Context, id compute.ID, look func() (done bool, err error)) error {
+func (d *Driver) pollDurable(ctx context.Context, id compute.ID, look func() (done bool, err error)) error {
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		done, err := look()
 		switch {
 		case err == nil && done:
 			return nil
-		case n.mesh.Ctx.Err() != nil:
+		case d.mesh.Ctx.Err() != nil:
 			return client.ErrClosed
 		case err != nil && ctx.Err() == nil && !errors.Is(err, client.ErrQuorum) && !errors.Is(err, context.DeadlineExceeded):
 			return err

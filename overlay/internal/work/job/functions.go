@@ -41,12 +41,12 @@ func (s *Scheduler) findFunction(ctx context.Context, code compute.Code, require
 }
 
 // RequireFunction returns an error unless some peer has a function, or has it soon.
-func (n *Driver) RequireFunction(ctx context.Context, name string) error {
+func (d *Driver) RequireFunction(ctx context.Context, name string) error {
 	full, err := compute.FuncName(name)
 	if err != nil {
 		return mesh.Usage("submit: %w", err)
 	}
-	return n.Scheduler.findFunction(ctx, compute.Code{Func: full}, true)
+	return d.Scheduler.findFunction(ctx, compute.Code{Func: full}, true)
 }
 
 // awaitFunction waits until a peer is known that can run the code. After functionTimeout it returns an

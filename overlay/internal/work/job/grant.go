@@ -31,7 +31,7 @@ var _ wasm.Store = grant{}
 
 // Granted returns the part of the store that a module may use whose job was granted a namespace. The
 // job may have been submitted at another peer, so each key is checked here.
-func (n *Driver) Granted(namespace string) wasm.Store { return grant{n.kv, namespace} }
+func (d *Driver) Granted(namespace string) wasm.Store { return grant{d.kv, namespace} }
 
 // CheckGrant refuses a namespace that cannot be granted: one of the system's, or an owned one, whose
 // writes this peer would sign.

@@ -12,21 +12,21 @@ import (
 )
 
 // Wait does the work of Node.Wait, where it is documented.
-func (n *Driver) Wait(ctx context.Context, id string) (client.Job, error) {
-	p, err := n.WaitPart(ctx, client.JobQuery{ID: id, Parts: true})
+func (d *Driver) Wait(ctx context.Context, id string) (client.Job, error) {
+	p, err := d.WaitPart(ctx, client.JobQuery{ID: id, Parts: true})
 	return p.Job, err
 }
 
 // Job does the work of Node.Job, where it is documented.
-func (n *Driver) Job(ctx context.Context, id string) (client.Job, error) {
-	p, err := n.JobPart(ctx, client.JobQuery{ID: id, Parts: true})
+func (d *Driver) Job(ctx context.Context, id string) (client.Job, error) {
+	p, err := d.JobPart(ctx, client.JobQuery{ID: id, Parts: true})
 	return p.Job, err
 }
 
 // Jobs does the work of Node.Jobs, where it is documented.
-func (n *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
+func (d *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
 	var all []compute.JobStatus
-	if err := n.Scheduler.Look(ctx, func(core *compute.Scheduler) { all = core.Jobs() }); err != nil {
+	if err := d.Scheduler.Look(ctx, func(core *compute.Scheduler) { all = core.Jobs() }); err != nil {
 		return nil, err
 	}
 	// A job is sorted by when it was submitted, or else by when this peer heard of it.
@@ -35,18 +35,18 @@ func (n *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
 		job client.Job
 	}
 	var list []dated
-	for _, s := range n.Durable.List(ctx) {
+	for _, s := range d.Durable.List(ctx) {
 		at := s.Submitted
 		if at.IsZero() {
 			at = s.First // when this peer heard of it
 		}
-		list = append(list, dated{at, n.durableOf(&s)})
+		list = append(list, dated{at, d.durableOf(&s)})
 	}
 	// The owner of a durable job runs its tasks as a job of the scheduler's. The list has the durable job
 	// itself already, so that one is left out.
 	for _, st := range slices.Backward(all) {
-		if !n.Durable.IsRun(st.ID) {
-			list = append(list, dated{st.Submitted, n.jobOf(st)})
+		if !d.Durable.IsRun(st.ID) {
+			list = append(list, dated{st.Submitted, d.jobOf(st)})
 		}
 	}
 	slices.SortStableFunc(list, func(a, b dated) int { return b.at.Compare(a.at) })
@@ -58,7 +58,7 @@ func (n *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
 }
 
 // CancelJob does the work of Node.CancelJob, where it is documented.
-func (n *Driver) CancelJob(ctx context.Context, id string) error {
+func (d *Driver) CancelJob(ctx context.Context, id string) error {
 	want, err := ParseJob(id)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (n *Driver) CancelJob(ctx context.Context, id string) error {
 	// A job is either in the scheduler or durable. Most are in the scheduler, which answers without asking
 	// other peers.
 	var refused error
-	err = n.Scheduler.act(ctx, func(core *compute.Scheduler, now time.Time) (out compute.Output) {
+	err = d.Scheduler.act(ctx, func(core *compute.Scheduler, now time.Time) (out compute.Output) {
 		out, refused = core.Cancel(now, want)
 		return out
 	})
@@ -74,7 +74,7 @@ func (n *Driver) CancelJob(ctx context.Context, id string) error {
 		return err // the scheduler may cancel the job yet
 	}
 	if errors.Is(refused, compute.ErrNoJob) {
-		refused = n.Durable.Cancel(ctx, want)
+		refused = d.Durable.Cancel(ctx, want)
 	}
 	if errors.Is(refused, compute.ErrNoJob) {
 		return ErrNoJob(want)

@@ -68,24 +68,24 @@ func newModules(kv Records, log *slog.Logger, dir string) *modules {
 }
 
 // StoreModule makes sure that the ring has a module, which is given or named by its hash.
-func (n *Driver) StoreModule(ctx context.Context, code client.Code) (compute.Code, error) {
-	return n.moduleCode(ctx, code)
+func (d *Driver) StoreModule(ctx context.Context, code client.Code) (compute.Code, error) {
+	return d.moduleCode(ctx, code)
 }
 
 // RunModule runs a module in this peer's sandbox, for a task of a function that has it as a part.
-func (n *Driver) RunModule(ctx context.Context, code compute.Code, input []byte) (wasm.Result, error) {
-	r := n.moduleRequest(code)
+func (d *Driver) RunModule(ctx context.Context, code compute.Code, input []byte) (wasm.Result, error) {
+	r := d.moduleRequest(code)
 	r.Input, r.Seed = input, sha256.Sum256(input)
-	return n.Workers.Sandbox.Run(ctx, r)
+	return d.Workers.Sandbox.Run(ctx, r)
 }
 
 // ModuleRows returns a module as a function of questions in SQL, which runs in this peer's sandbox.
-func (n *Driver) ModuleRows(code compute.Code) *wasm.Rows {
-	return wasm.NewRows(n.Workers.Sandbox.Run, n.moduleRequest(code))
+func (d *Driver) ModuleRows(code compute.Code) *wasm.Rows {
+	return wasm.NewRows(d.Workers.Sandbox.Run, d.moduleRequest(code))
 }
 
-func (n *Driver) moduleRequest(code compute.Code) wasm.Request {
-	return wasm.Request{Hash: code.Module, Fetch: func(ctx context.Context) ([]byte, error) { return n.modules.bytes(ctx, code) }}
+func (d *Driver) moduleRequest(code compute.Code) wasm.Request {
+	return wasm.Request{Hash: code.Module, Fetch: func(ctx context.Context) ([]byte, error) { return d.modules.bytes(ctx, code) }}
 }
 
 // put stores a module in the ring, in pieces of pieceBytes. It skips a module that was there less than

@@ -13,23 +13,23 @@ import (
 const resultsPage = 256
 
 // WaitPart returns a job, with the results that are asked for, once it has ended.
-func (n *Driver) WaitPart(ctx context.Context, q client.JobQuery) (client.JobPart, error) {
+func (d *Driver) WaitPart(ctx context.Context, q client.JobQuery) (client.JobPart, error) {
 	job, err := ParseJob(q.ID)
 	if err != nil {
 		return client.JobPart{}, err
 	}
-	switch err := n.Scheduler.Wait(ctx, job); {
+	switch err := d.Scheduler.Wait(ctx, job); {
 	case errors.Is(err, client.ErrNotFound):
-		return n.waitDurable(ctx, job, q)
+		return d.waitDurable(ctx, job, q)
 	case err != nil:
 		return client.JobPart{}, err
 	}
-	return n.JobPart(ctx, q)
+	return d.JobPart(ctx, q)
 }
 
 // JobPart returns the state of a job with some of its results: those of a large job do not fit in one
 // message. They begin with task q.From and take about q.Bytes.
-func (n *Driver) JobPart(ctx context.Context, q client.JobQuery) (client.JobPart, error) {
+func (d *Driver) JobPart(ctx context.Context, q client.JobQuery) (client.JobPart, error) {
 	var none client.JobPart
 	want, err := ParseJob(q.ID)
 	if err != nil {
@@ -47,7 +47,7 @@ func (n *Driver) JobPart(ctx context.Context, q client.JobQuery) (client.JobPart
 		parts []compute.PartRun
 		runs  int
 	)
-	err = n.Scheduler.Look(ctx, func(core *compute.Scheduler) {
+	err = d.Scheduler.Look(ctx, func(core *compute.Scheduler) {
 		if st, known = core.Job(want); known {
 			list, more = tasksFrom(core, want, q)
 			if q.Parts && q.From == 0 {
@@ -63,14 +63,14 @@ func (n *Driver) JobPart(ctx context.Context, q client.JobQuery) (client.JobPart
 	}
 	// The scheduler does not have the job. It may be a durable one.
 	if !known {
-		j, err := n.ShowDurable(ctx, want, q)
+		j, err := d.ShowDurable(ctx, want, q)
 		return cutJob(j, q), err
 	}
-	j := n.jobOf(st)
+	j := d.jobOf(st)
 	for i := range list {
-		j.Results = append(j.Results, n.resultOf(&list[i]))
+		j.Results = append(j.Results, d.resultOf(&list[i]))
 	}
-	j.Parts, j.PartRuns = n.partsOf(parts), runs
+	j.Parts, j.PartRuns = d.partsOf(parts), runs
 	p := cutJob(j, q)
 	// The results fit, but tasksFrom stopped early: the next part begins behind them.
 	if more && p.Next == 0 {

@@ -14,7 +14,7 @@ const resultsGather = 2 * time.Millisecond
 
 // ResultsPart waits for the next results of a job: those behind the first q.From, in the order in which
 // tasks end or, if q.InOrder is set, in that of the inputs.
-func (n *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client.ResultsPart, error) {
+func (d *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client.ResultsPart, error) {
 	var none client.ResultsPart
 	id, err := ParseJob(q.ID)
 	if err != nil {
@@ -24,16 +24,16 @@ func (n *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client
 		return none, mesh.Usage("job %s: results from %d on", q.ID, q.From)
 	}
 	for {
-		changed := n.Scheduler.changed.next(id) // before the look, so that no change is missed
-		p, known, err := n.endedTasks(ctx, id, q)
+		changed := d.Scheduler.changed.next(id) // before the look, so that no change is missed
+		p, known, err := d.endedTasks(ctx, id, q)
 		if err != nil || !known {
-			n.Scheduler.changed.fire(id) // others look again, and no channel is left
+			d.Scheduler.changed.fire(id) // others look again, and no channel is left
 		}
 		switch {
 		case err != nil:
 			return none, err
 		case !known:
-			return n.waitDurableResults(ctx, id, q)
+			return d.waitDurableResults(ctx, id, q)
 		case len(p.Results) > 0 || p.Last:
 			return p, nil
 		}
@@ -41,20 +41,20 @@ func (n *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client
 		case <-changed:
 			mesh.Sleep(ctx, resultsGather)
 		case <-ctx.Done():
-			return none, n.Scheduler.whyWaiting(id, ctx.Err())
-		case <-n.mesh.Ctx.Done():
+			return none, d.Scheduler.whyWaiting(id, ctx.Err())
+		case <-d.mesh.Ctx.Done():
 			return none, client.ErrClosed
 		}
 	}
 }
 
 // endedTasks returns the next results of a job of the scheduler's, if there are any.
-func (n *Driver) endedTasks(ctx context.Context, id compute.ID, q client.ResultsQuery) (p client.ResultsPart, known bool, err error) {
+func (d *Driver) endedTasks(ctx context.Context, id compute.ID, q client.ResultsQuery) (p client.ResultsPart, known bool, err error) {
 	for size := 0; ; {
 		var list []compute.TaskStatus
 		var st compute.JobStatus
 		from := q.From + len(p.Results)
-		err := n.Scheduler.Look(ctx, func(core *compute.Scheduler) {
+		err := d.Scheduler.Look(ctx, func(core *compute.Scheduler) {
 			if st, known = core.Job(id); !known {
 				return
 			}
@@ -75,7 +75,7 @@ func (n *Driver) endedTasks(ctx context.Context, id compute.ID, q client.Results
 			return p, known, err
 		}
 		for i := range list {
-			r := n.resultOf(&list[i])
+			r := d.resultOf(&list[i])
 			p.Results = append(p.Results, r)
 			if size += sizeOfTask(&r, false); q.Bytes > 0 && size >= q.Bytes {
 				return p, true, nil
@@ -91,17 +91,17 @@ func (n *Driver) endedTasks(ctx context.Context, id compute.ID, q client.Results
 }
 
 // waitDurableResults waits for the next results of a durable job. Its owner commits them in batches.
-func (n *Driver) waitDurableResults(ctx context.Context, id compute.ID, q client.ResultsQuery) (p client.ResultsPart, err error) {
-	err = n.pollDurable(ctx, id, func() (bool, error) {
-		p, err = n.durableResults(ctx, id, q)
+func (d *Driver) waitDurableResults(ctx context.Context, id compute.ID, q client.ResultsQuery) (p client.ResultsPart, err error) {
+	err = d.pollDurable(ctx, id, func() (bool, error) {
+		p, err = d.durableResults(ctx, id, q)
 		return len(p.Results) > 0 || p.Last, err
 	})
 	return p, err
 }
 
 // durableResults returns the next results of a durable job, if there are any.
-func (n *Driver) durableResults(ctx context.Context, id compute.ID, q client.ResultsQuery) (p client.ResultsPart, err error) {
-	j, ledger, err := n.readDurable(ctx, id)
+func (d *Driver) durableResults(ctx context.Context, id compute.ID, q client.ResultsQuery) (p client.ResultsPart, err error) {
+	j, ledger, err := d.readDurable(ctx, id)
 	if err != nil {
 		return p, err
 	}
@@ -121,7 +121,7 @@ func (n *Driver) durableResults(ctx context.Context, id compute.ID, q client.Res
 		if b := batches[t]; b == nil {
 			r.State = "cancelled"
 		} else if !read[b] {
-			if err := n.addBatch(ctx, &j, id, b, false); err != nil {
+			if err := d.addBatch(ctx, &j, id, b, false); err != nil {
 				return p, err
 			}
 			read[b] = true

@@ -98,7 +98,7 @@ func (s stepper) Step(now time.Time, m compute.Message) compute.Output {
 }
 
 // newScheduler returns a scheduler with a new core. Its workers must have been opened.
-func newScheduler(n *Driver, cfg compute.Config) (*Scheduler, error) {
+func newScheduler(d *Driver, cfg compute.Config) (*Scheduler, error) {
 	// The seed is random, so that peers do not choose the same victims when they steal tasks.
 	var seed [32]byte
 	cryptorand.Read(seed[:]) // it does not fail
@@ -106,8 +106,8 @@ func newScheduler(n *Driver, cfg compute.Config) (*Scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Scheduler{mesh: n.mesh, workers: n.Workers.Pool, files: n.Inputs, jobsChanged: n.Durable.RunsChanged, inputs: make(map[compute.ID]*InputFile)}
-	refused := func(err error) { n.mesh.Log.Debug("task message refused", "err", err) }
+	s := &Scheduler{mesh: d.mesh, workers: d.Workers.Pool, files: d.Inputs, jobsChanged: d.Durable.RunsChanged, inputs: make(map[compute.ID]*InputFile)}
+	refused := func(err error) { d.mesh.Log.Debug("task message refused", "err", err) }
 	s.Loop = drive.New(stepper{core, refused}, s.output, drive.Config{Inbox: 16 << 10})
 	return s, nil
 }
@@ -333,7 +333,7 @@ func (s *Scheduler) Receive(_ context.Context, req *rpc.Request) ([]byte, error)
 // Neighbours returns the peers of a view from which the scheduler may steal. Its lifelines are the
 // peers at distances of powers of two in the order of peer IDs: a graph of the shape of Chord's
 // fingers, which connects all peers by few steps.
-func (n *Driver) Neighbours(v *chord.View) []compute.Neighbor {
+func (d *Driver) Neighbours(v *chord.View) []compute.Neighbor {
 	peers := v.Peers()
 	self := slices.IndexFunc(peers, func(p chord.Peer) bool { return p.ID == v.Self() })
 	ns := make([]compute.Neighbor, 0, len(peers))
@@ -343,7 +343,7 @@ func (n *Driver) Neighbours(v *chord.View) []compute.Neighbor {
 		}
 		// Distances are counted around the ring of peers. A power of two has a single bit set.
 		distance := uint((i - self + len(peers)) % len(peers))
-		ns = append(ns, compute.Neighbor{ID: p.ID, RTT: n.mesh.Host.RTT(p.ID), Lifeline: bits.OnesCount(distance) == 1})
+		ns = append(ns, compute.Neighbor{ID: p.ID, RTT: d.mesh.Host.RTT(p.ID), Lifeline: bits.OnesCount(distance) == 1})
 	}
 	return ns
 }

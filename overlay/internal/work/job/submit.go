@@ -17,8 +17,8 @@ import (
 )
 
 // Submit does the work of Node.Submit, where it is documented.
-func (n *Driver) Submit(ctx context.Context, spec client.JobSpec) (string, error) {
-	id, err := n.SubmitAs(ctx, spec, "")
+func (d *Driver) Submit(ctx context.Context, spec client.JobSpec) (string, error) {
+	id, err := d.SubmitAs(ctx, spec, "")
 	if err != nil {
 		return "", err
 	}
@@ -26,13 +26,13 @@ func (n *Driver) Submit(ctx context.Context, spec client.JobSpec) (string, error
 }
 
 // SubmitAs starts a job on behalf of a guest of the ring, or of this peer ("").
-func (n *Driver) SubmitAs(ctx context.Context, spec client.JobSpec, by chord.PeerID) (compute.ID, error) {
-	return n.SubmitKept(ctx, spec, nil, by)
+func (d *Driver) SubmitAs(ctx context.Context, spec client.JobSpec, by chord.PeerID) (compute.ID, error) {
+	return d.SubmitKept(ctx, spec, nil, by)
 }
 
 // SubmitKept is SubmitAs for a job whose inputs may be in a file already. This call takes the file over: it
 // is dropped when the job ends, or at once if the job is refused.
-func (n *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *KeptInputs, by chord.PeerID) (id compute.ID, err error) {
+func (d *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *KeptInputs, by chord.PeerID) (id compute.ID, err error) {
 	if kept != nil {
 		file := kept.File
 		defer func() {
@@ -55,8 +55,8 @@ func (n *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *Kept
 		return id, err
 	}
 	if spec.Memory != 0 && spec.Code.Func != "" { // programs that set it have to keep working, so it is not refused
-		n.Scheduler.idleMemory.Do(func() {
-			n.mesh.Log.Warn("a job's memory limit does nothing for a function of Go, which shares the memory of its peer", "func", spec.Code.Func)
+		d.Scheduler.idleMemory.Do(func() {
+			d.mesh.Log.Warn("a job's memory limit does nothing for a function of Go, which shares the memory of its peer", "func", spec.Code.Func)
 		})
 	}
 	s := compute.Spec{
@@ -66,29 +66,29 @@ func (n *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *Kept
 	if spec.Deadline > 0 {
 		s.Deadline = time.Now().Add(spec.Deadline)
 	}
-	if s.Code, err = n.codeOf(ctx, &spec); err != nil {
+	if s.Code, err = d.codeOf(ctx, &spec); err != nil {
 		return id, err
 	}
 	if spec.Each != "" {
-		if s.Inputs, err = n.kv.ListInputs(ctx, spec.Each); err != nil {
+		if s.Inputs, err = d.kv.ListInputs(ctx, spec.Each); err != nil {
 			return id, err
 		}
 	}
 	// From here on the inputs are known. A job whose function nobody has is refused before any of it is
 	// stored.
-	if err := n.Scheduler.findFunction(ctx, s.Code, spec.Require); err != nil {
+	if err := d.Scheduler.findFunction(ctx, s.Code, spec.Require); err != nil {
 		return id, err
 	}
 	byKey := spec.Keys || spec.Each != "" // the inputs are keys
 	if spec.Durable {
-		id, err = n.Durable.Submit(ctx, s, byKey, by)
+		id, err = d.Durable.Submit(ctx, s, byKey, by)
 		return id, submitError(err)
 	}
 	// The scheduler sends a task that reads a key to a peer that stores the key, if it can.
 	if byKey && kept == nil {
-		s.Near = n.kv.HoldersOf(ctx, s.Inputs)
+		s.Near = d.kv.HoldersOf(ctx, s.Inputs)
 	}
-	id, err = n.Scheduler.submit(ctx, s, kept)
+	id, err = d.Scheduler.submit(ctx, s, kept)
 	return id, submitError(err)
 }
 
@@ -114,12 +114,12 @@ func checkSpec(spec *client.JobSpec, hasKept bool) error {
 }
 
 // codeOf returns the code of a job: a function of Go or, if it names none, a module.
-func (n *Driver) codeOf(ctx context.Context, spec *client.JobSpec) (compute.Code, error) {
+func (d *Driver) codeOf(ctx context.Context, spec *client.JobSpec) (compute.Code, error) {
 	if len(spec.Code.Module) > 0 || spec.Code.Hash != "" {
 		if err := CheckGrant(spec.Grant); err != nil {
 			return compute.Code{}, err
 		}
-		return n.moduleCode(ctx, spec.Code)
+		return d.moduleCode(ctx, spec.Code)
 	}
 	name, err := compute.FuncName(spec.Code.Func)
 	if err != nil {
@@ -129,8 +129,8 @@ func (n *Driver) codeOf(ctx context.Context, spec *client.JobSpec) (compute.Code
 }
 
 // moduleCode returns the code of a WebAssembly module that a job brings along, or names by its hash.
-func (n *Driver) moduleCode(ctx context.Context, code client.Code) (compute.Code, error) {
-	if n.modules == nil {
+func (d *Driver) moduleCode(ctx context.Context, code client.Code) (compute.Code, error) {
+	if d.modules == nil {
 		return compute.Code{}, &client.Error{
 			Code:    client.CodeNotAvailable,
 			Message: "submit: this program does not lend itself as the sandbox of WebAssembly tasks",
@@ -144,7 +144,7 @@ func (n *Driver) moduleCode(ctx context.Context, code client.Code) (compute.Code
 				Fix: "GOOS=wasip1 GOARCH=wasm go build -o task.wasm . (or another compiler for WASI preview 1)",
 			}
 		}
-		return n.modules.put(ctx, code.Module)
+		return d.modules.put(ctx, code.Module)
 	}
 	b, err := hex.DecodeString(code.Hash)
 	switch {
@@ -154,7 +154,7 @@ func (n *Driver) moduleCode(ctx context.Context, code client.Code) (compute.Code
 		return compute.Code{}, mesh.Usage("submit: both a module and the hash of one are given")
 	}
 	// A hash alone names a module that an earlier job stored.
-	found, err := n.modules.find(ctx, [sha256.Size]byte(b))
+	found, err := d.modules.find(ctx, [sha256.Size]byte(b))
 	if errors.Is(err, client.ErrNotFound) {
 		return compute.Code{}, &client.Error{
 			Code: client.CodeNotFound, Message: fmt.Sprintf("submit: module %s: the ring does not have it", code.Hash),

@@ -9,9 +9,9 @@ import (
 
 // A durable job that is refused gives the file of its inputs up, and no more than that.
 func TestSubmitRefusedGivesInputsUp(t *testing.T) {
-	n := &Driver{Inputs: newInputFiles(t.TempDir())}
+	d := &Driver{Inputs: newInputFiles(t.TempDir())}
 	for _, durable := range []bool{false, true} {
-		file, err := n.Inputs.Create()
+		file, err := d.Inputs.Create()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -20,11 +20,11 @@ func TestSubmitRefusedGivesInputsUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		kept := &KeptInputs{File: file, Blobs: []compute.Blob{blob}}
-		_, err = n.SubmitKept(t.Context(), client.JobSpec{Durable: durable, Priority: 1000}, kept, "")
+		_, err = d.SubmitKept(t.Context(), client.JobSpec{Durable: durable, Priority: 1000}, kept, "")
 		if e := client.AsError(err); e == nil || e.Code != client.CodeUsage {
 			t.Errorf("durable %t, with a priority that is none: %v", durable, err)
 		}
-		if files, bytes := n.Inputs.Size(); files > 0 || bytes > 0 {
+		if files, bytes := d.Inputs.Size(); files > 0 || bytes > 0 {
 			t.Errorf("durable %t: %d files with %d bytes are left", durable, files, bytes)
 		}
 	}

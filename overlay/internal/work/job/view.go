@@ -10,26 +10,26 @@ import (
 )
 
 // jobOf returns a job of the scheduler's as people see it.
-func (n *Driver) jobOf(st compute.JobStatus) client.Job {
+func (d *Driver) jobOf(st compute.JobStatus) client.Job {
 	j := client.Job{
 		ID: st.ID.String(), Code: st.Code.String(), State: string(st.State), Why: st.Why, Able: st.Able,
 		Tasks: st.Tasks, Done: st.Done, Failed: st.Failed, ByPeer: make(map[string]int, len(st.ByPeer)),
-		Submitted: st.Submitted, Finished: st.Finished, By: n.mesh.FormatID(cmp.Or(st.By, n.mesh.Self.Peer)), Trouble: n.troubleOf(st.Trouble),
+		Submitted: st.Submitted, Finished: st.Finished, By: d.mesh.FormatID(cmp.Or(st.By, d.mesh.Self.Peer)), Trouble: d.troubleOf(st.Trouble),
 		Priority: int(st.Priority), Deadline: st.Deadline, Verify: st.Verify, Near: st.Near, Backups: st.Backups, Overtook: st.Overtook,
 		Run: st.Run, Step: st.Step,
 	}
 	for _, c := range st.ByPeer {
-		j.ByPeer[n.mesh.FormatID(c.Peer)] = c.Tasks
+		j.ByPeer[d.mesh.FormatID(c.Peer)] = c.Tasks
 	}
 	return j
 }
 
 // troubleOf tells of a task that failed and is tried again; "" if there is none.
-func (n *Driver) troubleOf(t compute.Trouble) string {
+func (d *Driver) troubleOf(t compute.Trouble) string {
 	if t.Err == "" {
 		return ""
 	}
-	return fmt.Sprintf("task %d failed at %s and is tried again: %s", t.Task, n.mesh.DisplayName(t.Peer), t.Err)
+	return fmt.Sprintf("task %d failed at %s and is tried again: %s", t.Task, d.mesh.DisplayName(t.Peer), t.Err)
 }
 
 // aheadOf tells how many tasks start before those of a job that waits.
@@ -45,13 +45,13 @@ func aheadOf(tasks, higher int) string {
 }
 
 // resultOf returns a task as people see it.
-func (n *Driver) resultOf(t *compute.TaskStatus) client.TaskResult {
+func (d *Driver) resultOf(t *compute.TaskStatus) client.TaskResult {
 	r := client.TaskResult{
 		Task: t.ID.String(), Index: int(t.Index), State: t.State.String(), Attempts: t.Tries,
-		History: n.historyOf(t.Attempts), Votes: n.votesOf(t.Votes),
+		History: d.historyOf(t.Attempts), Votes: d.votesOf(t.Votes),
 	}
 	if t.Peer != "" {
-		r.Peer = n.mesh.FormatID(t.Peer)
+		r.Peer = d.mesh.FormatID(t.Peer)
 	}
 	if t.Result != nil {
 		r.Output, r.Error, r.Log = t.Result.Output, t.Result.Err, string(t.Result.Log)
@@ -73,27 +73,27 @@ func codeOfResult(code, err string) string {
 func inMS(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }
 
 // historyOf returns the attempts at a task as people see them.
-func (n *Driver) historyOf(attempts []compute.Attempt) (history []client.Attempt) {
+func (d *Driver) historyOf(attempts []compute.Attempt) (history []client.Attempt) {
 	for i := range attempts {
-		history = append(history, n.attemptOf(&attempts[i]))
+		history = append(history, d.attemptOf(&attempts[i]))
 	}
 	return history
 }
 
 // attemptOf returns an attempt at a task as people see it.
-func (n *Driver) attemptOf(a *compute.Attempt) client.Attempt {
+func (d *Driver) attemptOf(a *compute.Attempt) client.Attempt {
 	return client.Attempt{
-		Peer: n.mesh.FormatID(a.Peer), Outcome: string(a.Outcome), Error: a.Err, MS: inMS(a.Elapsed),
+		Peer: d.mesh.FormatID(a.Peer), Outcome: string(a.Outcome), Error: a.Err, MS: inMS(a.Elapsed),
 		Started: a.Started, Left: a.Left, Worker: int(a.Worker), Copy: a.Copy,
 	}
 }
 
 // partsOf returns runs of a task's parts as people see them.
-func (n *Driver) partsOf(runs []compute.PartRun) (parts []client.PartRun) {
+func (d *Driver) partsOf(runs []compute.PartRun) (parts []client.PartRun) {
 	for i := range runs {
-		part := client.PartRun{Task: int(runs[i].Task), Try: int(runs[i].N), Attempt: n.attemptOf(&runs[i].Attempt)}
+		part := client.PartRun{Task: int(runs[i].Task), Try: int(runs[i].N), Attempt: d.attemptOf(&runs[i].Attempt)}
 		if from := runs[i].From; from != "" {
-			part.From = n.mesh.FormatID(from)
+			part.From = d.mesh.FormatID(from)
 		}
 		parts = append(parts, part)
 	}
@@ -101,11 +101,11 @@ func (n *Driver) partsOf(runs []compute.PartRun) (parts []client.PartRun) {
 }
 
 // votesOf returns the answers of peers that verify a task as people see them.
-func (n *Driver) votesOf(votes []compute.Vote) (list []client.Vote) {
+func (d *Driver) votesOf(votes []compute.Vote) (list []client.Vote) {
 	for _, v := range votes {
 		vote := client.Vote{Answer: v.Answer, Agrees: v.Agrees}
 		if v.Peer != "" {
-			vote.Peer = n.mesh.FormatID(v.Peer)
+			vote.Peer = d.mesh.FormatID(v.Peer)
 		}
 		list = append(list, vote)
 	}

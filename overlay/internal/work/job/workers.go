@@ -53,9 +53,9 @@ type WorkerConfig struct {
 }
 
 // OpenTasks starts the scheduler and its workers. They run no task before Ready is closed.
-func (n *Driver) OpenTasks(c WorkerConfig) error {
+func (d *Driver) OpenTasks(c WorkerConfig) error {
 	w := &Workers{Slots: c.Slots}
-	n.Workers = w
+	d.Workers = w
 	registry := worker.NewRegistry()
 	if err := registry.AddBuiltins(); err != nil {
 		return err
@@ -67,21 +67,21 @@ func (n *Driver) OpenTasks(c WorkerConfig) error {
 	}
 	// A peer that keeps its records in memory has no folder of its own for files.
 	dir := ""
-	if n.replica.InFolder() {
-		dir = n.mesh.Home.Dir()
+	if d.replica.InFolder() {
+		dir = d.mesh.Home.Dir()
 	}
-	n.Inputs = newInputFiles(dir)
+	d.Inputs = newInputFiles(dir)
 	// The pool needs at least one slot. A peer that runs no tasks announces no functions either, so none
 	// are sent to it.
 	cfg := worker.Config{
-		Registry: registry, Slots: max(c.Slots, 1), Ready: n.Ready, Input: n.Inputs.read, Code: errorCodes,
+		Registry: registry, Slots: max(c.Slots, 1), Ready: d.Ready, Input: d.Inputs.read, Code: errorCodes,
 		Base: c.Base,
 	}
 	if c.Slots > 0 {
 		w.caps = registry.Names()
 	}
 	if c.Lent {
-		if err := n.openSandbox(w, &cfg, c.WithSandbox); err != nil {
+		if err := d.openSandbox(w, &cfg, c.WithSandbox); err != nil {
 			return err
 		}
 	}
@@ -91,29 +91,29 @@ func (n *Driver) OpenTasks(c WorkerConfig) error {
 		slots = -1 // in the core's config 0 stands for its default
 	}
 	var err error
-	if n.Scheduler, err = newScheduler(n, compute.Config{Self: n.mesh.Self.Peer, Slots: slots, Funcs: w.caps}); err != nil {
+	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Slots: slots, Funcs: w.caps}); err != nil {
 		return err
 	}
-	n.Durable.Open(n.Scheduler)
+	d.Durable.Open(d.Scheduler)
 	return nil
 }
 
 // openSandbox starts the sandbox of WebAssembly tasks. On a system that has none, this peer goes without:
 // it announces no modules, and other peers run them.
-func (n *Driver) openSandbox(w *Workers, cfg *worker.Config, register func(*worker.Registry) error) (err error) {
+func (d *Driver) openSandbox(w *Workers, cfg *worker.Config, register func(*worker.Registry) error) (err error) {
 	cache, code := "", ""
-	if n.replica.InFolder() {
-		cache, code = n.mesh.Home.Path("wasm-cache"), n.mesh.Home.Path("modules")
+	if d.replica.InFolder() {
+		cache, code = d.mesh.Home.Path("wasm-cache"), d.mesh.Home.Path("modules")
 	} else {
 		if w.scratch, err = os.MkdirTemp("", "chorus-"); err != nil {
 			return fmt.Errorf("make a folder for modules: %w", err)
 		}
 		cache, code = w.scratch+"/cache", w.scratch+"/modules"
 	}
-	n.modules = newModules(n.kv, n.mesh.Log, code)
+	d.modules = newModules(d.kv, d.mesh.Log, code)
 	w.Sandbox, err = wasm.New(wasm.Config{CacheDir: cache, Lent: true, Children: max(w.Slots, 1)})
 	if errors.Is(err, errors.ErrUnsupported) {
-		n.mesh.Log.Info("no WebAssembly tasks on this system", "err", err)
+		d.mesh.Log.Info("no WebAssembly tasks on this system", "err", err)
 		w.Sandbox = nil
 		return nil
 	}
@@ -122,8 +122,8 @@ func (n *Driver) openSandbox(w *Workers, cfg *worker.Config, register func(*work
 	}
 	cfg.Modules = &worker.Sandbox{
 		Pool:  w.Sandbox,
-		Fetch: func(ctx context.Context, code compute.Code) ([]byte, error) { return n.modules.bytes(ctx, code) },
-		Store: n.Granted,
+		Fetch: func(ctx context.Context, code compute.Code) ([]byte, error) { return d.modules.bytes(ctx, code) },
+		Store: d.Granted,
 	}
 	if err := register(cfg.Registry); err != nil {
 		return err
