@@ -8,6 +8,7 @@
 #   make kills                kill -9 a ring of processes, KILLS times, and JOBKILLS times one that has jobs
 #   make doctor               put FAULTS into rings of processes, and ask peer doctor for them; needs root for most
 #   make upgrade              replace the peers of a ring of each earlier release, RELEASES, one by one
+#   make api                  compare the Go API and the JSON keys with those of RELEASES, by apidiff
 #   make bench-peers          beside etcd, NATS and kad-dht      make powerloss            cut the power under a store
 #   make etcd                 an ordered namespace beside etcd        make robustness           and under its own tests
 #   make packages             archives for SYSTEMS, debs and rpms, in bin/packages       make install-test      installs them
@@ -37,7 +38,7 @@ PARALLEL  ?= $(ATONCE)
 # The packages that take longest begin first.
 LONGEST   ?= ./cmd/peer ./overlay ./internal/dev/drills ./netsim/cluster ./store/disk
 # Modules of their own, so that the product does not carry what they need. cmd/peer-sql is one too, and has its own targets.
-MODULES   ?= internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
+MODULES   ?= internal/dev/apicheck internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/dev/archtest sees to.
 RACEPKG   ?= ./overlay ./store/disk/... ./store/mvcc/mvcctest ./overlay/... ./compute/wasm/... ./compute/worker/... ./internal/... ./bootstrap/... ./netsim/ahead/... ./netsim/cluster/...
 
@@ -48,7 +49,7 @@ TEST       = $(GO) run github.com/chorus-net/chorus/internal/dev/testrun $(GO) t
 TRIM      ?= -trimpath
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
 
-.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
+.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade api kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
@@ -197,6 +198,10 @@ bin/releases/%/peer:
 
 upgrade: releases
 	CHORUS_RELEASES="$(CURDIR)/bin/releases" $(TEST) ./cmd/peer -run TestUpgrade -count=1 -timeout 0 -releases '$(RELEASES)'
+
+# Needs git and the history.
+api:
+	cd internal/dev/apicheck && $(GO) test -count=1 . -releases '$(RELEASES)'
 
 # Chorus beside etcd, NATS JetStream, kad-dht and the floor of a synced put, in one
 # run, with the ratios. PEERSFLAGS: --rounds 5 --duration 2s --only floor,chorus

@@ -7,8 +7,8 @@
 //  2. Add a row to [Settings]. Storage, the flag of "peer ns set", the columns of "peer ns ls",
 //     the lines of "peer ns show" and backups follow from the row. Its Put may refuse a value, or
 //     choose what a put left open, for all kinds of puts.
-//  3. Add its names to the golden lists of what programs rely on:
-//     go test ./internal/dev/archtest ./cmd/peer -run 'TestAPI|TestCommandsArePinned' -rewrite
+//  3. Add its flag to the golden list of what scripts rely on:
+//     go test ./cmd/peer -run TestCommandsArePinned -rewrite
 //  4. Say in docs/keys.md what it is for.
 //
 // The tests of this package try each row, in less than a second: go test ./internal/namespace.
