@@ -42,7 +42,7 @@ func newParts(cfg Config) *Node {
 	n.repair = repair.New(n.mesh, n.replica)
 	n.kv = kv.New(n.mesh, n.replica, n.repair)
 	n.ordered = ordered.New(n.mesh, n.replica, n.repair, n.kv)
-	n.placement = placement.New(n.mesh, n.replica, n.repair, n.kv)
+	n.placement = placement.New(n.mesh, n.replica, n.repair, n.kv, n.ordered)
 	n.blob = blob.New(n.mesh, n.replica, n.kv, cfg.chunkTimes)
 	n.watch = watch.New(n.mesh, n.replica, n.repair, n.kv, cfg.watchStall)
 	n.job = job.New(n.mesh, n.replica, n.kv)
@@ -57,7 +57,7 @@ func newParts(cfg Config) *Node {
 	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.clone)
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
-	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.blob)
+	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
 	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.blob, n.job, n.access, n.report, n.guest, n.backup)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)
@@ -69,9 +69,7 @@ func newParts(cfg Config) *Node {
 	// What a part tells those above it.
 	n.replica.Changes.System = n.systemChanged
 	n.replica.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
-	n.ordered.Marked, n.placement.IsMarked = n.placement.Touch, n.ordered.IsMarked
-	n.placement.LongestLog, n.placement.PrepareLog = n.ordered.Longest, n.ordered.Prepare
-	n.backup.Logs, n.backup.Ended = n.ordered, n.report.CountBackup
+	n.ordered.Marked = n.placement.Touch
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
 	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
 	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -15,7 +16,7 @@ import (
 type Blobs struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	kv      Store
+	kv      *kv.Store
 
 	ChunkTimes ChunkTimes
 
@@ -23,7 +24,7 @@ type Blobs struct {
 }
 
 // New returns the blobs of a peer. If times is zero, it uses defaultChunkTimes.
-func New(mesh *mesh.Peer, replica *replica.Local, kv Store, times ChunkTimes) *Blobs {
+func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, times ChunkTimes) *Blobs {
 	if times == (ChunkTimes{}) {
 		times = defaultChunkTimes
 	}

@@ -68,7 +68,7 @@ func (bl *Blobs) Open(ctx context.Context, key string, opts []client.GetOption) 
 // replica could correct a wrong guess.
 func (bl *Blobs) locateChunk(ctx context.Context, verb, key, name string) (*kv.Location, error) {
 	ns, _ := store.SplitKey(key)
-	if _, err := bl.kv.CachedSettings(ctx, ns); err != nil {
+	if _, err := bl.kv.Settings.Get(ctx, ns); err != nil {
 		return nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
 	return bl.kv.Locate(ctx, verb, ns, key, store.Route(replica.ChunkNamespace, name))
@@ -77,7 +77,7 @@ func (bl *Blobs) locateChunk(ctx context.Context, verb, key, name string) (*kv.L
 // GetChunk returns a chunk of the value under key. It takes the chunk from any replica whose bytes
 // match the hash.
 func (bl *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size int) (_ []byte, err error) {
-	defer bl.kv.EndOp("get", bl.kv.BeginOp(), &err)
+	defer bl.kv.Metrics.End("get", bl.kv.Metrics.Begin(), &err)
 	name := ChunkName(key, h)
 	p, err := bl.locateChunk(ctx, "get", key, name)
 	if err != nil {

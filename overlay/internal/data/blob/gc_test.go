@@ -9,7 +9,6 @@ import (
 
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store"
 )
@@ -68,7 +67,7 @@ func TestChunksOfADeletedValueStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if _, err := bl.kv.(*kv.Store).Delete(t.Context(), large); err != nil {
+	if _, err := bl.kv.Delete(t.Context(), large); err != nil {
 		t.Fatal(err)
 	}
 	sweep := func() {

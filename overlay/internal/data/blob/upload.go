@@ -71,7 +71,7 @@ func (bl *Blobs) Begin(ctx context.Context, key string, opts []client.PutOption)
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return begun, err
 	}
-	if err := bl.kv.MayWrite(ctx, ns); err != nil {
+	if err := bl.kv.Owned.MayWrite(ctx, ns); err != nil {
 		return begun, err // now, not when all chunks are stored and the manifest is refused
 	}
 	o := client.NewPutOptions(opts...)
@@ -129,7 +129,7 @@ func (bl *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.
 	if len(data) < 1 || len(data) > chunk.Size {
 		return client.Kept{}, mesh.Usage("put %q: a chunk of %d bytes", key, len(data))
 	}
-	if _, err := bl.kv.CachedSettings(ctx, ns); err != nil { // locateChunk says why they must be known
+	if _, err := bl.kv.Settings.Get(ctx, ns); err != nil { // locateChunk says why they must be known
 		return client.Kept{}, fmt.Errorf("put %q: %w", key, err)
 	}
 	name := ChunkName(key, c.Hash)

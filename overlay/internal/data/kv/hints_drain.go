@@ -125,3 +125,17 @@ func (kv *Store) hintHolders(shard store.ShardID, c store.Config) (ids []chord.P
 	}
 	return ids
 }
+
+// The Store passes these calls on, because it has no hints before Open, and package leave is given the Store earlier.
+
+// RefuseHints makes this peer refuse new hints, or take them again.
+func (kv *Store) RefuseHints(refuse bool) { kv.Hints.SetLeaving(refuse) }
+
+// DrainHints gives all hints to their voters or to other peers, and returns how many are left. It tries for some seconds,
+// or only once.
+func (kv *Store) DrainHints(ctx context.Context, once bool) (left int) {
+	return kv.Hints.Drain(ctx, once)
+}
+
+// HintsNotDrained returns the error of a leave for which DrainHints has left hints.
+func (kv *Store) HintsNotDrained(left int) error { return kv.Hints.NotDrained(left) }

@@ -28,7 +28,7 @@ type readBatcher struct {
 	older map[chord.PeerID]time.Time  // when peers said that they do not know the call
 }
 
-// readers asks replicas for records. replica.Local implements it.
+// readers asks replicas for records.
 type readers interface {
 	AskRead(ctx context.Context, to store.Voter, id store.ShardID, by replica.CallOptions, ns, key string) (store.ReadReply, error)
 	AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error)

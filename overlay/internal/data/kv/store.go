@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/times"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -12,7 +13,7 @@ import (
 type Store struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  Learner
+	repair  *repair.Repairer
 
 	batches  *batcher
 	fences   *batcher
@@ -27,7 +28,7 @@ type Store struct {
 }
 
 // New returns a Store, which has to be opened.
-func New(mesh *mesh.Peer, replica *replica.Local, repair Learner) *Store {
+func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer) *Store {
 	return &Store{mesh: mesh, replica: replica, repair: repair, Metrics: unobserved{}, sampling: make(chan struct{}, 1)}
 }
 
@@ -49,8 +50,8 @@ func (kv *Store) ended(op string, stage times.Stage, began time.Time, err *error
 	kv.Metrics.End(op, began, err)
 }
 
-// metrics measures operations: Begin returns when one began, and End is told how it ended. Package report
-// implements it.
+// metrics measures operations: Begin returns when one began, and End is told how it ended. It is a call upward,
+// into package report.
 type metrics interface {
 	Begin() time.Time
 	End(op string, began time.Time, err *error)

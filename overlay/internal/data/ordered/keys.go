@@ -102,7 +102,7 @@ func (lg *Logs) putOptions(ctx context.Context, ns string, o client.PutOptions, 
 	if o.TTL < 0 {
 		return o, mesh.Usage("a time to live of %v is negative", o.TTL)
 	}
-	settings, err := lg.kv.CachedSettings(ctx, ns)
+	settings, err := lg.kv.Settings.Get(ctx, ns)
 	if err != nil {
 		return o, err
 	}
@@ -121,7 +121,7 @@ func noLevels(level string) error {
 // receipt carries out a write, and says who keeps the key. A majority has synced it, but the log tells of none but the leader
 // which member that was. So the receipt names the leader alone.
 func (lg *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (_ client.Receipt, err error) {
-	defer lg.kv.EndOp(verb, lg.kv.BeginOp(), &err)
+	defer lg.kv.Metrics.End(verb, lg.kv.Metrics.Begin(), &err)
 	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
 	if err = clientError(verb, key, errors.Join(err, r.Err)); err != nil {
 		return client.Receipt{}, err
@@ -149,7 +149,7 @@ func (lg *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (
 // Get does the work of Node.Get for a key of an ordered namespace. Level one reads any replica, which may be
 // behind.
 func (lg *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (_ client.Record, err error) {
-	defer lg.kv.EndOp("get", lg.kv.BeginOp(), &err)
+	defer lg.kv.Metrics.End("get", lg.kv.Metrics.Begin(), &err)
 	ns, name, err := split(key)
 	if err != nil {
 		return client.Record{}, err
@@ -217,7 +217,7 @@ func prefixEnd(prefix string) []byte {
 
 // Txn does the work of Node.Txn, where it is documented.
 func (lg *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err error) {
-	defer lg.kv.EndOp("txn", lg.kv.BeginOp(), &err)
+	defer lg.kv.Metrics.End("txn", lg.kv.Metrics.Begin(), &err)
 	var ns string
 	name := func(key string) ([]byte, error) {
 		of, name, err := split(key)

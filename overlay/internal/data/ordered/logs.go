@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -18,8 +20,8 @@ import (
 type Logs struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  Learner
-	kv      Store
+	repair  *repair.Repairer
+	kv      *kv.Store
 
 	// Marked is told that the log of a shard has an entry of the shard's joint configuration, so that the
 	// shard may settle. Package overlay sets it.
@@ -55,7 +57,7 @@ type Logs struct {
 }
 
 // New returns the part. Start begins its work.
-func New(mesh *mesh.Peer, local *replica.Local, repair Learner, kv Store) *Logs {
+func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.Store) *Logs {
 	lg := &Logs{
 		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep,
 		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),

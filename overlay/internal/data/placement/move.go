@@ -58,7 +58,7 @@ func (pl *Placement) move(whole context.Context, id store.ShardID) (epoch uint64
 			}
 			if next := plan.Value; !next.Stable() && !s.State.Pending() {
 				fresh := slices.DeleteFunc(slices.Clone(next.Next), s.State.Config.IsMember)
-				if err := pl.PrepareLog(ctx, id, s.State.Config, fresh); err != nil {
+				if err := pl.logs.Prepare(ctx, id, s.State.Config, fresh); err != nil {
 					pl.mesh.Log.Debug("prepare new members of a log", "shard", id, "err", err)
 					return epoch, false
 				}

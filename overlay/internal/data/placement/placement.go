@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -17,8 +20,9 @@ import (
 type Placement struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  Repairer
-	kv      Store
+	repair  *repair.Repairer
+	kv      *kv.Store
+	logs    *ordered.Logs
 
 	Forgotten  *Forgotten
 	gcBlockers *gcBlockers
@@ -26,13 +30,6 @@ type Placement struct {
 
 	handbackPauses *backoffs // of shards whose members did not take this peer's records
 
-	// IsMarked reports whether a joint configuration may settle, as far as the shard's log is concerned. Package
-	// overlay sets it.
-	IsMarked func(store.ShardID, store.Config) bool
-	// PrepareLog has peers copy the log of a shard before they become members.
-	PrepareLog func(context.Context, store.ShardID, store.Config, []store.Voter) error
-	// LongestLog returns which survivor of a shard has the log that has most.
-	LongestLog func(context.Context, store.ShardID, store.Config, []store.Voter) (store.Voter, error)
 	// Away returns the peers that are missing from the ring, whether or not they still have seats.
 	Away func() []mesh.SeenPeer
 
@@ -59,11 +56,9 @@ type Placement struct {
 }
 
 // New returns the part. It starts nothing.
-func New(peer *mesh.Peer, local *replica.Local, repair Repairer, kv Store) *Placement {
+func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.Store, logs *ordered.Logs) *Placement {
 	pl := &Placement{
-		mesh: peer, replica: local, repair: repair, kv: kv,
-		IsMarked:   func(store.ShardID, store.Config) bool { return true },
-		PrepareLog: func(context.Context, store.ShardID, store.Config, []store.Voter) error { return nil },
+		mesh: peer, replica: local, repair: repair, kv: kv, logs: logs,
 		Away:       func() []mesh.SeenPeer { return nil },
 		gcBlockers: newGCBlockers(), backoffs: newBackoffs(), handbackPauses: newBackoffs(),
 		sweepWanted: make(chan struct{}, 1), checkWanted: make(chan struct{}, 1),

@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/repair/repairtest"
 	"github.com/chorus-net/chorus/store"
 )
@@ -39,7 +40,7 @@ func openPlacement(t *testing.T) (*Placement, *kv.Store) {
 	if err := keys.Open(); err != nil {
 		t.Fatal(err)
 	}
-	pl := New(local.Mesh, local.Replica, local.Repair, keys)
+	pl := New(local.Mesh, local.Replica, local.Repair, keys, ordered.New(local.Mesh, local.Replica, local.Repair, keys))
 	if err := pl.Open(); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func (pl *Placement) recoverQuorum(ctx context.Context, id store.ShardID, c stor
 	value := plan.Value
 	if id.HasLog(pl.mesh.Ring.Shards) {
 		survivors := append([]store.Voter{pl.mesh.Self}, plan.Await...)
-		best, err := pl.LongestLog(ctx, id, c, survivors)
+		best, err := pl.logs.Longest(ctx, id, c, survivors)
 		if err != nil {
 			return err
 		}

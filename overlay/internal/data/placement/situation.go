@@ -39,7 +39,7 @@ func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.S
 			return ok && p.Weight == 0 || !state.Config.IsVoter(v) && pl.replica.Full.Has(v)
 		},
 	}
-	s.Unmarked = !state.Config.Stable() && !pl.IsMarked(id, state.Config)
+	s.Unmarked = !state.Config.Stable() && !pl.logs.IsMarked(id, state.Config)
 	// The proposal names more peers than get a seat, so that some of them can be passed over.
 	s.Proposal = replica.Candidates(view, store.ShardStart(id, pl.mesh.Ring.Shards), copies, 2*copies+len(state.Config.Voters), stays)
 	return s

@@ -10,7 +10,7 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// stateDisk is what Shards needs of the disk. *disk.Store implements it.
+// stateDisk is what Shards needs of the disk.
 type stateDisk interface {
 	// SaveState returns when the encoded state of a shard is synced.
 	SaveState(ctx context.Context, shard store.ShardID, state []byte) error

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -14,8 +16,8 @@ import (
 type Watches struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
-	repair  SafeTimes
-	kv      Store
+	repair  *repair.Repairer
+	kv      *kv.Store
 	read    func(ctx context.Context, register string) (store.CASState, error)
 
 	// Stall is how long a watch may go unread while its buffer is full. New watches take it.
@@ -23,7 +25,7 @@ type Watches struct {
 }
 
 // New returns the watches of a peer. If stall is 0, it is a minute.
-func New(mesh *mesh.Peer, replica *replica.Local, repair SafeTimes, kv Store, stall time.Duration) *Watches {
+func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer, kv *kv.Store, stall time.Duration) *Watches {
 	if stall == 0 {
 		stall = time.Minute
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/repair/repairtest"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
@@ -35,7 +36,7 @@ func openSnapshots(t *testing.T) *Backups {
 	if err := keys.Open(); err != nil {
 		t.Fatal(err)
 	}
-	return New(local.Mesh, local.Replica, local.Repair, keys, blob.New(local.Mesh, local.Replica, keys, blob.ChunkTimes{}))
+	return New(local.Mesh, local.Replica, local.Repair, keys, ordered.New(local.Mesh, local.Replica, local.Repair, keys), blob.New(local.Mesh, local.Replica, keys, blob.ChunkTimes{}), func(string, bool) {})
 }
 
 // record returns a record that was written a minute ago.
@@ -207,7 +208,7 @@ func TestCheckExport(t *testing.T) {
 // A restored record comes back after a delete, and never replaces what was written since the backup.
 func TestRestoreRecords(t *testing.T) {
 	bk, ctx := openSnapshots(t), t.Context()
-	keys := bk.kv.(*kv.Store)
+	keys := bk.kv
 	old := map[string]store.Record{"new": record("new", "old"), "deleted": record("deleted", "old"), "changed": record("changed", "old")}
 	apply(t, bk, old["deleted"], old["changed"])
 	if _, err := keys.Delete(ctx, "deleted"); err != nil {

@@ -60,7 +60,7 @@ func (bk *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered
 	var entries []byte
 	if in.Guards {
 		var list []mvcc.Guard
-		list, next.More, err = bk.Logs.Guards(ctx, in.Namespace, in.After)
+		list, next.More, err = bk.logs.Guards(ctx, in.Namespace, in.After)
 		for _, g := range list {
 			entries = backupfmt.AppendEntry(entries, backupfmt.Entry{Key: g.Prefix, Value: g.Lock})
 			next.After = g.Prefix
@@ -72,7 +72,7 @@ func (bk *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered
 			from = append(from[:len(from):len(from)], 0)
 		}
 		var page mvcc.RangeResult
-		page, err = bk.Logs.Export(ctx, in.Namespace, from, in.Revision)
+		page, err = bk.logs.Export(ctx, in.Namespace, from, in.Revision)
 		next.Revision, next.More = page.Revision, page.More
 		if err == nil {
 			entries, err = bk.entriesOf(ctx, page.KVs, &next)
@@ -98,7 +98,7 @@ func (bk *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.Cont
 	leases = slices.Compact(leases)
 	ends := make([]time.Time, len(leases))
 	if err := bk.mesh.Each(ctx, len(leases), func(ctx context.Context, i int) (err error) {
-		ends[i], err = bk.Logs.Expiry(ctx, next.Namespace, leases[i])
+		ends[i], err = bk.logs.Expiry(ctx, next.Namespace, leases[i])
 		return err
 	}); err != nil {
 		return nil, err
@@ -137,11 +137,11 @@ func (bk *Backups) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlo
 		if prefix, used := bk.inUse.Load(ns); used {
 			entries = slices.DeleteFunc(entries, func(e backupfmt.Entry) bool { return strings.HasPrefix(string(e.Key), prefix.(string)) })
 		}
-		done, err = bk.Logs.Restore(ctx, ns, entries)
+		done, err = bk.logs.Restore(ctx, ns, entries)
 		done.Kept += int64(all - len(entries))
 		return done, err
 	case backupfmt.KindGuards:
-		return done, bk.Logs.RestoreGuards(ctx, ns, entries)
+		return done, bk.logs.RestoreGuards(ctx, ns, entries)
 	case backupfmt.KindOrderedDone:
 		// No key of this namespace begins with the prefix to restore.
 		if start := ns + "/"; !strings.HasPrefix(start, string(in.Prefix)) && !strings.HasPrefix(string(in.Prefix), start) {
@@ -153,7 +153,7 @@ func (bk *Backups) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlo
 		if err := bk.noteUse(ctx, ns); err != nil {
 			return done, err
 		}
-		return done, bk.Logs.GoAbove(ctx, ns, o.Revision)
+		return done, bk.logs.GoAbove(ctx, ns, o.Revision)
 	default:
 		return done, fmt.Errorf("restore: a block of kind %d is not of an ordered namespace", in.Kind)
 	}
@@ -161,7 +161,7 @@ func (bk *Backups) RestoreOrdered(ctx context.Context, in wire.ControlRestoreBlo
 
 // noteUse notes the prefix of the keys of a namespace that belong to a table or a tree of the ring, if it has one.
 func (bk *Backups) noteUse(ctx context.Context, ns string) error {
-	head, err := bk.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(tablefmt.HeadKey[1:])}, false)
+	head, err := bk.logs.Range(ctx, ns, mvcc.Range{Key: []byte(tablefmt.HeadKey[1:])}, false)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (bk *Backups) noteUse(ctx context.Context, ns string) error {
 			return nil
 		}
 	}
-	nodes, err := bk.Logs.Range(ctx, ns, mvcc.Range{Key: []byte(contents.TreeNodes + "/"), End: []byte(contents.TreeNodes + "0"), CountOnly: true}, false)
+	nodes, err := bk.logs.Range(ctx, ns, mvcc.Range{Key: []byte(contents.TreeNodes + "/"), End: []byte(contents.TreeNodes + "0"), CountOnly: true}, false)
 	if nodes.Count > 0 {
 		bk.inUse.Store(ns, contents.TreePrefix)
 	} else if err == nil {

@@ -127,7 +127,7 @@ func (bk *Backups) hold(ctx context.Context, r *run, revisions map[string]int64)
 	}
 	shards = r.shards
 	bk.runs.mu.Unlock()
-	bk.Logs.Hold(ctx, r.id, shards, revisions)
+	bk.logs.Hold(ctx, r.id, shards, revisions)
 }
 
 // watchRun ends a run whose client has died or stands still.
@@ -142,7 +142,7 @@ func (bk *Backups) watchRun(ctx context.Context, r *run) {
 		case <-time.After(ordered.HoldTime):
 			if bk.runs.take(r) {
 				bk.mesh.Log.Warn(r.what()+" lapsed: its command has died or stands still", "run", r.id, "took", time.Since(r.began).Round(time.Second))
-				bk.Ended(r.what(), false)
+				bk.ended(r.what(), false)
 				bk.cleanUp(ctx, r)
 			}
 			return
@@ -155,7 +155,7 @@ func (bk *Backups) endRun(ctx context.Context, r *run, in wire.ControlRun) {
 		return
 	}
 	close(r.ended)
-	bk.Ended(r.what(), in.Failure == "")
+	bk.ended(r.what(), in.Failure == "")
 	took := time.Since(r.began).Round(time.Millisecond)
 	if in.Failure == "" {
 		bk.mesh.Log.Info(r.what()+" ended", "run", r.id, "took", took, "keys", in.Keys)
@@ -174,9 +174,9 @@ func (bk *Backups) cleanUp(ctx context.Context, r *run) {
 	bk.runs.mu.Lock()
 	shards, staged := r.shards, slices.Sorted(maps.Keys(r.staged))
 	bk.runs.mu.Unlock()
-	bk.Logs.Release(ctx, r.id, shards)
+	bk.logs.Release(ctx, r.id, shards)
 	_ = bk.mesh.Each(ctx, len(staged), func(ctx context.Context, i int) error {
-		if err := bk.Logs.Abandon(ctx, staged[i], r.id); err != nil {
+		if err := bk.logs.Abandon(ctx, staged[i], r.id); err != nil {
 			bk.mesh.Log.Debug("drop the keys of a restore that has ended", "namespace", staged[i], "err", err)
 		}
 		return nil

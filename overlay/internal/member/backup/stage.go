@@ -18,7 +18,7 @@ func (bk *Backups) BeginNamespace(ctx context.Context, in wire.ControlRestoreNam
 		err = bk.makeOrdered(ctx, in.Namespace)
 	}
 	if err == nil {
-		err = bk.Logs.CanRestore(ctx, in.Namespace)
+		err = bk.logs.CanRestore(ctx, in.Namespace)
 	}
 	if err != nil {
 		return out, err
@@ -27,7 +27,7 @@ func (bk *Backups) BeginNamespace(ctx context.Context, in wire.ControlRestoreNam
 	if in.Tree {
 		leftovers = contents.TreeCounters
 	}
-	vacant, revision, err := bk.Logs.Vacant(ctx, in.Namespace, leftovers)
+	vacant, revision, err := bk.logs.Vacant(ctx, in.Namespace, leftovers)
 	switch {
 	case err != nil:
 		return out, err
@@ -36,9 +36,9 @@ func (bk *Backups) BeginNamespace(ctx context.Context, in wire.ControlRestoreNam
 		r.staged[in.Namespace] = revision
 		bk.runs.mu.Unlock()
 		out.Stage = true
-		return out, bk.Logs.BeginRestore(ctx, in.Namespace, r.id, revision, in.Revision)
+		return out, bk.logs.BeginRestore(ctx, in.Namespace, r.id, revision, in.Revision)
 	case in.Merge:
-		return out, bk.Logs.BeginRestore(ctx, in.Namespace, 0, revision, in.Revision)
+		return out, bk.logs.BeginRestore(ctx, in.Namespace, 0, revision, in.Revision)
 	}
 	return out, nil
 }
@@ -64,7 +64,7 @@ func (bk *Backups) RestoreKeys(ctx context.Context, in wire.ControlRestoreNamesp
 	if in.Stage {
 		stage = r.id
 	}
-	return bk.Logs.RestoreKeys(ctx, string(o.Namespace), stage, keys)
+	return bk.logs.RestoreKeys(ctx, string(o.Namespace), stage, keys)
 }
 
 // PublishNamespace makes the hidden keys of a namespace visible. It reports false if somebody has written to the namespace since
@@ -80,7 +80,7 @@ func (bk *Backups) PublishNamespace(ctx context.Context, in wire.ControlRestoreN
 	if !staged {
 		return false, mesh.Usage("restore: namespace %q has no hidden keys", in.Namespace)
 	}
-	done, err := bk.Logs.Publish(ctx, in.Namespace, r.id, revision)
+	done, err := bk.logs.Publish(ctx, in.Namespace, r.id, revision)
 	if done {
 		bk.runs.mu.Lock()
 		delete(r.staged, in.Namespace)

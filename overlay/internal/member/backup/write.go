@@ -147,7 +147,7 @@ func (r *Restoring) Write(ctx context.Context, rec store.Record) error {
 			rec.Version = store.Version{Clock: before.Clock + 1, Writer: bk.mesh.Self.Incarnation}
 		}
 		if rec.Version != was || !signed {
-			if err := bk.kv.Sign(ctx, &rec); err != nil {
+			if err := bk.kv.Owned.Sign(ctx, &rec); err != nil {
 				r.count(client.Restored{Refused: 1})
 				return nil
 			}

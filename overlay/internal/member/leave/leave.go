@@ -10,6 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -31,14 +32,50 @@ type Leaver struct {
 	placement Placement
 	job       Jobs
 	guest     Guest
-	repair    Repairer
+	repair    *repair.Repairer
 	report    Reporter
 
 	waiting atomic.Value // a string, see Waiting
 }
 
+// Ring tells the other peers which share of the keys this one wants, and that it leaves.
+type Ring interface {
+	Weight() uint32
+	Publish(ctx context.Context, change func(*chord.Peer)) error
+	Leave(ctx context.Context) error
+}
+
+// Hints has the writes that this peer keeps for replicas out of reach.
+type Hints interface {
+	RefuseHints(refuse bool)
+	DrainHints(ctx context.Context, once bool) (left int)
+	HintsNotDrained(left int) error
+}
+
+// Placement moves shards to other peers.
+type Placement interface {
+	Kick()
+	AtRest(id store.ShardID) bool
+}
+
+// Jobs lists the jobs that were submitted here, and gives tasks of other peers back.
+type Jobs interface {
+	Jobs(ctx context.Context) ([]client.Job, error)
+	Drain()
+}
+
+// Guest, in a higher layer, words the error for what a guest cannot do.
+type Guest interface {
+	Refusal(verb, fix string) error
+}
+
+// Reporter asks all peers how much they keep.
+type Reporter interface {
+	Peers(ctx context.Context) ([]client.PeerHealth, error)
+}
+
 // New returns what takes the peer with these parts out of its ring.
-func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints, placement Placement, job Jobs, guest Guest, repair Repairer, report Reporter) *Leaver {
+func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints, placement Placement, job Jobs, guest Guest, repair *repair.Repairer, report Reporter) *Leaver {
 	return &Leaver{mesh: mesh, replica: replica, ring: ring, kv: kv, placement: placement, job: job, guest: guest, repair: repair, report: report}
 }
 

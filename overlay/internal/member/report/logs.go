@@ -109,7 +109,7 @@ func (rp *Reporter) askOlder(ctx context.Context, logs map[store.ShardID]*logHea
 	answered, whole := make([]bool, len(older)), make([]bool, len(older))
 	_ = rp.mesh.Each(ctx, len(older), func(ctx context.Context, i int) error {
 		for range 3 { // under load the last entries are still on their way
-			index, ok := rp.logs.LastIndex(ctx, older[i].shard, older[i].member)
+			index, ok := rp.lastIndex(ctx, older[i].shard, older[i].member)
 			answered[i], whole[i] = answered[i] || ok, ok && index >= logs[older[i].shard].index
 			if !ok || whole[i] || !mesh.Sleep(ctx, olderTime/8) {
 				break

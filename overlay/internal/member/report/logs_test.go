@@ -11,16 +11,6 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// endsAt is a member of an earlier release whose logs end at an index.
-type endsAt struct {
-	Logs
-	index uint64
-}
-
-func (e endsAt) LastIndex(context.Context, store.ShardID, store.Voter) (uint64, bool) {
-	return e.index, true
-}
-
 // What the members of a log report becomes one finding. A member that does not know of the log, or is of an earlier release, is
 // judged by its last entry.
 func TestLogProblems(t *testing.T) {
@@ -53,7 +43,7 @@ func TestLogProblems(t *testing.T) {
 		{"one cannot write", whole, tells(wire.ReplicaPaused, 7), 0, "fail cannot be stored"},
 		{"two are behind", tells(wire.ReplicaBehind, 1), tells(wire.ReplicaCopying, 0), 0, "fail cannot be written"},
 	} {
-		rp.logs = endsAt{index: tt.olderEnd}
+		rp.lastIndex = func(context.Context, store.ShardID, store.Voter) (uint64, bool) { return tt.olderEnd, true }
 		s := Survey{Shards: map[store.ShardID]wire.ShardReport{id: {Shard: id, Config: config}}}
 		s.logs = rp.compareLogs(t.Context(), []heard{
 			{Peer: chord.Peer{ID: "a"}, report: whole}, {Peer: chord.Peer{ID: "b"}, report: tt.b}, {Peer: chord.Peer{ID: "c"}, report: tt.c},

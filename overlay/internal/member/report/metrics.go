@@ -81,7 +81,7 @@ func (rp *Reporter) figures(ctx context.Context) (figures, error) {
 	}
 	f.keys, f.underReplicated = rp.CountKeys()
 	waiting, blockers := rp.placement.GCBlockers()
-	f.hints, f.waiting, f.blockers = rp.kv.CountHints(), waiting, len(blockers)
+	f.hints, f.waiting, f.blockers = rp.kv.Hints.Count(), waiting, len(blockers)
 	f.repaired, f.repairMeta = rp.replica.Repairs.Records.Load(), rp.replica.Repairs.Meta.Load()
 	f.reclaimed, f.forged = rp.replica.Repairs.Reclaimed.Load(), rp.replica.Verifier.Refused.Load()
 	membership, tasks := rp.ring.Stats(), rp.job.Stats()

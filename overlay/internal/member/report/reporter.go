@@ -1,23 +1,37 @@
 package report
 
 import (
+	"context"
+
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+	"github.com/chorus-net/chorus/overlay/internal/data/placement"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
+	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/clone"
+	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/store"
 )
 
 // Reporter reports the state of this peer and of its ring.
 type Reporter struct {
 	mesh      *mesh.Peer
 	replica   *replica.Local
-	ring      Ring
-	repair    Repairer
-	kv        Store
-	logs      Logs
-	tables    Tables
-	placement Placement
-	job       Tasks
-	access    Access
-	twin      Twins
+	ring      *ring.Membership
+	repair    *repair.Repairer
+	kv        *kv.Store
+	logs      *ordered.Logs
+	tables    *table.Tables
+	placement *placement.Placement
+	job       *job.Driver
+	access    *access.Access
+	twin      *clone.Guard
+	// lastIndex asks a member where its log of a shard ends. Tests answer in its place.
+	lastIndex func(context.Context, store.ShardID, store.Voter) (uint64, bool)
 
 	Meter *Meter // nil if Config.Metrics is off
 	// Leaving returns what a leave of this peer waits for, or "". It may be nil.
@@ -28,8 +42,12 @@ type Reporter struct {
 }
 
 // New returns the reporter. It reads from all the parts that it is given.
-func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, repair Repairer, kv Store, logs Logs, tables Tables, placement Placement, job Tasks, access Access, twin Twins) *Reporter {
+func New(
+	mesh *mesh.Peer, replica *replica.Local, ring *ring.Membership, repair *repair.Repairer, kv *kv.Store, logs *ordered.Logs,
+	tables *table.Tables, placement *placement.Placement, job *job.Driver, access *access.Access, twin *clone.Guard,
+) *Reporter {
 	return &Reporter{
 		mesh: mesh, replica: replica, ring: ring, repair: repair, kv: kv, logs: logs, tables: tables, placement: placement, job: job, access: access, twin: twin,
+		lastIndex: logs.LastIndex,
 	}
 }

@@ -47,11 +47,12 @@ func openReporter(t *testing.T) (*Reporter, *kv.Store) {
 	if err := keys.Open(); err != nil {
 		t.Fatal(err)
 	}
-	places := placement.New(local.Mesh, local.Replica, local.Repair, keys)
+	logs := ordered.New(local.Mesh, local.Replica, local.Repair, keys)
+	places := placement.New(local.Mesh, local.Replica, local.Repair, keys, logs)
 	if err := places.Open(); err != nil {
 		t.Fatal(err)
 	}
-	return New(local.Mesh, local.Replica, new(ring.Membership), local.Repair, keys, ordered.New(local.Mesh, local.Replica, local.Repair, keys), nil, places, nil, nil, nil), keys
+	return New(local.Mesh, local.Replica, new(ring.Membership), local.Repair, keys, logs, nil, places, nil, nil, nil), keys
 }
 
 // putKeys stores a few keys, and deletes one more.

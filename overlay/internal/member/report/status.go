@@ -46,7 +46,7 @@ func (rp *Reporter) Status(ctx context.Context) (client.Status, error) {
 	s.Inviter, s.Guests = rp.access.CanInvite(), rp.access.Guests()
 	s.Keys, s.UnderReplicated = rp.CountKeys()
 	s.Deleted, s.Blockers = rp.placement.GCBlockers()
-	s.Hints = rp.kv.CountHints()
+	s.Hints = rp.kv.Hints.Count()
 	if rp.Leaving != nil {
 		s.Leaving = rp.Leaving()
 	}

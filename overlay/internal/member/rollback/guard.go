@@ -42,6 +42,19 @@ type Guard struct {
 	every   time.Duration // between two records
 }
 
+// Records reads and writes the marks of disks by quorum.
+type Records interface {
+	Write(ctx context.Context, placedBy string, rec store.Record, level store.Level) (client.Receipt, error)
+	LookUp(ctx context.Context, ns, name string, level store.Level) (client.Record, error)
+}
+
+// host is what the guard needs of the peer's p2p.Host.
+type host interface {
+	Connected(id chord.PeerID) bool
+	Call(ctx context.Context, id chord.PeerID, h rpc.Header, payload []byte) ([]byte, error)
+	Sign(domain string, data []byte) ([]byte, error)
+}
+
 // New returns the guard of a peer.
 func New(mesh *mesh.Peer, replica *replica.Local, kv Records, every time.Duration) *Guard {
 	return &Guard{mesh: mesh, replica: replica, kv: kv, host: func() host { return mesh.Host }, every: every}

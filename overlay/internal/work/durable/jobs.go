@@ -11,6 +11,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/store"
 )
 
 // Jobs are the durable jobs that this peer owns, keeps or lists.
@@ -31,6 +32,28 @@ type Jobs struct {
 	owned   map[compute.ID]*Job     // jobs that this peer works at; nil while it is taking one over
 	opening map[compute.ID]bool     // jobs that are being submitted here: their registers may be set before they are in owned
 	runs    map[compute.ID]*Job     // jobs that this peer works at, by the IDs of their runs
+}
+
+// Keys is the store of the ring, where durable jobs are kept.
+type Keys interface {
+	// Write stores a record.
+	Write(ctx context.Context, placedBy string, rec store.Record, level store.Level) (client.Receipt, error)
+	// LookUp reads a record. The error is client.ErrNotFound if there is none.
+	LookUp(ctx context.Context, ns, name string, level store.Level) (client.Record, error)
+	// CAS reads or changes a register.
+	CAS(ctx context.Context, verb, key string, change store.Change) (store.Verdict, store.CASState, error)
+	// HoldersOf returns for each key the peers that hold it.
+	HoldersOf(ctx context.Context, keys [][]byte) [][]chord.PeerID
+}
+
+// Scheduler runs the tasks of the jobs that this peer owns.
+type Scheduler interface {
+	// Submit starts an ordinary job, and returns its ID.
+	Submit(ctx context.Context, spec compute.Spec) (compute.ID, error)
+	// Look lets a function read the scheduler's state.
+	Look(ctx context.Context, read func(*compute.Scheduler)) error
+	// Drop cancels a job and forgets it. The error is compute.ErrNoJob if there is none.
+	Drop(ctx context.Context, id compute.ID) error
 }
 
 // New returns the part, which has yet to be opened.

@@ -9,6 +9,7 @@ import (
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
@@ -20,7 +21,7 @@ type Driver struct {
 	// keys of the ring.
 	mesh    *mesh.Peer
 	replica *replica.Local
-	kv      Store
+	kv      *kv.Store
 
 	// Durable has the jobs that go on when their owner is gone.
 	Durable *durable.Jobs
@@ -38,7 +39,7 @@ type Driver struct {
 const maxMessage = 1<<20 - 4<<10
 
 // New returns a driver, for which OpenTasks and Start have yet to be called.
-func New(mesh *mesh.Peer, replica *replica.Local, kv Store) *Driver {
+func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store) *Driver {
 	return &Driver{mesh: mesh, replica: replica, kv: kv, Durable: durable.New(mesh, replica, kv), Ready: make(chan struct{})}
 }
 

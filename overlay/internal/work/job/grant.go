@@ -23,7 +23,7 @@ const (
 
 // grant is the part of the store that a module may use: the keys of one namespace.
 type grant struct {
-	kv        Keys
+	kv        *kv.Store
 	namespace string
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -39,7 +40,7 @@ const (
 
 // modules stores WebAssembly modules in the ring, and fetches them.
 type modules struct {
-	kv    Records
+	kv    *kv.Store
 	log   *slog.Logger
 	dir   string // has the modules that were fetched, by their hashes
 	limit int64  // of the bytes in dir
@@ -63,7 +64,7 @@ type fetch struct {
 }
 
 // newModules returns the modules of a peer, with dir as the folder for those that it fetches.
-func newModules(kv Records, log *slog.Logger, dir string) *modules {
+func newModules(kv *kv.Store, log *slog.Logger, dir string) *modules {
 	return &modules{kv: kv, log: log, dir: dir, limit: folderBytes, fetching: make(map[[32]byte]*fetch)}
 }
 

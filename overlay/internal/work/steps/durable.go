@@ -185,7 +185,7 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires
 
 // copied reads the copy of a file that a durable run has in the ring.
 type copied struct {
-	jobs DurableFiles
+	jobs *durable.Jobs
 	id   compute.ID
 	name string
 }

@@ -13,8 +13,12 @@ import (
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+	"github.com/chorus-net/chorus/overlay/internal/work/durable"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
 // Steps runs jobs of steps, and the tasks of those of other peers.
@@ -25,11 +29,11 @@ type Steps struct {
 	room    chan struct{} // has a token for each task that has memory, see memoryOfTask
 	copies  copies        // of shared inputs that are being fetched
 	mesh    *mesh.Peer
-	kv      Keys
-	blob    Values
-	job     Jobs
-	durable Durable
-	blocks  Blocks
+	kv      *kv.Store
+	blob    *blob.Blobs
+	job     *job.Driver
+	durable *durable.Jobs
+	blocks  *blocks.Blocks
 
 	answerFunctions func(*worker.Registry) error // registers FunctionsFunc; nil if this peer has no engine
 }
@@ -50,7 +54,7 @@ const memoryOfTask = 128 << 20
 func peerMemory() int64 { return min(machine.Memory(), debug.SetMemoryLimit(-1)) }
 
 // New returns what runs jobs of steps at a peer.
-func New(mesh *mesh.Peer, kv Keys, blob Values, job Jobs, durable Durable, blocks Blocks) *Steps {
+func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, durable *durable.Jobs, blocks *blocks.Blocks) *Steps {
 	tasks := min(max(peerMemory()/4/memoryOfTask, 1), 1024)
 	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
 	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: durable, blocks: blocks}

@@ -17,11 +17,13 @@ import (
 // Catalog is the list of the streams of a ring. It stores nothing by itself, so members and guests have one. Any goroutine may call it.
 type Catalog struct {
 	keys   table.Keys
-	tables Tables
+	tables *table.Tables
 }
 
 // NewCatalog returns the list that is kept in keys.
-func NewCatalog(keys table.Keys, tables Tables) *Catalog { return &Catalog{keys: keys, tables: tables} }
+func NewCatalog(keys table.Keys, tables *table.Tables) *Catalog {
+	return &Catalog{keys: keys, tables: tables}
+}
 
 const (
 	// maxQuestion bounds the question of a stream, in bytes.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
@@ -56,8 +57,15 @@ type candidate struct {
 	spec atomic.Pointer[client.StreamSpec] // the last one that this peer has run; nil: none
 }
 
+// Ring is what running streams need of the ring's keys.
+type Ring interface {
+	table.Keys
+	GetStream(ctx context.Context, key string, opts ...client.GetOption) (*client.Stream, error)
+	TryLock(ctx context.Context, name string, opts ...client.PutOption) (*client.Lock, error)
+}
+
 // New returns a driver. The engine is peer-sql, unless there is another one.
-func New(m *mesh.Peer, r *replica.Local, ring Ring, tables Tables, engine Engine) *Driver {
+func New(m *mesh.Peer, r *replica.Local, ring Ring, tables *table.Tables, engine Engine) *Driver {
 	if engine == nil {
 		engine = NewDuckDB(ring, func() string {
 			if r.InFolder() {

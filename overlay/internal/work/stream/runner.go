@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/window"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 // runner runs one stream while it holds the stream's lock. It belongs to one goroutine.
 type runner struct {
 	ring     Ring
-	tables   Tables
+	tables   *table.Tables
 	spec     client.StreamSpec
 	version  string // of the spec's key
 	token    client.Token
