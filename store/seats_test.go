@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	seatTable = flag.Bool("seats.table", false, "print the table of docs/placement.md, which takes some minutes")
+	seatTable = flag.Bool("seats.table", false, "print the table of docs/figures.md, which takes some minutes")
 	seatSeeds = flag.Int("seats.seeds", 1000, "worlds that the trial of elders plays")
 )
 

@@ -186,6 +186,6 @@ func checkReleases(peers []heard, name func(chord.PeerID) string) []client.Check
 		all = append(all, fmt.Sprintf("%s (%s)", release, text))
 	}
 	slices.Sort(all)
-	return []client.Check{Odd("release", "replace the older ones, one peer at a time, each with its home: docs/operations.md, \"Restart peers one by one\"",
+	return []client.Check{Odd("release", "replace the older ones, one peer at a time, each with its home: docs/upgrades.md",
 		"peers run different releases: %s. What the oldest lacks, the ring cannot do", strings.Join(all, "; "))}
 }
