@@ -41,7 +41,7 @@ type benchmark[D any] interface {
 
 // runBench runs a benchmark and prints its result. If s.Peers is 0 it uses the running peer, and otherwise
 // it starts a ring of so many peers.
-func runBench[D any](ctx context.Context, c *console, s cluster.Settings, b benchmark[D], table func(io.Writer, D)) error {
+func runBench[D any](ctx context.Context, c *console, s cluster.Settings, b benchmark[D], table func(*console, io.Writer, D)) error {
 	defer c.progress("")
 	var doc D
 	var err error
@@ -61,5 +61,5 @@ func runBench[D any](ctx context.Context, c *console, s cluster.Settings, b benc
 		return err
 	}
 	c.progress("")
-	return c.print(doc, func(out io.Writer) { table(out, doc) })
+	return c.print(doc, func(out io.Writer) { table(c, out, doc) })
 }

@@ -22,11 +22,11 @@ func (c *console) compareKV(ctx context.Context, f benchKVFlags) error {
 	}
 	return runKV(ctx, c, f, bench.Compare{
 		ValueBytes: f.valueBytes, Callers: f.callers[0], Duration: f.duration, W: asLevels(f.w.list), R: asLevels(f.r.list), Report: c.progress,
-	}, c.printCompare)
+	}, printCompare)
 }
 
 // printCompare prints a table with a row for each level.
-func (c *console) printCompare(out io.Writer, doc bench.CompareDoc) {
+func printCompare(c *console, out io.Writer, doc bench.CompareDoc) {
 	fmt.Fprintf(out, "%s, values of %d bytes, %s at a time, of levels drawn at random, through the %s\n",
 		count(doc.Peers, "peer"), doc.ValueBytes, count(doc.Callers, "call"), doc.Via)
 	t := newTable("OP", "LEVEL", "P50\t", "P99\t", "FAILED\t", "MEDIAN")

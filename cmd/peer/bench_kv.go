@@ -92,11 +92,11 @@ func (c *console) benchKV(ctx context.Context, f benchKVFlags) error {
 	return runKV(ctx, c, f, bench.KV{
 		ValueBytes: f.valueBytes, Callers: f.callers, Duration: f.duration,
 		W: client.Level(f.w.value), R: client.Level(f.r.value), Report: c.progress,
-	}, func(out io.Writer, doc bench.KVDoc) { c.printBenchKV(out, f, doc) })
+	}, func(c *console, out io.Writer, doc bench.KVDoc) { c.printBenchKV(out, f, doc) })
 }
 
 // runKV measures, and removes the disks of a new ring afterwards.
-func runKV[D any](ctx context.Context, c *console, f benchKVFlags, b benchmark[D], table func(io.Writer, D)) (err error) {
+func runKV[D any](ctx context.Context, c *console, f benchKVFlags, b benchmark[D], table func(*console, io.Writer, D)) (err error) {
 	settings := cluster.Settings{Peers: f.peers}
 	if f.peers > 0 {
 		if settings.Dir, err = os.MkdirTemp("", "chorus-bench-"); err != nil {

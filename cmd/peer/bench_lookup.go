@@ -79,11 +79,11 @@ func (c *console) benchLookup(ctx context.Context, f benchLookupFlags) error {
 	progress := func(way client.Way, done float64) {
 		c.progress("%-11s %s", cmp.Or(wayNames[way], "fingers"), bar(done))
 	}
-	return runBench(ctx, c, settings, bench.Lookup{Count: f.count, Seed: f.seed, Progress: progress}, c.printBenchLookup)
+	return runBench(ctx, c, settings, bench.Lookup{Count: f.count, Seed: f.seed, Progress: progress}, printBenchLookup)
 }
 
 // printBenchLookup prints a table with a row for each algorithm.
-func (c *console) printBenchLookup(out io.Writer, doc bench.LookupDoc) {
+func printBenchLookup(c *console, out io.Writer, doc bench.LookupDoc) {
 	fmt.Fprintf(out, "%s with %s each, %s one after another through the %s, seed %d\n",
 		count(doc.Peers, "peer"), count(doc.Positions, "position"), count(doc.Lookups, "lookup"), doc.Via, doc.Seed)
 	t := newTable("WAY", "HOPS\t", "MOST\t", "ONE HOP\t", "MESSAGES\t", "BYTES\t", "P50\t", "P99\t", "WRONG\t", "FAILED\t")

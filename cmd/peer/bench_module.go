@@ -68,7 +68,7 @@ func (c *console) benchWASM(ctx context.Context, path string, f benchWASMFlags) 
 }
 
 // printBenchWASM prints the figures.
-func printBenchWASM(out io.Writer, doc bench.ModuleDoc) {
+func printBenchWASM(_ *console, out io.Writer, doc bench.ModuleDoc) {
 	fmt.Fprintf(out, "%s, called through the %s; a module of %d bytes\n", count(doc.Peers, "peer"), doc.Via, doc.ModuleBytes)
 	fmt.Fprintf(out, "the first call: %.1f ms\n", doc.FirstMS)
 	fmt.Fprintf(out, "%s after it: p50 %s, p99 %s, %.0f a second\n", count(doc.Calls, "call"), micros(doc.P50us), micros(doc.P99us), doc.CallsS)

@@ -92,11 +92,11 @@ func (c *console) benchTask(ctx context.Context, f benchTaskFlags) error {
 	settings.Node.Workers = f.workers
 	return runBench(ctx, c, settings, bench.Tasks{
 		Workers: f.workers, Noops: f.noops, Starts: f.starts, Draws: f.draws, Pareto: f.pareto, Report: c.progress,
-	}, c.printBenchTask)
+	}, printBenchTask)
 }
 
 // printBenchTask prints the figures that were measured.
-func (c *console) printBenchTask(out io.Writer, doc bench.TaskDoc) {
+func printBenchTask(c *console, out io.Writer, doc bench.TaskDoc) {
 	fmt.Fprintf(out, "%s, %s, submitted through the %s\n", count(doc.Peers, "peer"), count(doc.Workers, "worker"), doc.Via)
 	fmt.Fprintf(out, "%s that do nothing: %.0f a second, run by %s\n", count(doc.Noop.Tasks, "task"), doc.Noop.TasksS, count(len(doc.Noop.ByPeer), "peer"))
 	if s := doc.Start; s != nil {

@@ -110,11 +110,11 @@ func (c *console) benchUTS(ctx context.Context, f benchUTSFlags) error {
 	}
 	settings := cluster.Settings{Peers: f.peers}
 	settings.Node.Workers = f.workers
-	return runBench(ctx, c, settings, bench.Tree{Tree: f.tree, Workers: f.workers, Kill: f.kill, Report: c.progress}, c.printBenchUTS)
+	return runBench(ctx, c, settings, bench.Tree{Tree: f.tree, Workers: f.workers, Kill: f.kill, Report: c.progress}, printBenchUTS)
 }
 
 // printBenchUTS prints the figures of the search.
-func (c *console) printBenchUTS(out io.Writer, doc bench.TreeDoc) {
+func printBenchUTS(c *console, out io.Writer, doc bench.TreeDoc) {
 	fmt.Fprintf(out, "tree %s\n%d nodes, depth %d, %d leaves, by %s\n", doc.Tree, doc.Nodes, doc.Depth, doc.Leaves, count(doc.Tasks, "task"))
 	t := newTable("PEERS\t", "WORKERS\t", "KILLED\t", "SECONDS\t", "NODES/S\t", "PLAIN GO/S\t", "EFFICIENCY\t", "STEALS\t", "MESSAGES\t")
 	t.row(doc.Peers, doc.Workers, doc.Killed, fmt.Sprintf("%.2f", doc.Seconds), fmt.Sprintf("%.0f", doc.NodesS),

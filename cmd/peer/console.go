@@ -15,14 +15,14 @@ import (
 )
 
 // console is what a command needs of its surroundings: the standard streams, the environment, and the
-// values of the global flags. configure sets the latter before a command runs.
+// values of the global flags. loadSettings sets the latter before a command runs.
 type console struct {
 	in       io.Reader
 	out, err io.Writer
 	getenv   func(string) string
 	environ  func() []string // lists the variables; may be nil
 
-	configured  bool          // configure has set the fields below
+	configured  bool          // loadSettings has set the fields below
 	home        string        // folder of the peer, as an absolute path
 	json        bool          // the flag -o json
 	output      string        // the flag -o

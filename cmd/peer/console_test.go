@@ -13,19 +13,13 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// recorder returns a console that writes to memory.
-func recorder(json bool) (*console, *bytes.Buffer) {
-	var err bytes.Buffer
-	return &console{out: &bytes.Buffer{}, err: &err, getenv: func(string) string { return "" }, json: json}, &err
-}
-
 func TestStoryThatDoesNotHold(t *testing.T) {
-	c, stderr := recorder(false)
-	s := &story{c: c, out: c.out}
+	var stderr bytes.Buffer
+	c := &console{err: &stderr}
+	s := &story{c: c}
 	s.check(true, "this holds")
 	s.check(false, "%s ran no task", "dora")
 	code := c.report(t.Context(), s.broken(t.Context(), errors.New("get songs/aria: lost")))
-	meet(client.CodeUnhealthy)
 	want := "error unhealthy: the story did not hold: dora ran no task; get songs/aria: lost\n"
 	if diff := cmp.Diff(want, stderr.String()); diff != "" || code != 5 {
 		t.Errorf("exit %d (-want +got):\n%s", code, diff)
@@ -51,8 +45,8 @@ func TestReport(t *testing.T) {
 		"out of time":   {t.Context(), context.DeadlineExceeded, false, "error timeout: context deadline exceeded\n", 6},
 		"own, at a cut": {cancelled, client.ErrQuorum, false, "error quorum-lost: too few replicas answered\n", 6},
 	} {
-		console, stderr := recorder(c.json)
-		if code := console.report(c.ctx, c.err); code != c.code {
+		var stderr bytes.Buffer
+		if code := (&console{err: &stderr, json: c.json}).report(c.ctx, c.err); code != c.code {
 			t.Errorf("%s: exit %d, want %d", name, code, c.code)
 		}
 		if diff := cmp.Diff(c.want, stderr.String()); diff != "" {
@@ -70,12 +64,11 @@ func TestCodesAreDocumented(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
-	c, _ := recorder(false)
 	var out strings.Builder
 	table := newTable("NAME", "N\t", "NOTE")
 	table.row("élan", 7, "x")
 	table.row("b", 1234, "")
-	table.write(c, &out)
+	table.write(&console{}, &out)
 	want := "" +
 		"NAME     N  NOTE\n" +
 		"élan     7  x\n" +

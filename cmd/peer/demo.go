@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/page"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -88,17 +89,17 @@ func (c *console) demo(ctx context.Context, n int, once bool) (err error) {
 		s.tell("not all of that held: %s", strings.Join(s.doc.Failed, "; "))
 	}
 	ring := &demoRing{ring: s.ring}
-	site, err := c.openPage(0, ring.connect, ring)
+	site, err := page.Listen(0, ring.connect, ring, c.logger("error"))
 	if err != nil {
 		return err
 	}
-	s.tell("the ring stays up; watch it in a browser, where a click kills a peer or starts it again:\n\n        %s\n", site.URL)
+	s.tell("the ring stays up; watch it in a browser, where a click kills a peer or starts it again:\n\n        %s\n", site.URL())
 	fmt.Fprintln(out, "        Talk to it from another shell:")
 	for _, line := range []string{"get " + storyKey, "ring", "submit primes --input 1000000 --n 50"} {
 		fmt.Fprintf(out, "\n        %s %s --home %s", invocation(), line, s.ring.Home(0))
 	}
 	fmt.Fprint(out, "\n\n        Ctrl-C ends it and removes the folder.\n")
-	err = site.serve(ctx)
+	err = site.Serve(ctx)
 	ring.mu.Lock() // a peer that is being started must not write into the folder any more; nobody starts one afterwards
 	return err
 }

@@ -45,8 +45,7 @@ func TestDemoSlow(t *testing.T) {
 	}
 	defer ring.Close()
 	var out bytes.Buffer
-	c, _ := recorder(false)
-	s := &story{c: c, out: &out, ring: ring, start: time.Now().Add(-time.Minute)}
+	s := &story{c: &console{}, out: &out, ring: ring, start: time.Now().Add(-time.Minute)}
 	if err := s.agree(t.Context()); err != nil || len(s.doc.Failed) > 0 || !strings.Contains(out.String(), "machine is busy") {
 		t.Errorf("%v, failed: %q\n%s", err, s.doc.Failed, out.String())
 	}

@@ -15,10 +15,16 @@ import (
 )
 
 // execute runs the command that args name, and returns the exit status of the process.
-func execute(ctx context.Context, args []string, c *console) int {
+func execute(ctx context.Context, c *console, args []string) int {
 	root := newRoot(c) // the flags of all commands are declared here
-	c.args = shieldQuery(root, args)
-	root.SetArgs(c.args)
+	return c.dispatch(ctx, shieldQuery(root, args))
+}
+
+// dispatch runs the command of the attached tree that args name. It reports an error on stderr, and returns the exit status.
+func (c *console) dispatch(ctx context.Context, args []string) int {
+	root := c.root
+	c.args = args
+	root.SetArgs(args)
 	root.SetOut(c.out)
 	root.SetErr(c.err)
 	cmd, err := root.ExecuteContextC(ctx)

@@ -9,8 +9,14 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// homeless lists the commands that need no home.
-var homeless = []string{"bench", "completion", "demo", "exit-status", "help", "manual", "netsim", "version"}
+// noHome is the annotation that homeless sets.
+const noHome = "no-home"
+
+// homeless marks a command below the root as one that needs no home, so that advice adds no --home to it. It returns cmd.
+func homeless(cmd *cobra.Command) *cobra.Command {
+	cmd.Annotations = map[string]string{noHome: "true"}
+	return cmd
+}
 
 // fix returns the advice for an error: its own, or one for all errors with its code. It may be "".
 func (c *console) fix(e *client.Error) string {
@@ -55,8 +61,8 @@ func (c *console) needsHome(text string) bool {
 		return false
 	}
 	for i := 1; i < len(words); i++ {
-		named := func(cmd *cobra.Command) bool { return cmd.Name() == words[i] }
-		if words[i-1] == "peer" && slices.ContainsFunc(c.root.Commands(), named) && !slices.Contains(homeless, words[i]) {
+		named := func(cmd *cobra.Command) bool { return cmd.Name() == words[i] && cmd.Annotations[noHome] == "" }
+		if words[i-1] == "peer" && slices.ContainsFunc(c.root.Commands(), named) {
 			return true
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 // consoleAt returns a console whose command line has named a home.
 func consoleAt(home string) *console {
-	c, _ := recorder(false)
+	c := &console{}
 	newRoot(c)
 	c.homeFlag = home
 	return c

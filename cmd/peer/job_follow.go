@@ -20,7 +20,7 @@ import (
 //
 // hopeless is called once if no peer can run the job after about a second, which mostly means that the name
 // of the function is wrong. Its error ends the wait. It may be nil.
-func (c *console) follow(ctx context.Context, cl *client.Client, id string, hopeless func(context.Context, *client.Client, client.Job) error) (client.Job, error) {
+func (c *console) follow(ctx context.Context, cl *client.Client, id string, hopeless func(context.Context, *console, *client.Client, client.Job) error) (client.Job, error) {
 	type ending struct {
 		job client.Job
 		err error
@@ -59,7 +59,7 @@ func (c *console) follow(ctx context.Context, cl *client.Client, id string, hope
 			continue
 		}
 		if waiting++; waiting == 3 && hopeless != nil {
-			return job, hopeless(ctx, cl, job)
+			return job, hopeless(ctx, c, cl, job)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func peerStopped(err error, id string) error {
 
 // unknownFunction cancels a job whose function no peer has, and returns an error with the nearest name.
 // Such a name is far more often wrong than that of a function which a later peer brings.
-func (c *console) unknownFunction(ctx context.Context, cl *client.Client, job client.Job) error {
+func unknownFunction(ctx context.Context, c *console, cl *client.Client, job client.Job) error {
 	hint, fix := "", fmt.Sprintf("peer submit %s --wait=false, to let the job wait for a peer that has it", job.Code)
 	if status, err := cl.Status(ctx); err == nil {
 		if near := nearest(job.Code, status.Functions); near != "" {

@@ -25,7 +25,7 @@ func main() {
 		time.Sleep(firstSignalPeriod)
 		stop() // from now on a signal ends the process
 	})
-	code := execute(ctx, os.Args[1:], newConsole())
+	code := execute(ctx, newConsole(), os.Args[1:])
 	stop()
 	os.Exit(code)
 }

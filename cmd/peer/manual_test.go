@@ -9,7 +9,7 @@ import (
 )
 
 func TestManual(t *testing.T) {
-	c, _ := recorder(false)
+	c := &console{}
 	dir := filepath.Join(t.TempDir(), "man1")
 	pages, err := writeManual(newRoot(c), dir)
 	if err != nil {
@@ -56,7 +56,7 @@ func TestServiceStartsPeer(t *testing.T) {
 		if m == nil {
 			t.Fatalf("%s does not start a peer", path)
 		}
-		c, _ := recorder(false)
+		c := &console{}
 		cmd, rest, err := newRoot(c).Find(strings.Fields(m[1]))
 		if err != nil || cmd.Name() != "run" {
 			t.Fatalf("%s: %s: %v", path, m[1], err)

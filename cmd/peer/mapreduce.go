@@ -168,11 +168,11 @@ func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.
 	s := run.Stats()
 	again := ""
 	if s.Again > 0 {
-		again = fmt.Sprintf("; %s more, since peers were lost", many(s.Again, "task"))
+		again = fmt.Sprintf("; %s more, since peers were lost", count(s.Again, "task"))
 	}
 	if !c.json {
-		c.note("%s from %s of %s, by %s and %s%s", many(out.rows, "row"), many(s.Inputs, "input"), byteCount(s.Bytes),
-			many(s.Maps, "map task"), many(s.Reduces, "reduce task"), again)
+		c.note("%s from %s of %s, by %s and %s%s", count(out.rows, "row"), count(s.Inputs, "input"), byteCount(s.Bytes),
+			count(s.Maps, "map task"), count(s.Reduces, "reduce task"), again)
 	}
 	newStepReport(&s).tell(c, "value")
 	return nil
@@ -182,7 +182,7 @@ func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.
 func stepOf(s *client.MapReduceStats) string {
 	switch s.Step {
 	case "copy":
-		return fmt.Sprintf("copying the files into the ring: %d of %s, %s in all", s.Done, many(s.Inputs, "input"), byteCount(s.Bytes))
+		return fmt.Sprintf("copying the files into the ring: %d of %s, %s in all", s.Done, count(s.Inputs, "input"), byteCount(s.Bytes))
 	case "map":
 		return fmt.Sprintf("map: %d of %d tasks done, %s of inputs", s.Done, s.Maps, byteCount(s.Bytes))
 	case "reduce":
@@ -192,12 +192,4 @@ func stepOf(s *client.MapReduceStats) string {
 	default:
 		return "looking at the inputs"
 	}
-}
-
-// many returns a number of things for people, such as "1 row" or "3 rows".
-func many(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -13,9 +13,11 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// These are the limits of a ring of real peers in one process.
+// maxCluster is how many real peers may run in one process.
+const maxCluster = 500
+
+// These are the other limits of `peer netsim cluster`.
 const (
-	maxCluster  = 500
 	maxDelay    = time.Second    // of a packet; with two seconds no peer manages to join
 	maxDuration = 24 * time.Hour // how long the ring is under load, in real time
 )

@@ -207,7 +207,7 @@ func (b *browser) checkSaved(dir string) {
 		eval[any](b, `location.hash = '`+view+`'`)
 		b.until(10*time.Second, `!document.getElementById('view-`+view+`').hidden`)
 	}
-	if key := eval[string](b, `JSON.parse(document.getElementById('saved').textContent).trace.key`); key != storyKey {
+	if key := eval[string](b, `JSON.parse(document.getElementById('saved').textContent).trace.key`); key != "songs/aria" {
 		b.t.Errorf("the file has the way to %q", key)
 	}
 	after, said := b.heard()

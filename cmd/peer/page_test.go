@@ -2,13 +2,11 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -156,24 +154,5 @@ func TestPage(t *testing.T) {
 	if answer, err := browser.Get(site); err == nil {
 		answer.Body.Close()
 		t.Error("the page is still there")
-	}
-}
-
-// A panic of the page fails its request, and is logged with the stack.
-func TestPagePanic(t *testing.T) {
-	var log strings.Builder
-	s, err := (&console{err: &log}).openPage(0, func(context.Context, func(context.Context, page.Ring) error) error { panic("boom") }, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.listener.Close()
-	w := httptest.NewRecorder()
-	s.server.Handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, s.URL, nil))
-	r := httptest.NewRequest(http.MethodGet, "http://"+s.listener.Addr().String()+"/peers", nil)
-	r.Header.Set("Cookie", w.Header().Get("Set-Cookie"))
-	w = httptest.NewRecorder()
-	s.server.Handler.ServeHTTP(w, r)
-	if w.Code != http.StatusInternalServerError || !strings.Contains(log.String(), "TestPagePanic") {
-		t.Errorf("status %d, and the log:\n%s", w.Code, log.String())
 	}
 }

@@ -30,13 +30,7 @@ func newRoot(c *console) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	c.root = root
-	flags := root.PersistentFlags()
-	flags.String("home", defaultHome(), "`folder` with the peer's identity, keys and socket; each peer needs its own")
-	flags.VarP(newChoice("table", "json"), "output", "o", "format of the results: table or json")
-	flags.Duration("timeout", 30*time.Second, "time limit of the command; waiting for a job has none unless you set it")
-	flags.BoolP("quiet", "q", false, "print only results and errors")
-	flags.SortFlags = false
+	c.attach(root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Name() == cobra.ShellCompRequestCmd || cmd.Name() == cobra.ShellCompNoDescRequestCmd {
 			return nil // the shell asks, not a person
@@ -57,12 +51,15 @@ func newRoot(c *console) *cobra.Command {
 			root.AddCommand(cmd)
 		}
 	}
-	add("start", demoCommand(c), initCommand(c), runCommand(c), inviteCommand(c), revokeCommand(c), rotateCommand(c), grantCommand(c), leaveCommand(c), forgetCommand(c), backupCommand(c), restoreCommand(c))
+	add("start", homeless(demoCommand(c)), initCommand(c), runCommand(c), inviteCommand(c), revokeCommand(c), rotateCommand(c), grantCommand(c), leaveCommand(c), forgetCommand(c), backupCommand(c), restoreCommand(c))
 	add("keys", putCommand(c), getCommand(c), delCommand(c), lsCommand(c), watchCommand(c), countCommand(c), txnCommand(c), lockCommand(c), electCommand(c), nsCommand(c))
 	add("work", submitCommand(c), mapReduceCommand(c), jobCommand(c), sqlCommand(c), streamCommand(c), appendCommand(c), tableCommand(c))
-	add("look", statusCommand(c), doctorCommand(c), peersCommand(c), waitCommand(c), topCommand(c), timesCommand(c), pageCommand(c), ringCommand(c), pingCommand(c), traceCommand(c), benchCommand(c), netsimCommand(c), configCommand(c))
-	root.AddCommand(ignoreConfigFile(c, versionCommand(c)), ignoreConfigFile(c, completionCommand(c)), ignoreConfigFile(c, manualCommand(c)), exitStatusTopic())
-	root.SetHelpCommand(helpCommand())
+	add("look", statusCommand(c), doctorCommand(c), peersCommand(c), waitCommand(c), topCommand(c), timesCommand(c), pageCommand(c), ringCommand(c), pingCommand(c), traceCommand(c), homeless(benchCommand(c)), homeless(netsimCommand(c)), configCommand(c))
+	for _, cmd := range []*cobra.Command{versionCommand(c), completionCommand(c), manualCommand(c)} {
+		root.AddCommand(homeless(ignoreConfigFile(c, cmd)))
+	}
+	root.AddCommand(homeless(exitStatusTopic()))
+	root.SetHelpCommand(homeless(helpCommand()))
 	longDurations(root)
 	completeValues(c, root)
 	refuseUnknown(root)
@@ -75,9 +72,9 @@ func ignoreConfigFile(c *console, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// configure sets the flags of cmd and of its parents from the environment and, if file is set, the config
+// loadSettings sets the flags of cmd and of its parents from the environment and, if file is set, the config
 // file. Then it copies the global flags into the console.
-func (c *console) configure(cmd *cobra.Command, file bool) error {
+func (c *console) loadSettings(cmd *cobra.Command, file bool) error {
 	home, err := homeOf(cmd, c.getenv)
 	if err != nil {
 		return err
@@ -108,8 +105,7 @@ func (c *console) configure(cmd *cobra.Command, file bool) error {
 	if c.timeout <= 0 {
 		return usage(cmd.CommandPath(), "--timeout must be more than 0, not %v", c.timeout)
 	}
-	c.watchSilence(cmd.CommandPath())
-	return c.checkIgnored(cmd)
+	return nil
 }
 
 // defaultHome returns ~/.chorus, or "" if the user has no home directory.
@@ -298,3 +294,36 @@ func (c *choice) set(s string) error {
 
 // levels are the consistency levels that reads and writes have in common.
 var levels = []string{string(client.LevelQuorum), string(client.LevelOne), string(client.LevelAll)}
+
+// attach gives the console the tree of commands, and declares the global flags at its root.
+func (c *console) attach(root *cobra.Command) {
+	c.root = root
+	flags := root.PersistentFlags()
+	flags.String("home", defaultHome(), "`folder` with the peer's identity, keys and socket; each peer needs its own")
+	flags.VarP(newChoice("table", "json"), "output", "o", "format of the results: table or json")
+	flags.Duration("timeout", 30*time.Second, "time limit of the command; waiting for a job has none unless you set it")
+	flags.BoolP("quiet", "q", false, "print only results and errors")
+	flags.SortFlags = false
+}
+
+// configure prepares the console for a command: it reads the settings, starts the waiter, and checks that no flag is ignored. file
+// says whether the config file is read.
+func (c *console) configure(cmd *cobra.Command, file bool) error {
+	if err := c.loadSettings(cmd, file); err != nil {
+		return err
+	}
+	if path := cmd.CommandPath(); path != "peer run" { // its log says what it waits for
+		c.watchSilence(waitOf(path))
+	}
+	return c.checkIgnored(cmd)
+}
+
+// waitOf returns the entry of commandWaits for a command, such as "peer job get", or "" if it has none.
+func waitOf(command string) string {
+	for path, reason := range commandWaits {
+		if strings.HasPrefix(command+" ", path+" ") {
+			return reason
+		}
+	}
+	return ""
+}

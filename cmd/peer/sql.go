@@ -111,7 +111,7 @@ of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 
 // runSQL does what the arguments and flags of `peer sql` ask for.
 func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
-	f.options.Note = c.noteCell
+	f.options.Note = cellNotes(c)
 	if len(args) == 1 && args[0] == "-" && f.file == "" {
 		args, f.file = nil, "-"
 	}
@@ -156,9 +156,9 @@ func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
 	return c.printTable(f.describe, t)
 }
 
-// noteCell tells the user about cells that are read with a loss.
-func (c *console) noteCell(e *tabular.Error) {
-	c.note("note: %s; %s", visible(e.Error()), visible(e.Fix))
+// cellNotes returns a function for tabular.Options.Note, which tells the user about cells that are read with a loss.
+func cellNotes(c *console) func(*tabular.Error) {
+	return func(e *tabular.Error) { c.note("note: %s; %s", visible(e.Error()), visible(e.Fix)) }
 }
 
 // tableError gives an error of package tabular its code and its fix.

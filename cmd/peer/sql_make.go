@@ -101,7 +101,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		peers := newQuestionPeers(c)
 		peers.client = cl
 		options := saved.options()
-		options.Progress, options.Note = c.reading(), c.noteCell
+		options.Progress, options.Note = c.reading(), cellNotes(c)
 		if bad != nil {
 			options.Bad = bad.add
 		}
@@ -131,7 +131,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 				where = count(a.Partitions, "partition") + " of "
 			}
 			if t.Parts > 0 {
-				how = fmt.Sprintf(", by %d of %s", t.Fresh, many(t.Parts, "part"))
+				how = fmt.Sprintf(", by %d of %s", t.Fresh, count(t.Parts, "part"))
 			}
 			fmt.Fprintf(out, "%s in %stable %s%s, in %v\n", count(int(t.Rows), "row"), where, visible(t.Name), how, time.Since(began).Round(10*time.Millisecond))
 		})
@@ -271,7 +271,7 @@ func (c *console) printMadeTable(t client.MadeTable) error {
 		_ = json.Unmarshal(t.Setup, &saved) // a newer release may have written something else
 		parts := "one piece"
 		if t.Parts > 0 {
-			parts = many(t.Parts, "part")
+			parts = count(t.Parts, "part")
 		}
 		list := []any{"table", t.Name, "rows", fmt.Sprint(t.Rows), "made", t.Made.Local().Format("2006-01-02 15:04:05"), "by", t.Question, "in", t.Folder, "asked in", parts}
 		if saved.PartitionBy != "" {

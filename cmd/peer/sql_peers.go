@@ -84,9 +84,9 @@ func (p *questionPeers) progress(s client.MapReduceStats) {
 	case "copy":
 		p.console.progress("%s", stepOf(&s))
 	case "map":
-		p.console.progress("%d of %s of %s", s.Done, many(s.Maps, "part"), byteCount(s.Bytes))
+		p.console.progress("%d of %s of %s", s.Done, count(s.Maps, "part"), byteCount(s.Bytes))
 	case "reduce":
-		p.console.progress("%d of %s, for which %s moved", s.Done, many(s.Reduces, "partition"), byteCount(s.Moved))
+		p.console.progress("%d of %s, for which %s moved", s.Done, count(s.Reduces, "partition"), byteCount(s.Moved))
 	}
 }
 
@@ -139,11 +139,11 @@ func (c *console) explainQuestion(ctx context.Context, question string, f sqlFla
 		}
 		switch {
 		case len(s.Alike) > 0:
-			fmt.Fprintf(out, "no rows move, since %s by the key of the question; %s, each answered by some peer:\n  %s\n", divided(s.Alike), many(s.Parts, "part"), visible(s.Part))
+			fmt.Fprintf(out, "no rows move, since %s by the key of the question; %s, each answered by some peer:\n  %s\n", divided(s.Alike), count(s.Parts, "part"), visible(s.Part))
 		case s.Moved == nil:
-			fmt.Fprintf(out, "%s of '%s', each answered by some peer:\n  %s\n", many(s.Parts, "part"), visible(s.Table), visible(s.Part))
+			fmt.Fprintf(out, "%s of '%s', each answered by some peer:\n  %s\n", count(s.Parts, "part"), visible(s.Table), visible(s.Part))
 		default:
-			fmt.Fprintf(out, "rows that are joined move to the same of %s:\n", many(s.Parts, "partition"))
+			fmt.Fprintf(out, "rows that are joined move to the same of %s:\n", count(s.Parts, "partition"))
 			for _, m := range s.Moved.Moves {
 				fmt.Fprintf(out, "  %s\n", visible(m.Rows))
 			}

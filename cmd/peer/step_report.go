@@ -65,5 +65,5 @@ func (r *stepReport) tell(c *console, of string) {
 	if r.MedianRecords > 0 {
 		median = fmt.Sprintf("; half of the keys have at most %d", r.MedianRecords)
 	}
-	c.note("heaviest key: %s, with %s%s", visible(r.Heaviest), many(int(r.HeaviestRecords), of), median)
+	c.note("heaviest key: %s, with %s%s", visible(r.Heaviest), count(int(r.HeaviestRecords), of), median)
 }

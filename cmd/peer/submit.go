@@ -13,15 +13,15 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Bounds of what a submission may hold; a message to the peer is bounded too.
 const (
 	// maxModule is how many bytes a WebAssembly module may have.
 	maxModule = 32 << 20
 	// maxInput is how many bytes the input of a job may have.
 	maxInput = 16 << 20
-	// maxTasks is how many tasks a job may have.
-	maxTasks = 1 << 16
 )
+
+// maxTasks is how many tasks a job may have.
+const maxTasks = 1 << 16
 
 // submitFlags are the flags of `peer submit`.
 type submitFlags struct {
@@ -79,7 +79,7 @@ busier than others.`,
 				if !f.wait {
 					return c.printSubmitted(ctx, cl, id, len(spec.Inputs))
 				}
-				job, err := c.follow(ctx, cl, id, c.unknownFunction)
+				job, err := c.follow(ctx, cl, id, unknownFunction)
 				if err != nil {
 					return err
 				}

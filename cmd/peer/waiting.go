@@ -47,7 +47,7 @@ var commandWaits = map[string]string{
 // nothing.
 type waiter struct {
 	err   io.Writer
-	own   bool          // the command has an entry in commandWaits
+	own   bool          // the command has named its own reason
 	ended chan struct{} // closed by stop
 
 	mu       sync.Mutex // also held while writing to err
@@ -61,16 +61,15 @@ type waiter struct {
 	openLine bool      // standard error shows a prompt or a progress bar
 }
 
-// watchSilence gives the console a waiter for a command, such as "peer job show". There is none with -q or -o json.
-func (c *console) watchSilence(command string) {
-	if c.quiet || c.json || command == "peer run" { // whose log says what it waits for
+// watchSilence gives the console a waiter, unless -q or -o json was given. reason is what the command waits for. If it is "", the
+// command waits for an answer of the peer while it is connected to it.
+func (c *console) watchSilence(reason string) {
+	if c.quiet || c.json {
 		return
 	}
 	w := &waiter{err: c.err, ended: make(chan struct{}), told: map[string]string{}, active: time.Now()}
-	for path, reason := range commandWaits {
-		if strings.HasPrefix(command+" ", path+" ") {
-			w.reasons, w.own = []*string{&reason}, true
-		}
+	if reason != "" {
+		w.reasons, w.own = []*string{&reason}, true
 	}
 	c.waiter, c.in, c.out, c.err = w, watchedInput{c.in, w}, watchedOutput{c.out, w}, watchedErrors{c.err, w}
 	go func() { // ends with stop

@@ -59,7 +59,7 @@ func TestWaiter(t *testing.T) {
 			defer time.AfterFunc(time.Minute, func() { typed.Close() }).Stop()
 			c := &test.console
 			c.in, c.out, c.err = in, io.Discard, &said
-			c.watchSilence("peer submit")
+			c.watchSilence("the job to end")
 			test.do(c)
 			c.waiter.stop()
 			if said.String() != test.want {
@@ -67,10 +67,16 @@ func TestWaiter(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCommandWaits(t *testing.T) {
 	root := newRoot(&console{})
-	for path := range commandWaits {
+	for path, reason := range commandWaits {
 		if cmd, _, err := root.Find(strings.Fields(path)[1:]); err != nil || cmd.CommandPath() != path {
 			t.Errorf("there is no command %s", path)
+		}
+		if got := waitOf(path + " below"); got != reason {
+			t.Errorf("a command below %s waits for %q", path, got)
 		}
 	}
 }
@@ -94,7 +100,7 @@ func beginCommand(t *testing.T, home, line string) <-chan string {
 	go func() {
 		defer close(ended)
 		c := &console{in: strings.NewReader("{}\n"), out: io.Discard, err: said, getenv: func(string) string { return "" }}
-		execute(ctx, append(strings.Fields(line), "--home", home), c)
+		execute(ctx, c, append(strings.Fields(line), "--home", home))
 	}()
 	return said
 }

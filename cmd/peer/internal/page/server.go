@@ -2,12 +2,14 @@ package page
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"path"
@@ -17,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -30,21 +33,53 @@ type Server struct {
 	hosts   []string // what the browser may have in its address bar
 	cookie  string   // name of the cookie with the key: browsers share cookies between ports
 	key     string
+
+	listener net.Listener
+	http     *http.Server
+	panics   *panics.Reporter
 }
 
-// NewServer returns the server for a page at an address of this machine. control is nil for a ring in which nothing must change.
-func NewServer(connect Connect, control Switch, at *net.TCPAddr) *Server {
-	return &Server{
-		looker: NewLooker(connect, control), control: control, key: rand.Text(), cookie: fmt.Sprintf("chorus-page-%d", at.Port),
-		hosts: []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)},
+// Listen returns a server that listens at a port of loopback; 0 is any free one. control is nil for a ring in which nothing must
+// change. log gets the panics of requests.
+func Listen(port int, connect Connect, control Switch, log *slog.Logger) (*Server, error) {
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+	if err != nil {
+		return nil, &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--port: %v", err), Fix: "peer page (takes any free port)"}
 	}
+	at, _ := listener.Addr().(*net.TCPAddr)
+	s := &Server{
+		looker: NewLooker(connect, control), control: control, key: rand.Text(), cookie: fmt.Sprintf("chorus-page-%d", at.Port),
+		hosts: []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)}, listener: listener, panics: panics.New(log),
+	}
+	s.http = &http.Server{
+		Handler: s.panics.Handler("page", s.handler()), ReadTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+	}
+	return s, nil
 }
+
+// Serve answers browsers until ctx ends, or a panic has left a lock held. Then it closes the server.
+func (s *Server) Serve(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stuck := make(chan error, 1)
+	go func() {
+		stuck <- s.panics.Watch(ctx)
+		_ = s.http.Close()
+	}()
+	if err := s.http.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return <-stuck
+}
+
+// Close frees the port of a server on which Serve is not called.
+func (s *Server) Close() error { return s.listener.Close() }
 
 // URL returns the address of the page, with its key.
 func (s *Server) URL() string { return "http://" + s.hosts[0] + "/?key=" + s.key }
 
-// Handler returns what answers browsers.
-func (s *Server) Handler() http.Handler {
+// handler returns what answers browsers.
+func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, name := range []string{"page.css", "parts.js", "ring.js", "tasks.js", "page.js", "index.html"} {
 		at := "GET /" + name
