@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -22,7 +23,7 @@ const (
 )
 
 // appendCommand returns the command `peer append`.
-func appendCommand(c *console) *cobra.Command {
+func appendCommand(c *cli.Console) *cobra.Command {
 	var sender string
 	var from eventSource
 	cmd := &cobra.Command{
@@ -55,14 +56,14 @@ leaves open whether the last events were appended.`,
 					return err
 				}
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				spec, done := client.AppendSpec{Table: args[0], Sender: sender, Counted: sender != ""}, appendedDoc{Table: args[0]}
 				for _, from.name = range files {
-					if err := c.appendFile(ctx, cl, spec, from, &done); err != nil {
+					if err := appendFile(ctx, c, cl, spec, from, &done); err != nil {
 						return err
 					}
 				}
-				return c.print(done, done.write)
+				return c.Print(done, done.write)
 			})
 		},
 	}
@@ -78,7 +79,7 @@ func checkEvents(ctx context.Context, from eventSource) error {
 	}
 	f, err := os.Open(from.name)
 	if err != nil {
-		return readError(from.name, err)
+		return cli.ReadError(from.name, err)
 	}
 	defer f.Close()
 	in, err := from.open(f)
@@ -109,7 +110,7 @@ type appendedDoc struct {
 
 // write says in a line what was appended.
 func (d appendedDoc) write(out io.Writer) {
-	text := fmt.Sprintf("appended %s to %s", count(int(d.Appended), "event"), d.Table)
+	text := fmt.Sprintf("appended %s to %s", cli.Count(int(d.Appended), "event"), d.Table)
 	if d.Appended > 0 {
 		text += fmt.Sprintf(", the last one at %d", d.Next-1)
 	}
@@ -120,21 +121,21 @@ func (d appendedDoc) write(out io.Writer) {
 }
 
 // appendFile appends the events of a file, or of standard input for the name "-".
-func (c *console) appendFile(ctx context.Context, cl *client.Client, spec client.AppendSpec, from eventSource, done *appendedDoc) error {
+func appendFile(ctx context.Context, c *cli.Console, cl *client.Client, spec client.AppendSpec, from eventSource, done *appendedDoc) error {
 	if from.name == "-" {
 		from.name = "standard input"
-		return c.append(ctx, cl, spec, c.in, from, done)
+		return appendInput(ctx, c, cl, spec, c.In, from, done)
 	}
 	f, err := os.Open(from.name)
 	if err != nil {
-		return stoppedAfter(readError(from.name, err), *done, 0)
+		return stoppedAfter(cli.ReadError(from.name, err), *done, 0)
 	}
 	defer f.Close()
-	return c.append(ctx, cl, spec, f, from, done)
+	return appendInput(ctx, c, cl, spec, f, from, done)
 }
 
-// append appends the events of an input as they come, and counts them in done.
-func (c *console) append(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource, done *appendedDoc) error {
+// appendInput appends the events of an input as they come, and counts them in done.
+func appendInput(ctx context.Context, c *cli.Console, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource, done *appendedDoc) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	sender := spec.Sender
@@ -142,7 +143,7 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 		again := newReplay(r)
 		defer again.close()
 		var err error
-		if spec.Sender, spec.Number, err = c.recognise(ctx, cl, spec, again, from); err != nil {
+		if spec.Sender, spec.Number, err = recognise(ctx, c, cl, spec, again, from); err != nil {
 			return stoppedAfter(err, *done, 0)
 		}
 		r, done.Repeated = again.rewind(), done.Repeated+int64(spec.Number)
@@ -153,16 +154,16 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 			break
 		}
 		if grown {
-			c.noteJoined(ctx, cl, sender, spec, from)
+			noteJoined(ctx, c, cl, sender, spec, from)
 		}
 		if spec.Sender != "" {
 			spec.Number += uint64(len(spec.Events))
 		}
-		once, stop := context.WithTimeout(ctx, c.timeout)
+		once, stop := context.WithTimeout(ctx, c.Timeout)
 		result, err := cl.Append(once, spec)
 		stop()
 		if err != nil {
-			c.progress("")
+			c.Progress("")
 			return stoppedAfter(err, *done, mayBeAppended(err, len(spec.Events)))
 		}
 		fresh := int64(0)
@@ -171,9 +172,9 @@ func (c *console) append(ctx context.Context, cl *client.Client, spec client.App
 		}
 		done.Appended += fresh
 		done.Repeated += int64(len(spec.Events)) - fresh
-		c.progress("%d events", done.Appended+done.Repeated)
+		c.Progress("%d events", done.Appended+done.Repeated)
 	}
-	c.progress("")
+	c.Progress("")
 	if err := <-end; err != nil {
 		return stoppedAfter(err, *done, 0)
 	}
@@ -196,12 +197,12 @@ func stoppedAfter(err error, done appendedDoc, unknown int) error {
 	e, n := *client.AsError(err), int(done.Appended+done.Repeated)
 	switch {
 	case unknown > 0:
-		e.Message += fmt.Sprintf("; appended before: %s; the next %d may still appear", count(n, "event"), unknown)
+		e.Message += fmt.Sprintf("; appended before: %s; the next %d may still appear", cli.Count(n, "event"), unknown)
 		if e.Code == client.CodeUnknownOutcome {
 			e.Fix = "if the command had --sender, run it again: each event counts once. Otherwise see first what is there: peer table read " + done.Table
 		}
 	case n > 0:
-		e.Message += "; appended before: " + count(n, "event")
+		e.Message += "; appended before: " + cli.Count(n, "event")
 	default:
 		e.Message += "; nothing was appended"
 	}

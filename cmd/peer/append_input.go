@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -49,7 +50,7 @@ func inputError(name string, err error) error {
 	if e := (*tabular.Error)(nil); errors.As(err, &e) {
 		return tableError(err)
 	}
-	return readError(name, err)
+	return cli.ReadError(name, err)
 }
 
 // next returns the next event. The error is io.EOF behind the last one.
@@ -97,7 +98,7 @@ func (in *eventInput) undecoded(line []byte) bool {
 func (in *eventInput) fault(line []byte, why string) error {
 	file := "FILE"
 	if in.name != "standard input" {
-		file = shellWord(in.name)
+		file = cli.ShellWord(in.name)
 	}
 	fix := "each line must be a JSON object, such as {\"page\":\"/\"}"
 	switch {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -19,7 +20,7 @@ import (
 // knows the input, or will, and how many of its events the table has.
 //
 // Each input has a name of its own: the sender's, a hash of the first event, and a checksum if another input has both already.
-func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource) (string, uint64, error) {
+func recognise(ctx context.Context, c *cli.Console, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource) (string, uint64, error) {
 	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: spec.Sender, from: from}
 	done := make(chan error, 1)
 	go func() { done <- m.run(ctx, r) }() // a pipe may stay silent for ever
@@ -36,18 +37,18 @@ func (c *console) recognise(ctx context.Context, cl *client.Client, spec client.
 
 // noteJoined warns if an input goes on with the first event of another input of its sender, as files do that cat has joined. spec has the
 // first events after those that the table knows.
-func (c *console) noteJoined(ctx context.Context, cl *client.Client, sender string, spec client.AppendSpec, from eventSource) {
+func noteJoined(ctx context.Context, c *cli.Console, cl *client.Client, sender string, spec client.AppendSpec, from eventSource) {
 	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: sender}
 	// If the peer does not answer, the append reports that.
 	if m.findEarlier(ctx, spec.Events[0]) == nil && len(m.earlier) > 0 && !strings.HasPrefix(spec.Sender, m.base) {
-		c.note("note: event %d of %s is also the first of another input of this sender, and is appended again with all after it; name files one by one instead of joining them",
-			spec.Number+1, visible(from.name))
+		c.Note("note: event %d of %s is also the first of another input of this sender, and is appended again with all after it; name files one by one instead of joining them",
+			spec.Number+1, cli.Visible(from.name))
 	}
 }
 
 // inputMatch compares an input with the earlier ones of its sender that have the same first event.
 type inputMatch struct {
-	console       *console
+	console       *cli.Console
 	client        *client.Client
 	table, sender string
 	from          eventSource
@@ -108,7 +109,7 @@ func (m *inputMatch) findEarlier(ctx context.Context, first []byte) error {
 	hash.Write(first)
 	m.base = fmt.Sprintf("%s %016x", m.sender, hash.Sum64())
 
-	ctx, cancel := context.WithTimeout(ctx, m.console.timeout)
+	ctx, cancel := context.WithTimeout(ctx, m.console.Timeout)
 	defer cancel()
 	info, err := m.client.TableInfo(ctx, m.table)
 	if errors.Is(err, client.ErrNotFound) {
@@ -152,7 +153,7 @@ func (m *inputMatch) result() (name string, known uint64, err error) {
 		return "", 0, &client.Error{
 			Code: client.CodeConflict,
 			Message: fmt.Sprintf("%s begins like an input of which the sender %s has appended %s, and the table does not show whether it is the same",
-				m.from.name, m.sender, count(int(last.Number), "event")),
+				m.from.name, m.sender, cli.Count(int(last.Number), "event")),
 			Fix: fmt.Sprintf("if it is a new input, give --sender another name; if it is the same, append only what follows its event %d, under another name", last.Number),
 		}
 	}

@@ -10,16 +10,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // completionCommand returns the command `peer completion`.
-func completionCommand(c *console) *cobra.Command {
+func completionCommand(c *cli.Console) *cobra.Command {
 	shells := map[string]func(root *cobra.Command) error{
-		"bash":       func(root *cobra.Command) error { return bashCompletion(root, c.out) },
-		"zsh":        func(root *cobra.Command) error { return root.GenZshCompletion(c.out) },
-		"fish":       func(root *cobra.Command) error { return root.GenFishCompletion(c.out, true) },
-		"powershell": func(root *cobra.Command) error { return root.GenPowerShellCompletionWithDesc(c.out) },
+		"bash":       func(root *cobra.Command) error { return bashCompletion(root, c.Out) },
+		"zsh":        func(root *cobra.Command) error { return root.GenZshCompletion(c.Out) },
+		"fish":       func(root *cobra.Command) error { return root.GenFishCompletion(c.Out, true) },
+		"powershell": func(root *cobra.Command) error { return root.GenPowerShellCompletionWithDesc(c.Out) },
 	}
 	names := []string{"bash", "zsh", "fish", "powershell"}
 	return &cobra.Command{
@@ -34,7 +35,7 @@ namespaces.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write, ok := shells[args[0]]
 			if !ok {
-				return usage("peer completion", "no completion for shell %q%s", args[0], didYouMean(args[0], names))
+				return cli.Usage("peer completion", "no completion for shell %q%s", args[0], cli.DidYouMean(args[0], names))
 			}
 			return write(cmd.Root())
 		},
@@ -83,7 +84,7 @@ const (
 type completionSource func(ctx context.Context, cl *client.Client, typed string) ([]string, error)
 
 // completeValues adds completion of arguments and flag values to all commands.
-func completeValues(c *console, root *cobra.Command) {
+func completeValues(c *cli.Console, root *cobra.Command) {
 	arguments := map[string]completionSource{ // by command; only the first argument is completed
 		"get": keysFrom, "del": keysFrom, "put": keysFrom, "trace": keysFrom, "watch": keysFrom, "ls": keysFrom,
 		"ping": peersOf, "forget": peersOf, "revoke": peersOf, "grant": peersOf,
@@ -97,7 +98,7 @@ func completeValues(c *console, root *cobra.Command) {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { completeFlag(cmd, f) })
 		cmd.PersistentFlags().VisitAll(func(f *pflag.Flag) { completeFlag(cmd, f) })
 		if ask, ok := arguments[strings.TrimPrefix(cmd.CommandPath(), "peer ")]; ok && cmd.ValidArgsFunction == nil {
-			cmd.ValidArgsFunction = c.complete(ask)
+			cmd.ValidArgsFunction = completeFrom(c, ask)
 		}
 		for _, sub := range cmd.Commands() {
 			walk(sub)
@@ -108,26 +109,26 @@ func completeValues(c *console, root *cobra.Command) {
 
 // completeFlag adds completion to a flag with a few possible values.
 func completeFlag(cmd *cobra.Command, f *pflag.Flag) {
-	if words, ok := f.Value.(*choice); ok {
+	if words, ok := f.Value.(*cli.Choice); ok {
 		// The error means that the flag has a function already, which stays.
-		_ = cmd.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(words.words, cobra.ShellCompDirectiveNoFileComp))
+		_ = cmd.RegisterFlagCompletionFunc(f.Name, cobra.FixedCompletions(words.Words, cobra.ShellCompDirectiveNoFileComp))
 	}
 }
 
-// complete returns a function that completes the first argument of a command with words from the running
+// completeFrom returns a function that completes the first argument of a command with words from the running
 // peer. If there is no peer, or no answer in time, it offers nothing.
-func (c *console) complete(ask completionSource) cobra.CompletionFunc {
+func completeFrom(c *cli.Console, ask completionSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		files := cobra.ShellCompDirectiveNoFileComp
 		if cmd.Name() == "submit" {
 			files = cobra.ShellCompDirectiveDefault // a module is a file
 		}
-		if len(args) > 0 || c.configure(cmd, true) != nil {
+		if len(args) > 0 || configure(c, cmd, true) != nil {
 			return nil, files
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
-		cl, err := client.Dial(ctx, c.home)
+		cl, err := client.Dial(ctx, c.Home)
 		if err != nil {
 			return nil, files
 		}
@@ -138,7 +139,7 @@ func (c *console) complete(ask completionSource) cobra.CompletionFunc {
 		}
 		var offered []cobra.Completion
 		for _, w := range words {
-			if strings.HasPrefix(w, typed) && visible(w) == w && len(offered) < maxCompletions {
+			if strings.HasPrefix(w, typed) && cli.Visible(w) == w && len(offered) < maxCompletions {
 				offered = append(offered, w)
 			}
 		}

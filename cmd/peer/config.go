@@ -2,16 +2,14 @@ package main
 
 import (
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
-	"github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
 // configCommand returns the command `peer config`.
-func configCommand(c *console) *cobra.Command {
+func configCommand(c *cli.Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
 		Short: "Show the settings of all commands",
@@ -29,7 +27,7 @@ type settingDoc struct {
 }
 
 // configShowCommand returns the command `peer config show`.
-func configShowCommand(c *console) *cobra.Command {
+func configShowCommand(c *cli.Console) *cobra.Command {
 	var origin bool
 	cmd := &cobra.Command{
 		Use:   "show",
@@ -41,39 +39,25 @@ PEER_RUN_LISTEN, and listen in the table run of the file.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			var docs []settingDoc
-			for _, set := range c.settings.list {
-				doc := settingDoc{Key: set.key, Value: valueOf(set.flag)}
+			for _, set := range c.Settings.List {
+				doc := settingDoc{Key: set.Key, Value: cli.ValueOf(set.Flag)}
 				if origin {
-					doc.Origin, doc.Env = set.origin, set.env()
+					doc.Origin, doc.Env = set.Origin, set.Env()
 				}
 				docs = append(docs, doc)
 			}
-			return c.print(docs, func(out io.Writer) {
-				t := newTable("KEY", "VALUE")
+			return c.Print(docs, func(out io.Writer) {
+				t := cli.NewTable("KEY", "VALUE")
 				if origin {
-					t = newTable("KEY", "VALUE", "ORIGIN")
+					t = cli.NewTable("KEY", "VALUE", "ORIGIN")
 				}
 				for _, doc := range docs {
-					t.row(doc.Key, doc.Value, doc.Origin)
+					t.Row(doc.Key, doc.Value, doc.Origin)
 				}
-				t.write(c, out)
+				t.Write(c, out)
 			})
 		},
 	}
 	cmd.Flags().BoolVar(&origin, "origin", false, "show where each value was set")
 	return cmd
-}
-
-// valueOf returns the value of a flag as text. Tokens are left out, because they are secret.
-func valueOf(f *pflag.Flag) string {
-	if list, ok := f.Value.(pflag.SliceValue); ok {
-		values := list.GetSlice()
-		for i, v := range values {
-			if pass.IsToken(v) {
-				values[i] = "(a token)" // a secret
-			}
-		}
-		return strings.Join(values, ",")
-	}
-	return f.Value.String()
 }

@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
 )
 
 // copyCSV copies the CSV that the engine wrote, and reports whether it changed anything. f sees the names and all cells but those of the
@@ -102,75 +101,4 @@ func isNegative(text []byte) bool {
 		return len(b) > 0 && !slices.ContainsFunc(b, func(c byte) bool { return c < '0' || c > '9' })
 	}
 	return digits(whole) && (!point || digits(part))
-}
-
-// cellReader reads CSV cell by cell. Unlike encoding/csv it keeps all bytes, such as quotes, and CRLF inside of them.
-type cellReader struct {
-	*bufio.Scanner
-	ends        [256]bool // the separators and the line end
-	raw         []byte    // the cell, with its quotes and the separator or line end after it
-	ended       bool      // raw has such an end
-	row, column int       // of the cell, from 0
-}
-
-// newCellReader returns a reader for cells between which stands one of some separators.
-func newCellReader(from io.Reader, separators string) *cellReader {
-	r := &cellReader{Scanner: bufio.NewScanner(from), column: -1}
-	for _, c := range []byte(separators + "\n") {
-		r.ends[c] = true
-	}
-	r.Buffer(nil, math.MaxInt)
-	r.Split(r.split)
-	return r
-}
-
-// split is a bufio.SplitFunc.
-func (r *cellReader) split(data []byte, atEOF bool) (int, []byte, error) {
-	quoted := false
-	for i, c := range data {
-		if c == '"' && data[0] == '"' {
-			quoted = !quoted
-		} else if r.ends[c] && !quoted {
-			r.ended = true
-			return i + 1, data[:i+1], nil
-		}
-	}
-	if !atEOF || len(data) == 0 {
-		return 0, nil, nil
-	}
-	r.ended = false
-	return len(data), data, nil
-}
-
-// next moves to the next cell, and reports whether there is one.
-func (r *cellReader) next() bool {
-	if r.column++; r.endsRow() {
-		r.row, r.column = r.row+1, 0
-	}
-	more := r.Scan()
-	r.raw = r.Bytes()
-	return more
-}
-
-// endsRow reports whether the cell is the last of its line.
-func (r *cellReader) endsRow() bool { return r.ended && bytes.HasSuffix(r.raw, []byte{'\n'}) }
-
-// cell returns the cell with its quotes, and without what ends it.
-func (r *cellReader) cell() []byte {
-	switch {
-	case r.endsRow():
-		return bytes.TrimSuffix(r.raw[:len(r.raw)-1], []byte{'\r'})
-	case r.ended:
-		return r.raw[:len(r.raw)-1]
-	}
-	return r.raw
-}
-
-// text returns the text of the cell.
-func (r *cellReader) text() string {
-	text, quoted := strings.CutPrefix(string(r.cell()), `"`)
-	if !quoted {
-		return text
-	}
-	return strings.ReplaceAll(strings.TrimSuffix(text, `"`), `""`, `"`)
 }

@@ -5,12 +5,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // delCommand returns the command `peer del`.
-func delCommand(c *console) *cobra.Command {
-	w := newWriteLevel()
+func delCommand(c *cli.Console) *cobra.Command {
+	w := cli.NewWriteLevel()
 	var register bool
 	var version uint64
 	cmd := &cobra.Command{
@@ -25,27 +26,27 @@ its versions continue from there.`,
 		Example: "  peer del greeting\n  peer del leader --if-version 3\n  peer del leader --register",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			expects := c.isSet(cmd, "if-version")
+			expects := c.IsSet(cmd, "if-version")
 			switch {
-			case (register || expects) && w.value != "":
-				return usage("peer del", "--w does not go with registers: a majority of its replicas stores each change")
+			case (register || expects) && w.Value != "":
+				return cli.Usage("peer del", "--w does not go with registers: a majority of its replicas stores each change")
 			case (register || expects) && cmd.Flags().Changed("token"):
-				return usage("peer del", "--token does not go with registers: they are not in namespaces that have locks")
+				return cli.Usage("peer del", "--token does not go with registers: they are not in namespaces that have locks")
 			case expects:
-				return c.delRegister(cmd.Context(), args[0], version)
+				return delRegister(cmd.Context(), c, args[0], version)
 			case register:
-				return c.delRegister(cmd.Context(), args[0], client.AnyVersion)
+				return delRegister(cmd.Context(), c, args[0], client.AnyVersion)
 			}
-			token, err := c.lockToken(cmd, args[0])
+			token, err := lockToken(c, cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				receipt, err := cl.Delete(ctx, args[0], client.WithW(client.Level(w.value)), client.WithToken(token))
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				receipt, err := cl.Delete(ctx, args[0], client.WithW(client.Level(w.Value)), client.WithToken(token))
 				if err != nil {
 					return err
 				}
-				return c.printReceipt("deleted", receipt)
+				return printReceipt(c, "deleted", receipt)
 			})
 		},
 	}

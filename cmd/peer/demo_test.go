@@ -2,13 +2,10 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"os"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/chorus-net/chorus/netsim/cluster"
 )
 
 func TestDemoOnce(t *testing.T) {
@@ -33,21 +30,6 @@ func TestDemoOnce(t *testing.T) {
 	}
 	if _, err := os.Stat(s.home); err == nil {
 		t.Error("the demo touched the home")
-	}
-}
-
-// TestDemoSlow has a ring agree that began long ago: the story says so, and holds.
-func TestDemoSlow(t *testing.T) {
-	t.Parallel()
-	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ring.Close()
-	var out bytes.Buffer
-	s := &story{c: &console{}, out: &out, ring: ring, start: time.Now().Add(-time.Minute)}
-	if err := s.agree(t.Context()); err != nil || len(s.doc.Failed) > 0 || !strings.Contains(out.String(), "machine is busy") {
-		t.Errorf("%v, failed: %q\n%s", err, s.doc.Failed, out.String())
 	}
 }
 

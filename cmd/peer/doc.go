@@ -1,15 +1,15 @@
 // Command peer is a peer of a Chorus ring, and what people do with one.
 //
-// Each command has a file of its own, named after it. A command parses its
-// flags, calls a package that does the work, and renders what comes back: as a
-// table for people, or with -o json as one document a line. All of them share
+// Each command has a file named after it, or a few that begin with its name. A command parses its flags, calls a package that
+// does the work, and prints the result: as a table for people, or with -o json as one document a line. No files depend on each
+// other in a circle.
 //
-//	execute.go     runs the command tree, turns an error into two lines and an exit status
-//	settings.go    fills flags from PEER_ variables and from config.toml, and remembers who set what
+//	root.go        the tree of all commands
+//	configure.go   what happens before a command runs
 //	ignored.go     refuses or warns of flags that would do nothing
-//	console.go     where output goes and what it may look like
-//	waiting.go     says what a command waits for, when it has been silent for two seconds
-//	table.go       columns
+//	unknown.go     errors for unknown commands and flags, with suggestions
+//	internal/cli   what all commands share: the console, settings, types of flags, printing and advice
+//	internal/lab   the commands bench, netsim and demo
 //
 // Commands that talk to a running peer do so through package overlay/client;
 // those that are a peer, or start several, use overlay and netsim.

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // doctorCommand returns the command `peer doctor`.
-func doctorCommand(c *console) *cobra.Command {
+func doctorCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor",
 		Short: "Check the ring, and say how to repair what is wrong",
@@ -27,15 +28,15 @@ carried out at another peer begins with the name of that peer.
 The exit status is 5 if a check failed at any peer. Warnings do not count.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				d, err := cl.Doctor(ctx)
 				if err != nil {
 					return err
 				}
 				for i := range d.Checks {
-					d.Checks[i].Fix = c.remedy(d.Checks[i])
+					d.Checks[i].Fix = remedy(c, d.Checks[i])
 				}
-				if err := c.print(d, func(out io.Writer) { printDiagnosis(out, d) }); err != nil {
+				if err := c.Print(d, func(out io.Writer) { printDiagnosis(out, d) }); err != nil {
 					return err
 				}
 				if n := d.Failed(); n > 0 {
@@ -58,10 +59,10 @@ func printDiagnosis(out io.Writer, d client.Diagnosis) {
 			at = somePeers(check.Peers) + ": "
 		}
 		check.Fix = placeOf(check) + check.Fix
-		fmt.Fprintf(out, "%-5s %-7s %s%s\n", check.State, check.Name, visible(at), visible(check.Detail))
+		fmt.Fprintf(out, "%-5s %-7s %s%s\n", check.State, check.Name, cli.Visible(at), cli.Visible(check.Detail))
 		for _, more := range []struct{ title, text string }{{"fix", check.Fix}, {"brings", check.Gain}, {"costs", check.Cost}, {"undo", check.Undo}} {
 			if more.text != "" {
-				fmt.Fprintf(out, "%13s %s: %s\n", "", more.title, visible(more.text))
+				fmt.Fprintf(out, "%13s %s: %s\n", "", more.title, cli.Visible(more.text))
 			}
 		}
 	}
@@ -82,4 +83,18 @@ func somePeers(names []string) string {
 		text += fmt.Sprintf(" and %d more (-o json has all)", more)
 	}
 	return text
+}
+
+// remedy returns the fix of a check. Its command gets the home that was given only if this peer alone is the place to run it.
+func remedy(c *cli.Console, check client.Check) string {
+	switch r := check.Remedy; {
+	case r == nil && len(check.Peers) == 0:
+		return c.Advice(check.Fix)
+	case r == nil || !r.Here || len(r.At) > 1:
+		return check.Fix
+	case r.Command == "":
+		return c.Advice(check.Fix)
+	default:
+		return strings.Replace(check.Fix, r.Command, c.AddHome(r.Command), 1)
+	}
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // electCommand returns the command `peer elect`.
-func electCommand(c *console) *cobra.Command {
+func electCommand(c *cli.Console) *cobra.Command {
 	var ttl time.Duration
 	var follow bool
 	cmd := &cobra.Command{
@@ -34,13 +35,13 @@ leads. This also shows the holder of a lock.`,
 			}
 			switch {
 			case own == 1 && (own < len(args) || ttl != 0):
-				return usage("peer elect", "peer elect needs a VALUE to stand for election")
+				return cli.Usage("peer elect", "peer elect needs a VALUE to stand for election")
 			case own == 1:
-				return c.showLeaders(cmd.Context(), args[0], follow)
+				return showLeaders(cmd.Context(), c, args[0], follow)
 			case follow:
-				return usage("peer elect", "--follow shows who leads: it goes without VALUE")
+				return cli.Usage("peer elect", "--follow shows who leads: it goes without VALUE")
 			}
-			return c.hold(cmd.Context(), args[0], args[2:], func(ctx context.Context, cl *client.Client) (*client.Lock, error) {
+			return holdLock(cmd.Context(), c, args[0], args[2:], func(ctx context.Context, cl *client.Client) (*client.Lock, error) {
 				return cl.Elect(ctx, args[0], []byte(args[1]), client.WithTTL(ttl))
 			})
 		},
@@ -51,7 +52,7 @@ leads. This also shows the holder of a lock.`,
 }
 
 // showLeaders shows who leads an election, and with follow also all who come after.
-func (c *console) showLeaders(ctx context.Context, name string, follow bool) error {
+func showLeaders(ctx context.Context, c *cli.Console, name string, follow bool) error {
 	show := func(l client.Leader) error {
 		doc := struct {
 			Election string `json:"election"`
@@ -61,10 +62,10 @@ func (c *console) showLeaders(ctx context.Context, name string, follow bool) err
 		if l.Token.Revision > 0 {
 			doc.Token = l.Token.String()
 		}
-		return c.print(doc, func(out io.Writer) { fmt.Fprintln(out, visible(string(l.Value))) })
+		return c.Print(doc, func(out io.Writer) { fmt.Fprintln(out, cli.Visible(string(l.Value))) })
 	}
 	if !follow {
-		return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		return c.WithClient(ctx, func(ctx context.Context, cl *client.Client) error {
 			l, err := cl.Leader(ctx, name)
 			if err != nil {
 				return err
@@ -72,7 +73,7 @@ func (c *console) showLeaders(ctx context.Context, name string, follow bool) err
 			return show(l)
 		})
 	}
-	return c.whileReadClient(ctx, func(ctx context.Context, cl *client.Client) error {
+	return c.WithFollowingClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		for l, err := range cl.Leaders(ctx, name) {
 			if err == nil {
 				err = show(l)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -20,8 +21,8 @@ func TestFixHasOwnFlags(t *testing.T) {
 		"peer sql result": "correct the row; peer sql --describe FILE lists the columns",
 	} {
 		c := consoleAt("")
-		c.command = command
-		if got := c.fix(&client.Error{Code: client.CodeBadFile, Fix: fix}); got != want {
+		c.Command = command
+		if got := c.Fix(&client.Error{Code: client.CodeBadFile, Fix: fix}); got != want {
 			t.Errorf("%s: %s", command, got)
 		}
 	}
@@ -57,7 +58,7 @@ func TestTableRemedies(t *testing.T) {
 		t.Errorf("bad rows: %q, %v", got, err)
 	}
 	anew := []string{"sql", `create or replace table "sums" as set TimeZone = 'Europe/Berlin'; ` + query, "--null", "-"}
-	ada.run("table", "refresh", "sums").fails(client.CodeBadFile, "peer "+shellLine(anew...), `--null "n/a"`)
+	ada.run("table", "refresh", "sums").fails(client.CodeBadFile, "peer "+cli.ShellLine(anew...), `--null "n/a"`)
 	writeTestFile(t, in, "k,v\na,1\nb,2\nc,-\nd,40\ne,n/a\n")
 	ada.ok("table", "refresh", "sums", "--bad", bad)
 	holds("43")
@@ -78,7 +79,7 @@ func TestStreamRemedies(t *testing.T) {
 	join := func(file string) string {
 		return "select sum(n * f.v) as s from e, '" + file + "' f group by window(1 second)"
 	}
-	run(join(file)).fails(client.CodeBadFile, shellLine("peer", "sql", "from '"+file+"'", "--out", "copy.parquet"), "--totals skip")
+	run(join(file)).fails(client.CodeBadFile, cli.ShellLine("peer", "sql", "from '"+file+"'", "--out", "copy.parquet"), "--totals skip")
 	ada.ok("sql", "from '"+file+"'", "--out", copied, "--totals", "skip")
 	if r := run(join(copied)); r.code != 0 || !strings.Contains(r.err, "no events yet") {
 		t.Fatalf("exit status %d: %s", r.code, r.err)

@@ -4,14 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // consoleAt returns a console whose command line has named a home.
-func consoleAt(home string) *console {
-	c := &console{}
+func consoleAt(home string) *cli.Console {
+	c := &cli.Console{}
 	newRoot(c)
-	c.homeFlag = home
+	c.HomeFlag = home
 	return c
 }
 
@@ -32,14 +33,14 @@ func TestFixNamesTheHome(t *testing.T) {
 		"chmod 600 /h/ring.key":                                                 "",
 		"":                                                                      "",
 	} {
-		if got := consoleAt("/h").advice(fix); got != fix+added {
+		if got := consoleAt("/h").Advice(fix); got != fix+added {
 			t.Errorf("%q becomes %q", fix, got)
 		}
-		if got := consoleAt("").advice(fix); got != fix {
+		if got := consoleAt("").Advice(fix); got != fix {
 			t.Errorf("without a flag %q becomes %q", fix, got)
 		}
 	}
-	if got := consoleAt("/my home").addHome("peer ls"); got != "peer ls --home '/my home'" {
+	if got := consoleAt("/my home").AddHome("peer ls"); got != "peer ls --home '/my home'" {
 		t.Errorf("a home with a space: %s", got)
 	}
 }
@@ -58,7 +59,7 @@ func TestRemedyNamesItsPeer(t *testing.T) {
 		{"told by an earlier release", nil, fix},
 	} {
 		check := client.Check{Name: "disk", State: client.CheckFail, Peers: []string{"a"}, Fix: fix, Remedy: tt.remedy}
-		check.Fix = consoleAt("/b").remedy(check)
+		check.Fix = remedy(consoleAt("/b"), check)
 		var out strings.Builder
 		printDiagnosis(&out, client.Diagnosis{Checks: []client.Check{check}})
 		if !strings.HasSuffix(out.String(), " fix: "+tt.want+"\n") {

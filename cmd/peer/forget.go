@@ -10,11 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // forgetCommand returns the command `peer forget`.
-func forgetCommand(c *console) *cobra.Command {
+func forgetCommand(c *cli.Console) *cobra.Command {
 	var force, dry bool
 	cmd := &cobra.Command{
 		Use:   "forget PEER...",
@@ -39,8 +40,8 @@ one that was away. Never use --force in a network partition.`,
 		Example: "  peer forget ada\n  peer forget --dry-run ada bob\n  peer forget --force ada bob",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				return c.forget(ctx, cl, client.ForgetAllSpec{Peers: args, Force: force}, dry)
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				return forget(ctx, c, cl, client.ForgetAllSpec{Peers: args, Force: force}, dry)
 			})
 		},
 	}
@@ -51,7 +52,7 @@ one that was away. Never use --force in a network partition.`,
 
 // forget asks the running peer what it costs to retire the peers in spec. It retires them if no keys can be
 // lost, or if spec.Force accepts that. With dry it only prints the cost.
-func (c *console) forget(ctx context.Context, cl *client.Client, spec client.ForgetAllSpec, dry bool) error {
+func forget(ctx context.Context, c *cli.Console, cl *client.Client, spec client.ForgetAllSpec, dry bool) error {
 	plan, err := cl.PlanForget(ctx, spec.Peers...)
 	var e *client.Error
 	if errors.As(err, &e) && e.Code == client.CodeNotAvailable && !dry && len(spec.Peers) == 1 {
@@ -60,22 +61,22 @@ func (c *console) forget(ctx context.Context, cl *client.Client, spec client.For
 		if err != nil {
 			return err
 		}
-		return c.print(f, func(out io.Writer) { c.printForgotten(out, f) })
+		return c.Print(f, func(out io.Writer) { printForgotten(c, out, f) })
 	}
 	if err != nil {
 		return err
 	}
 	if dry {
-		return c.print(plan, func(out io.Writer) { c.printForgetPlan(out, plan) })
+		return c.Print(plan, func(out io.Writer) { printForgetPlan(out, plan) })
 	}
 	if plan.Force {
-		if c.json && !spec.Force {
-			if err := c.print(plan, nil); err != nil {
+		if c.JSON && !spec.Force {
+			if err := c.Print(plan, nil); err != nil {
 				return err
 			}
 		}
-		if !c.json && !c.quiet {
-			c.printForgetPlan(c.err, plan)
+		if !c.JSON && !c.Quiet {
+			printForgetPlan(c.Err, plan)
 		}
 		if !spec.Force {
 			return refusedPlan(plan, spec.Peers)
@@ -89,19 +90,19 @@ func (c *console) forget(ctx context.Context, cl *client.Client, spec client.For
 	if len(spec.Peers) == 1 {
 		doc = list[0]
 	}
-	return c.print(doc, func(out io.Writer) {
+	return c.Print(doc, func(out io.Writer) {
 		for _, f := range list {
-			c.printForgotten(out, f)
+			printForgotten(c, out, f)
 		}
 	})
 }
 
 // refusedPlan returns the error for peers that cannot be retired without the risk of losing writes.
 func refusedPlan(plan client.ForgetPlan, named []string) error {
-	who := shellLine(named...)
+	who := cli.ShellLine(named...)
 	return &client.Error{
 		Code:    client.CodeQuorumLost,
-		Message: fmt.Sprintf("forget %s: %s would go on without a majority of their replicas, and writes may be lost there", who, count(len(plan.AtRisk), "shard")),
+		Message: fmt.Sprintf("forget %s: %s would go on without a majority of their replicas, and writes may be lost there", who, cli.Count(len(plan.AtRisk), "shard")),
 		Fix:     "start the peers that are down; if they will not come back: peer forget --force " + who,
 	}
 }
@@ -111,11 +112,11 @@ func forgetName(p client.MissingPeer) string {
 	if p.Name != "" {
 		return p.Name
 	}
-	return shortID(p.ID)
+	return cli.ShortID(p.ID)
 }
 
 // printForgetPlan prints what it costs to retire the peers of a plan.
-func (c *console) printForgetPlan(out io.Writer, plan client.ForgetPlan) {
+func printForgetPlan(out io.Writer, plan client.ForgetPlan) {
 	for _, p := range plan.Peers {
 		away := "away since before the running peer started"
 		if !p.Since.IsZero() {
@@ -124,7 +125,7 @@ func (c *console) printForgetPlan(out io.Writer, plan client.ForgetPlan) {
 		if p.Emptied {
 			away = "back in the ring without its keys"
 		}
-		fmt.Fprintf(out, "%s %s: %s; %s count on it\n", visible(forgetName(p)), p.ID, away, count(p.Shards, "shard"))
+		fmt.Fprintf(out, "%s %s: %s; %s count on it\n", cli.Visible(forgetName(p)), p.ID, away, cli.Count(p.Shards, "shard"))
 	}
 	if !plan.Force {
 		fmt.Fprintln(out, "nothing is lost: a majority of the replicas is there for every key")
@@ -145,16 +146,16 @@ func (c *console) printForgetPlan(out io.Writer, plan client.ForgetPlan) {
 	if !since.IsZero() {
 		before = fmt.Sprintf(" before %s, when they lost the majority,", since.Local().Format(time.DateTime))
 	}
-	fmt.Fprintf(out, "%s have no majority of their replicas left: %s\n", count(len(shards), "shard"), someShards(shards))
-	fmt.Fprintf(out, "the replicas that are left hold %s there; writes that were acknowledged%s and that none of them holds are lost\n", count(plan.Keys, "key"), before)
+	fmt.Fprintf(out, "%s have no majority of their replicas left: %s\n", cli.Count(len(shards), "shard"), someShards(shards))
+	fmt.Fprintf(out, "the replicas that are left hold %s there; writes that were acknowledged%s and that none of them holds are lost\n", cli.Count(plan.Keys, "key"), before)
 	if len(plan.Ordered) > 0 {
-		fmt.Fprintf(out, "these ordered namespaces and tables may lose their last changes: %s\n", visible(strings.Join(plan.Ordered, ", ")))
+		fmt.Fprintf(out, "these ordered namespaces and tables may lose their last changes: %s\n", cli.Visible(strings.Join(plan.Ordered, ", ")))
 	}
 	if len(lost) > 0 {
-		fmt.Fprintf(out, "all keys are lost in %s, of which no replica is left: %s\n", count(len(lost), "shard"), someShards(lost))
+		fmt.Fprintf(out, "all keys are lost in %s, of which no replica is left: %s\n", cli.Count(len(lost), "shard"), someShards(lost))
 	}
 	for _, p := range plan.Waits {
-		fmt.Fprintf(out, "%s also miss %s: they wait for it too, unless it is forgotten as well\n", count(p.Shards, "shard"), visible(forgetName(p)))
+		fmt.Fprintf(out, "%s also miss %s: they wait for it too, unless it is forgotten as well\n", cli.Count(p.Shards, "shard"), cli.Visible(forgetName(p)))
 	}
 }
 
@@ -162,8 +163,8 @@ func (c *console) printForgetPlan(out io.Writer, plan client.ForgetPlan) {
 const maxShardsShown = 16
 
 // printForgotten prints what happened when a peer was retired.
-func (c *console) printForgotten(out io.Writer, f client.Forgotten) {
-	shards := count(f.Shards, "shard") + " go on without it"
+func printForgotten(c *cli.Console, out io.Writer, f client.Forgotten) {
+	shards := cli.Count(f.Shards, "shard") + " go on without it"
 	if f.Shards == 0 {
 		shards = "other peers have taken its place already"
 	}
@@ -171,12 +172,12 @@ func (c *console) printForgotten(out io.Writer, f client.Forgotten) {
 	if len(f.Forced) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "acknowledged writes may be lost in %s, which had no majority left: %s\n", count(len(f.Forced), "shard"), someShards(f.Forced))
+	fmt.Fprintf(out, "acknowledged writes may be lost in %s, which had no majority left: %s\n", cli.Count(len(f.Forced), "shard"), someShards(f.Forced))
 	if len(f.Lost) > 0 {
-		fmt.Fprintf(out, "all keys are lost in %s, of which no replica is left: %s\n", count(len(f.Lost), "shard"), someShards(f.Lost))
+		fmt.Fprintf(out, "all keys are lost in %s, of which no replica is left: %s\n", cli.Count(len(f.Lost), "shard"), someShards(f.Lost))
 	}
 	for _, peer := range f.Waits {
-		fmt.Fprintf(out, "they still wait for %s: start it, or if it will not come back: %s\n", peer, c.addHome("peer forget --force "+peer))
+		fmt.Fprintf(out, "they still wait for %s: start it, or if it will not come back: %s\n", peer, c.AddHome("peer forget --force "+peer))
 	}
 }
 

@@ -8,14 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // getCommand returns the command `peer get`.
-func getCommand(c *console) *cobra.Command {
+func getCommand(c *cli.Console) *cobra.Command {
 	var g getArgs
 	var register bool
-	r := newLevel()
+	r := cli.NewLevel()
 	cmd := &cobra.Command{
 		Use:   "get KEY",
 		Short: "Print a value",
@@ -25,22 +26,22 @@ is interrupted, run it again, and it resumes.`,
 		Example: "  peer get photos/7 --file 7.jpeg\n  peer get log --offset -1024",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			g.key, g.level = args[0], client.Level(r.value)
-			g.part = c.isSet(cmd, "offset") || c.isSet(cmd, "length")
+			g.key, g.level = args[0], client.Level(r.Value)
+			g.part = c.IsSet(cmd, "offset") || c.IsSet(cmd, "length")
 			if register {
 				if g.part || g.file != "" || g.level != "" {
-					return usage("peer get", "--register goes with neither --file, --offset, --length nor --r")
+					return cli.Usage("peer get", "--register goes with neither --file, --offset, --length nor --r")
 				}
-				return c.getRegister(cmd.Context(), g.key)
+				return getRegister(cmd.Context(), c, g.key)
 			}
 			if g.length < 0 {
-				return usage("peer get", "--length must not be negative, got %d", g.length)
+				return cli.Usage("peer get", "--length must not be negative, got %d", g.length)
 			}
-			if g.file != "" && (g.part || c.json) {
-				return usage("peer get", "--file takes the whole value: it goes with neither --offset, --length nor -o json")
+			if g.file != "" && (g.part || c.JSON) {
+				return cli.Usage("peer get", "--file takes the whole value: it goes with neither --offset, --length nor -o json")
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				return c.get(ctx, cl, g)
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				return getValue(ctx, c, cl, g)
 			})
 		},
 	}
@@ -48,7 +49,7 @@ is interrupted, run it again, and it resumes.`,
 	cmd.Flags().BoolVar(&register, "register", false, "read the register of the key, which peer put --if-version sets")
 	cmd.Flags().Int64Var(&g.offset, "offset", 0, "start at this `byte`; a negative one counts from the end")
 	cmd.Flags().Int64Var(&g.length, "length", 0, "read at most so many `bytes`; 0 reads to the end")
-	takeSizes(cmd.Flags(), "offset", "length")
+	cli.TakeSizes(cmd.Flags(), "offset", "length")
 	cmd.Flags().Var(r, "r", "replicas to wait for: one, quorum or all; the default is the namespace's setting, or else quorum")
 	return cmd
 }
@@ -65,8 +66,8 @@ type getArgs struct {
 // maxJSONValue is how many bytes of a value -o json shows, since all of them are in memory then.
 const maxJSONValue = 64 << 20
 
-// get writes a value to standard output or to a file.
-func (c *console) get(ctx context.Context, cl *client.Client, g getArgs) error {
+// getValue writes a value to standard output or to a file.
+func getValue(ctx context.Context, c *cli.Console, cl *client.Client, g getArgs) error {
 	s, err := cl.GetStream(ctx, g.key, client.WithR(g.level))
 	if errors.Is(err, client.ErrNotFound) {
 		return &client.Error{
@@ -80,22 +81,22 @@ func (c *console) get(ctx context.Context, cl *client.Client, g getArgs) error {
 	}
 	defer s.Close()
 	if g.file != "" {
-		return c.download(s, g.file)
+		return download(c, s, g.file)
 	}
 	from, length := g.span(s.Size())
 	if _, err := s.Seek(from, io.SeekStart); err != nil {
 		return err
 	}
-	if c.json {
-		return c.getJSON(s, length)
+	if c.JSON {
+		return getJSON(c, s, length)
 	}
-	bar := c.newBar("get "+g.key, length)
-	if isTerminal(c.out) {
-		_, err = io.CopyN(c.out, s, length)
+	bar := c.NewBar("get "+g.key, length)
+	if cli.IsTerminal(c.Out) {
+		_, err = io.CopyN(c.Out, s, length)
 		return err
 	}
-	_, err = io.CopyN(io.MultiWriter(c.out, bar), s, length)
-	bar.end()
+	_, err = io.CopyN(io.MultiWriter(c.Out, bar), s, length)
+	bar.End()
 	return err
 }
 
@@ -114,7 +115,7 @@ func (g getArgs) span(size int64) (from, length int64) {
 }
 
 // getJSON writes a record as JSON, with length bytes of its value from where s is.
-func (c *console) getJSON(s *client.Stream, length int64) error {
+func getJSON(c *cli.Console, s *client.Stream, length int64) error {
 	if length > maxJSONValue {
 		return &client.Error{
 			Code:    client.CodeValueTooLarge,
@@ -127,5 +128,5 @@ func (c *console) getJSON(s *client.Stream, length int64) error {
 	if _, err := io.ReadFull(s, record.Value); err != nil {
 		return err
 	}
-	return c.print(record, nil)
+	return c.Print(record, nil)
 }

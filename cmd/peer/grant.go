@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // grantCommand returns the command `peer grant`.
-func grantCommand(c *console) *cobra.Command {
+func grantCommand(c *cli.Console) *cobra.Command {
 	var spec client.GrantSpec
 	cmd := &cobra.Command{
 		Use:   "grant PEER",
@@ -29,14 +30,14 @@ ignores that, it can write until the grant expires. What it has written stays.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spec.Peer = args[0]
 			if spec.Expires <= 0 {
-				return usage("peer grant", "--expires must be more than 0, not %v", spec.Expires)
+				return cli.Usage("peer grant", "--expires must be more than 0, not %v", spec.Expires)
 			}
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				g, err := cl.Grant(ctx, spec)
 				if err != nil {
 					return err
 				}
-				return c.print(g, func(out io.Writer) { printGrant(out, g) })
+				return c.Print(g, func(out io.Writer) { printGrant(out, g) })
 			})
 		},
 	}

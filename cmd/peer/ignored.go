@@ -6,28 +6,31 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/cmd/peer/internal/lab"
 )
 
 // checkIgnored makes sure that nothing which was asked of a command is dropped in silence. It is called when the settings
 // have been read.
-func (c *console) checkIgnored(cmd *cobra.Command) error {
-	if err := c.checkRepeated(cmd); err != nil {
+func checkIgnored(c *cli.Console, cmd *cobra.Command) error {
+	if err := checkRepeated(c, cmd); err != nil {
 		return err
 	}
-	c.warnOfIdleFlags(cmd)
-	c.warnOfUnknownVariables(cmd)
+	warnOfIdleFlags(c, cmd)
+	warnOfUnknownVariables(c, cmd)
 	return nil
 }
 
 // checkRepeated looks for flags that take one value and got different ones. If the values name things, such as files or
 // inputs, one of them would be left out, and that is an error. Otherwise the last one overrides the others, as scripts and
 // service files expect, with a warning.
-func (c *console) checkRepeated(cmd *cobra.Command) error {
+func checkRepeated(c *cli.Console, cmd *cobra.Command) error {
 	again := pflag.NewFlagSet("", pflag.ContinueOnError)
 	again.AddFlagSet(cmd.Flags())
 	last := map[*pflag.Flag]string{}
 	var repeated []*pflag.Flag
-	err := again.ParseAll(c.args, func(f *pflag.Flag, value string) error { // which sets no flag
+	err := again.ParseAll(c.Args, func(f *pflag.Flag, value string) error { // which sets no flag
 		_, list := f.Value.(pflag.SliceValue)
 		if before, ok := last[f]; ok && before != value && !list && !slices.Contains(repeated, f) {
 			repeated = append(repeated, f)
@@ -40,9 +43,9 @@ func (c *console) checkRepeated(cmd *cobra.Command) error {
 	}
 	for _, f := range repeated {
 		if f.Value.Type() == "string" && cmd.InheritedFlags().Lookup(f.Name) == nil && cmd.CommandPath() != "peer run" {
-			return usage(cmd.CommandPath(), "--%s takes one value, and was given different ones; run the command once for each", f.Name)
+			return cli.Usage(cmd.CommandPath(), "--%s takes one value, and was given different ones; run the command once for each", f.Name)
 		}
-		c.warn("--%s was given more than once; only the last value counts, %q", f.Name, last[f])
+		c.Warn("--%s was given more than once; only the last value counts, %q", f.Name, last[f])
 	}
 	return nil
 }
@@ -90,42 +93,42 @@ func idleRules() []idleFlags {
 		while("peer bench task", "draws", []string{"0"}, "tasks", "mean", "shape", "most"),
 		while("peer bench uts", "type", []string{"0"}, "shape", "depth"),
 		while("peer bench uts", "type", []string{"1"}, "q", "m"),
-		beside(modelCommand, "schedules", "formed", "keys"),
-		without(modelCommand, "split", "rings"),
-		while(modelCommand, "regions", []string{"1"}, "region-delay"),
-		while(modelCommand, "workload", []string{"uts", "bag"}, "load"),
-		while(modelCommand, "workload", []string{"uts", "pareto", "bag"}, "formed", "keys", "liars", "sybils", "wary"),
+		beside(lab.ModelCommand, "schedules", "formed", "keys"),
+		without(lab.ModelCommand, "split", "rings"),
+		while(lab.ModelCommand, "regions", []string{"1"}, "region-delay"),
+		while(lab.ModelCommand, "workload", []string{"uts", "bag"}, "load"),
+		while(lab.ModelCommand, "workload", []string{"uts", "pareto", "bag"}, "formed", "keys", "liars", "sybils", "wary"),
 	}
 }
 
 // warnOfIdleFlags names the flags that do nothing in this call. A value from the config file or the environment is a default
 // for many calls, and is named for `peer run` only.
-func (c *console) warnOfIdleFlags(cmd *cobra.Command) {
+func warnOfIdleFlags(c *cli.Console, cmd *cobra.Command) {
 	for _, rule := range idleRules() {
-		if rule.command != cmd.CommandPath() || !rule.is(valueOf(cmd.Flags().Lookup(rule.other))) {
+		if rule.command != cmd.CommandPath() || !rule.is(cli.ValueOf(cmd.Flags().Lookup(rule.other))) {
 			continue
 		}
 		for _, name := range rule.flags {
-			if cmd.Flags().Changed(name) || rule.command == "peer run" && c.isSet(cmd, name) {
-				c.warn("--%s does nothing %s", name, rule.when)
+			if cmd.Flags().Changed(name) || rule.command == "peer run" && c.IsSet(cmd, name) {
+				c.Warn("--%s does nothing %s", name, rule.when)
 			}
 		}
 	}
 }
 
 // warnOfUnknownVariables names the environment variables that begin like the settings of a command, and are none.
-func (c *console) warnOfUnknownVariables(cmd *cobra.Command) {
-	if c.environ == nil || !cmd.HasParent() {
+func warnOfUnknownVariables(c *cli.Console, cmd *cobra.Command) {
+	if c.Environ == nil || !cmd.HasParent() {
 		return
 	}
-	prefix := (&setting{key: settingKey(cmd, "")}).env()
+	prefix := (&cli.Setting{Key: cli.SettingKey(cmd, "")}).Env()
 	known := []string{lockTokenEnv}
-	for _, set := range c.settings.list {
-		known = append(known, set.env())
+	for _, set := range c.Settings.List {
+		known = append(known, set.Env())
 	}
-	for _, variable := range c.environ() {
+	for _, variable := range c.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, prefix) && !slices.Contains(known, name) {
-			c.warn("the variable %s is no setting%s", visible(name), didYouMean(name, known))
+			c.Warn("the variable %s is no setting%s", cli.Visible(name), cli.DidYouMean(name, known))
 		}
 	}
 }

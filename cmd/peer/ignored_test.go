@@ -9,11 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
 // eachFlag calls f with each flag of each command.
 func eachFlag(cmd *cobra.Command, f func(*cobra.Command, *pflag.Flag)) {
-	for _, flag := range ownFlags(cmd) {
+	for _, flag := range cli.OwnFlags(cmd) {
 		f(cmd, flag)
 	}
 	for _, sub := range cmd.Commands() {
@@ -22,11 +24,11 @@ func eachFlag(cmd *cobra.Command, f func(*cobra.Command, *pflag.Flag)) {
 }
 
 // configured reads a command line and the settings, and does not run the command. env has NAME=VALUE.
-func configured(t *testing.T, args []string, env ...string) (c *console, cmd *cobra.Command, said string, err error) {
+func configured(t *testing.T, args []string, env ...string) (c *cli.Console, cmd *cobra.Command, said string, err error) {
 	t.Helper()
 	var stderr bytes.Buffer
 	env = append(env, "PEER_HOME="+t.TempDir())
-	c = &console{out: io.Discard, err: &stderr, args: args, environ: func() []string { return env }, getenv: func(name string) string {
+	c = &cli.Console{Out: io.Discard, Err: &stderr, Args: args, Environ: func() []string { return env }, Getenv: func(name string) string {
 		for _, variable := range env {
 			if value, ok := strings.CutPrefix(variable, name+"="); ok {
 				return value
@@ -41,8 +43,8 @@ func configured(t *testing.T, args []string, env ...string) (c *console, cmd *co
 	if err != nil {
 		t.Fatalf("%q: %v", args, err)
 	}
-	err = c.configure(cmd, true)
-	c.waiter.stop()
+	err = configure(c, cmd, true)
+	c.Waiter.Stop()
 	return c, cmd, stderr.String(), err
 }
 
@@ -51,7 +53,7 @@ func TestSizesAndDurationsAreSpelledAlike(t *testing.T) {
 	ofBytes, ofTime := regexp.MustCompile(`(?i)\bbytes?\b|\bsize\b|\bmemory\b`), regexp.MustCompile(`\b(milli)?seconds\b|how long`)
 	spellings := map[string][2]string{"bytes": {"1.5MiB", "1572864"}, "duration": {"1w1d1h", "193h"}}
 	met := 0
-	eachFlag(newRoot(&console{}), func(cmd *cobra.Command, f *pflag.Flag) {
+	eachFlag(newRoot(&cli.Console{}), func(cmd *cobra.Command, f *pflag.Flag) {
 		kind := f.Value.Type()
 		if number := strings.Contains(kind, "int") || kind == "float64"; number && (ofBytes.MatchString(f.Name+" "+f.Usage) || ofTime.MatchString(f.Usage)) {
 			t.Errorf("%s --%s takes a plain number, and not a size or duration", cmd.CommandPath(), f.Name)
@@ -61,8 +63,8 @@ func TestSizesAndDurationsAreSpelledAlike(t *testing.T) {
 			return
 		}
 		met++
-		err, value := assign(f, same[0]), f.Value.String()
-		if err != nil || assign(f, same[1]) != nil || f.Value.String() != value || assign(f, "much") == nil {
+		err, value := cli.Assign(f, same[0]), f.Value.String()
+		if err != nil || cli.Assign(f, same[1]) != nil || f.Value.String() != value || cli.Assign(f, "much") == nil {
 			t.Errorf("%s --%s: %s is %s (%v), and %s is %s", cmd.CommandPath(), f.Name, same[0], value, err, same[1], f.Value)
 		}
 	})
@@ -79,11 +81,11 @@ func TestSizesAndDurationsAreSpelledAlike(t *testing.T) {
 // Of two values for a flag, both are kept, or the command is refused, or it warns.
 func TestNoFlagIsDroppedInSilence(t *testing.T) {
 	t.Parallel()
-	eachFlag(newRoot(&console{}), func(cmd *cobra.Command, f *pflag.Flag) {
+	eachFlag(newRoot(&cli.Console{}), func(cmd *cobra.Command, f *pflag.Flag) {
 		values := []string{"1", "2"}
-		switch words, isChoice := f.Value.(*choice); {
+		switch words, isChoice := f.Value.(*cli.Choice); {
 		case isChoice:
-			values = words.words
+			values = words.Words
 		case f.Value.Type() == "duration":
 			values = []string{"1s", "2s"}
 		case f.Value.Type() == "bool":
@@ -134,11 +136,11 @@ func TestIgnoredFlags(t *testing.T) {
 	}
 
 	c, cmd, _, _ := configured(t, []string{"put"}, "PEER_PUT_IF_VERSION=3")
-	if !c.isSet(cmd, "if-version") || c.isSet(cmd, "ttl") {
+	if !c.IsSet(cmd, "if-version") || c.IsSet(cmd, "ttl") {
 		t.Error("a variable does not count as its flag")
 	}
 	var said bytes.Buffer
-	spec, err := (&console{err: &said}).jobSpec("echo", submitFlags{n: 1, text: "a", memory: 1 << 30})
+	spec, err := jobSpec(&cli.Console{Err: &said}, "echo", submitFlags{n: 1, text: "a", memory: 1 << 30})
 	if err != nil || spec.Memory != 0 || !strings.Contains(said.String(), "--memory") {
 		t.Errorf("--memory for a function of Go: %v, and it says %q", err, said.String())
 	}

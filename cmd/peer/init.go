@@ -12,6 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
 // newConfig is the config file of a new home.
@@ -37,7 +38,7 @@ type initDoc struct {
 }
 
 // initCommand returns the command `peer init`.
-func initCommand(c *console) *cobra.Command {
+func initCommand(c *cli.Console) *cobra.Command {
 	var name string
 	var open bool
 	var shards, replicas, successors int
@@ -54,17 +55,17 @@ in a place that only you can read. Any peer that can connect may join an open
 ring (--open).`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			ring, err := makeHome(c.home, open, name, shards, replicas, successors)
+			ring, err := makeHome(c.Home, open, name, shards, replicas, successors)
 			if err != nil {
 				return err
 			}
 			doc := initDoc{
-				Home: c.home, Ring: ring.Name, RingID: ring.ID.String(), Open: ring.Open, Shards: ring.Shards, Replicas: ring.Replicas,
+				Home: c.Home, Ring: ring.Name, RingID: ring.ID.String(), Open: ring.Open, Shards: ring.Shards, Replicas: ring.Replicas,
 			}
-			return c.print(doc, func(out io.Writer) {
-				fmt.Fprintf(out, "made %s, the home of the first peer of %s ring %s\n", c.home, kindOf(ring), ring.Name)
-				if !c.quiet {
-					printNextSteps(out, c.home, ring)
+			return c.Print(doc, func(out io.Writer) {
+				fmt.Fprintf(out, "made %s, the home of the first peer of %s ring %s\n", c.Home, kindOf(ring), ring.Name)
+				if !c.Quiet {
+					printNextSteps(out, c.Home, ring)
 				}
 			})
 		},
@@ -107,13 +108,13 @@ func makeHome(dir string, open bool, name string, shards, replicas, successors i
 	defer func() { err = errors.Join(err, home.Close()) }()
 	if open {
 		if ring, err = bootstrap.NewRing(name, pass.Key{}, shards, replicas, successors, time.Now()); err != nil {
-			return ring, usage("peer init", "%v", err)
+			return ring, cli.Usage("peer init", "%v", err)
 		}
 		err = home.Create(ring)
 	} else {
 		made, key, bad := bootstrap.NewClosedRing(name, shards, replicas, successors, time.Now())
 		if bad != nil {
-			return ring, usage("peer init", "%v", bad)
+			return ring, cli.Usage("peer init", "%v", bad)
 		}
 		ring = made
 		err = home.CreateClosed(ring, key, time.Now())
@@ -124,7 +125,7 @@ func makeHome(dir string, open bool, name string, shards, replicas, successors i
 	if _, err := home.Identity(); err != nil {
 		return ring, err
 	}
-	return ring, writeConfig(home.Path(configName))
+	return ring, writeConfig(home.Path(cli.ConfigName))
 }
 
 // writeConfig writes the config file of a new home. An existing one is left as it is.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -44,8 +45,8 @@ func TestJobInput(t *testing.T) {
 		{flags: submitFlags{inputFile: "a", text: "b"}, code: client.CodeUsage},
 	} {
 		var note bytes.Buffer
-		c := &console{in: strings.NewReader("piped"), err: &note}
-		input, text, isText, err := c.jobInput(tt.flags)
+		c := &cli.Console{In: strings.NewReader("piped"), Err: &note}
+		input, text, isText, err := jobInput(c, tt.flags)
 		if tt.code != "" {
 			if !errors.Is(err, &client.Error{Code: tt.code}) {
 				t.Errorf("%+v: %q, %v, want %s", tt.flags, input, err, tt.code)

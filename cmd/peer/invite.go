@@ -8,13 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // inviteCommand returns the command `peer invite`.
-func inviteCommand(c *console) *cobra.Command {
+func inviteCommand(c *cli.Console) *cobra.Command {
 	var spec client.InviteSpec
-	role := newChoice("member", "submit", "read")
+	role := cli.NewChoice("member", "submit", "read")
 	cmd := &cobra.Command{
 		Use:   "invite",
 		Short: "Print a token with which others join this ring",
@@ -32,18 +33,18 @@ ls, watch, ring, trace). The role submit also allows submitting and managing
 jobs (job, top).`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			spec.Role = role.value
+			spec.Role = role.Value
 			if spec.Expires <= 0 {
-				return usage("peer invite", "--expires must be more than 0, not %v", spec.Expires)
+				return cli.Usage("peer invite", "--expires must be more than 0, not %v", spec.Expires)
 			}
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				i, err := cl.Invite(ctx, spec)
 				if err != nil {
 					return err
 				}
-				return c.print(i, func(out io.Writer) {
+				return c.Print(i, func(out io.Writer) {
 					fmt.Fprintln(out, i.Token)
-					c.note("lets %s into ring %s as %s until %s", invitedPeers(i), i.Ring, roleName(i), i.Expires.Local().Format(time.DateTime))
+					c.Note("lets %s into ring %s as %s until %s", invitedPeers(i), i.Ring, roleName(i), i.Expires.Local().Format(time.DateTime))
 				})
 			})
 		},

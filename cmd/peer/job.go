@@ -11,11 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // jobCommand returns the command `peer job`.
-func jobCommand(c *console) *cobra.Command {
+func jobCommand(c *cli.Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "job",
 		Short: "Manage the jobs that were submitted at this peer",
@@ -25,13 +26,13 @@ func jobCommand(c *console) *cobra.Command {
 }
 
 // jobLsCommand returns the command `peer job ls`.
-func jobLsCommand(c *console) *cobra.Command {
+func jobLsCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List jobs, newest first",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				jobs, err := cl.Jobs(ctx)
 				if err != nil {
 					return err
@@ -39,19 +40,19 @@ func jobLsCommand(c *console) *cobra.Command {
 				if jobs == nil {
 					jobs = []client.Job{}
 				}
-				var names peerNames
-				if !c.json {
-					names = namesOf(ctx, cl)
+				var names cli.PeerNames
+				if !c.JSON {
+					names = cli.NamesOf(ctx, cl)
 				}
-				return c.print(jobs, func(out io.Writer) {
-					t := newTable("JOB", "CODE", "STATE", "TASKS\t", "DONE\t", "FAILED\t", "SUBMITTED", "TOOK\t", "BY")
+				return c.Print(jobs, func(out io.Writer) {
+					t := cli.NewTable("JOB", "CODE", "STATE", "TASKS\t", "DONE\t", "FAILED\t", "SUBMITTED", "TOOK\t", "BY")
 					for _, j := range jobs {
-						t.row(j.ID, j.Code, j.State, j.Tasks, j.Done, j.Failed, beganAt(j), tookOf(j), optionalName(names, j.By))
+						t.Row(j.ID, j.Code, j.State, j.Tasks, j.Done, j.Failed, beganAt(j), tookOf(j), optionalName(names, j.By))
 					}
-					t.write(c, out)
+					t.Write(c, out)
 					for _, j := range jobs {
 						if why := cmp.Or(j.Why, j.Trouble); why != "" && !j.Ended() {
-							fmt.Fprintf(out, "%s: %s\n", j.ID, oneLine(why))
+							fmt.Fprintf(out, "%s: %s\n", j.ID, cli.OneLine(why))
 						}
 					}
 				})
@@ -88,27 +89,27 @@ func tookOf(j client.Job) string {
 }
 
 // jobShowCommand returns the command `peer job show`.
-func jobShowCommand(c *console) *cobra.Command {
+func jobShowCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show ID",
 		Short: "Show the progress of a job",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				read := cl.JobTasks // without the outputs of tasks, which people do not see here
-				if c.json {
+				if c.JSON {
 					read = cl.Job
 				}
 				job, err := jobNamed(ctx, cl, args[0], read)
 				if err != nil {
 					return err
 				}
-				var names peerNames
-				if !c.json {
-					names = namesOf(ctx, cl)
+				var names cli.PeerNames
+				if !c.JSON {
+					names = cli.NamesOf(ctx, cl)
 				}
-				return c.print(job, func(out io.Writer) {
-					fields(out,
+				return c.Print(job, func(out io.Writer) {
+					cli.Fields(out,
 						"job", job.ID,
 						"code", job.Code,
 						"step", job.Step,
@@ -121,14 +122,14 @@ func jobShowCommand(c *console) *cobra.Command {
 						"near", nearKeys(job),
 						"verified", verifiedBy(job),
 						"backups", backupsOf(job),
-						"priority", optional(job.Priority),
-						"deadline", optional(job.Deadline),
+						"priority", cli.Optional(job.Priority),
+						"deadline", cli.Optional(job.Deadline),
 						"owner", ownerOf(names, job),
 						"tasks", fmt.Sprintf("%d, %d done, %d failed", job.Tasks, job.Done, job.Failed),
-						"parts", c.runsOfParts(job),
+						"parts", runsOfParts(c, job),
 					)
-					c.printShares(out, names, job)
-					c.printTasks(out, names, job)
+					printShares(c, out, names, job)
+					printTasks(c, out, names, job)
 					printDissent(out, names, job)
 				})
 			})
@@ -137,48 +138,48 @@ func jobShowCommand(c *console) *cobra.Command {
 }
 
 // optionalName returns the name of a peer, or "" if id is "".
-func optionalName(names peerNames, id string) string {
+func optionalName(names cli.PeerNames, id string) string {
 	if id == "" {
 		return ""
 	}
-	return names.name(id)
+	return names.Name(id)
 }
 
 // runsOfParts returns how often parts of tasks ran, or "" if no task has divided itself.
-func (c *console) runsOfParts(job client.Job) string {
+func runsOfParts(c *cli.Console, job client.Job) string {
 	if job.PartRuns == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s; see them with: %s", count(job.PartRuns, "run"), c.addHome("peer job timeline "+job.ID))
+	return fmt.Sprintf("%s; see them with: %s", cli.Count(job.PartRuns, "run"), c.AddHome("peer job timeline "+job.ID))
 }
 
 // printTasks prints where each attempt at a task ran and how it ended. If there are many tasks, it leaves
 // out those that succeeded at the first attempt.
-func (c *console) printTasks(out io.Writer, names peerNames, job client.Job) {
-	t, left := newTable("TASK\t", "STATE", "PEER", "ATTEMPTS"), 0
+func printTasks(c *cli.Console, out io.Writer, names cli.PeerNames, job client.Job) {
+	t, left := cli.NewTable("TASK\t", "STATE", "PEER", "ATTEMPTS"), 0
 	for _, r := range job.Results {
 		if len(job.Results) > shownResults && r.State == "done" && len(r.History) <= max(1, job.Verify) {
 			continue
 		}
-		if len(t.rows) == shownResults {
+		if len(t.Rows) == shownResults {
 			left++
 			continue
 		}
-		t.row(r.Index, r.State, names.name(r.Peer), strings.Join(attempts(names, job, r), "; "))
+		t.Row(r.Index, r.State, names.Name(r.Peer), strings.Join(attempts(names, job, r), "; "))
 	}
-	if len(t.rows) > 0 {
-		t.write(c, out)
+	if len(t.Rows) > 0 {
+		t.Write(c, out)
 	}
 	if left > 0 {
-		fmt.Fprintf(out, "and %s like these\n", count(left, "more task"))
+		fmt.Fprintf(out, "and %s like these\n", cli.Count(left, "more task"))
 	}
 }
 
 // attempts returns how each attempt at a task ended, and at which peer.
-func attempts(names peerNames, job client.Job, r client.TaskResult) []string {
+func attempts(names cli.PeerNames, job client.Job, r client.TaskResult) []string {
 	var list []string
 	for _, a := range r.History {
-		text := fmt.Sprintf("%s at %s", a.Outcome, names.name(a.Peer))
+		text := fmt.Sprintf("%s at %s", a.Outcome, names.Name(a.Peer))
 		if a.MS > 0 || !a.Started.IsZero() { // otherwise it is not known for how long it ran, if it did
 			text += fmt.Sprintf(" after %.1f ms", a.MS)
 		}
@@ -186,7 +187,7 @@ func attempts(names peerNames, job client.Job, r client.TaskResult) []string {
 			text = which + ": " + text
 		}
 		if a.Error != "" {
-			text += ": " + oneLine(a.Error)
+			text += ": " + cli.OneLine(a.Error)
 		}
 		list = append(list, text)
 	}
@@ -197,7 +198,7 @@ func attempts(names peerNames, job client.Job, r client.TaskResult) []string {
 }
 
 // jobLogsCommand returns the command `peer job logs`.
-func jobLogsCommand(c *console) *cobra.Command {
+func jobLogsCommand(c *cli.Console) *cobra.Command {
 	type logDoc struct {
 		Task  string `json:"task"`
 		Index int    `json:"index"`
@@ -210,7 +211,7 @@ func jobLogsCommand(c *console) *cobra.Command {
 		Short: "Show what the tasks of a job wrote to standard error",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				job, err := jobNamed(ctx, cl, args[0], cl.JobTasks)
 				if err != nil {
 					return err
@@ -221,17 +222,17 @@ func jobLogsCommand(c *console) *cobra.Command {
 						docs = append(docs, logDoc{r.Task, r.Index, r.Peer, r.Log, r.Error})
 					}
 				}
-				var names peerNames
-				if !c.json {
-					names = namesOf(ctx, cl)
+				var names cli.PeerNames
+				if !c.JSON {
+					names = cli.NamesOf(ctx, cl)
 				}
-				return c.print(docs, func(out io.Writer) {
+				return c.Print(docs, func(out io.Writer) {
 					for _, d := range docs {
-						for _, line := range lines(d.Log) {
-							fmt.Fprintf(out, "%d %s: %s\n", d.Index, names.name(d.Peer), line)
+						for _, line := range cli.Lines(d.Log) {
+							fmt.Fprintf(out, "%d %s: %s\n", d.Index, names.Name(d.Peer), line)
 						}
 						if d.Error != "" {
-							fmt.Fprintf(out, "%d %s: %s %s\n", d.Index, names.name(d.Peer), c.style(out, red, "error"), d.Error)
+							fmt.Fprintf(out, "%d %s: %s %s\n", d.Index, names.Name(d.Peer), c.Style(out, cli.Red, "error"), d.Error)
 						}
 					}
 				})
@@ -241,13 +242,13 @@ func jobLogsCommand(c *console) *cobra.Command {
 }
 
 // jobCancelCommand returns the command `peer job cancel`.
-func jobCancelCommand(c *console) *cobra.Command {
+func jobCancelCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "cancel ID",
 		Short: "Cancel a job and all its tasks",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				id, err := fullID(ctx, cl, args[0])
 				if err != nil {
 					return err
@@ -263,7 +264,7 @@ func jobCancelCommand(c *console) *cobra.Command {
 					Job   string `json:"job"`
 					State string `json:"state"`
 				}{id, job.State}
-				return c.print(doc, func(out io.Writer) {
+				return c.Print(doc, func(out io.Writer) {
 					if job.State == "cancelled" {
 						fmt.Fprintf(out, "job %s is cancelled\n", id)
 						return
@@ -276,7 +277,7 @@ func jobCancelCommand(c *console) *cobra.Command {
 }
 
 // jobGetCommand returns the command `peer job get`.
-func jobGetCommand(c *console) *cobra.Command {
+func jobGetCommand(c *cli.Console) *cobra.Command {
 	var task int
 	var raw bool
 	cmd := &cobra.Command{
@@ -291,14 +292,14 @@ error lists these tasks with their errors, and the exit status is 1.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if task < -1 {
-				return usage("peer job get", "--task must be the number of a task, or -1 for all, not %d", task)
+				return cli.Usage("peer job get", "--task must be the number of a task, or -1 for all, not %d", task)
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				id, err := fullID(ctx, cl, args[0])
 				if err != nil {
 					return err
 				}
-				job, err := c.follow(ctx, cl, id, nil)
+				job, err := followJob(ctx, c, cl, id, nil)
 				if err != nil {
 					return jobError(id, err)
 				}
@@ -306,23 +307,23 @@ error lists these tasks with their errors, and the exit status is 1.`,
 				if err != nil {
 					return err
 				}
-				if c.json {
-					return firstError(c.print(job, nil), outcome(job))
+				if c.JSON {
+					return firstError(c.Print(job, nil), cli.JobOutcome(job))
 				}
 				for _, r := range results {
 					output := r.Output
 					if len(results) > 1 && !raw && !bytes.HasSuffix(output, []byte("\n")) {
 						output = append(output, '\n')
 					}
-					if _, err := c.out.Write(output); err != nil {
+					if _, err := c.Out.Write(output); err != nil {
 						return err
 					}
 				}
-				if failed := job; failed.Failed > 1 && !c.quiet { // the error of a single task is in the error of the command
+				if failed := job; failed.Failed > 1 && !c.Quiet { // the error of a single task is in the error of the command
 					failed.Results = results
-					c.printFailed(c.err, namesOf(ctx, cl), failed)
+					printFailed(c, c.Err, cli.NamesOf(ctx, cl), failed)
 				}
-				return outcome(job)
+				return cli.JobOutcome(job)
 			})
 		},
 	}
@@ -353,11 +354,11 @@ func resultsOf(job client.Job, task int) ([]client.TaskResult, error) {
 
 // ownerOf returns which peer owns a durable job, and how many owned it before. It returns "" for other
 // jobs.
-func ownerOf(names peerNames, job client.Job) string {
+func ownerOf(names cli.PeerNames, job client.Job) string {
 	if !job.Durable {
 		return ""
 	}
-	return fmt.Sprintf("%s, the %s to have this durable job", names.name(job.Owner), ordinal(job.Epoch))
+	return fmt.Sprintf("%s, the %s to have this durable job", names.Name(job.Owner), ordinal(job.Epoch))
 }
 
 // ordinal returns a number as 1st, 2nd, 3rd, 4th and so on.
@@ -374,57 +375,4 @@ func ordinal(n uint64) string {
 		}
 	}
 	return fmt.Sprintf("%d%s", n, suffix)
-}
-
-// fullID returns the ID of a job from what was typed: the whole ID, or its beginning if no other job that
-// this peer knows begins so.
-func fullID(ctx context.Context, cl *client.Client, name string) (string, error) {
-	if len(name) == idDigits {
-		return name, nil // it may be a durable job that this peer does not know yet
-	}
-	jobs, err := cl.Jobs(ctx)
-	if err != nil {
-		return "", err
-	}
-	var found []string
-	for _, j := range jobs {
-		if name != "" && strings.HasPrefix(j.ID, name) {
-			found = append(found, j.ID)
-		}
-	}
-	switch len(found) {
-	case 1:
-		return found[0], nil
-	case 0:
-		return "", &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("%q is neither a job ID of %d hex digits nor the beginning of one that is known here", name, idDigits), Fix: "peer job ls"}
-	default:
-		return "", &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("the IDs of %d jobs begin with %q", len(found), name), Fix: "peer job ls"}
-	}
-}
-
-// idDigits is the length of a job's ID, in hex digits.
-const idDigits = 32
-
-// withoutResults returns a query for a job without its results.
-func withoutResults(id string) client.JobQuery { return client.JobQuery{ID: id, Bytes: 1, Bare: true} }
-
-// jobNamed returns the job whose ID begins with name. read fetches it, with more or less of its results.
-func jobNamed(ctx context.Context, cl *client.Client, name string, read func(ctx context.Context, id string) (client.Job, error)) (client.Job, error) {
-	id, err := fullID(ctx, cl, name)
-	if err != nil {
-		return client.Job{}, err
-	}
-	job, err := read(ctx, id)
-	if err != nil {
-		return job, jobError(id, err)
-	}
-	return job, nil
-}
-
-// jobError returns an error that names the job, if there is none with that ID.
-func jobError(id string, err error) error {
-	if e := client.AsError(err); e.Code == client.CodeNotFound {
-		return &client.Error{Code: e.Code, Message: fmt.Sprintf("there is no job %q at this peer, and no durable one", id), Fix: "peer job ls"}
-	}
-	return err
 }

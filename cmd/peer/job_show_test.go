@@ -5,12 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // Of a task that was given up, job show names where each attempt ran and why it ended.
 func TestAttemptsShown(t *testing.T) {
-	names := peerNames{"A": "anna", "B": "bert"}
+	names := cli.PeerNames{"A": "anna", "B": "bert"}
 	r := client.TaskResult{State: "failed", Attempts: 7, History: []client.Attempt{
 		{Peer: "A", Outcome: "crashed", MS: 1.25, Error: "panic: poison\nat main.go"},
 		{Peer: "B", Outcome: "lost", MS: 300, Error: "peer down"},
@@ -58,6 +59,21 @@ func TestWaitCutShort(t *testing.T) {
 		err := client.AsError(waitError(context.DeadlineExceeded, client.Job{State: state}, "J", "all workers are busy"))
 		if err.Code != client.CodeTimeout || !strings.Contains(err.Message, want) || err.Fix == "" {
 			t.Errorf("job is %q: %+v, want %q", state, err, want)
+		}
+	}
+}
+
+func TestShownOutput(t *testing.T) {
+	for want, r := range map[string]client.TaskResult{
+		"42":         {Output: []byte("42\n")},
+		"3 bytes":    {Output: []byte("a\x00b")},
+		"error: x y": {Error: "x\ny"},
+		"":           {},
+		"4 bytes":    {Output: []byte("a\nb\n")},
+		"déjà vu":    {Output: []byte("déjà vu")},
+	} {
+		if got := shownOutput(r); got != want {
+			t.Errorf("%+v is shown as %q, want %q", r, got, want)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -30,12 +31,12 @@ func handMade() *timeline {
 			{Peer: "A", Outcome: "overtaken", MS: 6, Started: at(15), Worker: 1},
 			{Peer: "B", Outcome: "ok", MS: 1, Started: at(19), Worker: 0, Copy: 1},
 		}},
-	}}, "A", peerNames{"A": "anna", "B": "bert"})
+	}}, "A", cli.PeerNames{"A": "anna", "B": "bert"})
 }
 
 func TestTimeline(t *testing.T) {
 	at := func(ms int) time.Time { return time.UnixMilli(1_000_000 + int64(ms)) }
-	names := peerNames{"A": "anna", "B": "bert"}
+	names := cli.PeerNames{"A": "anna", "B": "bert"}
 	l := handMade()
 	var rows []string
 	for _, r := range l.Rows {
@@ -95,7 +96,7 @@ func TestTimelineOfParts(t *testing.T) {
 			{Try: 1, From: "B", Attempt: client.Attempt{Peer: "A", Outcome: "error", MS: 5, Started: at(16)}},
 			{Try: 2, From: "A", Attempt: client.Attempt{Peer: "B", Outcome: "ok", MS: 5, Started: at(25), Left: at(22)}},
 		}, PartRuns: 7,
-	}, "A", peerNames{"A": "anna", "B": "bert"})
+	}, "A", cli.PeerNames{"A": "anna", "B": "bert"})
 	var runs []string
 	for _, r := range l.Runs {
 		run := fmt.Sprintf("%s, attempt %d, on %s", r.name(), r.Attempt, l.Rows[r.Row].label())
@@ -192,7 +193,7 @@ func TestTimelineOfSteps(t *testing.T) {
 			{Index: 1, History: []client.Attempt{{Peer: "B", Outcome: "ok", MS: 3, Started: at(to - 3)}}},
 		}}
 	}
-	l := newTimeline(step("reduce", 40, 60), "A", peerNames{"A": "anna", "B": "bert"}, step("map", 10, 30))
+	l := newTimeline(step("reduce", 40, 60), "A", cli.PeerNames{"A": "anna", "B": "bert"}, step("map", 10, 30))
 	var got []string
 	for _, r := range l.Runs {
 		got = append(got, fmt.Sprintf("%s, %s: %d+%d", l.Rows[r.Row].label(), r.name(), r.Start.Sub(at(0)).Milliseconds(), r.Took.Milliseconds()))

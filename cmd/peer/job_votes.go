@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -12,7 +13,7 @@ func verifiedBy(job client.Job) string {
 	if job.Verify == 0 {
 		return ""
 	}
-	return "each task by " + count(job.Verify, "peer")
+	return "each task by " + cli.Count(job.Verify, "peer")
 }
 
 // backupsOf returns how many tasks ran a second time because the first run was slow, or "".
@@ -40,11 +41,11 @@ func nearKeys(job client.Job) string {
 	if job.Near == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %s ran where their key is kept", job.Near, count(job.Done, "task"))
+	return fmt.Sprintf("%d of %s ran where their key is kept", job.Near, cli.Count(job.Done, "task"))
 }
 
 // printDissent prints which peers gave another answer than the majority, for a job that is verified.
-func printDissent(out io.Writer, names peerNames, job client.Job) {
+func printDissent(out io.Writer, names cli.PeerNames, job client.Job) {
 	left := 0
 	for _, r := range job.Results {
 		for _, v := range r.Votes {
@@ -55,13 +56,13 @@ func printDissent(out io.Writer, names peerNames, job client.Job) {
 				continue
 			}
 			if v.Peer == "" {
-				fmt.Fprintf(out, "task %d: a run gave no result: %s\n", r.Index, oneLine(v.Answer))
+				fmt.Fprintf(out, "task %d: a run gave no result: %s\n", r.Index, cli.OneLine(v.Answer))
 			} else {
-				fmt.Fprintf(out, "task %d: %s does not agree: %s\n", r.Index, names.name(v.Peer), oneLine(v.Answer))
+				fmt.Fprintf(out, "task %d: %s does not agree: %s\n", r.Index, names.Name(v.Peer), cli.OneLine(v.Answer))
 			}
 		}
 	}
 	if left > shownResults {
-		fmt.Fprintf(out, "and %s like these\n", count(left-shownResults, "more answer"))
+		fmt.Fprintf(out, "and %s like these\n", cli.Count(left-shownResults, "more answer"))
 	}
 }

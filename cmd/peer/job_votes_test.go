@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -15,7 +16,7 @@ func TestDissentIsNamed(t *testing.T) {
 		{Index: 4, Votes: []client.Vote{{Peer: "q", Answer: "error: bad\ninput"}, {Answer: "peer down"}}},
 	}}
 	var out strings.Builder
-	printDissent(&out, peerNames{}, job)
+	printDissent(&out, cli.PeerNames{}, job)
 	want := "task 4: q does not agree: error: bad input\ntask 4: a run gave no result: peer down\n"
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("dissent (-want +got):\n%s", diff)
@@ -24,7 +25,7 @@ func TestDissentIsNamed(t *testing.T) {
 		job.Results = append(job.Results, job.Results[1])
 	}
 	out.Reset()
-	printDissent(&out, peerNames{}, job)
+	printDissent(&out, cli.PeerNames{}, job)
 	if n := strings.Count(out.String(), "\n"); n != shownResults+1 || !strings.HasSuffix(out.String(), "and 42 more answers like these\n") {
 		t.Errorf("%d lines:\n%s", n, out.String())
 	}

@@ -94,7 +94,7 @@ func newKilling(t *testing.T, names ...string) *killing {
 	return x
 }
 
-// readAll reads every key from all of its replicas.
+// ReadAll reads every key from all of its replicas.
 func (x *killing) readAll() {
 	for i, k := range x.keys {
 		x.read(&x.links[i%len(x.links)], k, client.WithR(client.LevelAll))

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -107,19 +106,6 @@ func sameFile(t *testing.T, path string, want []byte) {
 	}
 	if _, err := os.Stat(path + ".part"); err == nil {
 		t.Errorf("%s.part is left", filepath.Base(path))
-	}
-}
-
-func TestProgressBar(t *testing.T) {
-	began := time.Unix(0, 0)
-	b := &progressBar{what: "put k", of: 4 << 30, done: 1 << 30, began: began}
-	const want = "put k  [=======                       ]  25%  1.0 GiB of 4.0 GiB  102.4 MiB/s  30s left"
-	if got := b.line(began.Add(10 * time.Second)); got != want {
-		t.Errorf("got  %q\nwant %q", got, want)
-	}
-	b = &progressBar{what: "put k", done: 100, began: began}
-	if got := b.line(began.Add(time.Second)); got != "put k  100 B  100 B/s" {
-		t.Errorf("of unknown size: %q", got)
 	}
 }
 

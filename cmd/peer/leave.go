@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // leaveCommand returns the command `peer leave`.
-func leaveCommand(c *console) *cobra.Command {
+func leaveCommand(c *cli.Console) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "leave",
@@ -35,12 +36,12 @@ The command is refused, too, if writes would then depend on a peer whose disk or
 quota is full. With --force such writes fail until that peer has room.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				status, err := cl.Status(ctx)
 				if err != nil {
 					return err
 				}
-				stop := c.showLeave(ctx, cl)
+				stop := showLeave(ctx, c, cl)
 				var left client.Left
 				if force {
 					left, err = cl.LeaveForced(ctx)
@@ -54,7 +55,7 @@ quota is full. With --force such writes fail until that peer has room.`,
 					ID string `json:"id"`
 					client.Left
 				}{status.ID, left}
-				return c.print(doc, func(out io.Writer) {
+				return c.Print(doc, func(out io.Writer) {
 					fmt.Fprintf(out, "%s left ring %s; its keys are with other peers\n", nameOf(status), status.Ring)
 					if left.Hints > 0 {
 						fmt.Fprintf(out, "%d writes that it stored for unreachable replicas remain only in its home\n", left.Hints)
@@ -71,7 +72,7 @@ quota is full. With --force such writes fail until that peer has room.`,
 const leaveNoteInterval = 2 * time.Second
 
 // showLeave prints what the leave of the running peer waits for, whenever that changes, until stop is called.
-func (c *console) showLeave(ctx context.Context, cl *client.Client) (stop func()) {
+func showLeave(ctx context.Context, c *cli.Console, cl *client.Client) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
@@ -84,7 +85,7 @@ func (c *console) showLeave(ctx context.Context, cl *client.Client) (stop func()
 			}
 			if s, err := cl.Status(ctx); err == nil && s.Leaving != "" && s.Leaving != told {
 				told = s.Leaving
-				c.note("waiting: %s", visible(told))
+				c.Note("waiting: %s", cli.Visible(told))
 			}
 		}
 	}()
@@ -93,6 +94,3 @@ func (c *console) showLeave(ctx context.Context, cl *client.Client) (stop func()
 		<-done
 	}
 }
-
-// nameOf returns the name of the running peer, or its short ID.
-func nameOf(s client.Status) string { return peerNames{s.ID: s.Name}.name(s.ID) }

@@ -10,11 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // lockCommand returns the command `peer lock`.
-func lockCommand(c *console) *cobra.Command {
+func lockCommand(c *cli.Console) *cobra.Command {
 	var ttl time.Duration
 	var try bool
 	cmd := &cobra.Command{
@@ -38,7 +39,7 @@ need the token.
 		Example: "  peer lock jobs/nightly -- ./backup.sh\n  peer lock jobs/nightly --try -- ./backup.sh || echo another one runs it",
 		Args:    oneAndCommand(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.hold(cmd.Context(), args[0], args[1:], func(ctx context.Context, cl *client.Client) (*client.Lock, error) {
+			return holdLock(cmd.Context(), c, args[0], args[1:], func(ctx context.Context, cl *client.Client) (*client.Lock, error) {
 				if try {
 					return cl.TryLock(ctx, args[0], client.WithTTL(ttl))
 				}
@@ -65,31 +66,31 @@ func oneAndCommand(most int) cobra.PositionalArgs {
 	}
 }
 
-// hold takes a lock, and holds it while a command runs or, if there is none, until this one is interrupted.
-func (c *console) hold(ctx context.Context, name string, command []string, take func(context.Context, *client.Client) (*client.Lock, error)) error {
+// holdLock takes a lock, and holds it while a command runs or, if there is none, until this one is interrupted.
+func holdLock(ctx context.Context, c *cli.Console, name string, command []string, take func(context.Context, *client.Client) (*client.Lock, error)) error {
 	if len(command) > 0 {
 		if _, err := exec.LookPath(command[0]); err != nil {
-			return readError(command[0], errors.Unwrap(err))
+			return cli.ReadError(command[0], errors.Unwrap(err))
 		}
 	}
-	return c.withPatientClient(ctx, func(waiting context.Context, cl *client.Client) error {
-		done := c.waiter.waitFor(fmt.Sprintf("its turn at %q; peer elect %s shows who has it", name, name))
+	return c.WithPatientClient(ctx, func(waiting context.Context, cl *client.Client) error {
+		done := c.Waiter.WaitFor(fmt.Sprintf("its turn at %q; peer elect %s shows who has it", name, name))
 		l, err := take(waiting, cl)
 		done()
 		if errors.Is(err, context.DeadlineExceeded) && waiting.Err() != nil {
 			return &client.Error{
-				Code: client.CodeTimeout, Message: fmt.Sprintf("lock %q: others held it for %v", name, c.timeout),
+				Code: client.CodeTimeout, Message: fmt.Sprintf("lock %q: others held it for %v", name, c.Timeout),
 				Fix: "peer elect " + name + " (shows who holds it)",
 			}
 		}
 		if err != nil {
 			return err
 		}
-		done = c.waiter.waitFor("")
+		done = c.Waiter.WaitFor("")
 		if len(command) > 0 {
-			err = c.runHolding(l, command)
+			err = runHolding(c, l, command)
 		} else {
-			err = c.showHeld(ctx, l)
+			err = showHeld(ctx, c, l)
 		}
 		done()
 		lost := errors.Is(err, client.ErrTokenLost)
@@ -98,20 +99,20 @@ func (c *console) hold(ctx context.Context, name string, command []string, take 
 			return back // it had passed on while the command believed to hold it
 		}
 		if back != nil && !lost {
-			c.note("the lock passes on when its time to live is over: %s", oneLine(back.Error()))
+			c.Note("the lock passes on when its time to live is over: %s", cli.OneLine(back.Error()))
 		}
 		return err
 	})
 }
 
 // showHeld shows the token of a lock, and returns when the lock is lost or the command is interrupted.
-func (c *console) showHeld(ctx context.Context, l *client.Lock) error {
+func showHeld(ctx context.Context, c *cli.Console, l *client.Lock) error {
 	token := l.Token()
 	doc := struct {
 		Lock  string `json:"lock"`
 		Token string `json:"token"`
 	}{token.Lock, token.String()}
-	err := c.print(doc, func(out io.Writer) { fmt.Fprintln(out, visible(token.String())) })
+	err := c.Print(doc, func(out io.Writer) { fmt.Fprintln(out, cli.Visible(token.String())) })
 	if err != nil {
 		return err
 	}

@@ -11,27 +11,19 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// lockTokenEnv is the variable by which a command that runs under a lock gets the lock's token.
-const lockTokenEnv = "PEER_LOCK_TOKEN"
-
-// exitStatus ends the program without a message, for instance with the status of a command that it has run.
-type exitStatus int
-
-// Error implements error.
-func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
-
 // runHolding runs a command while a lock is held, and stops it before the lock can pass on. An exit status other than 0
 // is the error.
-func (c *console) runHolding(l *client.Lock, command []string) error {
+func runHolding(c *cli.Console, l *client.Lock, command []string) error {
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = unwatched(c.in), unwatched(c.out), unwatched(c.err)
-	cmd.Env = append(os.Environ(), "PEER_HOME="+c.home, lockTokenEnv+"="+l.Token().String())
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = cli.Unwatched(c.In), cli.Unwatched(c.Out), cli.Unwatched(c.Err)
+	cmd.Env = append(os.Environ(), "PEER_HOME="+c.Home, lockTokenEnv+"="+l.Token().String())
 	// At a terminal the command has to stay in the foreground, with this process. Elsewhere it gets a group of its own, so
 	// that a signal reaches all that it has started.
-	group := !isTerminal(c.in)
+	group := !cli.IsTerminal(c.In)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: group}
 	dieWithParent(cmd.SysProcAttr)
 	send := func(sig os.Signal) {
@@ -56,7 +48,7 @@ func (c *console) runHolding(l *client.Lock, command []string) error {
 		}
 	}()
 	if err := <-started; err != nil {
-		return readError(command[0], errors.Unwrap(err))
+		return cli.ReadError(command[0], errors.Unwrap(err))
 	}
 
 	held := l.Context(context.Background())
@@ -69,7 +61,7 @@ func (c *console) runHolding(l *client.Lock, command []string) error {
 			}
 		case <-lost:
 			lost = nil
-			c.note("the lock may be lost: stopping %s", visible(command[0]))
+			c.Note("the lock may be lost: stopping %s", cli.Visible(command[0]))
 			send(syscall.SIGTERM)
 			late = time.After(time.Until(l.Until()) * 3 / 4)
 		case <-late:
@@ -93,7 +85,7 @@ func statusOf(err error) error {
 		return err
 	}
 	if how, ok := exit.Sys().(syscall.WaitStatus); ok && how.Signaled() {
-		return exitStatus(128 + int(how.Signal()))
+		return cli.ExitStatus(128 + int(how.Signal()))
 	}
-	return exitStatus(exit.ExitCode())
+	return cli.ExitStatus(exit.ExitCode())
 }

@@ -5,12 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strconv"
-	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -18,7 +16,7 @@ import (
 const lsPage = 4096
 
 // lsCommand returns the command `peer ls`.
-func lsCommand(c *console) *cobra.Command {
+func lsCommand(c *cli.Console) *cobra.Command {
 	var registers bool
 	cmd := &cobra.Command{
 		Use:   "ls [PREFIX]",
@@ -37,18 +35,18 @@ With --registers the command lists the registers that have a value, as peer put
 				prefix = args[0]
 			}
 			if registers {
-				return c.lsRegisters(cmd.Context(), prefix)
+				return lsRegisters(cmd.Context(), c, prefix)
 			}
-			out := bufio.NewWriter(c.out)
-			err := c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			out := bufio.NewWriter(c.Out)
+			err := c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				after := ""
 				for {
-					keys, err := c.keysAfter(ctx, cl, prefix, after)
+					keys, err := keysAfter(ctx, c, cl, prefix, after)
 					if err != nil {
 						return err
 					}
 					for _, key := range keys {
-						if err := c.printKey(out, key); err != nil {
+						if err := printKey(c, out, key); err != nil {
 							return err
 						}
 					}
@@ -69,28 +67,19 @@ With --registers the command lists the registers that have a value, as peer put
 }
 
 // keysAfter returns the next page of keys. --timeout is for one page, not for the whole list.
-func (c *console) keysAfter(ctx context.Context, cl *client.Client, prefix, after string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+func keysAfter(ctx context.Context, c *cli.Console, cl *client.Client, prefix, after string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	return cl.List(ctx, prefix, after, lsPage)
 }
 
 // printKey writes a key on a line of its own.
-func (c *console) printKey(out *bufio.Writer, key string) error {
-	if !c.json {
-		_, err := fmt.Fprintln(out, quoted(key))
+func printKey(c *cli.Console, out *bufio.Writer, key string) error {
+	if !c.JSON {
+		_, err := fmt.Fprintln(out, cli.Quoted(key))
 		return err
 	}
 	return json.NewEncoder(out).Encode(struct {
 		Key string `json:"key"`
 	}{key})
-}
-
-// quoted returns a key as it is shown to people: on one line, and without control characters. A key that
-// begins with a quote is always shown in quotes, so that no two keys look the same.
-func quoted(key string) string {
-	if strings.HasPrefix(key, `"`) || strings.ContainsFunc(key, unicode.IsControl) {
-		return strconv.Quote(key)
-	}
-	return key
 }

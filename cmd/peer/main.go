@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -25,7 +26,13 @@ func main() {
 		time.Sleep(firstSignalPeriod)
 		stop() // from now on a signal ends the process
 	})
-	code := execute(ctx, newConsole(), os.Args[1:])
+	code := execute(ctx, cli.New(), os.Args[1:])
 	stop()
 	os.Exit(code)
+}
+
+// execute runs the command that args name, and returns the exit status of the process.
+func execute(ctx context.Context, c *cli.Console, args []string) int {
+	root := newRoot(c) // the flags of all commands are declared here
+	return c.Execute(ctx, shieldQuery(root, args))
 }

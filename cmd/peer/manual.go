@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -23,7 +24,7 @@ type manualDoc struct {
 }
 
 // manualCommand returns the command `peer manual`.
-func manualCommand(c *console) *cobra.Command {
+func manualCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "manual FOLDER",
 		Short: "Write the manual pages",
@@ -38,7 +39,7 @@ each path that manpath prints.`,
 			if err != nil {
 				return &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write manual pages: %v", err), Fix: "name a folder that you may write to"}
 			}
-			return c.print(manualDoc{Folder: args[0], Pages: pages}, func(out io.Writer) {
+			return c.Print(manualDoc{Folder: args[0], Pages: pages}, func(out io.Writer) {
 				fmt.Fprintf(out, "wrote %d pages to %s\n", pages, args[0])
 			})
 		},
@@ -91,7 +92,7 @@ func manualPage(cmd *cobra.Command) []byte {
 	if cmd.Example != "" {
 		fmt.Fprintf(&b, ".SH EXAMPLES\n.EX\n%s\n.EE\n", roff(cmd.Example))
 	}
-	if flags := flagsOf(cmd); len(flags) > 0 && !cmd.IsAdditionalHelpTopicCommand() {
+	if flags := cli.FlagsOf(cmd); len(flags) > 0 && !cmd.IsAdditionalHelpTopicCommand() {
 		b.WriteString(".SH OPTIONS\n")
 		for _, f := range flags {
 			writeOption(&b, f)

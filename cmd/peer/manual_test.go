@@ -6,10 +6,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
 func TestManual(t *testing.T) {
-	c := &console{}
+	c := &cli.Console{}
 	dir := filepath.Join(t.TempDir(), "man1")
 	pages, err := writeManual(newRoot(c), dir)
 	if err != nil {
@@ -56,7 +58,7 @@ func TestServiceStartsPeer(t *testing.T) {
 		if m == nil {
 			t.Fatalf("%s does not start a peer", path)
 		}
-		c := &console{}
+		c := &cli.Console{}
 		cmd, rest, err := newRoot(c).Find(strings.Fields(m[1]))
 		if err != nil || cmd.Name() != "run" {
 			t.Fatalf("%s: %s: %v", path, m[1], err)
@@ -66,8 +68,8 @@ func TestServiceStartsPeer(t *testing.T) {
 		}
 		for _, variable := range regexp.MustCompile(`PEER_[A-Z_]+`).FindAllString(string(text), -1) {
 			known := variable == "PEER_HOME"
-			for _, s := range newSettings(newRoot(c)).list {
-				known = known || s.env() == variable
+			for _, s := range cli.NewSettings(newRoot(c)).List {
+				known = known || s.Env() == variable
 			}
 			if !known {
 				t.Errorf("%s has %s, which sets nothing", path, variable)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -29,7 +30,7 @@ type mapReduceFlags struct {
 }
 
 // mapReduceCommand returns the command `peer mapreduce`.
-func mapReduceCommand(c *console) *cobra.Command {
+func mapReduceCommand(c *cli.Console) *cobra.Command {
 	var f mapReduceFlags
 	cmd := &cobra.Command{
 		Use:   "mapreduce [FILE ...]",
@@ -57,11 +58,11 @@ copied into the ring first.`,
 			if err != nil {
 				return err
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				if !f.wait {
-					return c.startMapReduce(ctx, cl, spec)
+					return startMapReduce(ctx, c, cl, spec)
 				}
-				return c.mapReduce(ctx, cl, spec, f.out, f.formulas)
+				return mapReduce(ctx, c, cl, spec, f.out, f.formulas)
 			})
 		},
 	}
@@ -94,17 +95,17 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 	const command = "peer mapreduce"
 	switch {
 	case f.function != "" && f.mapper+f.combine+f.reduce != "":
-		return spec, usage(command, "--func names the functions; leave --map, --combine and --reduce out")
+		return spec, cli.Usage(command, "--func names the functions; leave --map, --combine and --reduce out")
 	case f.function == "" && (f.mapper == "" || f.reduce == ""):
-		return spec, usage(command, "name the functions: --map FILE.wasm --reduce FILE.wasm, or --func NAME")
+		return spec, cli.Usage(command, "name the functions: --map FILE.wasm --reduce FILE.wasm, or --func NAME")
 	case len(patterns) == 0 && f.prefix == "" && len(f.keys) == 0:
-		return spec, usage(command, "name what to read: files, --prefix or --key")
+		return spec, cli.Usage(command, "name what to read: files, --prefix or --key")
 	case f.limit < 0:
-		return spec, usage(command, "--limit must not be negative")
+		return spec, cli.Usage(command, "--limit must not be negative")
 	case !f.wait && !f.durable:
-		return spec, usage(command, "--wait=false leaves the rows in the ring, which takes --durable")
+		return spec, cli.Usage(command, "--wait=false leaves the rows in the ring, which takes --durable")
 	case !f.wait && f.out != "":
-		return spec, usage(command, "--wait=false writes no rows; leave --out to: peer mapreduce result")
+		return spec, cli.Usage(command, "--wait=false writes no rows; leave --out to: peer mapreduce result")
 	}
 	for _, m := range []struct {
 		name string
@@ -113,7 +114,7 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 		if hash, ok := strings.CutPrefix(m.name, "wasm:"); ok {
 			m.to.Hash = hash
 		} else if m.name != "" {
-			module, err := readModule(m.name)
+			module, err := cli.ReadModule(m.name)
 			if err != nil {
 				return spec, err
 			}
@@ -126,13 +127,13 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 }
 
 // mapReduce runs a MapReduce and writes its rows.
-func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.MapReduceSpec, path string, f formulas) error {
+func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec client.MapReduceSpec, path string, f formulas) error {
 	for _, file := range spec.Files {
 		if err := spareInputs("out", path, file.Name); err != nil {
 			return err
 		}
 	}
-	out, err := c.newRowWriter(path, f)
+	out, err := newRowWriter(c, path, f)
 	if err != nil {
 		return err
 	}
@@ -140,11 +141,11 @@ func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.
 	job := durableJob{console: c, result: "peer mapreduce result", id: spec.Job}
 	spec.Progress = func(s client.MapReduceStats) {
 		job.learn(&s)
-		c.progress("%s", stepOf(&s))
+		c.Progress("%s", stepOf(&s))
 	}
 	run, err := cl.MapReduce(ctx, spec)
 	if err != nil {
-		c.progress("")
+		c.Progress("")
 		return job.waitedFor(err)
 	}
 	defer run.Close()
@@ -156,11 +157,11 @@ func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.
 			err = out.write(row)
 		}
 		if err != nil {
-			c.progress("")
+			c.Progress("")
 			return job.waitedFor(err)
 		}
 	}
-	c.progress("")
+	c.Progress("")
 	if err := out.finish(); err != nil {
 		return err
 	}
@@ -168,28 +169,50 @@ func (c *console) mapReduce(ctx context.Context, cl *client.Client, spec client.
 	s := run.Stats()
 	again := ""
 	if s.Again > 0 {
-		again = fmt.Sprintf("; %s more, since peers were lost", count(s.Again, "task"))
+		again = fmt.Sprintf("; %s more, since peers were lost", cli.Count(s.Again, "task"))
 	}
-	if !c.json {
-		c.note("%s from %s of %s, by %s and %s%s", count(out.rows, "row"), count(s.Inputs, "input"), byteCount(s.Bytes),
-			count(s.Maps, "map task"), count(s.Reduces, "reduce task"), again)
+	if !c.JSON {
+		c.Note("%s from %s of %s, by %s and %s%s", cli.Count(out.rows, "row"), cli.Count(s.Inputs, "input"), cli.ByteCount(s.Bytes),
+			cli.Count(s.Maps, "map task"), cli.Count(s.Reduces, "reduce task"), again)
 	}
 	newStepReport(&s).tell(c, "value")
 	return nil
 }
 
-// stepOf says how far a MapReduce is.
-func stepOf(s *client.MapReduceStats) string {
-	switch s.Step {
-	case "copy":
-		return fmt.Sprintf("copying the files into the ring: %d of %s, %s in all", s.Done, count(s.Inputs, "input"), byteCount(s.Bytes))
-	case "map":
-		return fmt.Sprintf("map: %d of %d tasks done, %s of inputs", s.Done, s.Maps, byteCount(s.Bytes))
-	case "reduce":
-		return fmt.Sprintf("reduce: %d of %d tasks done, %s between them and the map tasks", s.Done, s.Reduces, byteCount(s.Moved))
-	case "rows":
-		return "reading the rows"
-	default:
-		return "looking at the inputs"
+// mapReduceResultCommand returns the command `peer mapreduce result`.
+func mapReduceResultCommand(c *cli.Console) *cobra.Command {
+	var out string
+	var f formulas
+	cmd := &cobra.Command{
+		Use:   "result ID",
+		Short: "Wait for a durable MapReduce, and write its rows",
+		Long: `Wait for a MapReduce that was started with --durable, and write its rows as peer
+mapreduce does. Any peer of the ring has them, for a week. peer job show and
+peer job cancel accept the same ID.`,
+		Example: "  peer mapreduce result 62a20cf3f3ccb2783d36999600637ea6 --out counts.csv",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				id, err := fullID(ctx, cl, args[0])
+				if err != nil {
+					return err
+				}
+				return mapReduce(ctx, c, cl, client.MapReduceSpec{Job: id}, out, f)
+			})
+		},
 	}
+	cmd.Flags().StringVar(&out, "out", "", "write the rows to this `file`: CSV, or JSON Lines if it ends in .jsonl")
+	f.addFlag(cmd.Flags())
+	return cmd
+}
+
+// startMapReduce starts a durable MapReduce and prints its ID.
+func startMapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec client.MapReduceSpec) error {
+	spec.Progress = func(s client.MapReduceStats) { c.Progress("%s", stepOf(&s)) }
+	id, err := cl.StartMapReduce(ctx, spec)
+	c.Progress("")
+	if err != nil {
+		return err
+	}
+	return printStarted(c, id, "peer mapreduce result")
 }

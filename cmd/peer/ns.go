@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/namespace"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -18,7 +19,7 @@ import (
 const nsPage = 100
 
 // nsCommand returns the command `peer ns`.
-func nsCommand(c *console) *cobra.Command {
+func nsCommand(c *cli.Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ns",
 		Short: "Show and change the settings of namespaces",
@@ -28,14 +29,14 @@ func nsCommand(c *console) *cobra.Command {
 }
 
 // nsListCommand returns the command `peer ns ls`.
-func nsListCommand(c *console) *cobra.Command {
+func nsListCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List the namespaces with settings",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var all []client.Namespace
-			err := c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			err := c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				for after := ""; ; after = all[len(all)-1].Name {
 					page, err := cl.Namespaces(ctx, after, nsPage)
 					if all = append(all, page...); err != nil || len(page) < nsPage {
@@ -49,7 +50,7 @@ func nsListCommand(c *console) *cobra.Command {
 			if all == nil {
 				all = []client.Namespace{}
 			}
-			return c.print(all, func(out io.Writer) {
+			return c.Print(all, func(out io.Writer) {
 				titles := []string{"NAMESPACE"}
 				for _, s := range namespace.Settings {
 					title := strings.ToUpper(s.Heading())
@@ -59,38 +60,38 @@ func nsListCommand(c *console) *cobra.Command {
 					}
 					titles = append(titles, title)
 				}
-				t := newTable(titles...)
+				t := cli.NewTable(titles...)
 				for _, ns := range all {
 					row := []any{ns.Name}
 					for _, s := range namespace.Settings {
 						row = append(row, showSetting(s, ns))
 					}
-					t.row(row...)
+					t.Row(row...)
 				}
-				t.write(c, out)
+				t.Write(c, out)
 			})
 		},
 	}
 }
 
 // nsShowCommand returns the command `peer ns show`.
-func nsShowCommand(c *console) *cobra.Command {
+func nsShowCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NS",
 		Short: "Show the settings of a namespace",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				ns, err := cl.Namespace(ctx, args[0])
 				if err != nil {
 					return err
 				}
-				return c.print(ns, func(out io.Writer) {
+				return c.Print(ns, func(out io.Writer) {
 					pairs := []any{"namespace", ns.Name}
 					for _, s := range namespace.Settings {
 						pairs = append(pairs, s.Heading(), showSetting(s, ns))
 					}
-					fields(out, pairs...)
+					cli.Fields(out, pairs...)
 				})
 			})
 		},
@@ -98,7 +99,7 @@ func nsShowCommand(c *console) *cobra.Command {
 }
 
 // nsSetCommand returns the command `peer ns set`. Its flags are made from the list namespace.Settings.
-func nsSetCommand(c *console) *cobra.Command {
+func nsSetCommand(c *cli.Console) *cobra.Command {
 	var ns client.Namespace
 	cmd := &cobra.Command{
 		Use:   "set NS --SETTING VALUE...",
@@ -124,23 +125,23 @@ key, and never changes. With --n 1 a key is lost with its peer.`,
 		ns.Name = args[0]
 		var set []string
 		for _, name := range flags {
-			if !c.isSet(cmd, name) {
+			if !c.IsSet(cmd, name) {
 				continue
 			}
 			if err := namespace.Check(ns, name); err != nil {
-				return usage("peer ns set", "--%v", err)
+				return cli.Usage("peer ns set", "--%v", err)
 			}
 			set = append(set, name)
 		}
 		if len(set) == 0 {
-			return usage("peer ns set", "peer ns set needs at least one of --%s", strings.Join(flags, ", --"))
+			return cli.Usage("peer ns set", "peer ns set needs at least one of --%s", strings.Join(flags, ", --"))
 		}
-		return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+		return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 			receipt, err := cl.ChangeNamespace(ctx, ns, set...)
 			if err != nil {
 				return err
 			}
-			return c.printReceipt("set", receipt)
+			return printReceipt(c, "set", receipt)
 		})
 	}
 	return cmd
@@ -151,15 +152,15 @@ key, and never changes. With --n 1 a key is lost with its peer.`,
 func settingFlag(flags *pflag.FlagSet, to any, name, usage string) {
 	switch to := to.(type) {
 	case *client.Level:
-		level := newLevel()
-		level.chosen = func(word string) { *to = client.Level(word) }
+		level := cli.NewLevel()
+		level.Chosen = func(word string) { *to = client.Level(word) }
 		flags.Var(level, name, usage)
 	case *time.Duration:
 		flags.DurationVar(to, name, 0, usage)
 	case *int:
 		flags.IntVar(to, name, 0, usage)
 	case *int64:
-		flags.Var((*size)(to), name, usage)
+		flags.Var((*cli.Size)(to), name, usage)
 	case *bool:
 		flags.BoolVar(to, name, false, usage)
 	case *string:
@@ -173,7 +174,7 @@ func settingFlag(flags *pflag.FlagSet, to any, name, usage string) {
 func showSetting(s namespace.Setting, ns client.Namespace) any {
 	v := s.Show(ns)
 	if bytes, ok := v.(int64); ok {
-		return byteCount(bytes)
+		return cli.ByteCount(bytes)
 	}
 	return v
 }

@@ -10,11 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // nsGuardCommand returns the command `peer ns guard`.
-func nsGuardCommand(c *console) *cobra.Command {
+func nsGuardCommand(c *cli.Console) *cobra.Command {
 	var off bool
 	cmd := &cobra.Command{
 		Use:   "guard {NS | NS/PREFIX NS/LOCK | NS/PREFIX --off}",
@@ -29,11 +30,11 @@ With the name of a namespace alone, the command lists its guards.`,
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 2 && off {
-				return usage("peer ns guard", "--off ends a guard: it goes without a lock")
+				return cli.Usage("peer ns guard", "--off ends a guard: it goes without a lock")
 			}
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				if len(args) == 1 && !off {
-					return c.showGuards(ctx, cl, strings.TrimSuffix(args[0], "/"))
+					return showGuards(ctx, c, cl, strings.TrimSuffix(args[0], "/"))
 				}
 				lock := ""
 				if !off {
@@ -42,13 +43,13 @@ With the name of a namespace alone, the command lists its guards.`,
 				if err := cl.Guard(ctx, args[0], lock); err != nil {
 					return err
 				}
-				return c.print(guardDoc{args[0], lock}, func(out io.Writer) {
+				return c.Print(guardDoc{args[0], lock}, func(out io.Writer) {
 					switch {
-					case c.quiet:
+					case c.Quiet:
 					case off:
-						fmt.Fprintf(out, "anybody may write %s...\n", quoted(args[0]))
+						fmt.Fprintf(out, "anybody may write %s...\n", cli.Quoted(args[0]))
 					default:
-						fmt.Fprintf(out, "only the holder of %s may write %s...\n", quoted(lock), quoted(args[0]))
+						fmt.Fprintf(out, "only the holder of %s may write %s...\n", cli.Quoted(lock), cli.Quoted(args[0]))
 					}
 				})
 			})
@@ -65,7 +66,7 @@ type guardDoc struct {
 }
 
 // showGuards prints the guards of a namespace: each prefix with the lock that its writers have to hold.
-func (c *console) showGuards(ctx context.Context, cl *client.Client, ns string) error {
+func showGuards(ctx context.Context, c *cli.Console, cl *client.Client, ns string) error {
 	guards, err := cl.Guards(ctx, ns)
 	if err != nil {
 		return err
@@ -74,11 +75,11 @@ func (c *console) showGuards(ctx context.Context, cl *client.Client, ns string) 
 	for _, prefix := range slices.Sorted(maps.Keys(guards)) {
 		docs = append(docs, guardDoc{prefix, guards[prefix]})
 	}
-	return c.print(docs, func(out io.Writer) {
-		t := newTable("PREFIX", "LOCK")
+	return c.Print(docs, func(out io.Writer) {
+		t := cli.NewTable("PREFIX", "LOCK")
 		for _, g := range docs {
-			t.row(quoted(g.Prefix), quoted(g.Lock))
+			t.Row(cli.Quoted(g.Prefix), cli.Quoted(g.Lock))
 		}
-		t.write(c, out)
+		t.Write(c, out)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -17,7 +18,7 @@ func checkTarget(path string) error {
 		return &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("write %s: it is a folder", path), Fix: "name a file"}
 	}
 	if _, err := os.Stat(filepath.Dir(path)); err != nil {
-		return writeError(path, err)
+		return cli.WriteError(path, err)
 	}
 	return nil
 }

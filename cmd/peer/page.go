@@ -8,12 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/cmd/peer/internal/page"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // pageCommand returns the command `peer page`.
-func pageCommand(c *console) *cobra.Command {
+func pageCommand(c *cli.Console) *cobra.Command {
 	port := 0
 	cmd := &cobra.Command{
 		Use:   "page",
@@ -27,34 +28,34 @@ Open the address that the command prints. Its last part is a secret key, and
 other machines cannot connect. The page is read-only, and can save each view as
 one file that works offline.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return c.servePage(cmd.Context(), port) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return servePage(cmd.Context(), c, port) },
 	}
 	cmd.Flags().IntVar(&port, "port", 0, "port on this machine; 0 takes any free one")
 	return cmd
 }
 
 // servePage serves the page until ctx ends.
-func (c *console) servePage(ctx context.Context, port int) error {
+func servePage(ctx context.Context, c *cli.Console, port int) error {
 	if port < 0 || port > 65535 {
-		return usage("peer page", "--port must be from 0 to 65535, not %d", port)
+		return cli.Usage("peer page", "--port must be from 0 to 65535, not %d", port)
 	}
 	connect := func(ctx context.Context, use func(context.Context, page.Ring) error) error {
-		return c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { return use(ctx, cl) })
+		return c.WithClient(ctx, func(ctx context.Context, cl *client.Client) error { return use(ctx, cl) })
 	}
 	// A peer that does not run is an error now, not on a page.
-	if err := c.withClient(ctx, func(ctx context.Context, cl *client.Client) error { _, err := cl.Status(ctx); return err }); err != nil {
+	if err := c.WithClient(ctx, func(ctx context.Context, cl *client.Client) error { _, err := cl.Status(ctx); return err }); err != nil {
 		return err
 	}
-	s, err := page.Listen(port, connect, nil, c.logger("error"))
+	s, err := page.Listen(port, connect, nil, c.Logger("error"))
 	if err != nil {
 		return err
 	}
 	doc := struct {
 		URL string `json:"url"`
 	}{s.URL()}
-	if err := c.print(doc, func(out io.Writer) { fmt.Fprintln(out, doc.URL) }); err != nil {
+	if err := c.Print(doc, func(out io.Writer) { fmt.Fprintln(out, doc.URL) }); err != nil {
 		return errors.Join(err, s.Close())
 	}
-	c.note("open this address in a browser; Ctrl-C ends it")
+	c.Note("open this address in a browser; Ctrl-C ends it")
 	return s.Serve(ctx)
 }

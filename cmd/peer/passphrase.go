@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -18,17 +19,17 @@ const maxPassphrase = 4 << 10
 
 // newPassphrase returns the passphrase for a new backup. It is the first line of file, or, if file is "",
 // what is typed twice at the terminal.
-func (c *console) newPassphrase(file string) ([]byte, error) {
+func newPassphrase(c *cli.Console, file string) ([]byte, error) {
 	if file != "" {
 		return passphraseOf(file)
 	}
-	first, err := c.askPassphrase("passphrase for the backup: ")
+	first, err := askPassphrase(c, "passphrase for the backup: ")
 	if err != nil {
 		return nil, err
 	}
-	again, err := c.askPassphrase("once again: ")
+	again, err := askPassphrase(c, "once again: ")
 	if err == nil && !bytes.Equal(first, again) {
-		err = usage("peer backup", "the two passphrases differ")
+		err = cli.Usage("peer backup", "the two passphrases differ")
 	}
 	return first, err
 }
@@ -36,26 +37,26 @@ func (c *console) newPassphrase(file string) ([]byte, error) {
 // oldPassphrase returns a function that gets the passphrase of an existing backup, from file or from the
 // terminal. It returns nil if there is no way to ask. piped is set if the backup comes from standard input,
 // so the passphrase cannot.
-func (c *console) oldPassphrase(file string, piped bool) func() ([]byte, error) {
+func oldPassphrase(c *cli.Console, file string, piped bool) func() ([]byte, error) {
 	switch {
 	case file != "":
 		return func() ([]byte, error) { return passphraseOf(file) }
-	case piped || !isTerminal(c.err):
+	case piped || !cli.IsTerminal(c.Err):
 		return nil
 	}
-	return func() ([]byte, error) { return c.askPassphrase("passphrase of the backup: ") }
+	return func() ([]byte, error) { return askPassphrase(c, "passphrase of the backup: ") }
 }
 
 // passphraseOf returns the first line of a file.
 func passphraseOf(file string) ([]byte, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return nil, readError(file, err)
+		return nil, cli.ReadError(file, err)
 	}
 	defer f.Close()
 	line, err := bufio.NewReader(io.LimitReader(f, maxPassphrase+2)).ReadBytes('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, readError(file, err)
+		return nil, cli.ReadError(file, err)
 	}
 	// Some editors begin a file with a byte order mark.
 	line = bytes.TrimPrefix(bytes.TrimRight(line, "\r\n"), []byte("\xef\xbb\xbf"))
@@ -68,16 +69,16 @@ func passphraseOf(file string) ([]byte, error) {
 }
 
 // askPassphrase asks for a passphrase at the terminal, without showing what is typed.
-func (c *console) askPassphrase(question string) ([]byte, error) {
-	in, ok := unwatched(c.in).(*os.File)
+func askPassphrase(c *cli.Console, question string) ([]byte, error) {
+	in, ok := cli.Unwatched(c.In).(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
 		return nil, &client.Error{
 			Code: client.CodeUsage, Message: "there is no terminal to ask for the passphrase", Fix: "the same command with --passphrase-file FILE",
 		}
 	}
-	fmt.Fprint(c.err, question)
+	fmt.Fprint(c.Err, question)
 	line, err := term.ReadPassword(int(in.Fd()))
-	fmt.Fprintln(c.err)
+	fmt.Fprintln(c.Err)
 	if err != nil {
 		return nil, fmt.Errorf("read passphrase: %w", err)
 	}

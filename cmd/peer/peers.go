@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // peersCommand returns the command `peer peers`.
-func peersCommand(c *console) *cobra.Command {
+func peersCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "peers",
 		Short: "Show the state of each peer",
@@ -26,42 +27,42 @@ the table while it is still a replica of some keys. A - is an unknown value, for
 example at a peer of an older release.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				peers, err := cl.Peers(ctx)
 				if err != nil {
 					return err
 				}
-				return c.print(peers, func(out io.Writer) { c.printPeers(out, peers) })
+				return c.Print(peers, func(out io.Writer) { printPeers(c, out, peers) })
 			})
 		},
 	}
 }
 
 // printPeers prints a table with a row for each peer.
-func (c *console) printPeers(out io.Writer, peers []client.PeerHealth) {
-	t := newTable("PEER", "ID", "STATE", "VERSION", "ROUND TRIP\t", "UP\t", "KEYS\t", "LACK A COPY\t", "KEPT\t", "QUOTA\t", "FREE\t")
+func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
+	t := cli.NewTable("PEER", "ID", "STATE", "VERSION", "ROUND TRIP\t", "UP\t", "KEYS\t", "LACK A COPY\t", "KEPT\t", "QUOTA\t", "FREE\t")
 	for _, p := range peers {
-		name := visible(peerNames{p.ID: p.Name}.name(p.ID))
+		name := cli.Visible(cli.PeerNames{p.ID: p.Name}.Name(p.ID))
 		trip := "-"
 		if p.RTTus > 0 {
 			trip = fmt.Sprintf("%.1f ms", p.RTTus/1000)
 		}
 		r := p.PeerReport
 		if r == nil {
-			t.row(name, shortID(p.ID), healthState(p), "-", trip, "-", "-", "-", "-", "-", "-")
+			t.Row(name, cli.ShortID(p.ID), healthState(p), "-", trip, "-", "-", "-", "-", "-", "-")
 			continue
 		}
 		quota, free := "none", "-"
 		if r.Quota > 0 {
-			quota = byteCount(r.Quota)
+			quota = cli.ByteCount(r.Quota)
 		}
 		if r.Free >= 0 {
-			free = byteCount(r.Free)
+			free = cli.ByteCount(r.Free)
 		}
-		t.row(name, shortID(p.ID), healthState(p), visible(r.Version), trip, shortTime(time.Duration(r.UptimeS*float64(time.Second))),
-			r.Keys, r.Lacking, byteCount(r.Bytes), quota, free)
+		t.Row(name, cli.ShortID(p.ID), healthState(p), cli.Visible(r.Version), trip, shortTime(time.Duration(r.UptimeS*float64(time.Second))),
+			r.Keys, r.Lacking, cli.ByteCount(r.Bytes), quota, free)
 	}
-	t.write(c, out)
+	t.Write(c, out)
 }
 
 // healthState returns the state of a peer and, if it is gone, for how long.

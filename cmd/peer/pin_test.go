@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/dev/pin"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -34,7 +35,7 @@ func TestCommandsArePinned(t *testing.T) {
 			add(sub)
 		}
 	}
-	add(newRoot(&console{getenv: func(string) string { return "" }}))
+	add(newRoot(&cli.Console{Getenv: func(string) string { return "" }}))
 	pin.Lines(t, "testdata/commands.txt", lines, *rewrite)
 }
 

@@ -9,17 +9,18 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // pingCommand returns the command `peer ping`.
-func pingCommand(c *console) *cobra.Command {
+func pingCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ping PEER",
 		Short: "Measure the round trip to another peer",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				peer, err := findPeer(ctx, cl, args[0])
 				if err != nil {
 					return err
@@ -28,7 +29,7 @@ func pingCommand(c *console) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return c.print(pong, func(out io.Writer) {
+				return c.Print(pong, func(out io.Writer) {
 					fmt.Fprintln(out, pongLine(peer, pong))
 				})
 			})
@@ -38,7 +39,7 @@ func pingCommand(c *console) *cobra.Command {
 
 // pongLine returns how fast and by which connection a peer answered.
 func pongLine(peer client.PeerInfo, pong client.Pong) string {
-	name := peerNames{peer.ID: peer.Name}.name(peer.ID)
+	name := cli.PeerNames{peer.ID: peer.Name}.Name(peer.ID)
 	switch {
 	case pong.Via == client.ViaSelf:
 		return name + " is the peer that was asked"
@@ -68,7 +69,7 @@ func findPeer(ctx context.Context, cl *client.Client, who string) (client.PeerIn
 		for _, p := range found {
 			ids = append(ids, strings.TrimSpace(p.Name+" "+p.ID))
 		}
-		return client.PeerInfo{}, usage("peer ping", "%q may be any of %d peers: %s; use more of the ID", who, len(found), strings.Join(ids[:min(len(ids), 8)], ", "))
+		return client.PeerInfo{}, cli.Usage("peer ping", "%q may be any of %d peers: %s; use more of the ID", who, len(found), strings.Join(ids[:min(len(ids), 8)], ", "))
 	}
 	if found[0].State == "gone" {
 		return client.PeerInfo{}, isGone(found[0])
@@ -103,7 +104,7 @@ func isGone(p client.PeerInfo) error {
 	}
 	return &client.Error{
 		Code:    client.CodeNoAnswer,
-		Message: fmt.Sprintf("ping %s: it does not answer, and is gone from the ring%s", peerNames{p.ID: p.Name}.name(p.ID), since),
+		Message: fmt.Sprintf("ping %s: it does not answer, and is gone from the ring%s", cli.PeerNames{p.ID: p.Name}.Name(p.ID), since),
 		Fix:     "start it again; if it will not come back: peer forget " + p.ID,
 	}
 }

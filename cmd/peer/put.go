@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -11,16 +10,17 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
 
 // putCommand returns the command `peer put`.
-func putCommand(c *console) *cobra.Command {
+func putCommand(c *cli.Console) *cobra.Command {
 	var file string
 	var ttl time.Duration
 	var version uint64
-	w := newWriteLevel()
+	w := cli.NewWriteLevel()
 	cmd := &cobra.Command{
 		Use:   "put KEY {VALUE | - | --file F}",
 		Short: "Store a value",
@@ -47,24 +47,24 @@ register is set again before.`,
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if (len(args) == 2) == (file != "") {
-				return usage("peer put", "peer put takes a key and either a value or --file")
+				return cli.Usage("peer put", "peer put takes a key and either a value or --file")
 			}
 			if ttl < 0 {
-				return usage("peer put", "--ttl must not be negative, got %v", ttl)
+				return cli.Usage("peer put", "--ttl must not be negative, got %v", ttl)
 			}
-			if c.isSet(cmd, "if-version") {
-				if w.value != "" || cmd.Flags().Changed("token") {
-					return usage("peer put", "--if-version goes with neither --w nor --token: each change of a register is at a majority, and has no lock")
+			if c.IsSet(cmd, "if-version") {
+				if w.Value != "" || cmd.Flags().Changed("token") {
+					return cli.Usage("peer put", "--if-version goes with neither --w nor --token: each change of a register is at a majority, and has no lock")
 				}
-				return c.putRegister(cmd.Context(), args, file, version, ttl)
+				return putRegister(cmd.Context(), c, args, file, version, ttl)
 			}
-			what, value, size := "standard input", c.in, int64(0)
-			with := c.withPatientClient
+			what, value, size := "standard input", c.In, int64(0)
+			with := c.WithPatientClient
 			switch {
 			case file != "":
 				f, err := os.Open(file)
 				if err != nil {
-					return readError(file, err)
+					return cli.ReadError(file, err)
 				}
 				defer f.Close()
 				what, value = file, f
@@ -73,21 +73,21 @@ register is set again before.`,
 				}
 				// A small value needs no more time than --timeout; a large one takes as long as it takes.
 				if size <= store.MaxValue {
-					with = c.withClient
+					with = c.WithClient
 				}
 			case args[1] != "-":
-				what, value, with = "value", strings.NewReader(args[1]), c.withClient
+				what, value, with = "value", strings.NewReader(args[1]), c.WithClient
 			}
-			token, err := c.lockToken(cmd, args[0])
+			token, err := lockToken(c, cmd, args[0])
 			if err != nil {
 				return err
 			}
-			opts := []client.PutOption{client.WithW(client.Level(w.value)), client.WithTTL(ttl), client.WithSize(size), client.WithToken(token)}
-			if c.isSet(cmd, "ttl") && ttl == 0 {
+			opts := []client.PutOption{client.WithW(client.Level(w.Value)), client.WithTTL(ttl), client.WithSize(size), client.WithToken(token)}
+			if c.IsSet(cmd, "ttl") && ttl == 0 {
 				opts = append(opts, client.WithoutTTL())
 			}
 			return with(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				return c.putStream(ctx, cl, args[0], &source{Reader: value, what: what}, size, opts)
+				return putStream(ctx, c, cl, args[0], &source{Reader: value, what: what}, size, opts)
 			})
 		},
 	}
@@ -101,15 +101,15 @@ register is set again before.`,
 
 // putStream stores a value and shows the progress. size is about that of the value, or 0 if it is not
 // known.
-func (c *console) putStream(ctx context.Context, cl *client.Client, key string, value *source, size int64, opts []client.PutOption) error {
-	bar := c.newBar("put "+key, size)
+func putStream(ctx context.Context, c *cli.Console, cl *client.Client, key string, value *source, size int64, opts []client.PutOption) error {
+	bar := c.NewBar("put "+key, size)
 	value.Reader = io.TeeReader(value.Reader, bar)
 	receipt, err := cl.PutStream(ctx, key, value, opts...)
-	bar.end()
+	bar.End()
 	if err != nil {
 		return err
 	}
-	return c.printReceipt("stored", receipt)
+	return printReceipt(c, "stored", receipt)
 }
 
 // source is a reader whose errors name what is read, such as a file or standard input.
@@ -122,77 +122,7 @@ type source struct {
 func (s *source) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = readError(s.what, err)
+		err = cli.ReadError(s.what, err)
 	}
 	return n, err
-}
-
-// printReceipt prints how many replicas have stored what a put or a delete wrote. verb is "stored" or
-// "deleted".
-func (c *console) printReceipt(verb string, r client.Receipt) error {
-	if r.Hints == nil { // so that JSON has an empty list and not null
-		r.Hints = []string{}
-	}
-	return c.print(r, func(out io.Writer) {
-		if c.quiet {
-			return
-		}
-		synced := 0
-		ids, names := make([]string, len(r.Acks)), make(peerNames)
-		for i, a := range r.Acks {
-			ids[i], names[a.Peer] = a.Peer, a.Name
-			if a.Synced {
-				synced++
-			}
-		}
-		if len(r.Acks) < r.W { // of an ordered namespace, whose leader alone knows who has it
-			fmt.Fprintf(out, "%s %s at version %s: %d or more of %d replicas synced it, led by %s\n",
-				verb, quoted(r.Key), r.Version, r.W, r.N, visible(names.list(ids)))
-			return
-		}
-		fmt.Fprintf(out, "%s %s at %d of %d replicas, %d synced (%s), needed %d\n",
-			verb, quoted(r.Key), len(r.Acks), r.N, synced, visible(names.list(ids)), r.W)
-		if len(r.Hints) > 0 {
-			fmt.Fprintf(out, "stored for the others by %s: reads do not find it until these have handed it over\n", peerNames(nil).list(r.Hints))
-		}
-		if r.Chunks > 0 {
-			fmt.Fprintf(out, "%s in %d chunks, %d of them there already\n", byteCount(r.Bytes), r.Chunks, r.Reused)
-		}
-	})
-}
-
-// readFile returns the content of a file. If it has more than limit bytes, that is an error.
-func readFile(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, readError(path, err)
-	}
-	defer f.Close()
-	return readAll(f, path, limit)
-}
-
-// readAll returns everything in r. If that is more than limit bytes, it returns an error in which what
-// names the source.
-func readAll(r io.Reader, what string, limit int64) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if err != nil {
-		return nil, readError(what, err)
-	}
-	if int64(len(b)) > limit {
-		return nil, &client.Error{
-			Code:    client.CodeValueTooLarge,
-			Message: fmt.Sprintf("%s holds more than the %d bytes that are allowed", what, limit),
-		}
-	}
-	return b, nil
-}
-
-// readError returns the error for a file that cannot be read. The path is named once, although err may have it
-// as well.
-func readError(path string, err error) error {
-	var pathErr *os.PathError
-	if errors.As(err, &pathErr) {
-		err = pathErr.Err
-	}
-	return &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("read %s: %v", path, err)}
 }

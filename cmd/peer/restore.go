@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -23,7 +24,7 @@ type restoreDoc struct {
 }
 
 // restoreCommand returns the command `peer restore`.
-func restoreCommand(c *console) *cobra.Command {
+func restoreCommand(c *cli.Console) *cobra.Command {
 	var r restoreArgs
 	cmd := &cobra.Command{
 		Use:   "restore {FILE | -}",
@@ -48,7 +49,7 @@ name, which is independent of the old one.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.file = args[0]
-			return c.restore(cmd.Context(), r)
+			return restore(cmd.Context(), c, r)
 		},
 	}
 	flags := cmd.Flags()
@@ -68,22 +69,22 @@ type restoreArgs struct {
 }
 
 // restore restores a backup: into the ring if a peer runs in the home, or otherwise into a new home.
-func (c *console) restore(ctx context.Context, r restoreArgs) error {
-	in, err := c.openTwice(r.file)
+func restore(ctx context.Context, c *cli.Console, r restoreArgs) error {
+	in, err := openTwice(c, r.file)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
 	o := client.RestoreOptions{
-		Passphrase: c.oldPassphrase(r.secret, r.file == "-"), Prefix: r.prefix, Merge: r.merge, Progress: c.backupProgress("restore"),
+		Passphrase: oldPassphrase(c, r.secret, r.file == "-"), Prefix: r.prefix, Merge: r.merge, Progress: backupProgress(c, "restore"),
 	}
-	doc := restoreDoc{Home: c.home, Into: "ring", DryRun: r.dry}
-	cl, err := c.dial(ctx)
+	doc := restoreDoc{Home: c.Home, Into: "ring", DryRun: r.dry}
+	cl, err := c.Dial(ctx)
 	switch {
 	case err == nil:
 		defer cl.Close()
 		if r.ring != "" || r.identity {
-			return usage("peer restore", "--new-ring and --identity are for a new home, and a peer runs in %s", c.home)
+			return cli.Usage("peer restore", "--new-ring and --identity are for a new home, and a peer runs in %s", c.Home)
 		}
 	case errors.Is(err, client.ErrNoPeer):
 		doc.Into = "home"
@@ -98,38 +99,38 @@ func (c *console) restore(ctx context.Context, r restoreArgs) error {
 	case doc.Into == "ring":
 		doc.BackupSummary, doc.Restored, err = cl.Restore(ctx, in, o)
 	case r.merge:
-		return usage("peer restore", "--merge is for a running ring, and no peer runs in %s", c.home)
+		return cli.Usage("peer restore", "--merge is for a running ring, and no peer runs in %s", c.Home)
 	default:
 		doc.BackupSummary, doc.Restored, err = overlay.RestoreHome(ctx, in, overlay.RestoreSpec{
-			RestoreOptions: o, Home: c.home, NewRing: r.ring, Identity: r.identity,
+			RestoreOptions: o, Home: c.Home, NewRing: r.ring, Identity: r.identity,
 		})
 	}
-	c.progress("")
-	c.warnNotes("not whole in the backup", doc.Flaws)
-	c.warnNotes("left alone", doc.LeftAlone)
+	c.Progress("")
+	warnNotes(c, "not whole in the backup", doc.Flaws)
+	warnNotes(c, "left alone", doc.LeftAlone)
 	if err != nil {
 		return err
 	}
 	if doc.NoMatch {
-		c.warn("the backup has nothing under the prefix %q", r.prefix)
+		c.Warn("the backup has nothing under the prefix %q", r.prefix)
 	}
-	return c.print(doc, func(out io.Writer) { c.printRestored(out, r, doc) })
+	return c.Print(doc, func(out io.Writer) { printRestored(c, out, r, doc) })
 }
 
 // printRestored prints what was restored and what was not.
-func (c *console) printRestored(out io.Writer, r restoreArgs, doc restoreDoc) {
-	if c.quiet {
+func printRestored(c *cli.Console, out io.Writer, r restoreArgs, doc restoreDoc) {
+	if c.Quiet {
 		return
 	}
 	if doc.DryRun {
-		_ = c.printBackup(out, r.file, map[bool]string{true: "whole:", false: "not whole:"}[len(doc.Flaws) == 0], doc.BackupSummary)
-		fmt.Fprintf(out, "it would be restored into %s %s\n", map[string]string{"ring": "the running ring of", "home": "the new home"}[doc.Into], c.home)
+		_ = printBackup(c, out, r.file, map[bool]string{true: "whole:", false: "not whole:"}[len(doc.Flaws) == 0], doc.BackupSummary)
+		fmt.Fprintf(out, "it would be restored into %s %s\n", map[string]string{"ring": "the running ring of", "home": "the new home"}[doc.Into], c.Home)
 		return
 	}
 	d := doc.Restored
-	fmt.Fprintf(out, "restored %s and %s\n", count(int(d.Keys), "key"), count(int(d.Registers), "register"))
+	fmt.Fprintf(out, "restored %s and %s\n", cli.Count(int(d.Keys), "key"), cli.Count(int(d.Registers), "register"))
 	if d.Tables+d.Streams > 0 {
-		fmt.Fprintf(out, "among them %s and %s\n", count(int(d.Tables), "table"), count(int(d.Streams), "stream"))
+		fmt.Fprintf(out, "among them %s and %s\n", cli.Count(int(d.Tables), "table"), cli.Count(int(d.Streams), "stream"))
 	}
 	for _, p := range []struct {
 		n    int64
@@ -145,19 +146,19 @@ func (c *console) printRestored(out io.Writer, r restoreArgs, doc restoreDoc) {
 		}
 	}
 	if doc.Into == "home" {
-		fmt.Fprintf(out, "next: peer run --home %s\n", c.home)
+		fmt.Fprintf(out, "next: peer run --home %s\n", c.Home)
 	} else if d.Jobs > 0 {
-		c.note("%s of the backup: a new home alone takes those", count(int(d.Jobs), "durable job"))
+		c.Note("%s of the backup: a new home alone takes those", cli.Count(int(d.Jobs), "durable job"))
 	}
 }
 
 // openTwice opens a backup so that it can be read twice: first to check it, then to restore it. What comes
 // through a pipe is copied to a temporary file.
-func (c *console) openTwice(file string) (*os.File, error) {
+func openTwice(c *cli.Console, file string) (*os.File, error) {
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
-			return nil, readError(file, err)
+			return nil, cli.ReadError(file, err)
 		}
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			return f, nil
@@ -165,7 +166,7 @@ func (c *console) openTwice(file string) (*os.File, error) {
 		defer f.Close()
 		return copyToTemp(f, file)
 	}
-	return copyToTemp(c.in, "standard input")
+	return copyToTemp(c.In, "standard input")
 }
 
 // copyToTemp copies r to a temporary file without a name, which disappears when it is closed. what names the
@@ -173,12 +174,12 @@ func (c *console) openTwice(file string) (*os.File, error) {
 func copyToTemp(r io.Reader, what string) (*os.File, error) {
 	f, err := os.CreateTemp("", "peer-restore-*") // of mode 0600
 	if err != nil {
-		return nil, writeError(os.TempDir(), err)
+		return nil, cli.WriteError(os.TempDir(), err)
 	}
 	_ = os.Remove(f.Name())
 	if _, err := io.Copy(f, &source{Reader: r, what: what}); err != nil {
 		f.Close()
-		return nil, fileError(os.TempDir(), err)
+		return nil, cli.FileError(os.TempDir(), err)
 	}
 	_, err = f.Seek(0, io.SeekStart)
 	return f, err

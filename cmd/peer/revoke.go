@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // revokeCommand returns the command `peer revoke`.
-func revokeCommand(c *console) *cobra.Command {
+func revokeCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke PEER",
 		Short: "Exclude a peer from this closed ring for good",
@@ -34,16 +35,16 @@ run the command where the ring's key is; everyone it admitted is excluded with
 it.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.Revoke(ctx, args[0])
 				if err != nil {
 					return err
 				}
-				return c.print(r, func(out io.Writer) {
-					fmt.Fprintf(out, "%s is excluded: %d of %s know, the others will within a minute\n", r.ID, r.Told, count(r.Of, "peer"))
-					fmt.Fprintln(out, "all earlier tokens are invalid, except those made with --for: "+c.addHome("peer invite")+" makes new ones")
+				return c.Print(r, func(out io.Writer) {
+					fmt.Fprintf(out, "%s is excluded: %d of %s know, the others will within a minute\n", r.ID, r.Told, cli.Count(r.Of, "peer"))
+					fmt.Fprintln(out, "all earlier tokens are invalid, except those made with --for: "+c.AddHome("peer invite")+" makes new ones")
 					if r.Stranded > 0 {
-						c.note("warning: the majority of the voters is gone for %s: these keys are unavailable until you run %s with the peers that will not come back", count(r.Stranded, "shard"), c.addHome("peer forget --force"))
+						c.Note("warning: the majority of the voters is gone for %s: these keys are unavailable until you run %s with the peers that will not come back", cli.Count(r.Stranded, "shard"), c.AddHome("peer forget --force"))
 					}
 				})
 			})
@@ -52,7 +53,7 @@ it.`,
 }
 
 // rotateCommand returns the command `peer rotate`.
-func rotateCommand(c *console) *cobra.Command {
+func rotateCommand(c *cli.Console) *cobra.Command {
 	var overlap time.Duration
 	cmd := &cobra.Command{
 		Use:   "rotate",
@@ -67,15 +68,15 @@ The new key is in the file ring.key of the home: make a new copy of the files
 there.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				r, err := cl.RotateKey(ctx, overlap)
 				if err != nil {
 					return err
 				}
-				return c.print(r, func(out io.Writer) {
+				return c.Print(r, func(out io.Writer) {
 					fmt.Fprintf(out, "ring %s has a new key: %d of %s know, the others within a minute; it keeps %s\n",
-						r.Ring, r.Told, count(r.Of, "peer"), count(r.Inviters, "inviter"))
-					c.note("the old key ends at %s; keep a copy of the new ring.key instead of it", r.Until.Local().Format(time.DateTime))
+						r.Ring, r.Told, cli.Count(r.Of, "peer"), cli.Count(r.Inviters, "inviter"))
+					c.Note("the old key ends at %s; keep a copy of the new ring.key instead of it", r.Until.Local().Format(time.DateTime))
 				})
 			})
 		},

@@ -12,11 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // ringCommand returns the command `peer ring`.
-func ringCommand(c *console) *cobra.Command {
+func ringCommand(c *cli.Console) *cobra.Command {
 	var positions bool
 	cmd := &cobra.Command{
 		Use:   "ring",
@@ -28,16 +29,16 @@ peer lack its copy. -v also lists each position around the ring, with the share
 that ends there.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				ring, err := cl.Ring(ctx)
 				if err != nil {
 					return err
 				}
-				return c.print(ring, func(out io.Writer) {
+				return c.Print(ring, func(out io.Writer) {
 					if positions {
-						c.printPositions(out, ring)
+						printPositions(c, out, ring)
 					}
-					c.printRing(out, ring)
+					printRing(c, out, ring)
 				})
 			})
 		},
@@ -47,26 +48,26 @@ that ends there.`,
 }
 
 // printRing prints a table of the peers, and how many of them see the same ring.
-func (c *console) printRing(out io.Writer, ring client.Ring) {
-	names := make(peerNames)
-	t := newTable("PEER", "ID", "OWNS\t", "POSITIONS\t", "STATE", "ADDRESS")
+func printRing(c *cli.Console, out io.Writer, ring client.Ring) {
+	names := make(cli.PeerNames)
+	t := cli.NewTable("PEER", "ID", "OWNS\t", "POSITIONS\t", "STATE", "ADDRESS")
 	for _, p := range slices.Concat(ring.Peers, ring.Gone) {
 		names[p.ID] = p.Name
 		address := ""
 		if len(p.Addrs) > 0 {
 			address = p.Addrs[0]
 		}
-		t.row(names.name(p.ID), shortID(p.ID), fmt.Sprintf("%.1f%%", 100*p.Owns), len(p.Positions), stateOf(p), address)
+		t.Row(names.Name(p.ID), cli.ShortID(p.ID), fmt.Sprintf("%.1f%%", 100*p.Owns), len(p.Positions), stateOf(p), address)
 	}
-	t.write(c, out)
-	verdict := c.style(out, green, fmt.Sprintf("%d of %d agree", ring.Agree, ring.Of))
+	t.Write(c, out)
+	verdict := c.Style(out, cli.Green, fmt.Sprintf("%d of %d agree", ring.Agree, ring.Of))
 	if ring.Agree < ring.Of {
-		verdict = c.style(out, red, fmt.Sprintf("%d of %d agree", ring.Agree, ring.Of))
+		verdict = c.Style(out, cli.Red, fmt.Sprintf("%d of %d agree", ring.Agree, ring.Of))
 	}
 	if len(ring.Disagrees) > 0 {
 		ids := make([]string, len(ring.Disagrees))
 		for i, id := range ring.Disagrees {
-			ids[i] = names.name(id)
+			ids[i] = names.Name(id)
 		}
 		verdict += "; another ring is seen by " + strings.Join(ids, ", ")
 	}
@@ -83,21 +84,21 @@ func stateOf(p client.PeerInfo) string {
 
 // printPositions prints all positions in the order of the ring. The arc from the position before it up to a
 // position belongs to the peer there.
-func (c *console) printPositions(out io.Writer, ring client.Ring) {
+func printPositions(c *cli.Console, out io.Writer, ring client.Ring) {
 	type place struct{ at, name string } // at is the position in hex
 	var places []place
 	for _, p := range ring.Peers {
 		for _, at := range p.Positions {
-			places = append(places, place{at, peerNames{p.ID: p.Name}.name(p.ID)})
+			places = append(places, place{at, cli.PeerNames{p.ID: p.Name}.Name(p.ID)})
 		}
 	}
 	slices.SortFunc(places, func(a, b place) int { return strings.Compare(a.at, b.at) })
-	t := newTable("POSITION", "PEER", "OWNS\t")
+	t := cli.NewTable("POSITION", "PEER", "OWNS\t")
 	for i, p := range places {
 		before := places[(i+len(places)-1)%len(places)]
-		t.row(p.at, p.name, fmt.Sprintf("%.2f%%", 100*arcShare(before.at, p.at)))
+		t.Row(p.at, p.name, fmt.Sprintf("%.2f%%", 100*arcShare(before.at, p.at)))
 	}
-	t.write(c, out)
+	t.Write(c, out)
 	fmt.Fprintln(out)
 }
 

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -27,18 +27,18 @@ type runFlags struct {
 	token    string          // path of the file with the token that readers of metrics must send
 	clients  [2]clientsFlags // of etcd and ZooKeeper
 	http     httpFlags
-	profile  *choice
-	engine   *choice
-	logLevel *choice
+	profile  *cli.Choice
+	engine   *cli.Choice
+	logLevel *cli.Choice
 	memory   int64 // how much memory to stay within, in bytes; 0 is no limit
 }
 
 // runCommand returns the command `peer run`.
-func runCommand(c *console) *cobra.Command {
+func runCommand(c *cli.Console) *cobra.Command {
 	f := runFlags{
-		profile:  newChoice("auto", "lan", "wan"),
-		engine:   newChoice("badger4", "badger", "memory"),
-		logLevel: newChoice("info", "debug", "warn", "error"),
+		profile:  cli.NewChoice("auto", "lan", "wan"),
+		engine:   cli.NewChoice("badger4", "badger", "memory"),
+		logLevel: cli.NewChoice("info", "debug", "warn", "error"),
 		clients:  [2]clientsFlags{{system: "etcd", port: 2379}, {system: "zookeeper", port: 2181}},
 	}
 	cmd := &cobra.Command{
@@ -53,7 +53,7 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 		Example: "  peer run\n  peer run --home DIR --join TOKEN --listen /ip4/0.0.0.0/tcp/4748\n  peer run --home DIR --join /ip4/192.0.2.7/tcp/4747/p2p/PEER-ID",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.runPeer(cmd.Context(), f)
+			return runPeer(cmd.Context(), c, f)
 		},
 	}
 	flags := cmd.Flags()
@@ -65,10 +65,10 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	flags.StringVar(&f.config.Ring, "ring", "", "join only a ring of this `name`")
 	flags.IntVar(&f.config.Workers, "workers", 0, "number of tasks that run at once; 0 is one for each core, -1 runs none")
 	flags.IntVar(&f.config.Weight, "weight", 0, "a new peer's share of the keys, in `percent` of an ordinary peer's, up to 800. It stays as set at the first start; 0 is 100, or the earlier value")
-	flags.Var((*size)(&f.config.Quota), "quota", "limit for keys and values in `bytes`, such as 10GiB; 0 is none")
-	flags.Var((*size)(&f.config.Scratch), "scratch", "limit for intermediate data of MapReduce and SQL in `bytes`, such as 10GiB; 0 is 64GiB")
-	flags.Var((*size)(&f.memory), "memory", "memory in `bytes` that the process tries to stay within, such as 256MiB; 0 is no target")
-	flags.Var((*size)(&f.config.MaxMemory), "max-memory", "limit for the memory of connections in `bytes`, 16MiB or more; 0 is an eighth of the machine's or container's memory")
+	flags.Var((*cli.Size)(&f.config.Quota), "quota", "limit for keys and values in `bytes`, such as 10GiB; 0 is none")
+	flags.Var((*cli.Size)(&f.config.Scratch), "scratch", "limit for intermediate data of MapReduce and SQL in `bytes`, such as 10GiB; 0 is 64GiB")
+	flags.Var((*cli.Size)(&f.memory), "memory", "memory in `bytes` that the process tries to stay within, such as 256MiB; 0 is no target")
+	flags.Var((*cli.Size)(&f.config.MaxMemory), "max-memory", "limit for the memory of connections in `bytes`, 16MiB or more; 0 is an eighth of the machine's or container's memory")
 	flags.IntVar(&f.config.MaxFiles, "max-files", 0, "limit for the file descriptors of connections, 48 or more; 0 is half of the process's limit")
 	flags.Var(f.engine, "engine", "storage engine: badger4, badger or memory")
 	flags.StringVar(&f.metrics, "metrics", "", "serve Prometheus metrics at this `host:port`, under /metrics; the default host is loopback")
@@ -82,15 +82,15 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 }
 
 // runPeer runs a peer until the process gets a signal, or until the peer has left the ring.
-func (c *console) runPeer(ctx context.Context, f runFlags) error {
+func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	if err := limitMemory(f.memory); err != nil {
 		return err
 	}
 	defer trimMemory(ctx)()
-	f.config.Home = c.home
-	f.config.Engine = f.engine.value
-	f.config.Profile = f.profile.value
-	f.config.Logger = c.logger(f.logLevel.value)
+	f.config.Home = c.Home
+	f.config.Engine = f.engine.Value
+	f.config.Profile = f.profile.Value
+	f.config.Logger = c.Logger(f.logLevel.Value)
 	if engine, err := sql.Find(); err == nil {
 		f.config.SQL = engine
 	}
@@ -117,7 +117,7 @@ func (c *console) runPeer(ctx context.Context, f runFlags) error {
 	}
 	defer web.close()
 
-	joining, cancel := context.WithTimeout(ctx, c.timeout)
+	joining, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	node, err := overlay.Join(joining, f.config)
 	if err != nil {
@@ -126,60 +126,60 @@ func (c *console) runPeer(ctx context.Context, f runFlags) error {
 	if err := web.start(node, f.config.Logger); err != nil {
 		return errors.Join(err, stopInTime(node))
 	}
-	c.announce(ctx, node)
+	announce(ctx, c, node)
 	for _, text := range web.notes {
-		c.note("%s", text)
+		c.Note("%s", text)
 	}
 	if metrics != nil {
 		metrics.serve(node.Metrics())
-		c.note("metrics: %s", metrics.url())
+		c.Note("metrics: %s", metrics.url())
 	}
-	if err := c.serveClients(ctx, node, clients); err != nil {
+	if err := serveClients(ctx, c, node, clients); err != nil {
 		return errors.Join(err, stopInTime(node))
 	}
-	c.tellManager(daemon.SdNotifyReady)
+	tellManager(c, daemon.SdNotifyReady)
 	select {
 	case <-ctx.Done():
-		c.note("stopping: keys stay in %s; a second signal ends it at once", c.home)
+		c.Note("stopping: keys stay in %s; a second signal ends it at once", c.Home)
 	case <-node.Done():
 		if err := node.Err(); err != nil {
 			return errors.Join(err, stopInTime(node))
 		}
-		c.note("stopping: %s left the ring", node.Name())
+		c.Note("stopping: %s left the ring", node.Name())
 	}
-	c.tellManager(daemon.SdNotifyStopping)
+	tellManager(c, daemon.SdNotifyStopping)
 	return stopInTime(node)
 }
 
 // tellManager tells systemd the state of the peer, if that started it as a service of Type=notify.
-func (c *console) tellManager(state string) {
+func tellManager(c *cli.Console, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		c.note("systemd was not told %s: %v", state, err)
+		c.Note("systemd was not told %s: %v", state, err)
 	}
 }
 
 // announce prints that the peer is ready, and how others can join through it. Scripts and tests wait for
 // the line that begins with "ready:".
-func (c *console) announce(ctx context.Context, node *overlay.Node) {
+func announce(ctx context.Context, c *cli.Console, node *overlay.Node) {
 	addrs := node.Addrs()
 	status, _ := node.Status(ctx) // an incomplete status has what is needed here, so the error does not matter
 	if isGuest(status) {
-		fmt.Fprintf(c.err, "ready: peer %s id %s listening on nothing, guest of ring %s with role %s; %s\n",
-			node.Name(), node.ID(), status.Ring, status.Role, count(status.Peers, "member"))
+		fmt.Fprintf(c.Err, "ready: peer %s id %s listening on nothing, guest of ring %s with role %s; %s\n",
+			node.Name(), node.ID(), status.Ring, status.Role, cli.Count(status.Peers, "member"))
 		return
 	}
 	ring, peers, open, inviter := status.Ring, status.Peers, status.Open, status.Inviter
-	fmt.Fprintf(c.err, "ready: peer %s id %s listening on %s, ring %s; %s\n",
-		node.Name(), node.ID(), strings.Join(addrs, " "), ring, count(peers, "peer"))
+	fmt.Fprintf(c.Err, "ready: peer %s id %s listening on %s, ring %s; %s\n",
+		node.Name(), node.ID(), strings.Join(addrs, " "), ring, cli.Count(peers, "peer"))
 	switch {
 	case inviter:
-		c.note("join: peer invite --home %s prints a token", c.home)
+		c.Note("join: peer invite --home %s prints a token", c.Home)
 		return
 	case !open:
 		return // newcomers need a token, and this peer cannot make one
 	}
 	for _, a := range addrs {
-		c.note("join: peer run --join %s", a)
+		c.Note("join: peer run --join %s", a)
 	}
 }
 
@@ -196,17 +196,4 @@ func stopInTime(node *overlay.Node) error {
 			Message: fmt.Sprintf("the peer did not stop in order within %v and was cut off; no acknowledged key is lost", stopTime),
 		}
 	}
-}
-
-// logger returns a logger that writes to stderr, as JSON with -o json.
-func (c *console) logger(level string) *slog.Logger {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(level)); err != nil {
-		panic(errors.Join(errors.New("a choice of --log-level is no level"), err))
-	}
-	options := &slog.HandlerOptions{Level: l}
-	if c.json {
-		return slog.New(slog.NewJSONHandler(c.err, options))
-	}
-	return slog.New(slog.NewTextHandler(c.err, options))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -58,7 +59,7 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 	}
 	if f.clientCA != "" {
 		if config.TLS == nil {
-			return nil, usage("peer run", "--%s-client-ca needs TLS: give --%[1]s-cert and --%[1]s-key too", f.system)
+			return nil, cli.Usage("peer run", "--%s-client-ca needs TLS: give --%[1]s-cert and --%[1]s-key too", f.system)
 		}
 		if config.ClientCAs, err = port.LoadAuthorities(f.clientCA); err != nil {
 			return nil, &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("--%s-client-ca: %v", f.system, err), Fix: "give the certificate of the authority that signs those of the clients, as a PEM file"}
@@ -101,7 +102,7 @@ func (s *clientsServer) listen(flag string, expected int) (err error) {
 }
 
 // serveClients begins to serve them, and says so.
-func (c *console) serveClients(ctx context.Context, node *overlay.Node, servers clientsServers) error {
+func serveClients(ctx context.Context, c *cli.Console, node *overlay.Node, servers clientsServers) error {
 	for _, s := range servers {
 		ns, serve := s.config.Namespace, node.ServeEtcd
 		if s.system == "zookeeper" {
@@ -110,9 +111,9 @@ func (c *console) serveClients(ctx context.Context, node *overlay.Node, servers 
 		if _, err := serve(s.listener, s.config); err != nil {
 			return err
 		}
-		c.note("%s: clients at %s get namespace %s", s.system, s.listener.Addr(), ns)
+		c.Note("%s: clients at %s get namespace %s", s.system, s.listener.Addr(), ns)
 		if has, err := node.Namespace(ctx, ns); err == nil && has.Class != client.ClassOrdered {
-			c.note("%s: namespace %s is not ordered, so calls fail until it is: peer ns set %s --class ordered", s.system, ns, ns)
+			c.Note("%s: namespace %s is not ordered, so calls fail until it is: peer ns set %s --class ordered", s.system, ns, ns)
 		}
 	}
 	return nil

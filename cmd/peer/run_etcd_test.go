@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/port/porttest"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -104,7 +105,7 @@ func TestRunClientCertificates(t *testing.T) {
 	}
 	s.run("run", "--http", ":0", "--http-cert", cert, "--http-key", key).fails(client.CodeUsage, "--http-token")
 
-	file(filepath.Join(s.home, configName), fmt.Sprintf("[run]\netcd-client-ca = %q\n", authority))
+	file(filepath.Join(s.home, cli.ConfigName), fmt.Sprintf("[run]\netcd-client-ca = %q\n", authority))
 	p := s.start("--etcd", "app=:0", "--etcd-cert", cert, "--etcd-key", key)
 	wait.Holds(t, func() bool { return etcdLine.MatchString(p.Log()) }, p.Log)
 	for left, want := range map[time.Duration]int{time.Hour: http.StatusOK, -time.Hour: http.StatusForbidden} {

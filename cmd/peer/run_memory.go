@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/heap"
 )
 
@@ -24,8 +25,8 @@ func limitMemory(bytes int64) error {
 		heap.Floor(heap.Peer)
 		return nil
 	case bytes < minMemory:
-		least := size(minMemory)
-		return usage("peer run", "--memory must be at least %s", least.String())
+		least := cli.Size(minMemory)
+		return cli.Usage("peer run", "--memory must be at least %s", least.String())
 	}
 	heap.Floor(heap.Peer)
 	debug.SetMemoryLimit(bytes/4*3 + heap.Peer)

@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf16"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -34,7 +35,7 @@ func TestSettingsAsPeopleSaveThem(t *testing.T) {
 		})
 	}
 	withConfig(t, "# Zo\xEB\n").run("ls").fails(client.CodeBadConfig, "line 1", "0xEB", "Windows-1252", "UTF-8")
-	withConfig(t, "[run]\nname =\u00A0'ada'\n").run("ls").fails(client.CodeBadConfig, configName+":2", "column 7", "a no-break space")
+	withConfig(t, "[run]\nname =\u00A0'ada'\n").run("ls").fails(client.CodeBadConfig, cli.ConfigName+":2", "column 7", "a no-break space")
 	withConfig(t, "[run]\nname = “ada”\n").run("ls").fails(client.CodeBadConfig, "column 8", "a curved quote")
 }
 
@@ -54,7 +55,7 @@ func TestDurationsInDays(t *testing.T) {
 		"7d": 7 * 24 * time.Hour, "1d12h": 36 * time.Hour, "2w1d": 15 * 24 * time.Hour, "-1d": -24 * time.Hour,
 		"90s": 90 * time.Second, "1h30m": 90 * time.Minute,
 	} {
-		root := newRoot(newConsole())
+		root := newRoot(cli.New())
 		if err := root.PersistentFlags().Set("timeout", text); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -63,25 +64,8 @@ func TestDurationsInDays(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"d", "1d-2h", "1.5d", "200000d", "99999999999d", "1dd", "1d 2h", "soon"} {
-		if err := newRoot(newConsole()).PersistentFlags().Set("timeout", text); err == nil {
+		if err := newRoot(cli.New()).PersistentFlags().Set("timeout", text); err == nil {
 			t.Errorf("%q is taken for a duration", text)
 		}
-	}
-}
-
-func TestVisible(t *testing.T) {
-	for text, want := range map[string]string{
-		"Zoë 你好":            "Zoë 你好",
-		"a\x1b[2Jb":         `a\x1b[2Jb`,
-		"a\nb\x9b":          `a\nb\u009b`,
-		"user\u202Egpj.exe": `user\u202egpj.exe`,
-		"it's":              "it's",
-	} {
-		if got := visible(strings.ToValidUTF8(text, "\u009b")); got != want {
-			t.Errorf("%q shows as %s, want %s", text, got, want)
-		}
-	}
-	if got := shellLine("peer", "put", "greeting", "it's a good morning", ""); got != `peer put greeting 'it'\''s a good morning' ''` {
-		t.Error(got)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -19,7 +20,7 @@ func withConfig(t *testing.T, content string) *shell {
 	if err := os.Mkdir(s.home, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	writeTestFile(t, filepath.Join(s.home, configName), content)
+	writeTestFile(t, filepath.Join(s.home, cli.ConfigName), content)
 	return s
 }
 
@@ -50,7 +51,7 @@ func TestPrecedence(t *testing.T) {
 	if err := os.Mkdir(s.home, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(s.home, configName)
+	file := filepath.Join(s.home, cli.ConfigName)
 	writeTestFile(t, file, "\ntimeout = '7s'\n")
 	expect("7s", "file "+file+":2")
 	s.env = append(s.env, "PEER_TIMEOUT=8s")
@@ -128,7 +129,7 @@ func TestBadConfig(t *testing.T) {
 		{"timeout = '1s'\ntimeout = '2s'\n", 2, []string{"timeout"}},
 	} {
 		s := withConfig(t, c.content)
-		where := fmt.Sprintf("%s:%d: ", filepath.Join(s.home, configName), c.line)
+		where := fmt.Sprintf("%s:%d: ", filepath.Join(s.home, cli.ConfigName), c.line)
 		s.run("ls").fails(client.CodeBadConfig, append(c.want, where, "fix: ")...)
 	}
 }
@@ -146,23 +147,8 @@ func TestBadEnvironment(t *testing.T) {
 
 func TestUnreadableConfig(t *testing.T) {
 	s := newShell(t)
-	if err := os.MkdirAll(filepath.Join(s.home, configName), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(s.home, cli.ConfigName), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	s.run("ls").fails(client.CodeBadConfig, "is a directory")
-}
-
-func TestSuggestions(t *testing.T) {
-	words := []string{"status", "submit", "start"}
-	for in, want := range map[string]string{
-		"stauts": "status", "sub": "submit", "strat": "start", "xyzzy": "", "": "",
-	} {
-		got := didYouMean(in, words)
-		if want != "" {
-			want = ", did you mean " + want + "?"
-		}
-		if got != want {
-			t.Errorf("didYouMean(%q) = %q, want %q", in, got, want)
-		}
-	}
 }

@@ -2,41 +2,15 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"os"
-	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
-	"github.com/chorus-net/chorus/compute/tabular"
-	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// sqlFlags are the flags of `peer sql`.
-type sqlFlags struct {
-	describe string
-	explain  bool
-	file     string
-	bad      string
-	zone     string
-	durable  bool
-	wait     bool
-	memory   size
-	share    size
-	move     size
-	options  tabular.Options
-
-	functions []string
-	stdin     io.Reader // has the rows of '-'; nil if it had the query, and for a refresh
-	sqlOutput
-}
-
 // sqlCommand returns the command `peer sql`.
-func sqlCommand(c *console) *cobra.Command {
+func sqlCommand(c *cli.Console) *cobra.Command {
 	f := sqlFlags{memory: 1 << 30, share: 1 << 30, move: 256 << 20}
 	cmd := &cobra.Command{
 		Use:   "sql {QUESTION | --file FILE | --describe FILE}",
@@ -77,7 +51,7 @@ integer, double, date, time, timestamp, timestamp_ns or timestamptz. The format
 of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 		Example: "  peer sql \"select region, sum(amount) from 'sales/*.csv' group by region\"\n  peer sql \"from 'log.txt.gz' where line like '%error%'\" --format lines --out errors.csv\n  peer sql \"select region, median(amount) from 'large/*.csv' group by region\" --durable --wait=false\n  peer sql --function words=words.wasm \"select w.key, count(*) from 'app.log', unnest(words(line)) as t(w) group by w.key\"\n  peer sql \"create table sales partitioned by (id) as from 'sales/*.csv'\"\n  peer sql --file report.sql --time-zone Europe/Berlin -o csv\n  peer sql --describe sales.csv",
 		Args:    cobra.MaximumNArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return c.runSQL(cmd.Context(), args, f) },
+		RunE:    func(cmd *cobra.Command, args []string) error { return runSQL(cmd.Context(), c, args, f) },
 	}
 	cmd.AddCommand(sqlResultCommand(c))
 	flags := cmd.Flags()
@@ -110,169 +84,48 @@ of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 }
 
 // runSQL does what the arguments and flags of `peer sql` ask for.
-func (c *console) runSQL(ctx context.Context, args []string, f sqlFlags) error {
+func runSQL(ctx context.Context, c *cli.Console, args []string, f sqlFlags) error {
 	f.options.Note = cellNotes(c)
 	if len(args) == 1 && args[0] == "-" && f.file == "" {
 		args, f.file = nil, "-"
 	}
 	if f.file != "-" {
-		f.stdin = c.in
+		f.stdin = c.In
 	}
 	if f.file != "" {
 		if len(args) > 0 || f.describe != "" {
-			return usage("peer sql", "--file has the query; leave the other query or --describe out")
+			return cli.Usage("peer sql", "--file has the query; leave the other query or --describe out")
 		}
-		query, err := c.readQuery(f.file)
+		query, err := readQuery(c, f.file)
 		if err != nil {
 			return err
 		}
 		args = []string{query}
 	}
 	switch {
-	case c.printsRows() && (f.explain || f.describe != "" || !f.wait):
-		return usage("peer sql", "-o %s is for the rows of a query, which --explain, --describe and --wait=false do not print", c.output)
+	case printsRows(c) && (f.explain || f.describe != "" || !f.wait):
+		return cli.Usage("peer sql", "-o %s is for the rows of a query, which --explain, --describe and --wait=false do not print", c.Output)
 	case f.durable && (f.explain || f.describe != ""):
-		return usage("peer sql", "--durable goes with a question that is answered, not with --explain or --describe")
+		return cli.Usage("peer sql", "--durable goes with a question that is answered, not with --explain or --describe")
 	case !f.wait && !f.durable:
-		return usage("peer sql", "--wait=false leaves the answer in the ring, which takes --durable")
+		return cli.Usage("peer sql", "--wait=false leaves the answer in the ring, which takes --durable")
 	case !f.wait && f.out != "":
-		return usage("peer sql", "--wait=false writes no rows; leave --out to: peer sql result")
+		return cli.Usage("peer sql", "--wait=false writes no rows; leave --out to: peer sql result")
 	case len(args) == 1 && f.explain && f.describe+f.out+f.bad == "":
-		return c.explainQuestion(ctx, args[0], f)
+		return explainQuestion(ctx, c, args[0], f)
 	case f.explain:
-		return usage("peer sql", "--explain goes with a question alone, and --out or --bad with its answer")
+		return cli.Usage("peer sql", "--explain goes with a question alone, and --out or --bad with its answer")
 	case len(args) == 1 && f.describe == "":
-		return c.ask(ctx, args[0], f)
+		return ask(ctx, c, args[0], f)
 	case f.describe == "" || len(args) == 1:
-		return usage("peer sql", "type a question, or --describe FILE")
+		return cli.Usage("peer sql", "type a question, or --describe FILE")
 	case f.out+f.bad != "" || len(f.functions) > 0:
-		return usage("peer sql", "--out, --bad and --function go with a question, not with --describe")
+		return cli.Usage("peer sql", "--out, --bad and --function go with a question, not with --describe")
 	}
-	f.options.Progress = c.reading()
+	f.options.Progress = readingProgress(c)
 	t, err := sql.Describe(ctx, sql.Question{Options: f.options, Stdin: f.stdin}, f.describe)
-	if c.progress(""); err != nil {
+	if c.Progress(""); err != nil {
 		return tableError(err)
 	}
-	return c.printTable(f.describe, t)
-}
-
-// cellNotes returns a function for tabular.Options.Note, which tells the user about cells that are read with a loss.
-func cellNotes(c *console) func(*tabular.Error) {
-	return func(e *tabular.Error) { c.note("note: %s; %s", visible(e.Error()), visible(e.Fix)) }
-}
-
-// tableError gives an error of package tabular its code and its fix.
-func tableError(err error) error {
-	var e *tabular.Error
-	var path *os.PathError
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &e) && e.File == "":
-		return &client.Error{Code: client.CodeUsage, Message: e.Error(), Fix: e.Fix}
-	case errors.As(err, &e):
-		return &client.Error{Code: client.CodeBadFile, Message: e.Error(), Fix: e.Fix}
-	case errors.Is(err, syscall.ENOSPC):
-		return &client.Error{Code: client.CodeDiskFull, Message: fmt.Sprintf("keep a typed copy of a file: %v", err), Fix: "free some space, or name a folder on another disk by XDG_CACHE_HOME"}
-	case errors.As(err, &path):
-		return readError(path.Path, err)
-	}
-	return err
-}
-
-// Documents of `peer sql --describe` with -o json.
-type (
-	tableDoc struct {
-		Table   string      `json:"table"`
-		Rows    int64       `json:"rows"`
-		Files   []fileDoc   `json:"files"`
-		Blank   []string    `json:"empty_files,omitempty"`
-		Columns []columnDoc `json:"columns"`
-	}
-	fileDoc struct {
-		Path        string `json:"path"`
-		Format      string `json:"format"`
-		Rows        int64  `json:"rows"`
-		EmptyRows   int64  `json:"empty_rows"`
-		TotalRows   int64  `json:"rows_of_totals,omitempty"`
-		Compression string `json:"compression,omitempty"`
-		Encoding    string `json:"encoding,omitempty"`
-		Mark        bool   `json:"byte_order_mark,omitempty"`
-		Separator   string `json:"separator,omitempty"`
-		Header      int64  `json:"header,omitempty"`
-	}
-	columnDoc struct {
-		Name  string `json:"name"`
-		Type  string `json:"type"`
-		Why   string `json:"why"`
-		Doubt string `json:"doubt,omitempty"`
-		// Unread says why a query cannot order, compare or sum by the column.
-		Unread string `json:"unread,omitempty"`
-		Fix    string `json:"fix,omitempty"`
-	}
-)
-
-// printTable shows how the files of a table read.
-func (c *console) printTable(name string, t *tabular.Table) error {
-	doc := tableDoc{Table: name, Blank: t.Blank}
-	for _, f := range t.Files {
-		doc.Rows += f.Rows
-		doc.Files = append(doc.Files, fileDoc{f.Path, f.Format, f.Rows, f.Empty, f.Totals, f.Compression, f.Encoding, f.Mark, f.Separator, f.Header})
-	}
-	for _, column := range t.Columns {
-		d := columnDoc{Name: column.Name, Type: column.Type.String(), Why: column.Why}
-		if column.Doubt != nil {
-			d.Doubt, d.Fix = column.Doubt.Error(), column.Doubt.Fix
-		} else if column.Unread != nil && !column.Numeric {
-			d.Unread, d.Fix = column.Unread.Error(), column.Unread.Fix
-		}
-		doc.Columns = append(doc.Columns, d)
-	}
-	return c.print(doc, func(out io.Writer) {
-		for i, f := range t.Files {
-			if i == maxFilesShown {
-				fmt.Fprintf(out, "and %s\n", count(len(t.Files)-i, "more file"))
-				break
-			}
-			fmt.Fprintln(out, visible(describeFile(f)))
-		}
-		if len(t.Blank) > 0 {
-			fmt.Fprintf(out, "%s, such as %s\n", count(len(t.Blank), "empty file"), visible(t.Blank[0]))
-		}
-		columns := newTable("COLUMN", "TYPE", "BECAUSE")
-		for _, d := range doc.Columns {
-			why := d.Why
-			if d.Doubt != "" {
-				why = "in doubt: " + d.Doubt + "; " + d.Fix
-			} else if d.Unread != "" {
-				why = "in doubt as a value: " + d.Unread + "; " + d.Fix
-			}
-			columns.row(d.Name, d.Type, why)
-		}
-		columns.write(c, out)
-	})
-}
-
-// maxFilesShown is how many files of a table are listed.
-const maxFilesShown = 20
-
-// describeFile says in a line how a file was read.
-func describeFile(f tabular.File) string {
-	parts := []string{count(int(f.Rows), "row")}
-	add := func(when bool, format string, args ...any) {
-		if when {
-			parts = append(parts, fmt.Sprintf(format, args...))
-		}
-	}
-	add(f.Empty > 0, "%s left out", count(int(f.Empty), "empty row"))
-	add(f.Totals > 0, "%s of totals left out", count(int(f.Totals), "row"))
-	add(true, "%s", map[string]string{"csv": "CSV", "jsonl": "JSON Lines", "lines": "lines of text", "parquet": "Parquet"}[f.Format])
-	add(f.Compression != "", "packed by %s", f.Compression)
-	add(f.Mark, "%s by its byte-order mark", f.Encoding)
-	add(!f.Mark && f.Encoding != "", "%s", f.Encoding)
-	add(f.Separator != "" && f.Separator != "none", "separator %s because %s", f.Separator, f.Why)
-	add(f.Separator == "none", "one column because %s", f.Why)
-	add(f.Header > 0, "header in line %d", f.Header)
-	add(f.Format == "csv" && f.Header == 0, "no header")
-	return f.Path + ": " + strings.Join(parts, ", ")
+	return printDescription(c, f.describe, t)
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
 // badRows writes rows that do not fit to a file. That gets its name at the end, when it is known to be none of the inputs.
@@ -30,7 +32,7 @@ func openBad(name string, escape bool) (*badRows, error) {
 	}
 	f, err := os.CreateTemp("", "chorus-bad-")
 	if err != nil {
-		return nil, writeError(os.TempDir(), err)
+		return nil, cli.WriteError(os.TempDir(), err)
 	}
 	b := &badRows{name: name, file: f, w: bufio.NewWriter(f)}
 	if slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name))) {
@@ -61,18 +63,18 @@ func (b *badRows) discard() {
 }
 
 // close finishes the file, and says how many rows are in it.
-func (b *badRows) close(c *console) error {
+func (b *badRows) close(c *cli.Console) error {
 	if b == nil {
 		return nil
 	}
 	defer b.discard()
 	if err := errors.Join(b.w.Flush(), b.file.Close()); err != nil {
-		return writeError(b.file.Name(), err)
+		return cli.WriteError(b.file.Name(), err)
 	}
 	if err := moveFile(b.file.Name(), b.name); err != nil {
-		return writeError(b.name, err)
+		return cli.WriteError(b.name, err)
 	}
-	fmt.Fprintf(c.err, "%s did not fit and did not count; see %s\n", count(b.rows, "row"), visible(b.name))
+	fmt.Fprintf(c.Err, "%s did not fit and did not count; see %s\n", cli.Count(b.rows, "row"), cli.Visible(b.name))
 	if b.formulas != nil {
 		b.formulas.tell(c, b.name)
 	}

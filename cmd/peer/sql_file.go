@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -18,19 +19,19 @@ import (
 const maxQuery = 4 << 20
 
 // readQuery returns the query in a file, or in standard input if the name is "-".
-func (c *console) readQuery(name string) (string, error) {
-	in, called := c.in, "standard input"
+func readQuery(c *cli.Console, name string) (string, error) {
+	in, called := c.In, "standard input"
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
-			return "", readError(name, err)
+			return "", cli.ReadError(name, err)
 		}
 		defer file.Close()
 		in, called = file, name
 	}
 	saved, err := io.ReadAll(io.LimitReader(in, maxQuery+1))
 	if err != nil {
-		return "", readError(called, err)
+		return "", cli.ReadError(called, err)
 	}
 	refuse := func(problem, fix string) (string, error) {
 		return "", &client.Error{Code: client.CodeBadFile, Message: fmt.Sprintf("%s %s", called, problem), Fix: fix}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -39,12 +40,12 @@ func openFunctions(flags []string) (f *questionFunctions, err error) {
 	for _, flag := range flags {
 		name, file, _ := strings.Cut(flag, "=")
 		if name = strings.ToLower(name); !functionName().MatchString(name) || file == "" {
-			return f, usage("peer sql", "--function %s: type NAME=FILE.wasm, with letters, digits and _ in the name", flag)
+			return f, cli.Usage("peer sql", "--function %s: type NAME=FILE.wasm, with letters, digits and _ in the name", flag)
 		}
 		if _, twice := f.all[name]; twice {
-			return f, usage("peer sql", "--function names %s twice", name)
+			return f, cli.Usage("peer sql", "--function names %s twice", name)
 		}
-		module, err := readModule(file)
+		module, err := cli.ReadModule(file)
 		if err != nil {
 			return f, err
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -42,26 +43,26 @@ func plainName(s string) string {
 }
 
 // makeTable makes a table by the question that follows `create table NAME as`. It reports false if the statement is another one.
-func (c *console) makeTable(ctx context.Context, statement string, f sqlFlags) (bool, error) {
+func makeTable(ctx context.Context, c *cli.Console, statement string, f sqlFlags) (bool, error) {
 	statement = sql.Bare(statement)
 	m := createTable().FindStringSubmatch(statement)
 	if m == nil {
 		return false, nil
 	}
 	if f.durable {
-		return true, usage("peer sql", "--durable goes with a question, not with create table, whose rows stay in the ring anyway")
+		return true, cli.Usage("peer sql", "--durable goes with a question, not with create table, whose rows stay in the ring anyway")
 	}
-	if f.out != "" || c.printsRows() {
-		return true, usage("peer sql", "--out, -o csv and -o jsonl go with a query that prints its rows, not with create table")
+	if f.out != "" || printsRows(c) {
+		return true, cli.Usage("peer sql", "--out, -o csv and -o jsonl go with a query that prints its rows, not with create table")
 	}
 	if len(f.functions) > 0 {
-		return true, usage("peer sql", "--function goes with a question that prints its rows, not with create table, which a refresh asks again without it")
+		return true, cli.Usage("peer sql", "--function goes with a question that prints its rows, not with create table, which a refresh asks again without it")
 	}
 	saved := saveOptions(f.options)
 	if m[3] != "" {
 		by := partitionedBy().FindStringSubmatch(m[3])
 		if by == nil {
-			return true, usage("peer sql", "a table is partitioned by one column: partitioned by (id), or by (bucket(16, id)) for 16 parts")
+			return true, cli.Usage("peer sql", "a table is partitioned by one column: partitioned by (id), or by (bucket(16, id)) for 16 parts")
 		}
 		saved.PartitionBy = plainName(by[1] + by[3])
 		saved.Partitions, _ = strconv.Atoi(by[2]) // "" is 0, by which the number follows from the rows
@@ -75,11 +76,11 @@ func (c *console) makeTable(ctx context.Context, statement string, f sqlFlags) (
 		return true, err
 	}
 	t := client.MadeTable{Name: plainName(m[2]), Question: sql.InZone(f.zone, statement[len(m[0]):]), Folder: folder, Setup: setup}
-	return true, c.fillTable(ctx, t, m[1] == "", f)
+	return true, fillTable(ctx, c, t, m[1] == "", f)
 }
 
 // fillTable asks the question of a table, and makes the rows its new version.
-func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, f sqlFlags) error {
+func fillTable(ctx context.Context, c *cli.Console, t client.MadeTable, anew bool, f sqlFlags) error {
 	var saved savedOptions
 	if err := json.Unmarshal(t.Setup, &saved); err != nil {
 		return fmt.Errorf("read how the files of table %s are read: %w", t.Name, err)
@@ -92,7 +93,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		return err
 	}
 	defer bad.discard()
-	return c.withPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
+	return c.WithPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		maker, err := cl.MakeRows(ctx, t.Name, anew)
 		if err != nil {
 			return err
@@ -101,7 +102,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		peers := newQuestionPeers(c)
 		peers.client = cl
 		options := saved.options()
-		options.Progress, options.Note = c.reading(), cellNotes(c)
+		options.Progress, options.Note = readingProgress(c), cellNotes(c)
 		if bad != nil {
 			options.Bad = bad.add
 		}
@@ -110,7 +111,7 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 			Folder: t.Folder, Stdin: f.stdin, Allow: f.allow,
 			Tables: peers.table, Events: peers.events, Peers: peers.answer, ShareFrom: 1, Known: maker,
 		})
-		c.progress("")
+		c.Progress("")
 		if err != nil {
 			return sqlError(err)
 		}
@@ -122,18 +123,18 @@ func (c *console) fillTable(ctx context.Context, t client.MadeTable, anew bool, 
 		if t, err = maker.Publish(ctx, t, a.File); err != nil {
 			return err
 		}
-		return c.print(t, func(out io.Writer) {
-			if c.quiet {
+		return c.Print(t, func(out io.Writer) {
+			if c.Quiet {
 				return
 			}
 			how, where := "", ""
 			if a.Partitions > 0 {
-				where = count(a.Partitions, "partition") + " of "
+				where = cli.Count(a.Partitions, "partition") + " of "
 			}
 			if t.Parts > 0 {
-				how = fmt.Sprintf(", by %d of %s", t.Fresh, count(t.Parts, "part"))
+				how = fmt.Sprintf(", by %d of %s", t.Fresh, cli.Count(t.Parts, "part"))
 			}
-			fmt.Fprintf(out, "%s in %stable %s%s, in %v\n", count(int(t.Rows), "row"), where, visible(t.Name), how, time.Since(began).Round(10*time.Millisecond))
+			fmt.Fprintf(out, "%s in %stable %s%s, in %v\n", cli.Count(int(t.Rows), "row"), where, cli.Visible(t.Name), how, time.Since(began).Round(10*time.Millisecond))
 		})
 	})
 }
@@ -212,11 +213,11 @@ func createCommand(t client.MadeTable) string {
 	add("null", o.Null...)
 	add("text", o.Text...)
 	add("type", o.Types...)
-	return shellLine(words...)
+	return cli.ShellLine(words...)
 }
 
 // tableRefreshCommand returns the command `peer table refresh`.
-func tableRefreshCommand(c *console) *cobra.Command {
+func tableRefreshCommand(c *cli.Console) *cobra.Command {
 	f := sqlFlags{memory: 1 << 30}
 	cmd := &cobra.Command{
 		Use:   "refresh TABLE",
@@ -227,15 +228,15 @@ Readers see either the old rows or the new ones.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var t client.MadeTable
-			err := c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) (err error) {
+			err := c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) (err error) {
 				t, err = cl.MadeTable(ctx, args[0])
 				return err
 			})
 			if err != nil {
 				return err
 			}
-			c.detour = "makes the table anew in the folder " + shellWord(t.Folder) + ": " + createCommand(t)
-			return c.fillTable(cmd.Context(), t, false, f)
+			c.Detour = "makes the table anew in the folder " + cli.ShellWord(t.Folder) + ": " + createCommand(t)
+			return fillTable(cmd.Context(), c, t, false, f)
 		},
 	}
 	cmd.Flags().StringVar(&f.bad, "bad", "", "write rows that do not fit to this `file`, and continue without them")
@@ -243,40 +244,19 @@ Readers see either the old rows or the new ones.`,
 	return cmd
 }
 
-// tableDropCommand returns the command `peer table drop`.
-func tableDropCommand(c *console) *cobra.Command {
-	return &cobra.Command{
-		Use:   "drop TABLE",
-		Short: "Delete a table",
-		Long: `Delete a table with all its events or rows, for good. The command is refused
-while a stream reads or writes the table: stop the stream first. A later append
-creates a new table of that name.`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				if err := cl.DropTable(ctx, args[0]); err != nil {
-					return err
-				}
-				c.note("dropped table %s", visible(args[0]))
-				return nil
-			})
-		},
-	}
-}
-
 // printMadeTable shows how a table was made.
-func (c *console) printMadeTable(t client.MadeTable) error {
-	return c.print(t, func(out io.Writer) {
+func printMadeTable(c *cli.Console, t client.MadeTable) error {
+	return c.Print(t, func(out io.Writer) {
 		var saved savedOptions
 		_ = json.Unmarshal(t.Setup, &saved) // a newer release may have written something else
 		parts := "one piece"
 		if t.Parts > 0 {
-			parts = count(t.Parts, "part")
+			parts = cli.Count(t.Parts, "part")
 		}
 		list := []any{"table", t.Name, "rows", fmt.Sprint(t.Rows), "made", t.Made.Local().Format("2006-01-02 15:04:05"), "by", t.Question, "in", t.Folder, "asked in", parts}
 		if saved.PartitionBy != "" {
 			list = append(list, "partitioned by", saved.PartitionBy)
 		}
-		fields(out, list...)
+		cli.Fields(out, list...)
 	})
 }

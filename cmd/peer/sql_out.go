@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 )
 
@@ -27,7 +28,7 @@ type sqlOutput struct {
 
 // addFlags declares the flags of the output. Its -o stands in for the global one, and has more values.
 func (o *sqlOutput) addFlags(flags *pflag.FlagSet) {
-	flags.VarP(newChoice("table", "json", "csv", "jsonl"), "output", "o", "format of the rows on standard output: table, json, csv or jsonl")
+	flags.VarP(cli.NewChoice("table", "json", "csv", "jsonl"), "output", "o", "format of the rows on standard output: table, json, csv or jsonl")
 	flags.StringVar(&o.out, "out", "", "write the rows to this `file`: .csv, .jsonl or .parquet; - is standard output, as with -o csv")
 	o.formulas.addFlag(flags)
 }
@@ -36,37 +37,37 @@ func (o *sqlOutput) addFlags(flags *pflag.FlagSet) {
 var outFormats = map[string]string{".csv": "csv", ".jsonl": "jsonl", ".ndjson": "jsonl", ".parquet": "parquet"}
 
 // choose sets the format, and refuses flags that contradict each other.
-func (o *sqlOutput) choose(c *console) error {
+func (o *sqlOutput) choose(c *cli.Console) error {
 	shown := map[string]string{"table": "cells", "json": "jsonl", "csv": "csv", "jsonl": "jsonl"}
 	if o.out == "-" || o.out == "/dev/stdout" {
 		o.out, shown["table"] = "", "csv"
 	}
 	if o.out == "" {
-		o.format = shown[c.output]
+		o.format = shown[c.Output]
 		return nil
 	}
 	switch o.format = outFormats[strings.ToLower(filepath.Ext(o.out))]; {
 	case o.format == "":
-		return usage("peer sql", "--out %s: the name must end with .csv, .jsonl or .parquet, which says what is written", o.out)
-	case c.printsRows() && c.output != o.format:
-		return usage("peer sql", "-o %s is for standard output, and --out %s takes its format from the name; leave one of them out", c.output, o.out)
+		return cli.Usage("peer sql", "--out %s: the name must end with .csv, .jsonl or .parquet, which says what is written", o.out)
+	case printsRows(c) && c.Output != o.format:
+		return cli.Usage("peer sql", "-o %s is for standard output, and --out %s takes its format from the name; leave one of them out", c.Output, o.out)
 	}
 	return checkTarget(o.out)
 }
 
 // printsRows reports whether -o names a format that only rows have.
-func (c *console) printsRows() bool { return c.output == "csv" || c.output == "jsonl" }
+func printsRows(c *cli.Console) bool { return c.Output == "csv" || c.Output == "jsonl" }
 
 // giveRows prints an answer, or writes it to a file.
-func (c *console) giveRows(ctx context.Context, a *sql.Answer, o *sqlOutput, report *stepReport) error {
-	if o.format == "csv" || o.format == "jsonl" && (o.out != "" || !c.json) {
+func giveRows(ctx context.Context, c *cli.Console, a *sql.Answer, o *sqlOutput, report *stepReport) error {
+	if o.format == "csv" || o.format == "jsonl" && (o.out != "" || !c.JSON) {
 		for _, doubt := range a.Doubts {
-			c.warn("%s; CSV and JSON Lines cannot mark a column as in doubt, so a query over the copy may compare it as text", visible(doubt.Error()))
-			fmt.Fprintf(c.err, "fix: write Parquet, which keeps the doubt; or %s\n", visible(doubt.Fix))
+			c.Warn("%s; CSV and JSON Lines cannot mark a column as in doubt, so a query over the copy may compare it as text", cli.Visible(doubt.Error()))
+			fmt.Fprintf(c.Err, "fix: write Parquet, which keeps the doubt; or %s\n", cli.Visible(doubt.Fix))
 		}
 	}
 	if o.out != "" {
-		return c.saveRows(a, o, report)
+		return saveRows(c, a, o, report)
 	}
 	rows, err := os.Open(a.File)
 	if err != nil {
@@ -75,46 +76,46 @@ func (c *console) giveRows(ctx context.Context, a *sql.Answer, o *sqlOutput, rep
 	defer rows.Close()
 	defer context.AfterFunc(ctx, func() { _ = rows.Close() })()
 	_ = a.Close() // now, since a closed pipe ends the process at once; the open file stays readable
-	out := bufio.NewWriterSize(c.out, 64<<10)
+	out := bufio.NewWriterSize(c.Out, 64<<10)
 	switch {
 	case o.format == "cells":
-		err = c.printRows(out, rows, a.Columns)
+		err = printRows(c, out, rows, a.Columns)
 	case o.format == "csv":
-		_, err = copyCSV(c.guardCSV(out), rows, numberColumns(a.Columns), &o.formulas)
-	case c.json:
-		err = printRowsJSON(c.guardJSON(out), rows, a.Columns, report)
+		_, err = copyCSV(c.GuardCSV(out), rows, numberColumns(a.Columns), &o.formulas)
+	case c.JSON:
+		err = printRowsJSON(c.GuardJSON(out), rows, a.Columns, report)
 	default:
-		err = copyLines(c.guardJSON(out), rows, "", "\n")
+		err = copyLines(c.GuardJSON(out), rows, "", "\n")
 	}
 	if errors.Is(err, os.ErrClosed) && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if failed := out.Flush(); failed != nil {
-		return writeError("standard output", failed)
+		return cli.WriteError("standard output", failed)
 	}
 	o.formulas.tell(c, "")
 	return err
 }
 
 // saveRows writes an answer to the file of --out.
-func (c *console) saveRows(a *sql.Answer, o *sqlOutput, report *stepReport) (err error) {
+func saveRows(c *cli.Console, a *sql.Answer, o *sqlOutput, report *stepReport) (err error) {
 	file := a.File
 	if o.format == "csv" {
 		if file, err = finishCSV(file, numberColumns(a.Columns), &o.formulas); err != nil {
-			return writeError(a.File, err)
+			return cli.WriteError(a.File, err)
 		}
 	}
 	if err := moveFile(file, o.out); err != nil {
-		return writeError(o.out, err)
+		return cli.WriteError(o.out, err)
 	}
 	o.formulas.tell(c, o.out)
-	return c.print(struct {
+	return c.Print(struct {
 		File   string      `json:"file"`
 		Rows   int64       `json:"rows"`
 		Shared *stepReport `json:"shared,omitempty"`
 	}{o.out, a.Rows, report}, func(out io.Writer) {
-		if !c.quiet {
-			fmt.Fprintf(out, "%s in %s\n", count(int(a.Rows), "row"), visible(o.out))
+		if !c.Quiet {
+			fmt.Fprintf(out, "%s in %s\n", cli.Count(int(a.Rows), "row"), cli.Visible(o.out))
 		}
 	})
 }
@@ -159,15 +160,15 @@ func copyLines(out io.Writer, from io.Reader, between, after string) error {
 const alignedRows = 1000
 
 // printRows prints rows in the format "cells" as a table.
-func (c *console) printRows(out io.Writer, rows io.Reader, columns []sql.Column) error {
+func printRows(c *cli.Console, out io.Writer, rows io.Reader, columns []sql.Column) error {
 	titles := make([]string, len(columns))
 	for i, number := range numberColumns(columns) {
-		if titles[i] = visible(columns[i].Name); number {
+		if titles[i] = cli.Visible(columns[i].Name); number {
 			titles[i] += "\t"
 		}
 	}
-	t := newTable(titles...)
-	write := func(w io.Writer) { t.write(c, w) }
+	t := cli.NewTable(titles...)
+	write := func(w io.Writer) { t.Write(c, w) }
 	in, cells := newCellReader(rows, ","), make([]any, 0, len(columns))
 	for in.next() {
 		if cells = append(cells, in.text()); !in.endsRow() {
@@ -176,10 +177,10 @@ func (c *console) printRows(out io.Writer, rows io.Reader, columns []sql.Column)
 		if len(cells) != len(columns) {
 			return fmt.Errorf("the engine wrote %d cells for %d columns", len(cells), len(columns))
 		}
-		t.row(cells...)
-		if cells = cells[:0]; len(t.rows) == alignedRows {
+		t.Row(cells...)
+		if cells = cells[:0]; len(t.Rows) == alignedRows {
 			write(out)
-			write, t.rows = t.writeRows, nil
+			write, t.Rows = t.WriteRows, nil
 		}
 	}
 	write(out)

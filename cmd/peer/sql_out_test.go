@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -107,8 +107,8 @@ func TestCSVReadsBack(t *testing.T) {
 func TestFormulasInRowsOfMapReduce(t *testing.T) {
 	for escape, want := range map[bool]string{false: "key,value\n=a,-1\n", true: "key,value\n'=a,-1\n"} {
 		var out, told bytes.Buffer
-		c := &console{out: &out, err: &told}
-		w, err := c.newRowWriter("", formulas{escape: escape})
+		c := &cli.Console{Out: &out, Err: &told}
+		w, err := newRowWriter(c, "", formulas{escape: escape})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,26 +120,6 @@ func TestFormulasInRowsOfMapReduce(t *testing.T) {
 		if err != nil || out.String() != want || strings.Contains(told.String(), "--escape-formulas") == escape {
 			t.Errorf("escape %v: %q %q %v", escape, &out, &told, err)
 		}
-	}
-}
-
-func TestRowsCannotControlTerminal(t *testing.T) {
-	device, err := os.Open(os.DevNull) // isTerminal takes any character device
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer device.Close()
-	c := &console{out: device}
-	var asCSV, asJSON bytes.Buffer
-	fmt.Fprint(c.guardCSV(&asCSV), "a\x1b[2J\x9b,\r\n")
-	if want := "a\\x1b[2J\uFFFD,\\r\n"; asCSV.String() != want {
-		t.Errorf("%q, want %q", &asCSV, want)
-	}
-	const cell = "\u009b\u202e\x7f"
-	fmt.Fprintln(c.guardJSON(&asJSON), `"`+cell+`"`)
-	var read string
-	if err := json.Unmarshal(asJSON.Bytes(), &read); err != nil || read != cell || strings.ContainsAny(asJSON.String(), cell) {
-		t.Errorf("%q reads as %q: %v", &asJSON, read, err)
 	}
 }
 

@@ -4,17 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // questionPeers has the peers of the ring answer parts of a question, if a peer runs here.
 type questionPeers struct {
-	console *console
+	console *cli.Console
 	client  *client.Client
 	leave   bool       // a durable question is not waited for
 	job     durableJob // of a durable question
@@ -23,14 +22,14 @@ type questionPeers struct {
 	stats   client.MapReduceStats
 }
 
-func newQuestionPeers(c *console) *questionPeers {
+func newQuestionPeers(c *cli.Console) *questionPeers {
 	return &questionPeers{console: c, job: durableJob{console: c, result: "peer sql result"}}
 }
 
 // dial connects to the peer that runs here.
 func (p *questionPeers) dial(ctx context.Context) (err error) {
 	if p.client == nil {
-		p.client, err = p.console.dial(ctx)
+		p.client, err = p.console.Dial(ctx)
 	}
 	return err
 }
@@ -82,11 +81,11 @@ func (p *questionPeers) progress(s client.MapReduceStats) {
 	}
 	switch s.Step {
 	case "copy":
-		p.console.progress("%s", stepOf(&s))
+		p.console.Progress("%s", stepOf(&s))
 	case "map":
-		p.console.progress("%d of %s of %s", s.Done, count(s.Maps, "part"), byteCount(s.Bytes))
+		p.console.Progress("%d of %s of %s", s.Done, cli.Count(s.Maps, "part"), cli.ByteCount(s.Bytes))
 	case "reduce":
-		p.console.progress("%d of %s, for which %s moved", s.Done, count(s.Reduces, "partition"), byteCount(s.Moved))
+		p.console.Progress("%d of %s, for which %s moved", s.Done, cli.Count(s.Reduces, "partition"), cli.ByteCount(s.Moved))
 	}
 }
 
@@ -96,59 +95,28 @@ func (p *questionPeers) close() {
 	}
 }
 
-// divided says which tables are divided.
-func divided(tables []string) string {
-	if len(tables) == 1 {
-		return visible(tables[0]) + " is partitioned"
-	}
-	last := len(tables) - 1
-	return visible(strings.Join(tables[:last], ", ")+" and "+tables[last]) + " are partitioned"
-}
+// startedError ends a question that goes on as a durable job, whose ID it is.
+type startedError string
 
-// explainQuestion shows how a question would be answered.
-func (c *console) explainQuestion(ctx context.Context, question string, f sqlFlags) error {
-	peers := newQuestionPeers(c)
-	defer peers.close()
-	functions, err := openFunctions(f.functions)
-	defer functions.close()
-	if err != nil {
-		return err
+// Error implements error.
+func (e startedError) Error() string { return "job " + string(e) + " answers the question" }
+
+// report returns what peers did for a question, or nil if it was answered in one piece.
+func (p *questionPeers) report(a *sql.Answer) *stepReport {
+	if a.Shared.Parts == 0 {
+		return nil
 	}
-	f.options.Progress = c.reading()
-	s, err := sql.Explain(ctx, sql.Question{Stdin: f.stdin, Functions: functions.all, Tables: peers.table, Events: peers.events, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
-	if c.progress(""); err != nil {
-		return c.explainTimeout(sqlError(err))
-	}
-	doc := struct {
-		Bytes int64      `json:"bytes"`
-		Parts int        `json:"parts"`
-		Table string     `json:"table,omitempty"`
-		Alike []string   `json:"alike,omitempty"`
-		Moves []sql.Move `json:"moves,omitempty"`
-		Part  string     `json:"part,omitempty"`
-		Join  string     `json:"join,omitempty"`
-		Alone string     `json:"alone,omitempty"`
-	}{Bytes: s.Bytes, Parts: s.Parts, Table: s.Table, Alike: s.Alike, Part: s.Part, Join: s.Join, Alone: s.Alone}
-	if s.Moved != nil {
-		doc.Moves = s.Moved.Moves
-	}
-	return c.print(doc, func(out io.Writer) {
-		if s.Parts == 0 {
-			fmt.Fprintf(out, "answered here, in one piece: %s\n", visible(s.Alone))
-			return
+	r := newStepReport(&p.stats)
+	r.Steps = nil
+	for _, step := range p.stats.Steps {
+		if step.Step == "map" && p.stats.Reduces > 0 {
+			step.Step = "move"
+		} else {
+			step.Step = "answer"
 		}
-		switch {
-		case len(s.Alike) > 0:
-			fmt.Fprintf(out, "no rows move, since %s by the key of the question; %s, each answered by some peer:\n  %s\n", divided(s.Alike), count(s.Parts, "part"), visible(s.Part))
-		case s.Moved == nil:
-			fmt.Fprintf(out, "%s of '%s', each answered by some peer:\n  %s\n", count(s.Parts, "part"), visible(s.Table), visible(s.Part))
-		default:
-			fmt.Fprintf(out, "rows that are joined move to the same of %s:\n", count(s.Parts, "partition"))
-			for _, m := range s.Moved.Moves {
-				fmt.Fprintf(out, "  %s\n", visible(m.Rows))
-			}
-			fmt.Fprintf(out, "then each partition is answered by some peer:\n  %s\n", visible(s.Part))
-		}
-		fmt.Fprintf(out, "then, here:\n  %s\n", visible(s.Join))
-	})
+		r.Steps = append(r.Steps, step)
+	}
+	here := client.StepStats{Step: "join", Tasks: 1, Rows: a.Rows, MS: float64(time.Since(p.ended).Microseconds()) / 1000}
+	r.Steps = append(r.Steps, here)
+	return r
 }

@@ -5,6 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/compute/tabular"
 )
 
 // readingDelay is how long files are read before their progress shows, and how often it changes.
@@ -20,9 +23,9 @@ type reading struct {
 	passes map[string]int // a text file is read to recognize it, to find its types, and to convert it
 }
 
-// reading returns a function for tabular.Options.Progress.
-func (c *console) reading() func(path string, bytes int64) {
-	r := &reading{show: c.progress, next: time.Now().Add(readingDelay), passes: make(map[string]int)}
+// readingProgress returns a function for tabular.Options.Progress.
+func readingProgress(c *cli.Console) func(path string, bytes int64) {
+	r := &reading{show: c.Progress, next: time.Now().Add(readingDelay), passes: make(map[string]int)}
 	return func(path string, bytes int64) { r.tell(time.Now(), path, bytes) }
 }
 
@@ -38,12 +41,17 @@ func (r *reading) tell(now time.Time, path string, bytes int64) {
 		return
 	}
 	r.next = now.Add(readingDelay)
-	text := fmt.Sprintf("reading %s: %s", visible(filepath.Base(path)), byteCount(bytes))
+	text := fmt.Sprintf("reading %s: %s", cli.Visible(filepath.Base(path)), cli.ByteCount(bytes))
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-		text += " of " + byteCount(info.Size())
+		text += " of " + cli.ByteCount(info.Size())
 	}
 	if pass := r.passes[path]; pass > 1 {
 		text += fmt.Sprintf(", pass %d", pass)
 	}
 	r.show("%s", text)
+}
+
+// cellNotes returns a function for tabular.Options.Note, which tells the user about cells that are read with a loss.
+func cellNotes(c *cli.Console) func(*tabular.Error) {
+	return func(e *tabular.Error) { c.Note("note: %s; %s", cli.Visible(e.Error()), cli.Visible(e.Fix)) }
 }

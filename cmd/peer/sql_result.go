@@ -6,18 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// startedError ends a question that goes on as a durable job, whose ID it is.
-type startedError string
-
-// Error implements error.
-func (e startedError) Error() string { return "job " + string(e) + " answers the question" }
-
 // sqlResultCommand returns the command `peer sql result`.
-func sqlResultCommand(c *console) *cobra.Command {
+func sqlResultCommand(c *cli.Console) *cobra.Command {
 	f := sqlFlags{memory: 1 << 30}
 	cmd := &cobra.Command{
 		Use:   "result ID",
@@ -35,7 +30,7 @@ accept the same ID.`,
 				return err
 			}
 			q := sql.Question{Memory: int64(f.memory), Out: f.format}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				peers := newQuestionPeers(c)
 				if peers.job.id, err = fullID(ctx, cl, args[0]); err != nil {
 					return err
@@ -45,16 +40,16 @@ accept the same ID.`,
 					peers.ended = time.Now()
 					return join, files, err
 				})
-				c.progress("")
+				c.Progress("")
 				if err != nil {
 					return peers.job.waitedFor(sqlError(err))
 				}
 				defer a.Close()
 				report := peers.report(a)
-				if !c.json {
+				if !c.JSON {
 					report.tell(c, "row")
 				}
-				return c.giveRows(cmd.Context(), a, &f.sqlOutput, report)
+				return giveRows(cmd.Context(), c, a, &f.sqlOutput, report)
 			})
 		},
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -17,7 +18,7 @@ var aboutTables = sync.OnceValue(func() *regexp.Regexp {
 
 // withRingTables turns `show tables` into a query whose rows are the tables of the ring, and names the command for `drop table`. It
 // returns any other statement as it is.
-func (c *console) withRingTables(ctx context.Context, statement string) (query string, err error) {
+func withRingTables(ctx context.Context, c *cli.Console, statement string) (query string, err error) {
 	m := aboutTables().FindStringSubmatch(sql.Bare(statement))
 	switch {
 	case m == nil:
@@ -25,7 +26,7 @@ func (c *console) withRingTables(ctx context.Context, statement string) (query s
 	case m[1] != "":
 		return "", &client.Error{Code: client.CodeBadQuestion, Message: "peer sql does not delete tables", Fix: "peer table drop " + plainName(m[1])}
 	}
-	err = c.withClient(ctx, func(ctx context.Context, cl *client.Client) error {
+	err = c.WithClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		names, err := tablesOf(ctx, cl, "")
 		for i, name := range names {
 			names[i] = "'" + strings.ReplaceAll(name, "'", "''") + "'"

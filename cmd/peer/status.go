@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -19,7 +20,7 @@ import (
 const ringStartTime = 15 * time.Second
 
 // statusCommand returns the command `peer status`.
-func statusCommand(c *console) *cobra.Command {
+func statusCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the running peer",
@@ -31,7 +32,7 @@ stream is stuck. The error says what to do. A peer that was started less than
 the others are about to join.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				status, err := cl.Status(ctx)
 				if err != nil {
 					return err
@@ -45,7 +46,7 @@ the others are about to join.`,
 						return err
 					}
 				}
-				if err := c.print(status, func(out io.Writer) { c.printStatus(out, status, health) }); err != nil {
+				if err := c.Print(status, func(out io.Writer) { printStatus(c, out, status, health) }); err != nil {
 					return err
 				}
 				return refuseFailing(status)
@@ -88,7 +89,7 @@ func refuseUnavailable(u *client.Unavailable) error {
 	}
 	return &client.Error{
 		Code:    client.CodeUnhealthy,
-		Message: fmt.Sprintf("%s%s can be neither read nor written: the majority of the replicas is away", count(u.Keys, "key"), of),
+		Message: fmt.Sprintf("%s%s can be neither read nor written: the majority of the replicas is away", cli.Count(u.Keys, "key"), of),
 		Fix:     u.Fix,
 	}
 }
@@ -98,29 +99,29 @@ func refuseUnavailable(u *client.Unavailable) error {
 func isGuest(s client.Status) bool { return s.Role == "submit" || s.Role == "read" }
 
 // printStatus prints the status of a member, and why all is not well, if so.
-func (c *console) printStatus(out io.Writer, s client.Status, h client.Health) {
+func printStatus(c *cli.Console, out io.Writer, s client.Status, h client.Health) {
 	if isGuest(s) {
-		c.printGuest(out, s)
+		printGuest(c, out, s)
 		return
 	}
 	up := time.Duration(s.UptimeS * float64(time.Second)).Round(time.Second)
 	t, why := s.Tasks, h.Why
 	for i := range why {
-		why[i] = visible(why[i])
+		why[i] = cli.Visible(why[i])
 	}
-	fields(out,
+	cli.Fields(out,
 		"peer", nameOf(s)+"  "+s.ID,
-		"ring", fmt.Sprintf("%s, %s, %d of %d agree", s.Ring, count(s.Peers, "peer"), s.Agree, s.Of),
+		"ring", fmt.Sprintf("%s, %s, %d of %d agree", s.Ring, cli.Count(s.Peers, "peer"), s.Agree, s.Of),
 		"trouble", strings.Join(why, "\n"+strings.Repeat(" ", len("functions  "))),
 		"keys", keysLine(s, h.Lacking),
 		"keeps", keepsLine(s),
-		"deletes", c.deletesLine(s),
+		"deletes", deletesLine(c, s),
 		"hints", hintsLine(s),
 		"forced", forcedLine(s),
 		"tasks", fmt.Sprintf("%d queued, %d running, %d done, %d stolen in, %d stolen out",
 			t.Queued, t.Running, t.Done, t.StolenIn, t.StolenOut),
 		"functions", strings.Join(s.Functions, ", "),
-		"guests", c.guestsLine(s),
+		"guests", guestsLine(c, s),
 		"up", up,
 		"version", s.Version,
 		"listens", strings.Join(s.Addrs, "\n"+strings.Repeat(" ", len("functions  "))),
@@ -128,14 +129,14 @@ func (c *console) printStatus(out io.Writer, s client.Status, h client.Health) {
 }
 
 // printGuest prints the status of a guest.
-func (c *console) printGuest(out io.Writer, s client.Status) {
-	via := "nobody: no member answers (" + c.addHome("peer doctor") + " tells why)"
+func printGuest(c *cli.Console, out io.Writer, s client.Status) {
+	via := "nobody: no member answers (" + c.AddHome("peer doctor") + " tells why)"
 	if len(s.Via) > 0 {
 		via = strings.Join(s.Via, "\n"+strings.Repeat(" ", len("calls go to  ")))
 	}
-	fields(out,
+	cli.Fields(out,
 		"peer", nameOf(s)+"  "+s.ID,
-		"ring", fmt.Sprintf("%s, %s", s.Ring, count(s.Peers, "member")),
+		"ring", fmt.Sprintf("%s, %s", s.Ring, cli.Count(s.Peers, "member")),
 		"role", "guest: "+s.Role+"; it keeps no keys and runs no tasks",
 		"calls go to", via,
 		"up", time.Duration(s.UptimeS*float64(time.Second)).Round(time.Second),
@@ -144,15 +145,15 @@ func (c *console) printGuest(out io.Writer, s client.Status) {
 }
 
 // guestsLine lists the guests that the peer let in last.
-func (c *console) guestsLine(s client.Status) string {
+func guestsLine(c *cli.Console, s client.Status) string {
 	const shown = 10
 	var lines []string
 	for _, g := range slices.Backward(s.Guests) {
 		if len(lines) == shown {
-			lines = append(lines, fmt.Sprintf("and %d more (%s)", len(s.Guests)-shown, c.addHome("peer status -o json")))
+			lines = append(lines, fmt.Sprintf("and %d more (%s)", len(s.Guests)-shown, c.AddHome("peer status -o json")))
 			break
 		}
-		lines = append(lines, fmt.Sprintf("%s  %s  %s, since %s", peerNames{g.ID: g.Name}.name(g.ID), g.ID, g.Role, g.Since.Local().Format(time.DateTime)))
+		lines = append(lines, fmt.Sprintf("%s  %s  %s, since %s", cli.PeerNames{g.ID: g.Name}.Name(g.ID), g.ID, g.Role, g.Since.Local().Format(time.DateTime)))
 	}
 	return strings.Join(lines, "\n"+strings.Repeat(" ", len("functions  ")))
 }
@@ -176,15 +177,15 @@ const diskReserve = 128 << 20
 
 // keepsLine returns how many bytes the peer stores, and whether it refuses more.
 func keepsLine(s client.Status) string {
-	keeps := byteCount(s.Bytes)
+	keeps := cli.ByteCount(s.Bytes)
 	if s.Quota > 0 {
-		keeps += " of a quota of " + byteCount(s.Quota)
+		keeps += " of a quota of " + cli.ByteCount(s.Quota)
 	}
 	switch {
 	case s.Quota > 0 && s.Bytes >= s.Quota:
 		keeps += ": new keys are refused"
 	case s.Free > 0 && s.Free < diskReserve:
-		keeps += fmt.Sprintf(": new keys are refused, since the disk has %s left", byteCount(s.Free))
+		keeps += fmt.Sprintf(": new keys are refused, since the disk has %s left", cli.ByteCount(s.Free))
 	}
 	return keeps
 }
@@ -194,7 +195,7 @@ func hintsLine(s client.Status) string {
 	if s.Hints == 0 {
 		return ""
 	}
-	return count(s.Hints, "write") + " kept for peers that are out of reach"
+	return cli.Count(s.Hints, "write") + " kept for peers that are out of reach"
 }
 
 // forcedLine returns which peers were forgotten by force, or "". Writes may have been lost by that.
@@ -202,7 +203,7 @@ func forcedLine(s client.Status) string {
 	if len(s.Forced) == 0 && s.ForcedShards == 0 {
 		return ""
 	}
-	line := count(s.ForcedShards, "shard") + " went on by force: acknowledged writes may have been lost there"
+	line := cli.Count(s.ForcedShards, "shard") + " went on by force: acknowledged writes may have been lost there"
 	for _, f := range s.Forced {
 		line += fmt.Sprintf("\n           without %s, by %s at %s", f.Peer, f.By, f.At.Local().Format(time.DateTime))
 	}
@@ -211,22 +212,17 @@ func forcedLine(s client.Status) string {
 
 // deletesLine returns how many deleted keys are still on disk, and which peers that is because of. A
 // tombstone stays until all replicas have confirmed it.
-func (c *console) deletesLine(s client.Status) string {
+func deletesLine(c *cli.Console, s client.Status) string {
 	line := fmt.Sprintf("%d wait to be reclaimed", s.Deleted)
 	for _, b := range s.Blockers {
 		if b.Why != "" {
 			line += fmt.Sprintf("\n           %d for %s, which refuses: %s", b.Keys, b.Peer, b.Why)
 			continue
 		}
-		line += fmt.Sprintf("\n           %d for %s, which is out of reach (if it is gone for good: %s)", b.Keys, b.Peer, c.addHome("peer forget "+b.Peer))
+		line += fmt.Sprintf("\n           %d for %s, which is out of reach (if it is gone for good: %s)", b.Keys, b.Peer, c.AddHome("peer forget "+b.Peer))
 	}
 	return line
 }
 
-// count returns a number with its noun, such as "1 peer" or "2 peers".
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+// nameOf returns the name of the running peer, or its short ID.
+func nameOf(s client.Status) string { return cli.PeerNames{s.ID: s.Name}.Name(s.ID) }

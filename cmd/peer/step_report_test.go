@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -22,23 +23,23 @@ func TestStepReport(t *testing.T) {
 	r := p.report(&sql.Answer{Rows: 9, Shared: sql.Shared{Parts: 8}})
 	r.Steps[2].MS = 20
 	for _, try := range []struct {
-		c    console
+		c    cli.Console
 		want string
 	}{
-		{console{}, `STEP    TASKS  ROWS   TIME    MOVED  SPILLED  AGAIN  JOB
+		{cli.Console{}, `STEP    TASKS  ROWS   TIME    MOVED  SPILLED  AGAIN  JOB
 move        4  5000  1.23s  3.0 MiB  1.0 MiB      0  a1
 answer      8    70   10ms      0 B      0 B      1  b2
 join        1     9   20ms      0 B      0 B      0
 heaviest key: sales.csv: region = N\nE, with 900 rows; half of the keys have at most 3
 `},
-		{console{json: true}, `{"steps":[{"step":"move","job":"a1","tasks":4,"again":0,"rows":5000,"ms":1234,"moved":3145728,"spilled":1048576},` +
+		{cli.Console{JSON: true}, `{"steps":[{"step":"move","job":"a1","tasks":4,"again":0,"rows":5000,"ms":1234,"moved":3145728,"spilled":1048576},` +
 			`{"step":"answer","job":"b2","tasks":8,"again":1,"rows":70,"ms":5,"moved":0,"spilled":0},` +
 			`{"step":"join","tasks":1,"again":0,"rows":9,"ms":20,"moved":0,"spilled":0}],` +
 			`"heaviest":"sales.csv: region = N\nE","heaviest_records":900,"median_records":3}` + "\n"},
-		{console{quiet: true}, ""},
+		{cli.Console{Quiet: true}, ""},
 	} {
 		var said bytes.Buffer
-		try.c.err = &said
+		try.c.Err = &said
 		if r.tell(&try.c, "row"); said.String() != try.want {
 			t.Errorf("%s\nwant\n%s", &said, try.want)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/live"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/tabular"
@@ -20,7 +21,7 @@ import (
 )
 
 // streamCommand returns the command `peer stream`.
-func streamCommand(c *console) *cobra.Command {
+func streamCommand(c *cli.Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stream",
 		Short: "Run SQL queries on a table continuously",
@@ -30,7 +31,7 @@ func streamCommand(c *console) *cobra.Command {
 }
 
 // streamRunCommand returns the command `peer stream run`.
-func streamRunCommand(c *console) *cobra.Command {
+func streamRunCommand(c *cli.Console) *cobra.Command {
 	spec := client.StreamSpec{Delay: 10 * time.Second}
 	cmd := &cobra.Command{
 		Use:   "run QUESTION",
@@ -55,13 +56,13 @@ Names in single quotes are files, which are read once, when the stream begins.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spec.Question = args[0]
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				info, err := c.startStream(ctx, cl, spec)
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				info, err := startStream(ctx, c, cl, spec)
 				if err != nil {
 					return err
 				}
-				return c.print(info, func(out io.Writer) {
-					fmt.Fprintf(out, "the stream %s runs; peer table read %[1]s --follow shows its answers\n", visible(info.Into))
+				return c.Print(info, func(out io.Writer) {
+					fmt.Fprintf(out, "the stream %s runs; peer table read %[1]s --follow shows its answers\n", cli.Visible(info.Into))
 					if info.Continues {
 						fmt.Fprintln(out, "it continues after the last window of that table; earlier results stay as they are")
 					}
@@ -85,7 +86,7 @@ Names in single quotes are files, which are read once, when the stream begins.`,
 }
 
 // startStream checks a stream as far as that is possible here, and starts it.
-func (c *console) startStream(ctx context.Context, cl *client.Client, spec client.StreamSpec) (info client.StreamInfo, err error) {
+func startStream(ctx context.Context, c *cli.Console, cl *client.Client, spec client.StreamSpec) (info client.StreamInfo, err error) {
 	q, err := live.Parse(spec.Question)
 	if err != nil {
 		return info, liveError(err)
@@ -96,7 +97,7 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	}
 	spec.Table, spec.Into = q.Table, cmp.Or(spec.Into, q.Table+"_windows")
 	if q.Table == spec.Into || q.Table == spec.LateTable() || q.Table == spec.FailedTable() {
-		return info, usage("peer stream run", "--into and --late name other tables than the one that is read")
+		return info, cli.Usage("peer stream run", "--into and --late name other tables than the one that is read")
 	}
 	options := tabular.Options{Text: spec.Text, Types: spec.Types, Null: spec.Null, Dates: spec.Dates, Decimal: spec.Decimal}
 	if err := q.Configure(spec.TimeZone, options); err != nil {
@@ -110,12 +111,12 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 	files := make(map[string][]string)
 	engine := live.Engine{Folder: folder, Files: func(name string) ([]string, error) { return files[name], nil }}
 	for _, name := range q.Files {
-		if files[name], err = q.Copy(ctx, engine, name, c.in); err != nil {
-			c.detour = "writes a copy for the stream to join: " + shellLine("peer", "sql", "from '"+strings.ReplaceAll(name, "'", "''")+"'", "--out", "copy.parquet")
+		if files[name], err = q.Copy(ctx, engine, name, c.In); err != nil {
+			c.Detour = "writes a copy for the stream to join: " + cli.ShellLine("peer", "sql", "from '"+strings.ReplaceAll(name, "'", "''")+"'", "--out", "copy.parquet")
 			return info, liveError(err)
 		}
 	}
-	if spec.Time, err = c.proveStream(ctx, cl, spec, q, engine); err != nil {
+	if spec.Time, err = proveStream(ctx, c, cl, spec, q, engine); err != nil {
 		return info, err
 	}
 	if spec.Files, err = upload(ctx, cl, files); err == nil {
@@ -128,13 +129,13 @@ func (c *console) startStream(ctx context.Context, cl *client.Client, spec clien
 			}
 		}
 	} else if note != "" {
-		c.note("note: %s", note)
+		c.Note("note: %s", note)
 	}
 	return info, err
 }
 
 // proveStream runs the query of a stream on some events of its table. It returns the column that has their time.
-func (c *console) proveStream(ctx context.Context, cl *client.Client, spec client.StreamSpec, q *live.Question, engine live.Engine) (string, error) {
+func proveStream(ctx context.Context, c *cli.Console, cl *client.Client, spec client.StreamSpec, q *live.Question, engine live.Engine) (string, error) {
 	first, last, err := sampleEvents(ctx, cl, q.Table)
 	if err != nil {
 		return "", err
@@ -149,11 +150,11 @@ func (c *console) proveStream(ctx context.Context, cl *client.Client, spec clien
 	var values *live.Misfit
 	switch err := q.Prove(ctx, engine, columns, append(first, last...)); {
 	case errors.As(err, &values):
-		c.note("the query fails on some events, and their windows will be set aside: %s", visible(values.Problem))
+		c.Note("the query fails on some events, and their windows will be set aside: %s", cli.Visible(values.Problem))
 	case errors.Is(err, sql.ErrNoEngine):
-		c.note("peer-sql is not installed here, so the query was not checked; peer stream ls shows whether it runs")
+		c.Note("peer-sql is not installed here, so the query was not checked; peer stream ls shows whether it runs")
 	case len(first) == 0 && lacksColumn(err):
-		c.note("%s has no events yet, so the columns of the query were not checked; peer stream ls shows whether it runs", visible(q.Table))
+		c.Note("%s has no events yet, so the columns of the query were not checked; peer stream ls shows whether it runs", cli.Visible(q.Table))
 	case err != nil:
 		return "", liveError(err)
 	}
@@ -224,20 +225,20 @@ func liveError(err error) error {
 }
 
 // streamStopCommand returns the command `peer stream stop`.
-func streamStopCommand(c *console) *cobra.Command {
+func streamStopCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop STREAM",
 		Short: "Stop a stream, and keep its tables",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				if err := cl.StopStream(ctx, args[0]); err != nil {
 					return err
 				}
-				return c.print(struct {
+				return c.Print(struct {
 					Stopped string `json:"stopped"`
 				}{args[0]}, func(out io.Writer) {
-					fmt.Fprintf(out, "%s has ended; its tables stay, and peer stream run continues it\n", visible(args[0]))
+					fmt.Fprintf(out, "%s has ended; its tables stay, and peer stream run continues it\n", cli.Visible(args[0]))
 				})
 			})
 		},

@@ -10,14 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
-)
-
-const (
-	// maxModule is how many bytes a WebAssembly module may have.
-	maxModule = 32 << 20
-	// maxInput is how many bytes the input of a job may have.
-	maxInput = 16 << 20
 )
 
 // maxTasks is how many tasks a job may have.
@@ -43,7 +37,7 @@ type submitFlags struct {
 }
 
 // submitCommand returns the command `peer submit`.
-func submitCommand(c *console) *cobra.Command {
+func submitCommand(c *cli.Console) *cobra.Command {
 	var f submitFlags
 	cmd := &cobra.Command{
 		Use:   "submit {NAME | FILE.wasm | wasm:HASH}",
@@ -67,23 +61,23 @@ busier than others.`,
 		Example: "  peer submit sha256 --text 'item {i}' --n 1000\n  peer submit wordcount --input-file book.txt\n  peer submit filter.wasm --input-file - < data\n  peer submit words.wasm --each songs/ --grant songs",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			spec, err := c.jobSpec(args[0], f)
+			spec, err := jobSpec(c, args[0], f)
 			if err != nil {
 				return err
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				id, err := cl.Submit(ctx, spec)
 				if err != nil {
 					return err
 				}
 				if !f.wait {
-					return c.printSubmitted(ctx, cl, id, len(spec.Inputs))
+					return printSubmitted(ctx, c, cl, id, len(spec.Inputs))
 				}
-				job, err := c.follow(ctx, cl, id, unknownFunction)
+				job, err := followJob(ctx, c, cl, id, unknownFunction)
 				if err != nil {
 					return err
 				}
-				return c.printOutcome(ctx, cl, job)
+				return printOutcome(ctx, c, cl, job)
 			})
 		},
 	}
@@ -102,40 +96,40 @@ busier than others.`,
 	flags.BoolVar(&f.wait, "wait", true, "wait for the results")
 	flags.DurationVar(&f.limit, "limit", 0, "time limit of each attempt at a task; 0 is the default of the peer that runs it")
 	flags.Int64Var(&f.memory, "memory", 0, "memory limit of a WebAssembly task in `bytes`, such as 512MiB; 0 is the default of the peer that runs it")
-	takeSizes(flags, "memory")
+	cli.TakeSizes(flags, "memory")
 	return cmd
 }
 
 // jobSpec returns the job that the flags describe. code is the name of a function, "wasm:" and a hash, or
 // the path of a module. It reads the module and the input.
-func (c *console) jobSpec(code string, f submitFlags) (client.JobSpec, error) {
+func jobSpec(c *cli.Console, code string, f submitFlags) (client.JobSpec, error) {
 	spec := client.JobSpec{Code: client.Code{Func: code}, Time: f.limit, Memory: f.memory, Grant: f.grant, Durable: f.durable, Verify: f.verify, Priority: f.priority, Retries: f.retries, Deadline: f.deadline}
 	switch {
 	case f.n < 1 || f.n > maxTasks:
-		return spec, usage("peer submit", "--n must be from 1 to %d, not %d", maxTasks, f.n)
+		return spec, cli.Usage("peer submit", "--n must be from 1 to %d, not %d", maxTasks, f.n)
 	case f.each != "" && (f.input+f.inputFile+f.text != "" || f.n != 1):
-		return spec, usage("peer submit", "--each makes the inputs; leave --input and --n out")
+		return spec, cli.Usage("peer submit", "--each makes the inputs; leave --input and --n out")
 	case f.limit < 0 || f.memory < 0 || f.deadline < 0:
-		return spec, usage("peer submit", "--limit, --memory and --deadline must not be negative")
+		return spec, cli.Usage("peer submit", "--limit, --memory and --deadline must not be negative")
 	}
 	if hash, ok := strings.CutPrefix(code, "wasm:"); ok {
 		spec.Code = client.Code{Hash: hash}
 	} else if strings.HasSuffix(code, ".wasm") {
-		module, err := readModule(code)
+		module, err := cli.ReadModule(code)
 		if err != nil {
 			return spec, err
 		}
 		spec.Code = client.Code{Module: module}
 	}
 	if spec.Code.Func != "" && spec.Memory != 0 {
-		c.warn("--memory does nothing for a function of Go, which shares the memory of the peer that runs it")
+		c.Warn("--memory does nothing for a function of Go, which shares the memory of the peer that runs it")
 		spec.Memory = 0
 	}
 	if f.each != "" {
 		spec.Each = f.each
 		return spec, nil
 	}
-	input, text, isText, err := c.jobInput(f)
+	input, text, isText, err := jobInput(c, f)
 	if err != nil {
 		return spec, err
 	}
@@ -149,25 +143,9 @@ func (c *console) jobSpec(code string, f submitFlags) (client.JobSpec, error) {
 	return spec, nil
 }
 
-// readModule reads a file, and checks that it begins like a WebAssembly module.
-func readModule(path string) ([]byte, error) {
-	module, err := readFile(path, maxModule)
-	if err != nil {
-		return nil, err
-	}
-	if !strings.HasPrefix(string(module), "\x00asm") {
-		return nil, &client.Error{
-			Code:    client.CodeNotWasm,
-			Message: fmt.Sprintf("%s is not a WebAssembly module", path),
-			Fix:     "GOOS=wasip1 GOARCH=wasm go build -o " + path,
-		}
-	}
-	return module, nil
-}
-
 // printSubmitted prints the ID of a job that was submitted, without waiting for it. tasks is 0 if the peer
 // made the list of tasks; then the peer is asked for their number.
-func (c *console) printSubmitted(ctx context.Context, cl *client.Client, id string, tasks int) error {
+func printSubmitted(ctx context.Context, c *cli.Console, cl *client.Client, id string, tasks int) error {
 	if tasks == 0 {
 		job, err := cl.JobPart(ctx, withoutResults(id))
 		if err != nil {
@@ -179,11 +157,37 @@ func (c *console) printSubmitted(ctx context.Context, cl *client.Client, id stri
 		Job   string `json:"job"`
 		Tasks int    `json:"tasks"`
 	}{id, tasks}
-	return c.print(doc, func(out io.Writer) {
-		if c.quiet {
+	return c.Print(doc, func(out io.Writer) {
+		if c.Quiet {
 			fmt.Fprintln(out, id)
 			return
 		}
-		fmt.Fprintf(out, "job %s of %s is under way; see it with: %s\n", id, count(tasks, "task"), c.addHome("peer job show "+id))
+		fmt.Fprintf(out, "job %s of %s is under way; see it with: %s\n", id, cli.Count(tasks, "task"), c.AddHome("peer job show "+id))
 	})
+}
+
+// jobInput returns the input of a job from the flags --input, --input-file and --text of `peer submit`. If
+// it is a text, isText is set, and text may still have {i} in it, for which each task gets its number.
+func jobInput(c *cli.Console, f submitFlags) (input []byte, text string, isText bool, err error) {
+	switch {
+	case f.inputFile != "":
+		if f.input != "" || f.text != "" {
+			break
+		}
+		if f.inputFile == "-" {
+			input, err = cli.ReadAll(c.In, "standard input", cli.MaxInput)
+		} else {
+			input, err = cli.ReadFile(f.inputFile, cli.MaxInput)
+		}
+		return input, "", false, err
+	case f.text != "":
+		if f.input != "" {
+			break
+		}
+		return nil, f.text, true, nil
+	default:
+		input, isText, err = c.ReadInput(f.input)
+		return input, f.input, isText, err
+	}
+	return nil, "", false, cli.Usage("peer submit", "--input, --input-file and --text are three ways to name one input; give one of them")
 }

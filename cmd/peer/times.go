@@ -7,11 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // timesCommand returns the command `peer times`.
-func timesCommand(c *console) *cobra.Command {
+func timesCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "times [PEER]",
 		Short: "Show where the time of the last 15 minutes went",
@@ -32,7 +33,7 @@ took. A name in brackets is the peer that answered.
   awake         a timer fires late: the process was halted, or had no processor`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				peers, err := cl.Times(ctx)
 				if err != nil {
 					return err
@@ -42,7 +43,7 @@ took. A name in brackets is the peer that answered.
 						return err
 					}
 				}
-				return c.print(peers, func(out io.Writer) { c.printTimes(out, peers) })
+				return c.Print(peers, func(out io.Writer) { printTimes(c, out, peers) })
 			})
 		},
 	}
@@ -51,7 +52,7 @@ took. A name in brackets is the peer that answered.
 // timesOf returns the times of the peer with a name or an ID.
 func timesOf(peers []client.PeerTimes, name string) ([]client.PeerTimes, error) {
 	for i, p := range peers {
-		if name == p.Name || name == p.ID || name == shortID(p.ID) {
+		if name == p.Name || name == p.ID || name == cli.ShortID(p.ID) {
 			return peers[i : i+1], nil
 		}
 	}
@@ -59,25 +60,25 @@ func timesOf(peers []client.PeerTimes, name string) ([]client.PeerTimes, error) 
 }
 
 // printTimes prints a table with the stages of each peer.
-func (c *console) printTimes(out io.Writer, peers []client.PeerTimes) {
-	t := newTable("PEER", "STAGE", "COUNT\t", "P50\t", "P99\t", "MOST\t", "SUM\t")
+func printTimes(c *cli.Console, out io.Writer, peers []client.PeerTimes) {
+	t := cli.NewTable("PEER", "STAGE", "COUNT\t", "P50\t", "P99\t", "MOST\t", "SUM\t")
 	for _, p := range peers {
 		name := p.Name
 		if name == "" {
-			name = shortID(p.ID)
+			name = cli.ShortID(p.ID)
 		}
 		if p.Error != "" {
-			t.row(name, "no answer", "", "", "", "", "")
+			t.Row(name, "no answer", "", "", "", "", "")
 		}
 		for _, s := range p.Stages {
 			stage := s.Stage
 			if s.Of != "" {
 				stage += " (" + s.Of + ")"
 			}
-			t.row(name, stage, s.Count, inMS(s.P50), inMS(s.P99), inMS(s.Most), inMS(s.Sum))
+			t.Row(name, stage, s.Count, inMS(s.P50), inMS(s.P99), inMS(s.Most), inMS(s.Sum))
 		}
 	}
-	t.write(c, out)
+	t.Write(c, out)
 }
 
 // inMS returns milliseconds in a unit that suits them.

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // topCommand returns the command `peer top`.
-func topCommand(c *console) *cobra.Command {
+func topCommand(c *cli.Console) *cobra.Command {
 	var every time.Duration
 	var n int
 	cmd := &cobra.Command{
@@ -25,14 +26,14 @@ it prints once, or --count times.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every < 100*time.Millisecond || n < 0 {
-				return usage("peer top", "--every must be at least 100ms, and --count not negative")
+				return cli.Usage("peer top", "--every must be at least 100ms, and --count not negative")
 			}
-			live := isTerminal(c.out) && !c.json
+			live := cli.IsTerminal(c.Out) && !c.JSON
 			if n == 0 && !live {
 				n = 1
 			}
-			return c.withPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				return c.top(ctx, cl, every, n, live && n != 1)
+			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+				return showTop(ctx, c, cl, every, n, live && n != 1)
 			})
 		},
 	}
@@ -41,9 +42,9 @@ it prints once, or --count times.`,
 	return cmd
 }
 
-// top prints the load of all peers n times, or until ctx ends if n is 0. If live is set, each table
+// showTop prints the load of all peers n times, or until ctx ends if n is 0. If live is set, each table
 // replaces the one before.
-func (c *console) top(ctx context.Context, cl *client.Client, every time.Duration, n int, live bool) error {
+func showTop(ctx context.Context, c *cli.Console, cl *client.Client, every time.Duration, n int, live bool) error {
 	var before map[string]client.TaskCounts
 	var at time.Time
 	for i := 0; ; i++ {
@@ -52,11 +53,11 @@ func (c *console) top(ctx context.Context, cl *client.Client, every time.Duratio
 			return err
 		}
 		now := time.Now()
-		err = c.print(peers, func(out io.Writer) {
+		err = c.Print(peers, func(out io.Writer) {
 			if live {
 				fmt.Fprint(out, "\x1b[H\x1b[2J") // ANSI escape sequences: cursor to the top left, clear the screen
 			}
-			c.printLoads(out, peers, before, now.Sub(at))
+			printLoads(c, out, peers, before, now.Sub(at))
 		})
 		if err != nil || i+1 == n {
 			return err
@@ -75,11 +76,11 @@ func (c *console) top(ctx context.Context, cl *client.Client, every time.Duratio
 
 // printLoads prints a table with the load of each peer. before has the counts at the previous look, which
 // was since ago. They give the rates per second.
-func (c *console) printLoads(out io.Writer, peers []client.PeerLoad, before map[string]client.TaskCounts, since time.Duration) {
-	t := newTable("PEER", "WORKERS\t", "RUNNING\t", "QUEUED\t", "DONE\t", "STOLEN IN\t", "STOLEN OUT\t", "STEALS\t", "DONE/S\t", "STEALS/S\t")
+func printLoads(c *cli.Console, out io.Writer, peers []client.PeerLoad, before map[string]client.TaskCounts, since time.Duration) {
+	t := cli.NewTable("PEER", "WORKERS\t", "RUNNING\t", "QUEUED\t", "DONE\t", "STOLEN IN\t", "STOLEN OUT\t", "STEALS\t", "DONE/S\t", "STEALS/S\t")
 	for _, p := range peers {
 		if p.Error != "" {
-			t.row(topName(p), "", "", "", "", "", "", "", "", "no answer")
+			t.Row(topName(p), "", "", "", "", "", "", "", "", "no answer")
 			continue
 		}
 		doneRate, stealRate := "", ""
@@ -88,9 +89,9 @@ func (c *console) printLoads(out io.Writer, peers []client.PeerLoad, before map[
 			doneRate = fmt.Sprintf("%.0f", float64(p.Tasks.Done-b.Done)/since.Seconds())
 			stealRate = fmt.Sprintf("%.0f", float64(p.Tasks.Steals-b.Steals)/since.Seconds())
 		}
-		t.row(topName(p), p.Slots, p.Tasks.Running, p.Tasks.Queued, p.Tasks.Done, p.Tasks.StolenIn, p.Tasks.StolenOut, p.Tasks.Steals, doneRate, stealRate)
+		t.Row(topName(p), p.Slots, p.Tasks.Running, p.Tasks.Queued, p.Tasks.Done, p.Tasks.StolenIn, p.Tasks.StolenOut, p.Tasks.Steals, doneRate, stealRate)
 	}
-	t.write(c, out)
+	t.Write(c, out)
 }
 
 // topName returns the name of a peer, or its short ID.
@@ -98,5 +99,5 @@ func topName(p client.PeerLoad) string {
 	if p.Name != "" {
 		return p.Name
 	}
-	return shortID(p.ID)
+	return cli.ShortID(p.ID)
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // traceCommand returns the command `peer trace`.
-func traceCommand(c *console) *cobra.Command {
+func traceCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "trace KEY",
 		Short: "Show the replicas of a key, and its lookup path",
@@ -26,27 +27,20 @@ incarnation of a peer identifies its disk: it changes when the peer returns with
 an empty home.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				trace, err := cl.Trace(ctx, args[0])
 				if err != nil {
 					return err
 				}
-				names := namesOf(ctx, cl)
-				return c.print(trace, func(out io.Writer) { c.printTrace(out, trace, names) })
+				names := cli.NamesOf(ctx, cl)
+				return c.Print(trace, func(out io.Writer) { printTrace(c, out, trace, names) })
 			})
 		},
 	}
 }
 
-// wayNames are the names of the lookup algorithms that `peer trace` compares.
-var wayNames = map[client.Way]string{
-	client.WayTable:    "Chorus",
-	client.WayChord:    "plain Chord",
-	client.WayKademlia: "Kademlia",
-}
-
 // printTrace prints where a key belongs, which peers store it, and how the lookups went.
-func (c *console) printTrace(out io.Writer, t client.Trace, names peerNames) {
+func printTrace(c *cli.Console, out io.Writer, t client.Trace, names cli.PeerNames) {
 	known := "no: the table does not hold the whole ring"
 	if t.OneHop {
 		known = "yes: the table holds the whole ring"
@@ -55,38 +49,38 @@ func (c *console) printTrace(out io.Writer, t client.Trace, names peerNames) {
 	if t.Moving {
 		moving = "it moves to another set of peers"
 	}
-	fields(out,
+	cli.Fields(out,
 		"key", t.Key,
 		"position", t.Position,
-		"shard", fmt.Sprintf("%d of %d, %s, epoch %d", t.Shard, t.Shards, count(t.Replicas, "replica"), t.Epoch),
+		"shard", fmt.Sprintf("%d of %d, %s, epoch %d", t.Shard, t.Shards, cli.Count(t.Replicas, "replica"), t.Epoch),
 		"moving", moving,
-		"owner", names.name(t.Owner),
+		"owner", names.Name(t.Owner),
 		"one hop", known,
 	)
 	fmt.Fprintln(out)
-	voters := newTable("KEPT BY", "ID", "INCARNATION", "STATE", "ROUND TRIP\t")
+	voters := cli.NewTable("KEPT BY", "ID", "INCARNATION", "STATE", "ROUND TRIP\t")
 	for _, v := range t.Voters {
 		state := v.State
 		if v.Next {
 			state += ", joining"
 		}
-		voters.row(names.name(v.ID), shortID(v.ID), fmt.Sprintf("%016x", v.Incarnation), state, roundTrip(v.RTTus))
+		voters.Row(names.Name(v.ID), cli.ShortID(v.ID), fmt.Sprintf("%016x", v.Incarnation), state, roundTrip(v.RTTus))
 	}
-	voters.write(c, out)
+	voters.Write(c, out)
 	fmt.Fprintln(out)
-	c.printWalks(out, t.Walks, names)
+	printWalks(c, out, t.Walks, names)
 }
 
 // printWalks prints the lookups in columns beside each other: which peers each of them asked, and what it
 // found.
-func (c *console) printWalks(out io.Writer, walks []client.Walk, names peerNames) {
+func printWalks(c *cli.Console, out io.Writer, walks []client.Walk, names cli.PeerNames) {
 	var titles []string
 	rows := 0
 	for _, w := range walks {
-		titles = append(titles, "HOP\t", strings.ToUpper(wayNames[w.Way])+" ASKS", "ROUND TRIP\t")
+		titles = append(titles, "HOP\t", strings.ToUpper(cli.WayNames[w.Way])+" ASKS", "ROUND TRIP\t")
 		rows = max(rows, len(w.Path))
 	}
-	t := newTable(titles...)
+	t := cli.NewTable(titles...)
 	for i := range rows {
 		var row []any
 		for _, w := range walks {
@@ -95,22 +89,22 @@ func (c *console) printWalks(out io.Writer, walks []client.Walk, names peerNames
 				continue
 			}
 			h := w.Path[i]
-			asked := names.name(h.Peer)
+			asked := names.Name(h.Peer)
 			if h.Error != "" {
 				asked += ": " + brief(h.Error)
 			}
 			row = append(row, h.Depth, asked, roundTrip(h.RTTus))
 		}
-		t.row(row...)
+		t.Row(row...)
 	}
 	var end []any
 	for _, w := range walks {
-		end = append(end, "", "in all", micros(w.US))
+		end = append(end, "", "in all", cli.Micros(w.US))
 	}
-	t.row(end...)
-	t.write(c, out)
+	t.Row(end...)
+	t.Write(c, out)
 	for _, w := range walks {
-		fmt.Fprintf(out, "%s %s\n", wayNames[w.Way], walkEnd(w, names))
+		fmt.Fprintf(out, "%s %s\n", cli.WayNames[w.Way], walkEnd(w, names))
 	}
 }
 
@@ -124,12 +118,12 @@ func brief(text string) string {
 }
 
 // walkEnd returns what a lookup found, and how many hops and messages that took.
-func walkEnd(w client.Walk, names peerNames) string {
-	cost := fmt.Sprintf("%s, %s", count(w.Hops, "hop"), count(w.Messages, "message"))
+func walkEnd(w client.Walk, names cli.PeerNames) string {
+	cost := fmt.Sprintf("%s, %s", cli.Count(w.Hops, "hop"), cli.Count(w.Messages, "message"))
 	if w.Error != "" || len(w.Found) == 0 {
-		return fmt.Sprintf("found nobody: %s; %s", oneLine(w.Error), cost)
+		return fmt.Sprintf("found nobody: %s; %s", cli.OneLine(w.Error), cost)
 	}
-	who := names.name(w.Found[0])
+	who := names.Name(w.Found[0])
 	if w.Hops == 0 {
 		who = "this peer"
 	}
@@ -144,5 +138,5 @@ func roundTrip(us float64) string {
 	if us == 0 {
 		return "-"
 	}
-	return micros(us)
+	return cli.Micros(us)
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -11,7 +12,7 @@ import (
 func testPing(t *testing.T, from, to *process) {
 	var status client.Status
 	to.doc(&status, "status")
-	for _, who := range []string{status.Name, status.ID, shortID(status.ID)} {
+	for _, who := range []string{status.Name, status.ID, cli.ShortID(status.ID)} {
 		var pong client.Pong
 		from.doc(&pong, "ping", who)
 		if pong.Peer != status.ID || pong.RTTus <= 0 || pong.Via != client.ViaDirect || pong.Transport != "tcp" {
@@ -92,8 +93,8 @@ func TestRingNamesWhoDisagrees(t *testing.T) {
 		Peers: []client.PeerInfo{{ID: "id-of-ada", Name: "ada"}, {ID: "id-of-bob", Name: "bob"}}, Agree: 1, Of: 2, Disagrees: []string{"id-of-bob"},
 	}
 	var out strings.Builder
-	c := newConsole()
-	c.printRing(&out, ring)
+	c := cli.New()
+	printRing(c, &out, ring)
 	if !strings.HasSuffix(out.String(), "1 of 2 agree; another ring is seen by bob\n") {
 		t.Errorf("ring:\n%s", out.String())
 	}
@@ -107,7 +108,7 @@ func TestTraceOfUnreachable(t *testing.T) {
 	} {
 		var out strings.Builder
 		walk := client.Walk{Way: client.WayKademlia, Found: []string{"id-of-cyd"}, Path: []client.Hop{{Peer: "id-of-bob", Depth: 1, Error: text}}}
-		newConsole().printWalks(&out, []client.Walk{walk}, peerNames{"id-of-bob": "bob"})
+		printWalks(cli.New(), &out, []client.Walk{walk}, cli.PeerNames{"id-of-bob": "bob"})
 		if lines := strings.Split(out.String(), "\n"); len(lines) != 5 || strings.Join(strings.Fields(lines[1]), " ") != "1 "+want+" -" {
 			t.Errorf("want %s:\n%s", want, out.String())
 		}

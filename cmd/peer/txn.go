@@ -12,12 +12,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/units"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // txnCommand returns the command `peer txn`.
-func txnCommand(c *console) *cobra.Command {
+func txnCommand(c *cli.Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "txn {[if COND...] STEP... [else STEP...] | -}",
 		Short: "Read and change several keys atomically, on conditions",
@@ -36,21 +37,21 @@ There, put a word with spaces in double quotes, as in Go. Input that begins with
 { is a client.Txn in JSON.`,
 		Example: "  peer txn if bank/ada = 100 put bank/ada 70 put bank/bob 130\n  peer txn if jobs/7 missing put jobs/7 new else get jobs/7\n  peer txn get bank/ada get bank/bob",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := c.readTxn(args)
+			t, err := readTxn(c, args)
 			if err != nil {
 				return err
 			}
 			if len(t.Then)+len(t.Else) == 0 {
-				return usage("peer txn", "a transaction needs a step: put, del or get")
+				return cli.Usage("peer txn", "a transaction needs a step: put, del or get")
 			}
-			token, err := c.lockToken(cmd, append(t.Then, t.Else...)[0].Key)
+			token, err := lockToken(c, cmd, append(t.Then, t.Else...)[0].Key)
 			if err != nil {
 				return err
 			}
 			if t.Token == nil && token != (client.Token{}) {
 				t.Token = &token
 			}
-			return c.withClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error { return c.txn(ctx, cl, t) })
+			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error { return runTxn(ctx, c, cl, t) })
 		},
 	}
 	tokenFlag(cmd)
@@ -58,11 +59,11 @@ There, put a word with spaces in double quotes, as in Go. Input that begins with
 }
 
 // readTxn reads a transaction from the arguments or from standard input.
-func (c *console) readTxn(args []string) (t client.Txn, err error) {
+func readTxn(c *cli.Console, args []string) (t client.Txn, err error) {
 	if len(args) != 1 || args[0] != "-" {
 		return parseTxn(args)
 	}
-	text, err := readAll(c.in, "standard input", 2<<20)
+	text, err := cli.ReadAll(c.In, "standard input", 2<<20)
 	if err != nil {
 		return t, err
 	}
@@ -70,7 +71,7 @@ func (c *console) readTxn(args []string) (t client.Txn, err error) {
 		d := json.NewDecoder(bytes.NewReader(text))
 		d.DisallowUnknownFields()
 		if err := d.Decode(&t); err != nil {
-			return t, usage("peer txn", "standard input: %v", err)
+			return t, cli.Usage("peer txn", "standard input: %v", err)
 		}
 		return t, nil
 	}
@@ -92,7 +93,7 @@ func splitWords(text string) (words []string, err error) {
 		if rest[0] == '"' {
 			quoted, err := strconv.QuotedPrefix(rest)
 			if err != nil {
-				return nil, usage("peer txn", "standard input: %.40s is no text in quotes", rest)
+				return nil, cli.Usage("peer txn", "standard input: %.40s is no text in quotes", rest)
 			}
 			end = len(quoted)
 			if word, err = strconv.Unquote(quoted); err != nil {
@@ -111,7 +112,7 @@ type txnWords []string
 // take returns the next n words, which belong to what.
 func (w *txnWords) take(n int, what string) ([]string, error) {
 	if len(*w) < n {
-		return nil, usage("peer txn", "%s needs %d more", strings.TrimSpace(what+" "+strings.Join(*w, " ")), n-len(*w))
+		return nil, cli.Usage("peer txn", "%s needs %d more", strings.TrimSpace(what+" "+strings.Join(*w, " ")), n-len(*w))
 	}
 	list := (*w)[:n]
 	*w = (*w)[n:]
@@ -140,7 +141,7 @@ func parseTxn(words txnWords) (t client.Txn, err error) {
 			s, err = words.step(word)
 			*steps = append(*steps, s)
 		default:
-			err = usage("peer txn", "%q is no word of a transaction%s", word, didYouMean(word, []string{"if", "and", "then", "else", "put", "del", "get"}))
+			err = cli.Usage("peer txn", "%q is no word of a transaction%s", word, cli.DidYouMean(word, []string{"if", "and", "then", "else", "put", "del", "get"}))
 		}
 		if err != nil {
 			return t, err
@@ -172,7 +173,7 @@ func (w *txnWords) condition(after string) (client.Condition, error) {
 			is.Is, is.Value = list[1], []byte(value[0])
 		}
 	default:
-		return is, usage("peer txn", "%s %s: want one of = != < > missing exists version", list[0], list[1])
+		return is, cli.Usage("peer txn", "%s %s: want one of = != < > missing exists version", list[0], list[1])
 	}
 	return is, nil
 }
@@ -198,15 +199,15 @@ func (w *txnWords) step(do string) (s client.Step, err error) {
 				return s, err
 			}
 			if s.TTL, err = units.ParseDuration(list[1]); err != nil || s.TTL <= 0 {
-				return s, usage("peer txn", "put %s: ttl %q is not a duration such as 30s, 1h15m or 7d", s.Key, list[1])
+				return s, cli.Usage("peer txn", "put %s: ttl %q is not a duration such as 30s, 1h15m or 7d", s.Key, list[1])
 			}
 		}
 	}
 	return s, nil
 }
 
-// txn carries out a transaction, and shows what it has read.
-func (c *console) txn(ctx context.Context, cl *client.Client, t client.Txn) error {
+// runTxn carries out a transaction, and shows what it has read.
+func runTxn(ctx context.Context, c *cli.Console, cl *client.Client, t client.Txn) error {
 	otherwise := len(t.Else) > 0
 	if !otherwise {
 		for _, is := range t.If { // to say which condition did not hold
@@ -220,16 +221,16 @@ func (c *console) txn(ctx context.Context, cl *client.Client, t client.Txn) erro
 	if !r.Succeeded && !otherwise {
 		return unmet(t.If, r.Records)
 	}
-	return c.print(r, func(out io.Writer) {
+	return c.Print(r, func(out io.Writer) {
 		for _, rec := range r.Records {
 			if rec.Version == "" {
-				fmt.Fprintf(out, "%s missing\n", quoted(rec.Key))
+				fmt.Fprintf(out, "%s missing\n", cli.Quoted(rec.Key))
 			} else {
-				fmt.Fprintf(out, "%s = %s\n", quoted(rec.Key), quoted(string(rec.Value)))
+				fmt.Fprintf(out, "%s = %s\n", cli.Quoted(rec.Key), cli.Quoted(string(rec.Value)))
 			}
 		}
 		switch {
-		case c.quiet:
+		case c.Quiet:
 		case r.Succeeded:
 			fmt.Fprintf(out, "done at version %s\n", r.Version)
 		default:
@@ -251,7 +252,7 @@ func unmet(conditions []client.Condition, records []client.Record) error {
 			now = rec.Key + " does not exist"
 		}
 		if !holds(is, rec) {
-			message, fix = message+": "+now, "peer get "+shellWord(rec.Key)
+			message, fix = message+": "+now, "peer get "+cli.ShellWord(rec.Key)
 			break
 		}
 	}
@@ -270,26 +271,4 @@ func holds(is client.Condition, rec client.Record) bool {
 		return rec.Version == is.Version
 	}
 	return map[string]bool{"": order == 0, "=": order == 0, "!=": order != 0, "<": order < 0, ">": order > 0}[is.Is]
-}
-
-// tokenFlag adds the flag --token to a command that writes.
-func tokenFlag(cmd *cobra.Command) {
-	cmd.Flags().String("token", "", "write only while the lock with this `token` is held; under peer lock, the default is its token for keys of the same namespace")
-}
-
-// lockToken returns the token that a write of a key shows: that of --token or, under peer lock, of the lock that is held
-// in the same namespace. Without either it is the zero token.
-func (c *console) lockToken(cmd *cobra.Command, key string) (client.Token, error) {
-	flag := cmd.Flags().Lookup("token")
-	text := flag.Value.String()
-	if text == "" && !flag.Changed {
-		ns, _, _ := strings.Cut(key, "/")
-		if held := c.getenv(lockTokenEnv); strings.HasPrefix(held, ns+"/") {
-			text = held
-		}
-	}
-	if text == "" {
-		return client.Token{}, nil
-	}
-	return client.ParseToken(text)
 }

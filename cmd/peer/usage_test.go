@@ -251,3 +251,11 @@ func TestDiskFull(t *testing.T) {
 	s := newShell(t)
 	s.run("init", "--open", "--home", filepath.Join(disk, "home")).fails(client.CodeDiskFull)
 }
+
+func TestCodesAreDocumented(t *testing.T) {
+	for _, code := range client.ErrorCodes() {
+		if code.Doc() == "" || code.Exit() == 0 {
+			t.Errorf("%s: exit %d, doc %q", code, code.Exit(), code.Doc())
+		}
+	}
+}

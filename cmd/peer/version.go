@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay"
 )
 
@@ -21,14 +22,14 @@ type versionDoc struct {
 }
 
 // versionCommand returns the command `peer version`.
-func versionCommand(c *console) *cobra.Command {
+func versionCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Show the version of this program",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			v := version()
-			return c.print(v, func(out io.Writer) {
+			return c.Print(v, func(out io.Writer) {
 				fmt.Fprintf(out, "peer %s (%s, %s/%s)\n", v.Version, v.Go, v.OS, v.Arch)
 			})
 		},

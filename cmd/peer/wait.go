@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -21,8 +22,8 @@ const (
 )
 
 // waitCommand returns the command `peer wait`.
-func waitCommand(c *console) *cobra.Command {
-	well := newChoice("stop", "well")
+func waitCommand(c *cli.Console) *cobra.Command {
+	well := cli.NewChoice("stop", "well")
 	cmd := &cobra.Command{
 		Use:   "wait",
 		Short: "Wait until the ring is healthy and this peer may be stopped",
@@ -43,7 +44,7 @@ after --timeout. With --for well the command only waits for a healthy ring.`,
 		Example: "  peer wait && systemctl restart chorus\n  peer wait --for well --timeout 10m",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.waitWell(cmd.Context(), well.value == "stop")
+			return waitWell(cmd.Context(), c, well.Value == "stop")
 		},
 	}
 	cmd.Flags().Var(well, "for", "what to wait for: well is a healthy ring; stop also requires that this peer may be stopped")
@@ -52,8 +53,8 @@ after --timeout. With --for well the command only waits for a healthy ring.`,
 
 // waitWell waits until all is well in the ring and, if stop is set, until this peer may be stopped. It
 // prints what it waits for.
-func (c *console) waitWell(ctx context.Context, stop bool) error {
-	if err := c.awaitPeer(ctx); err != nil {
+func waitWell(ctx context.Context, c *cli.Console, stop bool) error {
+	if err := awaitPeer(ctx, c); err != nil {
 		return err
 	}
 	var last client.Health
@@ -62,10 +63,10 @@ func (c *console) waitWell(ctx context.Context, stop bool) error {
 		last = h
 		if what := strings.Join(waitsFor(h, stop), "; "); what != told && what != "" && time.Since(at) > waitingNoteInterval {
 			told, at = what, time.Now()
-			c.note("waiting: %s", visible(what))
+			c.Note("waiting: %s", cli.Visible(what))
 		}
 	}
-	err := c.withPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
+	err := c.WithPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		var err error
 		if stop {
 			last, err = cl.WaitWell(ctx, look)
@@ -79,16 +80,16 @@ func (c *console) waitWell(ctx context.Context, stop bool) error {
 		return err
 	})
 	if errors.Is(err, context.DeadlineExceeded) || client.AsError(err) != nil && client.AsError(err).Code == client.CodeTimeout {
-		return c.notWell(last, stop, client.CodeTimeout, fmt.Sprintf("after %v", c.timeout))
+		return notWell(c, last, stop, client.CodeTimeout, fmt.Sprintf("after %v", c.Timeout))
 	}
 	if err != nil {
 		return err
 	}
 	if stop && !last.MayStop {
-		return c.notWell(last, stop, client.CodeUnhealthy, "all is well")
+		return notWell(c, last, stop, client.CodeUnhealthy, "all is well")
 	}
-	return c.print(last, func(out io.Writer) {
-		fmt.Fprintf(out, "all is well: %s, and every key has its copies", count(last.Peers, "peer"))
+	return c.Print(last, func(out io.Writer) {
+		fmt.Fprintf(out, "all is well: %s, and every key has its copies", cli.Count(last.Peers, "peer"))
 		if last.MayStop {
 			fmt.Fprint(out, "; this peer may be stopped")
 		}
@@ -98,9 +99,9 @@ func (c *console) waitWell(ctx context.Context, stop bool) error {
 
 // notWell returns the error for a ring that is not well, or a peer that may not be stopped. With -o json it
 // also prints the last state.
-func (c *console) notWell(h client.Health, stop bool, code client.ErrorCode, when string) error {
-	if c.json {
-		if err := c.print(h, nil); err != nil {
+func notWell(c *cli.Console, h client.Health, stop bool, code client.ErrorCode, when string) error {
+	if c.JSON {
+		if err := c.Print(h, nil); err != nil {
 			return err
 		}
 	}
@@ -114,20 +115,20 @@ func (c *console) notWell(h client.Health, stop bool, code client.ErrorCode, whe
 // waitsFor returns the reasons for waiting, for people.
 func waitsFor(h client.Health, stop bool) []string {
 	if stop && !h.MayStop && len(h.Why) == 0 {
-		return []string{fmt.Sprintf("while this peer is stopped, %s cannot be used: %s", count(h.StopKeys, "key"), h.StopWhy)}
+		return []string{fmt.Sprintf("while this peer is stopped, %s cannot be used: %s", cli.Count(h.StopKeys, "key"), h.StopWhy)}
 	}
 	return h.Why
 }
 
 // awaitPeer returns when a peer runs in the home. If --timeout was not given it does not wait for one.
-func (c *console) awaitPeer(ctx context.Context) error {
-	if c.noTimeLimit {
+func awaitPeer(ctx context.Context, c *cli.Console) error {
+	if c.NoTimeLimit {
 		return nil
 	}
-	end := time.Now().Add(c.timeout)
+	end := time.Now().Add(c.Timeout)
 	for told := false; ; told = true {
 		bounded, cancel := context.WithDeadline(ctx, end)
-		cl, err := c.dial(bounded)
+		cl, err := c.Dial(bounded)
 		cancel()
 		if err == nil {
 			return cl.Close()
@@ -136,7 +137,7 @@ func (c *console) awaitPeer(ctx context.Context) error {
 			return err
 		}
 		if !told {
-			c.note("waiting: no peer is running in %s", c.home)
+			c.Note("waiting: no peer is running in %s", c.Home)
 		}
 		select {
 		case <-time.After(peerPoll):

@@ -1,76 +1,22 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-func TestWaiter(t *testing.T) {
-	const job = "waiting for the job to end"
-	for name, test := range map[string]struct {
-		console console
-		do      func(c *console)
-		want    string
-	}{
-		"quick":  {do: func(*console) { time.Sleep(time.Second) }},
-		"slow":   {do: func(*console) { time.Sleep(time.Hour) }, want: job + "\n"},
-		"quiet":  {console: console{quiet: true}, do: func(*console) { time.Sleep(time.Hour) }},
-		"json":   {console: console{json: true}, do: func(*console) { time.Sleep(time.Hour) }},
-		"idle":   {do: func(c *console) { defer c.waiter.waitFor("")(); time.Sleep(time.Hour) }},
-		"prompt": {do: func(c *console) { fmt.Fprint(c.err, "passphrase: "); time.Sleep(time.Hour) }, want: "passphrase: "},
-		"input": {
-			do:   func(c *console) { _, _ = io.ReadAll(c.in) },
-			want: "waiting for standard input (in a terminal, Ctrl-D ends it)\n",
-		},
-		"following": {do: func(c *console) {
-			c.waiter.untilOutput()
-			fmt.Fprintln(c.out, "row")
-			time.Sleep(time.Hour)
-		}},
-		"printing": {do: func(c *console) {
-			for range 100 {
-				time.Sleep(time.Second)
-				fmt.Fprintln(c.out, "row")
-			}
-		}},
-		"progress": {do: func(c *console) {
-			for i := range 3 {
-				c.progress("%d of 3", i)
-				time.Sleep(20 * time.Second)
-			}
-		}, want: job + ": 0 of 3\n" + job + ": 1 of 3\n"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var said bytes.Buffer
-			in, typed := io.Pipe()
-			defer time.AfterFunc(time.Minute, func() { typed.Close() }).Stop()
-			c := &test.console
-			c.in, c.out, c.err = in, io.Discard, &said
-			c.watchSilence("the job to end")
-			test.do(c)
-			c.waiter.stop()
-			if said.String() != test.want {
-				t.Errorf("%s: %q, want %q", name, said.String(), test.want)
-			}
-		})
-	}
-}
-
 func TestCommandWaits(t *testing.T) {
-	root := newRoot(&console{})
+	root := newRoot(&cli.Console{})
 	for path, reason := range commandWaits {
 		if cmd, _, err := root.Find(strings.Fields(path)[1:]); err != nil || cmd.CommandPath() != path {
 			t.Errorf("there is no command %s", path)
@@ -99,7 +45,7 @@ func beginCommand(t *testing.T, home, line string) <-chan string {
 	t.Cleanup(func() { cancel(); <-ended })
 	go func() {
 		defer close(ended)
-		c := &console{in: strings.NewReader("{}\n"), out: io.Discard, err: said, getenv: func(string) string { return "" }}
+		c := &cli.Console{In: strings.NewReader("{}\n"), Out: io.Discard, Err: said, Getenv: func(string) string { return "" }}
 		execute(ctx, c, append(strings.Fields(line), "--home", home))
 	}()
 	return said
@@ -135,47 +81,6 @@ func TestCommandsSayWhatTheyWaitFor(t *testing.T) {
 		if got := wait.Receive(t, line, atStarting[i]); !strings.Contains(got, "still starting") {
 			t.Errorf("peer %s at a peer that is starting: %q", line, got)
 		}
-	}
-}
-
-// dial goes on once the socket is there, and gives up when the peer has.
-func TestDialWaitsForStart(t *testing.T) {
-	t.Parallel()
-	c := &console{home: t.TempDir(), timeout: time.Second}
-	home, err := bootstrap.OpenHome(c.home)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer home.Close()
-	short, cancel := context.WithTimeout(t.Context(), 2*startGrace)
-	defer cancel()
-	dialed := make(chan error, 1)
-	go func() {
-		cl, err := c.dial(t.Context())
-		if err == nil {
-			cl.Close()
-		}
-		dialed <- err
-	}()
-	if _, err := c.dial(short); err == nil || asError(err).Code != client.CodeTimeout {
-		t.Errorf("while the peer starts: %v", err)
-	}
-	l, err := net.Listen("unix", filepath.Join(c.home, client.SocketName))
-	if err != nil {
-		t.Skip("no socket in the folder for temporary files:", err)
-	}
-	go func() {
-		if conn, err := l.Accept(); err == nil {
-			conn.Close()
-		}
-	}()
-	if err := wait.Receive(t, "a connection", dialed); err != nil {
-		t.Error(err)
-	}
-	l.Close()
-	home.Close()
-	if _, err := c.dial(t.Context()); err == nil || asError(err).Code != client.CodeNoPeer {
-		t.Errorf("after the peer has ended: %v", err)
 	}
 }
 

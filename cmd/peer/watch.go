@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -20,7 +21,7 @@ import (
 const cursorInterval = time.Second
 
 // watchCommand returns the command `peer watch`.
-func watchCommand(c *console) *cobra.Command {
+func watchCommand(c *cli.Console) *cobra.Command {
 	var spec client.WatchSpec
 	var file string
 	var count int
@@ -48,29 +49,29 @@ With --registers the command prints changes of registers, which peer put
 		RunE: func(cmd *cobra.Command, args []string) error {
 			spec.Prefix = args[0]
 			if count < 0 {
-				return usage("peer watch", "--count must not be negative, got %d", count)
+				return cli.Usage("peer watch", "--count must not be negative, got %d", count)
 			}
 			if file != "" {
 				b, err := os.ReadFile(file)
 				switch {
 				case errors.Is(err, fs.ErrNotExist):
 				case err != nil:
-					return readError(file, err)
+					return cli.ReadError(file, err)
 				default:
 					if spec.Cursor != "" {
-						c.warn("--cursor does nothing, since %s has a cursor", file)
+						c.Warn("--cursor does nothing, since %s has a cursor", file)
 					}
 					spec.Cursor = strings.TrimSpace(string(b))
 				}
 			}
-			return c.whileReadClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
+			return c.WithFollowingClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				w, err := cl.Watch(ctx, spec)
 				if err != nil {
 					return err
 				}
-				shown, err := c.showEvents(ctx, w, file, count)
+				shown, err := showEvents(ctx, c, w, file, count)
 				if errors.Is(err, context.DeadlineExceeded) {
-					err = c.watched(spec.Prefix, shown, count)
+					err = watchEnd(c, spec.Prefix, shown, count)
 				}
 				end, cancel := context.WithTimeout(context.WithoutCancel(ctx), cursorInterval)
 				defer cancel()
@@ -91,8 +92,8 @@ With --registers the command prints changes of registers, which peer put
 //
 // If file is not "", it keeps the cursor there, so that the next watch can go on. The cursor is saved after
 // the events before it were printed. So an event may be shown twice after a crash, but none is left out.
-func (c *console) showEvents(ctx context.Context, w *client.Watch, file string, count int) (n int, err error) {
-	out := bufio.NewWriter(c.out)
+func showEvents(ctx context.Context, c *cli.Console, w *client.Watch, file string, count int) (n int, err error) {
+	out := bufio.NewWriter(c.Out)
 	saved, cursor := time.Time{}, ""
 	save := func() error {
 		if file == "" || cursor == w.Cursor() {
@@ -107,7 +108,7 @@ func (c *console) showEvents(ctx context.Context, w *client.Watch, file string, 
 		if err != nil {
 			return n, err
 		}
-		if err := c.printEvent(out, e); err != nil {
+		if err := printEvent(c, out, e); err != nil {
 			return n, err
 		}
 		if w.Buffered() > 0 {
@@ -125,27 +126,27 @@ func (c *console) showEvents(ctx context.Context, w *client.Watch, file string, 
 	return n, nil
 }
 
-// watched returns how a watch ends after --timeout: without an error, unless it was to show count events.
-func (c *console) watched(prefix string, shown, count int) error {
+// watchEnd returns how a watch ends after --timeout: without an error, unless it was to show count events.
+func watchEnd(c *cli.Console, prefix string, shown, count int) error {
 	if count > 0 {
 		return &client.Error{
 			Code:    client.CodeTimeout,
-			Message: fmt.Sprintf("watch %s: %d of %d changes within %v", prefix, shown, count, c.timeout),
-			Fix:     fmt.Sprintf("the same command with --timeout %v", 2*c.timeout),
+			Message: fmt.Sprintf("watch %s: %d of %d changes within %v", prefix, shown, count, c.Timeout),
+			Fix:     fmt.Sprintf("the same command with --timeout %v", 2*c.Timeout),
 		}
 	}
-	if shown == 0 && !c.json {
-		c.note("no key that begins with %q changed within %v", prefix, c.timeout)
+	if shown == 0 && !c.JSON {
+		c.Note("no key that begins with %q changed within %v", prefix, c.Timeout)
 	}
 	return nil
 }
 
 // printEvent writes an event on a line of its own.
-func (c *console) printEvent(out *bufio.Writer, e client.Event) error {
-	if c.json {
+func printEvent(c *cli.Console, out *bufio.Writer, e client.Event) error {
+	if c.JSON {
 		return json.NewEncoder(out).Encode(e)
 	}
-	_, err := fmt.Fprintln(out, strings.TrimSpace(e.Kind+" "+quoted(e.Key)))
+	_, err := fmt.Fprintln(out, strings.TrimSpace(e.Kind+" "+cli.Quoted(e.Key)))
 	return err
 }
 
@@ -156,7 +157,7 @@ func replaceFile(path, text string) error {
 		err = os.Rename(path+".new", path)
 	}
 	if err != nil {
-		return writeError(path, err)
+		return cli.WriteError(path, err)
 	}
 	return nil
 }
