@@ -104,7 +104,6 @@ var examplePages = map[string]examplePage{
 	}},
 	"measure.md": {notes: map[string]exampleNote{
 		"peer bench":                 takesLong,
-		"slow disk:":                 notCommands,
 		"peer netsim":                takesLong,
 		"peer bench wasm":            {long: true, before: "GOOS=wasip1 GOARCH=wasm go build -o upper.wasm ./compute/wasm/example/upper"},
 		"peer bench choose":          {long: true, prints: `consistency: Take`},
