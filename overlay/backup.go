@@ -11,12 +11,12 @@ import (
 // Backup writes all that the ring holds, and this peer's home, to w while both are in use: see [client.Client.Backup],
 // which says what is in a backup for certain. A guest cannot make one.
 func (n *Node) Backup(ctx context.Context, w io.Writer, o client.BackupOptions) (client.BackupSummary, error) {
-	return n.control.Backup(ctx, w, o)
+	return n.control.Client().Backup(ctx, w, o)
 }
 
 // Restore adds to the ring what a backup has and the ring lacks: see [client.Client.Restore].
 func (n *Node) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreOptions) (client.BackupSummary, client.Restored, error) {
-	return n.control.Restore(ctx, r, o)
+	return n.control.Client().Restore(ctx, r, o)
 }
 
 // RestoreSpec says how a new home is made of a backup.

@@ -15,8 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
 
 // startAt starts a ring of one in home and returns its peer and a client of it.
@@ -104,7 +104,7 @@ func TestControlErrorsTravel(t *testing.T) {
 	if _, err := cl.Put(ctx, "x", make([]byte, 512<<10+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("value beyond its bound: %v", err)
 	}
-	if _, err := cl.Put(ctx, "x", make([]byte, control.MaxPutRequest)); !errors.Is(err, ErrTooLarge) {
+	if _, err := cl.Put(ctx, "x", make([]byte, wire.CallOf(wire.MethodCtlPut).MaxBytes)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("request beyond its bound: %v", err)
 	}
 	if err := cl.Leave(ctx); !errors.Is(err, ErrLastPeer) {

@@ -23,55 +23,17 @@ import (
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// The decided cells of the gate: what each door needs. A handler that is not here fails the
-// test, as does a protocol.
-var (
-	decidedCalls = map[string]rpc.Role{
-		// A guest follows the ring's addresses and decrees, and sets its clock beside others'.
-		"ping": rpc.RoleRead, "ring.peers": rpc.RoleRead, "ring.decrees": rpc.RoleRead, "ring.clock": rpc.RoleRead,
-		"ring": rpc.RoleMember, "ring.plain": rpc.RoleMember, "ring.member": rpc.RoleMember, "ring.report": rpc.RoleMember,
-		"task": rpc.RoleMember, "task.load": rpc.RoleMember, "task.runs": rpc.RoleMember, "ring.times": rpc.RoleMember, "ring.findings": rpc.RoleMember, "task.owns": rpc.RoleMember, "task.hear": rpc.RoleMember, "task.live": rpc.RoleMember,
-		// Members alone write blocks and read them. Of a guest's run its member is the owner.
-		"blocks.read": rpc.RoleMember, "blocks.runs": rpc.RoleMember, "blocks.ended": rpc.RoleMember, "blocks.taken": rpc.RoleMember,
-		"store.write": rpc.RoleMember, "store.writes": rpc.RoleMember, "store.read": rpc.RoleMember, "store.reads": rpc.RoleMember, "store.scan": rpc.RoleMember,
-		"store.sync": rpc.RoleMember, "store.fetch": rpc.RoleMember, "store.nodes": rpc.RoleMember, "store.horizon": rpc.RoleMember,
-		"store.forget": rpc.RoleMember, "store.hint": rpc.RoleMember, "store.fence": rpc.RoleMember, "store.fences": rpc.RoleMember, "store.scans": rpc.RoleMember, "store.room": rpc.RoleMember, "store.mark": rpc.RoleMember, "store.prepare": rpc.RoleMember, "store.accept": rpc.RoleMember, "store.cas": rpc.RoleMember,
-		"store.watch": rpc.RoleMember, "store.config": rpc.RoleMember, "store.learn": rpc.RoleMember, "store.fingerprint": rpc.RoleMember,
-		"store.export": rpc.RoleMember, "store.sample": rpc.RoleMember,
-		"log.raft": rpc.RoleMember, "log.ask": rpc.RoleMember, "log.follow": rpc.RoleMember, "log.copy": rpc.RoleMember, "log.forward": rpc.RoleMember,
-		"log.room": rpc.RoleMember, "table.append": rpc.RoleMember,
-
-		// What a member does on behalf of guests.
-		"guest.get": rpc.RoleRead, "guest.open": rpc.RoleRead, "guest.getchunk": rpc.RoleRead, "guest.list": rpc.RoleRead, "guest.register": rpc.RoleRead,
-		"guest.watch": rpc.RoleRead, "guest.watchnext": rpc.RoleRead, "guest.watchend": rpc.RoleRead,
-		"guest.namespace": rpc.RoleRead, "guest.namespaces": rpc.RoleRead, "guest.ring": rpc.RoleRead, "guest.trace": rpc.RoleRead, "guest.rest": rpc.RoleRead,
-		"guest.submit": rpc.RoleSubmit, "guest.job": rpc.RoleSubmit, "guest.jobs": rpc.RoleSubmit, "guest.wait": rpc.RoleSubmit, "guest.cancel": rpc.RoleSubmit,
-		"guest.top": rpc.RoleSubmit, "guest.parcel": rpc.RoleSubmit, "guest.results": rpc.RoleSubmit,
-		"guest.mapreduce": rpc.RoleSubmit, "guest.mapreduce.next": rpc.RoleSubmit, "guest.mapreduce.end": rpc.RoleSubmit,
-		"guest.registers": rpc.RoleRead, "guest.watchregisters": rpc.RoleRead, "guest.setregister": rpc.RoleMember, "guest.count": rpc.RoleMember,
-		"guest.put": rpc.RoleMember, "guest.del": rpc.RoleMember, "guest.swap": rpc.RoleMember, "guest.setnamespace": rpc.RoleMember, "guest.changenamespace": rpc.RoleMember,
-		"guest.begin": rpc.RoleMember, "guest.putchunk": rpc.RoleMember, "guest.commit": rpc.RoleMember, "guest.lookup": rpc.RoleMember,
-		"guest.txn": rpc.RoleMember, "guest.lock": rpc.RoleMember, "guest.guard": rpc.RoleMember, "guest.leader": rpc.RoleRead, "guest.guards": rpc.RoleRead,
-		"guest.backedup": rpc.RoleMember,
-	}
-	// Of the control socket, what no peer may call.
-	ownersCalls = []string{
-		"backup", "backupchunk", "backupordered", "backuppage", "doctor", "forget", "forget.all", "forget.plan", "grant", "health", "inputs", "invite", "leave", "overview", "peers", "ping", "restore", "restoreblock", "restoreordered", "revoke", "rotate", "runs", "sample", "status", "submitinputs", "times",
-		"run", "restorebegin", "restorekeys", "restorepublish",
-		// A guest carries these out by itself, with calls on keys.
-		"append", "readtable", "tableinfo", "tables", "maketable", "keeptable", "droptable", "madetable", "makerows", "publish", "dropmadetable", "startstream", "streams", "stopstream",
-	}
-	// Of protocols, by the end of their names. Calls have roles of their own, and what
-	// libp2p tells of a peer is no secret to those who are let in. Those that peers behind NATs
-	// need are in internal/p2p TestGateMatrixOfRelays.
-	decidedProtocols = map[string]rpc.Role{
-		"/admit/1": rpc.RoleMember, "/call/1": rpc.RoleRead, "/kad/1.0.0": rpc.RoleMember, "/ipfs/id/1.0.0": rpc.RoleRead, "/ipfs/id/push/1.0.0": rpc.RoleRead,
-		"/twin/1": rpc.RoleMember,
-	}
-)
+// decidedProtocols has the role that each protocol needs, by the end of its name. A protocol that is not here
+// fails the test. Calls have roles of their own, which TestRegistry pins. What libp2p tells of a peer is no secret
+// to those who are let in. The protocols that peers behind NATs need are in internal/p2p TestGateMatrixOfRelays.
+var decidedProtocols = map[string]rpc.Role{
+	"/admit/1": rpc.RoleMember, "/call/1": rpc.RoleRead, "/kad/1.0.0": rpc.RoleMember, "/ipfs/id/1.0.0": rpc.RoleRead, "/ipfs/id/push/1.0.0": rpc.RoleRead,
+	"/twin/1": rpc.RoleMember,
+}
 
 // credential is a kind of caller.
 type credential struct {
@@ -156,14 +118,7 @@ func TestGateMatrix(t *testing.T) {
 		t.Fatal(err)
 	}
 	calls := n.registry().List()
-	for _, l := range calls {
-		if role, ok := decidedCalls[l.Name]; !ok || l.Role != role {
-			t.Errorf("%s needs role %s, decided is %s (%v): decide who may call it", l.Name, l.Role, role, ok)
-		}
-	}
-	if len(calls) != len(decidedCalls) {
-		t.Errorf("%d handlers, %d are decided", len(calls), len(decidedCalls))
-	}
+	checkRegistry(t, calls)
 	served := make(map[rpc.Method]bool)
 	for _, l := range calls {
 		served[l.Method] = true
@@ -172,9 +127,8 @@ func TestGateMatrix(t *testing.T) {
 		if l.Role != rpc.RoleControl {
 			t.Errorf("%s on the control socket needs role %s", l.Name, l.Role)
 		}
-		name := strings.TrimPrefix(l.Name, "control.")
-		if owners := slices.Contains(ownersCalls, name); owners == served[l.Method] {
-			t.Errorf("%s: for its owner alone %v, for guests %v: decide", l.Name, owners, served[l.Method])
+		if owners := wire.CallOf(l.Method).Role == rpc.RoleControl; owners == served[l.Method] {
+			t.Errorf("%s: for its owner alone %v, for guests %v", l.Name, owners, served[l.Method])
 		}
 		if served[l.Method] {
 			continue

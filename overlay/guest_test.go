@@ -129,6 +129,7 @@ func checkRefusals(t *testing.T, g *Node, role string) {
 		"datastore":     func() error { return g.Datastore("k").Put(ctx, datastore.NewKey("x"), nil) },
 		"leave":         func() error { return g.Leave(ctx) },
 		"forget":        func() error { _, err := g.Forget(ctx, client.ForgetSpec{Peer: g.ID()}); return err },
+		"times":         func() error { _, err := g.Times(ctx); return err },
 		"invite":        func() error { _, err := g.Invite(ctx, client.InviteSpec{}); return err },
 		"look up often": func() error { _, err := g.Lookups(ctx, client.LookupSpec{Count: 1, Way: client.WayTable}); return err },
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
 )
 
@@ -17,10 +18,16 @@ var rewrite = flag.Bool("rewrite", false, "rewrite golden files")
 // TestRegistry pins what other peers may call: numbers, names, roles and limits
 // are part of the protocol.
 func TestRegistry(t *testing.T) {
-	var b strings.Builder
 	n := newParts(Config{})
 	n.access.Door = new(access.Door)
-	for _, l := range n.registry().List() {
+	checkRegistry(t, n.registry().List())
+}
+
+// checkRegistry compares the calls that a member of a closed ring serves with those that are pinned.
+func checkRegistry(t *testing.T, calls []rpc.Listing) {
+	t.Helper()
+	var b strings.Builder
+	for _, l := range calls {
 		fmt.Fprintf(&b, "%3d %-20s %-8s %7d\n", l.Method, l.Name, l.Role, l.MaxBytes)
 	}
 	const golden = "testdata/registry.txt"

@@ -63,7 +63,7 @@ type pausedHolder struct {
 func (h *pausedHolder) run(ctx context.Context) (lost bool, err error) {
 	node := func(i int) *Node { return h.nodes[(h.number+i)%len(h.nodes)] }
 	door, safe := fmt.Sprint("bank/door", h.number), fmt.Sprint("bank/safe", h.number)
-	stop := frozen{node(0).control.LockConn(), make(chan struct{})}
+	stop := frozen{node(0).control.Conn(), make(chan struct{})}
 	stale, err := client.New(stop).Lock(ctx, door, WithTTL(time.Second))
 	if err != nil {
 		return false, err

@@ -22,7 +22,7 @@ type (
 func WithToken(t Token) PutOption { return client.WithToken(t) }
 
 // locker returns a client of this node for calls about locks.
-func (n *Node) locker() *client.Client { return client.New(n.control.LockConn()) }
+func (n *Node) locker() *client.Client { return n.control.Client() }
 
 // Lock waits for its turn, and returns the lock with the name "NS/NAME", where NS is an ordered namespace. Waiters are
 // served in the order in which they came. A lock whose holder has died passes on when its time to live is over: 15 s, or

@@ -169,7 +169,7 @@ func TestStaleHolder(t *testing.T) {
 	if _, err := nodes[0].Put(ctx, "bank/safe/gold", []byte("old")); err != nil {
 		t.Fatal(err)
 	}
-	stop := frozen{nodes[1].control.LockConn(), make(chan struct{})}
+	stop := frozen{nodes[1].control.Conn(), make(chan struct{})}
 	stale, err := client.New(stop).Lock(ctx, "bank/door", WithTTL(time.Second))
 	if err != nil {
 		t.Fatal(err)

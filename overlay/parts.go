@@ -58,7 +58,7 @@ func newParts(cfg Config) *Node {
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
-	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.blob, n.job, n.access, n.report, n.guest, n.backup)
+	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.ordered, n.blob, n.tables, n.streams, n.job, n.access, n.report, n.guest, n.backup, n.leaveAndClose)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)
 	n.calls.Calls = calls.Member{
@@ -71,8 +71,7 @@ func newParts(cfg Config) *Node {
 	n.replica.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 	n.ordered.Marked = n.placement.Touch
 	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
-	n.control.Leave, n.control.Locks = n.leaveAndClose, n.ordered
-	n.control.Tables, n.control.Streams, n.tables.InUse = n.tables, n.streams, n.streams.InUse
+	n.tables.InUse = n.streams.InUse
 	n.tables.BackedUp, n.tables.Dropped = n.control.BackedUp, n.streams.Dropped
 	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
 	n.report.Leaving, n.placement.Away = n.leave.Waiting, n.report.Away

@@ -23,7 +23,8 @@
 //  4. A parser takes bytes from anybody: check lengths, counts and ranges before
 //     they cost memory, and give it a fuzz target and golden bytes.
 //
-// Methods are numbered in methods.go and registered by whoever serves them.
+// Calls between peers are numbered in methods.go, and registered by whoever serves them. Each call of the
+// control socket and of guests has a row in calls.go, which says all that its callers and handlers must agree on.
 package wire
 
 //go:generate go run -C ../dev/tools/proto . ../../../wire/pb

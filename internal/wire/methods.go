@@ -2,9 +2,8 @@ package wire
 
 import "github.com/chorus-net/chorus/internal/rpc"
 
-// The numbers of all methods. Below 100 are the calls between peers. From 100 on are those of the control
-// socket. A member also answers some of these for guests of its ring. The numbers are part of the protocol,
-// so a number must never be used for another method.
+// The numbers of the calls between peers, all below 100. Those of the control socket are in calls.go. The
+// numbers are part of the protocol, so a number must never be used for another method.
 const (
 	MethodPing    rpc.Method = 1 // echoes its payload; round trips and benchmarks
 	MethodRing    rpc.Method = 2 // cast: one ring message
@@ -72,102 +71,4 @@ const (
 	MethodRest   rpc.Method = 41 // a further part of the answer
 
 	MethodReport rpc.Method = 45 // the state of a peer and of the shards that it keeps
-
-	MethodCtlPut    rpc.Method = 100
-	MethodCtlGet    rpc.Method = 101
-	MethodCtlDel    rpc.Method = 102
-	MethodCtlList   rpc.Method = 103
-	MethodCtlSubmit rpc.Method = 104
-	MethodCtlJob    rpc.Method = 105
-	MethodCtlJobs   rpc.Method = 106
-	MethodCtlWait   rpc.Method = 107
-	MethodCtlCancel rpc.Method = 108
-	MethodCtlStatus rpc.Method = 110
-	MethodCtlRing   rpc.Method = 111
-	MethodCtlLeave  rpc.Method = 112
-	MethodCtlPing   rpc.Method = 113
-	MethodCtlTrace  rpc.Method = 115
-	MethodCtlLookup rpc.Method = 116
-	MethodCtlForget rpc.Method = 117
-	MethodCtlInvite rpc.Method = 118
-
-	MethodCtlBegin    rpc.Method = 120 // begin a large value
-	MethodCtlPutChunk rpc.Method = 121
-	MethodCtlCommit   rpc.Method = 122
-	MethodCtlOpen     rpc.Method = 123 // begin to read a value of any size
-	MethodCtlGetChunk rpc.Method = 124
-
-	MethodCtlNamespace    rpc.Method = 125 // settings of a namespace
-	MethodCtlNamespaces   rpc.Method = 126
-	MethodCtlSetNamespace rpc.Method = 127
-
-	MethodCtlWatch     rpc.Method = 128
-	MethodCtlWatchNext rpc.Method = 129 // more events of a watch
-	MethodCtlWatchEnd  rpc.Method = 130
-
-	MethodCtlSwap     rpc.Method = 131 // change a register
-	MethodCtlRegister rpc.Method = 132 // read one
-	MethodCtlTop      rpc.Method = 133 // tasks of all peers
-	MethodCtlTimes    rpc.Method = 134 // how long the stages of all peers' work take
-	MethodCtlSample   rpc.Method = 135 // how long the voters of some keys take to answer a peer
-	MethodCtlRuns     rpc.Method = 136 // which tasks all peers ran lately
-	MethodCtlOverview rpc.Method = 137 // the ring at a glance
-	MethodCtlRevoke   rpc.Method = 140 // exclude a peer from a closed ring
-	MethodCtlRotate   rpc.Method = 141 // replace the key of a closed ring
-	MethodCtlDoctor   rpc.Method = 142 // problems of this peer
-	MethodCtlGrant    rpc.Method = 143 // let a peer write in the namespace that this one owns
-
-	MethodCtlPeers      rpc.Method = 150 // the state of all peers
-	MethodCtlHealth     rpc.Method = 151 // problems in the ring
-	MethodCtlForgetPlan rpc.Method = 152 // what it would mean to retire some peers
-	MethodCtlForgetAll  rpc.Method = 153 // retire several peers at once
-
-	MethodCtlSetRegister    rpc.Method = 155 // change or delete a register, or let it expire
-	MethodCtlCount          rpc.Method = 156 // add to the number in a register
-	MethodCtlRegisters      rpc.Method = 157 // a page of registers
-	MethodCtlWatchRegisters rpc.Method = 158 // begin a watch of registers
-
-	MethodCtlBackup       rpc.Method = 160 // begin a backup
-	MethodCtlBackupPage   rpc.Method = 161 // records of a shard
-	MethodCtlBackupChunk  rpc.Method = 162 // of a large value
-	MethodCtlRestore      rpc.Method = 163 // ask whether the ring accepts a backup
-	MethodCtlRestoreBlock rpc.Method = 164 // bring a block of a backup
-
-	MethodCtlInputs       rpc.Method = 165 // bring inputs for a later job, in parts
-	MethodCtlSubmitInputs rpc.Method = 166 // submit a job with such inputs
-	MethodCtlResults      rpc.Method = 167 // results of a job, as they come
-
-	MethodCtlChangeNamespace rpc.Method = 170 // change only the settings that are named
-	MethodCtlTxn             rpc.Method = 171 // read and change keys of an ordered namespace at once
-	MethodCtlLock            rpc.Method = 172 // one step of taking, keeping or leaving a lock
-	MethodCtlLeader          rpc.Method = 173 // who leads an election
-	MethodCtlGuard           rpc.Method = 174 // have a lock protect keys
-	MethodCtlBackupOrdered   rpc.Method = 175 // keys and guards of an ordered namespace
-	MethodCtlRestoreOrdered  rpc.Method = 176 // bring a block of an ordered namespace
-	MethodCtlGuards          rpc.Method = 177 // which locks protect keys
-
-	MethodCtlMapReduce     rpc.Method = 180 // begin a MapReduce
-	MethodCtlMapReduceNext rpc.Method = 181 // bring parts of files that it reads, and get rows
-	MethodCtlMapReduceEnd  rpc.Method = 182
-
-	MethodCtlRun            rpc.Method = 183 // begin, renew or end a backup or a restore
-	MethodCtlRestoreBegin   rpc.Method = 184 // prepare an ordered namespace
-	MethodCtlRestoreKeys    rpc.Method = 185 // bring a block of its keys
-	MethodCtlRestorePublish rpc.Method = 186 // make them visible
-	MethodCtlBackedUp       rpc.Method = 187 // whether a backup holds what an ordered namespace refers to
-
-	MethodCtlAppend        rpc.Method = 190 // append events to a table
-	MethodCtlReadTable     rpc.Method = 191 // a page of its events
-	MethodCtlTableInfo     rpc.Method = 192
-	MethodCtlTables        rpc.Method = 193
-	MethodCtlMakeTable     rpc.Method = 194
-	MethodCtlKeepTable     rpc.Method = 195 // change what a table keeps
-	MethodCtlDropTable     rpc.Method = 196
-	MethodCtlMadeTable     rpc.Method = 197 // the state of a table that a query has made
-	MethodCtlMakeRows      rpc.Method = 198 // begin a version of such a table
-	MethodCtlPublish       rpc.Method = 199 // make that version visible
-	MethodCtlDropMadeTable rpc.Method = 200
-	MethodCtlStartStream   rpc.Method = 201
-	MethodCtlStreams       rpc.Method = 202
-	MethodCtlStopStream    rpc.Method = 203
 )

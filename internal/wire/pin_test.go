@@ -9,9 +9,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/chorus-net/chorus/internal/dev/pin"
+	"github.com/chorus-net/chorus/internal/rpc"
 )
 
-var rewrite = flag.Bool("rewrite", false, "add new messages and fields to the golden file")
+var rewrite = flag.Bool("rewrite", false, "add new calls, messages and fields to the golden files")
 
 // Peers of neighbouring releases work in one ring, and what is on disk is read for ever: a field
 // keeps its number and its type.
@@ -38,4 +39,17 @@ func TestMessagesArePinned(t *testing.T) {
 		return true
 	})
 	pin.Lines(t, "testdata/messages.txt", lines, *rewrite)
+}
+
+// A call keeps its number, its name and its size. Another role would let other guests make it, and a
+// call that became repeatable could take effect twice.
+func TestCallsArePinned(t *testing.T) {
+	var lines []string
+	for _, c := range Calls() {
+		lines = append(lines, fmt.Sprintf("%d %s role=%s bytes=%d repeatable=%t", c.Method, c.Name, c.Role, c.MaxBytes, c.Repeatable))
+		if c.Guest == GuestForwards && c.Role == rpc.RoleControl {
+			t.Errorf("a guest forwards %s, which no member carries out for it", c.Name)
+		}
+	}
+	pin.Lines(t, "testdata/calls.txt", lines, *rewrite)
 }

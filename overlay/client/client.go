@@ -16,9 +16,6 @@ import (
 const (
 	// forever is the time-out of calls that may take as long as they like.
 	forever = 365 * 24 * time.Hour
-	// keyTimeout bounds operations on keys that their callers do not bound: what the peer
-	// gives them, and the way back.
-	keyTimeout = 5*time.Second + 100*time.Millisecond
 	// slack is more than the envelope of a call takes of a frame.
 	slack = 4 << 10
 	// maxAppends bounds the appends that a client has under way. More wait here, since the peer would refuse thousands.
@@ -106,8 +103,8 @@ func (c *Client) closed() <-chan struct{} {
 	return c.conn.Done()
 }
 
-// call makes one request. The answer's document goes to out; in and out may be
-// nil.
+// call makes one request, within the time limit of its row in package wire. The answer's document goes to
+// out; in and out may be nil.
 func (c *Client) call(ctx context.Context, m rpc.Method, in any, body []byte, out any) ([]byte, error) {
 	if in == nil {
 		in = struct{}{}
@@ -122,6 +119,8 @@ func (c *Client) call(ctx context.Context, m rpc.Method, in any, body []byte, ou
 			Message: fmt.Sprintf("a request of %d bytes; a peer takes %d at once", len(payload), wire.MaxControl-slack),
 		}
 	}
+	ctx, cancel := c.bounded(ctx, wire.CallOf(m).Limit.Client)
+	defer cancel()
 	answer, err := c.conn.Call(ctx, rpc.Header{Method: m}, payload)
 	if err != nil {
 		return nil, fromRPC(err)
@@ -129,14 +128,13 @@ func (c *Client) call(ctx context.Context, m rpc.Method, in any, body []byte, ou
 	return wire.ParseControl(answer, out)
 }
 
-// callKeys is call for an operation on keys.
-func (c *Client) callKeys(ctx context.Context, m rpc.Method, in any, body []byte, out any) ([]byte, error) {
-	if _, ok := ctx.Deadline(); !ok && c.socket != nil {
-		bounded, cancel := context.WithTimeout(ctx, keyTimeout)
-		defer cancel()
-		ctx = bounded
+// bounded returns a context that ends after limit, unless limit is 0 or ctx has a deadline. It leaves calls that do not
+// go over a socket alone, since whoever carries them out bounds them.
+func (c *Client) bounded(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok || limit == 0 || c.socket == nil {
+		return ctx, func() {}
 	}
-	return c.call(ctx, m, in, body, out)
+	return context.WithTimeout(ctx, limit)
 }
 
 // fromRPC turns an error of a call into the Error that the peer returned, or

@@ -62,12 +62,13 @@ func (c *Client) leader(ctx context.Context, name string, seen *int64) (Leader, 
 	if err := checkKey(name); err != nil {
 		return Leader{}, 0, err
 	}
-	call := c.call
-	if seen == nil {
-		call = c.callKeys
+	if seen == nil { // this is a plain read then, and not the long poll that the row allows for
+		bounded, cancel := c.bounded(ctx, wire.KeyTimeout)
+		defer cancel()
+		ctx = bounded
 	}
 	var now wire.ControlLed
-	value, err := call(ctx, wire.MethodCtlLeader, wire.ControlLeader{Lock: name, Seen: seen}, nil, &now)
+	value, err := c.call(ctx, wire.MethodCtlLeader, wire.ControlLeader{Lock: name, Seen: seen}, nil, &now)
 	return Leader{Value: value, Token: Token{Lock: name, Revision: now.Revision}}, now.Version, err
 }
 
@@ -89,7 +90,7 @@ func (c *Client) Guard(ctx context.Context, prefix, lock string) error {
 			return err
 		}
 	}
-	_, err := c.callKeys(ctx, wire.MethodCtlGuard, wire.ControlGuard{Prefix: prefix, Lock: lock}, nil, nil)
+	_, err := c.call(ctx, wire.MethodCtlGuard, wire.ControlGuard{Prefix: prefix, Lock: lock}, nil, nil)
 	return err
 }
 
@@ -99,7 +100,7 @@ func (c *Client) Guards(ctx context.Context, ns string) (map[string]string, erro
 		return nil, err
 	}
 	var list []wire.ControlGuard
-	_, err := c.callKeys(ctx, wire.MethodCtlGuards, wire.ControlName{ID: ns}, nil, &list)
+	_, err := c.call(ctx, wire.MethodCtlGuards, wire.ControlName{ID: ns}, nil, &list)
 	guards := make(map[string]string, len(list))
 	for _, g := range list {
 		guards[g.Prefix] = g.Lock

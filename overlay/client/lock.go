@@ -144,7 +144,7 @@ func (c *Client) takeLock(ctx context.Context, do, name string, value []byte, op
 
 // enter takes a place in the queue, and reports whether it is the first: then the lock is held.
 func (l *Lock) enter(ctx context.Context, do string, value []byte) (first bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, wire.KeyTimeout)
 	defer cancel()
 	sent := time.Now()
 	now, holder, err := l.step(ctx, do, value)

@@ -47,7 +47,7 @@ func (c *Client) CompareAndSwap(ctx context.Context, key string, version uint64,
 		return Register{}, err
 	}
 	var now wire.ControlSwapped
-	held, err := c.callKeys(ctx, wire.MethodCtlSwap, wire.ControlSwap{Key: key, Version: version}, value, &now)
+	held, err := c.call(ctx, wire.MethodCtlSwap, wire.ControlSwap{Key: key, Version: version}, value, &now)
 	if err != nil {
 		return Register{}, err
 	}
@@ -78,7 +78,7 @@ func (c *Client) ReadRegister(ctx context.Context, key string) (Register, error)
 		return Register{}, err
 	}
 	var now wire.ControlSwapped
-	value, err := c.callKeys(ctx, wire.MethodCtlRegister, wire.ControlGet{Key: key}, nil, &now)
+	value, err := c.call(ctx, wire.MethodCtlRegister, wire.ControlGet{Key: key}, nil, &now)
 	return registerOf(key, now, value), err
 }
 
@@ -121,7 +121,7 @@ func (c *Client) Count(ctx context.Context, key string, by int64) (int64, error)
 		return 0, err
 	}
 	var sum wire.ControlCount
-	_, err := c.callKeys(ctx, wire.MethodCtlCount, wire.ControlCount{Key: key, By: by}, nil, &sum)
+	_, err := c.call(ctx, wire.MethodCtlCount, wire.ControlCount{Key: key, By: by}, nil, &sum)
 	return sum.By, doubtful(err)
 }
 
@@ -135,7 +135,7 @@ func (c *Client) Registers(ctx context.Context, prefix, after string, limit int)
 		}
 	}
 	var list []Register
-	_, err := c.callKeys(ctx, wire.MethodCtlRegisters, wire.ControlList{Prefix: prefix, After: after, Limit: limit}, nil, &list)
+	_, err := c.call(ctx, wire.MethodCtlRegisters, wire.ControlList{Prefix: prefix, After: after, Limit: limit}, nil, &list)
 	return list, err
 }
 
@@ -144,7 +144,7 @@ func (c *Client) changeRegister(ctx context.Context, in wire.ControlRegister, va
 		return Register{}, err
 	}
 	var now wire.ControlSwapped
-	held, err := c.callKeys(ctx, wire.MethodCtlSetRegister, in, value, &now)
+	held, err := c.call(ctx, wire.MethodCtlSetRegister, in, value, &now)
 	if err != nil {
 		return Register{}, doubtful(err)
 	}

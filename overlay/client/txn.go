@@ -56,6 +56,6 @@ type TxnResult struct {
 // Txn reads and changes keys of an ordered namespace at once.
 func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	var r TxnResult
-	_, err := c.callKeys(ctx, wire.MethodCtlTxn, t, nil, &r)
+	_, err := c.call(ctx, wire.MethodCtlTxn, t, nil, &r)
 	return r, err
 }

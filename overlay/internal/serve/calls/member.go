@@ -9,23 +9,31 @@ import (
 	"strings"
 
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+	"github.com/chorus-net/chorus/overlay/internal/data/placement"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
+	"github.com/chorus-net/chorus/overlay/internal/data/watch"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 	"github.com/chorus-net/chorus/store"
 )
 
 // Member carries out calls at a member of the ring, by the peer's own parts. It has keys of ordered namespaces served by their
 // logs, and all others by quorums.
 type Member struct {
-	Ordered Ordered
-	Store
-	Blobs
-	Driver
-	Placement
-	Reporter
-	Watches Watches
-	Steps   Steps
-	Tables  Tables
+	*kv.Store
+	*blob.Blobs
+	*job.Driver
+	*placement.Placement
+	*report.Reporter
+	Ordered *ordered.Logs
+	Watches *watch.Watches
+	Steps   *steps.Steps
+	Tables  *table.Tables
 }
 
 var _ control.Calls = Member{}
@@ -37,13 +45,13 @@ func (m Member) Txn(ctx context.Context, t client.Txn) (client.TxnResult, error)
 
 // byClass has the keys of an ordered namespace served by its log, and all others by quorums. Where this peer
 // does not know the class yet, the replicas refuse with kv.ErrOrdered.
-func byClass[R any](ctx context.Context, m Member, key string, ordered, plain func() (R, error)) (R, error) {
+func byClass[R any](ctx context.Context, m Member, key string, byLog, byQuorum func() (R, error)) (R, error) {
 	if m.Ordered.Serves(ctx, key) {
-		return ordered()
+		return byLog()
 	}
-	r, err := plain()
+	r, err := byQuorum()
 	if errors.Is(err, kv.ErrOrdered) {
-		return ordered()
+		return byLog()
 	}
 	return r, err
 }

@@ -26,11 +26,6 @@ func (r Ring) TryLock(ctx context.Context, name string, opts ...client.PutOption
 	return r.Locks().TryLock(ctx, name, opts...)
 }
 
-// Tables knows which keys belong to tables. Package table implements it.
-type Tables interface {
-	CheckWrite(ctx context.Context, key string, deletes bool) error
-}
-
 // checkWrite refuses a put or a delete of an ordered key that belongs to a table or a stream.
 func (m Member) checkWrite(ctx context.Context, key string, deletes bool) error {
 	if err := stream.CheckWrite(key); err != nil {

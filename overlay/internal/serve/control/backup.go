@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"runtime/debug"
@@ -31,11 +30,6 @@ var homeFiles = []string{
 	bootstrap.SpentFile, bootstrap.GuestsFile, bootstrap.PeersFile, bootstrap.ConfigFile,
 }
 
-// Backup does the work of Node.Backup, where it is documented.
-func (s *Server) Backup(ctx context.Context, w io.Writer, o client.BackupOptions) (client.BackupSummary, error) {
-	return s.inProcess().Backup(ctx, w, o)
-}
-
 // BackedUp reports whether a backup may still need the plain keys to which an ordered namespace has referred. A guest asks a member.
 // One of an older release knows of no backup.
 func (s *Server) BackedUp(ctx context.Context, ns string) (held bool, err error) {
@@ -43,7 +37,7 @@ func (s *Server) BackedUp(ctx context.Context, ns string) (held bool, err error)
 	if err != nil {
 		return false, err
 	}
-	answer, err := s.LockConn().Call(ctx, rpc.Header{Method: wire.MethodCtlBackedUp}, payload)
+	answer, err := s.Conn().Call(ctx, rpc.Header{Method: wire.MethodCtlBackedUp}, payload)
 	if e := (*rpc.Error)(nil); errors.As(err, &e) && e.Code == rpc.CodeUnknownMethod {
 		return false, nil
 	}
@@ -51,54 +45,6 @@ func (s *Server) BackedUp(ctx context.Context, ns string) (held bool, err error)
 		_, err = wire.ParseControl(answer, &held)
 	}
 	return held, err
-}
-
-// inProcess returns a client of this peer that makes backups and restores them without a socket. So
-// Node.Backup and the command line share one implementation, which is in package client.
-func (s *Server) inProcess() *client.Client {
-	return client.New(newInProcess(s.mesh.Ctx, NewHandlers(s.mesh.Ctx, s).methods()))
-}
-
-// inProcess is a connection to handlers in the same process.
-type inProcess struct {
-	done    <-chan struct{}
-	methods map[rpc.Method]rpc.Handler
-}
-
-var _ client.Conn = (*inProcess)(nil)
-
-// newInProcess returns a connection to some methods, until ctx ends.
-func newInProcess(ctx context.Context, methods []method) *inProcess {
-	c := &inProcess{done: ctx.Done(), methods: make(map[rpc.Method]rpc.Handler)}
-	for _, m := range methods {
-		c.methods[m.id] = m.handle
-	}
-	return c
-}
-
-// Call implements client.Conn.
-func (c *inProcess) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	return c.methods[h.Method](ctx, &rpc.Request{Header: h, Payload: payload})
-}
-
-// Done implements client.Conn.
-func (c *inProcess) Done() <-chan struct{} { return c.done }
-
-// Close implements client.Conn.
-func (c *inProcess) Close() error { return nil }
-
-// memberOnly returns an operation that only a member carries out: a guest answers that it cannot do what
-// the verb says.
-func memberOnly[In any](s *Server, verb string, op operation[In]) operation[In] {
-	if !s.mesh.AsGuest {
-		return op
-	}
-	return func(context.Context, In, []byte) (any, []byte, error) {
-		return nil, nil, &client.Error{
-			Code: client.CodeRefused, Message: "guests of a ring cannot " + verb + ": that takes a member",
-			Fix: "the same command at a peer that is a member (peer status says so)",
-		}
-	}
 }
 
 // backup begins a backup. It answers with what comes first in the file: the home's files, facts about
@@ -149,7 +95,7 @@ func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err erro
 			doc.Shards = append(doc.Shards, int(id))
 		}
 	}
-	if doc.Ordered, doc.Logs, err = s.snapshot.Ordered(ctx); err != nil {
+	if doc.Ordered, doc.Logs, err = s.backups.Ordered(ctx); err != nil {
 		return doc, fmt.Errorf("backup: %w", err)
 	}
 	return doc, nil
@@ -169,7 +115,7 @@ func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ 
 	var err error
 	from := in.Part.From
 	if len(in.Key) > 0 {
-		r, err = s.snapshot.GatherKey(ctx, id, string(in.Key))
+		r, err = s.backups.GatherKey(ctx, id, string(in.Key))
 	} else {
 		r, from, err = s.backupFrom(ctx, id, in)
 	}
@@ -214,7 +160,7 @@ func (s *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.Contr
 				if string(v.Peer) == string(in.Part.From) {
 					q.Whole = in.Part.Whole
 				}
-				r, err := s.snapshot.AskExport(ctx, v, id, replica.CallOptions{Config: c, Push: true}, q)
+				r, err := s.backups.AskExport(ctx, v, id, replica.CallOptions{Config: c, Push: true}, q)
 				if err == nil && r.Status == store.StatusOK {
 					return r, []byte(v.Peer), nil
 				}
@@ -233,7 +179,7 @@ func (s *Server) backupFrom(ctx context.Context, id store.ShardID, in wire.Contr
 			s.kv.LearnConfig(id, c, newer)
 		}
 	}
-	r, err = s.snapshot.GatherPage(ctx, id, prefix, after)
+	r, err = s.backups.GatherPage(ctx, id, prefix, after)
 	return r, []byte(gathered), err
 }
 
@@ -244,6 +190,6 @@ func (d *Handlers) backupChunk(ctx context.Context, in wire.ControlBackupChunk, 
 
 // backupOrdered answers with the next page of an ordered namespace.
 func (d *Handlers) backupOrdered(ctx context.Context, in wire.ControlBackupOrdered, _ []byte) (any, []byte, error) {
-	next, block, err := d.server.snapshot.OrderedPage(ctx, in)
+	next, block, err := d.server.backups.OrderedPage(ctx, in)
 	return next, block, err
 }

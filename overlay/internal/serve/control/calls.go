@@ -9,7 +9,8 @@ import (
 
 // Calls are what programs may ask of a peer. A member does the work with its own parts. A guest has a
 // member do it (package guest). So nothing above this interface needs to know which of them the peer is.
-// The methods do what those of the same names of overlay.Node do, where they are documented.
+// It has the calls that are frequent, or that other parts make. A new call needs no method here: Server.Client
+// reaches its handler. The methods do what those of the same names of overlay.Node do, where they are documented.
 type Calls interface {
 	Watch(ctx context.Context, spec client.WatchSpec) (Watch, error)
 	MapReduce(ctx context.Context, spec client.MapReduceSpec) (MapReduceRun, error)

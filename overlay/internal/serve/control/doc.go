@@ -9,13 +9,15 @@
 //
 //	SocketServer  accepts the connection of a program; package rpc reads the request
 //	GuestServer   takes the place of both for guests, whose requests may come in parts
+//	Client        makes calls in the peer's own process, for Node and HTTP
 //	Handlers      has the method, which decodes the request and encodes the answer
 //	Server        has the parts of the peer that do the work; most of them by the interface Calls
 //
 // # One set of methods
 //
-// The command line and guests speak the same protocol and meet the same handlers. methods.go lists
-// all methods, each with the role that it needs: read, submit, member or control. The registry of
+// The command line, guests and Server.Client speak the same protocol and meet the same handlers. Each call
+// has a row in package wire, with the role that it needs: read, submit, member or control. The row also
+// says whether a guest runs the handler, or has package guest forward or refuse the call. The registry of
 // package internal/rpc checks the role before the handler runs. So rights are enforced at the
 // member that does the work, and what a guest believes about itself does not matter. Whoever can
 // open the control socket has the role control. The socket has mode 0600, so that is the user who

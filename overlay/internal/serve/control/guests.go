@@ -51,7 +51,7 @@ type GuestServer struct {
 	reserved   map[chord.PeerID]int        // by guest, tasks of jobs that are being submitted
 }
 
-// NewGuestServer returns a GuestServer that does its work with the parts of n.
+// NewGuestServer returns a GuestServer that does its work with the parts of s.
 func NewGuestServer(s *Server) *GuestServer {
 	g := &GuestServer{server: s, handlers: NewHandlers(s.mesh.Ctx, s), callsBy: make(map[chord.PeerID]int), Submitters: make(map[compute.ID]chord.PeerID), Ended: make(map[compute.ID]time.Time), reserved: make(map[chord.PeerID]int)}
 	g.handlers.ran = g.own
@@ -72,29 +72,27 @@ func (s *Server) Register(add rpc.Add) {
 // them, it would write or sign in that peer's name.
 func (g *GuestServer) Register(add rpc.Add) {
 	d := g.handlers
-	own := map[rpc.Method]rpc.Handler{
-		wire.MethodCtlSubmit:  answers(d, 0, rpc.Spec{}, g.submit).handle,
-		wire.MethodCtlJob:     answers(d, 0, rpc.Spec{}, ownJob(g, queried, forward(d.job))).handle,
-		wire.MethodCtlJobs:    answers(d, 0, rpc.Spec{}, forward(noInput(g.list))).handle,
-		wire.MethodCtlWait:    answers(d, 0, rpc.Spec{}, ownJob(g, queried, forward(d.wait))).handle,
-		wire.MethodCtlResults: answers(d, 0, rpc.Spec{}, ownJob(g, asked, forward(d.results))).handle,
-		wire.MethodCtlCancel:  answers(d, 0, rpc.Spec{}, ownJob(g, named, forward(d.cancelJob))).handle,
+	handlers := d.byMethod()
+	// A guest sees only its own jobs.
+	for _, m := range []method{
+		answers(d, wire.MethodCtlSubmit, g.submit),
+		answers(d, wire.MethodCtlJob, ownJob(g, queried, forward(d.job))),
+		answers(d, wire.MethodCtlJobs, forward(noInput(g.list))),
+		answers(d, wire.MethodCtlWait, ownJob(g, queried, forward(d.wait))),
+		answers(d, wire.MethodCtlResults, ownJob(g, asked, forward(d.results))),
+		answers(d, wire.MethodCtlCancel, ownJob(g, named, forward(d.cancelJob))),
+	} {
+		handlers[m.id] = m.handle
 	}
-	for _, m := range d.methods() {
-		if m.spec.Role == rpc.RoleControl {
+	for _, call := range wire.Calls() {
+		if call.Role == rpc.RoleControl {
 			continue
 		}
-		if h := own[m.id]; h != nil {
-			m.handle = h
+		handle := handlers[call.Method]
+		if call.Role == rpc.RoleMember {
+			handle = notByProxy
 		}
-		if m.spec.Role == rpc.RoleMember {
-			m.handle = notByProxy
-		}
-		most := m.spec.MaxBytes
-		if most == 0 {
-			most = rpc.DefaultMaxBytes
-		}
-		add(m.id, rpc.Spec{Name: "guest." + m.spec.Name, Role: m.spec.Role, MaxBytes: min(most, wire.MaxParcel) + 64}, g.answer(m.handle, most))
+		add(call.Method, rpc.Spec{Name: "guest." + call.Name, Role: call.Role, MaxBytes: min(call.MaxBytes, wire.MaxParcel) + 64}, g.answer(handle, call.MaxBytes))
 	}
 	add(wire.MethodParcel, rpc.Spec{Name: "guest.parcel", Role: rpc.RoleSubmit, MaxBytes: wire.MaxParcel + 64}, g.bounded(g.parcel))
 	add(wire.MethodRest, rpc.Spec{Name: "guest.rest", Role: rpc.RoleRead}, g.bounded(g.rest))

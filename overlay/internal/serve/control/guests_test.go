@@ -22,7 +22,13 @@ import (
 type fakeNetwork struct {
 	from   chord.PeerID
 	role   rpc.Role
-	member map[rpc.Method]method
+	member map[rpc.Method]registered
+}
+
+// registered is a method as a member has registered it.
+type registered struct {
+	spec   rpc.Spec
+	handle rpc.Handler
 }
 
 func (n *fakeNetwork) Call(ctx context.Context, _ chord.PeerID, h rpc.Header, payload []byte) ([]byte, error) {
@@ -53,8 +59,8 @@ func newPeer(t *testing.T, id, other chord.PeerID) *mesh.Peer {
 func TestGuestsSeeTheirJobs(t *testing.T) {
 	f := &fakeCalls{results: bytes.Repeat([]byte("chorus"), wire.MaxParcel/2)}
 	server := NewGuestServer(newServer(f, newPeer(t, "ada", "gil")))
-	network := fakeNetwork{role: rpc.RoleSubmit, member: make(map[rpc.Method]method)}
-	server.Register(func(id rpc.Method, spec rpc.Spec, h rpc.Handler) { network.member[id] = method{id, spec, h} })
+	network := fakeNetwork{role: rpc.RoleSubmit, member: make(map[rpc.Method]registered)}
+	server.Register(func(id rpc.Method, spec rpc.Spec, h rpc.Handler) { network.member[id] = registered{spec, h} })
 	id := compute.ID{1}
 	server.Submitters[id] = "gil"
 	for _, name := range []chord.PeerID{"gil", "eve"} {

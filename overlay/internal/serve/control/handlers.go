@@ -37,11 +37,29 @@ func (d *Handlers) Watches() int {
 	return len(d.watches.list)
 }
 
-// method is a call that can be made, with the role that it needs and the largest request.
+// method is the handler of a call. The row of the call in package wire has all else.
 type method struct {
 	id     rpc.Method
-	spec   rpc.Spec
 	handle rpc.Handler
+}
+
+// byMethod returns the handler of each call. At a guest only the calls that it answers reach their handlers. The
+// others go to package guest, which forwards or refuses them.
+func (d *Handlers) byMethod() map[rpc.Method]rpc.Handler {
+	handlers := make(map[rpc.Method]rpc.Handler)
+	for _, m := range d.methods() {
+		handlers[m.id] = m.handle
+		if d.server.mesh.AsGuest && wire.CallOf(m.id).Guest != wire.GuestAnswers {
+			handlers[m.id] = d.relay
+		}
+	}
+	return handlers
+}
+
+// relay has the guest forward or refuse a call.
+func (d *Handlers) relay(ctx context.Context, req *rpc.Request) ([]byte, error) {
+	req.Park()
+	return d.server.guest.Call(ctx, rpc.Header{Method: req.Method}, req.Payload)
 }
 
 // operation does what a request asks for. It gets the document and the body of the request, and
@@ -50,8 +68,8 @@ type operation[In any] func(ctx context.Context, in In, body []byte) (doc any, o
 
 // answers makes a method of an operation: it decodes the request and encodes the answer. The
 // operation's context ends with the call, or with the handlers.
-func answers[In any](d *Handlers, id rpc.Method, spec rpc.Spec, op operation[In]) method {
-	return method{id, spec, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
+func answers[In any](d *Handlers, id rpc.Method, op operation[In]) method {
+	return method{id, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(d.closing, cancel)()

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,12 +13,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/backupfmt"
+	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/watch"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 )
 
 // fakeCalls stands in for the parts of a peer. It has one register, one job that never ends, and as many
@@ -88,10 +91,8 @@ func (w *fakeWatch) Close() error {
 
 func (w *fakeWatch) Ended() <-chan struct{} { return nil }
 
-// newServer returns a server that has calls alone. The handlers bind methods of four more parts, which no test calls.
-func newServer(calls Calls, peer *mesh.Peer) *Server {
-	return &Server{calls: calls, mesh: peer, report: struct{ Reporter }{}, access: struct{ Access }{}, Tables: struct{ Tables }{}, Streams: struct{ Streams }{}}
-}
+// newServer returns a server that has calls alone.
+func newServer(calls Calls, peer *mesh.Peer) *Server { return &Server{calls: calls, mesh: peer} }
 
 // startFake returns handlers that serve fake calls, and a client of them.
 func startFake(t *testing.T, f *fakeCalls) (*Handlers, *client.Client) {
@@ -99,7 +100,30 @@ func startFake(t *testing.T, f *fakeCalls) (*Handlers, *client.Client) {
 	peer := mesh.New("ada", time.Now, nil)
 	peer.Current.Store(chord.NewView("", nil))
 	d := NewHandlers(t.Context(), newServer(f, peer))
-	return d, client.New(newInProcess(t.Context(), d.methods()))
+	return d, client.New(newLocalConn(d))
+}
+
+// Each row of package wire has one handler, and each handler has a row. The rows leave room for what the parts send.
+func TestRowsHaveHandlers(t *testing.T) {
+	d, _ := startFake(t, &fakeCalls{})
+	var rows, handled []rpc.Method
+	for _, call := range wire.Calls() {
+		rows = append(rows, call.Method)
+	}
+	for _, m := range d.methods() {
+		handled = append(handled, m.id)
+	}
+	slices.Sort(handled)
+	if diff := cmp.Diff(rows, handled); diff != "" {
+		t.Errorf("(-rows +handlers):\n%s", diff)
+	}
+	for m, size := range map[rpc.Method]int{
+		wire.MethodCtlPutChunk: chunk.Size, wire.MethodCtlRestoreBlock: backupfmt.MaxBlock, wire.MethodCtlWatch: watch.MaxCursor, wire.MethodCtlMapReduceNext: askBytes,
+	} {
+		if call := wire.CallOf(m); call.MaxBytes < size+rpc.DefaultMaxBytes {
+			t.Errorf("%s takes %d bytes, which leaves no room beside the %d that it carries", call.Name, call.MaxBytes, size)
+		}
+	}
 }
 
 // Values travel as the body of a message, and the register that a conflict is about with the answer.
@@ -122,7 +146,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// A wait for a job that runs on answers after guest.JobPoll with the job's state. If nobody can tell
+// A wait for a job that runs on answers after wire.JobPoll with the job's state. If nobody can tell
 // that, the job counts as running.
 func TestWaitIsBounded(t *testing.T) {
 	for want, err := range map[string]error{"queued": nil, "running": client.ErrQuorum} {
@@ -130,7 +154,7 @@ func TestWaitIsBounded(t *testing.T) {
 			d, _ := startFake(t, &fakeCalls{jobErr: err})
 			began := time.Now()
 			part, err := d.wait(t.Context(), client.JobQuery{ID: "j"})
-			if err != nil || part.State != want || time.Since(began) != guest.JobPoll {
+			if err != nil || part.State != want || time.Since(began) != wire.JobPoll {
 				t.Errorf("after %v: %+v, %v; want state %s", time.Since(began), part, err, want)
 			}
 		})

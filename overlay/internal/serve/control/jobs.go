@@ -6,7 +6,6 @@ import (
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 )
 
 // maxJobPart bounds the results in one answer, in bytes, whatever the client asks for: a message
@@ -36,11 +35,11 @@ func (d *Handlers) job(ctx context.Context, in client.JobQuery) (client.JobPart,
 	return d.server.calls.JobPart(ctx, in)
 }
 
-// wait is a long poll: it answers when the job has ended, or after guest.JobPoll with the job's
+// wait is a long poll: it answers when the job has ended, or after wire.JobPoll with the job's
 // present state. The client asks again then.
 func (d *Handlers) wait(ctx context.Context, in client.JobQuery) (client.JobPart, error) {
 	in.Bytes = partSize(in.Bytes)
-	bounded, cancel := context.WithTimeout(ctx, guest.JobPoll)
+	bounded, cancel := context.WithTimeout(ctx, wire.JobPoll)
 	defer cancel()
 	part, err := d.server.calls.WaitPart(bounded, in)
 	if err == nil || bounded.Err() == nil || ctx.Err() != nil {
@@ -54,10 +53,10 @@ func (d *Handlers) wait(ctx context.Context, in client.JobQuery) (client.JobPart
 	return part, err
 }
 
-// results is a long poll for a job's next results. It answers with none after guest.JobPoll.
+// results is a long poll for a job's next results. It answers with none after wire.JobPoll.
 func (d *Handlers) results(ctx context.Context, in client.ResultsQuery) (client.ResultsPart, error) {
 	in.Bytes = partSize(in.Bytes)
-	bounded, cancel := context.WithTimeout(ctx, guest.JobPoll)
+	bounded, cancel := context.WithTimeout(ctx, wire.JobPoll)
 	defer cancel()
 	part, err := d.server.calls.ResultsPart(bounded, in)
 	if err != nil && bounded.Err() != nil && ctx.Err() == nil {

@@ -15,9 +15,38 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// MaxPutRequest bounds the request of a put, in bytes. It is more than a value may have. So a value
-// that is too large reaches the node, whose error says what to do.
-const MaxPutRequest = 2 << 20
+// keyMethods returns the calls about keys and registers. Most run inTime, since they wait for other peers.
+func (d *Handlers) keyMethods() []method {
+	c := d.server.calls
+	return []method{
+		answers(d, wire.MethodCtlPut, inTime(d.put)),
+		answers(d, wire.MethodCtlGet, inTime(d.get)),
+		answers(d, wire.MethodCtlDel, inTime(forward(func(ctx context.Context, in wire.ControlPut) (any, error) {
+			return c.Delete(ctx, in.Key, putOptions(in)...)
+		}))),
+		answers(d, wire.MethodCtlList, inTime(forward(func(ctx context.Context, in wire.ControlList) (any, error) {
+			return c.List(ctx, in.Prefix, in.After, in.Limit)
+		}))),
+		answers(d, wire.MethodCtlSwap, inTime(d.swap)),
+		answers(d, wire.MethodCtlRegister, inTime(d.readRegister)),
+		answers(d, wire.MethodCtlSetRegister, inTime(d.setRegister)),
+		answers(d, wire.MethodCtlRegisters, inTime(forward(func(ctx context.Context, in wire.ControlList) (any, error) {
+			return c.Registers(ctx, in.Prefix, in.After, in.Limit)
+		}))),
+		answers(d, wire.MethodCtlCount, inTime(forward(func(ctx context.Context, in wire.ControlCount) (any, error) {
+			sum, err := c.Count(ctx, in.Key, in.By)
+			return wire.ControlCount{By: sum}, outcomeCode(err)
+		}))),
+		answers(d, wire.MethodCtlTxn, inTime(forward(c.Txn))),
+
+		// The client cuts a large value into chunks, and puts it together again.
+		answers(d, wire.MethodCtlBegin, forward(d.begin)),
+		answers(d, wire.MethodCtlPutChunk, d.putChunk),
+		answers(d, wire.MethodCtlCommit, d.commit),
+		answers(d, wire.MethodCtlOpen, d.open),
+		answers(d, wire.MethodCtlGetChunk, d.getChunk),
+	}
+}
 
 // putOptions returns the options of a write that a request names.
 func putOptions(in wire.ControlPut) []client.PutOption {

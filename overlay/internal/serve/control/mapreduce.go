@@ -14,7 +14,6 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 )
 
 const (
@@ -80,15 +79,15 @@ type page struct {
 
 // mapReduceMethods are the calls of a MapReduce.
 func (d *Handlers) mapReduceMethods() []method {
-	begin := answers(d, wire.MethodCtlMapReduce, rpc.Spec{Name: "mapreduce", Role: rpc.RoleSubmit, MaxBytes: wire.MaxControl}, forward(d.mapReduce))
+	begin := answers(d, wire.MethodCtlMapReduce, forward(d.mapReduce))
 	handle := begin.handle
 	begin.handle = func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 		return handle(context.WithValue(ctx, connKey{}, req.Conn()), req)
 	}
 	return []method{
 		begin,
-		answers(d, wire.MethodCtlMapReduceNext, rpc.Spec{Name: "mapreduce.next", Role: rpc.RoleSubmit, MaxBytes: askBytes + 1<<20}, d.mapReduceNext),
-		answers(d, wire.MethodCtlMapReduceEnd, rpc.Spec{Name: "mapreduce.end", Role: rpc.RoleSubmit}, forward(d.mapReduceEnd)),
+		answers(d, wire.MethodCtlMapReduceNext, d.mapReduceNext),
+		answers(d, wire.MethodCtlMapReduceEnd, forward(d.mapReduceEnd)),
 	}
 }
 
@@ -214,17 +213,17 @@ func (r *clientRun) read(ctx context.Context, file int, p []byte, at int64) erro
 }
 
 // mapReduceNext takes the parts of files that the client was asked for. Then it is a long poll: it answers with what is to be
-// read next, with rows or, after guest.WatchPoll, with neither.
+// read next, with rows or, after wire.WatchPoll, with neither.
 func (d *Handlers) mapReduceNext(ctx context.Context, in client.MapReduceNext, body []byte) (any, []byte, error) {
 	r := d.findRun(ctx, in.ID)
 	if r == nil {
 		return nil, nil, &client.Error{Code: client.CodeNotFound, Message: "mapreduce: it has ended, since nobody asked for its rows", Fix: "start it again"}
 	}
-	r.idle.Reset(runIdle + guest.WatchPoll)
+	r.idle.Reset(runIdle + wire.WatchPoll)
 	if err := r.answer(in.Answers, body); err != nil {
 		return nil, nil, err
 	}
-	poll := time.NewTimer(guest.WatchPoll)
+	poll := time.NewTimer(wire.WatchPoll)
 	defer poll.Stop()
 	var part client.MapReducePart
 	var rows page

@@ -3,7 +3,6 @@ package control
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/chorus-net/chorus/internal/backupfmt"
@@ -12,11 +11,6 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/store"
 )
-
-// Restore does the work of Node.Restore, where it is documented.
-func (s *Server) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreOptions) (client.BackupSummary, client.Restored, error) {
-	return s.inProcess().Restore(ctx, r, o)
-}
 
 // restore begins a restore. It refuses a ring that has keys already, unless the client asks for a
 // merge.
@@ -57,34 +51,22 @@ func (d *Handlers) RestoreBlock(ctx context.Context, in wire.ControlRestoreBlock
 	if backupfmt.Kind(in.Kind) == backupfmt.KindChunk {
 		c, err := backupfmt.ParseChunk(body)
 		if err == nil {
-			err = d.server.snapshot.RestoreChunk(ctx, c, in.First)
+			err = d.server.backups.RestoreChunk(ctx, c, in.First)
 		}
 		return client.Restored{}, nil, err
 	}
-	done, err := d.server.snapshot.RestoreRecords(ctx, in, body)
+	done, err := d.server.backups.RestoreRecords(ctx, in, body)
 	return done, nil, err
 }
 
 // restoreOrdered stores a block of an ordered namespace.
 func (d *Handlers) restoreOrdered(ctx context.Context, in wire.ControlRestoreBlock, body []byte) (any, []byte, error) {
-	done, err := d.server.snapshot.RestoreOrdered(ctx, in, body)
+	done, err := d.server.backups.RestoreOrdered(ctx, in, body)
 	return done, nil, err
 }
 
 // restoreKeys stores a block of keys of an ordered namespace, with all that clients can see of them.
 func (d *Handlers) restoreKeys(ctx context.Context, in wire.ControlRestoreNamespace, body []byte) (any, []byte, error) {
-	done, err := d.server.snapshot.RestoreKeys(ctx, in, body)
+	done, err := d.server.backups.RestoreKeys(ctx, in, body)
 	return done, nil, err
-}
-
-func (d *Handlers) run(ctx context.Context, in wire.ControlRun) (wire.ControlRun, error) {
-	return d.server.snapshot.Run(ctx, in)
-}
-
-func (d *Handlers) beginNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (wire.ControlRestoreNamespace, error) {
-	return d.server.snapshot.BeginNamespace(ctx, in)
-}
-
-func (d *Handlers) publishNamespace(ctx context.Context, in wire.ControlRestoreNamespace) (bool, error) {
-	return d.server.snapshot.PublishNamespace(ctx, in)
 }

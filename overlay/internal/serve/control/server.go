@@ -2,34 +2,55 @@ package control
 
 import (
 	"context"
+	"sync"
 
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/data/table"
+	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/backup"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 )
 
 // Server carries out the calls of the peer's owner and of guests, with the parts of the peer.
 type Server struct {
-	calls    Calls
-	mesh     *mesh.Peer
-	replica  *replica.Local
-	kv       Store
-	blob     Blobs
-	job      Jobs
-	access   Access
-	report   Reporter
-	guest    Relay
-	snapshot Snapshots
+	calls   Calls
+	mesh    *mesh.Peer
+	replica *replica.Local
+	kv      *kv.Store
+	ordered *ordered.Logs
+	blob    *blob.Blobs
+	tables  *table.Tables
+	streams *stream.Catalog
+	job     *job.Driver
+	access  *access.Access
+	report  *report.Reporter
+	guest   *guest.Guest
+	backups *backup.Backups
+	leave   func(context.Context, client.LeaveSpec) (client.Left, error)
 
-	Socket  *SocketServer // serves the control socket; nil without a home
-	Locks   Locks         // of ordered namespaces
-	Tables  Tables
-	Streams Streams
-	// Leave hands the peer's keys over to others, and closes the peer after it has returned.
-	Leave func(context.Context, client.LeaveSpec) (client.Left, error)
+	localOnce sync.Once
+	local     *localConn
+
+	Socket *SocketServer // serves the control socket; nil without a home
 }
 
-// New returns a Server that makes calls through calls. The other parts do what only a member does.
-func New(calls Calls, mesh *mesh.Peer, replica *replica.Local, kv Store, blob Blobs, job Jobs, access Access, report Reporter, guest Relay, snapshot Snapshots) *Server {
-	return &Server{calls: calls, mesh: mesh, replica: replica, kv: kv, blob: blob, job: job, access: access, report: report, guest: guest, snapshot: snapshot}
+// New returns a Server that makes calls through calls, and uses the other parts for all that Calls lacks. leave hands
+// the peer's keys over to others, and closes the peer after it has returned.
+func New(
+	calls Calls, mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, ordered *ordered.Logs, blob *blob.Blobs,
+	tables *table.Tables, streams *stream.Catalog, job *job.Driver, access *access.Access, report *report.Reporter,
+	guest *guest.Guest, backups *backup.Backups, leave func(context.Context, client.LeaveSpec) (client.Left, error),
+) *Server {
+	return &Server{
+		calls: calls, mesh: mesh, replica: replica, kv: kv, ordered: ordered, blob: blob, tables: tables, streams: streams,
+		job: job, access: access, report: report, guest: guest, backups: backups, leave: leave,
+	}
 }

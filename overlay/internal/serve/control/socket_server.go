@@ -57,12 +57,13 @@ func ServeSocket(home string, server *Server, log *slog.Logger) (*SocketServer, 
 		defer c.mu.Unlock()
 		return c.conns[conn]
 	}
-	for _, m := range c.Handlers.methods() {
+	handlers := c.Handlers.byMethod()
+	for _, call := range wire.Calls() {
 		// The owner may make all calls, whichever role a guest needs for them.
-		m.spec.Name, m.spec.Role = "control."+m.spec.Name, rpc.RoleControl
-		c.Registry.Handle(m.id, m.spec, func(ctx context.Context, req *rpc.Request) (_ []byte, err error) {
-			defer server.mesh.Panics.Catch(m.spec.Name, &err)
-			return m.handle(ctx, req)
+		spec, handle := rpc.Spec{Name: "control." + call.Name, Role: rpc.RoleControl, MaxBytes: call.MaxBytes}, handlers[call.Method]
+		c.Registry.Handle(call.Method, spec, func(ctx context.Context, req *rpc.Request) (_ []byte, err error) {
+			defer server.mesh.Panics.Catch(spec.Name, &err)
+			return handle(ctx, req)
 		})
 	}
 	c.wg.Go(c.accept)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
-	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -75,7 +74,8 @@ func (u *uploads) put(id string, up *upload, begins bool) error {
 // none, and the answer names it.
 func (d *Handlers) inputs(_ context.Context, in wire.ControlInputs, body []byte) (any, []byte, error) {
 	if d.server.mesh.AsGuest {
-		return nil, nil, &rpc.Error{Code: rpc.CodeUnknownMethod, Message: "a guest's jobs travel whole"}
+		// Clients of all releases take this code to mean that they must send the job in one request.
+		return nil, nil, &client.Error{Code: client.CodeNotAvailable, Message: "submit: a guest takes the inputs of a job only together with the job"}
 	}
 	var up *upload
 	var err error

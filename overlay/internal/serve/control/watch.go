@@ -18,7 +18,6 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/watch"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
-	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 )
 
 const (
@@ -54,8 +53,8 @@ type clientWatch struct {
 
 // watchMethods returns the calls about watches.
 func (d *Handlers) watchMethods() []method {
-	begin := func(id rpc.Method, name string) method {
-		m := answers(d, id, rpc.Spec{Name: name, Role: rpc.RoleRead, MaxBytes: 2 * watch.MaxCursor}, d.watch)
+	begin := func(id rpc.Method) method {
+		m := answers(d, id, d.watch)
 		handle := m.handle
 		m.handle = func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 			return handle(context.WithValue(ctx, connKey{}, req.Conn()), req)
@@ -63,10 +62,10 @@ func (d *Handlers) watchMethods() []method {
 		return m
 	}
 	return []method{
-		begin(wire.MethodCtlWatch, "watch"),
-		begin(wire.MethodCtlWatchRegisters, "watchregisters"),
-		answers(d, wire.MethodCtlWatchNext, rpc.Spec{Name: "watchnext", Role: rpc.RoleRead}, d.watchNext),
-		answers(d, wire.MethodCtlWatchEnd, rpc.Spec{Name: "watchend", Role: rpc.RoleRead}, d.watchEnd),
+		begin(wire.MethodCtlWatch),
+		begin(wire.MethodCtlWatchRegisters),
+		answers(d, wire.MethodCtlWatchNext, d.watchNext),
+		answers(d, wire.MethodCtlWatchEnd, d.watchEnd),
 	}
 }
 
@@ -150,7 +149,7 @@ func (d *Handlers) watch(ctx context.Context, in client.WatchSpec, _ []byte) (an
 	return client.WatchBegun{ID: id, Cursor: cursor}, nil, nil
 }
 
-// watchNext is a long poll: it answers with the next page of events, or after guest.WatchPoll with
+// watchNext is a long poll: it answers with the next page of events, or after wire.WatchPoll with
 // an empty one. Pages are numbered, so that no event is lost with an answer: a client that asks for
 // the last page again gets the same one. Number 0 asks for the next page.
 func (d *Handlers) watchNext(ctx context.Context, in wire.ControlWatch, _ []byte) (any, []byte, error) {
@@ -174,7 +173,7 @@ func (d *Handlers) watchNext(ctx context.Context, in wire.ControlWatch, _ []byte
 	default:
 		return nil, nil, mesh.Usage("watch: page %d does not follow page %d", in.Page, s.pages)
 	}
-	bounded, cancel := context.WithTimeout(ctx, guest.WatchPoll)
+	bounded, cancel := context.WithTimeout(ctx, wire.WatchPoll)
 	defer cancel()
 	events, err := s.watch.Take(bounded, min(max(in.Limit, 1), maxEvents))
 	switch {

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -16,9 +17,6 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// JobPoll is how long a long poll for a job lasts. The client asks again after it.
-const JobPoll = time.Minute
-
 const (
 	// memberTimeout is how long a call waits for a member that can carry it out.
 	memberTimeout = 10 * time.Second
@@ -29,36 +27,11 @@ const (
 // ErrPartsGone says that a member does not have the other parts of a large message any more.
 var ErrPartsGone = &rpc.Error{Code: rpc.CodeUnavailable, Message: "the parts of the message are not here any more"}
 
-// callTimeout returns how long a guest waits for the answer to a call from a member that answers pings. size is the length of the
-// request, which may travel slowly.
-func callTimeout(m rpc.Method, size int) time.Duration {
-	return answerTimeout(m) + rpc.TravelTime(size)
-}
-
-// answerTimeout is callTimeout from when the member has the request.
-func answerTimeout(m rpc.Method) time.Duration {
-	switch m {
-	case wire.MethodCtlWait, wire.MethodCtlResults:
-		return 2 * JobPoll
-	case wire.MethodCtlWatchNext, wire.MethodCtlLeader:
-		return 2 * WatchPoll
-	case wire.MethodCtlMapReduceNext: // the answer has rows, of which one may have many MiB, and the line may be slow
-		return time.Minute + 2*WatchPoll
-	case wire.MethodCtlSubmit, wire.MethodCtlJob, wire.MethodCtlTop, wire.MethodCtlLookup:
-		return time.Minute
-	default:
-		return 4 * mesh.OpTimeout
-	}
-}
-
-// idempotent reports whether a call may be made twice, as those that only read.
-func idempotent(m rpc.Method) bool {
-	switch m {
-	case wire.MethodCtlGet, wire.MethodCtlOpen, wire.MethodCtlGetChunk, wire.MethodCtlRegister, wire.MethodCtlRegisters, wire.MethodCtlList,
-		wire.MethodCtlNamespace, wire.MethodCtlNamespaces, wire.MethodCtlRing, wire.MethodCtlTrace, wire.MethodCtlTop, wire.MethodCtlResults, wire.MethodCtlLeader, wire.MethodCtlGuards:
-		return true
-	}
-	return false
+// Call makes a call of the control socket as its row in package wire says: it refuses the call, or sends it to a
+// member. The methods of the embedded client end here, and so do the calls that a guest's socket does not answer itself.
+func (g *Guest) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
+	reply, _, err := g.send(ctx, h, payload)
+	return reply, err
 }
 
 // anyMember is a client's connection to whichever member answers.
@@ -68,8 +41,7 @@ var _ client.Conn = anyMember{}
 
 // Call implements client.Conn.
 func (a anyMember) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	reply, _, err := a.g.send(ctx, h, payload)
-	return reply, err
+	return a.g.Call(ctx, h, payload)
 }
 
 // Done implements client.Conn.
@@ -102,15 +74,13 @@ func (g *Guest) at(id chord.PeerID) *client.Client {
 	return client.New(oneMember{anyMember{g}, &contact{id: id, ctx: g.mesh.Ctx}})
 }
 
-// Relay passes a call of the control socket on to a member as it is.
-func (g *Guest) Relay(ctx context.Context, req *rpc.Request) ([]byte, error) {
-	reply, _, err := g.send(ctx, rpc.Header{Method: req.Method}, req.Payload)
-	return reply, err
-}
-
 // send makes a call at a contact, and returns which one answered. If the call failed before it
-// began, or is idempotent, send tries other contacts.
+// began, or is repeatable, send tries other contacts.
 func (g *Guest) send(ctx context.Context, h rpc.Header, payload []byte) ([]byte, chord.PeerID, error) {
+	call := wire.CallOf(h.Method)
+	if call.Guest == wire.GuestRefuses || call.Role == rpc.RoleControl {
+		return nil, "", g.refuse(call)
+	}
 	var tried []chord.PeerID
 	var last error
 	seek, cancel := context.WithTimeout(ctx, memberTimeout)
@@ -136,7 +106,7 @@ func (g *Guest) send(ctx context.Context, h rpc.Header, payload []byte) ([]byte,
 			return reply, c.id, nil
 		}
 		// The call may have been carried out, unless the error says that it was not begun.
-		if ctx.Err() != nil || !retryable(h.Method, err) {
+		if ctx.Err() != nil || !retryable(call, err) {
 			return nil, "", g.explain(err)
 		}
 		last = err
@@ -145,6 +115,18 @@ func (g *Guest) send(ctx context.Context, h rpc.Header, payload []byte) ([]byte,
 			tried = nil
 		}
 	}
+}
+
+// advice says what to do instead of a call that a guest refuses, where there is more to say than "use a member".
+var advice = map[rpc.Method]string{
+	wire.MethodCtlPeers:  "peer ring (who the members are), or peer peers at a member",
+	wire.MethodCtlHealth: "ask a member; stop this peer whenever you like: it keeps nothing for others",
+}
+
+// refuse returns the refusal of a call that needs a member, in the form in which a member's errors arrive.
+func (g *Guest) refuse(call wire.Call) error {
+	e := client.AsError(g.Refusal(call.Name, cmp.Or(advice[call.Method], "the same command at a peer that is a member (peer status says so)")))
+	return &rpc.Error{Code: string(e.Code), Message: e.Message, Detail: []byte(e.Fix)}
 }
 
 // hasOnly reports whether a list has all contacts.
@@ -158,11 +140,11 @@ func (g *Guest) hasOnly(ids []chord.PeerID) bool {
 var errMemberLost = &rpc.Error{Code: rpc.CodeConnLost, Message: "the member answers no more"}
 
 // retryable reports whether a call that failed may be made again at another member.
-func retryable(m rpc.Method, err error) bool {
+func retryable(call wire.Call, err error) bool {
 	var e *rpc.Error
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return idempotent(m)
+		return call.Repeatable
 	case !errors.As(err, &e):
 		return false
 	}
@@ -170,7 +152,7 @@ func retryable(m rpc.Method, err error) bool {
 	case rpc.CodeUnreachable, rpc.CodeBusy: // it was not begun
 		return true
 	case rpc.CodeConnLost, rpc.CodeUnavailable, string(client.CodeClosed):
-		return idempotent(m)
+		return call.Repeatable
 	}
 	return false
 }
@@ -181,7 +163,7 @@ func (g *Guest) callAt(ctx context.Context, c *contact, h rpc.Header, payload []
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(c.ctx, func() { cancel(errMemberLost) })()
-	patience := callTimeout(h.Method, len(payload))
+	patience := wire.CallOf(h.Method).Limit.Guest + rpc.TravelTime(len(payload))
 	h.Deadline = time.Now().Add(patience)
 	if end, ok := ctx.Deadline(); ok && end.Add(-patience).After(h.Deadline) {
 		h.Deadline = end.Add(-patience) // and time for another member

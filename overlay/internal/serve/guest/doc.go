@@ -8,6 +8,10 @@
 //
 // # Calls
 //
+// The row of a call in package wire says whether a guest refuses it, how long it waits for the answer,
+// and whether it may make the call twice. Guest has methods of its own only for calls that the row tells it
+// to answer: those about itself, jobs, MapReduce and watches.
+//
 // A Guest makes the calls of a client of a running peer at one of three members. If that member is
 // lost, the call is made at another one, provided that it had not begun or may be made twice.
 // Otherwise the error says that the outcome is not known. Messages travel in parts of up to 512

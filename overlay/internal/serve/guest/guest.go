@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
@@ -22,8 +23,8 @@ import (
 type Guest struct {
 	*client.Client // makes calls at any member
 	mesh           *mesh.Peer
-	access         Pass
-	report         Doctor
+	access         *access.Access
+	report         *report.Reporter
 	// Caller makes calls to members. It is the peer's host; tests may set another one.
 	Caller interface {
 		Call(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error)
@@ -43,7 +44,7 @@ type Guest struct {
 }
 
 // New returns a guest, for which Connect has yet to be called.
-func New(mesh *mesh.Peer, access Pass, report Doctor) *Guest {
+func New(mesh *mesh.Peer, access *access.Access, report *report.Reporter) *Guest {
 	g := &Guest{mesh: mesh, access: access, report: report, wake: make(chan struct{}, 1), changed: make(chan struct{}), Holders: make(map[compute.ID]chord.PeerID)}
 	g.Client = client.New(anyMember{g})
 	return g

@@ -12,9 +12,6 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// WatchPoll is how long a long poll for the events of a watch lasts. The client asks again after it.
-const WatchPoll = 30 * time.Second
-
 // Watch is a watch at a member. If that member is lost, it goes on at another one. It belongs to one goroutine, but for
 // Close and Ended.
 type Watch struct {
