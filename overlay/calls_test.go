@@ -51,7 +51,7 @@ func makeEveryCall(t *testing.T, n *Node, role rpc.Role) {
 		refused := e.Code == rpc.CodeRefused
 		var ok bool
 		switch {
-		case e.Code == rpc.CodeUnknownMethod, refused && len(e.Detail) == 0:
+		case e.Code == rpc.CodeUnknownMethod, refused && len(e.Detail) == 0: // no handler, or no advice
 		case role == rpc.RoleControl:
 			ok = !refused
 		case call.Guest == wire.GuestRefuses:
@@ -63,12 +63,11 @@ func makeEveryCall(t *testing.T, n *Node, role rpc.Role) {
 		case call.Guest == wire.GuestForwards:
 			ok = refused && strings.Contains(e.Message, "needs role "+call.Role.String())
 		default:
-			ok = true // a guest may notice by itself that it has no such job, before it asks a member
+			ok = refused || strings.HasPrefix(call.Name, "mapreduce") // whose refusal comes in place of its rows
 		}
 		if !ok {
 			t.Errorf("%s with role %s: code %q, %q, fix %q", call.Name, role, e.Code, e.Message, e.Detail)
 		}
-		t.Logf("%s with role %s: %s %s", call.Name, role, e.Code, e.Message)
 	}
 	if count := n.mesh.Panics.Count(); count != 0 {
 		t.Errorf("%d handlers panicked with role %s", count, role)

@@ -18,7 +18,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite golden files")
 // TestRegistry pins what other peers may call: numbers, names, roles and limits
 // are part of the protocol.
 func TestRegistry(t *testing.T) {
-	n := newParts(Config{})
+	n := newParts(Config{PlainChord: true})
 	n.access.Door = new(access.Door)
 	checkRegistry(t, n.registry().List())
 }

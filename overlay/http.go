@@ -30,7 +30,7 @@ type HTTPConfig struct {
 // Answers may take long, as values may be large: the server needs ReadHeaderTimeout rather than WriteTimeout.
 // The error has code "usage" for a role that there is not, and for a token that is too short.
 func (n *Node) HTTP(c HTTPConfig) (http.Handler, error) {
-	api, err := httpapi.New(n.calls, httpapi.Config(c))
+	api, err := httpapi.New(n.calls, n.control.Client(), httpapi.Config(c))
 	if err != nil {
 		return nil, err
 	}

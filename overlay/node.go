@@ -300,12 +300,11 @@ func (n *Node) systemChanged(id store.ShardID, v store.View) {
 }
 
 // openControl serves the control socket of the home.
-func (n *Node) openControl() (err error) {
+func (n *Node) openControl() error {
 	if !n.replica.InFolder() || n.cfg.noSocket {
 		return nil
 	}
-	n.control.Socket, err = control.ServeSocket(n.mesh.Home.Dir(), n.control, n.mesh.Log)
-	return err
+	return n.control.Listen(n.mesh.Home.Dir())
 }
 
 const rttEvery = 5 * time.Second // the scheduler hears of round trips this often

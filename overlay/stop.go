@@ -34,9 +34,7 @@ func (n *Node) shut() error {
 	n.ordered.Resign()
 	n.mesh.Up.Store(false)
 	n.mesh.Cancel()
-	if n.control.Socket != nil {
-		errs = append(errs, n.control.Socket.Close())
-	}
+	errs = append(errs, n.control.Close())
 	if n.mesh.Host != nil {
 		errs = append(errs, n.mesh.Host.Close())
 	}
@@ -86,9 +84,7 @@ func (n *Node) Kill() {
 		}
 		n.mesh.Cancel()
 		n.mesh.Host.Kill()
-		if n.control.Socket != nil {
-			n.control.Socket.Kill()
-		}
+		n.control.Kill()
 		n.endErr = n.stopParts()
 		if n.mesh.Home != nil {
 			n.endErr = errors.Join(n.endErr, n.mesh.Home.Close())

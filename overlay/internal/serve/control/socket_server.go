@@ -36,8 +36,29 @@ type SocketServer struct {
 	conns map[*rpc.Conn]string // with the name of the program at the other end; nil once closed
 }
 
-// ServeSocket serves the control socket of a home, which the caller has locked, until Close or Kill.
-func ServeSocket(home string, server *Server, log *slog.Logger) (*SocketServer, error) {
+// Listen serves the control socket of a home, which the caller has locked, until Close or Kill.
+func (s *Server) Listen(home string) (err error) {
+	s.Socket, err = serveSocket(home, s, s.mesh.Log)
+	return err
+}
+
+// Close closes the control socket, if there is one.
+func (s *Server) Close() error {
+	if s.Socket == nil {
+		return nil
+	}
+	return s.Socket.Close()
+}
+
+// Kill ends the control socket, if there is one, as the death of the process would.
+func (s *Server) Kill() {
+	if s.Socket != nil {
+		s.Socket.Kill()
+	}
+}
+
+// serveSocket listens in a home, and starts the goroutine that accepts connections.
+func serveSocket(home string, server *Server, log *slog.Logger) (*SocketServer, error) {
 	socket, err := listenSocket(home)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -34,6 +35,7 @@ var openapi []byte
 // API is the handler. It does not change after New, but for what callers have under way and the latest health.
 type API struct {
 	calls    control.Calls
+	peer     *client.Client                // makes the calls that calls lacks
 	tokens   map[[sha256.Size]byte]*caller // by the hash of the token
 	nobody   *caller                       // who sends no token
 	stranger *caller                       // who sends a wrong one
@@ -42,8 +44,8 @@ type API struct {
 }
 
 // New returns the API of a peer.
-func New(calls control.Calls, c Config) (*API, error) {
-	a := &API{calls: calls, hosts: c.Hosts, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
+func New(calls control.Calls, peer *client.Client, c Config) (*API, error) {
+	a := &API{calls: calls, peer: peer, hosts: c.Hosts, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
 	if c.Role != "" {
 		has, err := parseRole(c.Role)
 		if err != nil {
@@ -81,25 +83,20 @@ type route struct {
 	serve func(http.ResponseWriter, request) error
 }
 
-// routes are all routes, by the method and the path as openapi.json has them.
-var routes = map[string]route{
-	"GET /v1/openapi.json":       {roleNone, nil, getOpenAPI},
-	"GET /v1/keys":               {roleRead, []string{"prefix", "after", "limit"}, listKeys},
-	"GET /v1/keys/{key}":         {roleRead, []string{"r"}, getKey},
-	"HEAD /v1/keys/{key}":        {roleRead, []string{"r"}, getKey},
-	"PUT /v1/keys/{key}":         {roleMember, []string{"w", "ttl", "token"}, putKey},
-	"DELETE /v1/keys/{key}":      {roleMember, []string{"w", "token"}, deleteKey},
-	"GET /v1/registers":          {roleRead, []string{"prefix", "after", "limit"}, listRegisters},
-	"GET /v1/registers/{key}":    {roleRead, nil, getRegister},
-	"HEAD /v1/registers/{key}":   {roleRead, nil, getRegister},
-	"PUT /v1/registers/{key}":    {roleMember, []string{"ttl"}, putRegister},
-	"DELETE /v1/registers/{key}": {roleMember, nil, deleteRegister},
-	"GET /v1/changes":            {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
-	"GET /v1/jobs":               {roleMember, nil, listJobs},
-	"POST /v1/jobs":              {roleSubmit, nil, postJob},
-	"GET /v1/jobs/{job}":         {roleSubmit, []string{"from", "wait"}, getJob},
-	"DELETE /v1/jobs/{job}":      {roleSubmit, nil, deleteJob},
-	"GET /v1/health":             {roleRead, nil, getHealth},
+// routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers and jobs
+// stand beside their functions.
+var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, map[string]route{
+	"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
+	"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
+	"GET /v1/health":       {roleRead, nil, getHealth},
+})
+
+func joinRoutes(groups ...map[string]route) map[string]route {
+	all := make(map[string]route)
+	for _, group := range groups {
+		maps.Copy(all, group)
+	}
+	return all
 }
 
 func getOpenAPI(w http.ResponseWriter, _ request) error {

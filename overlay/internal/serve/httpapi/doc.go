@@ -4,23 +4,23 @@
 // and errors look. It does not listen: its caller brings an http.Server with time-outs for headers, idle
 // connections and callers that take no byte of an answer.
 //
-//	api, err := httpapi.New(calls, httpapi.Config{Tokens: map[string]string{token: "read"}})
+//	api, err := httpapi.New(calls, peer, httpapi.Config{Tokens: map[string]string{token: "read"}})
 //	http.Handle("/chorus/", http.StripPrefix("/chorus", api))
 //
 // openapi.json describes every route, and the tests check real requests and answers against it.
 //
 // # A request
 //
-//	api.go        routes, errors, and what each request goes through
+//	api.go        errors, and what each request goes through
 //	caller.go     roles, and what one caller may have under way
 //	body.go       time limits for what callers send
 //	path.go       keys in paths, names of this peer
-//	keys.go, value.go, registers.go, changes.go, jobs.go, submitted.go, health.go   what the routes do
+//	keys.go, value.go, registers.go, changes.go, jobs.go, submitted.go, health.go   the routes
 //
 // API.ServeHTTP gives the body its time limits, and finds the caller by the token. Then it refuses, in this
 // order, requests of other sites' pages, paths that are ambiguous or that there are not, callers whose role
 // does not suffice, parameters that the route does not know, and a caller that has too much under way. What
-// is left goes to the function of the route, which calls the peer by control.Calls. That function either
+// is left goes to the function of the route, which calls the peer. That function either
 // answers, or returns an error that writeError turns into a status and a document.
 //
 // # Keys in paths

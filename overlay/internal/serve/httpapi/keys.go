@@ -22,6 +22,14 @@ const (
 	maxKeys     = 4096
 )
 
+var keyRoutes = map[string]route{
+	"GET /v1/keys":          {roleRead, []string{"prefix", "after", "limit"}, listKeys},
+	"GET /v1/keys/{key}":    {roleRead, []string{"r"}, getKey},
+	"HEAD /v1/keys/{key}":   {roleRead, []string{"r"}, getKey},
+	"PUT /v1/keys/{key}":    {roleMember, []string{"w", "ttl", "token"}, putKey},
+	"DELETE /v1/keys/{key}": {roleMember, []string{"w", "token"}, deleteKey},
+}
+
 // getKey answers with a value, or a part of it.
 func getKey(w http.ResponseWriter, r request) error {
 	if err := oneRange(r); err != nil {
