@@ -90,7 +90,7 @@ type Config struct {
 	// Funcs are the Go functions that tasks may run here, besides the built-in sha256, wordcount, primes, sleep and
 	// echo.
 	Funcs []AnyFunc
-	// SQL is the path of the program peer-sql, by which this peer answers its part of questions in SQL (sql.Find looks
+	// SQL is the path of the program peer-sql, by which this peer answers its part of SQL queries (sql.Find looks
 	// for it); default: none, and other peers answer them.
 	SQL string
 	// ReplaceAfter is how long a voter must be unreachable before another peer takes its place in the shards; default
@@ -126,7 +126,7 @@ type Config struct {
 	compareWith chord.PeerID     // whose decrees are compared with this peer's; zero: of a random one
 	chunkTimes  blob.ChunkTimes  // of large values; zero: as they are for everybody
 	watchStall  time.Duration    // zero: a minute
-	engine      stream.Engine    // answers the questions of streams; nil: peer-sql
+	engine      stream.Engine    // answers the queries of streams; nil: peer-sql
 	noSocket    bool             // the home gets no control socket, on which virtual time would wait for ever
 	markEvery   time.Duration    // between records of how far the disk has come; zero: a minute
 	outdated    bool             // the data in the home are older than what the peer has confirmed

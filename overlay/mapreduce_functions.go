@@ -10,11 +10,11 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
 
-// Function returns the functions as one that questions in SQL can call, under any name: see [sql.Function]. Keys and values are text there, as in
+// Function returns the functions as one that SQL queries can call, under any name: see [sql.Function]. Keys and values are text there, as in
 // the output of peer mapreduce. It runs in this process.
 //
 //	q := sql.Question{SQL: "select words(title) from 'books.csv'", Functions: map[string]sql.Function{"words": words.Function()}}
-func (m *MapReducer[K, V, Out]) Function() sql.Function { return m.functions.Question() }
+func (m *MapReducer[K, V, Out]) Function() sql.Function { return m.functions.SQLFunction() }
 
 // EncodedFunctions are the functions of a [MapReducer] as its tasks run them, over encoded keys and values. They are for
 // tests: overlaytest.CheckMapReduce looks for mistakes in them.

@@ -21,7 +21,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
 
-// fakeEngine answers parts of questions without DuckDB: a part has the texts of its files, in their order.
+// fakeEngine answers parts of queries without DuckDB: a part has the texts of its files, in their order.
 type fakeEngine struct {
 	name string
 	meet func(context.Context)
@@ -56,7 +56,7 @@ func (e fakeEngine) register(r *worker.Registry) error {
 	})
 }
 
-// Each part of a question gets its files of the table that is divided, and those of the others whole. The rows come in the order of
+// Each part of a query gets its files of the table that is divided, and those of the others whole. The rows come in the order of
 // the files, also where a peer dies while it answers.
 func TestAnswerParts(t *testing.T) {
 	t.Parallel()

@@ -8,8 +8,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Query answers a question in SQL about files of this process and tables of the ring, and yields its rows as [sql.Query] does. All peers that have the
-// engine take part if the files are large, and the question can be divided among them.
+// Query answers an SQL query about files of this process and tables of the ring, and yields its rows as [sql.Query] does. All peers that have the
+// engine take part if the files are large, and the query can be divided among them.
 //
 //	type total struct{ Region string; Total float64 }
 //	q := sql.Question{SQL: "select region, sum(amount) as total from 'sales/*.csv' group by region"}

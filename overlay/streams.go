@@ -6,7 +6,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Streams: questions that are asked of each window of a table that grows.
+// Streams: queries that are asked of each window of a table that grows.
 type (
 	// StreamSpec says what a stream does, see Node.StartStream.
 	StreamSpec = client.StreamSpec
@@ -17,7 +17,7 @@ type (
 )
 
 // StartStream adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
-// is wrong with the question shows in Streams. The error is ErrConflict if there is a stream of the name.
+// is wrong with the query shows in Streams. The error is ErrConflict if there is a stream of the name.
 //
 // If Into has results, the stream continues after the last of their windows, and counts the windows again that were set aside. The query
 // and its settings may differ from before. The error is ErrConflict if its table, its column of time or its windows differ.

@@ -21,7 +21,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// counter answers "select page, count(*) as n ... group by page, window(...)" in Go, whatever the question says.
+// counter answers "select page, count(*) as n ... group by page, window(...)" in Go, whatever the query says.
 type counter struct{}
 
 func (counter) Ready() bool              { return true }
@@ -353,11 +353,11 @@ func TestStreamProblem(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
 	n := joinTest(t, nil, Config{engine: counter{}})
-	for _, c := range []struct{ question, want string }{
+	for _, c := range []struct{ query, want string }{
 		{"select count(*) from clicks", "no window"},
 		{"select count(*) from nothing group by window(1 second)", "none of this name"},
 	} {
-		if _, err := n.StartStream(ctx, StreamSpec{Question: c.question, Into: "counts"}); err != nil {
+		if _, err := n.StartStream(ctx, StreamSpec{Question: c.query, Into: "counts"}); err != nil {
 			t.Fatal(err)
 		}
 		wait.Strict.Until(t, c.want, func() error {

@@ -20,9 +20,9 @@ import (
 // keyKinds are the types of which a key can be, beside DECIMAL.
 var keyKinds = append([]string{"VARCHAR", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE", "UUID"}, integers...)
 
-// hashed returns a question for the same rows, before which the hash of a column stands that says in which part a row is.
-func (e *engine) hashed(ctx context.Context, question, by string) (string, error) {
-	a, err := e.columns(ctx, question)
+// hashed returns a query for the same rows, before which the hash of a column stands that says in which part a row is.
+func (e *engine) hashed(ctx context.Context, query, by string) (string, error) {
+	a, err := e.columns(ctx, query)
 	if err != nil {
 		return "", err
 	}
@@ -37,12 +37,12 @@ func (e *engine) hashed(ctx context.Context, question, by string) (string, error
 	case !isDecimal && !slices.Contains(keyKinds, kind):
 		return "", &failure{fmt.Sprintf("a table cannot be partitioned by %s, which is %s: cast it to BIGINT, DECIMAL, VARCHAR, DATE or TIMESTAMP", by, kind), "question"}
 	}
-	return fmt.Sprintf("select coalesce(md5_number_lower(%s), 0) as %s, * from (%s\n)", key, name(unused("part", a.Columns)), question), nil
+	return fmt.Sprintf("select coalesce(md5_number_lower(%s), 0) as %s, * from (%s\n)", key, name(unused("part", a.Columns)), query), nil
 }
 
-// planAlike returns a plan for tables that are divided by the columns that join them, or by which their groups are made. It returns nil
+// planCopartitioned returns a plan for tables that are divided by the columns that join them, or by which their groups are made. It returns nil
 // if there is none.
-func (p *planner) planAlike(question tree, want *answer, given inputs) (*plan, error) {
+func (p *planner) planCopartitioned(query tree, want *answer, given inputs) (*plan, error) {
 	keys := map[string]string{}
 	for _, t := range given.Tables {
 		if t.Key != "" {
@@ -52,44 +52,44 @@ func (p *planner) planAlike(question tree, want *answer, given inputs) (*plan, e
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	p.alike = true
-	defer func() { p.moved, p.alike = nil, false }()
+	p.copartitioned = true
+	defer func() { p.partitionKeys, p.copartitioned = nil, false }()
 	if err := p.describeTables(); err != nil {
 		return nil, err
 	}
 	tables, all := p.bySize()
-	for _, p.moved = range p.divided(question, keys) {
+	for _, p.partitionKeys = range p.partitionedSets(query, keys) {
 		others := all
-		for t := range p.moved {
+		for t := range p.partitionKeys {
 			others -= p.sizes[t]
 		}
 		if others > all-p.sizes[tables[0]] {
 			continue // it would be less to cut the largest table alone
 		}
-		made, err := p.try(clone(question), want)
-		if f, why := (*failure)(nil), undivided(""); errors.As(err, &why) || errors.As(err, &f) {
+		made, err := p.try(clone(query), want)
+		if f, why := (*failure)(nil), noPlan(""); errors.As(err, &why) || errors.As(err, &f) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		if len(p.moved) == 1 && p.reads(question) == 1 && !p.whole {
+		if len(p.partitionKeys) == 1 && p.reads(query) == 1 && !p.wholeGroups {
 			continue // any cut of the table does
 		}
 		if others > 0 {
 			made.Most = int(1 + (all-others)/others)
 		}
-		made.Alike = slices.DeleteFunc(tables, func(t string) bool { return p.moved[t] == "" })
-		made.Table = made.Alike[0]
+		made.Copartitioned = slices.DeleteFunc(tables, func(t string) bool { return p.partitionKeys[t] == "" })
+		made.Table = made.Copartitioned[0]
 		return made, nil
 	}
 	return nil, nil
 }
 
-// divided returns sets of tables with the columns by which they are divided. Those come first that leave the fewest bytes to go to all tasks.
-func (p *planner) divided(question tree, keys map[string]string) []map[string]string {
+// partitionedSets returns sets of tables with the columns by which they are divided. Those come first that leave the fewest bytes to go to all tasks.
+func (p *planner) partitionedSets(query tree, keys map[string]string) []map[string]string {
 	var sets []map[string]string
-	for _, class := range p.related(question) {
+	for _, class := range p.related(query) {
 		set := map[string]string{}
 		for _, f := range class {
 			if keys[f.table] == f.column {
@@ -113,7 +113,7 @@ func (p *planner) divided(question tree, keys map[string]string) []map[string]st
 	slices.SortFunc(sets, func(a, b map[string]string) int {
 		return cmp.Or(cmp.Compare(size(b), size(a)), cmp.Compare(names(a), names(b)))
 	})
-	return sets[:min(len(sets), mostCandidates)]
+	return sets[:min(len(sets), maxCandidates)]
 }
 
 // kindOf is kindOf for the plan that is looked for. Whole numbers and decimals that are equal are in the same part of tables that are divided
@@ -121,7 +121,7 @@ func (p *planner) divided(question tree, keys map[string]string) []map[string]st
 func (p *planner) kindOf(t string) string {
 	digits, isDecimal := strings.CutPrefix(t, "DECIMAL(")
 	width, _, _ := strings.Cut(digits, ",")
-	if n, err := strconv.Atoi(width); p.alike && (slices.Contains(integers[1:], t) || isDecimal && err == nil && n <= 18) {
+	if n, err := strconv.Atoi(width); p.copartitioned && (slices.Contains(integers[1:], t) || isDecimal && err == nil && n <= 18) {
 		return "number"
 	}
 	return kindOf(t)
@@ -130,14 +130,14 @@ func (p *planner) kindOf(t string) string {
 // gather divides a query with aggregates over tables whose equal keys are together. If it groups by such a key, its groups are whole in the
 // parts, and nothing is left to combine.
 func (p *planner) gather(query tree, want []column) (part, join tree, err error) {
-	if p.alike && p.complete(query) {
+	if p.copartitioned && p.complete(query) {
 		if part, join, err = p.rows(query, want, true); err == nil {
-			p.whole = true
+			p.wholeGroups = true
 			return part, join, nil
 		}
 	}
 	part, join, err = p.groups(query, want)
-	if err != nil && p.moved != nil && !p.alike && p.complete(query) {
+	if err != nil && p.partitionKeys != nil && !p.copartitioned && p.complete(query) {
 		return p.rows(query, want, true)
 	}
 	return part, join, err

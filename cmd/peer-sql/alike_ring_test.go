@@ -49,7 +49,7 @@ func TestPartitionedTables(t *testing.T) {
 	if out := run("table ", "table", "show", "items"); !strings.Contains(out, "sale_of\n") {
 		t.Errorf("%s, want by what it is partitioned", out)
 	}
-	for i, question := range []string{
+	for i, query := range []string{
 		"select region, count(*) as n, sum(price) as total from sales join items on sale = sale_of group by region order by region",
 		"select sale, median(price) as m from sales left join items on sale = sale_of group by sale order by all limit 50",
 		"select sale_of, median(price) as m from items group by sale_of order by all desc limit 50",
@@ -63,18 +63,18 @@ func TestPartitionedTables(t *testing.T) {
 		case 2:
 			kill()
 		}
-		alone, wrong := peer(t, folder, question, "--home", home, "-o", "json")
+		alone, wrong := peer(t, folder, query, "--home", home, "-o", "json")
 		if wrong != "" {
 			t.Fatal(wrong)
 		}
-		run("no rows move, since ", "sql", question, "--explain", "--share-from", "1")
-		shared, told := peer(t, folder, question, "--home", home, "--share-from", "1", "-o", "json")
+		run("no rows move, since ", "sql", query, "--explain", "--share-from", "1")
+		shared, told := peer(t, folder, query, "--home", home, "--share-from", "1", "-o", "json")
 		var want, got struct {
 			Rows   []any
 			Shared struct {
 				Steps []struct {
-					Step         string
-					Tasks, Moved int64
+					Step            string
+					Tasks, Shuffled int64
 				}
 			}
 		}
@@ -85,15 +85,15 @@ func TestPartitionedTables(t *testing.T) {
 			t.Fatalf("%v: %s", err, told)
 		}
 		if len(want.Rows) < 7 || fmt.Sprint(got.Rows) != fmt.Sprint(want.Rows) {
-			t.Errorf("%s:\n%s%s\nalone:\n%s", question, shared, told, alone)
+			t.Errorf("%s:\n%s%s\nalone:\n%s", query, shared, told, alone)
 		}
 		// Nothing but the answers of the parts is handed on.
-		if s := got.Shared.Steps; len(s) != 2 || s[0].Step != "answer" || s[0].Tasks != 8 && i < 2 || s[0].Moved > 20_000 {
-			t.Errorf("%s: %+v, want no step that moves rows", question, s)
+		if s := got.Shared.Steps; len(s) != 2 || s[0].Step != "answer" || s[0].Tasks != 8 && i < 2 || s[0].Shuffled > 20_000 {
+			t.Errorf("%s: %+v, want no step that moves rows", query, s)
 		}
 		if i == 0 {
-			if durable, told := peer(t, folder, question, "--home", home, "--durable"); !strings.HasPrefix(durable, "region") || strings.Count(durable, "\n") != 8 {
-				t.Errorf("%s%s, want the answer of a durable question", durable, told)
+			if durable, told := peer(t, folder, query, "--home", home, "--durable"); !strings.HasPrefix(durable, "region") || strings.Count(durable, "\n") != 8 {
+				t.Errorf("%s%s, want the answer of a durable query", durable, told)
 			}
 		}
 	}

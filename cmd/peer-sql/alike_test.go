@@ -11,15 +11,15 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
-// divideBy divides the rows of a table into parts by a column, as peer does for a table of the ring.
-func (d *database) divideBy(t testing.TB, of, by string, partitions int) {
+// partitionBy divides the rows of a table into parts by a column, as peer does for a table of the ring.
+func (d *database) partitionBy(t testing.TB, of, by string, partitions int) {
 	t.Helper()
 	d.tables[slices.IndexFunc(d.tables, func(t table) bool { return t.Name == of })].Key = by
-	question, err := d.hashed(t.Context(), "from "+name(of), by)
+	query, err := d.hashed(t.Context(), "from "+name(of), by)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.splitTo(t.Context(), question, partitions, d.partsOf(of), by); err != nil {
+	if _, err := d.splitTo(t.Context(), query, partitions, d.partsOf(of), by); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -29,10 +29,10 @@ func (d *database) partsOf(table string) string {
 	return filepath.Join(d.ask.Folder, "divided-"+strings.ReplaceAll(table, "/", "-"))
 }
 
-// plannedAlike returns the plan of a question to tables that are divided alike, or nil.
-func (d *database) plannedAlike(t testing.TB, question string) *plan {
+// plannedCopartitioned returns the plan of a query to tables that are divided alike, or nil.
+func (d *database) plannedCopartitioned(t testing.TB, query string) *plan {
 	t.Helper()
-	p, tree, want, err := d.prepared(t, question)
+	p, tree, want, err := d.prepared(t, query)
 	if err != nil {
 		return nil
 	}
@@ -42,20 +42,20 @@ func (d *database) plannedAlike(t testing.TB, question string) *plan {
 			given.Tables = append(given.Tables, t)
 		}
 	}
-	made, err := p.planAlike(tree, want, given)
+	made, err := p.planCopartitioned(tree, want, given)
 	if err != nil {
-		t.Fatalf("%s: %v", question, err)
+		t.Fatalf("%s: %v", query, err)
 	}
 	return made
 }
 
-// compareAlike answers a question by its plan, with a task for all parts whose number modulo tasks is the same, and whole.
-func (d *database) compareAlike(t testing.TB, question string, p *plan, ordered bool, partitions, tasks int) {
+// compareCopartitioned answers a query by its plan, with a task for all parts whose number modulo tasks is the same, and whole.
+func (d *database) compareCopartitioned(t testing.TB, query string, p *plan, ordered bool, partitions, tasks int) {
 	t.Helper()
-	want := d.wholeRows(t, question, ordered)
+	want := d.wholeRows(t, query, ordered)
 	answers := table{Name: parts}
 	for task := range tasks {
-		for _, of := range p.Alike {
+		for _, of := range p.Copartitioned {
 			some := d.tables[slices.IndexFunc(d.tables, func(t table) bool { return t.Name == of })]
 			defer d.view(t, some)
 			all, err := d.columns(t.Context(), "from "+name(of))
@@ -77,35 +77,35 @@ func (d *database) compareAlike(t testing.TB, question string, p *plan, ordered 
 	}
 	d.view(t, answers)
 	if got := d.rows(t, p.Join); got != want {
-		t.Errorf("%s\nin %d parts of %v:\n%s\nwant:\n%s\npart: %s\njoin: %s", question, tasks, p.Alike, got, want, p.Part, p.Join)
+		t.Errorf("%s\nin %d parts of %v:\n%s\nwant:\n%s\npart: %s\njoin: %s", query, tasks, p.Copartitioned, got, want, p.Part, p.Join)
 	}
 }
 
-// Random questions to tables that are divided by random keys have the same answers whole and part by part.
-func TestRandomAlike(t *testing.T) {
+// Random queries to tables that are divided by random keys have the same answers whole and part by part.
+func TestRandomCopartitioned(t *testing.T) {
 	const partitions = 4
 	keys := [][2]string{{"i", "i"}, {"i", "d"}, {"k", "i"}, {"s", "s"}, {"d", "e"}, {"j", "j"}, {"t", "t"}, {"d", "d"}, {"b", "s"}}
 	asked, plans, _ := askRandom(t, *randomMost, func(t *testing.T, d *database, g *grammar, i int) error {
 		if d.tables[0].Key == "" {
 			by := keys[rand.New(rand.NewPCG(seeded.First(1)+uint64(i), 2)).IntN(len(keys))]
-			d.divideBy(t, "many", by[0], partitions)
-			d.divideBy(t, "other", by[1], partitions)
+			d.partitionBy(t, "many", by[0], partitions)
+			d.partitionBy(t, "other", by[1], partitions)
 		}
 		g.joined, g.keys = i%4 > 0, [2]string{d.tables[0].Key, d.tables[1].Key}
-		question := g.question()
-		if _, err := d.columns(t.Context(), question); err != nil {
-			return errNoQuestion
+		query := g.queryText()
+		if _, err := d.columns(t.Context(), query); err != nil {
+			return errInvalidQuery
 		}
-		p := d.plannedAlike(t, question)
+		p := d.plannedCopartitioned(t, query)
 		if p == nil {
-			return undivided("no plan")
+			return noPlan("no plan")
 		}
-		d.compareAlike(t, question, p, g.total, partitions, 4>>(i%2))
+		d.compareCopartitioned(t, query, p, g.total, partitions, 4>>(i%2))
 		return nil
 	})
 	t.Logf("%d of %d have a plan", plans, asked)
 	if plans < asked/6 || asked < *randomMost/3 {
-		t.Errorf("only %d of %d questions have a plan, so that the test says little", plans, asked)
+		t.Errorf("only %d of %d queries have a plan, so that the test says little", plans, asked)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestEqualKeysAreTogether(t *testing.T) {
 		"DECIMAL(4,0)", "DECIMAL(9,2)", "DECIMAL(18,4)", "DECIMAL(18,17)", "DECIMAL(38,0)", "DECIMAL(38,10)",
 		"HUGEINT", "DOUBLE", "TIME",
 	}, keyKinds...)
-	p := &planner{engine: d.engine, alike: true}
+	p := &planner{engine: d.engine, copartitioned: true}
 	pairs := 0
 	for _, a := range kinds {
 		for _, b := range kinds {
@@ -146,12 +146,12 @@ func TestEqualKeysAreTogether(t *testing.T) {
 	}
 	// These never change, since tables of all releases have to fit together.
 	for value, want := range map[string]uint64{"7::tinyint": 4838530986245240410, "7.00": 4838530986245240410, "null::int": 0, "'é'": 8054489590243458038} {
-		question, err := d.hashed(t.Context(), "select "+value+" as k", "k")
+		query, err := d.hashed(t.Context(), "select "+value+" as k", "k")
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got uint64
-		if err := d.db.QueryRowContext(t.Context(), "select part from ("+question+")").Scan(&got); err != nil || got != want {
+		if err := d.db.QueryRowContext(t.Context(), "select part from ("+query+")").Scan(&got); err != nil || got != want {
 			t.Errorf("%s has the hash %d, want %d: %v", value, got, want, err)
 		}
 	}
@@ -160,12 +160,12 @@ func TestEqualKeysAreTogether(t *testing.T) {
 	}
 }
 
-// How questions to divided tables are answered.
-func TestAlike(t *testing.T) {
+// How queries to divided tables are answered.
+func TestCopartitioned(t *testing.T) {
 	d := small(t)
-	d.divideBy(t, "sales/*.csv", "person", 8)
-	d.divideBy(t, "people.csv", "id", 8)
-	for question, want := range map[string]string{
+	d.partitionBy(t, "sales/*.csv", "person", 8)
+	d.partitionBy(t, "people.csv", "id", 8)
+	for query, want := range map[string]string{
 		"select name, sum(price) from 'sales/*.csv' s join 'people.csv' p on s.person = p.id group by name order by name":         "sales/*.csv people.csv",
 		"select p.id, count(s.id) from 'people.csv' p full join 'sales/*.csv' s on person = p.id group by all order by all":       "sales/*.csv people.csv",
 		"select p.id, median(price) as m from 'people.csv' p left join 'sales/*.csv' s on person = p.id group by p.id order by 1": "sales/*.csv people.csv",
@@ -176,15 +176,15 @@ func TestAlike(t *testing.T) {
 		"select count(*) from 'sales/*.csv'":                                             "",
 		"select s.id from 'sales/*.csv' s join 'people.csv' p on s.id = p.id order by 1": "",
 	} {
-		p := d.plannedAlike(t, question)
+		p := d.plannedCopartitioned(t, query)
 		if p == nil {
 			p = new(plan)
 		}
-		if got := strings.Join(p.Alike, " "); got != want {
-			t.Errorf("%s\nreads the parts of %q, want %q", question, got, want)
+		if got := strings.Join(p.Copartitioned, " "); got != want {
+			t.Errorf("%s\nreads the parts of %q, want %q", query, got, want)
 		}
-		if len(p.Alike) > 0 {
-			d.compareAlike(t, question, p, true, 8, 4)
+		if len(p.Copartitioned) > 0 {
+			d.compareCopartitioned(t, query, p, true, 8, 4)
 		}
 	}
 }

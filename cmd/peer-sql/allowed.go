@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// The lists in this file say what a question may have that is divided. What is not in them has no plan: a form that nobody
+// The lists in this file say what a query may have that is divided. What is not in them has no plan: a form that nobody
 // thought of costs time, and never another answer.
 
 // fields are those of each kind of node that may have a value. All others have to be empty. What follows = has no nodes.
@@ -97,7 +97,7 @@ func (e *engine) check(v any) error {
 		}
 		may, known := fields[kind]
 		if !known {
-			return whole("%s cannot be divided", plain(kind))
+			return noPlanf("%s cannot be distributed", plain(kind))
 		}
 		if err := e.checkNames(v); err != nil {
 			return err
@@ -108,7 +108,7 @@ func (e *engine) check(v any) error {
 				continue
 			}
 			if !slices.Contains(allowed, key) && !empty(v[key]) {
-				return whole("%s cannot be divided", plain(key))
+				return noPlanf("%s cannot be distributed", plain(key))
 			}
 			if key == "function" && text(v[key], "class") == "FUNCTION" && slices.Contains(generators, text(v[key], "function_name")) {
 				if err := e.check(part(v, key)["children"]); err != nil {
@@ -156,17 +156,17 @@ func (e *engine) checkNames(node tree) error {
 	case node["class"] == "FUNCTION":
 		name := strings.ToLower(text(node, "function_name"))
 		if schema := text(node, "schema"); schema != "" && schema != "main" {
-			return whole("the function %s.%s cannot be divided", schema, name)
+			return noPlanf("the function %s.%s cannot be distributed", schema, name)
 		}
-		if !slices.Contains(slices.Concat(combined, gathered, scalars), name) && !e.runs(name) {
-			return whole("the function %s cannot be divided", name)
+		if !slices.Contains(slices.Concat(decomposable, holistic, scalars), name) && !e.runs(name) {
+			return noPlanf("the function %s cannot be distributed", name)
 		}
 	case node["class"] == "WINDOW":
 		return checkWindow(node)
 	case node["class"] == "OPERATOR" && !slices.Contains(operators, kind):
-		return whole("%s cannot be divided", plain(kind))
+		return noPlanf("%s cannot be distributed", plain(kind))
 	case kind == "JOIN" && !slices.Contains([]string{"REGULAR", "CROSS", "NATURAL"}, text(node, "ref_type")):
-		return whole("%s joins cannot be divided", plain(text(node, "ref_type")))
+		return noPlanf("%s joins cannot be distributed", plain(text(node, "ref_type")))
 	case inner(node) != nil:
 		query := inner(node)
 		m, err := modifiersOf(query)
@@ -174,25 +174,25 @@ func (e *engine) checkNames(node tree) error {
 			return err
 		}
 		if from := text(query["from_table"], "type"); m.limited && len(m.orders) == 0 && from != "BASE_TABLE" && from != "SUBQUERY" {
-			return whole("a limit without `order by` takes any rows")
+			return noPlanf("a limit without `order by` takes any rows")
 		}
 	}
 	return nil
 }
 
-// ranks are window functions that are the same for rows that their order leaves equal. places are the others.
+// ranks are window functions that are the same for rows that their order leaves equal. positionalWindows are the others.
 var (
-	ranks  = []string{"WINDOW_RANK", "WINDOW_RANK_DENSE", "WINDOW_PERCENT_RANK", "WINDOW_CUME_DIST", "WINDOW_AGGREGATE"}
-	places = []string{"WINDOW_ROW_NUMBER", "WINDOW_NTILE", "WINDOW_LAG", "WINDOW_LEAD", "WINDOW_FIRST_VALUE", "WINDOW_LAST_VALUE"}
+	rankWindows       = []string{"WINDOW_RANK", "WINDOW_RANK_DENSE", "WINDOW_PERCENT_RANK", "WINDOW_CUME_DIST", "WINDOW_AGGREGATE"}
+	positionalWindows = []string{"WINDOW_ROW_NUMBER", "WINDOW_NTILE", "WINDOW_LAG", "WINDOW_LEAD", "WINDOW_FIRST_VALUE", "WINDOW_LAST_VALUE"}
 )
 
 func checkWindow(w tree) error {
 	kind, name := text(w, "type"), strings.ToLower(text(w, "function_name"))
 	switch {
-	case !slices.Contains(ranks, kind) && !slices.Contains(places, kind), kind == "WINDOW_AGGREGATE" && !slices.Contains(combined, name):
-		return whole("%s over a window cannot be divided", name)
+	case !slices.Contains(rankWindows, kind) && !slices.Contains(positionalWindows, kind), kind == "WINDOW_AGGREGATE" && !slices.Contains(decomposable, name):
+		return noPlanf("%s over a window cannot be distributed", name)
 	case w["start"] != "UNBOUNDED_PRECEDING" || w["end"] != "CURRENT_ROW_RANGE" || w["exclude_clause"] != "NO_OTHER":
-		return whole("a window with a frame cannot be divided")
+		return noPlanf("a window with a frame cannot be distributed")
 	}
 	return nil
 }
@@ -210,5 +210,5 @@ func windows(v any) int {
 
 // ordered reports whether a function depends on the order of its rows.
 func ordered(f tree) bool {
-	return f["class"] == "WINDOW" && slices.Contains(places, text(f, "type")) || f["class"] == "FUNCTION" && slices.Contains(firsts, strings.ToLower(text(f, "function_name")))
+	return f["class"] == "WINDOW" && slices.Contains(positionalWindows, text(f, "type")) || f["class"] == "FUNCTION" && slices.Contains(orderSensitive, strings.ToLower(text(f, "function_name")))
 }

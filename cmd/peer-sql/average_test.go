@@ -26,9 +26,9 @@ func TestAverage(t *testing.T) {
 			t.Fatal(kind)
 		}
 		var groups, wrong int
-		question := fmt.Sprintf(`select count(*), count(*) filter (where a <> b) from (select avg(x) as a, %s(sum(x)::varchar, count(x), %t) as b
+		query := fmt.Sprintf(`select count(*), count(*) filter (where a <> b) from (select avg(x) as a, %s(sum(x)::varchar, count(x), %t) as b
 			from (select x::%s / 1 as y, x::%s as x, row_number() over () as n from (values %s) v(x)) group by (sqrt(n) * 40)::int)`, averageName, short, kind, kind, strings.Join(rows, ","))
-		if err := e.db.QueryRow(question).Scan(&groups, &wrong); err != nil {
+		if err := e.db.QueryRow(query).Scan(&groups, &wrong); err != nil {
 			t.Fatal(err)
 		}
 		if wrong > 0 || groups < 1000 {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// moments are the functions that depend on when they are asked, with what they stand for.
-var moments = map[string]string{
+// clockFunctions are the functions that depend on when they are asked, with what they stand for.
+var clockFunctions = map[string]string{
 	"now": "now()", "current_timestamp": "now()", "get_current_timestamp": "now()", "transaction_timestamp": "now()",
 	"current_date": "current_date", "today": "current_date", "localtimestamp": "localtimestamp", "current_localtimestamp": "localtimestamp",
 }
@@ -16,24 +16,24 @@ var bare = []string{"current_date", "current_timestamp", "localtimestamp"}
 
 func isBare(name string) bool { return slices.Contains(bare, strings.ToLower(name)) }
 
-// stopClock puts one moment in the place of the time and the date, which are else others for each part.
-func (p *planner) stopClock(question tree, given inputs) (tree, error) {
+// freezeClock puts one moment in the place of the time and the date, which are else others for each part.
+func (p *planner) freezeClock(query tree, given inputs) (tree, error) {
 	found := func(e tree) string {
 		if e["class"] == "FUNCTION" && len(items(e["children"])) == 0 {
-			return moments[strings.ToLower(text(e, "function_name"))]
+			return clockFunctions[strings.ToLower(text(e, "function_name"))]
 		}
 		if name := names(e["column_names"]); e["class"] == "COLUMN_REF" && len(name) == 1 && isBare(name[0]) {
-			return moments[strings.ToLower(name[0])]
+			return clockFunctions[strings.ToLower(name[0])]
 		}
 		return ""
 	}
 	timed := false
-	each(question, func(node tree) { timed = timed || found(node) != "" })
+	each(query, func(node tree) { timed = timed || found(node) != "" })
 	if !timed {
-		return question, nil
+		return query, nil
 	}
 	taken := ""
-	each(question, func(node tree) {
+	each(query, func(node tree) {
 		for _, name := range append(names(node["column_name_alias"]), text(node, "alias")) {
 			if isBare(name) {
 				taken = name
@@ -41,7 +41,7 @@ func (p *planner) stopClock(question tree, given inputs) (tree, error) {
 		}
 	})
 	if taken != "" {
-		return nil, whole("it has a column that is named %s", taken)
+		return nil, noPlanf("it has a column that is named %s", taken)
 	}
 	for _, t := range given.Tables {
 		columns, err := p.columns(p.ctx, "from "+name(t.Name))
@@ -49,11 +49,11 @@ func (p *planner) stopClock(question tree, given inputs) (tree, error) {
 			return nil, err
 		}
 		if slices.ContainsFunc(columns.Columns, func(c column) bool { return isBare(c.Name) }) {
-			return nil, whole("%s has a column that is named like the time", t.Name)
+			return nil, noPlanf("%s has a column that is named like the time", t.Name)
 		}
 	}
 	values := map[string]tree{}
-	c, err := change(question, func(e tree) (any, error) {
+	c, err := change(query, func(e tree) (any, error) {
 		what := found(e)
 		if what == "" {
 			return nil, nil

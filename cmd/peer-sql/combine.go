@@ -10,8 +10,8 @@ import (
 func (g *grouping) combine(f tree) (any, error) {
 	name := strings.ToLower(text(f, "function_name"))
 	children := items(f["children"])
-	if slices.Contains(gathered, name) {
-		return nil, whole("the function %s cannot be divided", name)
+	if slices.Contains(holistic, name) {
+		return nil, noPlanf("the function %s cannot be distributed", name)
 	}
 	if name == "count" && len(children) == 0 {
 		name = "count_star"
@@ -20,11 +20,11 @@ func (g *grouping) combine(f tree) (any, error) {
 		name = "avg"
 	}
 	if name != "count_star" && len(children) != 1 {
-		return nil, whole("%s with several arguments cannot be divided", name)
+		return nil, noPlanf("%s with several arguments cannot be distributed", name)
 	}
 	for _, c := range children {
 		if hasAggregate(c) {
-			return nil, whole("an aggregate stands in another one")
+			return nil, noPlanf("an aggregate stands in another one")
 		}
 	}
 	kind := ""
@@ -52,9 +52,9 @@ func (g *grouping) combine(f tree) (any, error) {
 	case "any_value", "first", "last":
 		// A part without rows has null, which only any_value passes over.
 		if !g.streams(g.query) || name != "any_value" && (len(g.keys) == 0 || f["filter"] != nil) {
-			return nil, whole("%s takes rows in an order that may be another one in parts", name)
+			return nil, noPlanf("%s takes rows in an order that may be another one in parts", name)
 		}
-		g.firsts = true
+		g.orderSensitive = true
 		g.sure[fmt.Sprint(f["query_location"])] = true
 		return g.expression(g.ctx, "%s(%s)", name, g.column(f))
 	case "min", "max", "bool_and", "bool_or":
@@ -82,9 +82,9 @@ func (g *grouping) combine(f tree) (any, error) {
 // inexact says why an aggregate is not divided.
 func inexact(name, kind string) error {
 	if kind == "DOUBLE" || kind == "FLOAT" {
-		return whole("%s of %s depends on the order of the rows", name, kind)
+		return noPlanf("%s of %s depends on the order of the rows", name, kind)
 	}
-	return whole("%s of %s cannot be divided", name, kind)
+	return noPlanf("%s of %s cannot be distributed", name, kind)
 }
 
 // renamed returns another aggregate of the same values.
@@ -143,10 +143,10 @@ func (g *grouping) distinct(f tree, name, kind string) (any, error) {
 	}
 	id := g.canonical(value)
 	if g.carries && len(g.keys) == 0 {
-		return nil, whole("a subquery stands beside `distinct` aggregates")
+		return nil, noPlanf("a subquery stands beside `distinct` aggregates")
 	}
 	if g.single != "" && g.single != id {
-		return nil, whole("it has `distinct` aggregates of several expressions")
+		return nil, noPlanf("it has `distinct` aggregates of several expressions")
 	}
 	column, known := g.keys[id]
 	if !known {
@@ -176,7 +176,7 @@ func (g *grouping) typeOf(e any) (string, error) {
 		return "", err
 	}
 	if len(columns) != 1 {
-		return "", whole("a part of it has several columns")
+		return "", noPlanf("a part of it has several columns")
 	}
 	g.types[id] = columns[0].Type
 	return columns[0].Type, nil

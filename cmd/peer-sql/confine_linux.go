@@ -12,7 +12,7 @@ import (
 // overhead is how much memory the process may take beyond what DuckDB counts.
 const overhead = 1 << 30
 
-// confine takes away what no question needs: sockets, and more memory than was asked for.
+// confine takes away what no query needs: sockets, and more memory than was asked for.
 func confine(memory int64) error {
 	limit := uint64(memory + overhead)
 	if err := unix.Setrlimit(unix.RLIMIT_DATA, &unix.Rlimit{Cur: limit, Max: limit}); err != nil {

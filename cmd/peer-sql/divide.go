@@ -12,36 +12,36 @@ import (
 	"strings"
 )
 
-// division is the answer to a question that shall be divided: either a plan, or why there is none.
-type division struct {
-	Plan  *plan  `json:"plan"`
-	Why   string `json:"why"`
-	Moved *plan  `json:"moved,omitempty"` // a plan whose rows move by key, if that pays
-	Alike *plan  `json:"alike,omitempty"` // a plan for tables whose rows are divided by such keys already
-	Next  bool   `json:"next"`            // it answers the question, or another one, afterwards; earlier releases do not
+// planSet is the answer to a query that shall be divided: either a plan, or why there is none.
+type planSet struct {
+	Plan          *plan  `json:"plan"`
+	Why           string `json:"why"`
+	Shuffled      *plan  `json:"moved,omitempty"` // a plan whose rows move by key, if that pays
+	Copartitioned *plan  `json:"alike,omitempty"` // a plan for tables whose rows are divided by such keys already
+	Next          bool   `json:"next"`            // it answers the query, or another one, afterwards; earlier releases do not
 }
 
-// plan says how a question is divided.
+// plan says how a query is divided.
 type plan struct {
 	Table string `json:"table"` // each task gets some of its files
-	Part  string `json:"part"`  // the question of each task
-	Join  string `json:"join"`  // the question to the table parts, which has the answers of the tasks in their order
+	Part  string `json:"part"`  // the query of each task
+	Join  string `json:"join"`  // the query to the table parts, which has the answers of the tasks in their order
 	Most  int    `json:"most"`  // how many tasks pay, or 0 for any number
 
-	Moves []move   `json:"moves,omitempty"` // the tables that are cut by key; then Table is the largest of them
-	Alike []string `json:"alike,omitempty"` // the tables of which each task gets the same parts; Table is the largest of them
+	Shuffles      []shuffle `json:"moves,omitempty"` // the tables that are cut by key; then Table is the largest of them
+	Copartitioned []string  `json:"alike,omitempty"` // the tables of which each task gets the same parts; Table is the largest of them
 }
 
 // parts is the name of the table that has the answers of the tasks.
 const parts = "parts"
 
-// undivided is why a question has no plan.
-type undivided string
+// noPlan is why a query has no plan.
+type noPlan string
 
 // Error implements error.
-func (u undivided) Error() string { return string(u) }
+func (u noPlan) Error() string { return string(u) }
 
-func whole(format string, args ...any) error { return undivided(fmt.Sprintf(format, args...)) }
+func noPlanf(format string, args ...any) error { return noPlan(fmt.Sprintf(format, args...)) }
 
 // planner looks for a plan.
 type planner struct {
@@ -52,19 +52,19 @@ type planner struct {
 	sure  map[string]bool // places of functions that have the same order of rows in the parts
 	cut   string          // the table that is to be cut
 
-	sizes map[string]int64    // bytes of each file's table
-	has   map[string][]column // its columns
-	moved map[string]string   // the tables that are cut by a column each, in place of cut; nil for other plans
-	alike bool                // moved has tables whose rows are divided already
-	whole bool                // the last try took the groups of the parts as they are
+	sizes         map[string]int64    // bytes of each file's table
+	has           map[string][]column // its columns
+	partitionKeys map[string]string   // the tables that are cut by a column each, in place of cut; nil for other plans
+	copartitioned bool                // moved has tables whose rows are divided already
+	wholeGroups   bool                // the last try took the groups of the parts as they are
 }
 
-// divide plans how the question is divided among several tasks.
-func (e *engine) divide(ctx context.Context, given inputs) (*division, error) {
-	if err := e.layOpen(ctx, given); err != nil {
+// distribute plans how the query is divided among several tasks.
+func (e *engine) distribute(ctx context.Context, given inputs) (*planSet, error) {
+	if err := e.setUpUnlocked(ctx, given); err != nil {
 		return nil, err
 	}
-	want, err := e.columns(ctx, e.question())
+	want, err := e.columns(ctx, e.queryText())
 	if err != nil {
 		return nil, err
 	}
@@ -79,22 +79,22 @@ func (e *engine) divide(ctx context.Context, given inputs) (*division, error) {
 	return d, err
 }
 
-// plans looks for the plans of a question that has the columns of want.
-func (e *engine) plans(ctx context.Context, given inputs, want *answer) (*division, error) {
-	p, question, err := e.prepare(ctx, given, want.Columns)
+// plans looks for the plans of a query that has the columns of want.
+func (e *engine) plans(ctx context.Context, given inputs, want *answer) (*planSet, error) {
+	p, query, err := e.prepare(ctx, given, want.Columns)
 	if err != nil {
 		return refusal(err)
 	}
-	d := &division{}
-	if d.Alike, err = p.planAlike(question, want, given); err != nil {
+	d := &planSet{}
+	if d.Copartitioned, err = p.planCopartitioned(query, want, given); err != nil {
 		return nil, err
 	}
-	if given.Move > 0 {
-		if d.Moved, err = p.planMoves(question, want, given.Move); err != nil {
+	if given.ShuffleFrom > 0 {
+		if d.Shuffled, err = p.planShuffle(query, want, given.ShuffleFrom); err != nil {
 			return nil, err
 		}
 	}
-	made, err := p.plan(question, want, true)
+	made, err := p.plan(query, want, true)
 	if err != nil {
 		none, err := refusal(err)
 		if err != nil {
@@ -106,22 +106,22 @@ func (e *engine) plans(ctx context.Context, given inputs, want *answer) (*divisi
 	return d, nil
 }
 
-// refusal returns the division of a question that has no plan, or the error if that says something else.
-func refusal(err error) (*division, error) {
-	if why := undivided(""); errors.As(err, &why) {
-		return &division{Why: string(why)}, nil
+// refusal returns the division of a query that has no plan, or the error if that says something else.
+func refusal(err error) (*planSet, error) {
+	if why := noPlan(""); errors.As(err, &why) {
+		return &planSet{Why: string(why)}, nil
 	}
-	if f := (*failure)(nil); errors.As(err, &f) { // the question itself is right, and may have an answer
-		return &division{Why: "DuckDB refuses its parts: " + f.Text}, nil
+	if f := (*failure)(nil); errors.As(err, &f) { // the query itself is right, and may have an answer
+		return &planSet{Why: "DuckDB refuses its parts: " + f.Text}, nil
 	}
 	return nil, err
 }
 
-// prepare returns a planner, and the question with one moment in the place of the time and without ties. The error says why it cannot
+// prepare returns a planner, and the query with one moment in the place of the time and without ties. The error says why it cannot
 // be divided.
 func (e *engine) prepare(ctx context.Context, given inputs, want []column) (*planner, tree, error) {
 	if e.show {
-		return nil, nil, whole("it asks for what its columns are")
+		return nil, nil, noPlanf("it asks for what its columns are")
 	}
 	p := &planner{engine: e, ctx: ctx, files: []string{parts}, sizes: map[string]int64{}}
 	for _, t := range given.Tables {
@@ -134,30 +134,30 @@ func (e *engine) prepare(ctx context.Context, given inputs, want []column) (*pla
 			p.sizes[t.Name] += info.Size()
 		}
 	}
-	question, err := top(e.tree)
+	query, err := top(e.tree)
 	if err != nil {
 		return nil, nil, err
 	}
-	if question, err = p.stopClock(question, given); err != nil {
+	if query, err = p.freezeClock(query, given); err != nil {
 		return nil, nil, err
 	}
-	if err := e.check(question); err != nil {
+	if err := e.check(query); err != nil {
 		return nil, nil, err
 	}
-	if err := p.define(question); err != nil {
+	if err := p.define(query); err != nil {
 		return nil, nil, err
 	}
-	if err := p.exact(); err != nil {
+	if err := p.checkExactAggregates(); err != nil {
 		return nil, nil, err
 	}
-	if err := p.own(question); err != nil {
+	if err := p.checkAggregateScope(query); err != nil {
 		return nil, nil, err
 	}
 	if len(given.Tables) == 0 {
-		return nil, nil, whole("it reads no file")
+		return nil, nil, noPlanf("it reads no file")
 	}
-	_, err = p.breakTies(question, want)
-	return p, question, err
+	_, err = p.breakTies(query, want)
+	return p, query, err
 }
 
 // bySize returns the tables, the largest first, and the bytes of all.
@@ -170,15 +170,15 @@ func (p *planner) bySize() (tables []string, all int64) {
 
 // plan tries the tables, the largest first. If the plan shall pay, it tries only tables that have half of all bytes, since
 // each task reads the others.
-func (p *planner) plan(question tree, want *answer, pay bool) (*plan, error) {
+func (p *planner) plan(query tree, want *answer, pay bool) (*plan, error) {
 	tables, all := p.bySize()
 	var first error
 	for _, p.cut = range tables {
 		others := all - p.sizes[p.cut]
 		if pay && p.sizes[p.cut] < others {
-			return nil, cmp.Or(first, whole("each part would need most of what it reads"))
+			return nil, cmp.Or(first, noPlanf("each part would need most of what it reads"))
 		}
-		plan, err := p.try(clone(question), want)
+		plan, err := p.try(clone(query), want)
 		if err == nil {
 			if others > 0 {
 				plan.Most = int(1 + p.sizes[p.cut]/others)
@@ -193,18 +193,18 @@ func (p *planner) plan(question tree, want *answer, pay bool) (*plan, error) {
 }
 
 // try returns the plan that cuts the table p.cut.
-func (p *planner) try(question tree, want *answer) (*plan, error) {
-	p.sure, p.whole = map[string]bool{}, false
-	if p.moved == nil && p.reads(question) > 1 {
-		return nil, whole("it reads %s more than once", p.cut)
+func (p *planner) try(query tree, want *answer) (*plan, error) {
+	p.sure, p.wholeGroups = map[string]bool{}, false
+	if p.partitionKeys == nil && p.reads(query) > 1 {
+		return nil, noPlanf("it reads %s more than once", p.cut)
 	}
-	part, join, err := p.split(question, want.Columns, false)
+	part, join, err := p.split(query, want.Columns, false)
 	if err != nil {
 		return nil, err
 	}
-	each(question, func(node tree) {
+	each(query, func(node tree) {
 		if ordered(node) && !p.sure[fmt.Sprint(node["query_location"])] {
-			err = whole("%s takes rows in an order that may be another one in parts", text(node, "function_name"))
+			err = noPlanf("%s takes rows in an order that may be another one in parts", text(node, "function_name"))
 		}
 	})
 	if err != nil {
@@ -212,7 +212,7 @@ func (p *planner) try(question tree, want *answer) (*plan, error) {
 	}
 	each(join, func(node tree) {
 		if f := text(node, "function_name"); p.runs(f) { // what joins the parts may be another peer, without the functions
-			err = whole("the function %s would run after the parts are joined", f)
+			err = noPlanf("the function %s would run after the parts are joined", f)
 		}
 	})
 	if err != nil {
@@ -226,34 +226,34 @@ func (p *planner) try(question tree, want *answer) (*plan, error) {
 	if made.Join, err = p.write(p.ctx, join, p.files); err != nil {
 		return nil, err
 	}
-	return made, p.prove(made, want)
+	return made, p.verifySchema(made, want)
 }
 
-// bound returns the question as DuckDB has bound it, with the type of each expression.
+// bound returns the query as DuckDB has bound it, with the type of each expression.
 func (e *engine) bound(ctx context.Context) ([]any, error) {
 	var doc string
-	if err := e.db.QueryRowContext(ctx, "select json_serialize_plan("+literal(e.question())+", skip_default := true)::varchar").Scan(&doc); err != nil {
+	if err := e.db.QueryRowContext(ctx, "select json_serialize_plan("+literal(e.queryText())+", skip_default := true)::varchar").Scan(&doc); err != nil {
 		return nil, explain(err)
 	}
 	var bound struct {
 		Plans []any `json:"plans"`
 	}
 	if err := json.Unmarshal([]byte(doc), &bound); err != nil || len(bound.Plans) != 1 {
-		return nil, whole("DuckDB does not tell the types in it")
+		return nil, noPlanf("DuckDB does not tell the types in it")
 	}
 	return bound.Plans, nil
 }
 
-// exact returns an error if an aggregate anywhere in the question depends on the order of its rows. Only a plan of the engine
+// checkExactAggregates returns an error if an aggregate anywhere in the query depends on the order of its rows. Only a plan of the engine
 // tells the types in subqueries.
-func (p *planner) exact() error {
+func (p *planner) checkExactAggregates() error {
 	plans, err := p.bound(p.ctx)
 	if err != nil {
 		return err
 	}
 	each(plans, func(node tree) {
 		name := text(node, "name")
-		if c := text(node, "expression_class"); c != "BOUND_AGGREGATE" && c != "BOUND_WINDOW" || !slices.Contains(append([]string{"sum", "avg", "mean"}, gathered...), name) {
+		if c := text(node, "expression_class"); c != "BOUND_AGGREGATE" && c != "BOUND_WINDOW" || !slices.Contains(append([]string{"sum", "avg", "mean"}, holistic...), name) {
 			return
 		}
 		for _, a := range items(node["arguments"]) {
@@ -265,10 +265,10 @@ func (p *planner) exact() error {
 	return err
 }
 
-// split returns the trees of both questions of a plan. The order of the rows does not matter if it is free.
+// split returns the trees of both queries of a plan. The order of the rows does not matter if it is free.
 func (p *planner) split(query tree, want []column, free bool) (part, join tree, err error) {
 	switch {
-	case p.moved == nil && !p.linear(query["from_table"]), p.moved != nil && !p.together(query):
+	case p.partitionKeys == nil && !p.linear(query["from_table"]), p.partitionKeys != nil && !p.partitionLocal(query):
 		return p.outer(query, want, free)
 	case aggregates(query):
 		return p.gather(query, want)
@@ -289,7 +289,7 @@ func (p *planner) describe(query tree) ([]column, error) {
 	return a.Columns, nil
 }
 
-// onePart returns the plan by which one task answers all of the question; nil if it reads no files, or asks what its columns are. Values
+// onePart returns the plan by which one task answers all of the query; nil if it reads no files, or asks what its columns are. Values
 // that Parquet would change travel as text, which DuckDB reads back as they were.
 func (e *engine) onePart(ctx context.Context, given inputs, want []column) *plan {
 	if e.show || len(given.Tables) == 0 {
@@ -333,20 +333,20 @@ var parquet = []string{
 	"FLOAT", "DOUBLE", "VARCHAR", "DATE", "TIME", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE", "BLOB", "UUID", "JSON",
 }
 
-// prove checks that the answer of the plan has the columns of the question. For that it writes an answer without rows.
-func (p *planner) prove(made *plan, want *answer) error {
+// verifySchema checks that the answer of the plan has the columns of the query. For that it writes an answer without rows.
+func (p *planner) verifySchema(made *plan, want *answer) error {
 	written, err := p.columns(p.ctx, made.Part)
 	if err != nil {
 		return err
 	}
 	for _, c := range written.Columns {
 		if !inParquet(c.Type) {
-			return whole("values of the type %s cannot be handed on as they are", c.Type)
+			return noPlanf("values of the type %s cannot be handed on as they are", c.Type)
 		}
 	}
 	file := filepath.Join(p.ask.Folder, "parts.parquet")
 	defer os.Remove(file)
-	// A view of the session comes before a table of the question that has the same name.
+	// A view of the session comes before a table of the query that has the same name.
 	for _, s := range []string{
 		fmt.Sprintf("copy (from (%s) limit 0) to %s (format parquet)", made.Part, literal(file)),
 		fmt.Sprintf("create or replace temp view %s as from read_parquet(%s, hive_partitioning = false)", parts, literal(file)),
@@ -361,14 +361,14 @@ func (p *planner) prove(made *plan, want *answer) error {
 		return err
 	}
 	if !slices.Equal(read.Columns, written.Columns) {
-		return whole("its parts would be read with other types than they are written")
+		return noPlanf("its parts would be read with other types than they are written")
 	}
 	got, err := p.columns(p.ctx, made.Join)
 	if err != nil {
 		return err
 	}
 	if !slices.Equal(got.Columns, want.Columns) {
-		return whole("its answer would have other columns: %v", got.Columns)
+		return noPlanf("its answer would have other columns: %v", got.Columns)
 	}
 	return nil
 }

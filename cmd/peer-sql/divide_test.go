@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// database is an engine that has tables, each in several Parquet files. It answers many questions, which is much faster
+// database is an engine that has tables, each in several Parquet files. It answers many queries, which is much faster
 // than an engine for each.
 type database struct {
 	*engine
@@ -40,11 +40,11 @@ func (d *database) do(t testing.TB, statement string) {
 	}
 }
 
-// add makes a table. Each question gives the rows of one file.
-func (d *database) add(t testing.TB, name string, questions ...string) {
+// add makes a table. Each query gives the rows of one file.
+func (d *database) add(t testing.TB, name string, queries ...string) {
 	t.Helper()
 	made := table{Name: name}
-	for i, q := range questions {
+	for i, q := range queries {
 		made.Files = append(made.Files, filepath.Join(d.ask.Folder, fmt.Sprintf("%d-%d.parquet", len(d.tables), i)))
 		d.do(t, fmt.Sprintf("copy (%s) to %s", q, literal(made.Files[i])))
 	}
@@ -58,15 +58,15 @@ func (d *database) view(t testing.TB, v table) {
 	d.do(t, fmt.Sprintf("create or replace view %s as %s", name(v.Name), v.rows("")))
 }
 
-// rows returns the answer to a question, and its columns.
-func (d *database) rows(t testing.TB, question string) string {
+// rows returns the answer to a query, and its columns.
+func (d *database) rows(t testing.TB, query string) string {
 	t.Helper()
-	columns, err := d.columns(t.Context(), question)
+	columns, err := d.columns(t.Context(), query)
 	if err != nil {
-		t.Fatalf("%s: %v", question, err)
+		t.Fatalf("%s: %v", query, err)
 	}
 	file := filepath.Join(d.ask.Folder, "rows")
-	d.do(t, fmt.Sprintf("copy (%s\n) to %s (format csv, header false, force_quote *, nullstr 'NULL')", question, literal(file)))
+	d.do(t, fmt.Sprintf("copy (%s\n) to %s (format csv, header false, force_quote *, nullstr 'NULL')", query, literal(file)))
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -74,23 +74,23 @@ func (d *database) rows(t testing.TB, question string) string {
 	return fmt.Sprintf("%v\n%s", columns.Columns, b)
 }
 
-// planned returns the plan of a question that cuts one table.
-func (d *database) planned(t testing.TB, question string) (*plan, error) {
+// planned returns the plan of a query that cuts one table.
+func (d *database) planned(t testing.TB, query string) (*plan, error) {
 	t.Helper()
-	p, tree, want, err := d.prepared(t, question)
+	p, tree, want, err := d.prepared(t, query)
 	if err != nil {
 		return nil, err
 	}
 	return p.plan(tree, want, false)
 }
 
-// prepared returns a planner for a question.
-func (d *database) prepared(t testing.TB, question string) (*planner, tree, *answer, error) {
+// prepared returns a planner for a query.
+func (d *database) prepared(t testing.TB, query string) (*planner, tree, *answer, error) {
 	t.Helper()
-	d.ask.SQL = question
+	d.ask.SQL = query
 	need, err := d.parse()
 	if err != nil {
-		t.Fatalf("%s: %v", question, err)
+		t.Fatalf("%s: %v", query, err)
 	}
 	given := inputs{}
 	for _, t := range d.tables {
@@ -98,16 +98,16 @@ func (d *database) prepared(t testing.TB, question string) (*planner, tree, *ans
 			given.Tables = append(given.Tables, t)
 		}
 	}
-	want, err := d.columns(t.Context(), d.question())
+	want, err := d.columns(t.Context(), d.queryText())
 	if err != nil {
-		t.Fatalf("%s: %v", question, err)
+		t.Fatalf("%s: %v", query, err)
 	}
 	p, tree, err := d.prepare(t.Context(), given, want.Columns)
 	return p, tree, want, err
 }
 
-// divided answers a question by its plan, in so many parts.
-func (d *database) divided(t testing.TB, p *plan, cuts int) string {
+// partitionedSets answers a query by its plan, in so many parts.
+func (d *database) partitionedSets(t testing.TB, p *plan, cuts int) string {
 	t.Helper()
 	cut := d.tables[slices.IndexFunc(d.tables, func(t table) bool { return t.Name == p.Table })]
 	answers := table{Name: parts}
@@ -125,27 +125,27 @@ func (d *database) divided(t testing.TB, p *plan, cuts int) string {
 	return d.rows(t, p.Join)
 }
 
-// reads returns the files that a question needs, as peer is told.
-func (d *database) reads(t testing.TB, question string) string {
+// reads returns the files that a query needs, as peer is told.
+func (d *database) reads(t testing.TB, query string) string {
 	t.Helper()
-	d.ask.SQL = question
+	d.ask.SQL = query
 	need, err := d.parse()
 	if err != nil {
-		t.Fatalf("%s: %v", question, err)
+		t.Fatalf("%s: %v", query, err)
 	}
 	return strings.Join(need.Files, " ")
 }
 
-// compare answers a question by its plan, in so many parts, and whole.
-func (d *database) compare(t testing.TB, question string, p *plan, ordered bool, cuts ...int) {
+// compare answers a query by its plan, in so many parts, and whole.
+func (d *database) compare(t testing.TB, query string, p *plan, ordered bool, cuts ...int) {
 	t.Helper()
-	if whole, part, join := d.reads(t, question), d.reads(t, p.Part), d.reads(t, p.Join); part != whole || join != parts {
-		t.Errorf("%s\nreads %s\npart reads %s\njoin reads %s", question, whole, part, join)
+	if whole, part, join := d.reads(t, query), d.reads(t, p.Part), d.reads(t, p.Join); part != whole || join != parts {
+		t.Errorf("%s\nreads %s\npart reads %s\njoin reads %s", query, whole, part, join)
 	}
-	want := d.wholeRows(t, question, ordered)
+	want := d.wholeRows(t, query, ordered)
 	for _, n := range cuts {
-		if got := d.divided(t, p, n); got != want {
-			t.Errorf("%s\nin %d parts:\n%s\nwant:\n%s\npart: %s\njoin: %s", question, n, got, want, p.Part, p.Join)
+		if got := d.partitionedSets(t, p, n); got != want {
+			t.Errorf("%s\nin %d parts:\n%s\nwant:\n%s\npart: %s\njoin: %s", query, n, got, want, p.Part, p.Join)
 		}
 	}
 }
@@ -171,11 +171,11 @@ func small(t testing.TB) *database {
 	return d
 }
 
-func TestDivide(t *testing.T) {
+func TestDistribute(t *testing.T) {
 	d := small(t)
 	for _, c := range []struct {
-		question string
-		want     string // the cut table, or why there is none
+		query string
+		want  string // the cut table, or why there is none
 	}{
 		{"from 'sales/*.csv'", "sales/*.csv"},
 		{"select id, price * 2, price * 2 from 'sales/*.csv' where region = 'North' -- all", "sales/*.csv"},
@@ -194,7 +194,7 @@ func TestDivide(t *testing.T) {
 		{"select avg(price), avg(amount::smallint), avg(id::decimal(4,1)), avg(id::bigint) from 'sales/*.csv' group by person order by person", "sales/*.csv"},
 		{"select sum(weight) from 'sales/*.csv'", "sum of DOUBLE depends on the order of the rows"},
 		{"select region, sum(price) from 'sales/*.csv' group by region limit 2", "a limit without `order by`"},
-		{"select median(price) from 'sales/*.csv'", "the function median cannot be divided"},
+		{"select median(price) from 'sales/*.csv'", "the function median cannot be distributed"},
 		{"select *, -price as minus from 'sales/*.csv' order by minus, id", "sales/*.csv"},
 		{"select upper(region) as id, price from 'sales/*.csv' order by -id, id", "sales/*.csv"},
 		{"select name, sum(price) from 'sales/*.csv' s join 'people.csv' p on s.person = p.id group by name order by name", "sales/*.csv"},
@@ -235,54 +235,54 @@ func TestDivide(t *testing.T) {
 		{"select ifnull(region, '-') as r, count(*), min(concat(region, '!')) from 'sales/*.csv' group by r order by r", "sales/*.csv"},
 		{"select name, (select count(*) from 'sales/*.csv' s where s.person = p.id) from 'people.csv' p order by name", "people.csv"},
 		{"select distinct region from 'sales/*.csv' limit 2", "any of its distinct rows"},
-		{"select random() from 'sales/*.csv'", "the function random cannot be divided"},
+		{"select random() from 'sales/*.csv'", "the function random cannot be distributed"},
 		{"select row_number() over () from 'sales/*.csv'", "a window needs all rows"},
-		{"from 'sales/*.csv' using sample 3", "sample cannot be divided"},
+		{"from 'sales/*.csv' using sample 3", "sample cannot be distributed"},
 		{"describe from 'sales/*.csv'", "what its columns are"},
 		{"select 1", "reads no file"},
 	} {
 		got := c.want
-		p, err := d.planned(t, c.question)
+		p, err := d.planned(t, c.query)
 		if err == nil {
 			got = p.Table
 		} else if !strings.Contains(err.Error(), c.want) {
 			got = err.Error()
 		}
 		if got != c.want {
-			t.Errorf("%s: %s, want %s", c.question, got, c.want)
+			t.Errorf("%s: %s, want %s", c.query, got, c.want)
 		} else if err == nil {
-			d.compare(t, c.question, p, true, 1, 2, 5)
+			d.compare(t, c.query, p, true, 1, 2, 5)
 			if testing.Verbose() {
-				t.Logf("%s\n%s\n%s", c.question, p.Part, p.Join)
+				t.Logf("%s\n%s\n%s", c.query, p.Part, p.Join)
 			}
 		}
 	}
 }
 
-// A question that cannot be divided has a plan with one part. Its values are the same after they travelled as Parquet.
+// A query that cannot be divided has a plan with one part. Its values are the same after they travelled as Parquet.
 func TestOnePart(t *testing.T) {
 	d := small(t)
-	for _, question := range []string{
+	for _, query := range []string{
 		"select region, median(price) as middle, sum(sum(id)) over () as all_ids from 'sales/*.csv' group by region order by middle desc, region nulls first;",
 		"select id as a, id + 1 as a, id % 3 as \"b \"\" c\" from 'sales/*.csv' order by 1 desc limit 7 -- the last ones",
 		`select interval '1 month 2 days' as i, ['a, b', 'it''s', null, 'null', '', ' x', '"', '\', ']'] as l, {'a': 1, 'b b': 'c, d'} as st, map {'k': 1.5} as m,
 			id::hugeint * 100000000000000000000 as h, '101'::bit as bits, '\xC3'::blob as bytes, null as nothing, timestamp_ns '2024-01-01 10:00:00.123456789' as ns
 			from 'people.csv' order by id desc`,
 	} {
-		_, _, want, _ := d.prepared(t, question)
+		_, _, want, _ := d.prepared(t, query)
 		p := d.onePart(t.Context(), inputs{Tables: d.tables[:1]}, want.Columns)
-		if strings.Contains(question, "people") {
+		if strings.Contains(query, "people") {
 			p.Table = "people.csv"
 		}
-		d.compare(t, question, p, true, 1)
+		d.compare(t, query, p, true, 1)
 	}
 	if d.onePart(t.Context(), inputs{}, nil) != nil {
-		t.Error("a question without files has parts")
+		t.Error("a query without files has parts")
 	}
 }
 
 // The child answers a division as its documentation says, while the kernel keeps sockets from it.
-func TestDivideByChild(t *testing.T) {
+func TestDistributeByChild(t *testing.T) {
 	d := small(t)
 	link := filepath.Join(t.TempDir(), "peer-sql")
 	self, err := os.Executable()
@@ -292,21 +292,21 @@ func TestDivideByChild(t *testing.T) {
 	if err := os.Symlink(self, link); err != nil {
 		t.Fatal(err)
 	}
-	for question, want := range map[string]string{
+	for query, want := range map[string]string{
 		"select count(*) as n from 'sales/*.csv'":                                                      `{"plan":{"table":"sales/*.csv","part":"SELECT count_star() AS c0 FROM 'sales/*.csv'","join":"SELECT CAST(COALESCE(sum(c0), 0) AS BIGINT) AS n FROM 'parts'","most":0},"why":"","next":true}`,
-		"select median(price) from 'sales/*.csv'":                                                      `{"plan":null,"why":"the function median cannot be divided","next":true}`,
+		"select median(price) from 'sales/*.csv'":                                                      `{"plan":null,"why":"the function median cannot be distributed","next":true}`,
 		"select p.id, count(s.id) from 'people.csv' p left join 'sales/*.csv' s using (id) group by 1": `{"plan":null,"why":"sales/*.csv is in a subquery, or in a join that needs all its rows","next":true}`,
 		"select x from 'sales/*.csv'":                                                                  `{"error":"Binder Error`,
 	} {
-		given := inputs{Divide: true}
+		given := inputs{Distribute: true}
 		for _, t := range d.tables {
-			if strings.Contains(question, t.Name) {
+			if strings.Contains(query, t.Name) {
 				given.Tables = append(given.Tables, t)
 			}
 		}
 		var in bytes.Buffer
 		to := json.NewEncoder(&in)
-		if err := errors.Join(to.Encode(request{SQL: question, Folder: t.TempDir(), Memory: 1 << 28}), to.Encode(given)); err != nil {
+		if err := errors.Join(to.Encode(request{SQL: query, Folder: t.TempDir(), Memory: 1 << 28}), to.Encode(given)); err != nil {
 			t.Fatal(err)
 		}
 		cmd := exec.Command(link)
@@ -326,17 +326,17 @@ func TestDivideByChild(t *testing.T) {
 			t.Fatal(err)
 		}
 		answers := bufio.NewReader(out)
-		_, _ = answers.ReadString('\n') // what the question needs
+		_, _ = answers.ReadString('\n') // what the query needs
 		got, err := answers.ReadString('\n')
 		if err != nil || !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %s %v\nwant %s", question, got, err, want)
+			t.Errorf("%s: %s %v\nwant %s", query, got, err, want)
 		}
 		if strings.Contains(want, `"next":true`) { // the rows of the parts are asked for by the same process
 			fmt.Fprintln(pipe, `{"sql":"select 1 as one"}`)
 			_, _ = answers.ReadString('\n')
 			fmt.Fprintln(pipe, `{"out":"rows.csv"}`)
 			if got, err := answers.ReadString('\n'); !strings.HasPrefix(got, `{"columns":[{"name":"one","type":"INTEGER"}],"rows":1`) {
-				t.Errorf("after %s: %s %v", question, got, err)
+				t.Errorf("after %s: %s %v", query, got, err)
 			}
 		}
 		_ = pipe.Close()
@@ -347,7 +347,7 @@ func TestDivideByChild(t *testing.T) {
 // The lists have no function that DuckDB does not have, or that it would not answer in the same way each time.
 func TestLists(t *testing.T) {
 	d := newDatabase(t)
-	for _, list := range [][]string{scalars, combined} {
+	for _, list := range [][]string{scalars, decomposable} {
 		for _, name := range list {
 			var known, varies int
 			if err := d.db.QueryRow("select count(*), count(*) filter (where stability <> 'CONSISTENT') from duckdb_functions() where function_name = "+literal(name)).Scan(&known, &varies); err != nil {

@@ -1,4 +1,4 @@
-// Command peer-sql answers one question in SQL, for `peer sql`, which starts it. DuckDB is the engine.
+// Command peer-sql answers one query in SQL, for `peer sql`, which starts it. DuckDB is the engine.
 //
 // It is a program and a module of its own, since DuckDB needs a C++ compiler, and peer does not. It gets one folder and a
 // list of files that it may read. It has no network, and ends when its standard input does.
@@ -9,7 +9,7 @@
 //
 // It may add "time_zone", an IANA name. An answer with "zones": true says that the engine follows it.
 //
-// The answer tells what the question needs. Files are names in single quotes. The columns that it works with are listed,
+// The answer tells what the query needs. Files are names in single quotes. The columns that it works with are listed,
 // or all is set:
 //
 //	{"engine": "1.5.6", "files": ["sales/*.csv"], "columns": ["amount"], "all": false}
@@ -19,7 +19,7 @@
 //
 //	{"uses": [{"table": "sales/*.csv", "column": "amount", "way": "value"}], "result": [{"name": "total"}]}
 //
-// peer may send another text of the question then, and gets what that needs. At last it says where the files are, as Parquet, and
+// peer may send another text of the query then, and gets what that needs. At last it says where the files are, as Parquet, and
 // where the rows shall go:
 //
 //	{"tables": [{"name": "sales/*.csv", "files": ["/home/ada/.cache/chorus/1.parquet"]}], "out": "rows.csv", "threads": 2}
@@ -58,30 +58,30 @@
 //
 // # Threads
 //
-// The same question to the same files has the same answer each time, however many processors there are. "threads" is how many
+// The same query to the same files has the same answer each time, however many processors there are. "threads" is how many
 // threads may answer it. They do if these things hold, which threads.go checks, and else one does:
 //
-//   - The question has only functions and forms of the lists in allowed.go, and none of them takes rows in their order.
+//   - The query has only functions and forms of the lists in allowed.go, and none of them takes rows in their order.
 //   - No sum or average is one of DOUBLE, and no group, min or max is of a type whose equal values may look different.
-//   - A limit stands at the end of the question, and not in a subquery.
-//   - The question reads one table row by row, whose order DuckDB keeps, or it has groups, distinct rows or `order by`. These are
-//     ordered by all columns of the answer, after what the question is ordered by.
+//   - A limit stands at the end of the query, and not in a subquery.
+//   - The query reads one table row by row, whose order DuckDB keeps, or it has groups, distinct rows or `order by`. These are
+//     ordered by all columns of the answer, after what the query is ordered by.
 //
 // # Division
 //
-// With "divide": true and no "out" the last answer says how several tasks can answer the question together, or why not:
+// With "divide": true and no "out" the last answer says how several tasks can answer the query together, or why not:
 //
 //	{"plan": {"table": "sales/*.csv", "part": "select ...", "join": "select ... from 'parts'", "most": 0}, "why": "", "next": true}
 //	{"plan": null, "why": "a window needs all rows", "next": true}
 //
-// "next" says that peer may go on: with the text of join, to get what that needs, or at once with "tables" and "out" for the question
+// "next" says that peer may go on: with the text of join, to get what that needs, or at once with "tables" and "out" for the query
 // itself. The files of join are in the folder.
 //
-// Each task gets some files of the one table, and the other tables whole. It answers part, as Parquet. join is a question
+// Each task gets some files of the one table, and the other tables whole. It answers part, as Parquet. join is a query
 // to the table 'parts', whose files are the answers of the tasks, in the order of what they read. If there are other tables,
 // then more than "most" tasks take longer to read these again than they save.
 //
-// With "whole": true beside "divide" a question that cannot be divided has a plan with one part, which answers all of it.
+// With "whole": true beside "divide" a query that cannot be divided has a plan with one part, which answers all of it.
 //
 // With "move": N beside "divide" a table of N bytes is too large to go to all tasks. If there are two of them, the answer may also
 // have a plan whose rows move:
@@ -96,16 +96,16 @@
 // table's rows of a partition each, together with all rows that the other tables have there.
 //
 // A table may come with "key", the column by which its rows are divided into parts: see alike.go. If such columns join the tables of the
-// question, or it groups by one, then the answer may also have a plan in "alike" that needs no first step. Each task gets the same parts of the
-// tables in its list "alike". With "split": P and "by", a column, peer-sql divides the rows of a question into such parts.
+// query, or it groups by one, then the answer may also have a plan in "alike" that needs no first step. Each task gets the same parts of the
+// tables in its list "alike". With "split": P and "by", a column, peer-sql divides the rows of a query into such parts.
 //
-// The answer of join is that of the question: the same columns, and the same rows in the same order. Without `order by` the rows
+// The answer of join is that of the query: the same columns, and the same rows in the same order. Without `order by` the rows
 // of one table keep their order. Groups, distinct rows and rows that `order by` leaves equal are ordered by all their columns, both in a
 // plan and in the whole query: see ties.go. A request without "threads" is a part, and runs as it is written.
 //
 // These are the rules:
 //
-//   - The table that is cut has half of all bytes or more. The question reads it once, and its rows can be cut where it stands.
+//   - The table that is cut has half of all bytes or more. The query reads it once, and its rows can be cut where it stands.
 //     That is so in inner joins, and at the side of a left or right join whose rows all stay. It is not so in a subquery that is
 //     part of an expression.
 //   - count, count_if, sum, min, max, avg, bool_and and bool_or are combined, and `distinct` ones of one expression. Sums and
@@ -115,7 +115,7 @@
 //   - A derived table or common table expression with groups, limits or distinct rows is combined first. What is around it then
 //     runs once, and may read no other table.
 //   - now(), current_date and their kin are one moment in all parts, when the plan was made.
-//   - allowed.go lists all functions and forms that a question may have. All else has no plan.
+//   - allowed.go lists all functions and forms that a query may have. All else has no plan.
 //
 // If rows move, these are added:
 //
@@ -125,9 +125,9 @@
 //     condition. Rows without a key are in one partition, and stay there if their side stays.
 //   - A subquery in `where` may read such a table if it compares its key with that of the row around it, or if it is `key in
 //     (select key ...)` and has to be true. Equalities within it say nothing about the tables around it.
-//   - A derived table may have groups if the key is among what they are made by. So may the question, and then its groups are not combined,
+//   - A derived table may have groups if the key is among what they are made by. So may the query, and then its groups are not combined,
 //     which median and quantiles need.
 //
 // Before a plan is given, DuckDB has read both of its texts as what they were meant to say, and has bound them to the
-// same columns as the question.
+// same columns as the query.
 package main

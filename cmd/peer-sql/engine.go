@@ -11,21 +11,21 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// engine is a DuckDB in memory, for one question.
+// engine is a DuckDB in memory, for one query.
 type engine struct {
-	ask  request
-	db   *sql.DB
-	show bool // the question is `describe` or `summarize`
-	tree string
-	zone string // the time zone that checkZone has accepted
-	laid bool   // it can reach the files of a question, and no others
-	link *link
+	ask        request
+	db         *sql.DB
+	show       bool // the query is `describe` or `summarize`
+	tree       string
+	zone       string // the time zone that checkZone has accepted
+	restricted bool   // it can reach the files of a query, and no others
+	link       *link
 
 	signatures map[string][][]string // the types of each function's arguments, once takes has read them
 }
 
 // open starts DuckDB. Without the first two settings it would look for unknown functions on the network, and without the last one
-// keep what it read of the files for a next question, which never comes.
+// keep what it read of the files for a next query, which never comes.
 func open(ask request) (*engine, error) {
 	c, err := duckdb.NewConnector("?autoinstall_known_extensions=false&autoload_known_extensions=false&threads=1&enable_external_file_cache=false", nil)
 	if err != nil {
@@ -57,7 +57,7 @@ func list(all []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// parse says what the question needs. It refuses what is no question, before anything of it runs.
+// parse says what the query needs. It refuses what is no query, before anything of it runs.
 func (e *engine) parse() (needs, error) {
 	if err := e.checkZone(); err != nil {
 		return needs{}, err
@@ -84,22 +84,22 @@ func (e *engine) parse() (needs, error) {
 // lock is the last setting: that none can be changed any more.
 const lock = "set lock_configuration = true"
 
-// lay makes the tables of the question, and takes away all that it does not need.
-func (e *engine) lay(ctx context.Context, given inputs) error {
-	if err := e.layOpen(ctx, given); err != nil {
+// setUp makes the tables of the query, and takes away all that it does not need.
+func (e *engine) setUp(ctx context.Context, given inputs) error {
+	if err := e.setUpUnlocked(ctx, given); err != nil {
 		return err
 	}
 	return e.do(ctx, lock)
 }
 
-// layOpen is lay, but settings can still be changed. It may be called again, for tables whose files were there the first time, or are in the
+// setUpUnlocked is lay, but settings can still be changed. It may be called again, for tables whose files were there the first time, or are in the
 // folder.
-func (e *engine) layOpen(ctx context.Context, given inputs) error {
-	if !e.laid {
+func (e *engine) setUpUnlocked(ctx context.Context, given inputs) error {
+	if !e.restricted {
 		if err := e.restrict(ctx, given); err != nil {
 			return err
 		}
-		e.laid = true
+		e.restricted = true
 	}
 	var views []string
 	for _, t := range given.Tables {
@@ -124,10 +124,10 @@ func (e *engine) restrict(ctx context.Context, given inputs) error {
 		"set temp_directory = " + literal(filepath.Join(e.ask.Folder, "spilled")),
 		"set enable_external_access = false",
 		"set TimeZone = " + literal(cmp.Or(e.ask.TimeZone, "UTC")),
-		"set parquet_metadata_cache = true", // a question is bound several times before it is answered
+		"set parquet_metadata_cache = true", // a query is bound several times before it is answered
 		fmt.Sprintf("set memory_limit = '%dB'", e.ask.Memory),
 	}
-	if given.Threads == 0 && !given.Divide { // only parts report what they have spilled
+	if given.Threads == 0 && !given.Distribute { // only parts report what they have spilled
 		settings = append(settings, "set enable_profiling = 'no_output'", `set custom_profiling_settings = '{"`+spilled+`": "true"}'`)
 	}
 	return e.do(ctx, settings...)
@@ -143,29 +143,29 @@ func (e *engine) do(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// question returns the statement without what may follow it.
-func (e *engine) question() string {
-	question := strings.TrimRight(e.ask.SQL, "; \t\r\n")
+// queryText returns the statement without what may follow it.
+func (e *engine) queryText() string {
+	query := strings.TrimRight(e.ask.SQL, "; \t\r\n")
 	if e.show {
-		question = "from (" + question + "\n)"
+		query = "from (" + query + "\n)"
 	}
-	return question
+	return query
 }
 
-// run answers the question.
+// run answers the query.
 func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
-	if err := e.layOpen(ctx, given); err != nil {
+	if err := e.setUpUnlocked(ctx, given); err != nil {
 		return nil, err
 	}
-	a, err := e.columns(ctx, e.question())
+	a, err := e.columns(ctx, e.queryText())
 	if err != nil {
 		return nil, err
 	}
-	threads, question := e.threads(ctx, given, a.Columns)
+	threads, query := e.threads(ctx, given, a.Columns)
 	if err := e.do(ctx, fmt.Sprintf("set threads = %d", threads), lock); err != nil {
 		return nil, err
 	}
-	err = e.saveExact(ctx, question, given, a)
+	err = e.saveExact(ctx, query, given, a)
 	if err == nil || threads == 1 || ctx.Err() != nil {
 		return a, err
 	}
@@ -175,19 +175,19 @@ func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.db, e.laid = one.db, false
+	e.db, e.restricted = one.db, false
 	if err := e.addFunctions(); err != nil {
 		return nil, err
 	}
-	if err := e.lay(ctx, given); err != nil {
+	if err := e.setUp(ctx, given); err != nil {
 		return nil, err
 	}
-	return a, e.saveExact(ctx, question, given, a)
+	return a, e.saveExact(ctx, query, given, a)
 }
 
 // columns returns the names and types that the rows will have.
-func (e *engine) columns(ctx context.Context, question string) (*answer, error) {
-	rows, err := e.db.QueryContext(ctx, "select column_name, column_type from (describe "+question+"\n)")
+func (e *engine) columns(ctx context.Context, query string) (*answer, error) {
+	rows, err := e.db.QueryContext(ctx, "select column_name, column_type from (describe "+query+"\n)")
 	if err != nil {
 		return nil, explain(err)
 	}

@@ -51,13 +51,13 @@ func prune(query tree) {
 }
 
 // define checks that each common table expression has a name of its own, and notes them.
-func (p *planner) define(question tree) error {
+func (p *planner) define(query tree) error {
 	p.with = map[string]tree{}
 	var err error
-	each(question, func(node tree) {
+	each(query, func(node tree) {
 		for name, e := range expressions(node) {
 			if p.with[name] != nil || slices.ContainsFunc(p.files, func(f string) bool { return strings.EqualFold(f, name) }) {
-				err = whole("%s means two tables", name)
+				err = noPlanf("%s means two tables", name)
 			}
 			p.with[name] = e
 		}
@@ -81,7 +81,7 @@ func (p *planner) readsTo(v any, depth int) int {
 			if e := p.with[strings.ToLower(name)]; e != nil && depth < 32 {
 				return p.readsTo(inner(e), depth+1)
 			}
-			if name == p.cut || p.moved[name] != "" {
+			if name == p.cut || p.partitionKeys[name] != "" {
 				return 1
 			}
 			return 0
@@ -123,7 +123,7 @@ func (p *planner) linearQuery(query tree) bool {
 
 // streams reports whether the rows of a query come in the order of the cut table. A join may begin with either side.
 func (p *planner) streams(query tree) bool {
-	joins := p.moved != nil // then they come in the order of the partitions
+	joins := p.partitionKeys != nil // then they come in the order of the partitions
 	for _, key := range []string{"select_list", "where_clause"} {
 		each(query[key], func(node tree) { joins = joins || node["class"] == "SUBQUERY" })
 	}
@@ -154,14 +154,14 @@ func (p *planner) outer(query tree, want []column, free bool) (partial, join tre
 		}
 	}
 	if source == nil {
-		return nil, nil, whole("%s is in a subquery, or in a join that needs all its rows", p.cut)
+		return nil, nil, noPlanf("%s is in a subquery, or in a join that needs all its rows", p.cut)
 	}
 	m, err := modifiersOf(query)
 	if err != nil {
 		return nil, nil, err
 	}
 	if m.limited && len(m.orders) == 0 {
-		return nil, nil, whole("a limit without `order by` takes any rows")
+		return nil, nil, noPlanf("a limit without `order by` takes any rows")
 	}
 	if err := m.within(query, want); err != nil {
 		return nil, nil, err
@@ -170,7 +170,7 @@ func (p *planner) outer(query tree, want []column, free bool) (partial, join tre
 	if len(items(part(source, "cte_map")["map"])) == 0 {
 		source["cte_map"] = query["cte_map"]
 	} else if len(items(part(query, "cte_map")["map"])) > 0 {
-		return nil, nil, whole("it has common table expressions in others")
+		return nil, nil, noPlanf("it has common table expressions in others")
 	}
 	has, err := p.describe(source)
 	if err != nil {
@@ -192,18 +192,18 @@ func (p *planner) outer(query tree, want []column, free bool) (partial, join tre
 	join["from_table"] = table
 	each(join, func(node tree) {
 		if node["type"] == "BASE_TABLE" && node["table_name"] != parts {
-			err = whole("%s is needed after the parts are joined", text(node, "table_name"))
+			err = noPlanf("%s is needed after the parts are joined", text(node, "table_name"))
 		}
 	})
 	return partial, join, err
 }
 
-// own checks that the aggregates of each subquery are its own. If all columns of one are those of the query around it, then it
+// checkAggregateScope checks that the aggregates of each subquery are its own. If all columns of one are those of the query around it, then it
 // counts the rows of that one, which has groups thereby.
-func (p *planner) own(question tree) (err error) {
+func (p *planner) checkAggregateScope(root tree) (err error) {
 	with := []any{}
-	each(question, func(node tree) { with = append(with, items(part(node, "cte_map")["map"])...) })
-	each(question, func(node tree) {
+	each(root, func(node tree) { with = append(with, items(part(node, "cte_map")["map"])...) })
+	each(root, func(node tree) {
 		query := inner(node)
 		if query == nil || err != nil {
 			return
@@ -212,7 +212,7 @@ func (p *planner) own(question tree) (err error) {
 			alone := clone(query)
 			alone["cte_map"] = tree{"map": with}
 			if _, wrong := p.describe(alone); wrong != nil {
-				err = whole("a limit without `order by` takes any rows")
+				err = noPlanf("a limit without `order by` takes any rows")
 				return
 			}
 		}
@@ -229,13 +229,13 @@ func (p *planner) own(question tree) (err error) {
 			})
 		}
 		if len(found) > 0 {
-			err = p.ownTo(query["from_table"], with, found)
+			err = p.checkAggregatesOf(query["from_table"], with, found)
 		}
 	})
 	return err
 }
 
-func (p *planner) ownTo(from any, with []any, aggregates []tree) error {
+func (p *planner) checkAggregatesOf(from any, with []any, aggregates []tree) error {
 	all, err := p.read(p.ctx, "from "+parts)
 	if err != nil {
 		return err
@@ -244,7 +244,7 @@ func (p *planner) ownTo(from any, with []any, aggregates []tree) error {
 	var columns []column
 	if text(from, "type") != "EMPTY" {
 		if columns, err = p.describe(all); err != nil {
-			return whole("a subquery has a table that depends on the rows around it")
+			return noPlanf("a subquery has a table that depends on the rows around it")
 		}
 	}
 	scope := map[string]bool{}
@@ -268,7 +268,7 @@ func (p *planner) ownTo(from any, with []any, aggregates []tree) error {
 			}
 		})
 		if !own {
-			return whole("an aggregate in a subquery may belong to the query around it")
+			return noPlanf("an aggregate in a subquery may belong to the query around it")
 		}
 	}
 	return nil

@@ -21,14 +21,14 @@ const (
 // callBytes is how much peer gets in one call, unless a single row is longer.
 const callBytes = 1 << 20
 
-// outside is a function that peer runs, in one of its roles.
-type outside struct {
+// peerFunction is a function that peer runs, in one of its roles.
+type peerFunction struct {
 	name string
 	role byte
 	link *link
 }
 
-var _ duckdb.ScalarFunc = (*outside)(nil)
+var _ duckdb.ScalarFunc = (*peerFunction)(nil)
 
 // addFunctions makes the functions of peer known to DuckDB. Each may be called with a text, and gives a list of keyed values then, or
 // with a key and a list of values, and gives one.
@@ -51,7 +51,7 @@ func (e *engine) addFunctions() error {
 		if taken {
 			return &failure{fmt.Sprintf("SQL has the word %s already, so your function needs another name", f), "question"}
 		}
-		if err := duckdb.RegisterScalarUDFSet(c, f, &outside{f, mapRows, e.link}, &outside{f, reduceRows, e.link}); err != nil {
+		if err := duckdb.RegisterScalarUDFSet(c, f, &peerFunction{f, mapRows, e.link}, &peerFunction{f, reduceRows, e.link}); err != nil {
 			return fmt.Errorf("add the function %s: %w", f, err)
 		}
 	}
@@ -64,7 +64,7 @@ func (e *engine) runs(function string) bool {
 }
 
 // Config implements duckdb.ScalarFunc.
-func (f *outside) Config() duckdb.ScalarFuncConfig {
+func (f *peerFunction) Config() duckdb.ScalarFuncConfig {
 	text, err := duckdb.NewTypeInfo(duckdb.TYPE_VARCHAR)
 	key, wrongKey := duckdb.NewStructEntry(text, "key")
 	value, wrongValue := duckdb.NewStructEntry(text, "value")
@@ -81,7 +81,7 @@ func (f *outside) Config() duckdb.ScalarFuncConfig {
 }
 
 // Executor implements duckdb.ScalarFunc.
-func (f *outside) Executor() duckdb.ScalarFuncExecutor {
+func (f *peerFunction) Executor() duckdb.ScalarFuncExecutor {
 	return duckdb.ScalarFuncExecutor{ChunkContextExecutor: func(_ context.Context, chunk *duckdb.ChunkIteratorState) error {
 		err := f.run(chunk)
 		if err != nil {
@@ -92,7 +92,7 @@ func (f *outside) Executor() duckdb.ScalarFuncExecutor {
 }
 
 // run answers a chunk. Rows with a missing argument have no result.
-func (f *outside) run(chunk *duckdb.ChunkIteratorState) error {
+func (f *peerFunction) run(chunk *duckdb.ChunkIteratorState) error {
 	out, err := f.ask(chunk)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (f *outside) run(chunk *duckdb.ChunkIteratorState) error {
 		var result any = pairs
 		if f.role == reduceRows {
 			if len(pairs) > 1 {
-				return fmt.Errorf("it emits %d values for the key %.64q, and a question takes one: join them to one text", len(pairs), *row.GetValuePtr(0))
+				return fmt.Errorf("it emits %d values for the key %.64q, and a query takes one: join them to one text", len(pairs), *row.GetValuePtr(0))
 			}
 			result = nil
 			for _, p := range pairs {
@@ -127,7 +127,7 @@ func (f *outside) run(chunk *duckdb.ChunkIteratorState) error {
 }
 
 // ask has peer run the function for a chunk.
-func (f *outside) ask(chunk *duckdb.ChunkIteratorState) (*output, error) {
+func (f *peerFunction) ask(chunk *duckdb.ChunkIteratorState) (*output, error) {
 	out, input := &output{}, []byte{f.role}
 	flush := func() error {
 		if len(input) == 1 {

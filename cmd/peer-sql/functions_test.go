@@ -92,7 +92,7 @@ func TestFunctions(t *testing.T) {
 		{"select total('x', list(line)) as n from " + texts, "n\n17\n"},
 		{"select i % 2 as k, total(k::varchar, list(i::varchar order by i)) as n from range(5000) t(i) group by k order by k", "k,n\n0,9445\n1,9445\n"},
 		{"select sum(len(words(i || ' ' || i))) as n from range(5000) t(i)", "n\n10000\n"},
-		{"select total('twice', ['a'])", `the function total: it emits 2 values for the key "twice", and a question takes one`},
+		{"select total('twice', ['a'])", `the function total: it emits 2 values for the key "twice", and a query takes one`},
 		{"select words(line) from (values ('ok'), ('bad')) t(line)", `the function words: record "bad": as asked`},
 		{"select wrods('a')", "wrods does not exist"},
 	} {
@@ -138,7 +138,7 @@ func TestNamesOfFunctions(t *testing.T) {
 	}
 }
 
-// A question with a function has the same rows however it is answered.
+// A query with a function has the same rows however it is answered.
 func TestFunctionsOfPeers(t *testing.T) {
 	t.Parallel()
 	modules := t.TempDir()
@@ -162,23 +162,23 @@ func TestFunctionsOfPeers(t *testing.T) {
 	}
 	folder := files(t, texts...)
 	home, _ := ring(t, 2)
-	ask := func(question string, more ...string) (out, wrong string) {
-		return peer(t, folder, slices.Concat([]string{question}, flags, more)...)
+	ask := func(query string, more ...string) (out, wrong string) {
+		return peer(t, folder, slices.Concat([]string{query}, flags, more)...)
 	}
-	for question, divided := range map[string]bool{
+	for query, divided := range map[string]bool{
 		"select w.key, count(*) as n, sum(w.value::int) as s from '*.log', unnest(words(line)) as t(w) group by w.key order by n desc, w.key limit 9": true,
 		"select w.key, total(w.key, list(w.value)) as n from '*.log', unnest(words(line)) as t(w) group by w.key order by n::int desc, w.key limit 9": false,
 	} {
-		alone, wrong := ask(question)
+		alone, wrong := ask(query)
 		if wrong != "" || len(strings.Split(alone, "\n")) != 11 {
 			t.Fatal(alone, wrong)
 		}
-		shared, told := ask(question, "--home", home, "--share-from", "1")
+		shared, told := ask(query, "--home", home, "--share-from", "1")
 		if shared != alone || strings.HasPrefix(told, "STEP") != divided {
-			t.Errorf("%s:\n%s%s\nalone:\n%s", question, shared, told, alone)
+			t.Errorf("%s:\n%s%s\nalone:\n%s", query, shared, told, alone)
 		}
-		if durable, told := ask(question, "--home", home, "--durable"); durable != alone {
-			t.Errorf("%s, durable:\n%s%s\nalone:\n%s", question, durable, told, alone)
+		if durable, told := ask(query, "--home", home, "--durable"); durable != alone {
+			t.Errorf("%s, durable:\n%s%s\nalone:\n%s", query, durable, told, alone)
 		}
 	}
 	if _, told := ask("select total(line) from '1.log'"); !strings.HasPrefix(told, `error task-failed: the function total: record "line 0 has 0 words": `) {

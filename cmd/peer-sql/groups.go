@@ -7,19 +7,19 @@ import (
 	"strings"
 )
 
-// combined are the aggregates that can be combined from those of parts.
-var combined = []string{"count_star", "count", "count_if", "countif", "sum", "min", "max", "avg", "mean", "bool_and", "bool_or", "any_value", "first", "last"}
+// decomposable are the aggregates that can be combined from those of parts.
+var decomposable = []string{"count_star", "count", "count_if", "countif", "sum", "min", "max", "avg", "mean", "bool_and", "bool_or", "any_value", "first", "last"}
 
-// firsts are those of them that depend on the order of the rows.
-var firsts = []string{"any_value", "first", "last"}
+// orderSensitive are those of them that depend on the order of the rows.
+var orderSensitive = []string{"any_value", "first", "last"}
 
-// gathered are aggregates that need all rows of a group at one place, and do not depend on their order.
-var gathered = []string{"median", "quantile_cont", "quantile_disc"}
+// holistic are aggregates that need all rows of a group at one place, and do not depend on their order.
+var holistic = []string{"median", "quantile_cont", "quantile_disc"}
 
 // isAggregate reports whether an expression is one of both.
 func isAggregate(e tree) bool {
 	name := strings.ToLower(text(e, "function_name"))
-	return e["class"] == "FUNCTION" && (slices.Contains(combined, name) || slices.Contains(gathered, name))
+	return e["class"] == "FUNCTION" && (slices.Contains(decomposable, name) || slices.Contains(holistic, name))
 }
 
 // hasAggregate reports whether an aggregate is in an expression, and not only in a subquery of it.
@@ -44,20 +44,20 @@ func aggregates(query tree) bool {
 // grouping divides a query with aggregates: each part has one row for each of its groups, and the join combines them.
 type grouping struct {
 	*planner
-	query   tree
-	prefix  string            // of the names that the columns of a part have
-	scope   map[string]int    // how many columns of the tables have a name
-	loose   map[string]bool   // names that mean something else without their table
-	aliases map[string]tree   // names of the select list
-	keys    map[string]string // the column of a part that has an expression by which the question groups
-	cells   []any             // the select list of a part
-	known   map[string]string // the column of a part that has an expression
-	types   map[string]string
-	single  string // what `distinct` aggregates work with, which parts group by too
-	by      []any  // numbers of the columns by which a part groups
-	firsts  bool   // it needs the first or last row of a group
-	sets    bool   // the question has several sets of groups
-	carries bool   // a part has the value of a subquery
+	query          tree
+	prefix         string            // of the names that the columns of a part have
+	scope          map[string]int    // how many columns of the tables have a name
+	loose          map[string]bool   // names that mean something else without their table
+	aliases        map[string]tree   // names of the select list
+	keys           map[string]string // the column of a part that has an expression by which the query groups
+	cells          []any             // the select list of a part
+	known          map[string]string // the column of a part that has an expression
+	types          map[string]string
+	single         string // what `distinct` aggregates work with, which parts group by too
+	by             []any  // numbers of the columns by which a part groups
+	orderSensitive bool   // it needs the first or last row of a group
+	sets           bool   // the query has several sets of groups
+	carries        bool   // a part has the value of a subquery
 }
 
 // groups divides a query with aggregates.
@@ -93,8 +93,8 @@ func (p *planner) groups(query tree, want []column) (partial, join tree, err err
 	if join["modifiers"], err = g.modifiers(want); err != nil {
 		return nil, nil, err
 	}
-	if g.firsts && (g.sets || g.single != "") {
-		return nil, nil, whole("its parts have smaller groups, whose order is not that of their rows")
+	if g.orderSensitive && (g.sets || g.single != "") {
+		return nil, nil, noPlanf("its parts have smaller groups, whose order is not that of their rows")
 	}
 	partial = clone(query)
 	if partial["where_clause"], err = g.resolve(query["where_clause"]); err != nil {
@@ -149,7 +149,7 @@ func (g *grouping) look() error {
 	for _, item := range items(g.query["select_list"]) {
 		e, _ := item.(tree)
 		if e["class"] == "STAR" {
-			return whole("it has aggregates beside *")
+			return noPlanf("it has aggregates beside *")
 		}
 		if name := strings.ToLower(text(e, "alias")); name != "" {
 			if g.aliases[name] != nil {
@@ -180,7 +180,7 @@ func (g *grouping) resolveTo(v any, depth int) (any, error) {
 		case alias == nil, g.scope[strings.ToLower(name[0])] > 0:
 			return e, nil
 		case len(alias) == 0, depth > 8:
-			return nil, whole("%s means two of its columns", name[0])
+			return nil, noPlanf("%s means two of its columns", name[0])
 		}
 		return g.resolveTo(named(alias, ""), depth+1)
 	})
@@ -219,7 +219,7 @@ func (g *grouping) column(e tree) string {
 	return name
 }
 
-// group finds the expressions by which the question groups.
+// group finds the expressions by which the query groups.
 func (g *grouping) group(join tree) error {
 	list := items(g.query["select_list"])
 	groups := items(g.query["group_expressions"])
@@ -232,13 +232,13 @@ func (g *grouping) group(join tree) error {
 	}
 	sets := items(g.query["group_sets"])
 	g.sets = len(sets) > 1 || len(sets) == 1 && len(items(sets[0])) != len(groups)
-	at := map[string]any{} // the place of a group in the question, and then in the join
+	at := map[string]any{} // the place of a group in the query, and then in the join
 	for i, v := range groups {
 		e, _ := v.(tree)
 		if n, ok := part(e, "value")["value"].(json.Number); ok {
 			at, err := n.Int64()
 			if err != nil || at < 1 || at > int64(len(list)) {
-				return whole("it groups by a constant")
+				return noPlanf("it groups by a constant")
 			}
 			e, _ = list[at-1].(tree)
 		}
@@ -248,7 +248,7 @@ func (g *grouping) group(join tree) error {
 		}
 		e, _ = r.(tree)
 		if hasAggregate(e) {
-			return whole("it groups by an aggregate")
+			return noPlanf("it groups by an aggregate")
 		}
 		before := len(g.cells)
 		name := g.column(e)
@@ -311,12 +311,12 @@ func (g *grouping) lift(v any) (any, error) {
 		case isAggregate(e):
 			return g.combine(e)
 		case e["class"] == "COLUMN_REF":
-			return nil, whole("%s is neither a group nor in an aggregate", strings.Join(names(e["column_names"]), "."))
+			return nil, noPlanf("%s is neither a group nor in an aggregate", strings.Join(names(e["column_names"]), "."))
 		case e["class"] == "STAR":
-			return nil, whole("* stands beside aggregates")
+			return nil, noPlanf("* stands beside aggregates")
 		case e["class"] == "SUBQUERY":
 			return g.carry(e)
-		case e["class"] == "WINDOW" && slices.Contains(places, text(e, "type")):
+		case e["class"] == "WINDOW" && slices.Contains(positionalWindows, text(e, "type")):
 			return nil, g.place(e)
 		}
 		return nil, nil
@@ -334,7 +334,7 @@ func (g *grouping) place(w tree) error {
 	}
 	for _, name := range g.keys {
 		if !by[name] || g.sets {
-			return whole("%s takes groups in an order that its window leaves open", text(w, "function_name"))
+			return noPlanf("%s takes groups in an order that its window leaves open", text(w, "function_name"))
 		}
 	}
 	g.sure[fmt.Sprint(w["query_location"])] = true
@@ -344,20 +344,20 @@ func (g *grouping) place(w tree) error {
 // carry has the parts answer a subquery, which is the same in each.
 func (g *grouping) carry(e tree) (any, error) {
 	if e["subquery_type"] != "SCALAR" {
-		return nil, whole("a subquery with %s stands beside aggregates", plain(text(e, "subquery_type")))
+		return nil, noPlanf("a subquery with %s stands beside aggregates", plain(text(e, "subquery_type")))
 	}
 	query := clone(inner(e))
 	if len(items(part(query, "cte_map")["map"])) == 0 {
 		query["cte_map"] = g.query["cte_map"]
 	}
 	if _, err := g.describe(query); err != nil {
-		return nil, whole("a subquery beside aggregates needs their rows")
+		return nil, noPlanf("a subquery beside aggregates needs their rows")
 	}
 	if g.sets {
-		return nil, whole("a subquery stands beside several sets of groups")
+		return nil, noPlanf("a subquery stands beside several sets of groups")
 	}
 	if len(g.keys) == 0 && g.single != "" {
-		return nil, whole("a subquery stands beside `distinct` aggregates")
+		return nil, noPlanf("a subquery stands beside `distinct` aggregates")
 	}
 	before := len(g.cells)
 	name := g.column(e)
@@ -375,7 +375,7 @@ func (g *grouping) modifiers(want []column) ([]any, error) {
 		return nil, err
 	}
 	if m.limited && len(m.orders) == 0 && (len(g.by) > 0 || m.distinct) {
-		return nil, whole("a limit without `order by` takes any groups")
+		return nil, noPlanf("a limit without `order by` takes any groups")
 	}
 	if err := m.within(g.query, want); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"os"
 )
 
-// jsonMark begins a string that holds a JSON value, until mendJSON puts that value in its place. It is random, so no cell has it.
+// jsonMark begins a string that holds a JSON value, until repairJSON puts that value in its place. It is random, so no cell has it.
 var jsonMark = rand.Text()
 
 // hasNonFinite reports whether a file has the words that DuckDB writes for NaN and infinity. Most have not, and need no rewriting.
@@ -35,8 +35,8 @@ func hasNonFinite(path string) (bool, error) {
 	}
 }
 
-// mendJSON rewrites a file of JSON Lines that DuckDB wrote, so that it follows RFC 8259: see appendMended.
-func mendJSON(path string) error {
+// repairJSON rewrites a file of JSON Lines that DuckDB wrote, so that it follows RFC 8259: see appendRepaired.
+func repairJSON(path string) error {
 	from, err := os.Open(path)
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func mendJSON(path string) error {
 	in.Buffer(make([]byte, 256<<10), math.MaxInt)
 	var line []byte
 	for err == nil && in.Scan() {
-		line = append(appendMended(line[:0], in.Bytes()), '\n')
+		line = append(appendRepaired(line[:0], in.Bytes()), '\n')
 		_, err = out.Write(line)
 	}
 	if err := errors.Join(in.Err(), out.Flush(), to.Close()); err != nil {
@@ -59,9 +59,9 @@ func mendJSON(path string) error {
 	return os.Rename(to.Name(), path)
 }
 
-// appendMended appends what DuckDB takes for JSON as true JSON. NaN, Infinity and -Infinity become strings, .5 becomes 0.5, and a string that
+// appendRepaired appends what DuckDB takes for JSON as true JSON. NaN, Infinity and -Infinity become strings, .5 becomes 0.5, and a string that
 // begins with jsonMark becomes the value that it holds.
-func appendMended(to, text []byte) []byte {
+func appendRepaired(to, text []byte) []byte {
 	for len(text) > 0 {
 		n := 1
 		switch c := text[0]; {
@@ -120,7 +120,7 @@ func appendString(to, quoted []byte) []byte {
 	plain := append([]byte{'"'}, quoted[1+len(jsonMark):]...)
 	var held string
 	out := bytes.NewBuffer(to)
-	if json.Unmarshal(plain, &held) != nil || json.Compact(out, appendMended(nil, []byte(held))) != nil {
+	if json.Unmarshal(plain, &held) != nil || json.Compact(out, appendRepaired(nil, []byte(held))) != nil {
 		return append(to, plain...)
 	}
 	return out.Bytes()

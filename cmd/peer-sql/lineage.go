@@ -197,10 +197,10 @@ func (r relation) except(table, name string) relation {
 // above returns the columns of a union of two relations by position. They have the names of r.
 func (r relation) above(below relation) relation {
 	out := slices.Clone(r)
-	alike := slices.EqualFunc(r, below, func(a, b slot) bool { return a.Star == b.Star && !a.Many && !b.Many })
+	sameShape := slices.EqualFunc(r, below, func(a, b slot) bool { return a.Star == b.Star && !a.Many && !b.Many })
 	for i, s := range r {
 		switch {
-		case alike && s.Star && isWholeTable(s) && isWholeTable(below[i]):
+		case sameShape && s.Star && isWholeTable(s) && isWholeTable(below[i]):
 			more := slices.Clone(below[i].From)
 			for j := range more {
 				more[j].Via = s.From[0].Table
@@ -208,7 +208,7 @@ func (r relation) above(below relation) relation {
 			out[i].From = united(s.From, more)
 		case s.Star || s.Many:
 			return append(out, unknown(below.all())...)
-		case alike:
+		case sameShape:
 			out[i].From = united(s.From, below[i].From)
 		default:
 			out[i].From = united(s.From, below.at(i+1))

@@ -122,7 +122,7 @@ func (l *link) blame(function string, err error) {
 	l.fault = &failure{fmt.Sprintf("the function %s: %v", function, err), "function"}
 }
 
-// reason returns why a question has failed. That a function did matters only if the question could not go on without it.
+// reason returns why a query has failed. That a function did matters only if the query could not go on without it.
 func (l *link) reason(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

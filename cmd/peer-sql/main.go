@@ -18,14 +18,14 @@ type request struct {
 	TimeZone  string   `json:"time_zone"` // an IANA name; "" is UTC
 }
 
-// needs is what a question needs before it can be answered.
+// needs is what a query needs before it can be answered.
 type needs struct {
 	Engine  string   `json:"engine"`
 	Files   []string `json:"files"`
 	Tables  []place  `json:"tables,omitempty"` // names without quotes: peer puts quotes around them, and asks again
 	Columns []string `json:"columns"`          // in lower case
 	All     bool     `json:"all"`              // it may work with any column
-	Again   bool     `json:"again"`            // it takes another text of the question; earlier releases do not
+	Again   bool     `json:"again"`            // it takes another text of the query; earlier releases do not
 	Calls   bool     `json:"calls"`            // it calls functions of peer; earlier releases do not
 	Zones   bool     `json:"zones"`            // it follows request.TimeZone; earlier releases do not
 	Runs    bool     `json:"runs"`             // it takes table.Runs; earlier releases do not
@@ -43,20 +43,20 @@ type place struct {
 
 // inputs is what peer sends then.
 type inputs struct {
-	Tables []table `json:"tables"`
-	Out    string  `json:"out"`    // name of a file in the folder
-	Divide bool    `json:"divide"` // the answer shall be a division, and not rows
-	Bind   bool    `json:"bind"`   // the answer shall say which columns from paths the query gets: see paths.go
-	Move   int64   `json:"move"`   // with Divide: a table of so many bytes is too large to go to all tasks; 0: none is
-	Whole  bool    `json:"whole"`  // with Divide: a question that cannot be divided has a plan with one part
-	Split  int     `json:"split"`  // the rows go to so many partitions by their first column: see engine.split
-	Key    string  `json:"key"`    // with Split: the column whose heaviest value is found
-	By     string  `json:"by"`     // with Split: the column by which the rows are divided, if the first one is no hash: see alike.go
+	Tables      []table `json:"tables"`
+	Out         string  `json:"out"`    // name of a file in the folder
+	Distribute  bool    `json:"divide"` // the answer shall be a division, and not rows
+	Bind        bool    `json:"bind"`   // the answer shall say which columns from paths the query gets: see paths.go
+	ShuffleFrom int64   `json:"move"`   // with Divide: a table of so many bytes is too large to go to all tasks; 0: none is
+	Whole       bool    `json:"whole"`  // with Divide: a query that cannot be divided has a plan with one part
+	Split       int     `json:"split"`  // the rows go to so many partitions by their first column: see engine.split
+	Key         string  `json:"key"`    // with Split: the column whose heaviest value is found
+	By          string  `json:"by"`     // with Split: the column by which the rows are divided, if the first one is no hash: see alike.go
 
-	Threads int `json:"threads"` // as many may answer the question, if the rows are the same each time; 0: one, with the groups in any order
+	Threads int `json:"threads"` // as many may answer the query, if the rows are the same each time; 0: one, with the groups in any order
 }
 
-// table is a name of the question, and the Parquet files that have its rows.
+// table is a name of the query, and the Parquet files that have its rows.
 type table struct {
 	Name  string   `json:"name"`
 	Files []string `json:"files"`
@@ -110,7 +110,7 @@ func main() {
 	}
 }
 
-// serve answers one question.
+// serve answers one query.
 func serve(l *link) error {
 	e, err := open(request{}) // peer may be far from asking
 	if err != nil {
@@ -128,7 +128,7 @@ func serve(l *link) error {
 		return err
 	}
 	var given struct {
-		request // another text of the question, to look at in the place of the first one
+		request // another text of the query, to look at in the place of the first one
 		inputs
 	}
 	for {
@@ -156,8 +156,8 @@ func serve(l *link) error {
 				return err
 			}
 		}
-		if given.Divide {
-			d, err := e.divide(context.Background(), given.inputs)
+		if given.Distribute {
+			d, err := e.distribute(context.Background(), given.inputs)
 			if err != nil {
 				return err
 			}

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// move says how the rows of a table move: each goes to the partition of its key.
-type move struct {
+// shuffle says how the rows of a table move: each goes to the partition of its key.
+type shuffle struct {
 	Table string `json:"table"`
-	// Rows is the question that the tasks answer which read the table. Its first column is a hash of the key, and the others are
-	// those that the question needs.
+	// Rows is the query that the tasks answer which read the table. Its first column is a hash of the key, and the others are
+	// those that the query needs.
 	Rows string `json:"rows"`
 	Key  string `json:"key"` // the column that has the key
 	// Spread says that several tasks may get some of its rows of a partition each, and all those of the other tables.
@@ -22,9 +22,9 @@ type move struct {
 	Columns []column `json:"columns"`
 }
 
-// planMoves returns a plan that cuts several tables by the hash of a column, by which the question joins them. It returns nil if the second
+// planShuffle returns a plan that cuts several tables by the hash of a column, by which the query joins them. It returns nil if the second
 // largest table has fewer than so many bytes, which can go to all tasks, and if there is no such plan.
-func (p *planner) planMoves(question tree, want *answer, least int64) (*plan, error) {
+func (p *planner) planShuffle(query tree, want *answer, least int64) (*plan, error) {
 	tables, all := p.bySize()
 	if len(tables) < 2 || p.sizes[tables[1]] < least {
 		return nil, nil
@@ -32,17 +32,17 @@ func (p *planner) planMoves(question tree, want *answer, least int64) (*plan, er
 	if err := p.describeTables(); err != nil {
 		return nil, err
 	}
-	defer func() { p.moved = nil }()
-	for _, p.moved = range p.candidates(question, least) {
+	defer func() { p.partitionKeys = nil }()
+	for _, p.partitionKeys = range p.candidates(query, least) {
 		others := all
-		for t := range p.moved {
+		for t := range p.partitionKeys {
 			others -= p.sizes[t]
 		}
 		if others >= all-p.sizes[tables[0]] {
 			break // it would be less to move the largest table alone
 		}
-		made, err := p.try(clone(question), want)
-		if f, why := (*failure)(nil), undivided(""); errors.As(err, &why) || errors.As(err, &f) {
+		made, err := p.try(clone(query), want)
+		if f, why := (*failure)(nil), noPlan(""); errors.As(err, &why) || errors.As(err, &f) {
 			continue
 		}
 		if err != nil {
@@ -52,14 +52,14 @@ func (p *planner) planMoves(question tree, want *answer, least int64) (*plan, er
 			made.Most = int(1 + (all-others)/others)
 		}
 		for _, t := range tables {
-			if p.moved[t] != "" {
-				made.Moves = append(made.Moves, p.move(t, usedBy(question)))
+			if p.partitionKeys[t] != "" {
+				made.Shuffles = append(made.Shuffles, p.shuffle(t, usedBy(query)))
 			}
 		}
-		if err := p.spread(question, want, made); err != nil {
+		if err := p.spread(query, want, made); err != nil {
 			return nil, err
 		}
-		made.Table = made.Moves[0].Table
+		made.Table = made.Shuffles[0].Table
 		return made, nil
 	}
 	return nil, nil
@@ -78,34 +78,34 @@ func (p *planner) describeTables() error {
 	return nil
 }
 
-// spread finds the tables whose rows of a partition can be spread over several tasks. That is so if the question could be answered by
+// spread finds the tables whose rows of a partition can be spread over several tasks. That is so if the query could be answered by
 // the same two texts, had that table alone been cut, at any place.
-func (p *planner) spread(question tree, want *answer, made *plan) error {
-	moved := p.moved
-	defer func() { p.moved, p.cut = moved, "" }()
-	p.moved = nil
-	for i := range made.Moves {
-		p.cut = made.Moves[i].Table
-		alone, err := p.try(clone(question), want)
-		if f, why := (*failure)(nil), undivided(""); errors.As(err, &why) || errors.As(err, &f) {
+func (p *planner) spread(query tree, want *answer, made *plan) error {
+	moved := p.partitionKeys
+	defer func() { p.partitionKeys, p.cut = moved, "" }()
+	p.partitionKeys = nil
+	for i := range made.Shuffles {
+		p.cut = made.Shuffles[i].Table
+		alone, err := p.try(clone(query), want)
+		if f, why := (*failure)(nil), noPlan(""); errors.As(err, &why) || errors.As(err, &f) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		made.Moves[i].Spread = alone.Part == made.Part && alone.Join == made.Join
+		made.Shuffles[i].Spread = alone.Part == made.Part && alone.Join == made.Join
 	}
 	return nil
 }
 
-// mostCandidates bounds how many sets of tables are tried.
-const mostCandidates = 6
+// maxCandidates bounds how many sets of tables are tried.
+const maxCandidates = 6
 
-// related returns classes of columns that the question compares with each other somewhere.
-func (p *planner) related(question tree) map[field][]field {
+// related returns classes of columns that the query compares with each other somewhere.
+func (p *planner) related(query tree) map[field][]field {
 	q := new(equals)
 	seen := map[field]bool{}
-	p.relate(question, nil, func(a, b field) {
+	p.relate(query, nil, func(a, b field) {
 		a, b = field{table: a.table, column: a.column}, field{table: b.table, column: b.column}
 		seen[a], seen[b] = true, true
 		q.join(a, b)
@@ -117,16 +117,16 @@ func (p *planner) related(question tree) map[field][]field {
 	return classes
 }
 
-// candidates returns sets of tables with a column each, by which the question joins them somewhere. Those come first that leave the
+// candidates returns sets of tables with a column each, by which the query joins them somewhere. Those come first that leave the
 // fewest bytes to go to all tasks.
-func (p *planner) candidates(question tree, least int64) []map[string]string {
+func (p *planner) candidates(query tree, least int64) []map[string]string {
 	type candidate struct {
 		keys map[string]string
 		size int64
 		name string
 	}
 	var all []candidate
-	for _, class := range p.related(question) {
+	for _, class := range p.related(query) {
 		large, any := candidate{keys: map[string]string{}}, candidate{keys: map[string]string{}}
 		for _, f := range class {
 			for _, c := range []*candidate{&large, &any} {
@@ -149,7 +149,7 @@ func (p *planner) candidates(question tree, least int64) []map[string]string {
 		return cmp.Or(cmp.Compare(b.size/max(least, 1), a.size/max(least, 1)), cmp.Compare(len(a.keys), len(b.keys)), cmp.Compare(a.name, b.name))
 	})
 	var sets []map[string]string
-	for _, c := range all[:min(len(all), mostCandidates)] {
+	for _, c := range all[:min(len(all), maxCandidates)] {
 		sets = append(sets, c.keys)
 	}
 	return sets
@@ -196,9 +196,9 @@ func (p *planner) relate(v any, scopes [][]field, found func(a, b field)) {
 	}
 }
 
-// usedBy returns the columns that a question may work with, or show.
+// usedBy returns the columns that a query may work with, or show.
 func usedBy(tree tree) needs {
-	q := &question{files: map[string]bool{}, with: map[string]bool{}, columns: map[string]bool{}, aliases: map[string]bool{}}
+	q := &analysis{files: map[string]bool{}, with: map[string]bool{}, columns: map[string]bool{}, aliases: map[string]bool{}}
 	q.walk(tree)
 	for name := range q.columns {
 		q.all = q.all || q.aliases[name]
@@ -206,17 +206,17 @@ func usedBy(tree tree) needs {
 	return q.needs()
 }
 
-// move returns how the rows of a table move, of which a question needs some columns.
-func (p *planner) move(table string, need needs) move {
-	m := move{Table: table}
+// shuffle returns how the rows of a table move, of which a query needs some columns.
+func (p *planner) shuffle(table string, need needs) shuffle {
+	m := shuffle{Table: table}
 	key := ""
 	var list []string
 	for _, c := range p.has[table] {
 		column := strings.ToLower(c.Name)
-		if column == p.moved[table] {
+		if column == p.partitionKeys[table] {
 			m.Key, key = c.Name, fmt.Sprintf("hash(%s::%s)", name(c.Name), kindOf(c.Type))
 		}
-		if need.All || column == p.moved[table] || slices.Contains(need.Columns, column) {
+		if need.All || column == p.partitionKeys[table] || slices.Contains(need.Columns, column) {
 			m.Columns = append(m.Columns, c)
 			list = append(list, name(c.Name))
 		}

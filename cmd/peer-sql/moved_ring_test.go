@@ -7,7 +7,7 @@ import (
 )
 
 // Peers that move rows by their keys give the rows that one of them gives, also when one is killed meanwhile.
-func TestSharedQuestionMoves(t *testing.T) {
+func TestSharedQueryShuffles(t *testing.T) {
 	t.Parallel()
 	home, kill := ring(t, 3)
 	var all []string
@@ -39,29 +39,29 @@ func TestSharedQuestionMoves(t *testing.T) {
 	if out, _ := peer(t, folder, "select count(*) from 'sales*.csv' join 'items*.csv' on sale = sale_of", "--home", home, "--explain", "--share-from", "1", "--move-from", "1KiB"); !strings.HasPrefix(out, "rows that are joined move to the same of 8 partitions:\n") {
 		t.Errorf("%s, want that rows move", out)
 	}
-	for i, question := range []string{
+	for i, query := range []string{
 		"select region, count(*) as n, sum(price) as total from 'sales*.csv' join 'items*.csv' on sale = sale_of group by region order by region",
 		"select sale, region, price from 'sales*.csv' left join 'items*.csv' on sale = sale_of order by all limit 50",
 		"select name, count(id) as n from 'items*.csv' left join 'sales*.csv' on sale = sale_of left join 'regions.csv' using (region) group by name order by name",
 		"select region, count(*) as n, min(code) as first from 'skewed*.csv' join 'sales*.csv' on \"of\" = sale group by region order by region",
 	} {
-		alone, wrong := peer(t, folder, question)
+		alone, wrong := peer(t, folder, query)
 		if wrong != "" {
 			t.Fatal(wrong)
 		}
 		if i == 2 {
 			kill()
 		}
-		shared, told := peer(t, folder, question, "--home", home, "--share-from", "1", "--move-from", "1KiB")
+		shared, told := peer(t, folder, query, "--home", home, "--share-from", "1", "--move-from", "1KiB")
 		if shared != alone || len(strings.Split(alone, "\n")) < 3 {
-			t.Errorf("%s:\n%s%s\nalone:\n%s", question, shared, told, alone)
+			t.Errorf("%s:\n%s%s\nalone:\n%s", query, shared, told, alone)
 		}
 		if !strings.Contains(told, "move ") || !strings.Contains(told, "half of the keys have at most 1") {
-			t.Errorf("%s:\n%s\nwant what the steps did", question, told)
+			t.Errorf("%s:\n%s\nwant what the steps did", query, told)
 		}
 		if heavy := !strings.Contains(told, "\nanswer      8 "); heavy != (i == 3) {
-			t.Errorf("%s:\n%s\nwant more than 8 tasks for a heavy key alone", question, told)
+			t.Errorf("%s:\n%s\nwant more than 8 tasks for a heavy key alone", query, told)
 		}
-		t.Logf("%s:\n%s", question, strings.TrimSpace(told))
+		t.Logf("%s:\n%s", query, strings.TrimSpace(told))
 	}
 }

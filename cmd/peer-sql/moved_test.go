@@ -9,28 +9,28 @@ import (
 	"testing"
 )
 
-// moved returns the plan of a question by which rows move, or nil. Tables of so many bytes are too large to go to all tasks.
-func (d *database) moved(t testing.TB, question string, least int64) *plan {
+// moved returns the plan of a query by which rows move, or nil. Tables of so many bytes are too large to go to all tasks.
+func (d *database) moved(t testing.TB, query string, least int64) *plan {
 	t.Helper()
-	p, tree, want, err := d.prepared(t, question)
+	p, tree, want, err := d.prepared(t, query)
 	if err != nil {
 		return nil
 	}
-	made, err := p.planMoves(tree, want, least)
+	made, err := p.planShuffle(tree, want, least)
 	if err != nil {
-		t.Fatalf("%s: %v", question, err)
+		t.Fatalf("%s: %v", query, err)
 	}
 	return made
 }
 
-// byKey answers a question by its plan, in so many partitions.
+// byKey answers a query by its plan, in so many partitions.
 func (d *database) byKey(t testing.TB, p *plan, partitions int) string {
 	t.Helper()
 	folder, err := os.MkdirTemp(d.ask.Folder, "moved")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, m := range p.Moves {
+	for i, m := range p.Shuffles {
 		if err := os.Mkdir(filepath.Join(folder, fmt.Sprint(i)), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -45,14 +45,14 @@ func (d *database) byKey(t testing.TB, p *plan, partitions int) string {
 	}
 	answers := table{Name: parts}
 	for n := range partitions {
-		files := make([][]string, len(p.Moves))
+		files := make([][]string, len(p.Shuffles))
 		spread := -1 // a table whose rows go to two tasks
-		for i := range p.Moves {
+		for i := range p.Shuffles {
 			var err error
 			if files[i], err = filepath.Glob(filepath.Join(folder, fmt.Sprint(i), "*", fmt.Sprintf("*=%d", n), "*.parquet")); err != nil {
 				t.Fatal(err)
 			}
-			if p.Moves[i].Spread && len(files[i]) > 1 && (spread < 0 || n%2 == 1) {
+			if p.Shuffles[i].Spread && len(files[i]) > 1 && (spread < 0 || n%2 == 1) {
 				spread = i
 			}
 		}
@@ -60,7 +60,7 @@ func (d *database) byKey(t testing.TB, p *plan, partitions int) string {
 			if task > 0 && spread < 0 {
 				break
 			}
-			for i, m := range p.Moves {
+			for i, m := range p.Shuffles {
 				some := files[i]
 				if half := len(some) / 2; i == spread {
 					some = [][]string{some[:half], some[half:]}[task]
@@ -76,19 +76,19 @@ func (d *database) byKey(t testing.TB, p *plan, partitions int) string {
 	return d.rows(t, p.Join)
 }
 
-// compareMoved answers a question by its plan, in so many partitions, and whole.
-func (d *database) compareMoved(t testing.TB, question string, p *plan, ordered bool, partitions ...int) {
+// compareMoved answers a query by its plan, in so many partitions, and whole.
+func (d *database) compareMoved(t testing.TB, query string, p *plan, ordered bool, partitions ...int) {
 	t.Helper()
-	want := d.wholeRows(t, question, ordered)
+	want := d.wholeRows(t, query, ordered)
 	for _, n := range partitions {
 		if got := d.byKey(t, p, n); got != want {
-			t.Errorf("%s\nin %d partitions:\n%s\nwant:\n%s\nmoves: %v\npart: %s\njoin: %s", question, n, got, want, p.Moves, p.Part, p.Join)
+			t.Errorf("%s\nin %d partitions:\n%s\nwant:\n%s\nmoves: %v\npart: %s\njoin: %s", query, n, got, want, p.Shuffles, p.Part, p.Join)
 		}
 	}
 }
 
-// The questions of TPC-H that join two tables have the same answers if the rows of these move by their keys.
-func TestMovedTPCH(t *testing.T) {
+// The queries of TPC-H that join two tables have the same answers if the rows of these move by their keys.
+func TestShuffledTPCH(t *testing.T) {
 	text, err := os.ReadFile("testdata/tpch.sql")
 	if err != nil {
 		t.Fatal(err)
@@ -96,21 +96,21 @@ func TestMovedTPCH(t *testing.T) {
 	d := tpch(t, 1)
 	var cuts []string
 	spread := 0
-	for _, question := range strings.Split(strings.TrimSuffix(strings.TrimSpace(string(text)), ";"), ";\n") {
-		p := d.moved(t, question, 1)
+	for _, query := range strings.Split(strings.TrimSuffix(strings.TrimSpace(string(text)), ";"), ";\n") {
+		p := d.moved(t, query, 1)
 		if p == nil {
 			cuts = append(cuts, "-")
 			continue
 		}
 		var all []string
-		for _, m := range p.Moves {
+		for _, m := range p.Shuffles {
 			all = append(all, m.Table)
 			if m.Spread {
 				spread++
 			}
 		}
 		cuts = append(cuts, strings.Join(all, "+"))
-		d.compareMoved(t, question, p, true, 1, 5)
+		d.compareMoved(t, query, p, true, 1, 5)
 	}
 	if spread < 12 {
 		t.Errorf("only %d tables can be spread", spread)

@@ -65,10 +65,10 @@ func (e *engine) bind(ctx context.Context, given inputs) (bound, error) {
 				with.Tables[i].Paths = &paths{t.Paths.File, t.Paths.Folders, t.Paths.Filename && b.Filename}
 			}
 		}
-		if err := e.layOpen(ctx, with); err != nil {
+		if err := e.setUpUnlocked(ctx, with); err != nil {
 			return b, err
 		}
-		if _, err = e.columns(ctx, e.question()); err != nil {
+		if _, err = e.columns(ctx, e.queryText()); err != nil {
 			continue
 		}
 		if b.Filename && hideFileColumn(query, given.Tables) {

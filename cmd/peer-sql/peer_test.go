@@ -91,7 +91,7 @@ func files(t *testing.T, all ...string) string {
 	return folder
 }
 
-func TestQuestions(t *testing.T) {
+func TestQueries(t *testing.T) {
 	folder := files(t,
 		"sales/january.csv", "region,amount,day\nNorth,12.50,2024-01-31\nSouth,7.25,2024-01-30\n",
 		"sales/february.csv", "\ufeffday;region;amount\r\n13.02.2024;North;1.000,10\r\n",
@@ -147,11 +147,11 @@ func TestBadRowsAreSetAside(t *testing.T) {
 	}
 }
 
-// A question that needs more memory than it has goes on with files, and gives the same answer.
+// A query that needs more memory than it has goes on with files, and gives the same answer.
 func TestSpills(t *testing.T) {
-	const question = "select count(*) as n, sum(x) as s from (select distinct range * 7 as x from range(6000000))"
-	want, wrong := peer(t, t.TempDir(), question)
-	if got, wrong2 := peer(t, t.TempDir(), question, "--memory", "100MB"); got != want || want == "" {
+	const query = "select count(*) as n, sum(x) as s from (select distinct range * 7 as x from range(6000000))"
+	want, wrong := peer(t, t.TempDir(), query)
+	if got, wrong2 := peer(t, t.TempDir(), query, "--memory", "100MB"); got != want || want == "" {
 		t.Errorf("%s%s, want %s%s", got, wrong2, want, wrong)
 	}
 }

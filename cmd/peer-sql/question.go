@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// question is what the syntax tree of a statement tells.
-type question struct {
+// analysis is what the syntax tree of a statement tells.
+type analysis struct {
 	sql     string
 	show    bool // it is `describe` or `summarize`
 	files   map[string]bool
@@ -24,7 +24,7 @@ type question struct {
 
 // examine reads the syntax tree as DuckDB writes it. The tree is no stable interface, so what is not known in it must do no
 // harm: a name that is found too much costs a refusal with a remedy, and never another answer.
-func examine(sql, tree string) (*question, error) {
+func examine(sql, tree string) (*analysis, error) {
 	var doc struct {
 		Error      bool   `json:"error"`
 		Message    string `json:"error_message"`
@@ -40,17 +40,17 @@ func examine(sql, tree string) (*question, error) {
 	}
 	if doc.Error {
 		if doc.Kind == "not implemented" && firstWord(sql) == "pivot" {
-			return nil, &failure{"pivot needs its values where it is part of a question: from (pivot 'FILE' on COLUMN in ('a', 'b') using sum(x))", "question"}
+			return nil, &failure{"pivot needs its values where it is part of a query: from (pivot 'FILE' on COLUMN in ('a', 'b') using sum(x))", "question"}
 		}
 		if doc.Kind == "not implemented" {
-			return nil, refused("%s is no question: only select and its kin (from, with, values, describe, summarize) can be asked", firstWord(sql))
+			return nil, refused("%s is not a query: only select, from, with, values, describe and summarize are allowed", firstWord(sql))
 		}
 		return nil, &failure{doc.Message, "question"}
 	}
 	if len(doc.Statements) != 1 {
 		return nil, &failure{fmt.Sprintf("there are %d statements, and must be one", len(doc.Statements)), "question"}
 	}
-	q := &question{sql: sql, files: map[string]bool{}, with: map[string]bool{}, columns: map[string]bool{}, aliases: map[string]bool{}}
+	q := &analysis{sql: sql, files: map[string]bool{}, with: map[string]bool{}, columns: map[string]bool{}, aliases: map[string]bool{}}
 	top := doc.Statements[0].Node
 	from, _ := top["from_table"].(map[string]any)
 	q.show = from["type"] == "SHOW_REF"
@@ -106,11 +106,11 @@ func byPlace(modifiers any) bool {
 	return false
 }
 
-// harmless are the functions that may stand where a table does. All others read files, change settings, or run a text as SQL.
-var harmless = []string{"range", "generate_series", "unnest", "repeat", "repeat_row", "json_each", "json_tree", "icu_calendar_names", "pg_timezone_names", "duckdb_functions", "duckdb_types", "duckdb_keywords"}
+// safeTableFunctions are the functions that may stand where a table does. All others read files, change settings, or run a text as SQL.
+var safeTableFunctions = []string{"range", "generate_series", "unnest", "repeat", "repeat_row", "json_each", "json_tree", "icu_calendar_names", "pg_timezone_names", "duckdb_functions", "duckdb_types", "duckdb_keywords"}
 
 // walk visits a part of the tree.
-func (q *question) walk(v any) {
+func (q *analysis) walk(v any) {
 	switch v := v.(type) {
 	case []any:
 		for _, part := range v {
@@ -126,7 +126,7 @@ func (q *question) walk(v any) {
 }
 
 // visit notes what a node tells by itself.
-func (q *question) visit(node map[string]any) {
+func (q *analysis) visit(node map[string]any) {
 	text := func(key string) string {
 		s, _ := node[key].(string)
 		return s
@@ -158,12 +158,12 @@ func (q *question) visit(node map[string]any) {
 	case text("type") == "TABLE_FUNCTION":
 		f, _ := node["function"].(map[string]any)
 		name, _ := f["function_name"].(string)
-		if !slices.Contains(harmless, strings.ToLower(name)) && q.err == nil {
+		if !slices.Contains(safeTableFunctions, strings.ToLower(name)) && q.err == nil {
 			fix := ""
 			if strings.HasPrefix(name, "read_") || strings.HasSuffix(name, "_scan") {
 				fix = "; a file is read by its name in quotes: from 'sales.csv'"
 			}
-			q.err = refused("the function %s is not available, since it reaches outside of the question%s", name, fix)
+			q.err = refused("the function %s is not available, since it reaches outside of the query%s", name, fix)
 		}
 	case text("type") == "BASE_TABLE":
 		name := text("table_name")
@@ -196,7 +196,7 @@ func placeOf(v any) (at int, ok bool) {
 }
 
 // isQuoted reports whether the name of a table stands in single quotes at this place, so that it means a file.
-func (q *question) isQuoted(place any, name string) bool {
+func (q *analysis) isQuoted(place any, name string) bool {
 	if at, ok := placeOf(place); ok && at < len(q.sql) {
 		return q.sql[at] == '\''
 	}
@@ -204,6 +204,6 @@ func (q *question) isQuoted(place any, name string) bool {
 }
 
 // needs returns what peer has to know.
-func (q *question) needs() needs {
+func (q *analysis) needs() needs {
 	return needs{Files: slices.Sorted(maps.Keys(q.files)), Tables: q.bare, Columns: slices.Sorted(maps.Keys(q.columns)), All: q.all}
 }

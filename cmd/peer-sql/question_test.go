@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// parse returns what DuckDB and this program make of a question, without running it.
+// parse returns what DuckDB and this program make of a query, without running it.
 func parse(t *testing.T, sql string) (needs, error) {
 	t.Helper()
 	e, err := open(request{SQL: sql})
@@ -50,18 +50,18 @@ func TestNeeds(t *testing.T) {
 // What writes or reaches outside is refused by its name before anything runs.
 func TestRefused(t *testing.T) {
 	for sql, want := range map[string]string{
-		"create table a as select 1":                     "create is no question",
-		"copy (select 1) to 'x'":                         "copy is no question",
-		"attach 'x.db'":                                  "attach is no question",
-		"set threads = 4":                                "set is no question",
-		"pragma version":                                 "pragma is no question",
+		"create table a as select 1":                     "create is not a query",
+		"copy (select 1) to 'x'":                         "copy is not a query",
+		"attach 'x.db'":                                  "attach is not a query",
+		"set threads = 4":                                "set is not a query",
+		"pragma version":                                 "pragma is not a query",
 		"select * from read_csv('x.csv')":                "read_csv is not available",
 		"select (select max(content) from read_text(a))": "read_text is not available",
 		"from glob('*')":                                 "glob is not available",
 		"from query('drop table x')":                     "query is not available",
 		"from enable_logging()":                          "enable_logging is not available",
 		"from sales.csv":                                 "there is no table sales.csv",
-		"select 1; drop table x":                         "no question",
+		"select 1; drop table x":                         "not a query",
 		"select 1; select 2":                             "2 statements",
 		"pivot 'a' on b using sum(c)":                    "pivot needs its values",
 		"selec 1":                                        "syntax error",
@@ -75,7 +75,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// If a question came past examine, DuckDB's settings would still keep it from other files.
+// If a query came past examine, DuckDB's settings would still keep it from other files.
 func TestReadsNothingElse(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret.txt")
 	if err := os.WriteFile(secret, []byte("secret"), 0o600); err != nil {

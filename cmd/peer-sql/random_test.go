@@ -12,13 +12,13 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
-var randomMost = flag.Int("questions", 300, "how many random questions are asked")
+var randomMost = flag.Int("queries", 300, "how many random queries are asked")
 
-// grammar makes questions over the tables of odd.
+// grammar makes queries over the tables of odd.
 type grammar struct {
 	*rand.Rand
 	tables []string  // aliases in the scope
-	total  bool      // the question has one order
+	total  bool      // the query has one order
 	joined bool      // it joins tables by columns of one or of several types
 	keys   [2]string // the columns by which 'many' and 'other' are divided; "": none
 }
@@ -208,7 +208,7 @@ func (g *grammar) after(columns int) string {
 	return order + g.pick("", "", fmt.Sprintf(" limit %d", g.IntN(30)), fmt.Sprintf(" limit %d offset %d", g.IntN(30), g.IntN(10)))
 }
 
-func (g *grammar) question() string {
+func (g *grammar) queryText() string {
 	g.total = g.IntN(3) > 0
 	from := " from " + g.source()
 	if strings.HasSuffix(from, " and true") {
@@ -255,51 +255,51 @@ func odd(t testing.TB, r *rand.Rand) *database {
 	return d
 }
 
-// Random questions have the same answers whole and divided, in so many parts.
-func TestRandomQuestions(t *testing.T) {
+// Random queries have the same answers whole and divided, in so many parts.
+func TestRandomQueries(t *testing.T) {
 	asked, plans, why := askRandom(t, *randomMost, func(t *testing.T, d *database, g *grammar, i int) error {
-		question := g.question()
-		if _, err := d.columns(t.Context(), question); err != nil {
-			return errNoQuestion // the grammar does not know all rules about names
+		query := g.queryText()
+		if _, err := d.columns(t.Context(), query); err != nil {
+			return errInvalidQuery // the grammar does not know all rules about names
 		}
-		p, err := d.planned(t, question)
+		p, err := d.planned(t, query)
 		if err == nil {
-			d.compare(t, question, p, g.total, 7, 1+i%3)
+			d.compare(t, query, p, g.total, 7, 1+i%3)
 		}
 		return err
 	})
 	t.Logf("%d of %d have a plan; others: %v", plans, asked, why)
 	if plans < asked*2/3 || asked < *randomMost/2 {
-		t.Errorf("only %d of %d questions have a plan, so that the test says little", plans, asked)
+		t.Errorf("only %d of %d queries have a plan, so that the test says little", plans, asked)
 	}
 }
 
-// Random questions have the same answers whole and with rows that move by their keys.
-func TestRandomMoves(t *testing.T) {
+// Random queries have the same answers whole and with rows that move by their keys.
+func TestRandomShuffles(t *testing.T) {
 	asked, plans, _ := askRandom(t, *randomMost, func(t *testing.T, d *database, g *grammar, i int) error {
 		g.joined = true
-		question := g.question()
-		if _, err := d.columns(t.Context(), question); err != nil {
-			return errNoQuestion
+		query := g.queryText()
+		if _, err := d.columns(t.Context(), query); err != nil {
+			return errInvalidQuery
 		}
-		p := d.moved(t, question, 1)
+		p := d.moved(t, query, 1)
 		if p == nil {
-			return undivided("no plan")
+			return noPlan("no plan")
 		}
-		d.compareMoved(t, question, p, g.total, 2+i%3)
+		d.compareMoved(t, query, p, g.total, 2+i%3)
 		return nil
 	})
 	t.Logf("%d of %d have a plan", plans, asked)
 	if plans < asked/5 || asked < *randomMost/3 {
-		t.Errorf("only %d of %d questions have a plan, so that the test says little", plans, asked)
+		t.Errorf("only %d of %d queries have a plan, so that the test says little", plans, asked)
 	}
 }
 
-var errNoQuestion = errors.New("DuckDB refuses the question")
+var errInvalidQuery = errors.New("DuckDB refuses the query")
 
-// askRandom has a function ask so many random questions. It counts them, and those for which the function returns no error.
+// askRandom has a function ask so many random queries. It counts them, and those for which the function returns no error.
 func askRandom(t *testing.T, most int, ask func(t *testing.T, d *database, g *grammar, i int) error) (asked, plans int, why map[string]int) {
-	const together = 50 // questions that have the same database
+	const together = 50 // queries that have the same database
 	var mutex sync.Mutex
 	why = map[string]int{}
 	t.Run("from", func(t *testing.T) {
@@ -314,9 +314,9 @@ func askRandom(t *testing.T, most int, ask func(t *testing.T, d *database, g *gr
 					}
 					err := ask(t, d, &grammar{Rand: rand.New(rand.NewPCG(seed, 0))}, i)
 					if t.Failed() {
-						t.Logf("repeat with CHORUS_SEED=%d and -questions 1", seed)
+						t.Logf("repeat with CHORUS_SEED=%d and -queries 1", seed)
 					}
-					if errors.Is(err, errNoQuestion) {
+					if errors.Is(err, errInvalidQuery) {
 						continue
 					}
 					mutex.Lock()

@@ -30,8 +30,8 @@ func startRing(t *testing.T, size int, flags ...string) *proctest.Ring {
 	return proctest.Start(t, size, proctest.Config{Binary: filepath.Join(programs, "peer"), Flags: flags, Setup: apart})
 }
 
-// The peer that was asked a durable question is killed. Another one goes on, and any has the answer.
-func TestDurableQuestion(t *testing.T) {
+// The peer that was asked a durable query is killed. Another one goes on, and any has the answer.
+func TestDurableQuery(t *testing.T) {
 	t.Parallel()
 	r := startRing(t, 4)
 	var sales strings.Builder
@@ -40,24 +40,24 @@ func TestDurableQuestion(t *testing.T) {
 		fmt.Fprintf(&sales, "%c,%d.%02d\n", 'A'+i%7, i*31%1000, i%100)
 	}
 	folder := files(t, "sales.csv", sales.String())
-	for _, question := range []string{
+	for _, query := range []string{
 		"select region, sum(amount) as total, count(*) as n from 'sales.csv' group by region order by region",
 		"select a.region, median(a.amount * b.amount) as m, sum(count(*)) over () as n from 'sales.csv' a join 'sales.csv' b on a.amount % 100 = b.amount % 100 group by 1 order by 1",
 	} {
-		want, wrong := peer(t, folder, question)
+		want, wrong := peer(t, folder, query)
 		if wrong != "" {
 			t.Fatal(wrong)
 		}
-		if got, told := peer(t, folder, question, "--home", r.Peers[0].Home, "--durable"); got != want {
-			t.Errorf("%s: %s%s\nwant %s", question, got, told, want)
+		if got, told := peer(t, folder, query, "--home", r.Peers[0].Home, "--durable"); got != want {
+			t.Errorf("%s: %s%s\nwant %s", query, got, told, want)
 		}
-		id, told := peer(t, folder, question, "--home", r.Peers[3].Home, "--durable", "--wait=false", "-q")
-		if strings.Contains(question, "median") {
+		id, told := peer(t, folder, query, "--home", r.Peers[3].Home, "--durable", "--wait=false", "-q")
+		if strings.Contains(query, "median") {
 			r.Peers[3].Kill()
 		}
 		got, more := peer(t, folder, "result", strings.TrimSpace(id), "--home", r.Peers[1].Home)
 		if got != want {
-			t.Errorf("%s: %s%s%s\nwant %s", question, got, told, more, want)
+			t.Errorf("%s: %s%s%s\nwant %s", query, got, told, more, want)
 		}
 	}
 }
@@ -81,21 +81,21 @@ func TestTablesOfTheRing(t *testing.T) {
 		return withoutWaiting(out)
 	}
 	t.Log(run("append", "clicks", "clicks.jsonl"), run("put", "web/pages.csv", "--file", "pages.csv"))
-	for question, want := range map[string]string{
+	for query, want := range map[string]string{
 		`select 'é' as e, page, count(*) as n from clicks group by page order by page`:               "e  page  n\né  /b    2\né  /é    1\n",
 		`select name, count(*) as n from clicks c join "web/" using (page) group by name order by n`: "name    n\nAccent  1\nBooks   2\n",
 		`with clicks as (select 1 as a) select * from clicks`:                                        "a\n1\n",
 		`select clicks.page from clicks limit 1`:                                                     "page\n/é\n",
 		`select * from nothing`:                                                                      "error bad-question: there is no table nothing\nfix: peer table ls; the name of a file stands in single quotes: from 'nothing.csv' [at this peer, add --home " + home + "]\n",
 	} {
-		if got := run("sql", question); got != want {
-			t.Errorf("%s\n%s\nwant\n%s", question, got, want)
+		if got := run("sql", query); got != want {
+			t.Errorf("%s\n%s\nwant\n%s", query, got, want)
 		}
 	}
 }
 
-// A question makes a table, and makes it anew when its files have changed.
-func TestMadeTable(t *testing.T) {
+// A query makes a table, and makes it anew when its files have changed.
+func TestMaterialisedTable(t *testing.T) {
 	t.Parallel()
 	home, _ := ring(t, 1)
 	folder := files(t, "1.csv", "region,amount\nN,1.50\nS,2\n", "2.csv", "region,amount\nN,3\n")
@@ -128,8 +128,8 @@ func TestMadeTable(t *testing.T) {
 	run("error bad-question: there is no table daily", "sql", "from daily")
 }
 
-// Peers that share a question give the rows that one of them gives, also when one is killed meanwhile.
-func TestSharedQuestion(t *testing.T) {
+// Peers that share a query give the rows that one of them gives, also when one is killed meanwhile.
+func TestSharedQuery(t *testing.T) {
 	t.Parallel()
 	home, kill := ring(t, 3)
 	var sales []string
@@ -142,23 +142,23 @@ func TestSharedQuestion(t *testing.T) {
 		sales = append(sales, fmt.Sprintf("sales%d.csv", f), b.String())
 	}
 	folder := files(t, append(sales, "regions.csv", "region,name\nA,Alp\nB,Bay\nC,Cape\nD,Dune\nE,East\nF,Fen\n")...)
-	for i, question := range []string{
+	for i, query := range []string{
 		"select region, count(*) as n, sum(amount) as total, min(day) as first, avg(amount) as mean from 'sales*.csv' group by region order by region",
 		"select day, region, amount from 'sales*.csv' where amount > 998 order by day, region, amount limit 50",
 		"select name, sum(amount) as total from 'sales*.csv' join 'regions.csv' using (region) group by name order by total desc, name",
 		"select median(amount) as middle from 'sales*.csv'",
 	} {
-		alone, wrong := peer(t, folder, question)
+		alone, wrong := peer(t, folder, query)
 		if wrong != "" {
 			t.Fatal(wrong)
 		}
 		if i == 2 {
 			kill()
 		}
-		shared, told := peer(t, folder, question, "--home", home, "--share-from", "1")
+		shared, told := peer(t, folder, query, "--home", home, "--share-from", "1")
 		if shared != alone || len(strings.Split(alone, "\n")) < 3 {
-			t.Errorf("%s:\n%s%s\nalone:\n%s", question, shared, told, alone)
+			t.Errorf("%s:\n%s%s\nalone:\n%s", query, shared, told, alone)
 		}
-		t.Logf("%s: %s", question, strings.TrimSpace(told))
+		t.Logf("%s: %s", query, strings.TrimSpace(told))
 	}
 }

@@ -37,7 +37,7 @@ func modifiersOf(query tree) (m modifiers, err error) {
 				}
 				n, _ := part(e, "value")["value"].(json.Number)
 				if *to, err = n.Int64(); err != nil || *to < 0 || *to > 1<<40 {
-					return m, whole("its %s is no plain number", key)
+					return m, noPlanf("its %s is no plain number", key)
 				}
 			}
 		}
@@ -55,7 +55,7 @@ func position(order tree, query tree, want []column) (int, tree, error) {
 		}
 	}
 	if e["class"] == "CONSTANT" {
-		return 0, nil, whole("it is ordered by a constant")
+		return 0, nil, noPlanf("it is ordered by a constant")
 	}
 	list := items(query["select_list"])
 	ref := names(e["column_names"])
@@ -67,7 +67,7 @@ func position(order tree, query tree, want []column) (int, tree, error) {
 	for i, item := range list {
 		if strings.EqualFold(text(item, "alias"), ref[0]) {
 			if found >= 0 {
-				return 0, nil, whole("%s, by which it is ordered, means several columns", ref[0])
+				return 0, nil, noPlanf("%s, by which it is ordered, means several columns", ref[0])
 			}
 			found = i
 		}
@@ -79,7 +79,7 @@ func position(order tree, query tree, want []column) (int, tree, error) {
 		return found, e, nil
 	}
 	if _, others := called(want, ref[0]); others > 1 {
-		return 0, nil, whole("%s, by which it is ordered, means several columns", ref[0])
+		return 0, nil, noPlanf("%s, by which it is ordered, means several columns", ref[0])
 	}
 	return -1, list[found].(tree), nil
 }
@@ -120,7 +120,7 @@ func (m modifiers) within(query tree, want []column) error {
 			return err
 		}
 		if at < 0 {
-			return whole("it is ordered by what is not among its distinct columns")
+			return noPlanf("it is ordered by what is not among its distinct columns")
 		}
 	}
 	return nil
@@ -133,13 +133,13 @@ func (p *planner) rows(query tree, want []column, free bool) (partial, join tree
 		return nil, nil, err
 	}
 	if windows(query["select_list"])+windows(query["qualify"])+windows(query["modifiers"]) > 0 {
-		return nil, nil, whole("a window needs all rows")
+		return nil, nil, noPlanf("a window needs all rows")
 	}
 	if len(m.orders) == 0 && m.limited && m.distinct {
-		return nil, nil, whole("a limit without `order by` takes any of its distinct rows")
+		return nil, nil, noPlanf("a limit without `order by` takes any of its distinct rows")
 	}
 	if len(m.orders) == 0 && (m.limited || !free && !m.distinct) && !p.streams(query) {
-		return nil, nil, whole("the order of its rows follows from how they are joined")
+		return nil, nil, noPlanf("the order of its rows follows from how they are joined")
 	}
 	if err := m.within(query, want); err != nil {
 		return nil, nil, err

@@ -37,13 +37,13 @@ func (e *engine) save(ctx context.Context, query, file string, a *answer) error 
 	if a.Rows, err = result.RowsAffected(); err != nil {
 		return err
 	}
-	if !w.mend && w.floats {
-		w.mend, err = hasNonFinite(path)
+	if !w.repair && w.floats {
+		w.repair, err = hasNonFinite(path)
 	}
-	if err != nil || !w.mend {
+	if err != nil || !w.repair {
 		return err
 	}
-	return mendJSON(path)
+	return repairJSON(path)
 }
 
 // renameDoubles gives each column a name of its own, as DuckDB does in a subquery: the second a becomes a_1.
@@ -63,7 +63,7 @@ func renameDoubles(columns []column) {
 type writer struct {
 	format string // a key of formats
 	zoned  bool   // the time zone is not UTC
-	mend   bool   // query has met a type for which the file needs mendJSON
+	repair bool   // query has met a type for which the file needs repairJSON
 	floats bool   // it has met one that needs it only for NaN and infinity
 }
 
@@ -133,11 +133,11 @@ func (w *writer) forJSON(t valueType, value string, depth int) string {
 	case "FLOAT", "DOUBLE":
 		w.floats = true
 	case "JSON", "VARIANT":
-		w.mend = true
+		w.repair = true
 		return fmt.Sprintf("(%s || case when %s is not null then %[2]s::json::varchar end)", literal(jsonMark), value)
 	case "DECIMAL":
 		width, scale := t.digits()
-		w.mend = w.mend || width == scale // it has no 0 before the point
+		w.repair = w.repair || width == scale // it has no 0 before the point
 		if width < 18 {
 			return fmt.Sprintf("%s::decimal(18, %d)", value, scale)
 		}

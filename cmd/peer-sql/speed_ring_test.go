@@ -58,8 +58,8 @@ func TestSpeedRefresh(t *testing.T) {
 	for file := range 1000 {
 		write(file)
 	}
-	const question = "select day, region, sum(amount) as total from '*.csv' group by day, region order by day, region"
-	out, first := timed(t, command(t, home, folder, "sql", "create table daily as "+question))
+	const query = "select day, region, sum(amount) as total from '*.csv' group by day, region order by day, region"
+	out, first := timed(t, command(t, home, folder, "sql", "create table daily as "+query))
 	t.Log(out)
 	for range 3 {
 		write(random.IntN(1000))
@@ -67,7 +67,7 @@ func TestSpeedRefresh(t *testing.T) {
 		t.Logf("%s: %.1f%% of the first run", out, 100*took.Seconds()/first.Seconds())
 	}
 	got, _ := timed(t, command(t, home, folder, "sql", "from daily", "-o", "json"))
-	if want, _ := timed(t, command(t, folder, folder, "sql", question, "-o", "json")); got != want {
+	if want, _ := timed(t, command(t, folder, folder, "sql", query, "-o", "json")); got != want {
 		t.Error("the table has other rows than its query gives")
 	}
 }
@@ -88,8 +88,8 @@ func TestSpeedLargeJoin(t *testing.T) {
 	}
 	linkTables(t, d, folder)
 	home, _ := ring(t, 3, "--workers", "1", "--memory", "256MiB")
-	const question = "select id, a.text as a, b.text as b from 'left/*.parquet' a join 'right/*.parquet' b using (id) order by a, id"
-	out, took := timed(t, command(t, home, folder, "sql", question, "--memory", "256MiB", "--share-from", "1", "--move-from", "1", "--out", "rows.parquet"))
+	const query = "select id, a.text as a, b.text as b from 'left/*.parquet' a join 'right/*.parquet' b using (id) order by a, id"
+	out, took := timed(t, command(t, home, folder, "sql", query, "--memory", "256MiB", "--share-from", "1", "--move-from", "1", "--out", "rows.parquet"))
 	t.Logf("three peers took %v:\n%s", took.Round(time.Second), out)
 	// Each row's number goes into the sum, so it is the same only for the same rows in the same order.
 	const digest = "select count(*), sum(hash(place, id, a, b)) from (%s)"

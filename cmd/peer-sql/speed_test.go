@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-var speed = flag.Int("speed", 0, "measure the questions of TPC-H over so many thousandths of its smallest size; 0: do not")
+var speed = flag.Int("speed", 0, "measure the queries of TPC-H over so many thousandths of its smallest size; 0: do not")
 
-// TestSpeed times the questions of TPC-H by DuckDB alone, with a thread for each processor, by `peer sql` in one process, and by a
+// TestSpeed times the queries of TPC-H by DuckDB alone, with a thread for each processor, by `peer sql` in one process, and by a
 // ring with a peer for each processor that has one task at a time. They take turns, and the best of three rounds counts.
 func TestSpeed(t *testing.T) {
 	skipUnlessMeasured(t)
@@ -30,11 +30,11 @@ func TestSpeed(t *testing.T) {
 	d.do(t, "set enable_external_file_cache = true") // DuckDB's default, which helps where it is asked again
 	var sums [3]cost
 	t.Logf("seconds, and processor seconds: DuckDB, peer sql, %d peers", cores)
-	_, questions, _ := strings.Cut(string(text), "\n") // the first line is a comment
-	for i, question := range strings.Split(strings.TrimSuffix(strings.TrimSpace(questions), ";"), ";\n") {
-		of := strings.NewReplacer(names...).Replace(question)
+	_, queries, _ := strings.Cut(string(text), "\n") // the first line is a comment
+	for i, query := range strings.Split(strings.TrimSuffix(strings.TrimSpace(queries), ";"), ";\n") {
+		of := strings.NewReplacer(names...).Replace(query)
 		ways := [3]func(){
-			func() { d.rows(t, question) },
+			func() { d.rows(t, query) },
 			func() { timed(t, command(t, folder, folder, "sql", of, "--out", "rows.csv")) },
 			func() { timed(t, command(t, home, folder, "sql", of, "--out", "rows.csv", "--share-from", "1")) },
 		}
@@ -49,7 +49,7 @@ func TestSpeed(t *testing.T) {
 		for way, c := range best {
 			sums[way] = cost{sums[way].clock + c.clock, sums[way].processor + c.processor}
 		}
-		t.Logf("%v %v %v   question %d", best[0], best[1], best[2], i+1)
+		t.Logf("%v %v %v   query %d", best[0], best[1], best[2], i+1)
 	}
 	t.Logf("%v %v %v   in all: %.2f and %.2f times DuckDB's time, %.2f and %.2f times its processor time", sums[0], sums[1], sums[2],
 		sums[1].clock/sums[0].clock, sums[2].clock/sums[0].clock, sums[1].processor/sums[0].processor, sums[2].processor/sums[0].processor)
@@ -61,7 +61,7 @@ func skipUnlessMeasured(t *testing.T) {
 	}
 }
 
-// linkTables gives each table of a database a folder with its files. It returns the name of each in a question, followed by the
+// linkTables gives each table of a database a folder with its files. It returns the name of each in a query, followed by the
 // pattern of these files.
 func linkTables(t *testing.T, d *database, folder string) (names []string) {
 	for _, table := range d.tables {

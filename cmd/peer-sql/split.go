@@ -11,7 +11,7 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// rows returns the question that a table stands for. added follows the columns of its files.
+// rows returns the query that a table stands for. added follows the columns of its files.
 func (t *table) rows(added string) string {
 	if len(t.Runs) > 0 {
 		return t.castRuns()
@@ -26,28 +26,28 @@ func (t *table) rows(added string) string {
 	return "select " + strings.Join(all, ", ") + " where false"
 }
 
-// split answers a question whose first column is a hash, and puts each row without it into the partition that follows from the
+// split answers a query whose first column is a hash, and puts each row without it into the partition that follows from the
 // hash. The rows of partition 3 are in the files OUT/NAME=3/*.parquet in the folder, where NAME is that of the hash. They keep
 // their order.
 func (e *engine) split(ctx context.Context, given inputs) (*answer, error) {
-	if err := e.lay(ctx, given); err != nil {
+	if err := e.setUp(ctx, given); err != nil {
 		return nil, err
 	}
 	if given.Out != filepath.Base(given.Out) {
 		return nil, fmt.Errorf("rows cannot go to %q", given.Out)
 	}
-	question := e.question()
+	query := e.queryText()
 	if given.By != "" {
 		var err error
-		if question, err = e.hashed(ctx, question, given.By); err != nil {
+		if query, err = e.hashed(ctx, query, given.By); err != nil {
 			return nil, err
 		}
 	}
-	return e.splitTo(ctx, question, given.Split, filepath.Join(e.ask.Folder, given.Out), given.Key)
+	return e.splitTo(ctx, query, given.Split, filepath.Join(e.ask.Folder, given.Out), given.Key)
 }
 
-func (e *engine) splitTo(ctx context.Context, question string, partitions int, folder, column string) (*answer, error) {
-	a, err := e.columns(ctx, question)
+func (e *engine) splitTo(ctx context.Context, query string, partitions int, folder, column string) (*answer, error) {
+	a, err := e.columns(ctx, query)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (e *engine) splitTo(ctx context.Context, question string, partitions int, f
 	key := name(a.Columns[0].Name)
 	// DuckDB puts the rows of a join into places by the lower half of the same hash, and would find these crowded.
 	written, err := e.db.QueryContext(ctx, fmt.Sprintf("copy (select * replace (((%s >> 32) %% %d)::integer as %s) from (%s\n)) to %s (format parquet, compression zstd, partition_by (%s), return_stats)",
-		key, partitions, key, question, literal(folder), key))
+		key, partitions, key, query, literal(folder), key))
 	if err != nil {
 		return nil, explain(err)
 	}
@@ -84,7 +84,7 @@ func (e *engine) splitTo(ctx context.Context, question string, partitions int, f
 	}
 	a.Columns, a.Spilled = a.Columns[1:], e.spilled(ctx)
 	if column != "" && largest != "" {
-		a.Keys, err = e.weigh(ctx, column, largest, first)
+		a.Keys, err = e.heaviestKey(ctx, column, largest, first)
 	}
 	return a, err
 }
@@ -101,8 +101,8 @@ type keys struct {
 // sampled is how many keys are in a sample.
 const sampled = 64
 
-// weigh finds the heaviest key. A key that matters is in the largest partition, and costs a look at that alone.
-func (e *engine) weigh(ctx context.Context, column, largest, first string) (*keys, error) {
+// heaviestKey finds the heaviest key. A key that matters is in the largest partition, and costs a look at that alone.
+func (e *engine) heaviestKey(ctx context.Context, column, largest, first string) (*keys, error) {
 	column = name(column)
 	k := &keys{}
 	if err := e.db.QueryRowContext(ctx, fmt.Sprintf("select coalesce(left(%s::varchar, 64), 'NULL'), count(*) as rows from read_parquet(%s, hive_partitioning = false) group by %s order by rows desc, 1 limit 1",

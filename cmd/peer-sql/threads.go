@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// A question has several threads if it reads threadsFrom bytes of Parquet or more. Below that, finding out whether it may takes
+// A query has several threads if it reads threadsFrom bytes of Parquet or more. Below that, finding out whether it may takes
 // as long as they save. Each of them needs about threadMemory bytes.
 const (
 	threadsFrom  = 4 << 20
 	threadMemory = 128 << 20
 )
 
-// settled are the types whose equal values look the same. Others have two zeros, or a month that equals 30 days, and then a group,
+// canonicalTypes are the types whose equal values look the same. Others have two zeros, or a month that equals 30 days, and then a group,
 // min and max have the value that came first.
-var settled = append([]string{
+var canonicalTypes = append([]string{
 	"HUGEINT", "DECIMAL", "VARCHAR", "JSON", "BLOB", "UUID", "DATE", "TIME",
 	"TIMESTAMP", "TIMESTAMP_S", "TIMESTAMP_MS", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE",
 }, integers...)
@@ -24,7 +24,7 @@ var settled = append([]string{
 // truths are the classes of bound expressions that are true or false, for which DuckDB writes no type.
 var truths = []string{"BOUND_COMPARISON", "BOUND_CONJUNCTION", "BOUND_BETWEEN"}
 
-// threads returns how many threads may answer the question, and its text for them. That text is the same for any number of
+// threads returns how many threads may answer the query, and its text for them. That text is the same for any number of
 // processors, since it decides the order of groups.
 func (e *engine) threads(ctx context.Context, given inputs, want []column) (int, string) {
 	size := int64(0)
@@ -36,24 +36,24 @@ func (e *engine) threads(ctx context.Context, given inputs, want []column) (int,
 		}
 	}
 	if given.Threads == 0 {
-		return 1, e.question()
+		return 1, e.queryText()
 	}
 	if size >= threadsFrom {
-		if text, err := e.steady(ctx, given, want); err == nil {
+		if text, err := e.deterministic(ctx, given, want); err == nil {
 			return max(1, min(given.Threads, int(e.ask.Memory/threadMemory))), text
 		}
 	}
-	return 1, e.untied(ctx, given, want)
+	return 1, e.tieBroken(ctx, given, want)
 }
 
-// steady returns a text of the question that has the same rows in the same order, however many threads answer it. The error says
+// deterministic returns a text of the query that has the same rows in the same order, however many threads answer it. The error says
 // why there is none.
 //
 // DuckDB keeps the order of one table's rows with any number of threads, but not that of groups, and of rows that `order by` leaves
 // equal. These get an order by all columns of the answer.
-func (e *engine) steady(ctx context.Context, given inputs, want []column) (string, error) {
+func (e *engine) deterministic(ctx context.Context, given inputs, want []column) (string, error) {
 	if e.show {
-		return "", whole("it asks for what its columns are")
+		return "", noPlanf("it asks for what its columns are")
 	}
 	p, query, err := e.checked(ctx, given)
 	if err != nil {
@@ -68,21 +68,21 @@ func (e *engine) steady(ctx context.Context, given inputs, want []column) (strin
 		if node["type"] == "LIMIT_MODIFIER" {
 			limits++
 		}
-		if name := strings.ToLower(text(node, "function_name")); ordered(node) || slices.Contains(firsts, name) {
-			err = whole("%s takes rows in their order", name)
+		if name := strings.ToLower(text(node, "function_name")); ordered(node) || slices.Contains(orderSensitive, name) {
+			err = noPlanf("%s takes rows in their order", name)
 		}
 	})
 	if err != nil {
 		return "", err
 	}
 	if limits > 1 || limits == 1 && !m.limited {
-		return "", whole("a limit in a subquery may take others of equal rows")
+		return "", noPlanf("a limit in a subquery may take others of equal rows")
 	}
-	if err := p.settle(); err != nil {
+	if err := p.checkCanonical(); err != nil {
 		return "", err
 	}
 	if oneRow(query) {
-		return e.question(), nil
+		return e.queryText(), nil
 	}
 	if reorders(query) {
 		return p.ordered(query, want)
@@ -93,13 +93,13 @@ func (e *engine) steady(ctx context.Context, given inputs, want []column) (strin
 		p.cut = p.files[0]
 	}
 	if !p.linearQuery(inside) || !p.streams(query) {
-		return "", whole("the order of its rows follows from how they are joined")
+		return "", noPlanf("the order of its rows follows from how they are joined")
 	}
-	return e.question(), nil
+	return e.queryText(), nil
 }
 
-// settle returns an error if a group or an aggregate may have one or the other of values that are equal and look different.
-func (p *planner) settle() error {
+// checkCanonical returns an error if a group or an aggregate may have one or the other of values that are equal and look different.
+func (p *planner) checkCanonical() error {
 	plans, err := p.bound(p.ctx)
 	if err != nil {
 		return err
@@ -109,8 +109,8 @@ func (p *planner) settle() error {
 			if slices.Contains(truths, text(x, "expression_class")) {
 				continue
 			}
-			if kind := text(part(x, "return_type"), "id"); !slices.Contains(settled, kind) {
-				err = whole("the digits of %s depend on the order of the rows", kind)
+			if kind := text(part(x, "return_type"), "id"); !slices.Contains(canonicalTypes, kind) {
+				err = noPlanf("the digits of %s depend on the order of the rows", kind)
 			}
 		}
 	}
@@ -135,7 +135,7 @@ func (p *planner) ordered(query tree, want []column) (string, error) {
 	}
 	spelled, err := p.orderSpellings(query, want)
 	if err != nil || !untied && !spelled {
-		return p.question(), err
+		return p.queryText(), err
 	}
 	text, err := p.write(p.ctx, query, p.files)
 	if err == nil && spelled { // an expression of the select list may not be valid in `order by`
@@ -157,11 +157,11 @@ func (p *planner) orderSpellings(query tree, want []column) (bool, error) {
 	}
 	list := items(query["select_list"])
 	for i, c := range want {
-		if kind, _, _ := strings.Cut(c.Type, "("); slices.Contains(settled, kind) {
+		if kind, _, _ := strings.Cut(c.Type, "("); slices.Contains(canonicalTypes, kind) {
 			continue
 		}
 		if len(list) != len(want) || m.distinct {
-			return false, whole("equal values of the type %s may look different", c.Type)
+			return false, noPlanf("equal values of the type %s may look different", c.Type)
 		}
 		e, err := p.expression(p.ctx, "x::varchar")
 		if err != nil {

@@ -10,22 +10,22 @@ import (
 // SQL leaves open the order of groups, of distinct rows and of rows that are equal under `order by`. DuckDB's choice depends on how the
 // rows reach it, so it differs between threads, parts and the whole query. All three therefore order such rows by all their columns.
 
-// untied returns the text that the whole query runs as on one thread. Its rows come in the same order as those of a plan. A query that
+// tieBroken returns the text that the whole query runs as on one thread. Its rows come in the same order as those of a plan. A query that
 // has forms which no plan has stays as it is.
-func (e *engine) untied(ctx context.Context, given inputs, want []column) string {
+func (e *engine) tieBroken(ctx context.Context, given inputs, want []column) string {
 	if e.show || len(given.Tables) == 0 {
-		return e.question()
+		return e.queryText()
 	}
 	p, query, err := e.checked(ctx, given)
 	if err != nil {
-		return e.question()
+		return e.queryText()
 	}
 	if changed, err := p.breakTies(query, want); err != nil || !changed {
-		return e.question()
+		return e.queryText()
 	}
 	text, err := p.write(ctx, query, p.files)
 	if err != nil {
-		return e.question()
+		return e.queryText()
 	}
 	return text
 }
@@ -40,7 +40,7 @@ func (e *engine) checked(ctx context.Context, given inputs) (*planner, tree, err
 	if err != nil {
 		return nil, nil, err
 	}
-	stopped, err := p.stopClock(query, given) // only for the check: one engine has one moment anyway
+	stopped, err := p.freezeClock(query, given) // only for the check: one engine has one moment anyway
 	if err != nil {
 		return nil, nil, err
 	}
@@ -106,7 +106,7 @@ func (p *planner) orderInner(query tree, with []any) (bool, error) {
 		alone["cte_map"] = tree{"map": with}
 		var err error
 		if columns, err = p.describe(alone); err != nil {
-			return false, whole("a subquery may take others of equal rows")
+			return false, noPlanf("a subquery may take others of equal rows")
 		}
 	}
 	return orderAll(query, columns)
@@ -125,7 +125,7 @@ func orderAll(query tree, want []column) (changed bool, err error) {
 	for _, o := range m.orders {
 		if e := part(o, "expression"); e["class"] == "STAR" { // order by all
 			if e["expr"] != nil || !empty(e["exclude_list"]) {
-				return false, whole("it is ordered by a choice of columns")
+				return false, noPlanf("it is ordered by a choice of columns")
 			}
 			for i := range want {
 				orders, by[i] = append(orders, tree{"type": o["type"], "null_order": o["null_order"], "expression": number(count(i + 1))}), true

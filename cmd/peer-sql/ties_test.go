@@ -16,15 +16,15 @@ func (d *database) wholeRows(t testing.TB, query string, ordered bool) string {
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
-	columns, err := d.columns(t.Context(), d.question())
+	columns, err := d.columns(t.Context(), d.queryText())
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
 	given := inputs{Tables: slices.DeleteFunc(slices.Clone(d.tables), func(t table) bool { return !slices.Contains(need.Files, t.Name) })}
-	text := d.untied(t.Context(), given, columns.Columns)
+	text := d.tieBroken(t.Context(), given, columns.Columns)
 	rows := d.rows(t, text)
-	if text != d.question() && (ordered || !strings.Contains(query, "limit")) {
-		if plain := d.rows(t, d.question()); plain != rows && (ordered || sorted(plain) != sorted(rows)) {
+	if text != d.queryText() && (ordered || !strings.Contains(query, "limit")) {
+		if plain := d.rows(t, d.queryText()); plain != rows && (ordered || sorted(plain) != sorted(rows)) {
 			t.Errorf("%s\n%s\nwant\n%s\nby %s", query, rows, plain, text)
 		}
 	}
@@ -62,7 +62,7 @@ func TestTies(t *testing.T) {
 		_, _, want, _ := d.prepared(t, query)
 		d.compare(t, query, d.onePart(t.Context(), inputs{Tables: d.tables}, want.Columns), false, 1)
 		whole := d.wholeRows(t, query, false)
-		if text, err := d.steady(t.Context(), inputs{Tables: d.tables}, want.Columns); err == nil && d.rows(t, text) != whole {
+		if text, err := d.deterministic(t.Context(), inputs{Tables: d.tables}, want.Columns); err == nil && d.rows(t, text) != whole {
 			t.Errorf("%s has another order for several threads: %s", query, text)
 		}
 	}

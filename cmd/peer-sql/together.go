@@ -86,9 +86,9 @@ func (p *planner) addCondition(q *equals, join any, outer [][]field) {
 	}
 }
 
-// together reports whether the rows of a query, before they are grouped, are those that it has for each partition, if rows with
+// partitionLocal reports whether the rows of a query, before they are grouped, are those that it has for each partition, if rows with
 // equal keys are in the same one. Tables that do not move are whole in each.
-func (p *planner) together(query tree) bool {
+func (p *planner) partitionLocal(query tree) bool {
 	_, ok := p.keys(query, nil)
 	return ok
 }
@@ -105,14 +105,14 @@ func (p *planner) keys(query tree, outer [][]field) (keys []field, ok bool) {
 		}
 	}
 	scopes := append([][]field{p.known(query)}, outer...)
-	if keys, ok = p.joined(query["from_table"], p.demands(query, scopes), outer); !ok {
+	if keys, ok = p.joined(query["from_table"], p.equalitiesOf(query, scopes), outer); !ok {
 		return nil, false
 	}
 	return keys, p.within(query["where_clause"], keys, scopes, true)
 }
 
-// demands returns the equalities that hold for all rows that a query takes from its tables.
-func (p *planner) demands(query tree, scopes [][]field) *equals {
+// equalitiesOf returns the equalities that hold for all rows that a query takes from its tables.
+func (p *planner) equalitiesOf(query tree, scopes [][]field) *equals {
 	q := new(equals)
 	q.add(query["where_clause"], scopes...)
 	p.addJoins(q, query["from_table"], scopes[1:])
@@ -160,7 +160,7 @@ func (p *planner) joined(from any, same *equals, outer [][]field) (keys []field,
 		e := p.with[strings.ToLower(name)]
 		if e == nil {
 			for _, f := range p.scope(from) {
-				if f.table == name && f.column == p.moved[name] {
+				if f.table == name && f.column == p.partitionKeys[name] {
 					keys = append(keys, f)
 				}
 			}
@@ -247,7 +247,7 @@ func (p *planner) correlated(query tree, keys []field, scopes [][]field) bool {
 	for i := range around {
 		around[i].outer++
 	}
-	return ok && p.demands(query, append([][]field{p.known(query)}, scopes...)).links(own, around)
+	return ok && p.equalitiesOf(query, append([][]field{p.known(query)}, scopes...)).links(own, around)
 }
 
 // isIn reports whether an expression is `key in (select key ...)`. Where it is not true it may be false in place of null.

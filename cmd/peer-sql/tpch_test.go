@@ -49,7 +49,7 @@ func tpch(t testing.TB, size int) *database {
 	return d
 }
 
-// Each question of TPC-H that can be divided has the same answer as whole. There are 20.
+// Each query of TPC-H that can be divided has the same answer as whole. There are 20.
 func TestTPCH(t *testing.T) {
 	text, err := os.ReadFile("testdata/tpch.sql")
 	if err != nil {
@@ -57,17 +57,17 @@ func TestTPCH(t *testing.T) {
 	}
 	d := tpch(t, 1)
 	var cuts []string
-	for i, question := range strings.Split(strings.TrimSuffix(strings.TrimSpace(string(text)), ";"), ";\n") {
-		p, err := d.planned(t, question)
+	for i, query := range strings.Split(strings.TrimSuffix(strings.TrimSpace(string(text)), ";"), ";\n") {
+		p, err := d.planned(t, query)
 		if err != nil {
 			cuts = append(cuts, "-")
 			continue
 		}
 		cuts = append(cuts, p.Table)
-		if rows := d.rows(t, question); strings.Count(rows, "\n") < 2 {
-			t.Errorf("question %d has no rows, so that the test says nothing", i+1)
+		if rows := d.rows(t, query); strings.Count(rows, "\n") < 2 {
+			t.Errorf("query %d has no rows, so that the test says nothing", i+1)
 		}
-		d.compare(t, question, p, true, 1, 3)
+		d.compare(t, query, p, true, 1, 3)
 	}
 	want := "lineitem part lineitem orders lineitem lineitem lineitem lineitem lineitem lineitem - lineitem customer lineitem supplier partsupp part orders lineitem supplier orders -"
 	if got := strings.Join(cuts, " "); got != want {

@@ -156,7 +156,7 @@ func top(doc string) (tree, error) {
 		return nil, fmt.Errorf("read the syntax tree: %w", err)
 	}
 	if len(all.Statements) != 1 {
-		return nil, undivided("its syntax tree cannot be read")
+		return nil, noPlan("its syntax tree cannot be read")
 	}
 	return all.Statements[0].Node, nil
 }
@@ -191,7 +191,7 @@ func (e *engine) write(ctx context.Context, t tree, files []string) (string, err
 		return "", err
 	}
 	if !reflect.DeepEqual(without(again, "query_location"), without(t, "query_location")) {
-		return "", undivided("DuckDB cannot write it as it was")
+		return "", noPlan("DuckDB cannot write it as it was")
 	}
 	return quoted(statement, again, files), nil
 }

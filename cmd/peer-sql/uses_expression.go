@@ -69,7 +69,7 @@ func (t *tracer) expression(node any, v *visible) []origin {
 	case slices.Contains(equalities, kind) && isReference(e["left"]) && isReference(e["right"]):
 		t.equate(t.expression(e["left"], v), t.expression(e["right"], v))
 	case slices.Contains(equalities, kind):
-		t.note(t.alike(append([]any{e["left"], e["right"]}, items(e["children"])...), v), equated)
+		t.note(t.unify(append([]any{e["left"], e["right"]}, items(e["children"])...), v), equated)
 	case class == "COMPARISON":
 		t.compare(e["left"], []any{e["right"]}, v)
 	case class == "BETWEEN":
@@ -138,9 +138,9 @@ func (t *tracer) compare(e any, others []any, v *visible) {
 	}
 }
 
-// either is alike for expressions of which any may become the result.
+// either is unify for expressions of which any may become the result.
 func (t *tracer) either(all []any, v *visible) []origin {
-	from := t.alike(all, v)
+	from := t.unify(all, v)
 	values := slices.DeleteFunc(slices.Clone(all), func(e any) bool { return part(e, "value")["is_null"] == true })
 	if len(values) > 1 {
 		t.note(from, mixed)
@@ -151,9 +151,9 @@ func (t *tracer) either(all []any, v *visible) []origin {
 	return from
 }
 
-// alike follows expressions that must have one type, and returns the columns that they pass on. A constant among them shows what the query
+// unify follows expressions that must have one type, and returns the columns that they pass on. A constant among them shows what the query
 // takes these columns for.
-func (t *tracer) alike(all []any, v *visible) []origin {
+func (t *tracer) unify(all []any, v *visible) []origin {
 	from := t.below(all, v)
 	for _, e := range all {
 		if text(e, "class") == "CAST" && text(part(e, "child"), "class") == "CONSTANT" && text(part(e, "cast_type"), "id") != "VARCHAR" {
@@ -288,7 +288,7 @@ func (e *engine) takes(function string, argument int) way {
 		case kind == "" && argument >= len(types)-1: // this form has fewer arguments
 		case kind == "VARCHAR", kind == "JSON", kind == "BLOB":
 			texts = true
-		case slices.Contains(settled, kind), kind == "DOUBLE", kind == "FLOAT", kind == "BOOLEAN", kind == "INTERVAL", strings.HasPrefix(kind, "TIME"):
+		case slices.Contains(canonicalTypes, kind), kind == "DOUBLE", kind == "FLOAT", kind == "BOOLEAN", kind == "INTERVAL", strings.HasPrefix(kind, "TIME"):
 			values = true
 		case kind != "BIT" && kind != "BIGNUM" && kind != "UHUGEINT":
 			others = true // any type, a list, or an argument of a macro

@@ -21,10 +21,10 @@ import (
 	"github.com/chorus-net/chorus/compute/window"
 )
 
-// Engine answers questions by the program peer-sql.
+// Engine answers queries by the program peer-sql.
 type Engine struct {
 	Path string // of peer-sql; by default it is looked for
-	// Folder is for files that are needed while a question is answered.
+	// Folder is for files that are needed while a query is answered.
 	Folder string
 	// Files returns the files that a name in single quotes stands for.
 	Files  func(name string) ([]string, error)
@@ -38,7 +38,7 @@ const (
 	maxAnswer  = int64(256 << 20) // bytes of the answers for some windows
 )
 
-// Answer asks the question of each window. The rows of a window are JSON objects that begin with its window_start and
+// Answer asks the query of each window. The rows of a window are JSON objects that begin with its window_start and
 // window_end. The Row of an event is Row.Cells, by the same columns.
 func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windows []window.Window) ([][][]byte, error) {
 	if q.use == nil {

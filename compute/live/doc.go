@@ -1,12 +1,12 @@
-// Package live asks a question in SQL of each window of a table that grows.
+// Package live asks an SQL query of each window of a table that grows.
 //
-// [Parse] reads a question such as
+// [Parse] reads a query such as
 //
 //	select page, count(*) from clicks group by page, window(1 minute)
 //
 // and says which table it follows, which windows it has (package window decides when they are complete), and which files it joins.
 // [Question.Answer] then asks the engine of package sql. Each window is asked by itself: `limit 10` gives ten rows for each.
-// If the question groups its rows by the window, several are asked in one pass. window(...) stands for the start of the window, which the table has as column window_start.
+// If the query groups its rows by the window, several are asked in one pass. window(...) stands for the start of the window, which the table has as column window_start.
 //
 // # Types
 //

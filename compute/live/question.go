@@ -9,7 +9,7 @@ import (
 	"github.com/chorus-net/chorus/compute/window"
 )
 
-// Question is a question that each window of a table answers.
+// Question is a query that each window of a table answers.
 type Question struct {
 	Table string      // that it follows
 	Files []string    // names in single quotes that stand for tables, each once
@@ -31,19 +31,19 @@ type Question struct {
 	use func(column string, index int) tabular.Use // nil until Study
 }
 
-// Error tells what is wrong with a question, and what to do.
+// Error tells what is wrong with a query, and what to do.
 type Error struct{ Problem, Fix string }
 
 // Error implements error.
 func (e *Error) Error() string { return e.Problem }
 
-// maxSQL bounds the text of a question, in bytes: it is asked for several windows at once.
+// maxSQL bounds the text of a query, in bytes: it is asked for several windows at once.
 const maxSQL = 64 << 10
 
-// Parse reads a question.
+// Parse reads a query.
 func Parse(sql string) (*Question, error) {
 	if len(sql) > maxSQL {
-		return nil, &Error{fmt.Sprintf("the question has %d bytes, and at most %d are taken", len(sql), maxSQL), "join a file that has the values instead of listing them"}
+		return nil, &Error{fmt.Sprintf("the query has %d bytes, and at most %d are taken", len(sql), maxSQL), "join a file that has the values instead of listing them"}
 	}
 	list := tokens(sql)
 	for len(list) > 0 && list[len(list)-1].is(";") {
@@ -57,9 +57,9 @@ func Parse(sql string) (*Question, error) {
 	r := refer(list)
 	switch tables := r.names(); {
 	case len(tables) == 0 || tables[0] == "": // `from ""`
-		return nil, &Error{"the question reads no table that grows", "name one without quotes: select page, count(*) from clicks group by page, window(1 minute)"}
+		return nil, &Error{"the query reads no table that grows", "name one without quotes: select page, count(*) from clicks group by page, window(1 minute)"}
 	case len(tables) > 1:
-		return nil, &Error{fmt.Sprintf("the question follows %s and %s, and can follow one table only", tables[0], tables[1]), "join a file: join 'pages.csv' on ..."}
+		return nil, &Error{fmt.Sprintf("the query follows %s and %s, and can follow one table only", tables[0], tables[1]), "join a file: join 'pages.csv' on ..."}
 	default:
 		q.Table = tables[0]
 	}
@@ -91,19 +91,19 @@ func (q *Question) windows(list []token) (calls []call, err error) {
 			return nil, err
 		}
 		if len(calls) > 0 && spec != q.Spec {
-			return nil, &Error{"the question has two kinds of windows, and can have one", "write the same in each window(...)"}
+			return nil, &Error{"the query has two kinds of windows, and can have one", "write the same in each window(...)"}
 		}
 		q.Spec = spec
 		calls = append(calls, call{list[i].from, list[to].to})
 		i = to
 	}
 	if len(calls) == 0 {
-		return nil, &Error{"the question has no window", "add one to the groups: group by page, window(1 minute)"}
+		return nil, &Error{"the query has no window", "add one to the groups: group by page, window(1 minute)"}
 	}
 	return calls, nil
 }
 
-// columns notes which columns the question may work with. Names of functions and keywords among them do no harm.
+// columns notes which columns the query may work with. Names of functions and keywords among them do no harm.
 func (q *Question) columns(list []token, r *references) {
 	for i, t := range list {
 		var before, next token
@@ -131,7 +131,7 @@ func (q *Question) columns(list []token, r *references) {
 	}
 }
 
-// Uses reports whether the question may work with a column.
+// Uses reports whether the query may work with a column.
 func (q *Question) Uses(column string) bool { return q.all || q.names[strings.ToLower(column)] }
 
 // rewrite puts the column window_start in the place of window(...), and finds where the table can be defined.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// references are the tables that a question names.
+// references are the tables that a query names.
 type references struct {
 	tables  []string        // without quotes, in their order; some may be defined by `with`
 	files   []string        // in single quotes, each once
@@ -15,7 +15,7 @@ type references struct {
 	clauses int             // how often "from" is followed by tables
 }
 
-// names returns the tables that the question does not define itself, each once.
+// names returns the tables that the query does not define itself, each once.
 func (r *references) names() (names []string) {
 	for _, t := range r.tables {
 		if !r.with[strings.ToLower(t)] && !slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, t) }) {

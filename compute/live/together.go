@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// Many windows are complete at once when a stream reads what came while nobody ran it. Asking each by itself repeats the question
-// in SQL, and costs the engine some milliseconds for each. Most questions group the rows by their window anyway. Then one pass
+// Many windows are complete at once when a stream reads what came while nobody ran it. Asking each by itself repeats the query
+// in SQL, and costs the engine some milliseconds for each. Most queries group the rows by their window anyway. Then one pass
 // over the rows of all windows gives the same, and only the number of the window has to be selected too.
 
-// apartWords are words of questions that are asked of each window by itself: with them an answer may depend on other rows than those of its group,
+// apartWords are words of queries that are asked of each window by itself: with them an answer may depend on other rows than those of its group,
 // or rows may come without any event.
 var apartWords = []string{
 	"limit", "offset", "fetch", "over", "qualify", "union", "intersect", "except", "with", "sample", "tablesample", "rollup", "cube", "grouping", "sets",
 	"pivot", "unpivot", "lateral", "right", "full", "semi", "anti", "asof", "positional", "natural", "values",
 }
 
-// findTogether notes where the number of the window can be selected too, if the question allows to ask several windows in one pass. What is not known to allow it costs
+// findTogether notes where the number of the window can be selected too, if the query allows to ask several windows in one pass. What is not known to allow it costs
 // time, and never truth.
 func (q *Question) findTogether(list []token, r *references) {
 	selects, froms, depth, from, group := 0, 0, 0, -1, -1
@@ -80,7 +80,7 @@ func isWindow(item []token) bool {
 	return len(rest) == 0 || len(rest) == 2 && rest[0].is("as") || len(rest) == 1 && (rest[0].kind == word || rest[0].kind == quoted)
 }
 
-// inOnePass returns the question for several windows in one pass.
+// inOnePass returns the query for several windows in one pass.
 func (q *Question) inOnePass(columns string, starts, ends []string) string {
 	at := func(list []string) string { return "([" + strings.Join(list, ", ") + "])[" + mark + "::BIGINT + 1]" }
 	return q.before + name(q.Table) + " as (select " + columns + mark + "::BIGINT as " + mark + ", " + at(starts) + " as " + startColumn + ", " + at(ends) + " as " + endColumn +

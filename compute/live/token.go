@@ -13,7 +13,7 @@ const (
 	sign // one character
 )
 
-// token is a part of a question that is neither blank nor comment.
+// token is a part of a query that is neither blank nor comment.
 type token struct {
 	kind     kind
 	from, to int    // where it stands
@@ -24,7 +24,7 @@ type token struct {
 // is reports whether the token is this keyword or sign.
 func (t token) is(s string) bool { return (t.kind == word || t.kind == sign) && t.text == s }
 
-// tokens cuts a question. What is damaged, such as a quote that does not end, becomes one token up to the end: the engine says
+// tokens cuts a query. What is damaged, such as a quote that does not end, becomes one token up to the end: the engine says
 // what is wrong with it.
 func tokens(sql string) (list []token) {
 	for at := 0; at < len(sql); {

@@ -15,11 +15,11 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// mostDivided is the largest number of parts: see mostPartitions. By default it is a power of two, so that two tables always have a number
+// maxTablePartitions is the largest number of parts: see maxShufflePartitions. By default it is a power of two, so that two tables always have a number
 // of parts in common.
-const mostDivided = 64
+const maxTablePartitions = 64
 
-// partition divides the rows of an answer by the column that the question wants.
+// partition divides the rows of an answer by the column that the query wants.
 func (q Question) partition(ctx context.Context, a *Answer) error {
 	if q.PartitionBy == "" {
 		return nil
@@ -30,7 +30,7 @@ func (q Question) partition(ctx context.Context, a *Answer) error {
 	}
 	n := q.Partitions
 	if n == 0 {
-		for n = fewPartitions; n < mostDivided && info.Size() > int64(n)*partitionBytes; n *= 2 {
+		for n = minPartitions; n < maxTablePartitions && info.Size() > int64(n)*partitionBytes; n *= 2 {
 		}
 	}
 	const rows = "rows"
@@ -44,22 +44,22 @@ func (q Question) partition(ctx context.Context, a *Answer) error {
 	for i := range files {
 		files[i] = written[i]
 	}
-	divided := filepath.Join(a.folder, "divided.parquet")
-	if err := tabular.WriteDivided(divided, q.PartitionBy, files); err != nil {
+	partitioned := filepath.Join(a.folder, "divided.parquet")
+	if err := tabular.WriteDivided(partitioned, q.PartitionBy, files); err != nil {
 		return err
 	}
-	a.File, a.Partitions = divided, n
+	a.File, a.Partitions = partitioned, n
 	return nil
 }
 
-// alikePlan is a Plan for tables that are divided by the columns of which the question demands that they are equal, or by which it groups.
-type alikePlan struct {
+// copartitionedPlan is a Plan for tables that are divided by the columns of which the query demands that they are equal, or by which it groups.
+type copartitionedPlan struct {
 	Plan
 	Alike []string `json:"alike"` // these tables; Table is the largest of them
 }
 
-// findDivided notes by which columns tables are divided, and returns the files of these.
-func (in *inputs) findDivided() map[string]*tabular.Divided {
+// findPartitioned notes by which columns tables are divided, and returns the files of these.
+func (in *inputs) findPartitioned() map[string]*tabular.Divided {
 	in.Tables = slices.Clone(in.Tables)
 	all := make(map[string]*tabular.Divided)
 	for i := range in.Tables {
@@ -74,18 +74,18 @@ func (in *inputs) findDivided() map[string]*tabular.Divided {
 	return all
 }
 
-// shareAlike has peers answer a question by a plan for divided tables. Shared.Parts is 0 if these have no number of parts in common.
-func (q Question) shareAlike(ctx context.Context, engine, folder string, s *Shared, given inputs, plan *alikePlan, divided map[string]*tabular.Divided) ([]string, error) {
+// shareCopartitioned has peers answer a query by a plan for divided tables. Shared.Parts is 0 if these have no number of parts in common.
+func (q Question) shareCopartitioned(ctx context.Context, engine, folder string, s *Shared, given inputs, plan *copartitionedPlan, partitioned map[string]*tabular.Divided) ([]string, error) {
 	var files []*tabular.Divided
 	var size int64
 	for _, name := range plan.Alike {
-		files = append(files, divided[name])
-		size += divided[name].Size
+		files = append(files, partitioned[name])
+		size += partitioned[name].Size
 	}
 	common := tabular.Common(files...)
 	tasks := min(common, partitions(size, plan.Most))
 	if q.Known != nil { // which rows a task gets must not change because others do
-		for common%2 == 0 && size/int64(common) < leastKnown {
+		for common%2 == 0 && size/int64(common) < minCachedPart {
 			common /= 2
 		}
 		tasks = common
@@ -105,7 +105,7 @@ func (q Question) shareAlike(ctx context.Context, engine, folder string, s *Shar
 	}
 	for _, t := range given.Tables {
 		if slices.Contains(plan.Alike, t.Name) {
-			all, err := divided[t.Name].Cut(common)
+			all, err := partitioned[t.Name].Cut(common)
 			if err != nil {
 				return nil, err
 			}
@@ -140,9 +140,9 @@ func (q Question) shareAlike(ctx context.Context, engine, folder string, s *Shar
 		}
 		parts.Alike = append(parts.Alike, reads)
 	}
-	rows, err := q.askAlike(ctx, parts, others)
+	rows, err := q.askCopartitioned(ctx, parts, others)
 	if err == nil && len(rows) != tasks {
-		err = fmt.Errorf("%d parts of a question have %d answers", tasks, len(rows))
+		err = fmt.Errorf("%d parts of a query have %d answers", tasks, len(rows))
 	}
 	if err == nil {
 		s.Parts = tasks
@@ -150,8 +150,8 @@ func (q Question) shareAlike(ctx context.Context, engine, folder string, s *Shar
 	return rows, err
 }
 
-// askAlike has peers answer the parts of divided tables that are not remembered.
-func (q Question) askAlike(ctx context.Context, parts Parts, others []string) ([]string, error) {
+// askCopartitioned has peers answer the parts of divided tables that are not remembered.
+func (q Question) askCopartitioned(ctx context.Context, parts Parts, others []string) ([]string, error) {
 	if q.Known == nil {
 		return q.Peers(ctx, parts)
 	}

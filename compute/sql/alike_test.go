@@ -11,7 +11,7 @@ import (
 )
 
 // When the rows of one part of a divided table change, peers are asked for that part alone.
-func TestKnownAlike(t *testing.T) {
+func TestKnownCopartitioned(t *testing.T) {
 	t.Parallel()
 	known, asked := make(memory), 0
 	ask := func(parts ...string) string {
@@ -37,7 +37,7 @@ func TestKnownAlike(t *testing.T) {
 			}
 			p.Alike = append(p.Alike, map[string][]*io.SectionReader{"a": read(text), "b": read("same")})
 		}
-		files, err := q.askAlike(t.Context(), p, nil)
+		files, err := q.askCopartitioned(t.Context(), p, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

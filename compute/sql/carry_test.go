@@ -35,7 +35,7 @@ func newCopier(t *testing.T) copier {
 	return c
 }
 
-func (c copier) question(query, out string) Question {
+func (c copier) newQuery(query, out string) Question {
 	return Question{
 		SQL: query, Out: out, Engine: programs.SQL(c.T), Cache: filepath.Join(c.folder, "cache"),
 		Files: func(name string) ([]string, error) { return []string{filepath.Join(c.folder, name)}, nil },
@@ -56,7 +56,7 @@ func (c copier) keep(a *Answer, err error) {
 // want checks the rows of a query, without their header. A refusal counts as "refused" and the name of the column.
 func (c copier) want(query string, o tabular.Options, want string) {
 	c.Helper()
-	q := c.question(query, "csv")
+	q := c.newQuery(query, "csv")
 	q.Options = o
 	a, err := Ask(c.Context(), q)
 	var got string
@@ -87,23 +87,23 @@ func TestUnreadColumnIsRefusedByValue(t *testing.T) {
 func TestDoubtStaysInCopies(t *testing.T) {
 	c := newCopier(t)
 	none := tabular.Options{}
-	c.keep(Ask(t.Context(), c.question("from 'doubt.csv'", "parquet")))
-	c.keep(Ask(t.Context(), c.question("from 'copy.parquet'", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("from 'doubt.csv'", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("from 'copy.parquet'", "parquet")))
 	c.want("select min(v) from 'copy.parquet'", none, "refused v")
 	c.want("select max(k) from 'copy.parquet'", none, "c")
 
 	// The copy has only words left, and other names.
-	c.keep(Ask(t.Context(), c.question("select k as v, w, w from (select k, coalesce(v, '') as w from 'unread.csv') where k > 'b'", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("select k as v, w, w from (select k, coalesce(v, '') as w from 'unread.csv') where k > 'b'", "parquet")))
 	c.want("select max(w) from 'copy.parquet'", none, "refused w")
 	c.want("select max(w_1) from 'copy.parquet'", none, "refused w_1")
 	c.want("select max(v), count(distinct w) from 'copy.parquet'", none, "e,1")
 
-	q := c.question("from 'doubt.csv'", "parquet")
+	q := c.newQuery("from 'doubt.csv'", "parquet")
 	q.PartitionBy = "k"
 	c.keep(Ask(t.Context(), q))
 	c.want("select min(v) from 'copy.parquet'", none, "refused v")
 
-	a, err := Ask(t.Context(), c.question("select k, v as w from 'unread.csv'", "csv"))
+	a, err := Ask(t.Context(), c.newQuery("select k, v as w from 'unread.csv'", "csv"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestDoubtStaysInCopies(t *testing.T) {
 
 func TestOptionsSettleACopy(t *testing.T) {
 	c := newCopier(t)
-	c.keep(Ask(t.Context(), c.question("from 'doubt.csv'", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("from 'doubt.csv'", "parquet")))
 	const least = "select min(v), count(*) from 'copy.parquet'"
 	c.want("select k, v + 1 from 'copy.parquet'", tabular.Options{Null: []string{"n/a"}}, "a,10 b,101 c,")
 	c.want(least, tabular.Options{Null: []string{"unknown"}}, "refused v")
@@ -126,13 +126,13 @@ func TestOptionsSettleACopy(t *testing.T) {
 		t.Errorf("the bad rows are %s, want all cells of the last row", bad)
 	}
 
-	c.keep(Ask(t.Context(), c.question("from 'quoted.jsonl'", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("from 'quoted.jsonl'", "parquet")))
 	c.want("select sum(v), max(v) from 'copy.parquet'", tabular.Options{}, "109.50,100.00")
 }
 
 func TestDoubtStaysInDurableQuery(t *testing.T) {
 	c := newCopier(t)
-	q := c.question("from 'doubt.csv'", "parquet")
+	q := c.newQuery("from 'doubt.csv'", "parquet")
 	join, rows := "", filepath.Join(c.folder, "answer.parquet")
 	q.Durable, q.Peers = true, func(ctx context.Context, p Parts) ([]string, error) {
 		data, err := io.ReadAll(p.Cut[0])
@@ -147,6 +147,6 @@ func TestDoubtStaysInDurableQuery(t *testing.T) {
 	}
 	c.keep(Ask(t.Context(), q))
 	c.want("select min(v) from 'copy.parquet'", tabular.Options{}, "refused v")
-	c.keep(Resume(t.Context(), c.question("", "parquet"), func(context.Context, string) (string, []string, error) { return join, []string{rows}, nil }))
+	c.keep(Resume(t.Context(), c.newQuery("", "parquet"), func(context.Context, string) (string, []string, error) { return join, []string{rows}, nil }))
 	c.want("select min(v) from 'copy.parquet'", tabular.Options{}, "refused v")
 }

@@ -31,7 +31,7 @@ type (
 		Tables  []place  `json:"tables"`
 		Columns []string `json:"columns"`
 		All     bool     `json:"all"`
-		Again   bool     `json:"again"` // the engine takes another text of the question
+		Again   bool     `json:"again"` // the engine takes another text of the query
 		Calls   bool     `json:"calls"` // it calls functions
 		Zones   bool     `json:"zones"` // it follows the time zone
 		Binds   bool     `json:"binds"` // it takes inputs.Bind and input.Paths, and tells Star
@@ -77,7 +77,7 @@ type (
 	}
 )
 
-// maxAnswer bounds what the engine may say about a question; its rows are in files.
+// maxAnswer bounds what the engine may say about a query; its rows are in files.
 const maxAnswer = 16 << 20
 
 // child is a process of peer-sql.

@@ -7,7 +7,7 @@ import (
 )
 
 func TestDivide(t *testing.T) {
-	q := question(t, "part", "region,amount\nx,1\n")
+	q := newQuery(t, "part", "region,amount\nx,1\n")
 	plan, why, err := Divide(t.Context(), q)
 	if err != nil || why != "" || plan == nil || *plan != (Plan{"a.csv", "part of x", "join of x", 3}) {
 		t.Errorf("%+v %q %v", plan, why, err)

@@ -1,7 +1,7 @@
-// Package sql asks questions of files in SQL.
+// Package sql asks queries of files in SQL.
 //
-// [Ask] reads the files that a question names by package tabular, and has the program peer-sql answer it, which contains
-// DuckDB. That runs as a child process: it may read what the question names, write to one folder, has no network, and
+// [Ask] reads the files that a query names by package tabular, and has the program peer-sql answer it, which contains
+// DuckDB. That runs as a child process: it may read what the query names, write to one folder, has no network, and
 // a bound on its memory. It ends with the context, and with the process that started it. [Find] says where the program is.
 //
 // cmd/peer-sql/doc.go has the documents that the two processes exchange.

@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Function is a function of the caller's, which a question calls by the name that Question.Functions gives it. Here words gives a list of
+// Function is a function of the caller's, which a query calls by the name that Question.Functions gives it. Here words gives a list of
 // keyed values for a text, each with the fields key and value. Called as total(key, list(value)) a function gives one text, or null.
 //
 //	select w.key, count(*) from 'books/*.txt', unnest(words(line)) as t(w) group by w.key
@@ -19,7 +19,7 @@ type Function struct {
 	// Call runs it for many rows at a time. Input and output have the form of package compute/wasm/batch, with the roles MapRows and
 	// ReduceRows. It may be called from several goroutines.
 	Call func(ctx context.Context, input []byte) (output []byte, err error)
-	// Module has the bytes if it is a WebAssembly module. Peers can answer parts of a question if all its functions are modules.
+	// Module has the bytes if it is a WebAssembly module. Peers can answer parts of a query if all its functions are modules.
 	Module []byte
 }
 

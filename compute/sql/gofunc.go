@@ -9,7 +9,7 @@ import (
 	"github.com/chorus-net/chorus/compute/wasm/batch"
 )
 
-// GoFunc makes a Function of Go functions. A question calls mapper as words(line), and reduce as total(key, list(value)), which should emit one
+// GoFunc makes a Function of Go functions. A query calls mapper as words(line), and reduce as total(key, list(value)), which should emit one
 // value. One of them may be nil. Several goroutines may call them.
 func GoFunc(mapper func(ctx context.Context, text string, emit func(key, value string)) error,
 	reduce func(ctx context.Context, key string, values iter.Seq[string], emit func(value string)) error,

@@ -13,7 +13,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// Known remembers what parts of a question have answered, so that the next time only those are asked whose files have changed.
+// Known remembers what parts of a query have answered, so that the next time only those are asked whose files have changed.
 type Known interface {
 	// Recall writes the answer that was kept under a name to a file. ok is false if there is none.
 	Recall(ctx context.Context, name, file string) (ok bool, err error)
@@ -21,12 +21,12 @@ type Known interface {
 	Keep(ctx context.Context, name, file string) error
 }
 
-// Parts whose answers are remembered have leastKnown bytes at least. One ends behind a file whose hash says so, and not after a
+// Parts whose answers are remembered have minCachedPart bytes at least. One ends behind a file whose hash says so, and not after a
 // fixed number of files. So a file that is added or changed changes its own part, and at most the next one.
 const (
-	leastKnown = 2 << 20
-	knownEnds  = 8   // one in so many files may end a part
-	mostKnown  = 500 // files of one part
+	minCachedPart  = 2 << 20
+	boundaryEvery  = 8   // one in so many files may end a part
+	maxCachedFiles = 500 // files of one part
 )
 
 // piece is one of Parts.Cut, with a name that tells its rows.
@@ -35,29 +35,29 @@ type piece struct {
 	id string
 }
 
-// isKept reports whether a Parquet file is in the cache.
-func (q Question) isKept(file string) bool { return filepath.Dir(file) == filepath.Clean(q.Cache) }
+// inCache reports whether a Parquet file is in the cache.
+func (q Question) inCache(file string) bool { return filepath.Dir(file) == filepath.Clean(q.Cache) }
 
 // slices cuts a Parquet file of a table into smaller ones, which also have the columns that follow from its path.
 func (q Question) slices(t input, file int, size int64) ([]*io.SectionReader, error) {
-	return t.Paths.of(file).Slices(t.Files[file], size, q.isKept(t.Files[file]))
+	return t.Paths.of(file).Slices(t.Files[file], size, q.inCache(t.Files[file]))
 }
 
 // identify returns a name for the rows of a Parquet file of a table. Files in the cache have such names.
 func (q Question) identify(ctx context.Context, t input, file int) (id string, err error) {
-	if id = filepath.Base(t.Files[file]); !q.isKept(t.Files[file]) {
+	if id = filepath.Base(t.Files[file]); !q.inCache(t.Files[file]) {
 		id, err = tabular.Hash(ctx, t.Files[file])
 	}
 	return id + t.Paths.of(file).String(), err
 }
 
-// askKnown returns the answers of all parts. It asks peers for those that are not remembered.
-func (q Question) askKnown(ctx context.Context, parts Parts, pieces []piece, others []string) ([]string, error) {
+// askCached returns the answers of all parts. It asks peers for those that are not remembered.
+func (q Question) askCached(ctx context.Context, parts Parts, pieces []piece, others []string) ([]string, error) {
 	var groups [][]piece
 	for size, from, i := int64(0), 0, 0; i < len(pieces); i++ {
 		size += pieces[i].Size()
 		sum := sha256.Sum256([]byte(pieces[i].id))
-		if i == len(pieces)-1 || size >= leastKnown && sum[0]%knownEnds == 0 || size >= leastPart || i-from == mostKnown-1 {
+		if i == len(pieces)-1 || size >= minCachedPart && sum[0]%boundaryEvery == 0 || size >= minPartBytes || i-from == maxCachedFiles-1 {
 			groups, size, from = append(groups, pieces[from:i+1]), 0, i+1
 		}
 	}
@@ -107,7 +107,7 @@ func (q Question) askMissing(ctx context.Context, folder string, names []string,
 		return nil, err
 	}
 	if len(answers) != len(missing) {
-		return nil, fmt.Errorf("%d parts of a question have %d answers", len(missing), len(answers))
+		return nil, fmt.Errorf("%d parts of a query have %d answers", len(missing), len(answers))
 	}
 	for n, i := range missing {
 		files[i] = answers[n]

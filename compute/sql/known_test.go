@@ -54,7 +54,7 @@ func TestKnown(t *testing.T) {
 			}
 			return files, nil
 		}}
-		files, err := q.askKnown(t.Context(), Parts{SQL: text, Folder: t.TempDir()}, pieces, []string{"other"})
+		files, err := q.askCached(t.Context(), Parts{SQL: text, Folder: t.TempDir()}, pieces, []string{"other"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,5 +89,5 @@ func TestKnown(t *testing.T) {
 	check("a file went", "a", 1, 50)
 	ids = append([]string{"first"}, ids...)
 	check("a file came", "a", 1, 50)
-	check("another question", "b", 1000, 1000)
+	check("another query", "b", 1000, 1000)
 }

@@ -27,7 +27,7 @@ func checkOutcomes(t *testing.T, files map[string]string, all []outcome) {
 	}
 	for _, want := range all {
 		var rows, refusal, notes string
-		q := c.question(want.query, "csv")
+		q := c.newQuery(want.query, "csv")
 		q.Options, q.TimeZone = want.options, want.zone
 		q.Options.Note = func(e *tabular.Error) { notes += e.Error() + "; " + e.Fix }
 		a, err := Ask(t.Context(), q)

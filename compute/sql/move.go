@@ -13,22 +13,22 @@ import (
 	"strings"
 )
 
-// moveFrom is Question.MoveFrom. A table of fewer bytes costs less where each task reads it whole than where its rows move.
-const moveFrom = 256 << 20
+// defaultMoveFrom is Question.MoveFrom. A table of fewer bytes costs less where each task reads it whole than where its rows move.
+const defaultMoveFrom = 256 << 20
 
-// There is a partition for partitionBytes of the tables whose rows move, but at least fewPartitions. A hash table of so many bytes fits
+// There is a partition for partitionBytes of the tables whose rows move, but at least minPartitions. A hash table of so many bytes fits
 // into the memory that a task has, and each further partition costs a start of the engine.
 const (
-	partitionBytes = 32 << 20
-	fewPartitions  = 8
-	mostPartitions = 96 // the engine keeps so many files open at once, and would begin new ones else
+	partitionBytes       = 32 << 20
+	minPartitions        = 8
+	maxShufflePartitions = 96 // the engine keeps so many files open at once, and would begin new ones else
 )
 
 // Move says how the rows of a table move to the tasks: by the hash of a key. A first task reads some of its files, and writes a file
-// for each partition. A second one gets the partition of all tables that move, and answers the part of the question.
+// for each partition. A second one gets the partition of all tables that move, and answers the part of the query.
 type Move struct {
 	Table string `json:"table"`
-	// Rows is what first tasks answer. The first column is the hash, and the others are those that the question needs.
+	// Rows is what first tasks answer. The first column is the hash, and the others are those that the query needs.
 	Rows    string   `json:"rows"`
 	Key     string   `json:"key"`     // the column that has the key
 	Columns []Column `json:"columns"` // the others
@@ -44,7 +44,7 @@ type Keys struct {
 	Sample [][2]uint64 `json:"sample"`
 }
 
-// Figures say what the engine did for a part of a question.
+// Figures say what the engine did for a part of a query.
 type Figures struct {
 	Rows    int64 // of the answer
 	Spilled int64 // bytes that were on disk at a time, since they did not fit into memory
@@ -59,19 +59,19 @@ type MovedPlan struct {
 
 // partitions returns into how many partitions tables of so many bytes are divided. most is that of the plan.
 func partitions(bytes int64, most int) int {
-	n := int(min(max(bytes/partitionBytes, fewPartitions), mostPartitions))
+	n := int(min(max(bytes/partitionBytes, minPartitions), maxShufflePartitions))
 	if most > 0 {
 		n = min(n, max(most, 2))
 	}
 	return n
 }
 
-// shareMoved has peers answer a question by a plan whose rows move. It returns no files if q.explain is set.
-func (q Question) shareMoved(ctx context.Context, engine, folder string, s *Shared, given inputs, plan *MovedPlan) ([]string, error) {
+// shareShuffled has peers answer a query by a plan whose rows move. It returns no files if q.explain is set.
+func (q Question) shareShuffled(ctx context.Context, engine, folder string, s *Shared, given inputs, plan *MovedPlan) ([]string, error) {
 	parts := Parts{
 		Engine: engine, SQL: plan.Part, Table: plan.Table, Folder: folder,
 		Moved: make(map[string][]*io.SectionReader), Whole: make(map[string][]*io.SectionReader),
-		Heavy: min(cmp.Or(q.MoveFrom, moveFrom), partitionBytes), Durable: q.Durable, Join: plan.Join,
+		Heavy: min(cmp.Or(q.MoveFrom, defaultMoveFrom), partitionBytes), Durable: q.Durable, Join: plan.Join,
 	}
 	var moved int64
 	for _, t := range given.Tables {
@@ -106,7 +106,7 @@ func (q Question) shareMoved(ctx context.Context, engine, folder string, s *Shar
 	return q.Peers(ctx, parts)
 }
 
-// Split answers a question whose first column is a hash, and returns the Parquet files that have its rows without the hash, for each of
+// Split answers a query whose first column is a hash, and returns the Parquet files that have its rows without the hash, for each of
 // so many partitions that has any. rows is how many there are.
 func (p Part) Split(ctx context.Context, partitions int) (files map[int][]string, rows int64, err error) {
 	given := inputs{Out: "split", Split: partitions, Key: p.Key, By: p.By}

@@ -9,7 +9,7 @@ import (
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
 )
 
-// Part is a question about Parquet files that are there already, as peers answer it for each other.
+// Part is a query about Parquet files that are there already, as peers answer it for each other.
 type Part struct {
 	SQL       string
 	Engine    string              // path of peer-sql
@@ -31,7 +31,7 @@ func (p Part) Answer(ctx context.Context) (string, error) {
 	return filepath.Join(p.Folder, given.Out), err
 }
 
-// run has the engine answer the question.
+// run has the engine answer the query.
 func (p Part) run(ctx context.Context, given inputs) (a answer, err error) {
 	c, err := start(ctx, p.Engine, p.Folder, p.Functions)
 	if err != nil {
@@ -57,7 +57,7 @@ func (p Part) run(ctx context.Context, given inputs) (a answer, err error) {
 			}
 		}
 		if len(t.Files)+len(t.Columns) == 0 {
-			return a, fmt.Errorf("a part of a question reads %q, which did not come with it", name)
+			return a, fmt.Errorf("a part of a query reads %q, which did not come with it", name)
 		}
 		given.Tables = append(given.Tables, t)
 	}

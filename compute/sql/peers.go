@@ -10,19 +10,19 @@ import (
 	"os"
 )
 
-// shareFrom is how many bytes of Parquet a question reads at least before peers share it. Below that one process is faster
+// defaultShareFrom is how many bytes of Parquet a query reads at least before peers share it. Below that one process is faster
 // than bringing the files to others.
-const shareFrom = 1 << 30
+const defaultShareFrom = 1 << 30
 
-// A part has leastPart to largestPart bytes of Parquet, so that there are fewParts if the files are not larger than that
+// A part has minPartBytes to maxPartBytes bytes of Parquet, so that there are targetParts if the files are not larger than that
 // allows. Parts follow from the files, and never from the number of peers.
 const (
-	fewParts    = 16
-	leastPart   = 32 << 20
-	largestPart = 128 << 20
+	targetParts  = 16
+	minPartBytes = 32 << 20
+	maxPartBytes = 128 << 20
 )
 
-// Parts is a part of a question, which tasks answer for some of the files of one table each.
+// Parts is a part of a query, which tasks answer for some of the files of one table each.
 type Parts struct {
 	Engine string                         // version of the engine: others may have other rows
 	SQL    string                         // what is asked of each part
@@ -47,25 +47,25 @@ type Parts struct {
 	Functions map[string][]byte // WebAssembly modules that SQL calls: see Function
 }
 
-// Shared says how a question was answered.
+// Shared says how a query was answered.
 type Shared struct {
 	Bytes int64      // of the files as Parquet
 	Parts int        // tasks that took part; 0: it was answered in one piece
 	Table string     // whose files were divided
 	Moved *MovedPlan // how the rows of several tables moved by their keys; nil: those of Table were divided
-	Alike []string   // tables that are divided by the keys of the question, so that each task read the same parts of them
+	Alike []string   // tables that are divided by the keys of the query, so that each task read the same parts of them
 	Part  string     // what each task was asked
 	Join  string     // what was asked of their rows
 	Alone string     // why it was answered in one piece
 
 	Unmoved string // why the rows of large tables did not move, though there was a plan for it
 
-	divided bool // the engine was asked how to divide the question
-	used    bool // it takes no further question
+	planned bool // the engine was asked how to divide the query
+	used    bool // it takes no further query
 }
 
-// share has peers answer parts of a question, and returns the tables that are left to be asked: their rows, or what
-// was given if the question has to be answered in one piece. Then Shared.Parts is 0.
+// share has peers answer parts of a query, and returns the tables that are left to be asked: their rows, or what
+// was given if the query has to be answered in one piece. Then Shared.Parts is 0.
 func (q Question) share(ctx context.Context, c *child, engine, folder string, given inputs) (s Shared, _ inputs, err error) {
 	of, size, err := sizes(given.Tables)
 	if err != nil {
@@ -75,7 +75,7 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 	if q.Durable && len(given.Tables) == 0 {
 		return s, given, &Error{KindQuestion, "it reads no file and no table, so there is nothing that peers could go on with"}
 	}
-	if size < cmp.Or(q.ShareFrom, shareFrom) && !q.Durable {
+	if size < cmp.Or(q.ShareFrom, defaultShareFrom) && !q.Durable {
 		s.Alone = "the files are small"
 		return s, given, nil
 	}
@@ -93,12 +93,12 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 	ask := given
 	ask.Divide, ask.Whole = true, q.Durable
 	if q.Known == nil && len(functions) == 0 { // what is remembered of a part follows from its files alone
-		ask.Move = cmp.Or(q.MoveFrom, moveFrom)
+		ask.Move = cmp.Or(q.MoveFrom, defaultMoveFrom)
 	}
-	divided := ask.findDivided()
-	var d division
+	partitioned := ask.findPartitioned()
+	var d planSet
 	err = c.call(ctx, ask, &d)
-	s.divided, s.used = true, !d.Next
+	s.planned, s.used = true, !d.Next
 	if err == nil && q.Durable && d.Plan == nil && d.Moved == nil && d.Alike == nil {
 		err = &Error{KindQuestion, "peers cannot keep its answer: " + d.Why}
 	}
@@ -106,12 +106,12 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 		return s, given, err
 	}
 	if err != nil {
-		s.Alone = "the engine found no plan: " + err.Error() // the question itself may still have an answer
+		s.Alone = "the engine found no plan: " + err.Error() // the query itself may still have an answer
 		return s, given, context.Cause(ctx)
 	}
 	engine = d.inZone(q.TimeZone, engine)
 	if d.Alike != nil {
-		rows, err := q.shareAlike(ctx, engine, folder, &s, given, d.Alike, divided)
+		rows, err := q.shareCopartitioned(ctx, engine, folder, &s, given, d.Alike, partitioned)
 		if err == nil && s.Parts > 0 {
 			return s, inputs{Tables: []input{{Name: "parts", Files: rows}}, Out: given.Out}, nil
 		}
@@ -121,10 +121,10 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 		if err != nil && q.Durable {
 			return s, given, err
 		}
-		s = Shared{Bytes: s.Bytes, divided: true, used: s.used} // another plan may do
+		s = Shared{Bytes: s.Bytes, planned: true, used: s.used} // another plan may do
 	}
 	if d.Moved != nil {
-		rows, err := q.shareMoved(ctx, engine, folder, &s, given, d.Moved)
+		rows, err := q.shareShuffled(ctx, engine, folder, &s, given, d.Moved)
 		if err == nil && (q.explain || len(rows) > 0) {
 			return s, inputs{Tables: []input{{Name: "parts", Files: rows}}, Out: given.Out}, nil
 		}
@@ -132,9 +132,9 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 			return s, given, context.Cause(ctx)
 		}
 		if q.Durable {
-			return s, given, cmp.Or(err, errors.New("no partition of the question has an answer"))
+			return s, given, cmp.Or(err, errors.New("no partition of the query has an answer"))
 		}
-		s = Shared{Bytes: s.Bytes, divided: true, used: s.used, Unmoved: fmt.Sprint(err)} // the peers may be able to follow the other plan
+		s = Shared{Bytes: s.Bytes, planned: true, used: s.used, Unmoved: fmt.Sprint(err)} // the peers may be able to follow the other plan
 	}
 	switch {
 	case d.Plan == nil:
@@ -189,7 +189,7 @@ func (q Question) shareCut(ctx context.Context, engine, folder string, s Shared,
 	var rows []string
 	if q.Known != nil {
 		parts.Groups = nil
-		rows, err = q.askKnown(ctx, parts, known, others)
+		rows, err = q.askCached(ctx, parts, known, others)
 	} else {
 		rows, err = q.Peers(ctx, parts)
 	}
@@ -200,7 +200,7 @@ func (q Question) shareCut(ctx context.Context, engine, folder string, s Shared,
 		return s, given, err
 	}
 	if err != nil {
-		// A part may fail where the question would not, for instance at a row that a limit leaves out.
+		// A part may fail where the query would not, for instance at a row that a limit leaves out.
 		s.Alone = "a part failed: " + err.Error()
 		return s, given, nil
 	}
@@ -208,16 +208,16 @@ func (q Question) shareCut(ctx context.Context, engine, folder string, s Shared,
 	return s, inputs{Tables: []input{{Name: "parts", Files: rows}}, Out: given.Out}, nil
 }
 
-// pieceBytes returns how large the pieces are into which the tables of a question are cut that have so many bytes.
-func pieceBytes(all int64) int64 { return min(max(all/fewParts, leastPart), largestPart) }
+// pieceBytes returns how large the pieces are into which the tables of a query are cut that have so many bytes.
+func pieceBytes(all int64) int64 { return min(max(all/targetParts, minPartBytes), maxPartBytes) }
 
 // A task gets taskBytes at least, unless there would be only one. It starts an engine, and reads the other tables anew.
 const taskBytes = 64 << 20
 
-// mostGathered is how many pieces a task gets at most: its input names them all.
-const mostGathered = 256
+// maxTaskPieces is how many pieces a task gets at most: its input names them all.
+const maxTaskPieces = 256
 
-// gather returns how many pieces each task gets. all is how many bytes the question reads.
+// gather returns how many pieces each task gets. all is how many bytes the query reads.
 func gather(pieces []*io.SectionReader, all int64) (groups []int) {
 	cut := int64(0)
 	for _, p := range pieces {
@@ -226,7 +226,7 @@ func gather(pieces []*io.SectionReader, all int64) (groups []int) {
 	size := min(max(pieceBytes(all), taskBytes), cut/2)
 	for i, held, from := 0, int64(0), 0; i < len(pieces); i++ {
 		held += pieces[i].Size()
-		if held+pieces[i].Size()/2 >= size || i+1-from == mostGathered || i == len(pieces)-1 {
+		if held+pieces[i].Size()/2 >= size || i+1-from == maxTaskPieces || i == len(pieces)-1 {
 			groups, held, from = append(groups, i+1-from), 0, i+1
 		}
 	}
@@ -252,7 +252,7 @@ func (q Question) cut(ctx context.Context, engine, folder string, s *Shared, giv
 			cut = pieceBytes(s.Bytes)
 		}
 		if q.Known != nil {
-			cut = leastPart // pieces must not change because another file does
+			cut = minPartBytes // pieces must not change because another file does
 		}
 		for file := range t.Files {
 			pieces, err := q.slices(t, file, cut)

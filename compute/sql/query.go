@@ -16,7 +16,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// Query answers a question and yields its rows as values of T: a struct with a field for each column, by the rules of
+// Query answers a query and yields its rows as values of T: a struct with a field for each column, by the rules of
 // encoding/json, or a map[string]any. Dates and times become a time.Time, and a missing value the zero one, or nil for a
 // pointer. A blob fits a []byte, an interval without months a time.Duration, and NaN and infinity a float. A json.Number or a *big.Int
 // keeps all digits of a number. A value of the type any gets a float64, or a json.Number if that would lose digits.
@@ -84,7 +84,7 @@ func fit(t reflect.Type, columns []Column) error {
 			continue
 		}
 		if name = strings.ToLower(name); !missing[name] {
-			return fmt.Errorf("the question has no column %s for the field %s of %v", name, f.Name, t)
+			return fmt.Errorf("the query has no column %s for the field %s of %v", name, f.Name, t)
 		}
 		delete(missing, name)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // Describe examines the files that a name in single quotes stands for, as a query would, and includes the columns from the names of their
-// folders. It needs no engine and keeps nothing, so the table cannot be written. Of the question only Options, Folder and Stdin count.
+// folders. It needs no engine and keeps nothing, so the table cannot be written. Of the query only Options, Folder and Stdin count.
 func Describe(ctx context.Context, q Question, name string) (*tabular.Table, error) {
 	folder, err := os.MkdirTemp("", "peer-sql-")
 	if err != nil {
@@ -55,7 +55,7 @@ func Describe(ctx context.Context, q Question, name string) (*tabular.Table, err
 
 // Copy examines the files that a name in single quotes stands for, and returns Parquet files that have their rows with the same columns,
 // including those from the names of their folders. It writes them into a folder, unless they are such files already. It needs no engine. Of
-// the question only Options, Folder and Stdin count.
+// the query only Options, Folder and Stdin count.
 func Copy(ctx context.Context, q Question, name, folder string) (*tabular.Table, []string, error) {
 	q = Question{Options: q.Options, Folder: q.Folder, Stdin: q.Stdin, Cache: folder, folder: folder, saved: saved{}}
 	t, err := q.open(ctx, name, q.Options)
@@ -206,7 +206,7 @@ func (q Question) plainPath(path string) (string, error) {
 		}
 		path = resolved
 	}
-	if path = filepath.Clean(path); q.isKept(path) || !strings.ContainsAny(path, `*?[\`) && utf8.ValidString(path) {
+	if path = filepath.Clean(path); q.inCache(path) || !strings.ContainsAny(path, `*?[\`) && utf8.ValidString(path) {
 		return path, nil
 	}
 	folder, err := filepath.Abs(q.folder)

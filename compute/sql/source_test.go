@@ -16,7 +16,7 @@ import (
 )
 
 // lake makes a folder with files, given as names and contents. The content of a Parquet file is the query that has its rows. It returns a
-// question without a text for them.
+// query without a text for them.
 func lake(t *testing.T, files ...string) Question {
 	t.Helper()
 	q := Question{Engine: programs.SQL(t), Cache: t.TempDir(), Folder: filepath.Join(t.TempDir(), "run=[1]"), Out: "csv"}
@@ -72,7 +72,7 @@ func taskEach(engine string) func(context.Context, Parts) ([]string, error) {
 }
 
 // wantRows checks the rows of a query, with blanks for line ends, or a part of its error. If divided is set, tasks must have the same rows.
-func wantRows(t *testing.T, q Question, text, want string, divided bool) {
+func wantRows(t *testing.T, q Question, text, want string, partitioned bool) {
 	t.Helper()
 	q.SQL = text
 	got, _, err := rowsOf(t, q)
@@ -82,7 +82,7 @@ func wantRows(t *testing.T, q Question, text, want string, divided bool) {
 	if err != nil || strings.Join(strings.Fields(got), " ") != want {
 		t.Errorf("%s: %q, %v; want %s", text, got, err, want)
 	}
-	if divided {
+	if partitioned {
 		q.Peers, q.ShareFrom = taskEach(q.Engine), 1
 		if again, parts, err := rowsOf(t, q); again != got || parts < 2 || err != nil {
 			t.Errorf("%s in %d parts: %q, %v; want %q", text, parts, again, err, got)

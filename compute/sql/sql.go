@@ -45,7 +45,7 @@ type Question struct {
 	Functions map[string]Function
 	// Engine is the path of peer-sql. By default Find looks for it.
 	Engine string
-	// Cache is a folder for what is remembered of files, and for what a question needs while it runs. The default is
+	// Cache is a folder for what is remembered of files, and for what a query needs while it runs. The default is
 	// chorus/tables in the folder that the user has for such.
 	Cache string
 	// Memory is how many bytes the engine may take before it goes on with files in Cache. The default is 1 GiB.
@@ -53,7 +53,7 @@ type Question struct {
 	// Out is how the rows are written: "csv", "jsonl", "parquet", or "cells", which is CSV without a header
 	// in which each value stands in quotes and a missing one is the word NULL without them.
 	Out string
-	// Peers, if not nil, has tasks of a ring answer parts of the question, if its files have at least ShareFrom bytes as
+	// Peers, if not nil, has tasks of a ring answer parts of the query, if its files have at least ShareFrom bytes as
 	// Parquet and it can be divided so that the rows are the same. It returns their rows as Parquet files, in the order of
 	// the files that they were asked of. overlay.Query and the client of a peer have such a function.
 	Peers     func(context.Context, Parts) ([]string, error)
@@ -61,8 +61,8 @@ type Question struct {
 	// MoveFrom is how many bytes of Parquet a table has at least that is too large to go to all tasks whole. If there are two of
 	// them, their rows move to the tasks by the key that joins them. The default is 256 MiB.
 	MoveFrom int64
-	// Durable has Peers answer all that takes long, whatever the size of the files, and keep it. A question that cannot be divided
-	// is one part. An error of Peers is then that of the question. [Resume] answers what is left.
+	// Durable has Peers answer all that takes long, whatever the size of the files, and keep it. A query that cannot be divided
+	// is one part. An error of Peers is then that of the query. [Resume] answers what is left.
 	Durable bool
 	// Known, if not nil, remembers what the parts have answered. It goes with Peers.
 	Known Known
@@ -79,8 +79,8 @@ type Question struct {
 
 	casts bool // the engine takes input.Runs
 
-	division *division // Divide wants this instead of rows
-	explain  bool      // Explain wants to know how it would be answered
+	planSet *planSet // Divide wants this instead of rows
+	explain bool     // Explain wants to know how it would be answered
 }
 
 // Column is a column of an answer, with the type that DuckDB gives it.
@@ -89,7 +89,7 @@ type Column struct {
 	Type string `json:"type"`
 }
 
-// Answer are the rows that a question has. The caller has to close it.
+// Answer are the rows that a query has. The caller has to close it.
 type Answer struct {
 	Columns []Column
 	Rows    int64
@@ -107,12 +107,12 @@ type Answer struct {
 // Close removes the rows.
 func (a *Answer) Close() error { return os.RemoveAll(a.folder) }
 
-// Kind tells why a question has no answer.
+// Kind tells why a query has no answer.
 type Kind string
 
 // The kinds of errors.
 const (
-	KindQuestion Kind = "question" // the question is wrong
+	KindQuestion Kind = "question" // the query is wrong
 	KindRefused  Kind = "refused"  // it would change something, or reach outside
 	KindMemory   Kind = "memory"   // it needs more memory
 	KindDisk     Kind = "disk"     // the disk of the cache is full
@@ -148,7 +148,7 @@ func Find() (string, error) {
 	return filepath.Abs(path)
 }
 
-// Prepare starts the engine for a question that will be asked within seconds, so that it is ready then.
+// Prepare starts the engine for a query that will be asked within seconds, so that it is ready then.
 func Prepare() error {
 	path, err := Find()
 	if err != nil {
@@ -165,7 +165,7 @@ func Match(name string) ([]string, error) { return match("", name) }
 // defaultMemory is Question.Memory.
 const defaultMemory = 1 << 30
 
-// Ask answers a question. Errors about files are a *tabular.Error, and those of the engine an *Error.
+// Ask answers a query. Errors about files are a *tabular.Error, and those of the engine an *Error.
 func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	if q, err = q.withDefaults(); err != nil {
 		return nil, err
@@ -212,9 +212,9 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	if q.SQL, err = q.bindPaths(ctx, c, need, given.Tables); err != nil {
 		return nil, err
 	}
-	if q.division != nil {
+	if q.planSet != nil {
 		given.Divide = true
-		return &Answer{folder: folder}, c.call(ctx, given, q.division)
+		return &Answer{folder: folder}, c.call(ctx, given, q.planSet)
 	}
 	done := &Answer{File: filepath.Join(folder, given.Out), folder: folder}
 	doubts := need.carry(open)
@@ -246,7 +246,7 @@ func (q Question) afterPeers(ctx context.Context, c *child, s Shared) (*child, e
 		text = s.Join
 	}
 	// The engine that waited for the peers may have been killed meanwhile, for instance for lack of memory.
-	if s.used || s.divided && c.call(ctx, q.request(text, q.folder), new(needs)) != nil {
+	if s.used || s.planned && c.call(ctx, q.request(text, q.folder), new(needs)) != nil {
 		next, _, err := q.begin(ctx, text, q.folder)
 		if err != nil {
 			return c, err
@@ -259,8 +259,8 @@ func (q Question) afterPeers(ctx context.Context, c *child, s Shared) (*child, e
 
 // withDefaults fills in what the caller left out.
 func (q Question) withDefaults() (_ Question, err error) {
-	if q.Partitions != 0 && (q.Partitions < 2 || q.Partitions > mostDivided) {
-		return q, &Error{KindQuestion, fmt.Sprintf("a table has 2 to %d partitions, not %d", mostDivided, q.Partitions)}
+	if q.Partitions != 0 && (q.Partitions < 2 || q.Partitions > maxTablePartitions) {
+		return q, &Error{KindQuestion, fmt.Sprintf("a table has 2 to %d partitions, not %d", maxTablePartitions, q.Partitions)}
 	}
 	q.SQL = Bare(q.SQL)
 	if err := q.takeZone(); err != nil {
@@ -304,7 +304,7 @@ func (q Question) request(text, folder string) request {
 	return request{SQL: text, Folder: folder, Memory: cmp.Or(q.Memory, defaultMemory), Functions: names(q.Functions), TimeZone: cmp.Or(zone, q.TimeZone)}
 }
 
-// readAll reads the tables that a question names.
+// readAll reads the tables that a query names.
 func (q Question) readAll(ctx context.Context, need needs, open openTables) ([]input, error) {
 	var given []input
 	var tables []*tabular.Table
@@ -330,7 +330,7 @@ func (q Question) readAll(ctx context.Context, need needs, open openTables) ([]i
 	return given, q.checkGroups(need, open)
 }
 
-// Explain says how Ask would answer a question with Question.Peers, which it does not call. It reads the files.
+// Explain says how Ask would answer a query with Question.Peers, which it does not call. It reads the files.
 func Explain(ctx context.Context, q Question) (Shared, error) {
 	q.explain, q.Out = true, "csv"
 	q.Peers = func(context.Context, Parts) ([]string, error) { return nil, nil }
@@ -341,7 +341,7 @@ func Explain(ctx context.Context, q Question) (Shared, error) {
 	return a.Shared, a.Close()
 }
 
-// read returns a table that a question names, and the Parquet files that have its rows.
+// read returns a table that a query names, and the Parquet files that have its rows.
 func (q Question) read(ctx context.Context, name string, need needs, open openTables) (*tabular.Table, input, error) {
 	q.Options.Use, q.Options.Only = need.useInGo(name, open, q.fields), need.only()
 	t, err := q.open(ctx, name, q.Options)
@@ -360,7 +360,7 @@ func (q Question) read(ctx context.Context, name string, need needs, open openTa
 	return t, in, err
 }
 
-// newFolder makes a folder for one question. It removes those that processes left behind which were killed.
+// newFolder makes a folder for one query. It removes those that processes left behind which were killed.
 func newFolder(cache string) (string, error) {
 	if err := os.MkdirAll(cache, 0o700); err != nil {
 		return "", err

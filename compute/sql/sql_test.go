@@ -18,7 +18,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// Under the name peer-sql this program plays the engine. The question says what it does.
+// Under the name peer-sql this program plays the engine. The query says what it does.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) != "peer-sql" {
 		os.Exit(m.Run())
@@ -77,7 +77,7 @@ func TestMain(m *testing.M) {
 	default:
 		fmt.Println(`{"engine":"0","files":["a.csv"],"columns":["amount"]}`)
 		given, err := in.ReadString('\n')
-		if strings.Contains(given, `"divide":true`) { // it takes a further question, but dies before that comes
+		if strings.Contains(given, `"divide":true`) { // it takes a further query, but dies before that comes
 			fmt.Println(`{"plan":{"table":"a.csv","part":"x","join":"join"},"next":true}`)
 		} else if err == nil {
 			if err := os.WriteFile("rows.csv", []byte(given), 0o600); err != nil {
@@ -102,8 +102,8 @@ func engine(t *testing.T) string {
 	return path
 }
 
-// question returns a question about a file with this content.
-func question(t *testing.T, text, content string) Question {
+// newQuery returns a query about a file with this content.
+func newQuery(t *testing.T, text, content string) Question {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "a.csv")
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -113,7 +113,7 @@ func question(t *testing.T, text, content string) Question {
 }
 
 func TestAsk(t *testing.T) {
-	q := question(t, "answer", "region,amount\nx,1\n")
+	q := newQuery(t, "answer", "region,amount\nx,1\n")
 	a, err := Ask(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
@@ -130,14 +130,14 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// A column in doubt is refused if the question works with it, and does no harm otherwise.
+// A column in doubt is refused if the query works with it, and does no harm otherwise.
 func TestDoubt(t *testing.T) {
-	_, err := Ask(t.Context(), question(t, "answer", "region,amount\nx,1\ny,2\nz,unknown\n"))
+	_, err := Ask(t.Context(), newQuery(t, "answer", "region,amount\nx,1\ny,2\nz,unknown\n"))
 	var e *tabular.Error
 	if !errors.As(err, &e) || e.Column != "amount" || e.Line != 4 {
 		t.Errorf("%v, want a doubt about the column amount", err)
 	}
-	a, err := Ask(t.Context(), question(t, "answer", "size,amount\n1,1\n2,2\nunknown,3\n"))
+	a, err := Ask(t.Context(), newQuery(t, "answer", "size,amount\n1,1\n2,2\nunknown,3\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestDoubt(t *testing.T) {
 // Whatever becomes of the engine is an error that tells it, and leaves nothing behind.
 func TestEngineFails(t *testing.T) {
 	for text, want := range map[string]Kind{"crash": KindInternal, "exhaust": KindMemory, "refuse": KindRefused} {
-		q := question(t, text, "a,b\n1,2\n")
+		q := newQuery(t, text, "a,b\n1,2\n")
 		_, err := Ask(t.Context(), q)
 		var e *Error
 		if !errors.As(err, &e) || e.Kind != want {
@@ -157,7 +157,7 @@ func TestEngineFails(t *testing.T) {
 			t.Errorf("%s: %v is left", text, left)
 		}
 	}
-	if _, err := Ask(t.Context(), question(t, "babble", "a,b\n1,2\n")); err == nil {
+	if _, err := Ask(t.Context(), newQuery(t, "babble", "a,b\n1,2\n")); err == nil {
 		t.Error("a damaged answer is taken for one")
 	}
 }
@@ -165,7 +165,7 @@ func TestEngineFails(t *testing.T) {
 // The engine may die while peers work. Then another one goes on, whether they have an answer or not.
 func TestEngineDiesBesidePeers(t *testing.T) {
 	for _, fault := range []error{nil, errors.New("no peer is there")} {
-		q := question(t, "answer", "a,b\n1,2\n")
+		q := newQuery(t, "answer", "a,b\n1,2\n")
 		q.ShareFrom, q.Known = 1, make(memory)
 		q.Peers = func(_ context.Context, p Parts) ([]string, error) {
 			file := filepath.Join(p.Folder, "peers.parquet")
@@ -189,7 +189,7 @@ func TestQuery(t *testing.T) {
 		Sum    *float64 `json:"total"`
 		Last   time.Time
 	}
-	q := question(t, "rows", "")
+	q := newQuery(t, "rows", "")
 	var got []total
 	for row, err := range Query[total](t.Context(), q) {
 		if err != nil {
@@ -220,7 +220,7 @@ func TestQuery(t *testing.T) {
 func TestAskEndsWithContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := Ask(ctx, question(t, "hang", "a,b\n1,2\n")); !errors.Is(err, context.DeadlineExceeded) {
+	if _, err := Ask(ctx, newQuery(t, "hang", "a,b\n1,2\n")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("%v, want that the time is over", err)
 	}
 }

@@ -198,7 +198,7 @@ func TestEveryTypeReadsBack(t *testing.T) {
 // The rows of a durable query pass through Parquet.
 func TestEveryTypeIsDurable(t *testing.T) {
 	q := typesQuery(t, "UNION", "VARIANT")
-	q.Files = question(t, "", "a\n1\n").Files
+	q.Files = newQuery(t, "", "a\n1\n").Files
 	q.SQL += `, ['{"a":1.10}'::json] as list from 'a.csv'`
 	_, want := written(t, q, "jsonl")
 	q.Durable = true

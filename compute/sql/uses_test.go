@@ -54,9 +54,9 @@ func TestOrdinaryQueriesAreAnswered(t *testing.T) {
 
 func TestCopyKeepsAlphabeticalOrder(t *testing.T) {
 	c := ordinary(t)
-	c.keep(Ask(t.Context(), c.question("select took, short, coalesce(took, short) as either from 'times.csv' where short <> ''", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("select took, short, coalesce(took, short) as either from 'times.csv' where short <> ''", "parquet")))
 	c.want("select max(either) from 'copy.parquet'", tabular.Options{}, "refused either")
-	c.keep(Ask(t.Context(), c.question("from 'times.csv'", "parquet")))
+	c.keep(Ask(t.Context(), c.newQuery("from 'times.csv'", "parquet")))
 	c.want("select max(took) from 'copy.parquet'", tabular.Options{}, "48:00:00")
 	c.want("select max(short) from 'copy.parquet'", tabular.Options{}, "refused short")
 }
@@ -69,7 +69,7 @@ func TestFieldsTellWhatCellsAre(t *testing.T) {
 	}
 	var got []row
 	query := "select t, day, o, v as price from 'times.csv' positional join 'nested.jsonl' positional join 'prices.jsonl' limit 1"
-	for r, err := range Query[row](t.Context(), c.question(query, "")) {
+	for r, err := range Query[row](t.Context(), c.newQuery(query, "")) {
 		if err != nil {
 			t.Fatal(err)
 		}

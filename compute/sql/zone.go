@@ -57,7 +57,7 @@ func (q *Question) takeZone() error {
 }
 
 // inZone puts a zone into all texts of the plans. It returns the name of the engines that can answer them.
-func (d *division) inZone(zone, engine string) string {
+func (d *planSet) inZone(zone, engine string) string {
 	if zone == "" {
 		return engine
 	}

@@ -35,7 +35,7 @@ func TestUnknownTimeZone(t *testing.T) {
 
 // An engine of an earlier release would ignore the zone.
 func TestTimeZoneNeedsAnEngineThatKnowsIt(t *testing.T) {
-	q := question(t, "answer", "a\n1\n")
+	q := newQuery(t, "answer", "a\n1\n")
 	q.TimeZone = "Europe/Berlin"
 	if _, err := Ask(t.Context(), q); !errors.Is(err, errOld) {
 		t.Errorf("a query: %v, want %v", err, errOld)

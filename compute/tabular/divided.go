@@ -59,10 +59,10 @@ func WriteDivided(path, column string, files [][]string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeDivided(out, column, files), out.Close())
+	return errors.Join(writePartitioned(out, column, files), out.Close())
 }
 
-func writeDivided(out io.Writer, column string, files [][]string) (err error) {
+func writePartitioned(out io.Writer, column string, files [][]string) (err error) {
 	defer damaged("what the engine wrote", &err)
 	var all *format.FileMetaData
 	at, err := io.WriteString(out, magic)
@@ -92,7 +92,7 @@ func writeDivided(out io.Writer, column string, files [][]string) (err error) {
 		}
 	}
 	if all == nil {
-		return errors.New("a divided file needs rows")
+		return errors.New("a partitioned file needs rows")
 	}
 	d.Seal = seal(all)
 	b, err := json.Marshal(&d)
@@ -102,7 +102,7 @@ func writeDivided(out io.Writer, column string, files [][]string) (err error) {
 	all.KeyValueMetadata = []format.KeyValue{{Key: divisionKey, Value: string(b)}}
 	footer, err := footerOf(all)
 	if err != nil {
-		return fmt.Errorf("describe a divided file: %w", err)
+		return fmt.Errorf("describe a partitioned file: %w", err)
 	}
 	_, err = out.Write(footer)
 	return err

@@ -2,7 +2,7 @@
 //
 // [Open] takes one file, or several with the same columns: CSV, JSON Lines, lines of text or Parquet, plain or
 // compressed by gzip or zstd. It finds the encoding, the separator, the line of the header and a type for each column.
-// [Table.Write] then makes typed Parquet of it, for an engine that answers questions.
+// [Table.Write] then makes typed Parquet of it, for an engine that answers queries.
 //
 // Nothing is guessed. A type counts if every cell of the column has it, over all rows of all files. A file that reads in
 // two ways, or has a row that does not fit, is an [Error] that names line, cell and the option that settles it. A column

@@ -10,7 +10,7 @@ import (
 	"github.com/chorus-net/chorus/compute/wasm/batch"
 )
 
-// Rows calls the map or reduce function of a module for questions in SQL, which need to know what it emits for each row. It may be
+// Rows calls the map or reduce function of a module for SQL queries, which need to know what it emits for each row. It may be
 // used from any goroutine.
 type Rows struct {
 	run    func(context.Context, Request) (Result, error)
@@ -19,7 +19,7 @@ type Rows struct {
 	single atomic.Bool
 }
 
-// rowLimits are those of each call, at all peers: a question has the same answer wherever its parts run.
+// rowLimits are those of each call, at all peers: a query has the same answer wherever its parts run.
 var rowLimits = Limits{Time: 10 * time.Second, Memory: 256 << 20, Output: 64 << 20}
 
 // NewRows returns a Rows for the module that a request names. It is run by [Pool.Run], or a function like it.

@@ -23,7 +23,7 @@ type InputFile struct {
 	Size  int64  `json:"size"`
 	Gzip  bool   `json:"gzip,omitempty"`  // it is compressed, by gzip or by zstd
 	UTF16 bool   `json:"utf16,omitempty"` // it is text in UTF-16, with a byte-order mark
-	// Table is the name in a question whose rows the file has, and Shared says that each task reads it: see QuestionPart.
+	// Table is the name in a query whose rows the file has, and Shared says that each task reads it: see QuestionPart.
 	Table  string `json:"table,omitempty"`
 	Shared bool   `json:"shared,omitempty"`
 	// Task, if not 0, has files with the same number read by one task. Those of a task follow each other.

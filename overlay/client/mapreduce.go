@@ -24,7 +24,7 @@ type MapReduceSpec struct {
 	Prefix string      `json:"prefix,omitempty"` // the values of all keys that begin with it; "": none
 	Keys   []string    `json:"keys,omitempty"`
 	Whole  bool        `json:"whole,omitempty"` // each file or value is one record, instead of each of its lines
-	// Part, if not nil, has peers answer a part of a question in SQL in place of functions: see AnswerParts.
+	// Part, if not nil, has peers answer a part of an SQL query in place of functions: see AnswerParts.
 	Part *QuestionPart `json:"part,omitempty"`
 
 	Time     time.Duration `json:"time,omitempty"` // limit of one attempt at a task; 0: the default
@@ -63,7 +63,7 @@ type MapReduceStats struct {
 	MedianRecords int64 `json:"median_records,omitempty"`
 	// Steps says what was done in each step.
 	Steps []StepStats `json:"steps,omitempty"`
-	// Join is what is left to ask of the rows of a durable question, once they are there: see QuestionPart.
+	// Join is what is left to ask of the rows of a durable query, once they are there: see QuestionPart.
 	Join string `json:"join,omitempty"`
 }
 
@@ -73,7 +73,7 @@ type StepStats struct {
 	Job     string  `json:"job,omitempty"` // the last job that it ran as: see Job
 	Tasks   int     `json:"tasks"`
 	Again   int     `json:"again"`   // tasks that ran once more, since what they had written was lost
-	Rows    int64   `json:"rows"`    // keyed values that they gave, or rows of a question
+	Rows    int64   `json:"rows"`    // keyed values that they gave, or rows of a query
 	MS      float64 `json:"ms"`      // from the start of the first task to the end of the last
 	Moved   int64   `json:"moved"`   // bytes that they wrote for others
 	Spilled int64   `json:"spilled"` // bytes that they had on disk, since they did not fit into memory
@@ -96,7 +96,7 @@ type (
 		Size  int    `json:"size"`
 		Error string `json:"error,omitempty"` // why there are no bytes
 	}
-	// MapReducePart is the answer: questions, or rows, or neither if nothing happened for a while. The body has the
+	// MapReducePart is the answer: queries, or rows, or neither if nothing happened for a while. The body has the
 	// rows: length and bytes of a key, then of its value, as uvarints.
 	MapReducePart struct {
 		Asks  []MapReduceAsk `json:"asks,omitempty"`

@@ -14,12 +14,12 @@ import (
 	"time"
 )
 
-// QuestionPart is a question in SQL that each task answers from the files it gets.
+// QuestionPart is an SQL query that each task answers from the files it gets.
 type QuestionPart struct {
 	Engine string `json:"engine"` // version of DuckDB: only peers that have it take part
 	SQL    string `json:"sql"`
 	// Moves, if not empty, has a first step bring rows with equal keys together, in so many partitions. Each task of the second
-	// step answers the question for one of them.
+	// step answers the query for one of them.
 	Moves      []byte `json:"moves,omitempty"`
 	Partitions int    `json:"partitions,omitempty"`
 	// Heavy, if not 0, has several tasks answer it for a partition that has many more bytes than others, and more than so many.
@@ -30,7 +30,7 @@ type QuestionPart struct {
 	Functions map[string]Code `json:"functions,omitempty"`
 }
 
-// QuestionParts is what AnswerParts has peers do. Package compute/sql divides a question so that the rows of the parts
+// QuestionParts is what AnswerParts has peers do. Package compute/sql divides a query so that the rows of the parts
 // are all that it needs.
 type QuestionParts struct {
 	Engine string                         // version of DuckDB
@@ -59,14 +59,14 @@ type QuestionParts struct {
 // movedPiece is how many bytes of files a task gets at least whose rows it moves, if there are so many.
 const movedPiece = 32 << 20
 
-// PartsRun is a MapReduce that answers the parts of a question.
+// PartsRun is a MapReduce that answers the parts of a query.
 type PartsRun interface {
 	Rows(ctx context.Context) iter.Seq2[MapReduceRow, error]
 	Stats() MapReduceStats
 	Close()
 }
 
-// AnswerParts has peers answer a part of a question for some of the files each, wherever they are idle. It returns the
+// AnswerParts has peers answer a part of a query for some of the files each, wherever they are idle. It returns the
 // Parquet files with the rows of the parts, in the order of the files that they were asked of.
 func (c *Client) AnswerParts(ctx context.Context, p QuestionParts, progress func(MapReduceStats)) ([]string, error) {
 	return AnswerParts(ctx, p, progress, func(ctx context.Context, spec MapReduceSpec) (PartsRun, error) { return c.MapReduce(ctx, spec) })
@@ -88,7 +88,7 @@ func AnswerParts(ctx context.Context, p QuestionParts, progress func(MapReduceSt
 	return files, errors.Join(err, unchanged(ctx, spec.Files))
 }
 
-// StartParts has peers answer parts of a question as a durable run, and returns the ID of its job. From then on it needs neither this client,
+// StartParts has peers answer parts of a query as a durable run, and returns the ID of its job. From then on it needs neither this client,
 // nor the peer, nor the files. KeptParts gives the rows.
 func (c *Client) StartParts(ctx context.Context, p QuestionParts, progress func(MapReduceStats)) (job string, err error) {
 	spec, err := p.spec()
@@ -99,7 +99,7 @@ func (c *Client) StartParts(ctx context.Context, p QuestionParts, progress func(
 	return c.StartMapReduce(ctx, spec)
 }
 
-// KeptParts waits for a durable run that answers parts of a question. It returns what AnswerParts does, and QuestionParts.Join.
+// KeptParts waits for a durable run that answers parts of a query. It returns what AnswerParts does, and QuestionParts.Join.
 func (c *Client) KeptParts(ctx context.Context, job, folder string, progress func(MapReduceStats)) (join string, files []string, err error) {
 	run, err := c.MapReduce(ctx, MapReduceSpec{Job: job, Progress: progress})
 	if err != nil {
@@ -107,13 +107,13 @@ func (c *Client) KeptParts(ctx context.Context, job, folder string, progress fun
 	}
 	defer run.Close()
 	if join = run.Stats().Join; join == "" {
-		return "", nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("job %s answers no question in SQL", job), Fix: "peer mapreduce result " + job}
+		return "", nil, &Error{Code: CodeUsage, Message: fmt.Sprintf("job %s answers no query in SQL", job), Fix: "peer mapreduce result " + job}
 	}
 	files, err = writeParts(run.Rows(ctx), folder)
 	return join, files, err
 }
 
-// partTime is how long a task of a durable question may take. One that cannot be divided is a single task, which may have much to read.
+// partTime is how long a task of a durable query may take. One that cannot be divided is a single task, which may have much to read.
 const partTime = 24 * time.Hour
 
 // spec returns the MapReduce that answers the parts.
@@ -146,7 +146,7 @@ func (p *QuestionParts) spec() (MapReduceSpec, error) {
 	for i, next := 0, 0; i < len(p.Groups); i++ {
 		for range p.Groups[i] {
 			if next == len(spec.Files) {
-				return spec, &Error{Code: CodeUsage, Message: fmt.Sprintf("the groups of a question have more than its %d parts", len(p.Cut))}
+				return spec, &Error{Code: CodeUsage, Message: fmt.Sprintf("the groups of a query have more than its %d parts", len(p.Cut))}
 			}
 			spec.Files[next].Task = i + 1
 			next++
@@ -242,7 +242,7 @@ func writeParts(rows iter.Seq2[MapReduceRow, error], folder string) (files []str
 		}
 		if number != next {
 			_ = closeLast()
-			return nil, fmt.Errorf("part %d of a question lacks row %d", part, next)
+			return nil, fmt.Errorf("part %d of a query lacks row %d", part, next)
 		}
 		next++
 		if _, err := out.Write(row.Value); err != nil {

@@ -18,12 +18,12 @@ import (
 //	streams/NAME/stopped the spec and the state of a stream that was stopped, until it is continued or its table is dropped
 const StreamsNamespace = "streams"
 
-// StreamSpec says what a stream does: it asks a question of each window of a table that grows, for ever.
+// StreamSpec says what a stream does: it asks a query of each window of a table that grows, for ever.
 type StreamSpec struct {
 	// Question is in SQL, and names its window: select page, count(*) from clicks group by page, window(1 minute).
 	Question string `json:"question"`
-	// Table is the one that the question reads, so that DropTable refuses to delete it. If it is not set, DropTable refuses each table
-	// whose name stands in the question.
+	// Table is the one that the query reads, so that DropTable refuses to delete it. If it is not set, DropTable refuses each table
+	// whose name stands in the query.
 	Table string `json:"table,omitempty"`
 	// Into is the table that gets the answers, and the name of the stream. It is made if there is none.
 	Into string `json:"into"`
@@ -96,7 +96,7 @@ func (s StreamSpec) FailedTable() string { return tablefmt.FailedWindows(s.Into)
 func StreamKey(name, part string) string { return StreamsNamespace + "/" + name + "/" + part }
 
 // StartStream adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
-// is wrong with the question shows in [Client.Streams]. The error is [ErrConflict] if there is a stream of the name.
+// is wrong with the query shows in [Client.Streams]. The error is [ErrConflict] if there is a stream of the name.
 //
 // If Into has results, the stream continues after the last of their windows, and counts the windows again that were set aside. The query
 // and its settings may differ from before. The error is [ErrConflict] if its table, its column of time or its windows differ.

@@ -45,7 +45,7 @@ type TableInfo struct {
 	Next  int64  `json:"next"`  // position that the next event will have; the first one ever has 1
 	Bytes int64  `json:"bytes"` // of the events that are kept, compressed, at each replica
 	TableKeep
-	// Made is set if a question has made the table. It has no events then.
+	// Made is set if a query has made the table. It has no events then.
 	Made *MadeTable `json:"made,omitempty"`
 	// Problem and Fix say, in a list of tables, why this one cannot be used. The numbers above may then be 0.
 	Problem string `json:"problem,omitempty"`

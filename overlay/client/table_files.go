@@ -31,7 +31,7 @@ func (c *Client) SaveTable(ctx context.Context, name, folder string) ([]string, 
 	return SaveTable(ctx, c, name, folder)
 }
 
-// SaveTable writes a table into files in a folder, so that questions in SQL can read it: the events of one that grows as JSON Lines.
+// SaveTable writes a table into files in a folder, so that SQL queries can read it: the events of one that grows as JSON Lines.
 // A name that ends with a slash stands for the values under that prefix, of which each is a file that the last part of its key
 // names. There are no files if there is nothing to write.
 func SaveTable(ctx context.Context, from TableSource, name, folder string) ([]string, error) {

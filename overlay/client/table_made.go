@@ -15,32 +15,32 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// MadeTable is a table that a question has made.
+// MadeTable is a table that a query has made.
 type MadeTable struct {
 	Name     string          `json:"name"`
 	Question string          `json:"question"`
-	Folder   string          `json:"folder"`          // where the names of files in the question begin
-	Setup    json.RawMessage `json:"setup,omitempty"` // how the files are read: whoever asks the question knows it
+	Folder   string          `json:"folder"`          // where the names of files in the query begin
+	Setup    json.RawMessage `json:"setup,omitempty"` // how the files are read: whoever asks the query knows it
 	Rows     int64           `json:"rows"`
 	Made     time.Time       `json:"made"`
-	Parts    int             `json:"parts"`           // of the question that were asked of peers; 0: it was answered in one piece
+	Parts    int             `json:"parts"`           // of the query that were asked of peers; 0: it was answered in one piece
 	Fresh    int             `json:"fresh"`           // of them: those whose files had changed
 	Key      string          `json:"key"`             // of the value that has the rows, as a Parquet file
 	Bytes    int64           `json:"bytes,omitempty"` // of that file; 0: an earlier release has made the table
 }
 
-// MadeTable returns what is known of a table that a question has made. The error is [ErrNotFound] if there is none.
+// MadeTable returns what is known of a table that a query has made. The error is [ErrNotFound] if there is none.
 func (c *Client) MadeTable(ctx context.Context, name string) (t MadeTable, err error) {
 	err = c.callNamed(ctx, wire.MethodCtlMadeTable, name, &t)
 	return t, err
 }
 
-// DropMadeTable deletes a table that a question has made.
+// DropMadeTable deletes a table that a query has made.
 func (c *Client) DropMadeTable(ctx context.Context, name string) error {
 	return c.callNamed(ctx, wire.MethodCtlDropMadeTable, name, nil)
 }
 
-// TableMaker makes a version of a table. It remembers what parts of the question have answered.
+// TableMaker makes a version of a table. It remembers what parts of the query have answered.
 type TableMaker struct {
 	c     *Client
 	name  string
@@ -49,7 +49,7 @@ type TableMaker struct {
 	fresh int
 }
 
-// MakeRows begins a new version of a table that a question makes. anew says that there must be none yet.
+// MakeRows begins a new version of a table that a query makes. anew says that there must be none yet.
 func (c *Client) MakeRows(ctx context.Context, name string, anew bool) (*TableMaker, error) {
 	m := &TableMaker{c: c, name: name}
 	err := checkTable(name)

@@ -361,7 +361,7 @@ type Job struct {
 	Submitted time.Time `json:"submitted,omitzero"`
 	Finished  time.Time `json:"finished,omitzero"`
 	By        string    `json:"by,omitempty"`
-	// Run is the same in all jobs that are steps of one MapReduce or question, and Step is "map" or "reduce".
+	// Run is the same in all jobs that are steps of one MapReduce or query, and Step is "map" or "reduce".
 	Run  string `json:"run,omitempty"`
 	Step string `json:"step,omitempty"`
 	// As it was submitted.

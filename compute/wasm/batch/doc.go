@@ -16,7 +16,7 @@
 //
 //	3 'd' 'o' 'g'  2 '2' '1'  3 'e' 'n' 'd'  1 '1'
 //
-// Questions in SQL need to know which record each value is of. They call with 'M' and 'R' in the place of 'm' and 'r', and the
+// SQL queries need to know which record each value is of. They call with 'M' and 'R' in the place of 'm' and 'r', and the
 // module puts out the bytes 0x80 0 after what it emits for each record or key. A module that does not do so is called with one
 // record at a time, which takes much longer.
 //

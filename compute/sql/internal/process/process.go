@@ -50,9 +50,9 @@ func Start(path, folder string) (*Process, error) {
 }
 
 const (
-	// most is how many processes wait to be taken, and patience how long one waits.
-	most     = 8
-	patience = 10 * time.Second
+	// maxReady is how many processes wait to be taken, and patience how long one waits.
+	maxReady     = 8
+	readyTimeout = 10 * time.Second
 )
 
 // ready are the processes that were started early, and that nobody has taken yet.
@@ -74,11 +74,11 @@ func Take(path string) *Process {
 	return p
 }
 
-// Prepare starts a process for a question that is about to be asked. It ends if nobody takes it soon.
+// Prepare starts a process for a query that is about to be asked. It ends if nobody takes it soon.
 func Prepare(path string) error {
 	mu.Lock()
 	defer mu.Unlock()
-	if len(ready) >= most {
+	if len(ready) >= maxReady {
 		return nil
 	}
 	p, err := Start(path, "")
@@ -86,7 +86,7 @@ func Prepare(path string) error {
 		return err
 	}
 	ready = append(ready, p)
-	time.AfterFunc(patience, func() { discard(p) })
+	time.AfterFunc(readyTimeout, func() { discard(p) })
 	return nil
 }
 

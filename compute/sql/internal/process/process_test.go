@@ -46,7 +46,7 @@ func TestPrepare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range most + 1 {
+	for range maxReady + 1 {
 		if err := Prepare(self); err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestPrepare(t *testing.T) {
 			t.Errorf("a process that nobody took: %v", err)
 		}
 	}
-	if len(taken) != most {
-		t.Errorf("%d processes waited, want %d", len(taken), most)
+	if len(taken) != maxReady {
+		t.Errorf("%d processes waited, want %d", len(taken), maxReady)
 	}
 }

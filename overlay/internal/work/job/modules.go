@@ -80,7 +80,7 @@ func (d *Driver) RunModule(ctx context.Context, code compute.Code, input []byte)
 	return d.Workers.Sandbox.Run(ctx, r)
 }
 
-// ModuleRows returns a module as a function of questions in SQL, which runs in this peer's sandbox.
+// ModuleRows returns a module as a function of SQL queries, which runs in this peer's sandbox.
 func (d *Driver) ModuleRows(code compute.Code) *wasm.Rows {
 	return wasm.NewRows(d.Workers.Sandbox.Run, d.moduleRequest(code))
 }

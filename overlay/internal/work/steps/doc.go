@@ -13,12 +13,12 @@
 // by a fixed hash, its values come in the order of the inputs, and the rows of all parts are merged by key. So the
 // rows and their order are those of one machine.
 //
-// # Questions in SQL
+// # SQL queries
 //
-// Package compute/sql divides a question, and peers run its parts as map tasks without a second step, by QuestionFunc. If rows have to
-// move by the key that joins them, MovedFunc has both steps: map tasks split files, and reduce tasks answer the question for
+// Package compute/sql divides a query, and peers run its parts as map tasks without a second step, by QueryFunc. If rows have to
+// move by the key that joins them, ShuffleFunc has both steps: map tasks split files, and reduce tasks answer the query for
 // a partition. A peer of the same user on the machine of the files reads them in place, by package compute/tabular, and others copy them.
-// Whoever asked brings the rows of the parts together. For that a durable run keeps the last question, in the input of its job.
+// Whoever asked brings the rows of the parts together. For that a durable run keeps the last query, in the input of its job.
 //
 // # Which blocks count
 //

@@ -29,8 +29,8 @@ const (
 	DurableFunc = "mapreduce-durable/v1"
 	// maxLed bounds the durable runs at which a peer works at once. Further ones wait.
 	maxLed = 64
-	// copiesAbreast is how many files are copied into the ring at once.
-	copiesAbreast = 4
+	// parallelCopies is how many files are copied into the ring at once.
+	parallelCopies = 4
 	// specName is the file that has a durable run.
 	specName = "run"
 	// maxSpec bounds its bytes. It has some hundred thousand inputs then.
@@ -166,7 +166,7 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires
 		return client.DurableTooLarge(copied)
 	}
 	var mu sync.Mutex
-	return s.mesh.EachAbreast(ctx, len(files), copiesAbreast, func(ctx context.Context, i int) error {
+	return s.mesh.EachAbreast(ctx, len(files), parallelCopies, func(ctx context.Context, i int) error {
 		in := &run.Inputs[files[i]]
 		reader := newRemote(ctx, s.mesh, in.Size, in.Source.ReadRange)
 		defer reader.Close()

@@ -13,7 +13,7 @@ import (
 // versionTime bounds how long the engine may take to say its version.
 const versionTime = 10 * time.Second
 
-// RegisterSQL has this peer answer parts of questions by the program peer-sql. If that does not start, the peer joins all the same.
+// RegisterSQL has this peer answer parts of queries by the program peer-sql. If that does not start, the peer joins all the same.
 func (s *Steps) RegisterSQL(program string, r *worker.Registry) error {
 	folder, err := os.MkdirTemp("", "chorus-sql-")
 	if err != nil {
@@ -34,12 +34,12 @@ func (s *Steps) RegisterSQL(program string, r *worker.Registry) error {
 		return err
 	}
 	for _, version := range versions {
-		err = errors.Join(err, r.Register(QuestionFunc(version), s.AnswerBy(program)), r.Register(MovedFunc(version), s.MoveBy(program)))
+		err = errors.Join(err, r.Register(QueryFunc(version), s.AnswerBy(program)), r.Register(ShuffleFunc(version), s.ShuffleBy(program)))
 	}
 	return err
 }
 
-// RegisterModules has this peer run WebAssembly modules as functions, in a MapReduce and, after RegisterSQL, in questions. It needs a sandbox.
+// RegisterModules has this peer run WebAssembly modules as functions, in a MapReduce and, after RegisterSQL, in queries. It needs a sandbox.
 func (s *Steps) RegisterModules(r *worker.Registry) error {
 	err := r.Register(ModulesFunc, s.RunModules)
 	if s.answerFunctions != nil {

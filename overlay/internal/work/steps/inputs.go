@@ -29,10 +29,10 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 	}
 	if spec.Part != nil {
 		if spec.Func != "" || spec.Map.IsModule() || spec.Reduce.IsModule() {
-			return nil, mesh.Usage("mapreduce: both functions and a question are named")
+			return nil, mesh.Usage("mapreduce: both functions and a query are named")
 		}
 		var err error
-		if run.Func, run.Params, err = s.question(ctx, spec.Part); err != nil {
+		if run.Func, run.Params, err = s.queryFunction(ctx, spec.Part); err != nil {
 			return nil, err
 		}
 		run.Parts, spec.Whole = spec.Part.Partitions, true

@@ -54,10 +54,10 @@ func (s *Steps) storeModule(ctx context.Context, code client.Code) (module, erro
 	return module{Hash: stored.Module[:], Size: stored.Size}, err
 }
 
-// rowsOf returns a module as a function of a question in SQL.
+// rowsOf returns a module as a function of an SQL query.
 func (s *Steps) rowsOf(m module) (f sql.Function, err error) {
 	if len(m.Hash) != 32 {
-		return f, mesh.Usage("a part of a question calls a module without a hash")
+		return f, mesh.Usage("a part of a query calls a module without a hash")
 	}
 	return sql.Function{Call: s.job.ModuleRows(compute.Code{Module: [32]byte(m.Hash), Size: m.Size}).Call}, nil
 }

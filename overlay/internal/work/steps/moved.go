@@ -16,36 +16,36 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// MovedFunc returns the name of the function that answers questions in SQL whose rows move by their keys. It is another one than
-// QuestionFunc, so that a peer which knows only the latter refuses its tasks.
-func MovedFunc(engine string) string { return "sql-moved/" + engine }
+// ShuffleFunc returns the name of the function that answers SQL queries whose rows move by their keys. It is another one than
+// QueryFunc, so that a peer which knows only the latter refuses its tasks.
+func ShuffleFunc(engine string) string { return "sql-moved/" + engine }
 
-// moved are the parameters of MovedFunc, as JSON: add fields, never rename one.
-type moved struct {
+// shuffleParams are the parameters of ShuffleFunc, as JSON: add fields, never rename one.
+type shuffleParams struct {
 	SQL        string     `json:"sql"`   // of the second step
 	Moves      []sql.Move `json:"moves"` // of the first
 	Partitions int        `json:"partitions"`
 }
 
-// check refuses parameters that no question has.
-func (m *moved) check() error {
+// check refuses parameters that no query has.
+func (m *shuffleParams) check() error {
 	if m.SQL == "" || len(m.Moves) == 0 || len(m.Moves) > 255 || m.Partitions < 1 || m.Partitions > shuffle.MaxParts {
-		return mesh.Usage("a question whose rows move needs a text in SQL, how 1 to 255 tables move, and 1 to %d partitions", shuffle.MaxParts)
+		return mesh.Usage("a shuffled query needs an SQL text, 1 to 255 tables to shuffle, and 1 to %d partitions", shuffle.MaxParts)
 	}
 	return nil
 }
 
-// movedQuestion returns the function of a question whose rows move. Its rows are those of question, with a file for each partition.
-func movedQuestion(q *client.QuestionPart) (function string, params []byte, err error) {
-	m := moved{SQL: q.SQL, Partitions: q.Partitions}
+// shuffledQuery returns the function of a query whose rows move. Its rows are those of query, with a file for each partition.
+func shuffledQuery(q *client.QuestionPart) (function string, params []byte, err error) {
+	m := shuffleParams{SQL: q.SQL, Partitions: q.Partitions}
 	if err := json.Unmarshal(q.Moves, &m.Moves); err != nil {
-		return "", nil, mesh.Usage("read how the rows of a question move: %v", err)
+		return "", nil, mesh.Usage("read the shuffles of a query: %v", err)
 	}
 	if err := m.check(); err != nil {
 		return "", nil, err
 	}
 	params, err = json.Marshal(&m)
-	return MovedFunc(q.Engine), params, err
+	return ShuffleFunc(q.Engine), params, err
 }
 
 // takeShared removes the shared inputs from all map tasks, and returns them. They stand last in each.
@@ -60,8 +60,8 @@ func takeShared(tasks [][]piece) (shared []piece) {
 	return shared
 }
 
-// MoveBy returns the function that runs the tasks of MovedFunc by the program peer-sql, whose path is engine.
-func (s *Steps) MoveBy(engine string) func(context.Context, []byte) ([]byte, error) {
+// ShuffleBy returns the function that runs the tasks of ShuffleFunc by the program peer-sql, whose path is engine.
+func (s *Steps) ShuffleBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {
 		p := partition{steps: s, ctx: ctx, engine: engine}
 		defer p.close()
@@ -69,13 +69,13 @@ func (s *Steps) MoveBy(engine string) func(context.Context, []byte) ([]byte, err
 	}
 }
 
-// partition is a task of a question whose rows move. One of the first step splits files, and one of the second answers the question for
+// partition is a task of a query whose rows move. One of the first step splits files, and one of the second answers the query for
 // what these tasks have for its partition.
 type partition struct {
 	steps  *Steps
 	ctx    context.Context //nolint:containedctx // that of the task
 	engine string
-	params moved
+	params shuffleParams
 
 	number int
 	part   *sql.Part // of the second step
@@ -86,7 +86,7 @@ type partition struct {
 
 func (p *partition) open(_ context.Context, params []byte) (f Functions, err error) {
 	if err := json.Unmarshal(params, &p.params); err != nil {
-		return f, mesh.Usage("read how the rows of a question move: %v", err)
+		return f, mesh.Usage("read the shuffles of a query: %v", err)
 	}
 	if err := p.params.check(); err != nil {
 		return f, err
@@ -127,7 +127,7 @@ func (p *partition) close() {
 }
 
 // A chunk of a file has a key with the numbers of the table, the task that wrote it, the file and the chunk. So the rows of a
-// partition come in the order of the files of the question.
+// partition come in the order of the files of the query.
 const (
 	fileKey  = 1 + 4 + 2       // bytes that all chunks of a file have in common
 	chunkKey = fileKey + 4 + 4 // the last 4 choose the part
@@ -217,7 +217,7 @@ func (p *partition) finish() error {
 	return err
 }
 
-// answer answers the question for the partition, and emits the file with its rows.
+// answer answers the query for the partition, and emits the file with its rows.
 func (p *partition) answer(emit shuffle.Emit) error {
 	if err := p.finish(); err != nil {
 		return err

@@ -11,10 +11,10 @@ import (
 
 // Sizes say into how much work the inputs of a run are divided. All peers that are asked for the same should use the same.
 type Sizes struct {
-	// Piece is how many bytes of inputs a map task reads, unless there would be more than mostTasks. If the inputs have
+	// Piece is how many bytes of inputs a map task reads, unless there would be more than maxTasks. If the inputs have
 	// less than fewTasks times as much, it is less, down to Least.
 	Piece, Least int64
-	Part         int64 // there is a part for so many bytes of inputs, up to mostParts
+	Part         int64 // there is a part for so many bytes of inputs, up to maxParts
 }
 
 // DefaultSizes are those of all peers.
@@ -22,12 +22,12 @@ var DefaultSizes = Sizes{Piece: 8 << 20, Least: 1 << 20, Part: 16 << 20}
 
 const (
 	fewTasks   = 8
-	mostTasks  = 1024
+	maxTasks   = 1024
 	usualParts = 64
 	largePart  = 1 << 30
-	mostParts  = 512
-	mostPieces = 512       // inputs, or pieces of them, of one map task
-	mostText   = 256 << 10 // bytes that describe them, since a task's input has up to 512 KiB
+	maxParts   = 512
+	maxPieces  = 512       // inputs, or pieces of them, of one map task
+	maxText    = 256 << 10 // bytes that describe them, since a task's input has up to 512 KiB
 	pieceText  = 256       // what describes a piece beside its name
 	// maxMaps bounds the map tasks, since each reduce task is told of all their blocks.
 	maxMaps = 3500
@@ -65,7 +65,7 @@ type Input struct {
 	Copied  bool           `json:"copied,omitempty"`  // the Source reads a copy in the ring, which a durable run has
 	Version string         `json:"version,omitempty"` // of the value
 	Format  shuffle.Format `json:"format"`
-	Table   string         `json:"table,omitempty"`  // of a question, whose rows the input has
+	Table   string         `json:"table,omitempty"`  // of a query, whose rows the input has
 	Shared  bool           `json:"shared,omitempty"` // all map tasks read it, instead of one
 	Task    int            `json:"task,omitempty"`   // not 0: the task that reads it, with the inputs beside it that have the same number
 	Offer   string         `json:"-"`                // see client.InputFile
@@ -91,7 +91,7 @@ func (s Sizes) plan(inputs []Input) (tasks [][]piece, parts int) {
 			total += inputs[i].Size
 		}
 	}
-	size := max(min(s.Piece, total/fewTasks), s.Least, total/mostTasks)
+	size := max(min(s.Piece, total/fewTasks), s.Least, total/maxTasks)
 	var task []piece
 	var held int64
 	text := 0
@@ -102,7 +102,7 @@ func (s Sizes) plan(inputs []Input) (tasks [][]piece, parts int) {
 		}
 		described := len(in.Name) + len(in.Offer) + pieceText
 		for _, p := range shuffle.Cut(in.Size, shuffle.CutOptions{Format: in.Format, Piece: size}) {
-			full := held+p.Length > size || len(task) == mostPieces || text+described > mostText
+			full := held+p.Length > size || len(task) == maxPieces || text+described > maxText
 			if in.Task != 0 && len(task) > 0 {
 				full = inputs[task[0].Input].Task != in.Task
 			}
@@ -120,5 +120,5 @@ func (s Sizes) plan(inputs []Input) (tasks [][]piece, parts int) {
 	for i := range tasks {
 		tasks[i] = append(tasks[i], shared...)
 	}
-	return tasks, int(max(1, min(total/s.Part, usualParts), min(total/largePart, mostParts)))
+	return tasks, int(max(1, min(total/s.Part, usualParts), min(total/largePart, maxParts)))
 }

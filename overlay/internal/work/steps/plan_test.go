@@ -40,7 +40,7 @@ func TestPlan(t *testing.T) {
 			}
 			input, at := 0, int64(0)
 			for _, task := range tasks {
-				if len(task) == 0 || len(task) > mostPieces {
+				if len(task) == 0 || len(task) > maxPieces {
 					t.Errorf("a task of %d pieces", len(task))
 				}
 				for _, p := range task {

@@ -15,40 +15,40 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// QuestionFunc returns the name of the function that answers parts of questions in SQL by an engine of a version. The
-// rows of different versions may differ, so only peers that have the same one share a question.
-func QuestionFunc(engine string) string { return "sql/" + engine }
+// QueryFunc returns the name of the function that answers parts of SQL queries by an engine of a version. The
+// rows of different versions may differ, so only peers that have the same one share a query.
+func QueryFunc(engine string) string { return "sql/" + engine }
 
-// FunctionsFunc returns the name of the function that does the same for questions which call WebAssembly modules. Peers of earlier releases
+// FunctionsFunc returns the name of the function that does the same for queries which call WebAssembly modules. Peers of earlier releases
 // do not have it, nor do those without a sandbox.
 func FunctionsFunc(engine string) string { return "sql-functions/" + engine }
 
 // chunkBytes is how much of the rows of a part one record has.
 const chunkBytes = 256 << 10
 
-// part are the parameters of QuestionFunc, as JSON: add fields, never rename one.
+// part are the parameters of QueryFunc, as JSON: add fields, never rename one.
 type part struct {
 	SQL string `json:"sql"`
 
 	Functions map[string]module `json:"functions,omitempty"` // those of FunctionsFunc
 }
 
-// question turns a part of a question into a run without a second step. Its rows are the bytes of one Parquet file for each map
+// queryFunction turns a part of a query into a run without a second step. Its rows are the bytes of one Parquet file for each map
 // task: the key has the number of the task and that of the record, with 8 bytes each.
-func (s *Steps) question(ctx context.Context, q *client.QuestionPart) (function string, params []byte, err error) {
+func (s *Steps) queryFunction(ctx context.Context, q *client.QuestionPart) (function string, params []byte, err error) {
 	if q.Engine == "" || q.SQL == "" {
-		return "", nil, mesh.Usage("a part of a question needs the version of an engine, and a text in SQL")
+		return "", nil, mesh.Usage("a part of a query needs the version of an engine, and a text in SQL")
 	}
 	if len(q.Moves) > 0 || q.Partitions != 0 {
 		if len(q.Functions) > 0 {
-			return "", nil, mesh.Usage("a question whose rows move calls no functions")
+			return "", nil, mesh.Usage("a shuffled query cannot call functions")
 		}
-		return movedQuestion(q)
+		return shuffledQuery(q)
 	}
 	p := part{SQL: q.SQL}
 	if len(q.Functions) == 0 {
 		params, err = json.Marshal(p)
-		return QuestionFunc(q.Engine), params, err
+		return QueryFunc(q.Engine), params, err
 	}
 	p.Functions = make(map[string]module)
 	for name, code := range q.Functions {
@@ -60,13 +60,13 @@ func (s *Steps) question(ctx context.Context, q *client.QuestionPart) (function 
 	return FunctionsFunc(q.Engine), params, err
 }
 
-// AnswerBy returns the function that answers parts of questions by the program peer-sql, whose path is engine.
+// AnswerBy returns the function that answers parts of queries by the program peer-sql, whose path is engine.
 func (s *Steps) AnswerBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {
 		return s.Task(ctx, input, func(ctx context.Context, params []byte) (f Functions, err error) {
 			var p part
 			if err := json.Unmarshal(params, &p); err != nil || p.SQL == "" {
-				return f, mesh.Usage("a part of a question without a text in SQL")
+				return f, mesh.Usage("a part of a query without a text in SQL")
 			}
 			f.Figures = new(figures)
 			f.Files = func(number int, files []LocalFile, emit shuffle.Emit) error {
@@ -77,7 +77,7 @@ func (s *Steps) AnswerBy(engine string) func(context.Context, []byte) ([]byte, e
 	}
 }
 
-// answer answers a part of a question, and emits the file with its rows.
+// answer answers a part of a query, and emits the file with its rows.
 func (s *Steps) answer(ctx context.Context, engine string, ask *part, number int, files []LocalFile, emit shuffle.Emit, done *figures) error {
 	p, err := s.newPart(engine, ask.SQL)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Steps) answer(ctx context.Context, engine string, ask *part, number int
 	})
 }
 
-// newPart returns a part of a question that works in a new folder, which the caller removes.
+// newPart returns a part of a query that works in a new folder, which the caller removes.
 func (s *Steps) newPart(engine, text string) (*sql.Part, error) {
 	dir, err := s.blocks.Dir()
 	if err != nil {

@@ -25,7 +25,7 @@ func (r *Run) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 	return func(yield func(client.MapReduceRow, error) bool) {
 		r.given = 0
 		r.begin("rows")
-		for range mostRounds {
+		for range maxRounds {
 			err := r.merge(ctx, yield)
 			var lost *lostError
 			var source *shuffle.SourceError
@@ -43,7 +43,7 @@ func (r *Run) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 			}
 			return
 		}
-		yield(client.MapReduceRow{}, fmt.Errorf("the rows were lost %d times", mostRounds))
+		yield(client.MapReduceRow{}, fmt.Errorf("the rows were lost %d times", maxRounds))
 	}
 }
 

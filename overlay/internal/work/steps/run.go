@@ -17,8 +17,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// mostRounds bounds how often tasks are done again whose blocks were lost.
-const mostRounds = 16
+// maxRounds bounds how often tasks are done again whose blocks were lost.
+const maxRounds = 16
 
 // Run is a run that this peer owns. It is used by one goroutine.
 type Run struct {
@@ -111,7 +111,7 @@ func (r *Run) Stats() client.MapReduceStats { return r.stats }
 
 // work runs tasks until each part has its block.
 func (r *Run) work(ctx context.Context) error {
-	for range mostRounds {
+	for range maxRounds {
 		r.forgetLost()
 		if err := r.runMaps(ctx); err != nil {
 			return err
@@ -124,7 +124,7 @@ func (r *Run) work(ctx context.Context) error {
 		}
 	}
 	return &client.Error{
-		Code: client.CodeNoAnswer, Message: fmt.Sprintf("blocks were lost %d times: peers leave faster than their work can be done again", mostRounds),
+		Code: client.CodeNoAnswer, Message: fmt.Sprintf("blocks were lost %d times: peers leave faster than their work can be done again", maxRounds),
 		Fix: "peer ring (to see who is missing), and start the run again",
 	}
 }
@@ -231,8 +231,8 @@ func (r *Run) checkAgain(part int, w written) error {
 
 // findHeaviest finds the key with most bytes of values, among the heaviest ones of each block.
 func (r *Run) findHeaviest() {
-	if r.spec.Parts > 0 { // the keys of a question's blocks are not those of its tables
-		r.weigh()
+	if r.spec.Parts > 0 { // the keys of a query's blocks are not those of its tables
+		r.findHeaviestJoinKey()
 		return
 	}
 	all, most := make(map[string]shuffle.Weight), int64(0)
@@ -284,7 +284,7 @@ func (r *Run) runTasks(ctx context.Context, step string, list []int, make func(i
 	}
 	for _, i := range list {
 		t := make(i)
-		t.Run, t.Owner, t.Params, t.Alike = r.id[:], []byte(r.steps.mesh.Self.Peer), r.spec.Params, r.spec.Verify > 1
+		t.Run, t.Owner, t.Params, t.Verified = r.id[:], []byte(r.steps.mesh.Self.Peer), r.spec.Params, r.spec.Verify > 1
 		input, err := json.Marshal(t)
 		if err != nil {
 			return err

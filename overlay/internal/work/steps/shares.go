@@ -15,14 +15,14 @@ type share struct {
 	other map[int]bool // map tasks whose blocks other shares get; nil: none
 }
 
-// mostShares bounds how many tasks a part is divided among, since each of them reads the other tables.
-const mostShares = 16
+// maxShares bounds how many tasks a part is divided among, since each of them reads the other tables.
+const maxShares = 16
 
-// spread returns the tables of a question of which several tasks may get some rows of a partition.
+// spread returns the tables of a query of which several tasks may get some rows of a partition.
 func spread(moves []byte) map[string]bool {
 	var all []sql.Move
 	if json.Unmarshal(moves, &all) != nil {
-		return nil // movedQuestion has refused it
+		return nil // shuffledQuery has refused it
 	}
 	tables := make(map[string]bool)
 	for _, m := range all {
@@ -49,7 +49,7 @@ func (r *Run) shareHeavy() {
 	for p, size := range sizes {
 		shares[p].part = p
 		if size > 2*usual {
-			shares = append(shares, r.divide(&shares[p], int(min((size+usual-1)/usual, mostShares)))...)
+			shares = append(shares, r.divide(&shares[p], int(min((size+usual-1)/usual, maxShares)))...)
 		}
 	}
 	r.shares = shares

@@ -55,8 +55,8 @@ func (r *Run) count(step, job string) func(w *written, again int) {
 // sampledKeys is how many keys the median of a table is taken of.
 const sampledKeys = 64
 
-// weigh finds the heaviest key of all tables that move, and the median of its table.
-func (r *Run) weigh() {
+// findHeaviestJoinKey finds the heaviest key of all tables that move, and the median of its table.
+func (r *Run) findHeaviestJoinKey() {
 	type key struct{ of, text string }
 	rows, samples := make(map[key]int64), make(map[string]map[uint64]int64)
 	for i := range r.maps {
@@ -98,13 +98,13 @@ type sampler struct {
 
 const (
 	firstSampled = 256
-	mostSampled  = 4096
+	maxSampled   = 4096
 )
 
 // next reports whether the values of the next key are to be counted, and where.
 func (s *sampler) next() *int64 {
 	s.keys++
-	if s.keys > firstSampled && s.keys%16 != 0 || len(s.counts) == mostSampled {
+	if s.keys > firstSampled && s.keys%16 != 0 || len(s.counts) == maxSampled {
 		return nil
 	}
 	s.counts = append(s.counts, 0)

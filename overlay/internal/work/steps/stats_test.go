@@ -34,7 +34,7 @@ func TestSampler(t *testing.T) {
 			*n = int64(i%3) + 1
 		}
 	}
-	if s.median() != 2 || len(s.counts) != mostSampled {
+	if s.median() != 2 || len(s.counts) != maxSampled {
 		t.Errorf("median %d of %d", s.median(), len(s.counts))
 	}
 }

@@ -117,7 +117,7 @@ func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, erro
 		f.Figures.Spilled += r.Figures.Spilled
 		r.Figures = *f.Figures
 	}
-	if t.Alike {
+	if t.Verified {
 		r.Figures = figures{}
 	}
 	return json.Marshal(&r)

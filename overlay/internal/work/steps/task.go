@@ -13,12 +13,12 @@ import (
 // task is the input of a task, as JSON. Peers of other releases read it: add fields, never rename one. Exactly one
 // of Map and Reduce is set.
 type task struct {
-	Run    []byte      `json:"run"`
-	Owner  []byte      `json:"owner"`
-	Params []byte      `json:"params,omitempty"`
-	Map    *mapTask    `json:"map,omitempty"`
-	Reduce *reduceTask `json:"reduce,omitempty"`
-	Alike  bool        `json:"alike,omitempty"` // several peers run it, and compare their results
+	Run      []byte      `json:"run"`
+	Owner    []byte      `json:"owner"`
+	Params   []byte      `json:"params,omitempty"`
+	Map      *mapTask    `json:"map,omitempty"`
+	Reduce   *reduceTask `json:"reduce,omitempty"`
+	Verified bool        `json:"alike,omitempty"` // several peers run it, and compare their results
 }
 
 // mapTask writes one block from some pieces of inputs.

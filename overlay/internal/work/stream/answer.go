@@ -44,7 +44,7 @@ func (r *runner) answer(ctx context.Context, windows []window.Window) (all []out
 // ask runs the query on some windows at once, and adds their outcomes to a list. If the events make it fail, each half is asked by itself,
 // until the windows that fail are alone.
 func (r *runner) ask(ctx context.Context, all []outcome, windows []window.Window) ([]outcome, error) {
-	answers, err := r.engine.Answer(ctx, r.spec, r.question, r.columns, windows)
+	answers, err := r.engine.Answer(ctx, r.spec, r.query, r.columns, windows)
 	failure := live.Failure(err)
 	switch half := len(windows) / 2; {
 	case err != nil && (failure == nil || ctx.Err() != nil):

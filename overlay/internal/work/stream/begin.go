@@ -19,13 +19,13 @@ const maxAgain = 8192
 // begin saves and returns the state of a stream that has read nothing. It reads its table from the first event, also if it continues
 // another stream: the query may need other columns now. The first events tell which columns there are.
 func (r *runner) begin(ctx context.Context) (st state, err error) {
-	in, err := r.tables.Info(ctx, r.question.Table)
+	in, err := r.tables.Info(ctx, r.query.Table)
 	if err != nil {
 		return st, err
 	}
 	var first [][]byte
 	from := in.Next
-	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table}) {
+	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.query.Table}) {
 		if err != nil {
 			return st, err
 		}
@@ -36,7 +36,7 @@ func (r *runner) begin(ctx context.Context) (st state, err error) {
 			break
 		}
 	}
-	columns, err := live.Learn(r.question, first, r.spec.Time, r.spec.Text)
+	columns, err := live.Learn(r.query, first, r.spec.Time, r.spec.Text)
 	if err != nil {
 		return st, err
 	}
@@ -58,7 +58,7 @@ func (r *runner) inherit(ctx context.Context, st *state, end int64) error {
 		return err
 	}
 	if was != nil {
-		switch why := was.differs(r.question, st.Columns.Time); {
+		switch why := was.differs(r.query, st.Columns.Time); {
 		case why != "" && out.Next > 1:
 			return cannotContinue(r.spec, why)
 		case why != "", was.State.Last != nil && out.Next <= 1: // it has left no results
@@ -150,7 +150,7 @@ func (r *runner) readResults(ctx context.Context, st *state) error {
 		case errors.Is(err, client.ErrNotFound):
 		case err != nil:
 			return err
-		case json.Unmarshal(e.Data, &row) != nil || !r.question.Spec.Has(row.Start.UnixMicro(), row.End.UnixMicro()):
+		case json.Unmarshal(e.Data, &row) != nil || !r.query.Spec.Has(row.Start.UnixMicro(), row.End.UnixMicro()):
 		case row.Counted:
 			delete(failed, row.Start.UnixMicro())
 		default:
@@ -165,7 +165,7 @@ func (r *runner) readResults(ctx context.Context, st *state) error {
 		if !ok {
 			continue
 		}
-		if err := checkWindow(r.spec, r.question, b); err != nil {
+		if err := checkWindow(r.spec, r.query, b); err != nil {
 			return err
 		}
 		if delete(failed, b.Start); st.Last == nil || b.End > *st.Last {

@@ -26,8 +26,8 @@ func NewCatalog(keys table.Keys, tables *table.Tables) *Catalog {
 }
 
 const (
-	// maxQuestion bounds the question of a stream, in bytes.
-	maxQuestion = 64 << 10
+	// maxQuery bounds the query of a stream, in bytes.
+	maxQuery = 64 << 10
 	// behindTime is how long List waits for the ends of all tables that streams read.
 	behindTime = 2 * time.Second
 )
@@ -36,7 +36,7 @@ const (
 var parts = []string{"spec", "state", "note", "stopped"}
 
 // Start adds a stream to the ring. Some peer that has the program peer-sql runs it, and another one when that dies. What
-// is wrong with the question shows in [Catalog.List]. The error is [client.ErrConflict] if there is a stream of the name, or if
+// is wrong with the query shows in [Catalog.List]. The error is [client.ErrConflict] if there is a stream of the name, or if
 // this one cannot continue the results that its table has.
 func (c *Catalog) Start(ctx context.Context, s client.StreamSpec) (client.StreamInfo, error) {
 	s = named(s)
@@ -45,8 +45,8 @@ func (c *Catalog) Start(ctx context.Context, s client.StreamSpec) (client.Stream
 			return client.StreamInfo{}, err
 		}
 	}
-	if len(s.Question) == 0 || len(s.Question) > maxQuestion || s.Delay < 0 {
-		return client.StreamInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("stream %q: a question has 1 to %d bytes, and a delay is not negative", s.Into, maxQuestion)}
+	if len(s.Question) == 0 || len(s.Question) > maxQuery || s.Delay < 0 {
+		return client.StreamInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("stream %q: a query has 1 to %d bytes, and a delay is not negative", s.Into, maxQuery)}
 	}
 	if s.Into == s.LateTable() || s.Late == s.FailedTable() {
 		return client.StreamInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("stream %q: late events need a table of their own", s.Into), Fix: "take another name for one of the tables"}

@@ -1,4 +1,4 @@
-// Package stream runs the streams of a ring: questions that are asked of each window of a table that grows, for ever.
+// Package stream runs the streams of a ring: queries that are asked of each window of a table that grows, for ever.
 //
 //	catalog.go  the list of streams: starting and listing
 //	stop.go     stopping, and what remains for a stream that continues
@@ -25,14 +25,14 @@
 //
 //  1. The runner saves the state before the step, the position up to which the step reads, and its time. That is one transaction
 //     with the token of the lock. So only the holder of the lock begins a step.
-//  2. It asks the question of the windows meanwhile.
+//  2. It asks the query of the windows meanwhile.
 //  3. It appends the answers, with numbers that follow from the number of the step. The table counts each number once.
 //
 // Whoever takes over reads the events of the open windows from the table again, and repeats the last step. The same state, events and
 // time give the same windows. If their answers had been appended, the table knows the numbers.
 //
 // The answers of a step that have more than 1 MiB take several appends. A reader may see some of them earlier than others. If a
-// peer dies between them, each row still counts once, provided that the question gives the same rows in the same order again:
+// peer dies between them, each row still counts once, provided that the query gives the same rows in the same order again:
 // one with random() does not.
 //
 // # Failed windows

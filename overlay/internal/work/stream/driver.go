@@ -31,7 +31,7 @@ const (
 	maxPause = time.Minute
 )
 
-// Driver runs streams at this peer. It imports nothing of how a question is answered.
+// Driver runs streams at this peer. It imports nothing of how a query is answered.
 type Driver struct {
 	// Room bounds the rows that a stream holds in memory, in bytes. The default is that of package window. It is set before Start.
 	Room int64

@@ -16,9 +16,9 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Engine answers the question of a stream about windows.
+// Engine answers the query of a stream about windows.
 type Engine interface {
-	// Ready reports whether this peer can answer questions.
+	// Ready reports whether this peer can answer queries.
 	Ready() bool
 	// Prepare is told that Answer will be called within a second.
 	Prepare()
@@ -163,7 +163,7 @@ func (d *DuckDB) Forget(s client.StreamSpec) {
 	}
 }
 
-// lasting reports whether an error is that of the question or its events, so that any other peer would meet it too.
+// lasting reports whether an error is that of the query or its events, so that any other peer would meet it too.
 func lasting(err error) bool {
 	var of *live.Error
 	var engine *sql.Error

@@ -14,7 +14,7 @@ var errTableEnded = errors.New("the table ended")
 // read hands on the events of the table from a position on, as they come.
 func (r *runner) read(ctx context.Context, from int64) {
 	defer close(r.events)
-	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table, From: from, Follow: true}) {
+	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.query.Table, From: from, Follow: true}) {
 		if err != nil {
 			r.failure = err
 			return
@@ -61,7 +61,7 @@ func (r *runner) refill(ctx context.Context, to int64) error {
 	return nil
 }
 
-// unfit is an event that the question cannot use.
+// unfit is an event that the query cannot use.
 type unfit struct {
 	event client.TableEvent
 	why   string
@@ -72,7 +72,7 @@ type unfit struct {
 // rows returns the events as windows have them, and those that do not fit.
 func (r *runner) rows(list []client.TableEvent) (rows []window.Event, bad []unfit) {
 	for _, e := range list {
-		row, err := r.columns.Take(r.question, e.Data)
+		row, err := r.columns.Take(r.query, e.Data)
 		if err != nil {
 			var m *live.Misfit
 			bad = append(bad, unfit{e, err.Error(), errors.As(err, &m) && m.Timed, row.Time})
@@ -88,7 +88,7 @@ func (r *runner) reread(ctx context.Context, from, to int64) (rows []window.Even
 	if from >= to {
 		return nil, nil
 	}
-	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.question.Table, From: from, Follow: true}) {
+	for e, err := range r.tables.Read(ctx, client.ReadTableSpec{Table: r.query.Table, From: from, Follow: true}) {
 		if err != nil {
 			return nil, err
 		}

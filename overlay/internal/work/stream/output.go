@@ -40,7 +40,7 @@ func (r *runner) publish(ctx context.Context, res results) error {
 			p.Failed, p.Cause, failed = p.Failed+1, o.cause(), failed+1
 		}
 		if o.failure != nil || again {
-			line, err := o.entry(r.question)
+			line, err := o.entry(r.query)
 			if err != nil {
 				return err
 			}

@@ -35,17 +35,17 @@ const (
 
 // runner runs one stream while it holds the stream's lock. It belongs to one goroutine.
 type runner struct {
-	ring     Ring
-	tables   *table.Tables
-	spec     client.StreamSpec
-	version  string // of the spec's key
-	token    client.Token
-	peer     string // name of this one
-	clock    func() time.Time
-	engine   Engine
-	log      *slog.Logger
-	room     int64 // see Driver.Room
-	question *live.Question
+	ring    Ring
+	tables  *table.Tables
+	spec    client.StreamSpec
+	version string // of the spec's key
+	token   client.Token
+	peer    string // name of this one
+	clock   func() time.Time
+	engine  Engine
+	log     *slog.Logger
+	room    int64 // see Driver.Room
+	query   *live.Question
 
 	progress
 	windows *window.Stream
@@ -81,18 +81,18 @@ func (r *runner) run(ctx context.Context) error {
 
 // study reads the query of the stream.
 func (r *runner) study(ctx context.Context) (err error) {
-	if r.question, err = Question(r.spec); err != nil {
+	if r.query, err = ParseQuery(r.spec); err != nil {
 		return err
 	}
 	if e, ok := r.engine.(*DuckDB); ok { // no other engine knows SQL
-		return e.study(ctx, r.question)
+		return e.study(ctx, r.query)
 	}
 	return nil
 }
 
 // resume goes on from a state: it reads the events of the open windows again, repeats the step that was under way, and calls then.
 func (r *runner) resume(ctx context.Context, st state, then func(context.Context) error) (err error) {
-	if r.windows, err = window.Resume(r.question.Spec, st.Windows); err != nil {
+	if r.windows, err = window.Resume(r.query.Spec, st.Windows); err != nil {
 		return err
 	}
 	r.windows.Whole, r.windows.Room = st.Format != firstFormat, cmp.Or(r.room, r.windows.Room)
@@ -127,14 +127,14 @@ func (r *runner) resume(ctx context.Context, st state, then func(context.Context
 	return then(ctx)
 }
 
-// Question reads the question of a stream.
-func Question(s client.StreamSpec) (*live.Question, error) {
+// ParseQuery reads the query of a stream.
+func ParseQuery(s client.StreamSpec) (*live.Question, error) {
 	q, err := live.Parse(s.Question)
 	if err != nil {
 		return nil, err
 	}
 	if q.Spec.Delay = s.Delay; slices.Contains(outputs(s), q.Table) {
-		return nil, &live.Error{Problem: fmt.Sprintf("the question follows the table %s, which the stream writes", q.Table), Fix: "write the answers into another table"}
+		return nil, &live.Error{Problem: fmt.Sprintf("the query follows the table %s, which the stream writes", q.Table), Fix: "write the answers into another table"}
 	}
 	if err := q.Configure(s.TimeZone, tabular.Options{Text: s.Text, Types: s.Types, Null: s.Null, Dates: s.Dates, Decimal: s.Decimal}); err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func Question(s client.StreamSpec) (*live.Question, error) {
 // outputs returns the tables that a stream writes.
 func outputs(s client.StreamSpec) []string { return []string{s.Into, s.LateTable(), s.FailedTable()} }
 
-// named sets the table that a stream reads, if its question is right.
+// named sets the table that a stream reads, if its query is right.
 func named(s client.StreamSpec) client.StreamSpec {
 	if q, err := live.Parse(s.Question); err == nil {
 		s.Table = q.Table
@@ -170,7 +170,7 @@ func (r *runner) follow(ctx context.Context) error {
 		now := r.clock()
 		var info client.TableInfo
 		err := r.patiently(ctx, func(ctx context.Context) (err error) {
-			info, err = r.tables.Info(ctx, r.question.Table)
+			info, err = r.tables.Info(ctx, r.query.Table)
 			return err
 		})
 		if err != nil {

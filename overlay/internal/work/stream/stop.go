@@ -128,7 +128,7 @@ func (c *Catalog) Dropped(ctx context.Context, name string) error {
 // continues reports whether a new stream finds results in its table. The error says why it cannot continue them. It looks at the last row
 // only, and the runner at all.
 func (c *Catalog) continues(ctx context.Context, s client.StreamSpec, out client.TableInfo) (bool, error) {
-	q, err := Question(s)
+	q, err := ParseQuery(s)
 	if parsed := err == nil; !parsed || out.Next <= 1 {
 		return false, nil // the note will say what is wrong with the query
 	}
@@ -157,7 +157,7 @@ func (c *Catalog) continues(ctx context.Context, s client.StreamSpec, out client
 
 // differs says in which way a new stream has other windows than the stopped one. It returns "" if they have the same.
 func (was *stopped) differs(q *live.Question, timeColumn string) string {
-	old, err := Question(was.Spec)
+	old, err := ParseQuery(was.Spec)
 	switch {
 	case err != nil:
 		return ""

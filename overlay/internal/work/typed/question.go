@@ -9,8 +9,8 @@ import (
 	"github.com/chorus-net/chorus/compute/sql"
 )
 
-// Question returns the functions as one that questions in SQL call. Keys and values are text there, which has the encoding of values.
-func (m *MapReduce[K, V, Out]) Question() sql.Function {
+// SQLFunction returns the functions as one that SQL queries call. Keys and values are text there, which has the encoding of values.
+func (m *MapReduce[K, V, Out]) SQLFunction() sql.Function {
 	return sql.GoFunc(func(ctx context.Context, text string, emit func(key, value string)) error {
 		var failed error
 		err := m.Map(ctx, "", shuffle.Record{Data: []byte(text)}, func(key K, value V) {

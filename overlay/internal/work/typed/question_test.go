@@ -8,8 +8,8 @@ import (
 	"github.com/chorus-net/chorus/compute/shuffle"
 )
 
-// A question in SQL has texts where the functions have other types.
-func TestQuestion(t *testing.T) {
+// An SQL query has texts where the functions have other types.
+func TestSQLFunction(t *testing.T) {
 	m := MapReduce[int, float64, []float64]{
 		Map: func(_ context.Context, _ string, r shuffle.Record, emit func(int, float64)) error {
 			emit(-len(r.Data), 0.5)
@@ -29,7 +29,7 @@ func TestQuestion(t *testing.T) {
 		"R\x02-3\x021\x040.5\x00": "\x02-3\x06[-1.5]\x80\x00",
 		"R\x02-3\x02x\x00":        "",
 	} {
-		if out, err := m.Question().Call(t.Context(), []byte(input)); string(out) != want || (err == nil) != (want != "") {
+		if out, err := m.SQLFunction().Call(t.Context(), []byte(input)); string(out) != want || (err == nil) != (want != "") {
 			t.Errorf("%q: %q %v, want %q", input, out, err, want)
 		}
 	}
