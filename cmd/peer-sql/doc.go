@@ -95,7 +95,7 @@
 // in a partition comes without files, and with its columns. If a move has "spread": true, then several tasks may get some of that
 // table's rows of a partition each, together with all rows that the other tables have there.
 //
-// A table may come with "key", the column by which its rows are divided into parts: see alike.go. If such columns join the tables of the
+// A table may come with "key", the column by which its rows are divided into parts: see partitioned.go. If such columns join the tables of the
 // query, or it groups by one, then the answer may also have a plan in "alike" that needs no first step. Each task gets the same parts of the
 // tables in its list "alike". With "split": P and "by", a column, peer-sql divides the rows of a query into such parts.
 //

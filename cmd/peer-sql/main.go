@@ -51,7 +51,7 @@ type inputs struct {
 	Whole       bool    `json:"whole"`  // with Divide: a query that cannot be divided has a plan with one part
 	Split       int     `json:"split"`  // the rows go to so many partitions by their first column: see engine.split
 	Key         string  `json:"key"`    // with Split: the column whose heaviest value is found
-	By          string  `json:"by"`     // with Split: the column by which the rows are divided, if the first one is no hash: see alike.go
+	By          string  `json:"by"`     // with Split: the column by which the rows are divided, if the first one is no hash: see partitioned.go
 
 	Threads int `json:"threads"` // as many may answer the query, if the rows are the same each time; 0: one, with the groups in any order
 }
@@ -63,7 +63,7 @@ type table struct {
 	// Columns are those of a table without files, which has no rows.
 	Columns []column `json:"columns,omitempty"`
 	Runs    []run    `json:"runs,omitempty"` // if any, the files differ, and are cast to Columns
-	Key     string   `json:"key,omitempty"`  // the column by which its rows are divided into parts: see alike.go
+	Key     string   `json:"key,omitempty"`  // the column by which its rows are divided into parts: see partitioned.go
 	Paths   *paths   `json:"paths,omitempty"`
 }
 

@@ -60,7 +60,7 @@ type (
 		Name    string   `json:"name"`
 		Files   []string `json:"files"`
 		Columns []Column `json:"columns,omitempty"` // of a table without files
-		Key     string   `json:"key,omitempty"`     // the column by which its rows are divided: see alike.go
+		Key     string   `json:"key,omitempty"`     // the column by which its rows are divided: see partitioned.go
 		Paths   *paths   `json:"paths,omitempty"`
 
 		// Runs, if any, say which files have other columns than Columns. uniform writes them anew with these.
