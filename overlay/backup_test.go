@@ -275,7 +275,7 @@ func TestRestoreHomes(t *testing.T) {
 
 	again, _ := restored(RestoreSpec{})
 	wantValues(t, again, map[string]string{"key": "value", own: "signed"})
-	if again.mesh.Ring.ID != n.mesh.Ring.ID || again.ID() == n.ID() || !again.access.Door.HasRingKey() {
+	if again.mesh.Ring.ID != n.mesh.Ring.ID || again.ID() == n.ID() || !again.access.Gate.HasRingKey() {
 		t.Errorf("peer %s is in ring %+v", again.ID(), again.mesh.Ring)
 	}
 	friend, err := inClosed(t, again, func(*Config) {})

@@ -122,8 +122,8 @@ type Config struct {
 	Logger *slog.Logger
 
 	now         func() time.Time // what the gate of a closed ring, and a voter asked to settle deletes, take for the time; nil: time.Now
-	decreeEvery time.Duration    // between comparisons of decrees; zero: 10 s
-	compareWith chord.PeerID     // whose decrees are compared with this peer's; zero: of a random one
+	gossipEvery time.Duration    // between comparisons of revocations; zero: 10 s
+	compareWith chord.PeerID     // whose revocations are compared with this peer's; zero: of a random one
 	chunkTimes  blob.ChunkTimes  // of large values; zero: as they are for everybody
 	watchStall  time.Duration    // zero: a minute
 	engine      stream.Engine    // answers the queries of streams; nil: peer-sql

@@ -27,9 +27,9 @@ func TestPassExpires(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ada := nodes[0].access.Door
+	ada := nodes[0].access.Gate
 	now := ada.Now()
-	chain, err := ada.IssuePass(passes.Link{Key: brief.access.Door.Key, Right: passes.Right{Role: passes.Member}, Issued: now, Expires: now.Add(time.Hour)})
+	chain, err := ada.IssuePass(passes.Link{Key: brief.access.Gate.Key, Right: passes.Right{Role: passes.Member}, Issued: now, Expires: now.Add(time.Hour)})
 	if err != nil {
 		t.Fatal(err)
 	}

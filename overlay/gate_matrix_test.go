@@ -59,7 +59,7 @@ func sealed(t *testing.T, n *Node, key passes.Key, role passes.Role, edit func(*
 	if edit != nil {
 		edit(&l)
 	}
-	c, err := n.access.Door.Chain.Extend(n.mesh.Ring.ID, l, n.access.Door.Sign)
+	c, err := n.access.Gate.Chain.Extend(n.mesh.Ring.ID, l, n.access.Gate.Sign)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func credentials() []credential {
 			}
 			return sealed(t, n, key, passes.Member, nil)
 		}},
-		{"another's", rpc.RoleNone, func(t *testing.T, n *Node, _ passes.Key) []byte { return n.access.Door.Pass() }},
+		{"another's", rpc.RoleNone, func(t *testing.T, n *Node, _ passes.Key) []byte { return n.access.Gate.Pass() }},
 		{"of another ring", rpc.RoleNone, func(t *testing.T, _ *Node, key passes.Key) []byte {
 			ring, private, err := bootstrap.NewClosedRing("other", 16, 3, 8, time.Now())
 			if err != nil {

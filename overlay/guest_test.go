@@ -327,7 +327,7 @@ func TestGuestOutlivesContacts(t *testing.T) {
 	if err := g.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Join(ctx, Config{Home: home, decreeEvery: gossip})
+	again, err := Join(ctx, Config{Home: home, gossipEvery: gossip})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite golden files")
 // are part of the protocol.
 func TestRegistry(t *testing.T) {
 	n := newParts(Config{PlainChord: true})
-	n.access.Door = new(access.Door)
+	n.access.Gate = new(access.Gate)
 	checkRegistry(t, n.registry().List())
 }
 

@@ -30,14 +30,14 @@ func joinOld(t *testing.T, founders int, cfg Config) []*Node {
 // remember makes a peer believe that the ring is two days old, and that some peers founded it.
 func remember(n *Node, founders []*Node) {
 	then := time.Now().Add(-48 * time.Hour)
-	n.replica.Stays.Mu.Lock()
-	defer n.replica.Stays.Mu.Unlock()
-	n.replica.Stays.Created = then
+	n.replica.Tenure.Mu.Lock()
+	defer n.replica.Tenure.Mu.Unlock()
+	n.replica.Tenure.Created = then
 	if len(founders) > 0 {
-		n.replica.Stays.Book = bootstrap.NewStays(time.Hour)
+		n.replica.Tenure.Book = bootstrap.NewStays(time.Hour)
 	}
 	for _, other := range founders {
-		n.replica.Stays.Book.Came(other.mesh.Self.Peer, then)
+		n.replica.Tenure.Book.Came(other.mesh.Self.Peer, then)
 	}
 	n.placement.Kick()
 }

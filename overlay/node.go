@@ -199,15 +199,15 @@ func (n *Node) openHost(ctx context.Context) (err error) {
 		Profile: p2p.Profile(n.cfg.Profile), Given: n.mesh.Given, Metrics: n.report.Meter.Registerer(), MaxMemory: n.cfg.MaxMemory, MaxFiles: n.cfg.MaxFiles,
 		Panics: n.mesh.Panics,
 	}
-	if n.access.Door != nil {
-		cfg.Gate = n.access.Door
+	if n.access.Gate != nil {
+		cfg.Gate = n.access.Gate
 		n.access.OpenGossip()
 	}
 	if n.mesh.Host, err = p2p.New(ctx, cfg); err != nil {
 		return access.ListenError(err)
 	}
-	n.mesh.Host.OnTwin(n.clone.Sighted)
-	if n.access.Door != nil {
+	n.mesh.Host.OnClone(n.clone.Sighted)
+	if n.access.Gate != nil {
 		return nil // it introduces itself to nobody
 	}
 	about, err := n.mesh.Ring.Marshal()
@@ -231,7 +231,7 @@ func (n *Node) openParts(ctx context.Context, contacts []bootstrap.Contact) (fir
 	}
 	n.mesh.Seen.Init()
 	core := n.cfg.core
-	core.Wary = n.access.Door == nil
+	core.Wary = n.access.Gate == nil
 	return first, n.ring.Open(ctx, contacts, core, n.viewChanged)
 }
 
@@ -239,8 +239,8 @@ func (n *Node) openParts(ctx context.Context, contacts []bootstrap.Contact) (fir
 // its disk is as new as what it has confirmed.
 func (n *Node) enter(ctx context.Context, contacts []bootstrap.Contact, first bool) error {
 	ids := n.mesh.IntroduceContacts(contacts)
-	if twin := n.clone.Find(ctx, ids); twin != nil {
-		return n.clone.Refusal(twin)
+	if clone := n.clone.Find(ctx, ids); clone != nil {
+		return n.clone.Refusal(clone)
 	}
 	ids = n.mesh.ResponsiveFirst(ctx, ids)
 	if err := n.rollback.Check(ctx, ids); err != nil {
@@ -274,7 +274,7 @@ func (n *Node) enter(ctx context.Context, contacts []bootstrap.Contact, first bo
 			return access.HomeError(err)
 		}
 	}
-	n.replica.Stays.Update(n.mesh.View())
+	n.replica.Tenure.Update(n.mesh.View())
 	// Those that are down would be waited for one by one.
 	n.kv.PrefetchConfigs(ctx, slices.DeleteFunc(slices.Concat(ids, n.mesh.Others()), func(id chord.PeerID) bool { return !n.mesh.Host.Connected(id) }))
 	return n.ring.EnterPlain(ctx, ids)
@@ -324,7 +324,7 @@ func (n *Node) followView(ctx context.Context) {
 }
 
 func (n *Node) peersChanged(v *chord.View) {
-	n.replica.Stays.Update(v)
+	n.replica.Tenure.Update(v)
 	lost, found, back := n.mesh.Seen.Update(v)
 	n.ring.Healer.Update(lost, found, back)
 	if n.job.IsReady() { // until then it takes no tasks from others

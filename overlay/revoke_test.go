@@ -19,7 +19,7 @@ import (
 )
 
 // gossiping makes peers compare decrees often.
-func gossiping(c *Config) { c.decreeEvery = gossip }
+func gossiping(c *Config) { c.gossipEvery = gossip }
 
 const gossip = 200 * time.Millisecond
 
@@ -92,7 +92,7 @@ func TestRevoke(t *testing.T) {
 // An inviter that nobody told of a revocation hears of it before it redeems a token that this voids.
 func TestRedeemHearsNews(t *testing.T) {
 	t.Parallel()
-	quiet := func(c *Config) { c.decreeEvery = time.Hour }
+	quiet := func(c *Config) { c.gossipEvery = time.Hour }
 	nodes := closedRing(t, 3, quiet)
 	inviter, err := inClosed(t, nodes[0], func(c *Config) {
 		quiet(c)
@@ -112,14 +112,14 @@ func TestRedeemHearsNews(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	decree, err := inviter.access.Door.Revoke(key, nil)
+	decree, err := inviter.access.Gate.Revoke(key, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := inviter.access.Door.Learn(t.Context(), []passes.Decree{decree}); err != nil {
+	if _, err := inviter.access.Gate.Learn(t.Context(), []passes.Decree{decree}); err != nil {
 		t.Fatal(err)
 	}
-	if nodes[0].access.Door.Revoked(key) {
+	if nodes[0].access.Gate.Revoked(key) {
 		t.Fatal("the first peer knows already")
 	}
 	_, joiner, err := newPeerKey()
@@ -147,7 +147,7 @@ func TestRevokeRefuses(t *testing.T) {
 	}
 	wait.For(t, "all know the inviter", func() bool {
 		for _, n := range append(nodes, inviter) {
-			if n.access.Door.Digest() != nodes[0].access.Door.Digest() || !n.access.Door.IsInviter(inviter.access.Door.Key, nil) {
+			if n.access.Gate.Digest() != nodes[0].access.Gate.Digest() || !n.access.Gate.IsInviter(inviter.access.Gate.Key, nil) {
 				return false
 			}
 		}
@@ -248,7 +248,7 @@ func TestRotateLosesNoCall(t *testing.T) {
 			}
 		})
 	}
-	old := nodes[0].access.Door.Authority.Root()
+	old := nodes[0].access.Gate.Authority.Root()
 	r, err := nodes[0].RotateKey(t.Context(), time.Hour)
 	if err != nil || r.Inviters != 1 {
 		t.Fatalf("%+v, %v", r, err)
@@ -260,22 +260,22 @@ func TestRotateLosesNoCall(t *testing.T) {
 	all := func(what string, cond func(*Node) bool) {
 		for i, n := range nodes {
 			wait.For(t, fmt.Sprintf("peer %d: %s", i, what), func() bool {
-				n.access.Door.Mu.RLock()
-				defer n.access.Door.Mu.RUnlock()
+				n.access.Gate.Mu.RLock()
+				defer n.access.Gate.Mu.RUnlock()
 				return cond(n)
 			})
 		}
 	}
-	all("knows the new key", func(n *Node) bool { return n.access.Door.Authority.Root() != old })
+	all("knows the new key", func(n *Node) bool { return n.access.Gate.Authority.Root() != old })
 	more()
 	late, err := inClosed(t, nodes[0], clocked)
 	if err != nil {
 		t.Fatalf("a newcomer in the first half of the overlap: %v", err)
 	}
 	nodes = append(nodes, late)
-	all("shows the old key still", func(n *Node) bool { return n.access.Door.Chain.Root == old })
+	all("shows the old key still", func(n *Node) bool { return n.access.Gate.Chain.Root == old })
 	ahead.Store(int64(40 * time.Minute))
-	all("is under the new key", func(n *Node) bool { return n.access.Door.Chain.Root != old })
+	all("is under the new key", func(n *Node) bool { return n.access.Gate.Chain.Root != old })
 	more()
 	ahead.Store(int64(2 * time.Hour)) // certificates show the old key's passes still
 	late, err = inClosed(t, nodes[0], clocked)
@@ -317,14 +317,14 @@ func TestRotateWhileAway(t *testing.T) {
 	}
 	ahead.Store(int64(2 * time.Hour))
 	wait.For(t, "the others are under the new key", func() bool {
-		return nodes[0].access.Door.Renewed() && nodes[1].access.Door.Renewed()
+		return nodes[0].access.Gate.Renewed() && nodes[1].access.Gate.Renewed()
 	})
 	back, err := inClosed(t, nodes[0], func(c *Config) { clocked(c); c.Home, c.Engine, c.Peers = home, "memory", nil })
 	if err != nil {
 		t.Fatal(err)
 	}
 	wait.For(t, "it is back", func() bool {
-		return reaches(t, back, nodes[1]) && reaches(t, nodes[0], back) && back.access.Door.Renewed()
+		return reaches(t, back, nodes[1]) && reaches(t, nodes[0], back) && back.access.Gate.Renewed()
 	})
 }
 

@@ -20,7 +20,7 @@ func (c Config) share() ring.Share {
 func (c Config) access() access.Config {
 	return access.Config{
 		Peers: c.Peers, Name: c.Name, Create: c.Create, Open: c.Open, Ring: c.Ring, Shards: c.Shards, Replicas: c.Replicas, Successors: c.Successors,
-		Host: c.Host, Network: c.Network, GossipEvery: c.decreeEvery, GossipWith: c.compareWith,
+		Host: c.Host, Network: c.Network, GossipEvery: c.gossipEvery, GossipWith: c.compareWith,
 	}
 }
 

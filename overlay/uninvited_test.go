@@ -49,7 +49,7 @@ func TestUninvited(t *testing.T) {
 	good := invite(t, n, client.InviteSpec{}).Token
 	foreign := invite(t, other, client.InviteSpec{}).Token
 	ahead.Store(int64(time.Hour)) // short has expired
-	chain := n.access.Door.Pass()
+	chain := n.access.Gate.Pass()
 
 	refused := make(map[string]int)
 	for i := range attempts {
@@ -80,7 +80,7 @@ func TestUninvited(t *testing.T) {
 		}
 		refused[a.Refusal.Code]++
 		if len(r.Pass) > 0 {
-			if role, err := n.access.Door.Check(id, r.Pass); err == nil {
+			if role, err := n.access.Gate.Check(id, r.Pass); err == nil {
 				t.Fatalf("attempt %d, of kind %d, passes the gate as %s", i, kind, role)
 			}
 		}
@@ -101,7 +101,7 @@ func admit(t *testing.T, n *Node, id chord.PeerID, r bootstrap.AdmissionRequest)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := bootstrap.ParseAdmission(n.access.Door.Admit(id, request))
+	a, err := bootstrap.ParseAdmission(n.access.Gate.Admit(id, request))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ const (
 	newborn = 10
 )
 
-// Stays says how long peers have been in the ring. It is what the peer that plans has seen
+// Stays gives the tenure of peers: how long they have been in the ring. It is what the peer that plans has seen
 // itself, since others could claim anything. With the zero value all peers count as elders.
 type Stays struct {
 	// Of returns how long a peer has stayed; nil: for ever, whoever it is.
@@ -27,8 +27,8 @@ type Stays struct {
 
 // has reports whether v has stayed for a time, or for three quarters of the ring's life if
 // that is less. So the founders of a ring have stayed long enough at any time.
-func (s Stays) has(v Voter, stay time.Duration) bool {
-	return s.Of == nil || s.Of(v) >= min(stay, s.Ring/4*3)
+func (s Stays) has(v Voter, tenure time.Duration) bool {
+	return s.Of == nil || s.Of(v) >= min(tenure, s.Ring/4*3)
 }
 
 // Proven reports whether v is past its trial.
@@ -50,11 +50,11 @@ func (s Stays) VotesIn(next []Voter, n int) time.Duration {
 	}
 	in := make([]time.Duration, len(next))
 	for i, v := range next {
-		stay := s.Of(v)
-		in[i] = longTrials*s.Trial - stay
+		tenure := s.Of(v)
+		in[i] = longTrials*s.Trial - tenure
 		if len(next)%2 == 1 || len(next) >= n {
-			// Three quarters of the ring's life are enough, while both grow: stay+x = 3/4*(Ring+x).
-			in[i] = min(in[i], 3*s.Ring-4*stay)
+			// Three quarters of the ring's life are enough, while both grow: tenure+x = 3/4*(Ring+x).
+			in[i] = min(in[i], 3*s.Ring-4*tenure)
 		}
 	}
 	slices.Sort(in)

@@ -29,7 +29,7 @@ func (a *Authority) Learn(list []Decree) (fresh []Decree, err error) {
 			return fresh, err
 		}
 		if len(later) == len(list) {
-			return fresh, errors.Join(err, fmt.Errorf("%d decrees: %w", len(later), ErrRoot))
+			return fresh, errors.Join(err, fmt.Errorf("%d revocations or key changes: %w", len(later), ErrRoot))
 		}
 		list = later
 	}
@@ -42,7 +42,7 @@ func (a *Authority) Apply(d Decree) (changed bool, err error) {
 		return false, nil
 	}
 	if err := a.check(d); err != nil {
-		return false, fmt.Errorf("decree: %w", err)
+		return false, fmt.Errorf("revocation or key change: %w", err)
 	}
 	switch d.Kind {
 	case Rotate:
@@ -56,7 +56,7 @@ func (a *Authority) Apply(d Decree) (changed bool, err error) {
 		changed, err = a.revoke(d)
 	}
 	if err != nil {
-		return false, fmt.Errorf("decree: %w", err)
+		return false, fmt.Errorf("revocation or key change: %w", err)
 	}
 	return changed, nil
 }

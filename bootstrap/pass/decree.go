@@ -22,7 +22,7 @@ const MaxDecrees = 4096
 // maxDecree is the size of the largest encoded decree, in bytes.
 const maxDecree = 1 + 1 + 32 + 8 + 34 + linkSize + 2*64
 
-// Decree is a signed statement about who may be in the ring, which all peers obey.
+// Decree is a revocation or a key change: a signed statement about who may be in the ring, which all peers obey.
 type Decree struct {
 	Kind   Kind
 	Key    Key
@@ -56,7 +56,7 @@ func RotateTo(ring [32]byte, root, next Key, now, until time.Time, old, fresh Si
 		return Decree{}, err
 	}
 	if d.Proof, err = fresh.make(d.message(ring)); err != nil {
-		return Decree{}, fmt.Errorf("sign decree: %w", err)
+		return Decree{}, fmt.Errorf("sign revocation or key change: %w", err)
 	}
 	return d, nil
 }
@@ -68,7 +68,7 @@ func (d Decree) sign(ring [32]byte, sign Sign) (Decree, error) {
 		d.Signature, err = sign.make(d.message(ring))
 	}
 	if err != nil {
-		return Decree{}, fmt.Errorf("sign decree: %w", err)
+		return Decree{}, fmt.Errorf("sign revocation or key change: %w", err)
 	}
 	return d, nil
 }
@@ -105,7 +105,7 @@ func (d Decree) validate() error {
 	case d.Kind == Rotate && d.Until.After(d.Issued) && len(d.Signer.Links) == 0 && d.Key != d.Signer.Root:
 		return nil
 	default:
-		return fmt.Errorf("%w: a decree of kind %d with these fields", ErrMalformed, d.Kind)
+		return fmt.Errorf("%w: a revocation or key change of kind %d with these fields", ErrMalformed, d.Kind)
 	}
 }
 
@@ -126,7 +126,7 @@ func (d Decree) Append(b []byte) []byte {
 // ParseDecree undoes Append. Nothing in the result is verified. Its errors wrap ErrMalformed.
 func ParseDecree(b []byte) (Decree, error) {
 	in := decoder{b: b}
-	in.format("decree")
+	in.format("revocation or key change")
 	d := Decree{Kind: Kind(in.byte()), Key: in.key(), Issued: in.time(), Until: in.time(), Signer: in.chain(), Signature: in.signature()}
 	if d.Kind == Rotate {
 		d.Proof = in.signature()
@@ -136,7 +136,7 @@ func ParseDecree(b []byte) (Decree, error) {
 		err = d.validate()
 	}
 	if err != nil {
-		return Decree{}, fmt.Errorf("parse decree: %w", err)
+		return Decree{}, fmt.Errorf("parse revocation or key change: %w", err)
 	}
 	return d, nil
 }
@@ -160,10 +160,10 @@ func ParseDecrees(b []byte) ([]Decree, error) {
 	var list []Decree
 	for len(b) > 0 {
 		if len(list) == MaxDecrees {
-			return nil, fmt.Errorf("parse decrees: %w", ErrFull)
+			return nil, fmt.Errorf("parse revocations and key changes: %w", ErrFull)
 		}
 		if len(b) < 2 || len(b)-2 < int(b[0])<<8|int(b[1]) {
-			return nil, fmt.Errorf("parse decrees: %w: ends early", ErrMalformed)
+			return nil, fmt.Errorf("parse revocations and key changes: %w: ends early", ErrMalformed)
 		}
 		n := int(b[0])<<8 | int(b[1])
 		d, err := ParseDecree(b[2 : 2+n])

@@ -83,7 +83,7 @@ func (a *Authority) makeRoom(d Decree) error {
 	rings := a.byRings + len(a.inviters)
 	switch {
 	case d.byRing() && rings >= most:
-		return fmt.Errorf("%w decrees of the ring's key", ErrFull)
+		return fmt.Errorf("%w revocations and key changes signed by the ring's key", ErrFull)
 	case d.byRing() && rings+a.byInviters >= most:
 		a.drop(a.newest(func(Decree) bool { return true }))
 	case d.byRing():
@@ -95,7 +95,7 @@ func (a *Authority) makeRoom(d Decree) error {
 		a.drop(last)
 	case a.byInviters >= min(maxByInviters, most-rings):
 		if a.byInviters == 0 {
-			return fmt.Errorf("%w decrees of the ring's key", ErrFull)
+			return fmt.Errorf("%w revocations and key changes signed by the ring's key", ErrFull)
 		}
 		last := a.newest(func(Decree) bool { return true })
 		if !issuedBefore(d, last) {

@@ -20,16 +20,16 @@ func TestCopiedHome(t *testing.T) {
 	if code := bob.signal(syscall.SIGTERM); code != 0 {
 		t.Fatalf("SIGTERM: exit %d\n%s", code, bob.Log())
 	}
-	twin := &shell{t: t, home: filepath.Join(filepath.Dir(ada.home), "twin")}
-	if err := os.CopyFS(twin.home, os.DirFS(bob.home)); err != nil {
+	clone := &shell{t: t, home: filepath.Join(filepath.Dir(ada.home), "clone")}
+	if err := os.CopyFS(clone.home, os.DirFS(bob.home)); err != nil {
 		t.Fatal(err)
 	}
 	// What is copied by other means keeps its mode.
-	if err := os.Chmod(filepath.Join(twin.home, "identity.key"), 0o600); err != nil {
+	if err := os.Chmod(filepath.Join(clone.home, "identity.key"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	bob = bob.start("--name", "bob")
 	agreed(t, []*process{ada, bob})
-	twin.run("run", "--listen", "/ip4/127.0.0.1/tcp/0", "--join", ada.addr).fails(client.CodeTwin, "identity", "fix: ")
+	clone.run("run", "--listen", "/ip4/127.0.0.1/tcp/0", "--join", ada.addr).fails(client.CodeTwin, "identity", "fix: ")
 	agreed(t, []*process{ada, bob})
 }

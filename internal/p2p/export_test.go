@@ -81,8 +81,8 @@ var RankDials = rankDials
 // PathOf is pathOf, for tests.
 var PathOf = pathOf
 
-// Doors is tcpPorts, for tests.
-var Doors = tcpPorts
+// TCPPorts is tcpPorts, for tests.
+var TCPPorts = tcpPorts
 
 // ReadMessage and WriteMessage are readMessage and writeMessage, for tests.
 var (

@@ -32,7 +32,7 @@ type Host struct {
 	admit  *admission  // nil in an open ring
 	ranges *ranges     // which addresses are announced and dialled; nil unless own
 	reach  *reach      // whether others can connect to this host; nil if it listens on loopback only, and unless own
-	twins  *twins      // finds other processes with this host's identity
+	clones *clones     // finds other processes with this host's identity
 	places ownPlaces
 	kad    *dht.IpfsDHT // nil if it is turned off
 	calls  protocol.ID  // the protocol of streams for calls
@@ -95,7 +95,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	}
 	// A host that was passed in has its key in its own books, and perhaps no Config.Key.
 	h.key = h.host.Peerstore().PrivKey(h.host.ID())
-	h.twins = newTwins(h, prefix) // Close needs it, also if Kademlia does not start
+	h.clones = newClones(h, prefix) // Close needs it, also if Kademlia does not start
 	if !cfg.DisableKad {
 		var err error
 		if h.kad, err = newKad(&kadHost{Host: h.host, meter: &h.kadBytes, member: h.isMember, budget: h.budgetOf, ctx: h.ctx}, prefix); err != nil {
@@ -107,7 +107,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 		h.watchCount()
 	}
 	h.handle(h.calls, h.accept)
-	h.handle(h.twins.protocol, h.twins.serve)
+	h.handle(h.clones.protocol, h.clones.serve)
 	if h.admit != nil {
 		h.handle(h.forwards, h.serveForwarded)
 		h.admit.host.Store(h)
@@ -276,7 +276,7 @@ func (h *Host) Close() error {
 		h.end = within(closeTimeout, func() error {
 			streams := h.shut()
 			h.host.RemoveStreamHandler(h.calls)
-			h.host.RemoveStreamHandler(h.twins.protocol)
+			h.host.RemoveStreamHandler(h.clones.protocol)
 			var wg sync.WaitGroup
 			for _, s := range streams {
 				wg.Go(func() { _ = s.conn.Close() })

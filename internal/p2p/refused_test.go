@@ -48,7 +48,7 @@ func TestRefusedOnlyTCP(t *testing.T) {
 }
 
 // The TCP ports that tell whether a peer is there follow from its addresses.
-func TestDoors(t *testing.T) {
+func TestTCPPorts(t *testing.T) {
 	for addrs, want := range map[string]string{
 		"/ip4/10.0.0.1/tcp/7 /ip4/10.0.0.1/udp/7/quic-v1":                          "[10.0.0.1:7] 250ms true",
 		"/ip4/10.0.0.1/tcp/7 /ip4/127.0.0.1/tcp/7":                                 "[10.0.0.1:7 127.0.0.1:7] 250ms true",
@@ -68,7 +68,7 @@ func TestDoors(t *testing.T) {
 			}
 			list = append(list, a)
 		}
-		ports, patience, ok := p2p.Doors(list)
+		ports, patience, ok := p2p.TCPPorts(list)
 		if got := fmt.Sprint(ports, patience, ok); got != want {
 			t.Errorf("%s: %s, want %s", addrs, got, want)
 		}

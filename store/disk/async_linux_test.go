@@ -27,7 +27,7 @@ func TestDatasyncAsync(t *testing.T) {
 			}
 			defer f.Close()
 			for range 5 {
-				if _, err := f.Write(make([]byte, annexFrom+i)); err != nil {
+				if _, err := f.Write(make([]byte, minLargeRecord+i)); err != nil {
 					t.Error(err)
 				}
 				if err := datasyncAsync(f); err != nil {

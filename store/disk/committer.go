@@ -159,7 +159,7 @@ func (c *committer) commit() error {
 		return nil
 	}
 	for i, ch := range c.changes {
-		c.ops[i].replacesLarge = ch.lost || ch.old.bytes >= annexFrom
+		c.ops[i].replacesLarge = ch.lost || ch.old.bytes >= minLargeRecord
 	}
 	if !c.totalsRemoved {
 		c.ops = append(c.ops, op{key: totalsKey})
@@ -210,7 +210,7 @@ func (c *committer) plan() {
 	clear(c.index)
 	c.ops, c.changes, c.growth = c.ops[:0], c.changes[:0], 0
 	room := c.room()
-	if c.s.known.full() {
+	if c.s.filter.full() {
 		c.s.startLearning()
 	}
 	for _, r := range c.group {
@@ -296,7 +296,7 @@ func (c *committer) current(r *request) (change, error) {
 		return c.changes[at], nil
 	}
 	c.reader.change, c.reader.needsView = change{record: true, shard: r.shard}, r.kind == remove
-	if c.s.known.lacks(r.key) {
+	if c.s.filter.lacks(r.key) {
 		return c.reader.change, nil
 	}
 	if _, err := c.engine.view(r.key, c.reader.readFunc); errors.Is(err, ErrCorrupt) {
@@ -345,7 +345,7 @@ func (c *committer) set(key string, value []byte, ch change) {
 		return
 	}
 	if ch.record {
-		c.s.known.add(key)
+		c.s.filter.add(key)
 	}
 	c.index[key] = len(c.ops)
 	c.ops = append(c.ops, op{key: key, value: value})
@@ -423,7 +423,7 @@ func (c *committer) reopen(failed bool) error {
 	}
 	c.engine, s.engine, c.failed, c.tries = e, e, false, 0
 	c.count()
-	if failed && s.known.wanting() {
+	if failed && s.filter.wanting() {
 		s.startLearning() // what was under way ended when the engine was closed
 	}
 	return nil

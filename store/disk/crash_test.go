@@ -58,7 +58,7 @@ func childWrites(s *Store) {
 				full := fmt.Sprintf("%d/%d/%d", os.Getpid(), caller, i)
 				size := 100 + i%2000
 				if i%8 == 0 {
-					size += annexFrom
+					size += minLargeRecord
 				}
 				shard, b := record(full, 1, full+strings.Repeat(".", size))
 				_, err := s.Apply(context.Background(), shard, b)

@@ -18,12 +18,12 @@
 //
 //	Store.Queue   checks the record, and puts a request into the queue
 //	committer     takes what waits there, and decides what of it is newer than what is on disk
-//	annexed       appends large values to the annex, and has a pointer written in their place
+//	splitEngine   appends large values to the value log, and has a pointer written in their place
 //	journal       has the commit on disk; the caller gets its answer now
 //	applier       brings it to Badger, with others, a moment later
 //
 // A read goes down the same way: it finds what the applier has not brought to Badger yet, or else what
-// Badger has, and annexed follows the pointers.
+// Badger has, and splitEngine follows the pointers.
 //
 // # One writer commits in groups
 //
@@ -63,7 +63,7 @@
 // Badger4 is the default engine. On Linux a commit first goes to a journal, is synced there, and is
 // answered. Badger gets it up to 50 ms later, with others, unsynced. So a write waits for one
 // sync of one file, whose blocks are on the disk already. Badger with SyncWrites would sync two
-// files for each commit: a value log that is empty, and a log whose blocks are new. Callers would
+// files for each commit: its vlog, which is empty, and a log whose blocks are new. Callers would
 // also wait for its write path.
 //
 // What Badger has in tables is on disk. Open gives Badger again what came after that, which is up to
@@ -87,32 +87,33 @@
 //     remain that concern its own tables: an impossible order of keys, or a log file that cannot be
 //     removed. What is known to trip the others is taken care of. A torn tail opens. A failed
 //     write, after which it would write at the wrong place, leads to a new opening. The copy of
-//     everything that its value log keeps is collected by the amount written.
+//     everything that its vlog keeps is collected by the amount written.
 //   - Memory is the twin of both, for tests and simulations.
 //
 // # Large records
 //
-// Records of 32 KiB and more are appended once to files beside the engine, the annex, and the
+// Records of 32 KiB and more are appended once to files beside the engine, the value log, and the
 // engine keeps a pointer. An LSM tree would write them to its log, to a table, and to another table
 // at each level that they sink to.
 //
 // They are synced before the pointer is committed or, where there is a journal, at the same time.
 // In that case Open takes back a last commit that lacks one of them, as nobody was told of it. The
 // kernel runs these syncs asynchronously, so that no processor of the Go runtime waits for them. Both
-// engines have the annex. Badger's own value log would not do: it says nothing when a sync of it
+// engines have the value log. It is this package's own, and lies in the folder annex. Badger has a value log
+// too, which these comments call its vlog. That would not do: it says nothing when a sync of it
 // fails, writes to mapped memory, and learns what is garbage only when tables are compacted, which
 // takes gigabytes if they hold pointers alone.
 //
-// A file of the annex is collected when less than half of it is live. Commits carry the live
+// A file of the value log is collected when less than half of it is live. Commits carry the live
 // records elsewhere, as much as they wrote or made garbage of themselves, and the committer goes on
-// with it when nothing comes for 20 ms. So at most half of the annex is garbage, and
+// with it when nothing comes for 20 ms. So at most half of the value log is garbage, and
 // Options.Segment more. Files that nothing points to are removed at once.
 //
-// Plain values of 1 KiB and more, which logs write and drop all the time, have an annex of their own behind the
+// Plain values of 1 KiB and more, which logs write and drop all the time, have a value log of their own behind the
 // journal of Badger 4. Commits do not wait for it, and the entries of logs have segments of their own, which are
 // removed as a whole: see engine_plain.go.
 //
-// Format 2 of the folder has the annex and the journal. A folder of format 1 becomes one of format
+// Format 2 of the folder has the value log and the journal. A folder of format 1 becomes one of format
 // 2 when it is opened, and keeps its large records where they are until they are written anew.
 //
 // # Damage
@@ -124,7 +125,7 @@
 //
 // Tables and logs are verified before an engine opens them, since neither Badger can be trusted
 // with damaged files. If one is damaged other than by a torn tail, Open returns ErrCorrupt. Of
-// Badger 4 that concerns what it had synced: the rest is in the journal. Files of the annex are not
+// Badger 4 that concerns what it had synced: the rest is in the journal. Files of the value log are not
 // verified, but for what the last commit has there: damage costs single records.
 //
 // Files whose end was cut off look like those of a process that died while it wrote. So the number

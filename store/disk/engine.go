@@ -41,7 +41,7 @@ type engine interface {
 	headroom() int64
 }
 
-// openEngine opens the engine that o names in dir, with its annex beside it. verify has the files checked
+// openEngine opens the engine that o names in dir, with its value log beside it. verify has the files checked
 // first. That can be left out for files that this process wrote a moment ago.
 func openEngine(dir string, o Options, verify bool) (engine, error) {
 	var e engine
@@ -70,14 +70,14 @@ func openEngine(dir string, o Options, verify bool) (engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return openAnnexed(e, filepath.Join(filepath.Dir(dir), annexDir), o)
+	return openSplitEngine(e, filepath.Join(filepath.Dir(dir), valueLogDir), o)
 }
 
 // op is one change of a transaction: it writes value at key, or removes key if value is nil.
 type op struct {
 	key   string
 	value []byte
-	// replacesLarge says that the present value of key may lie in the annex, where it becomes garbage.
+	// replacesLarge says that the present value of key may lie in the value log, where it becomes garbage.
 	replacesLarge bool
 }
 
@@ -91,7 +91,7 @@ const (
 	// maxGroupBytes is how many bytes one transaction may have. Both Badgers refuse one of more than 15% of
 	// a memtable.
 	maxGroupBytes = 1 << 20
-	// maxGroupLarge is how many bytes of large values a transaction may add to the annex. They do not count
+	// maxGroupLarge is how many bytes of large values a transaction may add to the value log. They do not count
 	// for maxGroupBytes.
 	maxGroupLarge = 8 << 20
 	// maxGroupOps is how many changes one transaction may have.

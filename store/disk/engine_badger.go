@@ -30,7 +30,7 @@ type badgerEngine struct {
 
 var _ engine = (*badgerEngine)(nil)
 
-// badgerLog is the size in bytes of a file of the value log. Badger 1.6 writes a copy of everything to this
+// badgerLog is the size in bytes of a file of the vlog. Badger 1.6 writes a copy of everything to this
 // log, which stays until it is collected.
 const badgerLog = 32 << 20
 
@@ -151,7 +151,7 @@ func (e *badgerEngine) walk(prefix, from string, fn func([]byte, func() ([]byte,
 	return nil
 }
 
-// settle starts a garbage collection of the value log in the background, once two files of it were written.
+// settle starts a garbage collection of the vlog in the background, once two files of it were written.
 // The datastore ends a collection when it is closed.
 func (e *badgerEngine) settle(n int) bool {
 	if e.written += n; e.written < 2*badgerLog || !e.collecting.CompareAndSwap(false, true) {
@@ -161,7 +161,7 @@ func (e *badgerEngine) settle(n int) bool {
 	go func() {
 		defer e.collecting.Store(false)
 		if err := e.CollectGarbage(context.Background()); err != nil && !errors.Is(err, badgerds.ErrClosed) {
-			e.log.Debug("collect value log", "err", err)
+			e.log.Debug("collect the vlog of Badger", "err", err)
 		}
 	}()
 	return false

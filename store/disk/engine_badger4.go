@@ -20,7 +20,7 @@ type badger4Engine struct {
 	// applier brings commits from the journal to Badger. It is nil where there is no journal, and Badger
 	// syncs by itself.
 	applier *applier
-	plain   *annexed // keeps large plain values; its engine is Badger alone
+	plain   *splitEngine // keeps large plain values; its engine is Badger alone
 	// logSyncer completes Badger's own sync. It is nil with a journal, or if nothing is synced.
 	logSyncer  *logSyncer
 	log        memtableLog
@@ -62,7 +62,7 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 		}()
 	}
 	if verify {
-		learned, err := verifyBadger4(dir, last, o.known)
+		learned, err := verifyBadger4(dir, last, o.filter)
 		if err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 			return nil, err
 		}
 		if learned && log != nil && len(missing) == 0 { // without a journal, tables may still have been made of logs
-			o.known.learnedAll()
+			o.filter.learnedAll()
 		}
 	}
 	tables, err := filesIn(dir, ".sst")
@@ -108,7 +108,7 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	}
 	if e.applier, err = newApplier(log, missing, last, e); err != nil {
 		e.snaps.clear()
-		e.plain.annex.close()
+		e.plain.valueLog.close()
 		return nil, errors.Join(err, e.Datastore.Close())
 	}
 	return e, nil
@@ -125,7 +125,7 @@ func hasRoomToCompact(dir string, o Options) bool {
 // badger4Options returns the options of the datastore, without compactors and without synced writes.
 func badger4Options() badgerds.Options {
 	opts := badgerds.DefaultOptions
-	opts.GcInterval = 0 // the value log stays empty, see ValueThreshold
+	opts.GcInterval = 0 // the vlog stays empty, see ValueThreshold
 	opts.Options = opts.Options.
 		WithSyncWrites(false).
 		WithDetectConflicts(false). // there is one writer
@@ -176,13 +176,13 @@ func (e *badger4Engine) apply(ops []op) (version uint64, err error) {
 // tabled implements applied. Badger has synced a table and its manifest before it lists the table. It makes tables of
 // whole transactions, in their order. The large plain values that these point to are synced here.
 func (e *badger4Engine) tabled() (version uint64, err error) {
-	if err := e.plain.annex.flush(); err != nil {
+	if err := e.plain.valueLog.flush(); err != nil {
 		return 0, err
 	}
 	for _, t := range e.DB.Tables() {
 		version = max(version, t.MaxVersion)
 	}
-	if version > e.inTables && e.plain.annex.sync {
+	if version > e.inTables && e.plain.valueLog.sync {
 		if err := syncFolder(e.DB.Opts().Dir); err != nil {
 			return 0, err
 		}
@@ -194,7 +194,7 @@ func (e *badger4Engine) tabled() (version uint64, err error) {
 // sync implements applied.
 func (e *badger4Engine) sync() error {
 	return e.plain.sync(func() error {
-		if e.plain.annex.sync {
+		if e.plain.valueLog.sync {
 			return syncLogs(e.DB.Opts().Dir)
 		}
 		return nil
@@ -202,7 +202,7 @@ func (e *badger4Engine) sync() error {
 }
 
 // backlog implements applied.
-func (e *badger4Engine) backlog() bool { return len(e.plain.annex.dead()) > 0 || e.plain.backlog() }
+func (e *badger4Engine) backlog() bool { return len(e.plain.valueLog.dead()) > 0 || e.plain.backlog() }
 
 // tidy implements applied.
 func (e *badger4Engine) tidy() (version uint64, err error) {
@@ -232,7 +232,7 @@ func (e *badger4Engine) view(key string, fn func([]byte) error) (bool, error) {
 	return e.plain.view(key, fn)
 }
 
-// tables4 is Badger 4 alone, without what the journal and the annex have.
+// tables4 is Badger 4 alone, without what the journal and the value log have.
 type tables4 struct{ *badger4Engine }
 
 // commit implements engine.commit. Where there is a journal it syncs nothing, reorders ops, and makes several
@@ -317,7 +317,7 @@ func walkTables(txn *badger.Txn, prefix, from string, fn func([]byte, func() ([]
 
 // walk implements engine.walk. It merges the keys of Badger with the changes that Badger does not have yet.
 func (e *badger4Engine) walk(prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
-	defer e.plain.annex.beginWalk()()
+	defer e.plain.valueLog.beginWalk()()
 	sn, ahead := e.look(prefix, from)
 	defer e.snaps.release(sn)
 	// pass calls fn for the pending changes up to key, or for all if key is nil. It reports whether key
@@ -390,14 +390,14 @@ func (e *badger4Engine) Sync(ctx context.Context, prefix ds.Key) error {
 // Close applies what is in the journal, closes Badger, and notes in the journal that Badger has everything.
 // The next opening then has nothing to apply.
 func (e *badger4Engine) Close() error {
-	defer e.plain.annex.close()
+	defer e.plain.valueLog.close()
 	if e.applier == nil {
 		e.snaps.clear()
-		e.plain.annex.releaseAll()
+		e.plain.valueLog.releaseAll()
 		return e.Datastore.Close()
 	}
-	err := errors.Join(e.applier.close(), e.plain.annex.flush())
-	e.plain.annex.releaseAll()
+	err := errors.Join(e.applier.close(), e.plain.valueLog.flush())
+	e.plain.valueLog.releaseAll()
 	e.snaps.clear()
 	if err = errors.Join(err, e.Datastore.Close()); err == nil {
 		err = e.applier.markClosed()

@@ -22,9 +22,9 @@ import (
 //	lock       locked with flock while the store is open; has the number of the process
 //	<engine>/  the engine's own files
 //	journal/   what Badger 4 may not have on disk yet, see journal.go
-//	annex/     large records, see annex.go
+//	annex/     large records, see valuelog.go
 //
-// Folders of format 1 have no journal and no annex.
+// Folders of format 1 have no journal and no value log.
 const (
 	formatFile = "FORMAT"
 	lockFile   = "lock"

@@ -31,7 +31,7 @@ func TestHarmed(t *testing.T) {
 		t.Run(string(engine), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seeded.First(1), 0))
 			// A folder as a killed process leaves it, with tables and a log.
-			live := &home{t: t, dir: t.TempDir(), o: Options{Engine: engine, Shards: testShards, Segment: 5 * annexFrom}}
+			live := &home{t: t, dir: t.TempDir(), o: Options{Engine: engine, Shards: testShards, Segment: 5 * minLargeRecord}}
 			values := make(map[string]string)
 			var s *Store
 			for part := range 3 {
@@ -40,7 +40,7 @@ func TestHarmed(t *testing.T) {
 					full := fmt.Sprintf("k/%d", 100*part+i)
 					values[full] = fmt.Sprintf("value %d", rng.Uint64())
 					if i%20 == 0 {
-						values[full] += strings.Repeat("+", annexFrom)
+						values[full] += strings.Repeat("+", minLargeRecord)
 					}
 					shard, b := record(full, 1, values[full])
 					live.apply(s, shard, b)

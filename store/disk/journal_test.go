@@ -188,7 +188,7 @@ func TestHoleInLogs(t *testing.T) {
 	}
 	write("00001.mem", 1, 2, 3, 4, 5) // 6 to 8 are lost
 	write("00002.mem", 9, 10)
-	if _, err := verifyBadger4(dir, frame{number: 3, version: 4}, newKnown(Badger4)); err != nil {
+	if _, err := verifyBadger4(dir, frame{number: 3, version: 4}, newKeyFilter(Badger4)); err != nil {
 		t.Fatal(err)
 	}
 	logs, err := filepath.Glob(filepath.Join(dir, "*.mem"))
@@ -204,10 +204,10 @@ func TestHoleInLogs(t *testing.T) {
 		next = max(next, last+1)
 	}
 	write("00003.mem", next, next+1)
-	if _, err := verifyBadger4(dir, frame{number: 9, version: next + 1}, newKnown(Badger4)); err != nil {
+	if _, err := verifyBadger4(dir, frame{number: 9, version: next + 1}, newKeyFilter(Badger4)); err != nil {
 		t.Error(err)
 	}
-	if _, err := verifyBadger4(dir, frame{number: 9, version: next + 2}, newKnown(Badger4)); !errors.Is(err, ErrCorrupt) {
+	if _, err := verifyBadger4(dir, frame{number: 9, version: next + 2}, newKeyFilter(Badger4)); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("the last transaction is not there: %v", err)
 	}
 }
@@ -281,7 +281,7 @@ func TestFailedApply(t *testing.T) {
 	if err := errors.Join(put(keys[1], 1), put(keys[2], 1), put(keys[3], 1)); err != nil {
 		t.Fatal(err)
 	}
-	e := s.engine.(*annexed).engine.(*badger4Engine)
+	e := s.engine.(*splitEngine).engine.(*badger4Engine)
 	b := e.applier
 	if err := b.drain(); err != nil {
 		t.Fatal(err)
@@ -327,7 +327,7 @@ func TestNoSyncGoesOn(t *testing.T) {
 	shard, one := record("k", 1, "one")
 	s := h.open()
 	h.apply(s, shard, one)
-	if err := s.engine.(*annexed).engine.(*badger4Engine).applier.drain(); err != nil {
+	if err := s.engine.(*splitEngine).engine.(*badger4Engine).applier.drain(); err != nil {
 		t.Fatal(err)
 	}
 	killed()

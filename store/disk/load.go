@@ -62,7 +62,7 @@ type inOrder struct {
 // goesToTable reports whether the next record goes into a table.
 func (l *inOrder) goesToTable(shard store.ShardID, key string, size int) bool {
 	last, has := l.last[shard]
-	if key <= last || size >= annexFrom || !has && len(l.last) >= maxLoadShards || l.bytes+int64(size) > maxLoadBytes {
+	if key <= last || size >= minLargeRecord || !has && len(l.last) >= maxLoadShards || l.bytes+int64(size) > maxLoadBytes {
 		return false
 	}
 	l.last[shard] = key

@@ -27,7 +27,7 @@ func loadItems(n int) (items []loadItem) {
 	}
 	add(record("k/00003", 2, "older"))
 	add(record("k/00005", n+1, "newer"))
-	add(record("k/00007", n+2, strings.Repeat("large", annexFrom)))
+	add(record("k/00007", n+2, strings.Repeat("large", minLargeRecord)))
 	add(tombstone("k/00009", n+3))
 	return items
 }
@@ -97,8 +97,8 @@ func TestLoadRuns(t *testing.T) {
 	t.Parallel()
 	h := &home{t: t, dir: t.TempDir(), o: Options{Shards: testShards, NoSync: true}}
 	var items []loadItem
-	value := strings.Repeat("v", annexFrom-200)
-	for i := range 3 * maxHeld / annexFrom {
+	value := strings.Repeat("v", minLargeRecord-200)
+	for i := range 3 * maxHeld / minLargeRecord {
 		shard, b := record(fmt.Sprintf("k/%05d", i), i+1, value)
 		items = append(items, loadItem{shard, b})
 	}

@@ -55,11 +55,11 @@ type Options struct {
 	// segment may be all garbage, and half of all others. 0 means 64 MiB.
 	Segment int64
 
-	// counted has what the annexes counted when the engine was last closed, for when this Store opens it again.
+	// counted has what the value logs counted when the engine was last closed, for when this Store opens it again.
 	counted *counts
-	// known is the filter of this Store, to which opening the engine adds the keys that it finds.
-	known *known
-	// step is for tests. It is called before each step of the annex, which fails if step returns an error.
+	// filter is the key filter of this Store, to which opening the engine adds the keys that it finds.
+	filter *keyFilter
+	// step is for tests. It is called before each step of the value log, which fails if step returns an error.
 	step func(what string) error
 	// noJournal is for tests. It has Badger 4 run without a journal, as on systems other than Linux.
 	noJournal bool
@@ -101,8 +101,8 @@ func (o Options) withDefaults() Options {
 	if o.counted == nil {
 		o.counted = &counts{segments: make(map[string][]segment)}
 	}
-	if o.known == nil {
-		o.known = newKnown("")
+	if o.filter == nil {
+		o.filter = newKeyFilter("")
 	}
 	if o.step == nil {
 		o.step = func(string) error { return nil }

@@ -48,7 +48,7 @@ func (h *home) wantPlain(s *Store, want map[string][]byte) {
 	}
 }
 
-// plainBytes returns the size of all files of the annex of plain values.
+// plainBytes returns the size of all files of the value log of plain values.
 func (h *home) plainBytes() (sum int64) {
 	h.t.Helper()
 	names, err := filesIn(filepath.Join(h.dir, plainDir), ".seg")
@@ -119,13 +119,13 @@ func TestPlainValuesTwin(t *testing.T) {
 	}
 }
 
-// Values that a release without the annex wrote lie in the tables. They are read and replaced.
+// Values that a release without the value log wrote lie in the tables. They are read and replaced.
 func TestPlainValuesInTables(t *testing.T) {
 	t.Parallel()
 	h := &home{t: t, dir: t.TempDir(), o: Options{Engine: Badger4, Shards: testShards}}
 	s := h.open()
 	old, next := bytes.Repeat([]byte("old."), 1000), bytes.Repeat([]byte("new."), 1000)
-	b := s.engine.(*annexed).engine.(*badger4Engine)
+	b := s.engine.(*splitEngine).engine.(*badger4Engine)
 	if err := commitTxn(b.Datastore, []op{{key: plainKey(plainShard, []byte("a")), value: seal(old)}, {key: plainKey(plainShard, []byte("b")), value: seal(old)}}); err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +142,7 @@ func TestPlainValuesInTables(t *testing.T) {
 // read.
 func TestPlainPointer(t *testing.T) {
 	t.Parallel()
-	e, p := &annexed{plain: true}, pointer{segment: 1, offset: 0x20304, length: 0x8001, sum: 0xa0b0c0d0}
+	e, p := &splitEngine{plain: true}, pointer{segment: 1, offset: 0x20304, length: 0x8001, sum: 0xa0b0c0d0}
 	b := e.encode(p)
 	if want := append(p.encode(), 0xa5); !bytes.Equal(b, want) {
 		t.Errorf("% x, want % x", b, want)

@@ -80,8 +80,8 @@ func (r *request) size() int {
 	return n
 }
 
-// large reports whether the value will lie in the annex.
-func (r *request) large() bool { return r.kind == putRecord && len(r.value) >= annexFrom }
+// large reports whether the value will lie in the value log.
+func (r *request) large() bool { return r.kind == putRecord && len(r.value) >= minLargeRecord }
 
 // casOverhead is more than the bytes that a register, its record and its promise need beside their keys and
 // the value. The dots of earlier changes can take most of that.
@@ -93,7 +93,7 @@ var requests = sync.Pool{New: func() any { return new(request) }}
 
 // maxKeptBuffer is how many bytes the value of a request in the pool may have. Larger buffers go to the
 // pool buffers.
-const maxKeptBuffer = annexFrom
+const maxKeptBuffer = minLargeRecord
 
 // newRequest returns a request with a copy of value.
 func newRequest(k kind, shard store.ShardID, key string, value []byte) *request {

@@ -12,7 +12,7 @@ import (
 
 // parallelSyncer is an engine that can sync a commit and its large values at the same time.
 //
-// With a journal, a commit is a frame in the journal, with pointers to large values in the annex. Both
+// With a journal, a commit is a frame in the journal, with pointers to large values in the value log. Both
 // files are synced in parallel, and the commit is answered when both are on disk. If the power fails in
 // between, the frame may be on disk and a value may not.
 //
@@ -53,7 +53,7 @@ func recoverJournal(dir string) (*journal, []frame, frame, error) {
 	return openJournal(path, size) // this time the last frame is one that was answered
 }
 
-// recoverValues reports whether the large values of the last frame are in the annex. It does not look at
+// recoverValues reports whether the large values of the last frame are in the value log. It does not look at
 // those of a frame that is known to have been answered.
 //
 // It also writes the values again and syncs them. The process may have died before they were synced, or the
@@ -85,7 +85,7 @@ func recoverValues(dir string, f frame) (whole bool, err error) {
 		}
 	}
 	for key, p := range values {
-		if whole, err = recoverValue(segmentPath(filepath.Join(dir, annexDir), p.segment), key, p); err != nil || !whole {
+		if whole, err = recoverValue(segmentPath(filepath.Join(dir, valueLogDir), p.segment), key, p); err != nil || !whole {
 			return false, err
 		}
 	}

@@ -14,7 +14,7 @@ func recoverHome(t *testing.T) (home *home, before, after string) {
 	if !journaled {
 		t.Skip("there is no journal")
 	}
-	h := annexHome(t, Badger4)
+	h := valueLogHome(t, Badger4)
 	h.o.Segment = 0
 	before, after = t.TempDir(), t.TempDir()
 	second := false
@@ -50,7 +50,7 @@ func recoverHome(t *testing.T) (home *home, before, after string) {
 // lastEntry returns the segment of a folder, and where the entry of its last value begins and ends.
 func lastEntry(t *testing.T, dir string) (path string, head, end int64) {
 	t.Helper()
-	path = segmentPath(filepath.Join(dir, annexDir), 1)
+	path = segmentPath(filepath.Join(dir, valueLogDir), 1)
 	info, err := os.Stat(path)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestLostAbreast(t *testing.T) {
 				h.want(s, "k/b", string('0'+rune(clock)))
 				h.want(s, "k/c", largeValue("k/c", 1))
 				checkTotals(t, s)
-				a := s.engine.(*annexed).annex
+				a := s.engine.(*splitEngine).valueLog
 				if key, _, ok := a.entry(a.segments[1], head); c.kept && (!ok || key != recordKey(shardFor("k/a"), "k", "a")) {
 					t.Errorf("the entry is that of %q", key)
 				}
@@ -147,10 +147,10 @@ func TestAnsweredAbreast(t *testing.T) {
 	}
 }
 
-// Where the annex cannot be synced the write has failed, though it is in the journal, and nothing comes after it there
+// Where the value log cannot be synced the write has failed, though it is in the journal, and nothing comes after it there
 // before that was looked at.
 func TestFailedAbreast(t *testing.T) {
-	h := annexHome(t, Badger4)
+	h := valueLogHome(t, Badger4)
 	fail := false
 	h.o.step = func(step string) error {
 		if fail && step == "flush" {
@@ -166,7 +166,7 @@ func TestFailedAbreast(t *testing.T) {
 		t.Fatalf("put: %v", err)
 	}
 	if journaled {
-		j := s.committer.engine.(*annexed).engine.(*badger4Engine).applier.journal
+		j := s.committer.engine.(*splitEngine).engine.(*badger4Engine).applier.journal
 		frame := newFrame(nil)
 		if err := j.append(frame, 0, 0, nil); !errors.Is(err, errJournal) {
 			t.Errorf("the journal goes on: %v", err)

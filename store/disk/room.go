@@ -84,7 +84,7 @@ func (a *allowance) admit(r *request) error {
 		return nil
 	}
 	size := int64(r.size())
-	large := size >= annexFrom && r.kind != putBatch || slices.ContainsFunc(r.batch, isLargePlain)
+	large := size >= minLargeRecord && r.kind != putBatch || slices.ContainsFunc(r.batch, isLargePlain)
 	floor, keep := a.floor, int64(0)
 	if large || r.kind == putBatch {
 		floor, keep = floor+a.margin, bulkHeadroom

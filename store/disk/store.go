@@ -26,7 +26,7 @@ type Store struct {
 	commits     atomic.Uint64  // see Commits
 	queue       *queue         // requests that wait for the committer
 	totals      totals         // what each shard holds, kept current with each write
-	known       *known         // tells for most keys without a record that there is none
+	filter      *keyFilter     // tells for most keys without a record that there is none
 	needed      atomic.Int64   // how much room the engine needed when that was looked at last
 	crashed     atomic.Bool    // Crash was called
 	checking    atomic.Bool    // the engine is being opened again after a fault
@@ -79,8 +79,8 @@ func open(ctx context.Context, dir string, o Options) (_ *Store, err error) {
 	if err := s.checkSpace(min(s.opts.Reserve, openReserve)); err != nil {
 		return nil, err
 	}
-	s.known = newKnown(s.opts.Engine)
-	s.opts.known = s.known
+	s.filter = newKeyFilter(s.opts.Engine)
+	s.opts.filter = s.filter
 	if s.engine, err = openEngine(s.engineDir(), s.opts, true); err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func open(ctx context.Context, dir string, o Options) (_ *Store, err error) {
 	s.committer = &committer{s: s, engine: s.engine, number: number, index: make(map[string]int), recount: make(map[store.ShardID]bool)}
 	s.commits.Store(number)
 	s.committer.reader.readFunc = s.committer.reader.read
-	if s.known.wanting() {
+	if s.filter.wanting() {
 		s.startLearning()
 	}
 	go s.committer.run()

@@ -124,7 +124,7 @@ func TestEngine(t *testing.T) {
 				for _, key := range rapid.SliceOfNDistinct(keys, 1, 4, rapid.ID).Draw(r, "keys") {
 					o := op{key: key, replacesLarge: true}
 					if delete(want, key); rapid.Bool().Draw(r, "put") {
-						size := rapid.SampledFrom([]int{0, 1, 100, annexFrom}).Draw(r, "size")
+						size := rapid.SampledFrom([]int{0, 1, 100, minLargeRecord}).Draw(r, "size")
 						o.value = bytes.Repeat([]byte{rapid.Byte().Draw(r, "byte")}, size)
 						want[key] = string(o.value)
 					}
@@ -351,7 +351,7 @@ func (e slowToClose) Close() error {
 
 // A store whose disk is slow gives up waiting, and keeps its folder locked until all is written.
 func TestCloseGivesUp(t *testing.T) {
-	h := annexHome(t, Badger4)
+	h := valueLogHome(t, Badger4)
 	h.o.closeWithin = 10 * time.Millisecond
 	written := make(chan struct{})
 	var s *Store
@@ -359,7 +359,7 @@ func TestCloseGivesUp(t *testing.T) {
 	h.o.step = func(step string) error {
 		if step == "commit" && s != nil { // on the goroutine that writes
 			slow.Do(func() {
-				e := s.engine.(*annexed)
+				e := s.engine.(*splitEngine)
 				e.engine = slowToClose{e.engine, written}
 			})
 		}

@@ -44,7 +44,7 @@ func testTwin(t *testing.T, cases int) {
 				return
 			}
 			h := &home{t: t, dir: t.TempDir(), o: h.o}
-			h.o.Memory, h.o.Segment = NewMemoryDisk(), 3*annexFrom
+			h.o.Memory, h.o.Segment = NewMemoryDisk(), 3*minLargeRecord
 			want := make(twin)
 			s := h.open()
 			defer func() { s.Close() }()
@@ -54,7 +54,7 @@ func testTwin(t *testing.T, cases int) {
 					full, clock := keys.Draw(r, "key"), rapid.IntRange(1, 9).Draw(r, "clock")
 					size := clock
 					if rapid.IntRange(0, 3).Draw(r, "large") == 0 {
-						size += annexFrom
+						size += minLargeRecord
 					}
 					shard, b := record(full, clock, strings.Repeat("v", size))
 					if rapid.IntRange(0, 3).Draw(r, "delete") == 0 {

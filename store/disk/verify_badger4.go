@@ -22,9 +22,9 @@ import (
 // continue where those before it end is removed. Without a journal (last.number is 0) the logs themselves
 // have to be whole, but for a torn tail.
 //
-// It adds the keys in the tables to known. learned reports whether these are all that Badger has, as after Close: there
+// It adds the keys in the tables to filter. learned reports whether these are all that Badger has, as after Close: there
 // are no logs then.
-func verifyBadger4(dir string, last frame, known *known) (learned bool, err error) {
+func verifyBadger4(dir string, last frame, filter *keyFilter) (learned bool, err error) {
 	newest := uint64(0) // version of the tables that the manifest lists
 	learned = true
 	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
@@ -45,7 +45,7 @@ func verifyBadger4(dir string, last frame, known *known) (learned bool, err erro
 			if err := t.VerifyChecksum(); err != nil {
 				return err
 			}
-			learned = known.learnTable(t) && learned
+			learned = filter.learnTable(t) && learned
 			return nil
 		})
 		if err != nil {

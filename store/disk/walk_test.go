@@ -54,7 +54,7 @@ func TestWalkShowsOneMoment(t *testing.T) {
 				names = append(names, name)
 			}
 		}
-		check(t, h.dir+"/"+annexDir, func(clock int) {
+		check(t, h.dir+"/"+valueLogDir, func(clock int) {
 			for _, name := range names {
 				h.putLarge(s, name, clock)
 			}
@@ -69,7 +69,7 @@ func TestWalkShowsOneMoment(t *testing.T) {
 		})
 	})
 	t.Run("plain", func(t *testing.T) {
-		h := annexHome(t, Badger4)
+		h := valueLogHome(t, Badger4)
 		h.o.noJournal = true // so that the commit which empties a segment removes it
 		h.o.NoSync = true
 		s := h.open()
@@ -86,7 +86,7 @@ func TestWalkShowsOneMoment(t *testing.T) {
 
 // A long copy ends when the engine is to be closed, since all reads and writes would wait for it.
 func TestCopyMakesWay(t *testing.T) {
-	h := annexHome(t, Badger4)
+	h := valueLogHome(t, Badger4)
 	s := h.open()
 	defer s.Close()
 	h.writePlain(s, Write{[]byte("a"), nil}, Write{[]byte("b"), []byte{}}, Write{[]byte("c"), []byte{}})

@@ -115,7 +115,7 @@ func place(key string) (store.Record, store.ShardID) {
 	return r, store.Shard(r.Position, 256)
 }
 
-// hotValue returns the value of a key that is overwritten, at a clock: the annex takes it.
+// hotValue returns the value of a key that is overwritten, at a clock: the value log takes it.
 func hotValue(key string, clock uint64) []byte {
 	word := fmt.Sprintf("%s@%d.", key, clock)
 	return bytes.Repeat([]byte(word), 40_000/len(word))
@@ -194,7 +194,7 @@ func (r *rig) lose() {
 		t.Fatal(err)
 	}
 	d.Deafen(r.deaf)
-	late := [...]string{"none", "none", ".seg", "-0"}[r.rng.IntN(4)] // the annex, or the journal
+	late := [...]string{"none", "none", ".seg", "-0"}[r.rng.IntN(4)] // the value log, or the journal
 	if r.cutAt > 0 {
 		late = "none" // or it would take minutes
 	}
@@ -408,9 +408,9 @@ func TestNoticesMissingSync(t *testing.T) {
 	}
 }
 
-// Nor is it to large values: an annex that is not synced, beside an engine that is, loses
+// Nor is it to large values: a value log that is not synced, beside an engine that is, loses
 // something.
-func TestNoticesUnsyncedAnnex(t *testing.T) {
+func TestNoticesUnsyncedValueLog(t *testing.T) {
 	for _, engine := range []disk.Engine{disk.Badger4, disk.Badger} {
 		t.Run(string(engine), func(t *testing.T) {
 			r := newRig(t, engine, "synced")

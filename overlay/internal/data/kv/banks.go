@@ -172,7 +172,7 @@ func (kv *Store) createBank(ctx context.Context, bank int) ([]store.Config, erro
 func (kv *Store) proposeBank(view *chord.View, bank int, silent map[chord.PeerID]bool) (doc bankJSON, voters []store.Voter) {
 	doc.Format = 1
 	at := make(map[chord.PeerID]int) // the index of each peer in doc.Voters
-	stays := kv.replica.Stays.Known()
+	stays := kv.replica.Tenure.Known()
 	copies := kv.Replicas(kv.ShardsOfBank(bank)[0])
 	for i := range kv.mesh.Ring.Shards {
 		id := store.ShardID(i).In(bank, kv.mesh.Ring.Shards)

@@ -19,7 +19,7 @@ import (
 // loop does not run: tests call step in its place.
 func alone(t *testing.T, others ...store.Voter) *group {
 	t.Helper()
-	s := newShelf(t)
+	s := newStorage(t)
 	m := mesh.New("", time.Now, slog.New(slog.DiscardHandler))
 	m.Ctx, m.Cancel = context.WithCancel(context.Background())
 	m.Self, m.Ring.Shards, m.Host = store.Voter{Peer: "a", Incarnation: 7}, 4, new(p2p.Host)
@@ -97,8 +97,8 @@ func TestJoinsQueueLater(t *testing.T) {
 	for _, alone := range []bool{true, false} {
 		_, last := g.log.Span()
 		to := make(chan answer, 1)
-		g.proposeLater(enter("door/7").AppendTo(nil), to)
-		if _, now := g.log.Span(); now != last || len(g.later) != 1 {
+		g.deferProposal(enter("door/7").AppendTo(nil), to)
+		if _, now := g.log.Span(); now != last || len(g.deferred) != 1 {
 			t.Error("it did not wait")
 		}
 		if !alone {

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// tryTime is how long a member may take to answer before another one is asked to look after the leader, or tryPaces
+	// tryTime is how long a member may take to answer before another one is asked to look after the leader, or tryFactor
 	// times what recent answers of that log took. If the leader is well after all, it gets twice as long the next time, up
 	// to maxTryTime. The same command may then be under way twice, and counts once.
 	tryTime    = 300 * time.Millisecond
-	tryPaces   = 3
+	tryFactor  = 3
 	maxTryTime = 5 * time.Second
 	// retryPause is the pause after all members were asked.
 	retryPause = 10 * time.Millisecond
@@ -48,7 +48,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 	req := wire.LogRequest{Op: op, Body: body}
 	local := op == wire.LogLocal // any member may answer, and not just the leader
 	to, tried := lg.first(id, c, local, &req)
-	at := paceOf{id, op == wire.LogDo}
+	at := latencyKey{id, op == wire.LogDo}
 	patience := lg.patience(ctx, at)
 	pause := retryPause
 	for why := error(nil); ; {
@@ -119,16 +119,16 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 }
 
 // answered notes which leader has answered a request, and how long that took.
-func (lg *Logs) answered(at paceOf, leader store.Voter, took time.Duration) {
+func (lg *Logs) answered(at latencyKey, leader store.Voter, took time.Duration) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	lg.leaders[at.shard] = leader
 	delete(lg.silent, at.shard)
-	lg.paces[at] = max(took, lg.paces[at]*7/8)
+	lg.latencies[at] = max(took, lg.latencies[at]*7/8)
 }
 
-// paceOf names the requests to a log that take about as long. Writes wait for disks, and reads do not.
-type paceOf struct {
+// latencyKey names the requests to a log that take about as long. Writes wait for disks, and reads do not.
+type latencyKey struct {
 	shard  store.ShardID
 	writes bool
 }
@@ -136,9 +136,9 @@ type paceOf struct {
 // patience returns how long a member may take to answer before it becomes the suspect. That follows the answers of late: where
 // machines or disks have too much to do, all answers are late, and to ask twice would add to the load. It leaves the
 // caller time for another attempt.
-func (lg *Logs) patience(ctx context.Context, at paceOf) time.Duration {
+func (lg *Logs) patience(ctx context.Context, at latencyKey) time.Duration {
 	lg.mu.Lock()
-	most := min(tryPaces*lg.paces[at], maxTryTime)
+	most := min(tryFactor*lg.latencies[at], maxTryTime)
 	lg.mu.Unlock()
 	if end, ok := ctx.Deadline(); ok {
 		most = min(most, time.Until(end)/2)

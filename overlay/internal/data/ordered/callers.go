@@ -12,9 +12,9 @@ import (
 const (
 	// callsSeen is after how many requests a leader looks by which peers they came.
 	callsSeen = 256
-	// settled is how long a member leads at least to which another one has handed over. So callers who take turns do not have the
+	// minTenure is how long a member leads at least to which another one has handed over. So callers who take turns do not have the
 	// leader move all the time. One that was elected may be any, and need not stay.
-	settled = 5 * time.Second
+	minTenure = 5 * time.Second
 	// followPause is the pause after an attempt to hand over to the callers.
 	followPause = 20 * time.Millisecond
 )
@@ -56,19 +56,19 @@ func (g *group) called(from chord.PeerID) {
 	}
 }
 
-// follow hands over to the member that is wanted as the leader, unless it lags, or a lease may have lost its owner. That
+// followCallers hands over to the member that is wanted as the leader, unless it lags, or a lease may have lost its owner. That
 // can be otherwise a moment later, so follow tries it again and again.
-func (g *group) follow() error {
+func (g *group) followCallers() error {
 	now := time.Now()
 	if g.wanted == "" || g.wanted == g.logs.mesh.Self.Peer || now.Sub(g.followed) < followPause {
 		return nil
 	}
 	g.followed = now
-	if now.Sub(g.wantedAt) > settled {
+	if now.Sub(g.wantedAt) > minTenure {
 		g.wanted = "" // the callers have gone, or are too few
 		return nil
 	}
-	if !g.handing.IsZero() || now.Sub(g.chosen) < settled || !g.log.Config().Stable() || !g.leases.canMove() {
+	if !g.transferring.IsZero() || now.Sub(g.chosen) < minTenure || !g.log.Config().Stable() || !g.leases.canTransfer() {
 		return nil
 	}
 	if len(g.backlog.copiers) > 0 {
@@ -76,9 +76,9 @@ func (g *group) follow() error {
 	}
 	has := g.log.Holds(g.applied())
 	i := slices.IndexFunc(has, func(v store.Voter) bool { return v.Peer == g.wanted })
-	if i < 0 || !g.isWell(has[i]) || g.logs.compareDisk(has[i]) < 0 {
+	if i < 0 || !g.isReachable(has[i]) || g.logs.compareDisk(has[i]) < 0 {
 		return nil
 	}
-	g.handing, g.wanted = now, "" // handOver gives it up if nobody takes over in time
+	g.transferring, g.wanted = now, "" // handOver gives it up if nobody takes over in time
 	return g.log.Transfer(has[i])
 }

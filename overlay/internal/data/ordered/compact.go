@@ -80,9 +80,9 @@ func (h *history) see(ns string, revision int64) {
 	p.revisions[ns] = revision
 }
 
-// lookBack proposes to compact the namespaces up to revisions that are old enough. Compaction is an entry, so that all
+// compactRevisions proposes to compact the namespaces up to revisions that are old enough. Compaction is an entry, so that all
 // replicas can read the same revisions. The room is freed by collect, at each replica by itself.
-func (g *group) lookBack() error {
+func (g *group) compactRevisions() error {
 	now, keep, h := time.Now(), g.logs.Keep, &g.history
 	if g.logs.ownRoom().Disk <= 0 && g.logs.shortage(g.log.Config().Voters, 1, 0).refuses {
 		keep.Revisions = 0 // deletes free space only when their past goes
@@ -114,13 +114,13 @@ func (g *group) lookBack() error {
 
 // collect frees some of the room that compactions have left. It does so in small steps, as callers wait meanwhile.
 func (g *group) collect() error {
-	if !g.litter || time.Now().Before(g.collected.Add(collectPause)) {
+	if !g.garbage || time.Now().Before(g.collected.Add(collectPause)) {
 		return nil
 	}
 	g.state.Lock()
 	defer g.state.Unlock()
 	more, err := g.machine.Collect(collectItems)
-	g.litter, g.collected = more, time.Now()
+	g.garbage, g.collected = more, time.Now()
 	if g.unsaved.IsZero() {
 		g.unsaved = g.collected
 	}

@@ -84,7 +84,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 		}
 		s.term = term
 		started := make(chan struct{})
-		if !lg.mesh.Group.Start(func() { s.err = s.fill(g, g.shelf.gen, started); close(s.ready) }) {
+		if !lg.mesh.Group.Start(func() { s.err = s.fill(g, g.storage.gen, started); close(s.ready) }) {
 			begun <- errMoved
 			return
 		}
@@ -173,7 +173,7 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 	s.file = f
 	out := bufio.NewWriterSize(f, 256<<10)
 	var failed error
-	err = g.shelf.disk.CopyValues(g.id, []byte{stateKey[0], gen}, func(key, value []byte) bool {
+	err = g.storage.disk.CopyValues(g.id, []byte{stateKey[0], gen}, func(key, value []byte) bool {
 		key = key[2:]
 		begin()
 		if failed = g.logs.mesh.Ctx.Err(); failed != nil {
@@ -253,7 +253,7 @@ type fetching struct {
 func (g *group) fetch(f *raftlog.Fetch) {
 	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
 	w := &fetching{f.From, cancel, make(chan struct{})}
-	gen := g.shelf.gen + 1
+	gen := g.storage.gen + 1
 	g.fetching = w
 	started := g.logs.mesh.Group.Start(func() {
 		defer cancel()
@@ -290,7 +290,7 @@ func (g *group) fetched(w *fetching, f *raftlog.Fetch, gen byte, index, term uin
 // least. When it returns, no write of the copy is under way.
 func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least uint64) (index, term uint64, err error) {
 	life := g.logs.mesh.Ctx // a write whose context ends may still happen
-	if err := g.shelf.drop(life, []byte{stateKey[0], gen}); err != nil {
+	if err := g.storage.drop(life, []byte{stateKey[0], gen}); err != nil {
 		return 0, 0, err
 	}
 	call := func(number, offset int64) ([]byte, error) {
@@ -332,7 +332,7 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		if writes, rest, err = cutChanges(gen, rest); err != nil {
 			return 0, 0, err
 		}
-		if err := inBatches(writes, func(w []disk.Write) error { return g.shelf.put(life, w) }); err != nil {
+		if err := inBatches(writes, func(w []disk.Write) error { return g.storage.put(life, w) }); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -375,23 +375,23 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	if g.copied == nil {
 		return errors.New("a snapshot without a copy")
 	}
-	g.shelf.gen, g.copied = g.copied.gen, nil
+	g.storage.gen, g.copied = g.copied.gen, nil
 	g.backlog.clear() // the log no longer begins where that ends
-	m, err := mvcc.Open(storage{g.shelf.disk, g.id, g.shelf.gen})
+	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
 	if err != nil {
 		return err
 	}
 	if m.Applied() != h.StartIndex { // the log would go on behind another entry
 		return fmt.Errorf("the copy has applied %d, and not %d", m.Applied(), h.StartIndex)
 	}
-	if g.ages, err = loadAges(storage{g.shelf.disk, g.id, g.shelf.gen}, m, h.StartTerm); err != nil {
+	if g.ages, err = loadAges(machineStorage{g.storage.disk, g.id, g.storage.gen}, m, h.StartTerm); err != nil {
 		return err
 	}
-	writes := []disk.Write{g.shelf.encodeHead(h)}
+	writes := []disk.Write{g.storage.encodeHead(h)}
 	for _, e := range s.Entries { // the leader may have sent some behind the copy already
 		writes = append(writes, encodeEntry(e))
 	}
-	if err := g.shelf.write(ctx, writes); err != nil {
+	if err := g.storage.write(ctx, writes); err != nil {
 		return err
 	}
 	g.state.Lock()
@@ -407,5 +407,5 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	}
 	list, err := g.log.Saved(s)
 	g.send(list)
-	return errors.Join(err, g.shelf.dropOthers(ctx))
+	return errors.Join(err, g.storage.dropOthers(ctx))
 }

@@ -99,7 +99,7 @@ func TestEntryComesWithCopy(t *testing.T) {
 	}
 	sent, _ := exchange(b, a)
 
-	m, err := mvcc.Open(storage{g.shelf.disk, g.id, 1})
+	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func TestEntryComesWithCopy(t *testing.T) {
 	for _, c := range m.Unsaved().Changes {
 		writes = append(writes, stateWrite(1, c))
 	}
-	if err := g.shelf.write(t.Context(), writes); err != nil {
+	if err := g.storage.write(t.Context(), writes); err != nil {
 		t.Fatal(err)
 	}
 	g.copied = &copied{gen: 1}
@@ -187,7 +187,7 @@ func TestCopyWithoutCaller(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 	for i := range byte(20) { // the disk has much to do, so that the caller is gone before a write ends
-		if _, err := g.shelf.disk.QueueBatch(2, []disk.Write{{Key: []byte{i}, Value: make([]byte, maxBatch)}}, true); err != nil {
+		if _, err := g.storage.disk.QueueBatch(2, []disk.Write{{Key: []byte{i}, Value: make([]byte, maxBatch)}}, true); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -212,7 +212,7 @@ func TestRestOfCopy(t *testing.T) {
 	g.campaign(t)
 	g.put(t, "later", []byte("1"))
 	g.rest(t)
-	if err := g.shelf.put(t.Context(), []disk.Write{{Key: []byte(headKey)}, {Key: []byte(stateKey + "\x00h")}}); err != nil {
+	if err := g.storage.put(t.Context(), []disk.Write{{Key: []byte(headKey)}, {Key: []byte(stateKey + "\x00h")}}); err != nil {
 		t.Fatal(err)
 	}
 	again := newGroup(g.logs, g.id)
@@ -233,7 +233,7 @@ func TestUnusedStateIsDropped(t *testing.T) {
 	self, d := g.logs.mesh.Self, g.logs.replica.Disk
 	mine, other := store.ShardID(0).In(store.OrderedBank, 4), store.ShardID(1).In(store.OrderedBank, 4)
 	for _, id := range []store.ShardID{mine, other} {
-		s := shelf{disk: d, shard: id}
+		s := storage{disk: d, shard: id}
 		h := raftlog.Head{Term: 1}
 		if err := s.put(t.Context(), []disk.Write{s.encodeHead(&h), {Key: []byte("s"), Value: []byte("1")}}); err != nil {
 			t.Fatal(err)

@@ -20,7 +20,7 @@
 //	callers.go                 moving the lead to the member by which most requests come
 //	resign.go                  handing the lead over before this peer stops, or is replaced
 //	compact.go                 which past revisions stay
-//	shelf.go                   what lies on disk
+//	storage.go                 what lies on disk
 //	ask.go                     calls of any peer: finding the leader, trying again
 //	detour.go                  calling a member through a third peer when the link to it is cut
 //	serve.go                   what a member answers
@@ -29,7 +29,7 @@
 //	ages.go, ages_disk.go      how long leases have lasted, for the next leader
 //	follow.go, tail.go         watches: following a log; telling the newest changes to all
 //	lock.go, turn.go           locks; telling a waiter that it is its turn
-//	later.go                   commands that wait for the write of another one
+//	deferred.go                commands that wait for the write of another one
 //	copy.go, prepare.go        bringing a replica the state that the log has left behind; doing so before it is a member
 //	backlog.go                 the entries that such a replica misses while it copies
 //	refill.go                  copying the state of others in place of a damaged one

@@ -21,8 +21,8 @@ const (
 	calmTime     = 5 * time.Second
 	// stalled is how long a write may take before the member counts as one whose disk stalls. Then others take over.
 	stalled = 500 * time.Millisecond
-	// turn is how long a member waits for each one that may stand for election before it.
-	turn = 40 * time.Millisecond
+	// electionStagger is how long a member waits for each one that may stand for election before it.
+	electionStagger = 40 * time.Millisecond
 	// electionTime is how long a member waits for the outcome of an election. It grows with patience, see aliveTime.
 	electionTime = 500 * time.Millisecond
 )
@@ -47,7 +47,7 @@ func (g *group) elect(suspect uint64) {
 			return
 		}
 	}
-	if !g.isNew(ctx) && !mesh.Sleep(ctx, g.turn(suspect)) {
+	if !g.isNew(ctx) && !mesh.Sleep(ctx, g.electionDelay(suspect)) {
 		return
 	}
 	if l := g.leader.Load(); l != nil && l.Incarnation != suspect {
@@ -63,7 +63,7 @@ func (g *group) elect(suspect uint64) {
 	}
 	g.do(func() {
 		if g.log != nil {
-			g.stands = true
+			g.candidate = true
 			if err := g.log.Campaign(); err != nil {
 				g.fail(err)
 			}
@@ -84,7 +84,7 @@ func (g *group) elect(suspect uint64) {
 // isNew reports whether the log never had a leader, as far as this member knows, and it has not stood for election yet. It waits
 // a moment for a group that has just begun to read its disk.
 func (g *group) isNew(ctx context.Context) bool {
-	for end := time.Now().Add(turn); ; {
+	for end := time.Now().Add(electionStagger); ; {
 		g.state.RLock()
 		open, empty := g.machine != nil, g.machine != nil && g.machine.Applied() == 0
 		g.state.RUnlock()
@@ -94,22 +94,22 @@ func (g *group) isNew(ctx context.Context) bool {
 	}
 }
 
-// turn returns how long this member waits before it stands for election: the constant turn for each member that comes before
+// electionDelay returns how long this member waits before it stands for election: the constant turn for each member that comes before
 // it in the configuration and seems to be well, and a bit more by chance.
-func (g *group) turn(suspect uint64) time.Duration {
+func (g *group) electionDelay(suspect uint64) time.Duration {
 	before := 0
 	for _, v := range g.logs.replica.Shards.SavedConfig(g.id).Members() {
 		if v == g.logs.mesh.Self {
 			break
 		}
-		if v.Incarnation != suspect && g.isWell(v) {
+		if v.Incarnation != suspect && g.isReachable(v) {
 			before++
 		}
 	}
 	if before == 0 {
 		return 0
 	}
-	return time.Duration(before)*turn + rand.N(turn/2)
+	return time.Duration(before)*electionStagger + rand.N(electionStagger/2)
 }
 
 // isAlive asks a leader whether it gets on with its work. One whose disk stalls says no. If this member stood for election a

@@ -12,6 +12,6 @@ import (
 // the last cut, and up to the last one, which may not be committed. Tests outside this package compare it with what
 // clients have seen.
 func SavedLog(ctx context.Context, d *disk.Store, id store.ShardID) (raftlog.Saved, error) {
-	s := shelf{disk: d, shard: id}
+	s := storage{disk: d, shard: id}
 	return s.load(ctx)
 }

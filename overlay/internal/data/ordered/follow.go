@@ -77,7 +77,7 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 			if !ok {
 				clear(tried)
 				f.logs.kv.NewerConfig(ctx, f.shard, c)
-				if !mesh.Sleep(ctx, fencePause) {
+				if !mesh.Sleep(ctx, followRetryPause) {
 					return nil, 0, f.ended(ctx, ctx.Err())
 				}
 				continue
@@ -115,8 +115,8 @@ func (f *follower) lags(ctx context.Context, next int64) bool {
 	return err == nil && s.Revision >= next
 }
 
-// fencePause is the pause after no member has answered.
-const fencePause = 50 * time.Millisecond
+// followRetryPause is the pause after no member has answered.
+const followRetryPause = 50 * time.Millisecond
 
 // ended returns the error of a Next that stops: ErrClosed after Close, or else that of the caller's context, or else err.
 func (f *follower) ended(ctx context.Context, err error) error {
@@ -200,7 +200,7 @@ func (g *group) await(ctx context.Context, news <-chan struct{}, end time.Time) 
 			return false
 		case <-time.After(min(touchEvery, time.Until(end))):
 		}
-		if l := g.leader.Load(); l == nil || *l != g.logs.mesh.Self && (!g.isWell(*l) || g.logs.routes.via(l.Peer) != "") {
+		if l := g.leader.Load(); l == nil || *l != g.logs.mesh.Self && (!g.isReachable(*l) || g.logs.routes.via(l.Peer) != "") {
 			break
 		}
 	}

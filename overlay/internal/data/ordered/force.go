@@ -55,13 +55,13 @@ func (g *group) force(ctx context.Context, c store.Config, s raftlog.Saved, appl
 	if err != nil {
 		return s, err
 	}
-	writes := []disk.Write{g.shelf.encodeHead(&s.Head)}
+	writes := []disk.Write{g.storage.encodeHead(&s.Head)}
 	for _, e := range s.Entries {
 		if e.Index > s.Head.Commit {
 			writes = append(writes, encodeEntry(e))
 		}
 	}
-	return s, g.shelf.write(ctx, writes)
+	return s, g.storage.write(ctx, writes)
 }
 
 // reopenForced has open call force. The commit index has to be on disk before that, as force puts the jump behind it.

@@ -128,7 +128,7 @@ func (g *group) yields(ctx context.Context) bool {
 				g.fail(err)
 			}
 		}
-		handing <- g.log == nil || !g.log.Leads() || !g.handing.IsZero()
+		handing <- g.log == nil || !g.log.Leads() || !g.transferring.IsZero()
 	})
 	select {
 	case ok := <-handing:
@@ -141,13 +141,13 @@ func (g *group) yields(ctx context.Context) bool {
 // yield hands the lead over if this member's disk is full and that of another voter is better. A leader applies only what its
 // own disk has, so the namespace would stop when the last bytes here are gone.
 func (g *group) yield() error {
-	if !g.handing.IsZero() || g.logs.ownRoom().Disk > 0 {
+	if !g.transferring.IsZero() || g.logs.ownRoom().Disk > 0 {
 		return nil
 	}
 	c := g.log.Config()
 	for _, v := range g.log.Holds(g.applied()) {
-		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isWell(v) && g.logs.compareDisk(v) > 0 {
-			g.handing = time.Now() // handOver gives it up if nobody takes over in time
+		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isReachable(v) && g.logs.compareDisk(v) > 0 {
+			g.transferring = time.Now() // handOver gives it up if nobody takes over in time
 			return g.log.Transfer(v)
 		}
 	}
@@ -210,15 +210,15 @@ func (g *group) checkRoomForCopy(size int64) error {
 // chargeCopy counts the bytes of a copy that this peer makes before it is a member. The machine's own figure replaces them.
 func (g *group) chargeCopy(bytes int64) {
 	if !g.isMember() {
-		g.shelf.disk.Charge(g.id, bytes)
+		g.storage.disk.Charge(g.id, bytes)
 	}
 }
 
 func (g *group) isMember() bool { return g.logs.replica.Shards.Config(g.id).IsMember(g.logs.mesh.Self) }
 
 // chargeIdle counts the keys of a log that has no group yet. s has read the head.
-func (lg *Logs) chargeIdle(s *shelf) error {
-	size, err := mvcc.PeekSize(storage{s.disk, s.shard, s.gen})
+func (lg *Logs) chargeIdle(s *storage) error {
+	size, err := mvcc.PeekSize(machineStorage{s.disk, s.shard, s.gen})
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	if lg.groups[s.shard] == nil && size > 0 {

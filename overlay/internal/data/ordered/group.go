@@ -47,9 +47,9 @@ const (
 // A group begins when this peer becomes a member of the shard, and ends with the peer. When the shard has moved on to others,
 // the group stays with an empty log, since this peer may become a member again.
 type group struct {
-	logs  *Logs
-	id    store.ShardID
-	shelf shelf
+	logs    *Logs
+	id      store.ShardID
+	storage storage
 
 	mu    sync.Mutex
 	inbox []func() // to be called by the loop, in order
@@ -92,7 +92,7 @@ type group struct {
 	tag     uint64                   // of the last entry that was proposed
 	// proposed has the entries that proposeAll is about to append to the log. Their callers are in waiting.
 	proposed [][]byte
-	later    []proposal // to be proposed with the next command, see proposeLater
+	deferred []proposal // to be proposed with the next command, see deferProposal
 	reads    reads
 	leases   leases // of a leader
 	ages     ages   // of leases, at each member
@@ -104,27 +104,27 @@ type group struct {
 	saved   uint64        // the index up to which the state on disk has applied entries
 
 	// What a leader does by the clock.
-	stands   bool          // it has stood for election since it led last
-	chosen   time.Time     // when the leader before handed over to it; zero: it was elected, or does not lead
-	wanted   chord.PeerID  // the peer by which most requests come, see follow; "": there is none
-	wantedAt time.Time     // when wanted was set
-	followed time.Time     // when follow last tried to hand over to it
-	ticked   time.Time     // when it last sent heartbeats
-	ticks    int           // how many more to send even if no member lags
-	marker   uint64        // the epoch of the last marker that it proposed
-	resigned uint64        // the epoch of the last move in which it tried to hand over
-	looked   time.Time     // when it last compared its disk with those of others,
-	late     *pending      // and the write that others had finished before it then; nil: none
-	handing  time.Time     // since when it hands over to another member; zero: it does not
-	stood    time.Time     // when this member last saw to it that there is a leader,
-	standing time.Duration // and the pause until it does so again; 0: it need not
+	candidate    bool          // it has stood for election since it led last
+	chosen       time.Time     // when the leader before handed over to it; zero: it was elected, or does not lead
+	wanted       chord.PeerID  // the peer by which most requests come, see follow; "": there is none
+	wantedAt     time.Time     // when wanted was set
+	followed     time.Time     // when follow last tried to hand over to it
+	ticked       time.Time     // when it last sent heartbeats
+	ticks        int           // how many more to send even if no member lags
+	marker       uint64        // the epoch of the last marker that it proposed
+	resigned     uint64        // the epoch of the last move in which it tried to hand over
+	looked       time.Time     // when it last compared its disk with those of others,
+	late         *pending      // and the write that others had finished before it then; nil: none
+	transferring time.Time     // since when it hands over to another member; zero: it does not
+	ensured      time.Time     // when this member last saw to it that there is a leader,
+	ensurePause  time.Duration // and the pause until it does so again; 0: it need not
 
 	// Cutting the log, and compacting the namespaces.
 	bytes     uint64   // about what the entries in the log take
 	large     []uint64 // indexes of entries whose slots are emptied when they leave the log, see note
 	history   history
 	written   uint64    // bytes of all commands that were applied since the group began
-	litter    bool      // Machine.Collect may find something
+	garbage   bool      // Machine.Collect may find something
 	collected time.Time // when it was last called
 
 	// Copying another replica's state, because the log of the leader begins too late for this one.
@@ -146,7 +146,7 @@ var errMoved = errors.New("the leader of the log has changed")
 
 func newGroup(lg *Logs, id store.ShardID) *group {
 	return &group{
-		logs: lg, id: id, shelf: shelf{disk: lg.replica.Disk, shard: id}, wake: make(chan struct{}, 1), news: make(chan struct{}),
+		logs: lg, id: id, storage: storage{disk: lg.replica.Disk, shard: id}, wake: make(chan struct{}, 1), news: make(chan struct{}),
 		waiting: make(map[uint64]chan<- answer), leases: newLeases(),
 		tag: rand.Uint64(), // entries that an earlier process has tagged may still be applied here
 	}
@@ -213,7 +213,7 @@ func (g *group) open(ctx context.Context) error {
 	if copies, err := g.refill(ctx, c); err != nil || copies {
 		return err
 	}
-	saved, err := g.shelf.load(ctx)
+	saved, err := g.storage.load(ctx)
 	if err != nil {
 		return err
 	}
@@ -225,11 +225,11 @@ func (g *group) open(ctx context.Context) error {
 	// force without this replica's entries.
 	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) {
 		saved = raftlog.Saved{}
-		if err := g.shelf.drop(ctx, nil); err != nil {
+		if err := g.storage.drop(ctx, nil); err != nil {
 			return err
 		}
 	}
-	m, err := mvcc.Open(storage{g.shelf.disk, g.id, g.shelf.gen})
+	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
 	if err != nil {
 		return err
 	}
@@ -243,7 +243,7 @@ func (g *group) open(ctx context.Context) error {
 		return err
 	}
 	term, _ := log.TermOf(m.Applied()) // New has checked that the log knows this entry
-	if g.ages, err = loadAges(storage{g.shelf.disk, g.id, g.shelf.gen}, m, term); err != nil {
+	if g.ages, err = loadAges(machineStorage{g.storage.disk, g.id, g.storage.gen}, m, term); err != nil {
 		return err
 	}
 	g.state.Lock()
@@ -253,15 +253,15 @@ func (g *group) open(ctx context.Context) error {
 	g.turns.wakeAll() // the state may be a copy in which some keys are gone
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
-	g.shelf.disk.Charge(g.id, m.Size())
+	g.storage.disk.Charge(g.id, m.Size())
 	g.log, g.head, g.unsaved, g.copied, g.large, g.bytes, g.saved = log, nil, time.Time{}, nil, nil, 0, m.Applied()
-	g.litter = true
+	g.garbage = true
 	g.backlog.clear()
 	log.SetArchive(&g.backlog)
 	for _, e := range saved.Entries {
 		g.note(e)
 	}
-	return g.shelf.dropOthers(ctx) // until here callers could read the machine before this one
+	return g.storage.dropOthers(ctx) // until here callers could read the machine before this one
 }
 
 // config returns the newest configuration of the shard that is on disk. The log may go by no other: see raftlog.Group.Learn.
@@ -294,10 +294,10 @@ func (g *group) failAll(err error) {
 		to <- answer{err: err}
 		delete(g.waiting, tag)
 	}
-	for _, p := range g.later {
+	for _, p := range g.deferred {
 		p.to <- answer{err: err}
 	}
-	g.later, g.proposed = nil, nil
+	g.deferred, g.proposed = nil, nil
 	g.reads.fail(err)
 }
 
@@ -341,7 +341,7 @@ func (g *group) learn(c store.Config) {
 		}
 		return
 	}
-	g.standing = 0 // a joint configuration needs its marker at once
+	g.ensurePause = 0 // a joint configuration needs its marker at once
 	if ok && !c.IsMember(led) {
 		g.noteLeader() // elect does nothing as long as a leader is known
 		g.logs.mesh.Group.Start(func() { g.elect(0) })
@@ -354,8 +354,8 @@ func (g *group) forget() error {
 	ctx := g.logs.mesh.Ctx
 	g.abandon()
 	g.logs.dropPrepared(g.id)
-	g.shelf.gen = 0
-	if err := g.shelf.drop(ctx, nil); err != nil {
+	g.storage.gen = 0
+	if err := g.storage.drop(ctx, nil); err != nil {
 		return err
 	}
 	g.log = nil
@@ -388,7 +388,7 @@ func (g *group) step(ctx context.Context) error {
 		}
 	}
 	g.noteLeader()
-	g.stand()
+	g.ensureLeader()
 	if err := g.collect(); err != nil {
 		return err
 	}
@@ -423,14 +423,14 @@ func (g *group) pause() time.Duration {
 		next = saveAfter - time.Since(g.unsaved)
 	}
 	next = min(next, g.backlog.due(), g.ages.due())
-	if g.litter {
+	if g.garbage {
 		next = min(next, collectPause)
 	}
-	if g.standing > 0 {
-		next = min(next, g.standing-time.Since(g.stood))
+	if g.ensurePause > 0 {
+		next = min(next, g.ensurePause-time.Since(g.ensured))
 	}
 	if g.log.Leads() {
-		next = min(next, g.tickDue(), g.leases.next(), g.stallDue(), g.laterDue(), g.history.due(g.written))
+		next = min(next, g.tickDue(), g.leases.next(), g.stallDue(), g.deferredDue(), g.history.due(g.written))
 	}
 	return max(next, time.Millisecond)
 }

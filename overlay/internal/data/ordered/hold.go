@@ -22,8 +22,8 @@ const (
 	HoldTime = time.Minute
 	// maxHolds bounds the backups of which a peer keeps holds.
 	maxHolds = 64
-	// tellTime is how long a member may take to confirm a hold.
-	tellTime = 3 * time.Second
+	// holdTimeout is how long a member may take to confirm a hold.
+	holdTimeout = 3 * time.Second
 )
 
 // holds are those of the backups that are running, by their numbers.
@@ -64,7 +64,7 @@ func (lg *Logs) tellMembers(ctx context.Context, shards []store.ShardID, body []
 		for _, v := range c.Members() {
 			if !told[v.Peer] && lg.mesh.Present(v) {
 				told[v.Peer] = true
-				all.Go(func() { _, _ = lg.askOne(ctx, tellTime, v, id, c, &wire.LogRequest{Op: wire.LogHold, Body: body}) })
+				all.Go(func() { _, _ = lg.askOne(ctx, holdTimeout, v, id, c, &wire.LogRequest{Op: wire.LogHold, Body: body}) })
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 // Home makes the state of a shard's log on the disk of a peer that does not run yet, from a backup.
 type Home struct {
-	shelf   shelf
+	storage storage
 	machine *mvcc.Machine
 	term    uint64
 	config  store.Config
@@ -24,9 +24,9 @@ type Home struct {
 // NewHome begins with a shard that has nothing, and will go on by a configuration. revision is the highest that a
 // namespace of it had in the backup: all that is restored comes later.
 func NewHome(d *disk.Store, id store.ShardID, c store.Config, revision int64) (*Home, error) {
-	h := &Home{shelf: shelf{disk: d, shard: id}, term: uint64(c.Forces()) << 32, config: c}
+	h := &Home{storage: storage{disk: d, shard: id}, term: uint64(c.Forces()) << 32, config: c}
 	var err error
-	if h.machine, err = mvcc.Open(storage{d, id, h.shelf.gen}); err != nil {
+	if h.machine, err = mvcc.Open(machineStorage{d, id, h.storage.gen}); err != nil {
 		return nil, err
 	}
 	for _, j := range jumps(0, revision) {
@@ -87,12 +87,12 @@ func (h *Home) save(ctx context.Context, head *raftlog.Head) error {
 	batch := h.machine.Unsaved()
 	writes := make([]disk.Write, 0, len(batch.Changes)+1)
 	for _, c := range batch.Changes {
-		writes = append(writes, stateWrite(h.shelf.gen, c))
+		writes = append(writes, stateWrite(h.storage.gen, c))
 	}
 	if head != nil {
-		writes = append(writes, h.shelf.encodeHead(head))
+		writes = append(writes, h.storage.encodeHead(head))
 	}
-	if err := h.shelf.write(ctx, writes); err != nil {
+	if err := h.storage.write(ctx, writes); err != nil {
 		return err
 	}
 	h.machine.Saved(batch)

@@ -22,16 +22,16 @@ func (g *group) due() error {
 			return err
 		}
 	}
-	if g.laterDue() <= 0 {
-		if g.proposeWaiting(); g.log == nil {
+	if g.deferredDue() <= 0 {
+		if g.proposeDeferred(); g.log == nil {
 			return raftlog.ErrBroken
 		}
 	}
-	if err := errors.Join(g.handOver(), g.yield(), g.follow(), g.pledge(), g.expireLeases()); err != nil {
+	if err := errors.Join(g.handOver(), g.yield(), g.followCallers(), g.pledge(), g.expireLeases()); err != nil {
 		return err
 	}
 	if g.history.due(g.written) <= 0 {
-		if err := g.lookBack(); err != nil {
+		if err := g.compactRevisions(); err != nil {
 			return err
 		}
 	}
@@ -48,8 +48,8 @@ func (g *group) handOver() error {
 	switch {
 	case g.stallDue() > 0:
 		return nil
-	case !g.handing.IsZero(): // nobody took over in time, and a log that is being handed over takes no entries
-		g.handing = time.Time{}
+	case !g.transferring.IsZero(): // nobody took over in time, and a log that is being handed over takes no entries
+		g.transferring = time.Time{}
 		return g.log.Transfer(g.logs.mesh.Self)
 	}
 	g.looked = time.Now()
@@ -58,7 +58,7 @@ func (g *group) handOver() error {
 		g.late = p
 		return nil
 	}
-	g.handing, g.late = g.looked, nil
+	g.transferring, g.late = g.looked, nil
 	return g.log.Transfer(to)
 }
 
@@ -70,7 +70,7 @@ func (g *group) overtaken() (*pending, store.Voter) {
 			continue
 		}
 		for _, v := range g.log.Holds(p.saves[0].Entries[len(p.saves[0].Entries)-1].Index) {
-			if g.isWell(v) {
+			if g.isReachable(v) {
 				return p, v
 			}
 		}
@@ -82,8 +82,8 @@ func (g *group) overtaken() (*pending, store.Voter) {
 // stallDue returns after how long handOver has something to do.
 func (g *group) stallDue() time.Duration {
 	switch {
-	case !g.handing.IsZero():
-		return electionTime - time.Since(g.handing)
+	case !g.transferring.IsZero():
+		return electionTime - time.Since(g.transferring)
 	case len(g.pending) == 0:
 		return time.Hour
 	}
@@ -94,7 +94,7 @@ func (g *group) stallDue() time.Duration {
 // A leader that hands over is an exception: the message that does it comes from the log as well, behind work that needs
 // writes.
 func (g *group) mostPending() int {
-	if !g.handing.IsZero() {
+	if !g.transferring.IsZero() {
 		return 50 * maxPending
 	}
 	return maxPending
@@ -133,21 +133,21 @@ func (g *group) wantsMarker(c store.Config) bool {
 
 // The pauses between two attempts of stand. They double from the first to the last.
 const (
-	standFirst = 200 * time.Millisecond
-	standMost  = 5 * time.Second
+	minEnsurePause = 200 * time.Millisecond
+	maxEnsurePause = 5 * time.Second
 )
 
-// stand sees to it that there is a leader although nobody uses the log: without one it gets no marker, and no lease ends.
-func (g *group) stand() {
+// ensureLeader sees to it that there is a leader although nobody uses the log: without one it gets no marker, and no lease ends.
+func (g *group) ensureLeader() {
 	c := g.log.Config()
 	if !c.IsMember(g.logs.mesh.Self) || !g.wantsMarker(c) && (g.leader.Load() != nil || !g.mayHoldLeases()) {
-		g.standing = 0
+		g.ensurePause = 0
 		return
 	}
-	if time.Since(g.stood) < g.standing {
+	if time.Since(g.ensured) < g.ensurePause {
 		return
 	}
-	g.stood, g.standing = time.Now(), min(max(2*g.standing, standFirst), standMost)
+	g.ensured, g.ensurePause = time.Now(), min(max(2*g.ensurePause, minEnsurePause), maxEnsurePause)
 	suspect := uint64(0)
 	if l := g.leader.Load(); l != nil {
 		suspect = l.Incarnation
@@ -185,14 +185,14 @@ func (g *group) tickDue() time.Duration {
 func (g *group) noteLeader() {
 	leads := g.log != nil && g.log.Leads()
 	if was := g.leads.Swap(leads); !was && leads {
-		if g.chosen = time.Now(); g.stands {
+		if g.chosen = time.Now(); g.candidate {
 			g.chosen = time.Time{}
 		}
-		g.stands = false
+		g.candidate = false
 	} else if was && !leads {
 		g.failAll(errMoved)
 		g.leases.clear()
-		g.marker, g.history, g.handing, g.late, g.wanted = 0, history{}, time.Time{}, nil, ""
+		g.marker, g.history, g.transferring, g.late, g.wanted = 0, history{}, time.Time{}, nil, ""
 	}
 	var v store.Voter
 	ok := false

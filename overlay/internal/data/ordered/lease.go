@@ -84,13 +84,13 @@ func (g *group) renew(c *leaseClock) (noticed chan answer) {
 	return noticed
 }
 
-// maxMoved is with how many leases a leader hands over to its callers at most, since it looks at all of them.
-const maxMoved = 1000
+// maxTransferLeases is with how many leases a leader hands over to its callers at most, since it looks at all of them.
+const maxTransferLeases = 1000
 
-// canMove reports whether the next leader may begin all clocks anew without much harm. A lease whose owner is dead then ends
+// canTransfer reports whether the next leader may begin all clocks anew without much harm. A lease whose owner is dead then ends
 // later, by at most half its time to live, and only once: the next leader keeps the lead until it has heard of all owners.
-func (l *leases) canMove() bool {
-	if !l.known || len(l.clocks) > maxMoved {
+func (l *leases) canTransfer() bool {
+	if !l.known || len(l.clocks) > maxTransferLeases {
 		return false
 	}
 	now := time.Now()

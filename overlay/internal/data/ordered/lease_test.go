@@ -27,9 +27,9 @@ func TestEndIsProposedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	members.work(t, voters, true)
-	s := newShelf(t)
+	s := newStorage(t)
 	var err error
-	if g.machine, err = mvcc.Open(storage{s.disk, s.shard, s.gen}); err != nil {
+	if g.machine, err = mvcc.Open(machineStorage{s.disk, s.shard, s.gen}); err != nil {
 		t.Fatal(err)
 	}
 	grant := mvcc.Command{Namespace: "bank", Grant: &mvcc.Lease{ID: 1, TTL: 100}}
@@ -128,11 +128,11 @@ func TestSessionEnds(t *testing.T) {
 // A leader stays while a lease may have lost its owner: the next leader would give it its full time again.
 func TestLeasesThatKeepTheLead(t *testing.T) {
 	l := newLeases()
-	if l.canMove() {
+	if l.canTransfer() {
 		t.Error("the lead moves before all leases are known")
 	}
 	l.known = true
-	if !l.canMove() {
+	if !l.canTransfer() {
 		t.Error("the lead stays without leases")
 	}
 	l.start("bank", mvcc.Lease{ID: 1, TTL: 100})
@@ -149,7 +149,7 @@ func TestLeasesThatKeepTheLead(t *testing.T) {
 		{"one of which it has", func() { l.renew(c) }, true},
 		{"one that ends", func() { c.ending = true }, false},
 	} {
-		if tt.change(); l.canMove() != tt.want {
+		if tt.change(); l.canTransfer() != tt.want {
 			t.Errorf("%s: the lead moves: %v", tt.what, !tt.want)
 		}
 	}

@@ -157,7 +157,7 @@ func (lg *Logs) dropUnused(id store.ShardID) {
 	if used {
 		return
 	}
-	s := shelf{disk: lg.replica.Disk, shard: id}
+	s := storage{disk: lg.replica.Disk, shard: id}
 	if err := s.drop(lg.mesh.Ctx, nil); err != nil {
 		lg.mesh.Log.Debug("drop the copy of a log", "shard", id, "err", err)
 	}
@@ -170,14 +170,14 @@ func (lg *Logs) dropUnused(id store.ShardID) {
 
 // copyAhead puts a copy in place of what is on disk.
 func (g *group) copyAhead(ctx context.Context, c store.Config, from chord.PeerID) error {
-	index, term, err := uint64(0), uint64(0), g.shelf.drop(ctx, nil)
+	index, term, err := uint64(0), uint64(0), g.storage.drop(ctx, nil)
 	g.chargeCopy(0)
 	if err == nil {
-		index, term, err = g.copyFrom(ctx, from, g.shelf.gen, 0)
+		index, term, err = g.copyFrom(ctx, from, g.storage.gen, 0)
 	}
 	if err == nil {
 		h := raftlog.Head{Term: term, Commit: index, StartIndex: index, StartTerm: term, Last: index, Forces: uint64(c.Forces())}
-		err = g.shelf.write(ctx, []disk.Write{g.shelf.encodeHead(&h)})
+		err = g.storage.write(ctx, []disk.Write{g.storage.encodeHead(&h)})
 	}
 	if err != nil {
 		g.logs.mesh.Log.Info("copy the state of a log ahead", "shard", g.id, "peer", g.logs.mesh.FormatID(from), "err", err)

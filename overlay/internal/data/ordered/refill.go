@@ -47,21 +47,21 @@ func (g *group) found(err error) {
 // no log until the copy has ended.
 func (g *group) refill(ctx context.Context, c store.Config) (bool, error) {
 	var h raftlog.Head
-	noted, err := g.shelf.readHead(lostKey, &h)
+	noted, err := g.storage.readHead(lostKey, &h)
 	if err != nil || !noted && !g.damaged {
 		return false, err
 	}
 	g.damaged = false
 	// The note has a head too. This one is as new, or newer if an earlier release has run since.
-	if there, err := g.shelf.readHead(headKey, &h); err != nil || !there {
+	if there, err := g.storage.readHead(headKey, &h); err != nil || !there {
 		return false, err
 	}
 	if !c.IsMember(g.logs.mesh.Self) || raftlog.MustForget(g.logs.mesh.Self, c, h) {
-		return false, g.shelf.drop(ctx, nil) // none of it counts any more
+		return false, g.storage.drop(ctx, nil) // none of it counts any more
 	}
 	whole := false
 	if !noted {
-		saved, err := g.shelf.load(ctx)
+		saved, err := g.storage.load(ctx)
 		if err != nil && !isDamage(err) {
 			return false, err
 		}
@@ -84,7 +84,7 @@ func isWhole(s raftlog.Saved) bool {
 func (g *group) copyOther(h raftlog.Head, whole bool) {
 	g.logs.mesh.Log.Warn("copying the state of a log from another replica, since this one's is damaged", "shard", g.id)
 	g.renewed = time.Now()
-	c, gen := g.config(), g.shelf.gen+1
+	c, gen := g.config(), g.storage.gen+1
 	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
 	w := &fetching{cancel: cancel, done: make(chan struct{})}
 	begun := g.logs.mesh.Group.Start(func() {
@@ -129,7 +129,7 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 		}
 		if why == nil { // the other member may be damaged, too
 			var m *mvcc.Machine
-			if m, why = mvcc.Open(storage{g.shelf.disk, g.id, gen}); why == nil && m.Applied() != index {
+			if m, why = mvcc.Open(machineStorage{g.storage.disk, g.id, gen}); why == nil && m.Applied() != index {
 				why = fmt.Errorf("it has applied %d, and not %d", m.Applied(), index)
 			}
 		}
@@ -172,31 +172,31 @@ func (g *group) takeOver(ctx context.Context, c store.Config, gen byte, index, t
 	var err error
 	h := &saved.Head
 	if whole {
-		if saved, err = g.shelf.load(ctx); err == nil && !isWhole(saved) {
+		if saved, err = g.storage.load(ctx); err == nil && !isWhole(saved) {
 			err = errors.New("entries of the log are missing")
 		}
 	} else {
-		_, err = g.shelf.readHead(headKey, h)
+		_, err = g.storage.readHead(headKey, h)
 	}
 	if err != nil {
 		return err
 	}
-	g.shelf.gen = gen
+	g.storage.gen = gen
 	if whole && index >= h.StartIndex && index <= h.Last {
 		at := h.StartTerm
 		if index > h.StartIndex {
 			at = saved.Entries[index-h.StartIndex-1].Term
 		}
 		if at == term { // the log goes on behind the copy
-			return g.shelf.put(ctx, []disk.Write{g.shelf.encodeHead(h)})
+			return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(h)})
 		}
 	}
 	// The log begins anew behind the copy. A crash in the middle of that leaves the note, and then all is copied again.
-	if err := g.shelf.put(ctx, []disk.Write{{Key: []byte(lostKey), Value: g.shelf.encodeHead(h).Value}}); err != nil {
+	if err := g.storage.put(ctx, []disk.Write{{Key: []byte(lostKey), Value: g.storage.encodeHead(h).Value}}); err != nil {
 		return err
 	}
 	for _, prefix := range []string{entryKey, partKey, intentKey} {
-		if err := g.shelf.drop(ctx, []byte(prefix)); err != nil {
+		if err := g.storage.drop(ctx, []byte(prefix)); err != nil {
 			return err
 		}
 	}
@@ -204,5 +204,5 @@ func (g *group) takeOver(ctx context.Context, c store.Config, gen byte, index, t
 		h.Term, h.Vote = term, 0
 	}
 	h.Commit, h.StartIndex, h.StartTerm, h.Last, h.Forces = index, index, term, index, uint64(c.Forces())
-	return g.shelf.put(ctx, []disk.Write{g.shelf.encodeHead(h), {Key: []byte(lostKey)}})
+	return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(h), {Key: []byte(lostKey)}})
 }

@@ -38,7 +38,7 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		var writes []disk.Write
-		err = g.shelf.disk.WalkValues(g.id, []byte(stateKey), nil, func(key, value []byte) bool {
+		err = g.storage.disk.WalkValues(g.id, []byte(stateKey), nil, func(key, value []byte) bool {
 			writes = append(writes, stateWrite(1, mvcc.Change{Key: key[2:], Value: slices.Clone(value)}),
 				disk.Write{Key: slices.Clone(key), Value: []byte("damaged")})
 			return true
@@ -55,7 +55,7 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 			writes = append(writes, disk.Write{Key: encodeEntry(raftlog.Entry{Index: index}).Key, Value: []byte("damaged")})
 		}
 		before := g.log.Head()
-		if err := g.shelf.put(t.Context(), writes); err != nil {
+		if err := g.storage.put(t.Context(), writes); err != nil {
 			t.Fatal(err)
 		}
 		w := &fetching{}

@@ -73,21 +73,21 @@ func (g *group) resign() (ok bool, err error) {
 	if g.log == nil || !g.log.Leads() {
 		return false, nil
 	}
-	if !g.handing.IsZero() {
+	if !g.transferring.IsZero() {
 		return true, nil
 	}
 	c := g.log.Config()
 	for _, v := range g.log.Holds(g.applied()) {
-		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isWell(v) {
+		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isReachable(v) {
 			g.logs.mesh.Log.Debug("handing over the lead of a log", "shard", g.id, "peer", g.logs.mesh.FormatID(v.Peer))
-			g.handing = time.Now() // handOver gives it up if nobody takes over in time
+			g.transferring = time.Now() // handOver gives it up if nobody takes over in time
 			return true, g.log.Transfer(v)
 		}
 	}
 	return false, nil
 }
 
-// isWell reports whether a member is in the ring, and has answered of late.
-func (g *group) isWell(v store.Voter) bool {
+// isReachable reports whether a member is in the ring, and has answered of late.
+func (g *group) isReachable(v store.Voter) bool {
 	return g.logs.mesh.Present(v) && !g.logs.mesh.View().Suspect(v.Peer)
 }

@@ -29,8 +29,8 @@ type room struct {
 	writes bool // its disk takes the writes of a log, see disk.Store.TakesBatches
 }
 
-// ample is the room of a peer that has not told its own, such as one of an earlier release.
-var ample = room{disk.Room{Quota: math.MaxInt64, Disk: math.MaxInt64}, true}
+// unlimitedRoom is the room of a peer that has not told its own, such as one of an earlier release.
+var unlimitedRoom = room{disk.Room{Quota: math.MaxInt64, Disk: math.MaxInt64}, true}
 
 // diskRank orders disks by their fitness for a leader: 2 has room, 1 takes deletes, and 0 takes nothing.
 func (r room) diskRank() int {
@@ -46,24 +46,24 @@ func (r room) diskRank() int {
 // rooms remembers how much room this peer and others have. Any goroutine may use it.
 type rooms struct {
 	mu   sync.Mutex
-	told map[chord.PeerID]*toldRoom
+	told map[chord.PeerID]*reportedRoom
 }
 
-// toldRoom is the last answer of a peer, less what this peer has sent it since.
-type toldRoom struct {
+// reportedRoom is the last answer of a peer, less what this peer has sent it since.
+type reportedRoom struct {
 	room
 	at     time.Time     // when it came, or when the question failed
 	asking chan struct{} // closed when the question under way has ended; nil: none is
 }
 
 // of returns the entry of a peer. The caller holds the lock.
-func (r *rooms) of(peer chord.PeerID) *toldRoom {
+func (r *rooms) of(peer chord.PeerID) *reportedRoom {
 	t := r.told[peer]
 	if t == nil {
 		if r.told == nil || len(r.told) >= mesh.MaxFormer { // peers come and go
-			r.told = make(map[chord.PeerID]*toldRoom)
+			r.told = make(map[chord.PeerID]*reportedRoom)
 		}
-		t = &toldRoom{room: ample}
+		t = &reportedRoom{room: unlimitedRoom}
 		r.told[peer] = t
 	}
 	return t
@@ -127,13 +127,13 @@ func (lg *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct
 
 // askRoom asks a peer for its room, and keeps the answer in t. Without an answer the peer counts as one with room: if it is
 // down, the log finds that out by itself.
-func (lg *Logs) askRoom(peer chord.PeerID, t *toldRoom, done chan struct{}) {
+func (lg *Logs) askRoom(peer chord.PeerID, t *reportedRoom, done chan struct{}) {
 	defer close(done)
 	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, mesh.ConfigTimeout)
 	defer cancel()
 	r, err := mesh.Call(ctx, lg.mesh, peer, rpc.Header{Method: wire.MethodLogRoom}, nil, parseRoom)
 	if err != nil {
-		r = ample
+		r = unlimitedRoom
 	}
 	lg.rooms.mu.Lock()
 	defer lg.rooms.mu.Unlock()

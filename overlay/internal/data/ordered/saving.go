@@ -38,7 +38,7 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 		}
 	}
 	if h != nil {
-		writes = append(writes, g.shelf.encodeHead(h))
+		writes = append(writes, g.storage.encodeHead(h))
 	}
 	g.head = nil
 	p := &pending{}
@@ -51,7 +51,7 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 		g.state.Unlock()
 		writes = slices.Grow(writes, len(batch.Changes))
 		for _, c := range slices.Concat(batch.Changes, g.ages.unsaved(batch.Index)) {
-			writes = append(writes, stateWrite(g.shelf.gen, c))
+			writes = append(writes, stateWrite(g.storage.gen, c))
 		}
 		p.batch, g.unsaved = &batch, time.Time{}
 	}
@@ -91,7 +91,7 @@ func (g *group) isStateDue(after time.Duration) bool {
 }
 
 // write begins to write. If it takes more than one batch, it waits for the disk: then the parts have to be written down
-// first, and carried out after that (see shelf.write), with no other write of this log in between.
+// first, and carried out after that (see storage.write), with no other write of this log in between.
 func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) error {
 	p.began, p.done = time.Now(), make(chan struct{})
 	if !fits(writes) {
@@ -99,7 +99,7 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 			return err
 		}
 		g.saving.Store(p.began.UnixNano())
-		p.err = g.shelf.write(ctx, writes)
+		p.err = g.storage.write(ctx, writes)
 		g.synced()
 		close(p.done)
 		g.pending = append(g.pending, p)
@@ -108,7 +108,7 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 	if len(g.pending) == 0 {
 		g.saving.Store(p.began.UnixNano())
 	}
-	t, err := g.shelf.queue(ctx, writes)
+	t, err := g.storage.queue(ctx, writes)
 	if err != nil {
 		return err
 	}

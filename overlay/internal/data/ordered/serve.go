@@ -78,7 +78,7 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 			g.do(func() { g.ticks = calmTicks })
 			return wire.LogReply{}
 		}
-		r, err := g.lead1(ctx, req)
+		r, err := g.serveAsLeader(ctx, req)
 		switch {
 		case err == nil:
 			g.called(from)
@@ -96,9 +96,9 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 	return wire.LogReply{Status: wire.LogElsewhere}
 }
 
-// lead1 makes one attempt to carry out a request as the leader. A read first waits until a majority has confirmed that this
+// serveAsLeader makes one attempt to carry out a request as the leader. A read first waits until a majority has confirmed that this
 // member still leads.
-func (g *group) lead1(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
+func (g *group) serveAsLeader(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
 	if req.Op == wire.LogDo {
 		return g.change(ctx, req.Body)
 	}
@@ -133,7 +133,7 @@ func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, erro
 	}
 	to := make(chan answer, 1)
 	if g.joinsQueue(&c) {
-		g.do(func() { g.proposeLater(command, to) })
+		g.do(func() { g.deferProposal(command, to) })
 	} else {
 		g.do(func() { g.propose(command, to) })
 	}
@@ -190,7 +190,7 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 			if of == ns {
 				ids = append(ids, l.ID)
 			}
-			return len(ids) < maxLeasesTold
+			return len(ids) < maxListedLeases
 		})
 		return wire.LogReply{Body: appendNumbers(nil, ids...)}
 	case wire.LogExport:
@@ -204,8 +204,8 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 	}
 }
 
-// maxLeasesTold bounds the leases that one answer lists.
-const maxLeasesTold = 64 << 10
+// maxListedLeases bounds the leases that one answer lists.
+const maxListedLeases = 64 << 10
 
 // ofLease renews a lease, or tells how much time it has left. The loop of the leader has the clocks. The caller has confirmed
 // that this member leads.

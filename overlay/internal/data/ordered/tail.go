@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxTold is how many changes a watch may have that it has not taken. One that has more reads them again by itself
+	// maxQueued is how many changes a watch may have that it has not taken. One that has more reads them again by itself
 	// when it goes on.
-	maxTold = 1000
+	maxQueued = 1000
 	// keepRecent is how many changes a tail remembers, for watches that are about to join. Else they could read for long
 	// without ever being up to date, where much is written.
 	keepRecent = 1000
@@ -147,7 +147,7 @@ func (t *tails) tell(at *tail, ns string, events []mvcc.Event) {
 			for w := range at.watches[key[:length]] {
 				switch {
 				case c.revision < w.next:
-				case len(w.told) >= maxTold && c.revision != w.last: // it gets revisions whole
+				case len(w.told) >= maxQueued && c.revision != w.last: // it gets revisions whole
 					t.leave(w, c.revision)
 				default:
 					w.told, w.last = append(w.told, c.Event), c.revision

@@ -106,8 +106,8 @@ func (g *group) apply(entries []raftlog.Entry) error {
 			to <- answer{result: r}
 		}
 	}
-	g.shelf.disk.Charge(g.id, g.machine.Size())
-	g.litter = true // there may have been a compaction among them
+	g.storage.disk.Charge(g.id, g.machine.Size())
+	g.garbage = true // there may have been a compaction among them
 	if epoch := g.machine.Epoch(); epoch > g.epoch.Load() {
 		g.epoch.Store(epoch)
 		g.logs.Marked(g.id)
@@ -118,8 +118,8 @@ func (g *group) apply(entries []raftlog.Entry) error {
 // propose has a command appended to the log by proposeAll, if this replica leads, and the answer sent to the channel,
 // which has room for it.
 func (g *group) propose(command []byte, to chan<- answer) {
-	if len(g.later) > 0 {
-		g.proposeWaiting() // the log may break by that
+	if len(g.deferred) > 0 {
+		g.proposeDeferred() // the log may break by that
 	}
 	if g.log == nil || !g.log.Leads() {
 		to <- answer{err: errMoved}
@@ -206,7 +206,7 @@ func (g *group) compact(ctx context.Context) error {
 	}
 	g.head = nil // an older one would bring back the former begin, while entries behind that are gone
 	g.bytes = g.bytes * (last - upTo) / count
-	writes := []disk.Write{g.shelf.encodeHead(h)}
+	writes := []disk.Write{g.storage.encodeHead(h)}
 	for len(g.large) > 0 && g.large[0] <= upTo {
 		if g.large[0]+slots > last { // else a newer entry has taken its slot already
 			writes = append(writes, disk.Write{Key: encodeEntry(raftlog.Entry{Index: g.large[0]}).Key})

@@ -16,7 +16,7 @@ const proposalTimeout = 3 * time.Second
 // situation gathers what this peer knows of a shard. Package store plans by it.
 func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.State) *store.Situation {
 	copies := pl.kv.Replicas(id)
-	stays := pl.replica.Stays.Known()
+	tenure := pl.replica.Tenure.Known()
 	s := &store.Situation{
 		Self: pl.mesh.Self, State: state, N: copies, Stuck: pl.proposalTimedOut(id, state),
 		// A peer that lost its disk comes back with another incarnation, and is not that voter any more.
@@ -29,8 +29,8 @@ func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.S
 			synced, _ := pl.confirmedBy(id, v, state.Config.Epoch)
 			return synced
 		},
-		Stays:     stays,
-		Gone:      func(v store.Voter) bool { return pl.gone(v, stays) },
+		Stays:     tenure,
+		Gone:      func(v store.Voter) bool { return pl.gone(v, tenure) },
 		Forgotten: pl.Forgotten.has,
 		Forced:    pl.Forgotten.forced,
 		Leaving: func(v store.Voter) bool {
@@ -41,7 +41,7 @@ func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.S
 	}
 	s.Unmarked = !state.Config.Stable() && !pl.logs.IsMarked(id, state.Config)
 	// The proposal names more peers than get a seat, so that some of them can be passed over.
-	s.Proposal = replica.Candidates(view, store.ShardStart(id, pl.mesh.Ring.Shards), copies, 2*copies+len(state.Config.Voters), stays)
+	s.Proposal = replica.Candidates(view, store.ShardStart(id, pl.mesh.Ring.Shards), copies, 2*copies+len(state.Config.Voters), tenure)
 	return s
 }
 
@@ -84,11 +84,11 @@ func (pl *Placement) noteAbsent(view *chord.View) {
 
 // gone reports whether another peer may take the seat of an absent voter. A newcomer loses it at once;
 // one that has stayed for long may only be restarting, and keeps it for Config.ReplaceAfter.
-func (pl *Placement) gone(v store.Voter, stays store.Stays) bool {
+func (pl *Placement) gone(v store.Voter, tenure store.Stays) bool {
 	pl.mu.Lock()
 	since, ok := pl.absentSince[v.Peer]
 	pl.mu.Unlock()
-	return ok && (time.Since(since) > pl.replica.Policy.ReplaceAfter || !stays.Proven(v))
+	return ok && (time.Since(since) > pl.replica.Policy.ReplaceAfter || !tenure.Proven(v))
 }
 
 // untilNextGone returns how long it is until Config.ReplaceAfter is over for the next absent voter,

@@ -18,7 +18,7 @@
 //   - Shards has the newest configuration of each shard, and what this peer promised as an acceptor. It admits
 //     requests, and counts the writes that are on their way to the disk.
 //   - Clock issues the versions of writes.
-//   - Fences, ChangeLog and Stays are explained below.
+//   - Fences, ChangeLog and Tenure are explained below.
 //
 // # A write
 //
@@ -56,7 +56,7 @@
 // lost. The peer remembers which namespaces have keys at all, so that a new one costs no search of 256
 // shards.
 //
-// # Stays
+// # Tenure
 //
 // For how long a peer has been in the ring decides which seats it may have (package store, Elders).
 // Each peer goes by what it saw itself, and keeps that in its home. It never takes another's word,

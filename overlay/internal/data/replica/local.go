@@ -29,7 +29,7 @@ type Local struct {
 	Server  *Server    // answers requests of others, and this peer's own
 	Fences  *Fences    // namespaces that are kept in other shards
 	Changes *ChangeLog // what watches follow
-	Stays   *Stays     // for how long each peer has been in the ring; nil in a guest
+	Tenure  *Tenure    // for how long each peer has been in the ring; nil in a guest
 
 	Verifier *Verifier   // checks signatures in owned namespaces
 	Shortage Shortage    // whether this peer lacked room lately
@@ -106,13 +106,13 @@ func (l *Local) Open(ctx context.Context, alone bool, syncer Syncer, configChang
 		configChanged: configChanged, checkSignature: checkSignature, noteFailure: l.Shortage.Note,
 	}
 	l.loadNames()
-	l.Stays = newStays(l)
+	l.Tenure = newTenure(l)
 	return first, nil
 }
 
 // Start saves in the background how long peers have stayed, and what they are called.
 func (l *Local) Start() {
-	l.mesh.Loop(func(ctx context.Context) { l.Stays.keepSaved(ctx, l) }, l.keepNames)
+	l.mesh.Loop(func(ctx context.Context) { l.Tenure.keepSaved(ctx, l) }, l.keepNames)
 }
 
 // founding reports whether this peer has yet to found its ring. The disk keeps that it has begun:

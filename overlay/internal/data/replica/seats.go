@@ -7,8 +7,8 @@ import (
 
 // Candidates returns the peers that may keep a shard: the first ones from the shard's position
 // onward and, behind them, as many elders as lack for n voters (store.Stays.Nearby).
-func Candidates(view *chord.View, at chord.ID, n, first int, stays store.Stays) []store.Voter {
-	return stays.Nearby(n, first, func(count int) []store.Voter {
+func Candidates(view *chord.View, at chord.ID, n, first int, tenure store.Stays) []store.Voter {
+	return tenure.Nearby(n, first, func(count int) []store.Voter {
 		peers := view.Successors(at, count)
 		list := make([]store.Voter, len(peers))
 		for i, p := range peers {

@@ -39,7 +39,7 @@ type Access struct {
 	replica *replica.Local
 
 	Config Config
-	Door   *Door   // nil in an open ring
+	Gate   *Gate   // nil in an open ring
 	Gossip *Gossip // nil in an open ring
 }
 
@@ -51,9 +51,9 @@ func New(mesh *mesh.Peer, replica *replica.Local, wants Config) *Access {
 // Start begins to spread revocations, and to keep the list of guests. In an open ring it does nothing.
 func (a *Access) Start() {
 	if a.Gossip != nil {
-		a.mesh.Loop(a.Gossip.Run, a.Door.keepGuests)
+		a.mesh.Loop(a.Gossip.Run, a.Gate.keepGuests)
 	}
 }
 
 // IsGuest reports whether this peer's pass has a role below member.
-func (a *Access) IsGuest() bool { return a.Door != nil && a.Door.Role() < passes.Member }
+func (a *Access) IsGuest() bool { return a.Gate != nil && a.Gate.Role() < passes.Member }

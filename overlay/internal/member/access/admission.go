@@ -21,7 +21,7 @@ var errNotInvited = &bootstrap.Error{
 // Admit implements p2p.Gate: it answers a stranger, who shows a token or a pass. A token is
 // redeemed: the answer has a pass. To the owner of a pass it says what is wrong with that, or else
 // which decrees the peer has to know before it can meet others.
-func (d *Door) Admit(id chord.PeerID, request []byte) []byte {
+func (d *Gate) Admit(id chord.PeerID, request []byte) []byte {
 	a, err := d.admit(id, request)
 	if err != nil {
 		a = bootstrap.Admission{Refusal: &bootstrap.Error{Code: bootstrap.CodeRefused, Message: "the request cannot be served"}}
@@ -39,7 +39,7 @@ func (d *Door) Admit(id chord.PeerID, request []byte) []byte {
 }
 
 // admit carries out Admit. Its error is the refusal.
-func (d *Door) admit(id chord.PeerID, request []byte) (bootstrap.Admission, error) {
+func (d *Gate) admit(id chord.PeerID, request []byte) (bootstrap.Admission, error) {
 	r, err := bootstrap.ParseAdmissionRequest(request)
 	if err != nil {
 		return bootstrap.Admission{}, err
@@ -66,7 +66,7 @@ func (d *Door) admit(id chord.PeerID, request []byte) (bootstrap.Admission, erro
 
 // redeem makes a pass for the peer that presents a token. A token for one use is noted as spent on
 // disk first, so that no crash lets a second peer in by it. A guest may give its name.
-func (d *Door) redeem(id chord.PeerID, text, name string) (bootstrap.Admission, error) {
+func (d *Gate) redeem(id chord.PeerID, text, name string) (bootstrap.Admission, error) {
 	token, err := passes.ParseToken(text)
 	if err != nil {
 		return bootstrap.Admission{}, bootstrap.PassError("the token", err)
@@ -101,14 +101,14 @@ func (d *Door) redeem(id chord.PeerID, text, name string) (bootstrap.Admission, 
 }
 
 // rightOf returns the right that a token gives to a peer, or why this peer cannot redeem it.
-func (d *Door) rightOf(t passes.Token, joiner passes.Key, now time.Time) (passes.Right, error) {
+func (d *Gate) rightOf(t passes.Token, joiner passes.Key, now time.Time) (passes.Right, error) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.lockedRightOf(t, joiner, now)
 }
 
 // lockedRightOf is rightOf for callers that hold the lock.
-func (d *Door) lockedRightOf(t passes.Token, joiner passes.Key, now time.Time) (passes.Right, error) {
+func (d *Gate) lockedRightOf(t passes.Token, joiner passes.Key, now time.Time) (passes.Right, error) {
 	right, err := d.Authority.Redeem(t, d.Key, joiner, now)
 	if err == nil {
 		err = d.mayIssue(right)
@@ -117,7 +117,7 @@ func (d *Door) lockedRightOf(t passes.Token, joiner passes.Key, now time.Time) (
 }
 
 // admission returns the answer to a peer that is let in by a token, with a new pass.
-func (d *Door) admission(t passes.Token, l passes.Link) (bootstrap.Admission, error) {
+func (d *Gate) admission(t passes.Token, l passes.Link) (bootstrap.Admission, error) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	// A revocation may have voided the token while it was noted as spent.
@@ -134,7 +134,7 @@ func (d *Door) admission(t passes.Token, l passes.Link) (bootstrap.Admission, er
 }
 
 // mayIssue returns why this peer cannot issue a pass with some right. The caller holds the lock.
-func (d *Door) mayIssue(right passes.Right) error {
+func (d *Gate) mayIssue(right passes.Right) error {
 	if !d.Chain.Right().Invite {
 		return fmt.Errorf("%w: this peer may not invite", passes.ErrInviter)
 	}
@@ -146,7 +146,7 @@ func (d *Door) mayIssue(right passes.Right) error {
 
 // spend notes that a token was redeemed, on disk if there is a home. It is an error if another peer
 // redeemed a token for one use before.
-func (d *Door) spend(t passes.Token, joiner passes.Key, now time.Time) error {
+func (d *Gate) spend(t passes.Token, joiner passes.Key, now time.Time) error {
 	d.spending <- struct{}{}
 	defer func() { <-d.spending }()
 	changed, err := d.spent.Spend(t, joiner, now)
@@ -166,7 +166,7 @@ func (d *Door) spend(t passes.Token, joiner passes.Key, now time.Time) error {
 
 // IssuePass signs a pass: with the ring's key for an inviter, and with this peer's key for others.
 // The caller holds the lock.
-func (d *Door) IssuePass(l passes.Link) (passes.Chain, error) {
+func (d *Gate) IssuePass(l passes.Link) (passes.Chain, error) {
 	if l.Invite {
 		return passes.NewChain(d.ring.ID, d.Authority.Root(), l, d.ringKey.Sign)
 	}
@@ -175,7 +175,7 @@ func (d *Door) IssuePass(l passes.Link) (passes.Chain, error) {
 
 // announceInviter tells the other peers of a new inviter before the inviter has its pass. So they
 // know it when they meet a pass that it signed.
-func (d *Door) announceInviter(c passes.Chain) error {
+func (d *Gate) announceInviter(c passes.Chain) error {
 	decree, err := passes.InviterOf(c)
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func (d *Door) announceInviter(c passes.Chain) error {
 // CheckClock implements p2p.ClockGate: it refuses a stranger whose clock differs by more than 10
 // minutes, and says by how much. The ring could not work with it. Nobody can tell which of the two
 // clocks is wrong, so the log of this peer tells of it, too.
-func (d *Door) CheckClock(id chord.PeerID, ahead time.Duration) []byte {
+func (d *Gate) CheckClock(id chord.PeerID, ahead time.Duration) []byte {
 	if ahead.Abs() <= passes.Skew {
 		return nil
 	}

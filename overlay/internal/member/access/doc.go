@@ -7,7 +7,7 @@
 //
 //	Access  what the other parts of the peer call: to find the ring, invite, revoke, rotate the key
 //	Finder  asks other peers which ring they are in, and whether they let this one in
-//	Door    knows who may be in the ring, and answers the handshake and newcomers
+//	Gate    knows who may be in the ring, and answers the handshake and newcomers
 //	Gossip  spreads revocations and keys among the peers
 //
 // # Entering

@@ -27,7 +27,7 @@ func WithSearchTimeout(ctx context.Context) (context.Context, context.CancelFunc
 }
 
 // FindRing settles which ring this peer belongs to: the home's, the one that the configuration
-// leads to, or a new one. It sets mesh.Peer.Ring, and makes the Door of a closed ring. It returns
+// leads to, or a new one. It sets mesh.Peer.Ring, and makes the Gate of a closed ring. It returns
 // the peers of the ring that are worth a try: those in the configuration, and those that the home
 // remembers.
 func (a *Access) FindRing(ctx context.Context) ([]bootstrap.Contact, error) {
@@ -151,13 +151,13 @@ func (a *Access) createRing() error {
 		if err := a.mesh.Home.CreateClosed(ring, ringKey, a.mesh.Now()); err != nil {
 			return err
 		}
-		a.Door, err = a.openDoor(ring)
+		a.Gate, err = a.openGate(ring)
 		return err
 	}
-	if a.Door, err = a.newDoor(ring); err != nil {
+	if a.Gate, err = a.newGate(ring); err != nil {
 		return err
 	}
-	a.Door.ringKey = ringKey
-	a.Door.Chain, err = bootstrap.NewPass(ring, ringKey, a.mesh.Key, a.mesh.Now())
+	a.Gate.ringKey = ringKey
+	a.Gate.Chain, err = bootstrap.NewPass(ring, ringKey, a.mesh.Key, a.mesh.Now())
 	return err
 }

@@ -72,13 +72,13 @@ func isOf(t passes.Token, r bootstrap.Ring) bool {
 	return string(t.Ring[:]) == string(r.ID[:len(t.Ring)])
 }
 
-// checkPass opens the Door of the home's ring. It returns an error if all peers that answer refuse
+// checkPass opens the Gate of the home's ring. It returns an error if all peers that answer refuse
 // this peer's pass.
 func (f *Finder) checkPass(ctx context.Context) (err error) {
-	if f.access.Door, err = f.access.openDoor(f.access.mesh.Ring); err != nil {
+	if f.access.Gate, err = f.access.openGate(f.access.mesh.Ring); err != nil {
 		return err
 	}
-	if err := f.access.Door.CheckSelf(); err != nil {
+	if err := f.access.Gate.CheckSelf(); err != nil {
 		return err
 	}
 	if len(f.contacts) == 0 {
@@ -100,7 +100,7 @@ func (f *Finder) checkPass(ctx context.Context) (err error) {
 // err is set.
 func (f *Finder) showPass(ctx context.Context, contacts []bootstrap.Contact) (refusal, err error) {
 	refused := make(chan error, 1)
-	a, err := f.askIn(ctx, contacts, bootstrap.AdmissionRequest{Pass: f.access.Door.Pass()}, func(_ bootstrap.Contact, refusal error) {
+	a, err := f.askIn(ctx, contacts, bootstrap.AdmissionRequest{Pass: f.access.Gate.Pass()}, func(_ bootstrap.Contact, refusal error) {
 		select {
 		case refused <- refusal:
 		default:
@@ -113,7 +113,7 @@ func (f *Finder) showPass(ctx context.Context, contacts []bootstrap.Contact) (re
 		}
 		return refusal, err
 	}
-	fresh, err := f.access.Door.Learn(ctx, a.Decrees)
+	fresh, err := f.access.Gate.Learn(ctx, a.Decrees)
 	if f.access.Gossip != nil {
 		f.access.Gossip.Spread(fresh)
 	}
@@ -145,7 +145,7 @@ func (f *Finder) redeem(ctx context.Context) error {
 		if err := f.access.checkName(a.Ring); err != nil {
 			return err
 		}
-		d, err := f.access.newDoor(a.Ring)
+		d, err := f.access.newGate(a.Ring)
 		if err != nil {
 			return err
 		}
@@ -164,7 +164,7 @@ func (f *Finder) redeem(ctx context.Context) error {
 		if _, err := d.Learn(ctx, a.Decrees); err != nil {
 			return err
 		}
-		f.access.Door = d
+		f.access.Gate = d
 		if f.access.mesh.Home != nil {
 			if err := f.access.mesh.Home.SavePass(a.Pass); err != nil {
 				return err

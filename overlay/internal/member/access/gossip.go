@@ -50,14 +50,14 @@ type Gossip struct {
 	reconciling bool            // a comparison is under way
 }
 
-// OpenGossip makes the gossip of this peer, and has the Door tell it of new decrees. That of a guest gets another Reachable.
+// OpenGossip makes the gossip of this peer, and has the Gate tell it of new decrees. That of a guest gets another Reachable.
 func (a *Access) OpenGossip() {
 	every := gossipEvery
 	if a.Config.GossipEvery != 0 {
 		every = a.Config.GossipEvery
 	}
 	a.Gossip = &Gossip{access: a, every: every, wake: make(chan struct{}, 1), Reachable: a.mesh.Others}
-	a.Door.Announce, a.Door.CatchUp = a.Gossip.Spread, a.Gossip.CatchUp
+	a.Gate.Announce, a.Gate.CatchUp = a.Gossip.Spread, a.Gossip.CatchUp
 }
 
 // Spread has new decrees pushed to other peers, and has this peer act on them. Both happen in Run,
@@ -117,7 +117,7 @@ func (s *Gossip) CatchUp() {
 	for _, peer := range s.randomPeers(fanout) {
 		wg.Go(func() {
 			if err := s.pull(ctx, peer); err != nil {
-				s.access.mesh.Log.Debug("ask for decrees", "peer", s.access.mesh.FormatID(peer), "err", err)
+				s.access.mesh.Log.Debug("ask for revocations", "peer", s.access.mesh.FormatID(peer), "err", err)
 			}
 		})
 	}
@@ -129,13 +129,13 @@ func (s *Gossip) CatchUp() {
 func (s *Gossip) Exchange(ctx context.Context, peer chord.PeerID, from int, page []byte) (wire.DecreesReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTime)
 	defer cancel()
-	request := wire.DecreesRequest{Digest: s.access.Door.Digest(), From: from, Decrees: page}
+	request := wire.DecreesRequest{Digest: s.access.Gate.Digest(), From: from, Decrees: page}
 	return mesh.Call(ctx, s.access.mesh, peer, rpc.Header{Method: wire.MethodDecrees}, wire.AppendDecreesRequest(nil, &request), wire.ParseDecreesReply)
 }
 
 // Register adds the calls of other peers that this part serves.
 func (a *Access) Register(add rpc.Add) {
-	if a.Door == nil {
+	if a.Gate == nil {
 		return // an open ring has no decrees
 	}
 	add(wire.MethodDecrees, rpc.Spec{Name: "ring.decrees", Role: rpc.RoleRead, MaxBytes: wire.MaxDecreesPage + 4<<10}, a.ServeDecrees)
@@ -151,12 +151,12 @@ func (a *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := a.Door.learnFor(ctx, list, req.Park)
+	fresh, err := a.Gate.learnFor(ctx, list, req.Park)
 	a.Gossip.Spread(fresh)
 	if err != nil && len(list) > 0 { // who only asks can do without what this peer could not keep
 		return nil, err
 	}
-	mine, digest := a.Door.Decrees()
+	mine, digest := a.Gate.Decrees()
 	out := wire.DecreesReply{Digest: digest, Total: len(mine)}
 	if out.Digest != in.Digest {
 		out.Decrees, _ = firstPage(mine[min(in.From, len(mine)):])
@@ -168,15 +168,15 @@ func (a *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, er
 // peer under the new key, and renews this peer's pass once it is time. The certificate goes on
 // showing the pass of the start, which others renew by the same decrees.
 func (s *Gossip) renewPass(ctx context.Context) {
-	list, err := s.access.Door.reissueRevocations()
+	list, err := s.access.Gate.reissueRevocations()
 	if err == nil && len(list) > 0 {
-		list, err = s.access.Door.Learn(ctx, list)
+		list, err = s.access.Gate.Learn(ctx, list)
 		s.Spread(list)
 	}
 	if err != nil {
 		s.access.mesh.Log.Warn("repeat revocations under the ring's new key", "err", err)
 	}
-	if err := s.access.Door.renewPass(); err != nil {
+	if err := s.access.Gate.renewPass(); err != nil {
 		s.access.mesh.Log.Warn("renew pass", "err", err)
 	}
 }
@@ -191,7 +191,7 @@ func (s *Gossip) push(ctx context.Context) {
 		for _, peer := range s.randomPeers(fanout) {
 			s.access.mesh.Group.Start(func() {
 				if _, err := s.Exchange(ctx, peer, 0, page); err != nil {
-					s.access.mesh.Log.Debug("tell of decrees", "peer", s.access.mesh.FormatID(peer), "err", err)
+					s.access.mesh.Log.Debug("tell of revocations", "peer", s.access.mesh.FormatID(peer), "err", err)
 				}
 			})
 		}
@@ -267,7 +267,7 @@ func (s *Gossip) startReconciling(ctx context.Context) {
 		defer cancel()
 		s.reconcile(ctx)
 		// If no peer can be reached, all others may have gone over to a new key of the ring.
-		if s.access.Door.unknownKey.Swap(false) || len(s.Reachable()) == 0 {
+		if s.access.Gate.unknownKey.Swap(false) || len(s.Reachable()) == 0 {
 			s.fetchRingKeys(ctx)
 		}
 		s.mu.Lock()
@@ -284,7 +284,7 @@ func (s *Gossip) reconcile(ctx context.Context) {
 	}
 	for _, peer := range peers {
 		if err := s.pull(ctx, peer); err != nil {
-			s.access.mesh.Log.Debug("compare decrees", "peer", s.access.mesh.FormatID(peer), "err", err)
+			s.access.mesh.Log.Debug("compare revocations", "peer", s.access.mesh.FormatID(peer), "err", err)
 		}
 	}
 }
@@ -302,13 +302,13 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 		if err != nil {
 			return err
 		}
-		fresh, err := s.access.Door.Learn(ctx, list)
+		fresh, err := s.access.Gate.Learn(ctx, list)
 		s.Spread(fresh)
 		if err != nil {
 			return err
 		}
 		if reply.Total > passes.MaxDecrees {
-			return errors.New("a set of decrees that is too large")
+			return errors.New("too many revocations and key changes")
 		}
 		theirs = reply.Digest
 		if from += len(list); len(list) == 0 || from >= reply.Total {
@@ -316,7 +316,7 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 		}
 	}
 	// Whatever this peer knows beyond that, the other one lacks. It does not say what, so it gets all.
-	mine, digest := s.access.Door.Decrees()
+	mine, digest := s.access.Gate.Decrees()
 	if wire.Digest(digest) == theirs {
 		return nil
 	}
@@ -341,9 +341,9 @@ func (s *Gossip) fetchRingKeys(ctx context.Context) {
 	var why *bootstrap.Error
 	switch {
 	case err == nil:
-		s.access.Door.Refusal.Store(nil)
+		s.access.Gate.Refusal.Store(nil)
 	case errors.As(refusal, &why):
-		if s.access.Door.Refusal.Swap(why) == nil {
+		if s.access.Gate.Refusal.Swap(why) == nil {
 			s.access.mesh.Log.Warn("the ring refuses this peer", "err", refusal)
 		}
 	}

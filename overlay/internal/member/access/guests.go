@@ -13,7 +13,7 @@ import (
 )
 
 // addGuest adds a guest that this peer lets in to the list.
-func (d *Door) addGuest(id chord.PeerID, name string, role passes.Role, now time.Time) {
+func (d *Gate) addGuest(id chord.PeerID, name string, role passes.Role, now time.Time) {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
 	d.guests.Add(bootstrap.Guest{ID: p2p.FormatPeerID(id), Name: name, Role: role.String(), Since: now})
@@ -21,7 +21,7 @@ func (d *Door) addGuest(id chord.PeerID, name string, role passes.Role, now time
 }
 
 // Guests returns the guests that this peer let in and that were not revoked since, the latest last.
-func (d *Door) Guests() []client.Guest {
+func (d *Gate) Guests() []client.Guest {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	var list []client.Guest
@@ -38,7 +38,7 @@ func (d *Door) Guests() []client.Guest {
 }
 
 // keepGuests saves the list of guests in the home when it has changed, until ctx ends.
-func (d *Door) keepGuests(ctx context.Context) {
+func (d *Gate) keepGuests(ctx context.Context) {
 	if d.home == nil {
 		return
 	}

@@ -30,7 +30,7 @@ const (
 
 // Invite does the work of Node.Invite, where it is documented.
 func (a *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invitation, error) {
-	if a.Door == nil {
+	if a.Gate == nil {
 		return client.Invitation{}, &client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("ring %q is open: peers join it by address, without a token", a.mesh.Ring.Name),
 			Fix: "peer status (for the addresses), then peer run --join MULTIADDR (at the newcomer)",
@@ -47,9 +47,9 @@ func (a *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invit
 	case err != nil:
 		return client.Invitation{}, mesh.Usage("invite: %w", err)
 	}
-	t.Expires = a.Door.Now().Add(spec.Expires)
+	t.Expires = a.Gate.Now().Add(spec.Expires)
 	t.Addrs = tokenAddrs(a.mesh.Host.Addrs())
-	if t, err = a.Door.invite(t); err != nil {
+	if t, err = a.Gate.invite(t); err != nil {
 		return client.Invitation{}, HomeError(err)
 	}
 	if len(t.Addrs) == 0 {
@@ -94,7 +94,7 @@ func tokenOf(spec client.InviteSpec) (passes.Token, error) {
 }
 
 // invite adds the link of this inviter to a token, and signs it.
-func (d *Door) invite(t passes.Token) (passes.Token, error) {
+func (d *Gate) invite(t passes.Token) (passes.Token, error) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	if !d.Chain.Right().Invite {

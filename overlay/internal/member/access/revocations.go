@@ -10,13 +10,13 @@ import (
 // Learn takes in decrees that others made: revocations, keys of the ring, and links of inviters.
 // Valid ones are in force at once. Learn returns those that were new once they are saved. It also
 // saves what an earlier call could not.
-func (d *Door) Learn(ctx context.Context, list []passes.Decree) (fresh []passes.Decree, err error) {
+func (d *Gate) Learn(ctx context.Context, list []passes.Decree) (fresh []passes.Decree, err error) {
 	return d.learnFor(ctx, list, func() {})
 }
 
 // learnFor is Learn for a handler. It calls wait before it waits for another caller or for the
 // disk, so that the handler can give its worker back.
-func (d *Door) learnFor(ctx context.Context, list []passes.Decree, wait func()) (fresh []passes.Decree, err error) {
+func (d *Gate) learnFor(ctx context.Context, list []passes.Decree, wait func()) (fresh []passes.Decree, err error) {
 	select {
 	case d.saving <- struct{}{}:
 	default:
@@ -57,39 +57,39 @@ func (d *Door) learnFor(ctx context.Context, list []passes.Decree, wait func()) 
 
 // cacheDecrees keeps the list of decrees and its digest for Decrees and Digest, which other peers
 // may ask for at any rate. The caller holds the lock.
-func (d *Door) cacheDecrees() { d.decrees, d.digest = d.Authority.Decrees(), d.Authority.Digest() }
+func (d *Gate) cacheDecrees() { d.decrees, d.digest = d.Authority.Decrees(), d.Authority.Digest() }
 
 // Decrees returns all decrees that this peer knows, and their digest. The caller must not change
 // the list.
-func (d *Door) Decrees() ([]passes.Decree, [32]byte) {
+func (d *Gate) Decrees() ([]passes.Decree, [32]byte) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.decrees, d.digest
 }
 
 // Digest returns the digest of Decrees. Two peers with the same digest know the same.
-func (d *Door) Digest() [32]byte {
+func (d *Gate) Digest() [32]byte {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.digest
 }
 
 // decreesFor returns the decrees that a peer with a pass has to know before it can meet others.
-func (d *Door) decreesFor(c passes.Chain) []passes.Decree {
+func (d *Gate) decreesFor(c passes.Chain) []passes.Decree {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.Authority.Introduce(c)
 }
 
 // noteUnknownKey notes that a pass was refused for the ring key that it is under.
-func (d *Door) noteUnknownKey(err error) {
+func (d *Gate) noteUnknownKey(err error) {
 	if errors.Is(err, passes.ErrRoot) || errors.Is(err, passes.ErrRetired) {
 		d.unknownKey.Store(true)
 	}
 }
 
 // Revoked reports whether a key was ever revoked.
-func (d *Door) Revoked(key passes.Key) bool {
+func (d *Gate) Revoked(key passes.Key) bool {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.Authority.Revoked(key)
@@ -97,7 +97,7 @@ func (d *Door) Revoked(key passes.Key) bool {
 
 // IsInviter reports whether a key is known as that of an inviter, by the decrees, by this peer's
 // own pass, or by the pass that the peer showed last, if there is one. The caller holds the lock.
-func (d *Door) IsInviter(key passes.Key, shown []byte) bool {
+func (d *Gate) IsInviter(key passes.Key, shown []byte) bool {
 	if d.Authority.IsInviter(key) || d.Chain.Links[0].Key == key {
 		return true
 	}

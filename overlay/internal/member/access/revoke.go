@@ -14,10 +14,10 @@ import (
 
 // Revoke does the work of Node.Revoke, where it is documented.
 func (a *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error) {
-	if a.Door == nil {
+	if a.Gate == nil {
 		return client.Revoked{}, a.errOpenRing("revoke")
 	}
-	id, err := a.mesh.FindPeer(peer, a.Door.Guests()...)
+	id, err := a.mesh.FindPeer(peer, a.Gate.Guests()...)
 	if err != nil {
 		return client.Revoked{}, err
 	}
@@ -25,7 +25,7 @@ func (a *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error
 	if err != nil {
 		return client.Revoked{}, mesh.Usage("revoke %s: %w", peer, err)
 	}
-	decree, err := a.Door.Revoke(key, a.mesh.Host.PassOf(id))
+	decree, err := a.Gate.Revoke(key, a.mesh.Host.PassOf(id))
 	if err != nil {
 		return client.Revoked{}, HomeError(err)
 	}
@@ -46,7 +46,7 @@ func (a *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error
 // Revoke makes the decree that revokes a key, and with it the tokens that were made before. It does
 // not put the decree in force. shown is the pass that the peer with that key showed last, if it
 // did: an inviter cannot revoke an inviter.
-func (d *Door) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
+func (d *Gate) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	// The authority picks the time, so that each revocation is later than those before.
@@ -76,7 +76,7 @@ func (d *Door) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
 // enforce puts decrees of this peer in force: it ends the connections that they forbid, and tells
 // other peers. It returns how many peers know of them, this one included.
 func (a *Access) enforce(ctx context.Context, list []passes.Decree) (told int, err error) {
-	fresh, err := a.Door.Learn(ctx, list)
+	fresh, err := a.Gate.Learn(ctx, list)
 	if err != nil {
 		return 0, err
 	}
@@ -92,7 +92,7 @@ func (a *Access) stranded() (shards int) {
 		c := a.replica.Shards.Config(id)
 		out := 0
 		for _, v := range c.Voters {
-			if key, err := passes.KeyOf(v.Peer); err == nil && a.Door.Revoked(key) {
+			if key, err := passes.KeyOf(v.Peer); err == nil && a.Gate.Revoked(key) {
 				out++
 			}
 		}

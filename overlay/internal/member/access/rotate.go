@@ -23,7 +23,7 @@ const (
 
 // RotateKey does the work of Node.RotateKey, where it is documented.
 func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.Rotation, error) {
-	if a.Door == nil {
+	if a.Gate == nil {
 		return client.Rotation{}, a.errOpenRing("rotate")
 	}
 	if overlap == 0 {
@@ -32,16 +32,16 @@ func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.R
 	if overlap < minOverlap || overlap > maxOverlap {
 		return client.Rotation{}, mesh.Usage("rotate: an overlap of %v: want %v to a year", overlap, minOverlap)
 	}
-	fresh, err := a.Door.rotate(ctx, overlap)
+	fresh, err := a.Gate.rotate(ctx, overlap)
 	if err != nil {
 		return client.Rotation{}, HomeError(err)
 	}
 	a.Gossip.Spread(fresh)
 	r := client.Rotation{Ring: a.mesh.Ring.Name, Told: a.Gossip.pushNow(ctx, fresh), Of: a.mesh.View().Len()}
-	a.Door.Mu.RLock()
-	defer a.Door.Mu.RUnlock()
-	_, r.Until = a.Door.Authority.Rotated()
-	r.Inviters = len(a.Door.Authority.Inviters())
+	a.Gate.Mu.RLock()
+	defer a.Gate.Mu.RUnlock()
+	_, r.Until = a.Gate.Authority.Rotated()
+	r.Inviters = len(a.Gate.Authority.Inviters())
 	a.mesh.Log.Warn("the ring's key was replaced", "until", r.Until)
 	return r, nil
 }
@@ -49,7 +49,7 @@ func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.R
 // rotate replaces the ring's key, and returns the decrees by which other peers learn of it. The new
 // key is on disk before any other peer knows of it, so that no crash can leave a ring whose key
 // nobody has.
-func (d *Door) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decree, error) {
+func (d *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decree, error) {
 	select {
 	case d.rotating <- struct{}{}:
 		defer func() { <-d.rotating }()
@@ -100,7 +100,7 @@ func (d *Door) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decr
 // nextKey returns the key that will replace the ring's. It is on disk then. If an earlier rotation
 // failed halfway, its key is in the home still, and nextKey returns that one: other peers may have
 // that rotation in force.
-func (d *Door) nextKey(root passes.Key) (crypto.PrivKey, error) {
+func (d *Gate) nextKey(root passes.Key) (crypto.PrivKey, error) {
 	if d.home != nil {
 		// A rotation may have come into force through other peers, though it failed here.
 		if err := d.adoptRingKey(root); err != nil {
@@ -120,7 +120,7 @@ func (d *Door) nextKey(root passes.Key) (crypto.PrivKey, error) {
 // adoptRingKey loads the private key of the ring's present public key root, if the home has it.
 // That matters after a rotation of this peer that failed halfway, and came into force through other
 // peers.
-func (d *Door) adoptRingKey(root passes.Key) error {
+func (d *Gate) adoptRingKey(root passes.Key) error {
 	key, err := d.home.RingKey(root)
 	if err != nil || key == nil {
 		return err
@@ -137,7 +137,7 @@ func (d *Door) adoptRingKey(root passes.Key) error {
 // renewPass goes over to a pass under the ring's newest key. It waits for the middle of the
 // overlap: a peer that does not know the new key yet would refuse the pass, and those that this
 // peer issues.
-func (d *Door) renewPass() error {
+func (d *Gate) renewPass() error {
 	now := d.Now()
 	d.Mu.Lock()
 	issued, until := d.Authority.Rotated()
@@ -158,7 +158,7 @@ func (d *Door) renewPass() error {
 // reissueRevocations returns the revocations of this peer once more, under the ring's newest key.
 // Whoever rotated the key may not have known them. There are none if this peer is no inviter, or
 // has done so already.
-func (d *Door) reissueRevocations() ([]passes.Decree, error) {
+func (d *Gate) reissueRevocations() ([]passes.Decree, error) {
 	now := d.Now()
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()

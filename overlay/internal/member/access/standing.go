@@ -11,29 +11,29 @@ import (
 )
 
 // IsClosed reports whether the ring lets in only peers with a pass. It is known once FindRing has returned.
-func (a *Access) IsClosed() bool { return a.Door != nil }
+func (a *Access) IsClosed() bool { return a.Gate != nil }
 
 // Role returns the role of this peer's pass. The ring must be closed.
-func (a *Access) Role() passes.Role { return a.Door.Role() }
+func (a *Access) Role() passes.Role { return a.Gate.Role() }
 
 // Right returns what this peer's pass allows, and when it ends; zero: never. The ring must be closed.
-func (a *Access) Right() (right passes.Right, expires time.Time) { return a.Door.Right() }
+func (a *Access) Right() (right passes.Right, expires time.Time) { return a.Gate.Right() }
 
 // CanInvite reports whether this peer can invite others to a closed ring.
-func (a *Access) CanInvite() bool { return a.IsClosed() && a.Door.CanInvite() }
+func (a *Access) CanInvite() bool { return a.IsClosed() && a.Gate.CanInvite() }
 
 // HasRingKey reports whether this peer has the key of a closed ring.
-func (a *Access) HasRingKey() bool { return a.IsClosed() && a.Door.HasRingKey() }
+func (a *Access) HasRingKey() bool { return a.IsClosed() && a.Gate.HasRingKey() }
 
 // Revoked reports whether a key was put out of a closed ring.
-func (a *Access) Revoked(key passes.Key) bool { return a.IsClosed() && a.Door.Revoked(key) }
+func (a *Access) Revoked(key passes.Key) bool { return a.IsClosed() && a.Gate.Revoked(key) }
 
 // Guests returns this peer's list of guests. An open ring has none.
 func (a *Access) Guests() []client.Guest {
 	if !a.IsClosed() {
 		return nil
 	}
-	return a.Door.Guests()
+	return a.Gate.Guests()
 }
 
 // Standing says whether this peer is welcome in its closed ring.
@@ -46,8 +46,8 @@ type Standing struct {
 
 // Standing checks this peer's pass. The ring must be closed.
 func (a *Access) Standing() Standing {
-	decrees, _ := a.Door.Decrees()
-	return Standing{Invalid: a.Door.CheckSelf(), Refusal: a.Door.Refusal.Load(), Decrees: len(decrees), At: a.Door.Now()}
+	decrees, _ := a.Gate.Decrees()
+	return Standing{Invalid: a.Gate.CheckSelf(), Refusal: a.Gate.Refusal.Load(), Decrees: len(decrees), At: a.Gate.Now()}
 }
 
 // DecreesDiffer asks a peer whether it knows other decrees than this one. It reports false in an open ring, and if
@@ -56,7 +56,7 @@ func (a *Access) DecreesDiffer(ctx context.Context, peer chord.PeerID) bool {
 	if a.Gossip == nil {
 		return false
 	}
-	digest := a.Door.Digest()
+	digest := a.Gate.Digest()
 	// The position is behind all decrees, so the answer has the digest only.
 	reply, err := a.Gossip.Exchange(ctx, peer, 1<<16, nil)
 	return err == nil && reply.Digest != digest

@@ -2,7 +2,7 @@
 // copied and both copies were started.
 //
 // It owns the search for such a process and the orderly stop. How another process is found and
-// proven is internal/p2p's (twin.go there).
+// proven is internal/p2p's (clone.go there).
 //
 // Two processes with one identity are dangerous for data. Others count on them as on one replica,
 // and each write reaches only one of the two.

@@ -20,7 +20,7 @@ const (
 	watchEvery = 30 * time.Second
 	// maxAsked bounds the peers that are asked at a time.
 	maxAsked = 8
-	// askGrace is how long the others still have to answer, once one peer has said that it knows no twin.
+	// askGrace is how long the others still have to answer, once one peer has said that it knows no clone.
 	askGrace = 200 * time.Millisecond
 )
 
@@ -34,7 +34,7 @@ type Guard struct {
 	others  others
 
 	sightings sightings
-	yielding  atomic.Bool                  // this peer refuses writes, since it is about to stop for its twin
+	yielding  atomic.Bool                  // this peer refuses writes, since it is about to stop for its clone
 	cause     atomic.Pointer[client.Error] // why this peer stopped by itself
 }
 
@@ -50,7 +50,7 @@ type Hints interface {
 
 // others are the calls that the guard makes to other peers.
 type others interface {
-	FindTwin(ctx context.Context, via chord.PeerID) (*p2p.Twin, error)
+	FindClone(ctx context.Context, via chord.PeerID) (*p2p.Clone, error)
 	AskWrite(ctx context.Context, to store.Voter, id store.ShardID, by replica.CallOptions, record []byte, repair bool) (store.WriteReply, error)
 }
 
@@ -60,8 +60,8 @@ type network struct {
 	*replica.Local
 }
 
-func (n network) FindTwin(ctx context.Context, via chord.PeerID) (*p2p.Twin, error) {
-	return n.mesh.Host.FindTwin(ctx, via)
+func (n network) FindClone(ctx context.Context, via chord.PeerID) (*p2p.Clone, error) {
+	return n.mesh.Host.FindClone(ctx, via)
 }
 
 // New returns the guard of a peer.
@@ -69,15 +69,15 @@ func New(mesh *mesh.Peer, replica *replica.Local, ring Ring, kv Hints) *Guard {
 	return &Guard{mesh: mesh, replica: replica, ring: ring, kv: kv, others: network{mesh, replica}}
 }
 
-// Start looks for a twin in the background, until the peer stops.
+// Start looks for a clone in the background, until the peer stops.
 func (g *Guard) Start() { g.mesh.Loop(g.watch) }
 
-// watch asks this peer's neighbours again and again for a twin, and stops the peer if there is one
+// watch asks this peer's neighbours again and again for a clone, and stops the peer if there is one
 // that served the ring before it.
 func (g *Guard) watch(ctx context.Context) {
 	for {
-		if twin := g.Find(ctx, g.witnesses()); twin != nil {
-			g.Yield(ctx, twin)
+		if clone := g.Find(ctx, g.witnesses()); clone != nil {
+			g.Yield(ctx, clone)
 			return
 		}
 		if !mesh.Sleep(ctx, watchEvery/2+rand.N(watchEvery)) {
@@ -86,7 +86,7 @@ func (g *Guard) watch(ctx context.Context) {
 	}
 }
 
-// witnesses returns two peers that come next on the ring. A twin would be connected to them, too.
+// witnesses returns two peers that come next on the ring. A clone would be connected to them, too.
 func (g *Guard) witnesses() []chord.PeerID {
 	const count = 2
 	var ids []chord.PeerID
@@ -103,19 +103,19 @@ func (g *Guard) witnesses() []chord.PeerID {
 
 // Find asks peers whether another process with this peer's identity served the ring before this one.
 // It returns that process, or nil. It waits for the first peer that can tell, and for askGrace longer.
-func (g *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
+func (g *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Clone {
 	ids = ids[:min(len(ids), maxAsked)]
 	type answer struct {
-		twin *p2p.Twin
-		err  error
+		clone *p2p.Clone
+		err   error
 	}
 	answers := make(chan answer, len(ids))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	for _, id := range ids {
 		g.mesh.Group.Start(func() {
-			twin, err := g.others.FindTwin(ctx, id)
-			answers <- answer{twin, err}
+			clone, err := g.others.FindClone(ctx, id)
+			answers <- answer{clone, err}
 		})
 	}
 	var grace <-chan time.Time
@@ -123,8 +123,8 @@ func (g *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
 		select {
 		case a := <-answers:
 			// Of two processes with one identity, the later one stops.
-			if a.twin != nil && a.twin.First {
-				return a.twin
+			if a.clone != nil && a.clone.First {
+				return a.clone
 			}
 			if a.err == nil && grace == nil {
 				grace = time.After(askGrace)
@@ -138,8 +138,8 @@ func (g *Guard) Find(ctx context.Context, ids []chord.PeerID) *p2p.Twin {
 	return nil
 }
 
-// Refusal returns the error with which this peer gives way to its twin.
-func (g *Guard) Refusal(t *p2p.Twin) *client.Error {
+// Refusal returns the error with which this peer gives way to its clone.
+func (g *Guard) Refusal(t *p2p.Clone) *client.Error {
 	return &client.Error{
 		Code: client.CodeTwin,
 		Message: fmt.Sprintf("another process runs with the identity of this peer, %s, since %s: a peer answers from %s. One of the two homes is a copy of the other, and one identity cannot run twice",

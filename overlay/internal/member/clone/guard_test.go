@@ -21,16 +21,16 @@ import (
 )
 
 var (
-	earlier = &p2p.Twin{Addr: "there", First: true}
-	later   = &p2p.Twin{Addr: "there"}
+	earlier = &p2p.Clone{Addr: "there", First: true}
+	later   = &p2p.Clone{Addr: "there"}
 
 	errDown = errors.New("out of reach")
 )
 
-// answer is what a peer says when it is asked for a twin.
+// answer is what a peer says when it is asked for a clone.
 type answer struct {
 	after time.Duration
-	twin  *p2p.Twin
+	clone *p2p.Clone
 	err   error
 }
 
@@ -139,14 +139,14 @@ func (f *fakes) AskWrite(ctx context.Context, to store.Voter, _ store.ShardID, _
 	return store.WriteReply{Status: store.StatusOK}, f.take(ctx, "write", to.Peer, record)
 }
 
-func (f *fakes) FindTwin(ctx context.Context, via chord.PeerID) (*p2p.Twin, error) {
+func (f *fakes) FindClone(ctx context.Context, via chord.PeerID) (*p2p.Clone, error) {
 	f.mu.Lock()
 	a := f.answers[via]
 	f.asked = append(f.asked, via)
 	f.mu.Unlock()
 	select {
 	case <-time.After(a.after):
-		return a.twin, a.err
+		return a.clone, a.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -159,15 +159,15 @@ func TestFind(t *testing.T) {
 		for _, test := range []struct {
 			name  string
 			a, b  answer
-			want  *p2p.Twin
+			want  *p2p.Clone
 			takes time.Duration
 		}{
-			{"nobody knows a twin", answer{}, answer{}, nil, 0},
-			{"the twin came first", answer{twin: earlier}, answer{after: time.Hour}, earlier, 0},
-			{"the twin came later", answer{twin: later}, answer{}, nil, 0},
-			{"a slower peer knows it", answer{}, answer{after: askGrace / 2, twin: earlier}, earlier, askGrace / 2},
-			{"that peer is too slow", answer{}, answer{after: 2 * askGrace, twin: earlier}, nil, askGrace},
-			{"an error tells nothing", answer{err: errDown}, answer{after: 2 * askGrace, twin: earlier}, earlier, 2 * askGrace},
+			{"nobody knows a clone", answer{}, answer{}, nil, 0},
+			{"the clone came first", answer{clone: earlier}, answer{after: time.Hour}, earlier, 0},
+			{"the clone came later", answer{clone: later}, answer{}, nil, 0},
+			{"a slower peer knows it", answer{}, answer{after: askGrace / 2, clone: earlier}, earlier, askGrace / 2},
+			{"that peer is too slow", answer{}, answer{after: 2 * askGrace, clone: earlier}, nil, askGrace},
+			{"an error tells nothing", answer{err: errDown}, answer{after: 2 * askGrace, clone: earlier}, earlier, 2 * askGrace},
 			{"nobody answers", answer{after: time.Hour}, answer{after: time.Hour}, nil, patience},
 		} {
 			f.say(map[chord.PeerID]answer{"a": test.a, "b": test.b})
@@ -186,12 +186,12 @@ func TestFind(t *testing.T) {
 	})
 }
 
-// A running peer keeps asking two others, and stops only for a twin that came first.
+// A running peer keeps asking two others, and stops only for a clone that came first.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, f := start(t)
-		all := func(twin *p2p.Twin) map[chord.PeerID]answer {
-			return map[chord.PeerID]answer{"a": {twin: twin}, "b": {twin: twin}, "c": {twin: twin}}
+		all := func(clone *p2p.Clone) map[chord.PeerID]answer {
+			return map[chord.PeerID]answer{"a": {clone: clone}, "b": {clone: clone}, "c": {clone: clone}}
 		}
 		const longestPause = watchEvery * 3 / 2
 		g.Start()
@@ -200,12 +200,12 @@ func TestWatch(t *testing.T) {
 		}
 		time.Sleep(longestPause)
 		if asked := f.say(all(earlier)); len(asked) == 0 || f.stopped() {
-			t.Fatalf("with a later twin it has asked %q, and its error is %v", asked, g.Err())
+			t.Fatalf("with a later clone it has asked %q, and its error is %v", asked, g.Err())
 		}
 		time.Sleep(longestPause)
 		synctest.Wait()
 		if !f.stopped() {
-			t.Error("it runs on beside an earlier twin")
+			t.Error("it runs on beside an earlier clone")
 		}
 	})
 }
@@ -230,7 +230,7 @@ func TestYield(t *testing.T) {
 				f.down, f.silent = test.down, test.silent
 				f.hold("old", 2*clockSkew)
 				if err := g.Accepts(f.hold("new", clockSkew/2)); err != nil {
-					t.Errorf("a peer without a twin refuses a record: %v", err)
+					t.Errorf("a peer without a clone refuses a record: %v", err)
 				}
 				began := time.Now()
 				g.Yield(t.Context(), earlier)

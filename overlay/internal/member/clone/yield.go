@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// yieldTimeout bounds the hand-over of a peer that stops for its twin.
+	// yieldTimeout bounds the hand-over of a peer that stops for its clone.
 	yieldTimeout = 30 * time.Second
 	// clockSkew is how far the clock of a writer may have been behind this peer's. Records that are so much
 	// older than this process may have been written after its start.
@@ -31,12 +31,12 @@ func (g *Guard) Accepts(v store.View) error {
 	return g.replica.Verifier.Check(v)
 }
 
-// Yield stops this peer for its twin.
+// Yield stops this peer for its clone.
 //
-// The other peers count this one and its twin as one replica, but each write reached only one of the
+// The other peers count this one and its clone as one replica, but each write reached only one of the
 // two. So this peer first writes what it may have taken to the other replicas.
-func (g *Guard) Yield(ctx context.Context, twin *p2p.Twin) {
-	why := g.Refusal(twin)
+func (g *Guard) Yield(ctx context.Context, clone *p2p.Clone) {
+	why := g.Refusal(clone)
 	g.mesh.Log.Error("this peer stops: "+why.Message, "fix", why.Fix)
 	// From now on no write comes in that the hand-over could miss.
 	g.yielding.Store(true)
@@ -88,7 +88,7 @@ func (g *Guard) handOverShard(ctx context.Context, id store.ShardID, c store.Con
 }
 
 // handOverRecord writes a record to the other members of its shard. If they are no majority, another
-// peer keeps it as a hint, for them and for the twin. It reports whether any peer has taken it.
+// peer keeps it as a hint, for them and for the clone. It reports whether any peer has taken it.
 func (g *Guard) handOverRecord(ctx context.Context, id store.ShardID, c store.Config, record []byte) bool {
 	stored := 0
 	for _, v := range c.Members() {

@@ -66,7 +66,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		rp.checkDisk(),
 		checkAgreement(status),
 		checkCopies(status, health),
-		rp.CheckDoor(visits),
+		rp.CheckPass(visits),
 		rp.checkIdentity(),
 		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	)
@@ -246,9 +246,9 @@ func checkAgreement(s client.Status) client.Check {
 	return Fine("ring", "%d peers, all %d neighbours agree", s.Peers, s.Of)
 }
 
-// CheckDoor says whether this peer's pass is accepted in a closed ring. In an open ring it warns that
+// CheckPass says whether this peer's pass is accepted in a closed ring. In an open ring it warns that
 // everybody may join.
-func (rp *Reporter) CheckDoor(visits []Visit) client.Check {
+func (rp *Reporter) CheckPass(visits []Visit) client.Check {
 	if !rp.access.IsClosed() {
 		return Odd("pass", "run open rings only where every host that reaches them is trusted", "the ring is open: whoever reaches a peer can join")
 	}

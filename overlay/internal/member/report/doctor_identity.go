@@ -11,20 +11,20 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// fixTwin is the advice if the home of a peer was copied.
-const fixTwin = "stop one of the two; to have both, give one a home of its own: peer run --home NEW --join TOKEN"
+// fixClone is the advice if the home of a peer was copied.
+const fixClone = "stop one of the two; to have both, give one a home of its own: peer run --home NEW --join TOKEN"
 
 // checkIdentity looks for peers that others cannot tell apart: two processes with the same identity, and
 // peers with the same name.
 func (rp *Reporter) checkIdentity() client.Check {
-	twice := rp.twin.Sightings()
+	twice := rp.clone.Sightings()
 	if s, ok := twice[rp.mesh.Self.Peer]; ok {
-		return Broken("names", fixTwin, "another process runs with the identity of this peer, or did %s ago, at %s: this home was copied",
+		return Broken("names", fixClone, "another process runs with the identity of this peer, or did %s ago, at %s: this home was copied",
 			time.Since(s.At).Round(time.Second), strings.Join(s.Addrs, " and "))
 	}
 	for _, id := range slices.Sorted(maps.Keys(twice)) {
 		s := twice[id]
-		return Odd("names", fixTwin, "the identity of %s (%s) answered from two places %s ago, %s: its home was copied",
+		return Odd("names", fixClone, "the identity of %s (%s) answered from two places %s ago, %s: its home was copied",
 			rp.mesh.DisplayName(id), rp.mesh.FormatID(id), time.Since(s.At).Round(time.Second), strings.Join(s.Addrs, " and "))
 	}
 	if same := rp.namesakes(); len(same) > 0 {

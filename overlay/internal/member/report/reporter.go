@@ -29,7 +29,7 @@ type Reporter struct {
 	placement *placement.Placement
 	job       *job.Driver
 	access    *access.Access
-	twin      *clone.Guard
+	clone     *clone.Guard
 	// lastIndex asks a member where its log of a shard ends. Tests answer in its place.
 	lastIndex func(context.Context, store.ShardID, store.Voter) (uint64, bool)
 
@@ -44,10 +44,10 @@ type Reporter struct {
 // New returns the reporter. It reads from all the parts that it is given.
 func New(
 	mesh *mesh.Peer, replica *replica.Local, ring *ring.Membership, repair *repair.Repairer, kv *kv.Store, logs *ordered.Logs,
-	tables *table.Tables, placement *placement.Placement, job *job.Driver, access *access.Access, twin *clone.Guard,
+	tables *table.Tables, placement *placement.Placement, job *job.Driver, access *access.Access, clone *clone.Guard,
 ) *Reporter {
 	return &Reporter{
-		mesh: mesh, replica: replica, ring: ring, repair: repair, kv: kv, logs: logs, tables: tables, placement: placement, job: job, access: access, twin: twin,
+		mesh: mesh, replica: replica, ring: ring, repair: repair, kv: kv, logs: logs, tables: tables, placement: placement, job: job, access: access, clone: clone,
 		lastIndex: logs.LastIndex,
 	}
 }

@@ -17,7 +17,7 @@ const votesSoon = time.Minute
 func (rp *Reporter) judgeStop(h *client.Health, s Survey) {
 	suffers, few := false, true               // suffers: some shard would lose its majority. few: that is so only because its namespaces have few replicas
 	juniors, votes := false, time.Duration(0) // juniors: some shard waits until its new peers get votes. votes: how long that takes
-	view, fences, stays := rp.mesh.View(), rp.replica.Fences.Count(), rp.replica.Stays.Known()
+	view, fences, tenure := rp.mesh.View(), rp.replica.Fences.Count(), rp.replica.Tenure.Known()
 	full := s.fullPeers()
 	for id := range rp.replica.Shards.All() {
 		c := rp.replica.Shards.Config(id)
@@ -41,7 +41,7 @@ func (rp *Reporter) judgeStop(h *client.Health, s Survey) {
 		suffers = true
 		h.StopKeys += keys
 		if len(next) > len(c.Voters) {
-			in := stays.VotesIn(next, rp.kv.Replicas(id))
+			in := tenure.VotesIn(next, rp.kv.Replicas(id))
 			juniors, votes = true, max(votes, in)
 			few = few && in.Abs() > votesSoon // otherwise the change is about to happen
 			continue

@@ -78,10 +78,10 @@ func (s *Server) outcome(ctx context.Context, err error, method string) error {
 // admit returns an error unless the connection of a call is trusted, or the call shows Config.Token, or the token that the
 // client got when it logged in.
 func (s *Server) admit(ctx context.Context, method string) error {
-	var from *guest // nil for calls that came by the HTTP server, which Server.guarded has checked
+	var from *clientConn // nil for calls that came by the HTTP server, which Server.guarded has checked
 	if p, ok := peer.FromContext(ctx); ok {
-		if a, ok := p.Addr.(guestAddr); ok {
-			from = a.guest
+		if a, ok := p.Addr.(clientAddr); ok {
+			from = a.conn
 		}
 	}
 	if from != nil && from.caller.Refusal != nil {

@@ -84,7 +84,7 @@ func TestStrangers(t *testing.T) {
 	s, addr := serve(t, Config{Token: token})
 	strangers := func(want int) {
 		t.Helper()
-		if n := s.doors.strangers.Count(); n != want {
+		if n := s.mux.strangers.Count(); n != want {
 			t.Errorf("%d strangers, want %d", n, want)
 		}
 	}

@@ -38,7 +38,7 @@ func (s *Server) url(ctx context.Context) string {
 	if s.TLS != nil {
 		scheme = "https://"
 	}
-	local := s.doors.Addr().String()
+	local := s.mux.Addr().String()
 	if p, ok := peer.FromContext(ctx); ok && p.LocalAddr != nil && p.LocalAddr.Network() == "tcp" {
 		local = p.LocalAddr.String()
 	}

@@ -12,7 +12,7 @@
 //
 // # A call
 //
-//	doors.go, gateway.go    which server a connection is for; JSON becomes a call like any other
+//	mux.go, gateway.go      which server a connection is for; JSON becomes a call like any other
 //	access.go               who may call, and which errors clients see
 //	kv.go, range.go         changes; reads, whose answers may take many pages of the namespace
 //	request.go, response.go translation to the commands of mvcc, and back

@@ -72,7 +72,7 @@ type remoteAddr struct{}
 // makes of requests have another connection, so it adds the token to those of a trusted one.
 func (s *Server) guarded(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		from := r.Context().Value(remoteAddr{}).(guestAddr).guest
+		from := r.Context().Value(remoteAddr{}).(clientAddr).conn
 		switch {
 		case from.caller.Refusal != nil:
 			refuse(w, r, from.caller.Refusal.Error())
@@ -114,7 +114,7 @@ func (g *gateway) Close() {
 	g.calls.Close()
 }
 
-// withGRPC serves gRPC to clients that have offered HTTP/1.1 too in the TLS handshake, which doors takes for web clients.
+// withGRPC serves gRPC to clients that have offered HTTP/1.1 too in the TLS handshake, which listenerMux takes for web clients.
 func (s *Server) withGRPC(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isGRPC(r) {

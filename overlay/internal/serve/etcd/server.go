@@ -60,7 +60,7 @@ type Server struct {
 	grpc    *grpc.Server
 	http    *http.Server
 	gateway *gateway
-	doors   *doors
+	mux     *listenerMux
 	stop    context.CancelFunc
 	running sync.WaitGroup // the servers, and the goroutines of watches
 	end     sync.Once      // of Close
@@ -102,7 +102,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	s := &Server{Config: c, cluster: identify(c.Ring, c.Namespace), member: identify(c.Ring, c.Namespace, c.Peer), stop: stop}
 	s.feed = newFeed(ctx, s)
 	s.register()
-	s.doors = newDoors(netutil.LimitListener(l, maxConns), guard)
+	s.mux = newListenerMux(netutil.LimitListener(l, maxConns), guard)
 	gateway, err := s.newGateway(ctx)
 	if err != nil {
 		stop()
@@ -116,10 +116,10 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 			return context.WithValue(ctx, remoteAddr{}, c.RemoteAddr())
 		},
 	}
-	s.run("grpc", func() error { return s.grpc.Serve(s.doors.grpc) })
+	s.run("grpc", func() error { return s.grpc.Serve(s.mux.grpc) })
 	s.run("json", func() error { return s.grpc.Serve(s.gateway.calls) })
-	s.run("http", func() error { return s.http.Serve(s.doors.http) })
-	s.run("listener", s.doors.serve)
+	s.run("http", func() error { return s.http.Serve(s.mux.http) })
+	s.run("listener", s.mux.serve)
 	return s, nil
 }
 
@@ -156,7 +156,7 @@ func (s *Server) register() {
 func (s *Server) Close() error {
 	s.end.Do(func() {
 		s.stop()
-		s.endErr = s.doors.Close()
+		s.endErr = s.mux.Close()
 		s.gateway.Close()
 		s.http.Close()
 		s.grpc.Stop()

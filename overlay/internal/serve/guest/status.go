@@ -37,7 +37,7 @@ func (g *Guest) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		report.Fine("role", "a guest with role %s: members carry out its calls; it keeps no keys, runs no tasks and lets nobody in", g.role),
 		g.checkContacts(),
 		report.CheckClock(g.mesh.Now(), visits),
-		g.report.CheckDoor(visits),
+		g.report.CheckPass(visits),
 		report.CheckLimits(g.mesh.Host.Libp2p().Network().Conns()),
 	}}
 	return d, g.mesh.OrClosed(ctx.Err())

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// annexed is an engine that keeps large values in an annex, and pointers to them in the engine below it. There
+// splitEngine is an engine that keeps large values in a value log, and pointers to them in the engine below it. There
 // is one for records, and one for plain values, see engine_plain.go.
 //
 // It collects garbage as part of its commits. A segment is collected once half of it is garbage: its live
@@ -16,18 +16,18 @@ import (
 //
 // A commit moves only about as many bytes as it appended or made garbage of, so that no commit waits until
 // a whole segment is collected. The rest is moved when there is nothing else to write, see tidy.
-type annexed struct {
-	engine // holds the pointers and the small records
-	annex  *annex
-	room   func() bool // reports whether the disk has room for moving values
-	space  string      // the values of this key space lie in the annex,
-	from   int         // from this size on, in bytes
-	plain  bool        // it is for plain values, see engine_plain.go
-	lazy   bool        // values are synced by method sync, and not by each commit
-	counts *counts     // for the next opening
+type splitEngine struct {
+	engine   // holds the pointers and the small records
+	valueLog *valueLog
+	room     func() bool // reports whether the disk has room for moving values
+	space    string      // the values of this key space lie in the value log,
+	from     int         // from this size on, in bytes
+	plain    bool        // it is for plain values, see engine_plain.go
+	lazy     bool        // values are synced by method sync, and not by each commit
+	counts   *counts     // for the next opening
 	// pointed has the keys at which the engine may have a pointer, for plain values. Without it each change would have to look
 	// for one, since the writer of a plain value does not know what it replaces.
-	pointed *known
+	pointed *keyFilter
 
 	// These belong to the commit that is being written: its changes, the pointers that it adds, and those
 	// that it removes or replaces.
@@ -55,7 +55,7 @@ const (
 	// maxMoveEntries is how many entries of a segment a commit may look at.
 	maxMoveEntries = 256
 	// maxMoveOver is by how many bytes the pointers to moved values may take a transaction beyond maxGroupBytes.
-	// Their keys can be long. The annexes of records and of plain values may both add so much to one, and that stays
+	// Their keys can be long. The value logs of records and of plain values may both add so much to one, and that stays
 	// below the limit of both Badgers, which is 15% of a memtable.
 	maxMoveOver = 64 << 10
 	// commitCredit is how much credit each commit adds, also one without large values.
@@ -65,66 +65,66 @@ const (
 // errGone means that a key was removed while its value was being read.
 var errGone = errors.New("key is gone")
 
-// openAnnexed opens the annex in dir for the engine inner. It reads all records of inner, to count how many
+// openSplitEngine opens the value log in dir for the engine inner. It reads all records of inner, to count how many
 // live bytes each segment has.
-func openAnnexed(inner engine, dir string, o Options) (_ engine, err error) {
-	e := &annexed{engine: inner, space: recordSpace, from: annexFrom}
+func openSplitEngine(inner engine, dir string, o Options) (_ engine, err error) {
+	e := &splitEngine{engine: inner, space: recordSpace, from: minLargeRecord}
 	if err := e.open(dir, o); err != nil {
 		return nil, errors.Join(err, inner.Close())
 	}
 	return e, nil
 }
 
-// counts has the segments of annexes by their key spaces, as they were when an engine closed without an error. A Store
+// counts has the segments of value logs by their key spaces, as they were when an engine closed without an error. A Store
 // opens its engine anew while callers wait, and to count what is live takes long if there are many keys.
 type counts struct {
 	segments map[string][]segment
-	pointed  *known // of the plain values
+	pointed  *keyFilter // of the plain values
 }
 
 // keep notes what is live, for the next opening.
-func (e *annexed) keep() {
+func (e *splitEngine) keep() {
 	if e.plain {
 		e.counts.pointed = e.pointed
 	}
-	list := make([]segment, 0, len(e.annex.segments))
-	for _, s := range e.annex.segments {
+	list := make([]segment, 0, len(e.valueLog.segments))
+	for _, s := range e.valueLog.segments {
 		list = append(list, *s)
 	}
 	e.counts.segments[e.space] = list
 }
 
-// open opens the annex in dir, and counts what is live there.
-func (e *annexed) open(dir string, o Options) (err error) {
+// open opens the value log in dir, and counts what is live there.
+func (e *splitEngine) open(dir string, o Options) (err error) {
 	e.counts = o.counted
 	counted := e.counts.segments[e.space]
 	delete(e.counts.segments, e.space)
 	if e.pointed = newPointed(); e.plain && counted != nil {
 		e.pointed = e.counts.pointed
 	}
-	if e.annex, err = openAnnex(dir, o); err != nil {
+	if e.valueLog, err = openValueLog(dir, o); err != nil {
 		return err
 	}
 	e.room = func() bool {
 		free, known := freeBytes(dir)
 		return !known || free >= min(o.Reserve/2, openReserve+bulkMargin)
 	}
-	if e.annex.empty() {
+	if e.valueLog.empty() {
 		return nil
 	}
 	if counted != nil {
 		for _, was := range counted {
-			s := e.annex.segment(was.number)
+			s := e.valueLog.segment(was.number)
 			s.live, s.size, s.stuck = was.live, was.size, was.stuck
 		}
-		e.annex.endCount()
+		e.valueLog.endCount()
 		return nil
 	}
 	var bad error
 	err = e.engine.walk(e.space, "", func(key []byte, value func() ([]byte, error)) bool {
 		b, err := value()
 		if p, ok := e.decode(b); ok {
-			e.annex.countPointer(p, len(key))
+			e.valueLog.countPointer(p, len(key))
 			if e.plain {
 				e.pointed.addBytes(key)
 			}
@@ -133,36 +133,36 @@ func (e *annexed) open(dir string, o Options) (err error) {
 		return err == nil
 	})
 	if err = errors.Join(err, bad); err != nil {
-		e.annex.close()
+		e.valueLog.close()
 		return err
 	}
-	e.annex.endCount()
+	e.valueLog.endCount()
 	return nil
 }
 
-// isLarge reports whether a change writes a value that belongs into the annex.
-func (e *annexed) isLarge(o op) bool {
+// isLarge reports whether a change writes a value that belongs into the value log.
+func (e *splitEngine) isLarge(o op) bool {
 	return len(o.value) >= e.from && strings.HasPrefix(o.key, e.space)
 }
 
 // commit implements engine.commit.
-func (e *annexed) commit(ops []op) error { return e.write(ops, 0) }
+func (e *splitEngine) commit(ops []op) error { return e.write(ops, 0) }
 
 // backlog implements tidier.
-func (e *annexed) backlog() bool { return e.next() != nil && e.room() }
+func (e *splitEngine) backlog() bool { return e.next() != nil && e.room() }
 
 // tidy implements tidier. It commits ops, and moves live values out of a segment that is mostly garbage.
-func (e *annexed) tidy(ops []op) error { return e.write(ops, maxMove) }
+func (e *splitEngine) tidy(ops []op) error { return e.write(ops, maxMove) }
 
 // write commits ops, and moves up to credit bytes more than other commits do. In this order:
 //
-//  1. Large values are appended to the annex, and their changes write pointers instead.
+//  1. Large values are appended to the value log, and their changes write pointers instead.
 //  2. Some live values are moved out of a segment that is mostly garbage.
-//  3. The changes are committed, and the annex is synced.
+//  3. The changes are committed, and the value log is synced.
 //  4. The live bytes of the segments are brought up to date, and empty segments removed.
 //
 // After an error the values that were to be moved are still where they were, so the collector looks at them again.
-func (e *annexed) write(ops []op, credit int) (err error) {
+func (e *splitEngine) write(ops []op, credit int) (err error) {
 	collecting, scanned := e.collecting, e.scanned
 	defer func() {
 		if err != nil {
@@ -171,7 +171,7 @@ func (e *annexed) write(ops []op, credit int) (err error) {
 	}()
 	clear(e.ops)
 	e.ops, e.size, e.added, e.released = append(e.ops[:0], ops...), 0, e.added[:0], e.released[:0]
-	large := !e.annex.empty()
+	large := !e.valueLog.empty()
 	for i := range e.ops {
 		o := &e.ops[i]
 		if large && (o.replacesLarge || e.plain && strings.HasPrefix(o.key, e.space) && !e.pointed.lacks(o.key)) {
@@ -195,7 +195,7 @@ func (e *annexed) write(ops []op, credit int) (err error) {
 	}
 	moved := len(e.added) > appended
 	if !e.plain || len(e.added) > 0 {
-		if err := e.annex.step("commit"); err != nil {
+		if err := e.valueLog.step("commit"); err != nil {
 			return err
 		}
 	}
@@ -203,40 +203,40 @@ func (e *annexed) write(ops []op, credit int) (err error) {
 		return err
 	}
 	for _, p := range e.added {
-		e.annex.addLive(p.pointer, p.key)
+		e.valueLog.addLive(p.pointer, p.key)
 	}
 	for _, p := range e.released {
-		e.annex.removeLive(p.pointer, p.key)
+		e.valueLog.removeLive(p.pointer, p.key)
 	}
 	if e.collecting != nil && e.scanned >= e.collecting.size {
 		// Either everything was moved and the segment is removed below, or some value could not be read.
 		e.collecting.stuck, e.collecting = true, nil // or empty, and gone in a moment
 	}
 	if !e.lazy {
-		e.annex.removeEmpty()
+		e.valueLog.removeEmpty()
 	}
 	return nil
 }
 
-// commitSynced commits the changes, and syncs the values that were appended to the annex. A pointer is never on
+// commitSynced commits the changes, and syncs the values that were appended to the value log. A pointer is never on
 // disk without its value, except as type parallelSyncer and engine_plain.go explain. moved says that some of the
-// values were in the annex before.
-func (e *annexed) commitSynced(moved bool) error {
+// values were in the value log before.
+func (e *splitEngine) commitSynced(moved bool) error {
 	if len(e.added) == 0 || e.lazy && !moved {
 		return e.engine.commit(e.ops)
 	}
 	if a, ok := e.engine.(parallelSyncer); ok && !e.plain {
-		return a.commitWith(e.ops, e.annex.flush)
+		return a.commitWith(e.ops, e.valueLog.flush)
 	}
-	if err := e.annex.flush(); err != nil {
+	if err := e.valueLog.flush(); err != nil {
 		return err
 	}
 	return e.engine.commit(e.ops)
 }
 
-// appendValue appends the value of a change to the annex, and lets the change write a pointer to it.
-func (e *annexed) appendValue(o *op) error {
-	p, err := e.annex.append(e.segmentFor(o.key), o.key, o.value)
+// appendValue appends the value of a change to the value log, and lets the change write a pointer to it.
+func (e *splitEngine) appendValue(o *op) error {
+	p, err := e.valueLog.append(e.segmentFor(o.key), o.key, o.value)
 	if err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (e *annexed) appendValue(o *op) error {
 }
 
 // addCredit raises the credit by the bytes that a commit appended and those that it made garbage.
-func (e *annexed) addCredit(credit int) {
+func (e *splitEngine) addCredit(credit int) {
 	for _, list := range [][]keyedPointer{e.added, e.released} {
 		for _, p := range list {
 			credit += int(p.length)
@@ -262,8 +262,8 @@ func (e *annexed) addCredit(credit int) {
 // fewest live bytes of those that are at least half garbage. Plain values tend to go in the order in which they came, so
 // that a segment which has begun to lose them will be empty soon. These are collected only when half of
 // all of them is garbage.
-func (e *annexed) next() *segment {
-	a := e.annex
+func (e *splitEngine) next() *segment {
+	a := e.valueLog
 	if e.collecting != nil && a.segments[e.collecting.number] == e.collecting && e.scanned < e.collecting.size {
 		return e.collecting
 	}
@@ -280,8 +280,8 @@ func (e *annexed) next() *segment {
 }
 
 // collect moves live values out of the segment to collect, as far as there is credit. It appends each to
-// the annex again, and adds a change with the new pointer to the commit.
-func (e *annexed) collect() error {
+// the value log again, and adds a change with the new pointer to the commit.
+func (e *splitEngine) collect() error {
 	if e.credit < minMove {
 		return nil
 	}
@@ -298,7 +298,7 @@ func (e *annexed) collect() error {
 		if e.credit <= 0 || e.scanned >= s.size {
 			break
 		}
-		key, p, ok := e.annex.entry(s, e.scanned)
+		key, p, ok := e.valueLog.entry(s, e.scanned)
 		if !ok {
 			e.scanned = s.size // damaged: the entries after it cannot be found
 			break
@@ -320,7 +320,7 @@ func (e *annexed) collect() error {
 		if changed[key] {
 			continue
 		}
-		value, err := e.annex.read(held, buffers.get(int(held.length)))
+		value, err := e.valueLog.read(held, buffers.get(int(held.length)))
 		if err != nil {
 			continue // damaged: it stays here until another replica's copy replaces it
 		}
@@ -346,7 +346,7 @@ func keysOf(ops []op) map[string]bool {
 }
 
 // lookup returns the pointer at a key. ok is false if there is none, or a small record.
-func (e *annexed) lookup(key string) (p pointer, ok bool, err error) {
+func (e *splitEngine) lookup(key string) (p pointer, ok bool, err error) {
 	_, err = e.engine.view(key, func(b []byte) error {
 		p, ok = e.decode(b)
 		return nil
@@ -357,9 +357,9 @@ func (e *annexed) lookup(key string) (p pointer, ok bool, err error) {
 // resolve returns the value that p points to, and p was read at key. If a collection removed the segment
 // meanwhile, it reads the key again and follows the new pointer. The value is put into buf if that is large
 // enough.
-func (e *annexed) resolve(key string, p pointer, buf []byte) ([]byte, error) {
+func (e *splitEngine) resolve(key string, p pointer, buf []byte) ([]byte, error) {
 	for {
-		b, err := e.annex.read(p, buf)
+		b, err := e.valueLog.read(p, buf)
 		if !errors.Is(err, errNoSegment) {
 			return b, err
 		}
@@ -385,7 +385,7 @@ func (e *annexed) resolve(key string, p pointer, buf []byte) ([]byte, error) {
 }
 
 // view implements engine.view.
-func (e *annexed) view(key string, fn func([]byte) error) (bool, error) {
+func (e *splitEngine) view(key string, fn func([]byte) error) (bool, error) {
 	if !strings.HasPrefix(key, e.space) {
 		return e.engine.view(key, fn)
 	}
@@ -412,14 +412,14 @@ func (e *annexed) view(key string, fn func([]byte) error) (bool, error) {
 }
 
 // walk implements engine.walk. A large value is read only if fn asks for it.
-func (e *annexed) walk(prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
-	defer e.annex.beginWalk()()
+func (e *splitEngine) walk(prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
+	defer e.valueLog.beginWalk()()
 	return e.engine.walk(prefix, from, e.whole(fn))
 }
 
 // whole returns a function for a walk through the engine below, which calls fn with values in place of pointers. The
 // caller has called beginWalk before.
-func (e *annexed) whole(fn func([]byte, func() ([]byte, error)) bool) func([]byte, func() ([]byte, error)) bool {
+func (e *splitEngine) whole(fn func([]byte, func() ([]byte, error)) bool) func([]byte, func() ([]byte, error)) bool {
 	var (
 		key   []byte
 		value func() ([]byte, error)
@@ -431,7 +431,7 @@ func (e *annexed) whole(fn func([]byte, func() ([]byte, error)) bool) func([]byt
 		if err != nil || !far || !strings.HasPrefix(string(key), e.space) {
 			return b, err
 		}
-		if b, err = e.annex.read(p, room); errors.Is(err, errNoSegment) {
+		if b, err = e.valueLog.read(p, room); errors.Is(err, errNoSegment) {
 			return nil, errors.Join(ErrCorrupt, err)
 		}
 		if err == nil {
@@ -462,15 +462,15 @@ func (p *bufferPool) get(n int) []byte {
 // put gives a slice back. The caller must not use it after that.
 func (p *bufferPool) put(b []byte) { p.pool.Put(&b) }
 
-// Close closes the engine, then the annex.
-func (e *annexed) Close() error {
-	e.annex.releaseAll() // while the engine's lock keeps others out
+// Close closes the engine, then the value log.
+func (e *splitEngine) Close() error {
+	e.valueLog.releaseAll() // while the engine's lock keeps others out
 	err := e.engine.Close()
-	e.annex.close()
+	e.valueLog.close()
 	if err == nil {
 		e.keep()
 	}
 	return err
 }
 
-var _ engine = (*annexed)(nil)
+var _ engine = (*splitEngine)(nil)

@@ -53,7 +53,7 @@ func newKey(t *testing.T) passes.Key {
 }
 
 // redeem has a peer present a token, and returns the answer.
-func redeem(t *testing.T, d *Door, key passes.Key, token string) bootstrap.Admission {
+func redeem(t *testing.T, d *Gate, key passes.Key, token string) bootstrap.Admission {
 	t.Helper()
 	request, err := bootstrap.AdmissionRequest{Token: token}.Marshal()
 	if err != nil {
@@ -68,7 +68,7 @@ func redeem(t *testing.T, d *Door, key passes.Key, token string) bootstrap.Admis
 
 // Handshakes go on while a token is redeemed, which writes to the disk.
 func TestChecksWhileRedeeming(t *testing.T) {
-	d := newRing(t).Door
+	d := newRing(t).Gate
 	bob, token := newKey(t), newToken(t, d, client.InviteSpec{Once: true})
 	d.Mu.RLock() // as a check of a pass does
 	defer d.Mu.RUnlock()
@@ -84,8 +84,8 @@ func TestChecksWhileRedeeming(t *testing.T) {
 	}
 }
 
-// newToken returns a token of the inviter whose door it is.
-func newToken(t *testing.T, d *Door, spec client.InviteSpec) string {
+// newToken returns a token of the inviter whose gate it is.
+func newToken(t *testing.T, d *Gate, spec client.InviteSpec) string {
 	t.Helper()
 	spec.Expires = time.Hour
 	token, err := tokenOf(spec)
@@ -102,7 +102,7 @@ func newToken(t *testing.T, d *Door, spec client.InviteSpec) string {
 // A token for one use gives one peer a pass, which is good until the peer is revoked. With it goes
 // every token that was made before.
 func TestPassOfToken(t *testing.T) {
-	d := newRing(t).Door
+	d := newRing(t).Gate
 	bob, eve := newKey(t), newKey(t)
 	once, many := newToken(t, d, client.InviteSpec{Once: true}), newToken(t, d, client.InviteSpec{})
 	a := redeem(t, d, bob, once)
@@ -140,7 +140,7 @@ func TestPassOfToken(t *testing.T) {
 // A revocation that comes while a token is noted as spent voids the token.
 func TestVoidWhileRedeeming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newRing(t).Door
+		d := newRing(t).Gate
 		bob, eve, token := newKey(t), newKey(t), newToken(t, d, client.InviteSpec{})
 		time.Sleep(time.Second)
 		d.spending <- struct{}{} // as a slow disk does
@@ -163,7 +163,7 @@ func TestVoidWhileRedeeming(t *testing.T) {
 
 // Two guests may not connect to each other: only a member carries out their calls.
 func TestGuestsStayApart(t *testing.T) {
-	d := newRing(t).Door
+	d := newRing(t).Gate
 	passOf := func(key passes.Key) passes.Chain {
 		a := redeem(t, d, key, newToken(t, d, client.InviteSpec{Role: "read"}))
 		if a.Refusal != nil {
@@ -179,7 +179,7 @@ func TestGuestsStayApart(t *testing.T) {
 	if list := d.Guests(); len(list) != 2 {
 		t.Errorf("%d guests are listed, want 2", len(list))
 	}
-	d.Key, d.Chain = two, second // the door of a guest
+	d.Key, d.Chain = two, second // the gate of a guest
 	if role, err := d.Check(one.PeerID(), first.Append(nil)); err == nil {
 		t.Errorf("at another guest: role %v", role)
 	}
@@ -188,7 +188,7 @@ func TestGuestsStayApart(t *testing.T) {
 // A newcomer whose clock is off by an hour is told so with the difference, and one whose clock is
 // off by seconds gets in.
 func TestNewcomersClock(t *testing.T) {
-	d := newRing(t).Door
+	d := newRing(t).Gate
 	for ahead, want := range map[time.Duration]string{time.Hour: "1h0m0s ahead of", -2 * time.Hour: "2h0m0s behind", 5 * time.Second: ""} {
 		answer := d.CheckClock("a stranger", ahead)
 		if want == "" {
@@ -207,7 +207,7 @@ func TestNewcomersClock(t *testing.T) {
 // Whoever asks for decrees costs no more than the answer: the list and its digest are ready. A
 // handler that takes some in keeps its worker until they have to be saved.
 func TestDecreesAreReady(t *testing.T) {
-	d, waits := newRing(t).Door, 0
+	d, waits := newRing(t).Gate, 0
 	learn := func(list ...passes.Decree) {
 		t.Helper()
 		if _, err := d.learnFor(t.Context(), list, func() { waits++ }); err != nil {

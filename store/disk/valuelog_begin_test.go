@@ -7,15 +7,15 @@ import (
 )
 
 // Who reads while the first large record of all is written gets it, or nothing, and never the pointer to it.
-func TestAnnexBegins(t *testing.T) {
+func TestValueLogBegins(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
-		key, value := recordKey(0, "", "k"), make([]byte, annexFrom)
-		for name, read := range map[string]func(e *annexed) (int, error){
-			"view": func(e *annexed) (n int, err error) {
+		key, value := recordKey(0, "", "k"), make([]byte, minLargeRecord)
+		for name, read := range map[string]func(e *splitEngine) (int, error){
+			"view": func(e *splitEngine) (n int, err error) {
 				_, err = e.view(key, func(b []byte) error { n = len(b); return nil })
 				return n, err
 			},
-			"walk": func(e *annexed) (n int, err error) {
+			"walk": func(e *splitEngine) (n int, err error) {
 				err = e.walk(recordSpace, "", func(_ []byte, value func() ([]byte, error)) bool {
 					b, _ := value()
 					n = len(b)
@@ -32,7 +32,7 @@ func TestAnnexBegins(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			e := opened.(*annexed)
+			e := opened.(*splitEngine)
 			var once sync.Once
 			e.engine = &lateEngine{e.engine, func() {
 				once.Do(func() {

@@ -14,36 +14,36 @@ import (
 )
 
 const (
-	staysFormat  = 1
-	maxStays     = 4096
-	maxStaysFile = 1 << 20 // bytes of encoded Stays
+	tenureFormat  = 1
+	maxTenures    = 4096
+	maxTenureFile = 1 << 20 // bytes of encoded Stays
 	// awayCosts is how many times an absence is taken off the time that a peer has stayed. So a peer that
 	// is away for a tenth of the time never counts as one that has stayed long.
 	awayCosts = 10
-	maxStay   = 100 * 365 * 24 * 3600 * 1000 // the longest stay, in milliseconds
+	maxTenure = 100 * 365 * 24 * 3600 * 1000 // the longest tenure, in milliseconds
 	clockSlip = time.Minute                  // how far a clock may have been set back
 )
 
-// Stays remembers how long peers have been in the ring, as this peer has seen it. This peer itself is among
+// Stays records the tenure of peers: how long they have been in the ring, as this peer has seen it. This peer itself is among
 // them. It holds up to 4,096 peers, those that have stayed longest. Newcomers get votes only after a while,
 // and this tells who is one.
 //
-// A short absence is taken off the stay, ten times over. A long one ends it. Stays is plain data, so only
+// A short absence is taken off the tenure, ten times over. A long one ends it. Stays is plain data, so only
 // one goroutine at a time may use it.
 type Stays struct {
-	ends time.Duration // the length of an absence that ends a stay
-	of   map[chord.PeerID]stay
+	ends time.Duration // the length of an absence that ends a tenure
+	of   map[chord.PeerID]tenure
 }
 
-// stay is the stay of one peer.
-type stay struct {
+// tenure is the tenure of one peer.
+type tenure struct {
 	since time.Time // when it came; later than that if it was away in between
 	left  time.Time // when it left; zero while it is in the ring
 }
 
-// NewStays returns an empty list. An absence of the length ends will end a stay.
+// NewStays returns an empty list. An absence of the length ends will end a tenure.
 func NewStays(ends time.Duration) *Stays {
-	return &Stays{ends: ends, of: make(map[chord.PeerID]stay)}
+	return &Stays{ends: ends, of: make(map[chord.PeerID]tenure)}
 }
 
 // Came notes that a peer is in the ring.
@@ -52,16 +52,16 @@ func (s *Stays) Came(id chord.PeerID, now time.Time) {
 	switch away := now.Sub(old.left); {
 	// It is new, or was away for too long, or the clock was set back.
 	case !known, !old.left.IsZero() && (away < 0 || away >= s.ends):
-		s.of[id] = stay{since: now}
+		s.of[id] = tenure{since: now}
 	// It was away for a short time.
 	case !old.left.IsZero():
 		since := old.since.Add(awayCosts * away)
 		if since.After(now) {
 			since = now
 		}
-		s.of[id] = stay{since: since}
+		s.of[id] = tenure{since: since}
 	}
-	if len(s.of) > 2*maxStays {
+	if len(s.of) > 2*maxTenures {
 		s.prune(now)
 	}
 }
@@ -69,7 +69,7 @@ func (s *Stays) Came(id chord.PeerID, now time.Time) {
 // Left notes that a peer is no longer in the ring.
 func (s *Stays) Left(id chord.PeerID, now time.Time) {
 	if old, known := s.of[id]; known && old.left.IsZero() {
-		s.of[id] = stay{since: old.since, left: now}
+		s.of[id] = tenure{since: old.since, left: now}
 	}
 }
 
@@ -96,7 +96,7 @@ func (s *Stays) Present(yield func(chord.PeerID) bool) {
 	}
 }
 
-// prune removes peers whose stay has ended. If there are still too many, it removes those that have stayed
+// prune removes peers whose tenure has ended. If there are still too many, it removes those that have stayed
 // shortest.
 func (s *Stays) prune(now time.Time) {
 	ids := make([]chord.PeerID, 0, len(s.of))
@@ -108,21 +108,21 @@ func (s *Stays) prune(now time.Time) {
 		ids = append(ids, id)
 	}
 	slices.SortFunc(ids, func(a, b chord.PeerID) int { return s.of[a].since.Compare(s.of[b].since) })
-	for _, id := range ids[min(len(ids), maxStays):] {
+	for _, id := range ids[min(len(ids), maxTenures):] {
 		delete(s.of, id)
 	}
 }
 
-// staysJSON is the encoded form of Stays. It holds durations and not times, so that it does not matter if
+// tenuresJSON is the encoded form of Stays. It holds durations and not times, so that it does not matter if
 // the clock is set while the peer runs.
-type staysJSON struct {
-	Format int        `json:"format"`
-	At     time.Time  `json:"at"` // when it was written
-	Peers  []stayJSON `json:"peers"`
+type tenuresJSON struct {
+	Format int          `json:"format"`
+	At     time.Time    `json:"at"` // when it was written
+	Peers  []tenureJSON `json:"peers"`
 }
 
-// stayJSON is the encoded form of one stay.
-type stayJSON struct {
+// tenureJSON is the encoded form of one tenure.
+type tenureJSON struct {
 	ID     string `json:"id"`
 	Stayed int64  `json:"stayed_ms"`
 	Away   int64  `json:"away_ms,omitempty"` // how long the peer had been away when this was written
@@ -135,18 +135,18 @@ func (s *Stays) Clone(now time.Time) *Stays {
 	return &Stays{ends: s.ends, of: maps.Clone(s.of)}
 }
 
-// encoded returns the stays in the form that is written as JSON.
-func (s *Stays) encoded(now time.Time) staysJSON {
+// encoded returns the tenures in the form that is written as JSON.
+func (s *Stays) encoded(now time.Time) tenuresJSON {
 	s.prune(now)
-	j := staysJSON{Format: staysFormat, At: now.UTC(), Peers: []stayJSON{}}
+	j := tenuresJSON{Format: tenureFormat, At: now.UTC(), Peers: []tenureJSON{}}
 	for id, of := range s.of {
-		entry := stayJSON{ID: peer.ID(id).String(), Stayed: s.Of(id, now).Milliseconds()}
+		entry := tenureJSON{ID: peer.ID(id).String(), Stayed: s.Of(id, now).Milliseconds()}
 		if !of.left.IsZero() {
 			entry.Away = now.Sub(of.left).Milliseconds()
 		}
 		j.Peers = append(j.Peers, entry)
 	}
-	slices.SortFunc(j.Peers, func(a, b stayJSON) int {
+	slices.SortFunc(j.Peers, func(a, b tenureJSON) int {
 		if a.ID < b.ID {
 			return -1
 		}
@@ -155,16 +155,16 @@ func (s *Stays) encoded(now time.Time) staysJSON {
 	return j
 }
 
-// parseStays reads stays. This peer did not run since they were written, so all peers count as absent for
+// parseTenures reads tenures. This peer did not run since they were written, so all peers count as absent for
 // that time. If the file seems to come from the future, the clock is wrong, and the result is empty: all
 // peers are new.
-func parseStays(data []byte, ends time.Duration, now time.Time) (*Stays, error) {
-	var j staysJSON
+func parseTenures(data []byte, ends time.Duration, now time.Time) (*Stays, error) {
+	var j tenuresJSON
 	if err := json.Unmarshal(data, &j); err != nil {
-		return nil, fmt.Errorf("parse stays: %w", err)
+		return nil, fmt.Errorf("parse tenures: %w", err)
 	}
-	if j.Format != staysFormat || len(j.Peers) > maxStays {
-		return nil, errors.New("parse stays: another format, or too many peers")
+	if j.Format != tenureFormat || len(j.Peers) > maxTenures {
+		return nil, errors.New("parse tenures: another format, or too many peers")
 	}
 	s := NewStays(ends)
 	away := now.Sub(j.At)
@@ -172,15 +172,15 @@ func parseStays(data []byte, ends time.Duration, now time.Time) (*Stays, error) 
 		return s, nil
 	}
 	for i, p := range j.Peers {
-		if len(p.ID) > maxPeerID || p.Stayed < 0 || p.Away < 0 || p.Stayed > maxStay || p.Away > maxStay {
-			return nil, fmt.Errorf("parse stays: peer %d is out of range", i)
+		if len(p.ID) > maxPeerID || p.Stayed < 0 || p.Away < 0 || p.Stayed > maxTenure || p.Away > maxTenure {
+			return nil, fmt.Errorf("parse tenures: peer %d is out of range", i)
 		}
 		id, err := peer.Decode(p.ID)
 		if err != nil {
-			return nil, fmt.Errorf("parse stays: peer %d: %w", i, err)
+			return nil, fmt.Errorf("parse tenures: peer %d: %w", i, err)
 		}
 		left := now.Add(-max(away, 0) - time.Duration(p.Away)*time.Millisecond)
-		s.of[chord.PeerID(id)] = stay{since: left.Add(-time.Duration(p.Stayed) * time.Millisecond), left: left}
+		s.of[chord.PeerID(id)] = tenure{since: left.Add(-time.Duration(p.Stayed) * time.Millisecond), left: left}
 	}
 	return s, nil
 }
@@ -188,18 +188,18 @@ func parseStays(data []byte, ends time.Duration, now time.Time) (*Stays, error) 
 // Stays returns how long peers had been in the ring when that was last saved. If nothing was saved or it
 // cannot be read, the result is empty: all peers are new.
 func (h *Home) Stays(ends time.Duration, now time.Time) *Stays {
-	b, err := h.read(StaysFile, maxStaysFile)
+	b, err := h.read(StaysFile, maxTenureFile)
 	if err != nil {
 		return NewStays(ends)
 	}
-	s, err := parseStays(b, ends, now)
+	s, err := parseTenures(b, ends, now)
 	if err != nil {
 		return NewStays(ends)
 	}
 	return s
 }
 
-// SaveStays stores the stays for the next start.
+// SaveStays stores the tenures for the next start.
 func (h *Home) SaveStays(s *Stays, now time.Time) error {
-	return h.saveJSON(StaysFile, maxStaysFile, s.encoded(now))
+	return h.saveJSON(StaysFile, maxTenureFile, s.encoded(now))
 }

@@ -112,7 +112,7 @@ func TestCopyHandsOverWhatItTook(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n.clone.Yield(t.Context(), &p2p.Twin{Addr: "/ip4/192.0.2.1/tcp/4747", Started: time.Now()})
+	n.clone.Yield(t.Context(), &p2p.Clone{Addr: "/ip4/192.0.2.1/tcp/4747", Started: time.Now()})
 	<-n.Done()
 	if err := n.Close(); err != nil {
 		t.Fatal(err)

@@ -5,17 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
 	"sync"
 )
 
-// Large records lie in an annex: files of their own, beside the engine. The engine is an LSM tree, which
+// Large records lie in a value log: files of their own, beside the engine. The engine is an LSM tree, which
 // would write each value several times: to its log, to a table, and to another table at each level that it
-// sinks to. In the annex a value is appended once, to a file called a segment, and the engine holds a
+// sinks to. In the value log a value is appended once, to a file called a segment, and the engine holds a
 // pointer to it.
 //
 //	pointer  mark 0xA5, segment, offset of the value, length of the value, CRC-32C of the
@@ -30,19 +28,19 @@ import (
 //   - A segment is removed only after the commit that removed the last pointer to it is synced, and
 //     after the walks that began before that have ended.
 //   - Bytes that no pointer names mean nothing. They were never acknowledged, or are garbage.
-//   - While an annex is open, no segment number is used twice. So a reader with an old pointer
+//   - While a value log is open, no segment number is used twice. So a reader with an old pointer
 //     finds the value that it names, or nothing.
 //
 // An entry contains its key, so that the collection of a segment can look up whether a pointer to the entry
 // exists. Otherwise it would have to read all pointers.
 const (
-	// annexFrom is from how many bytes on a record lies in the annex.
-	annexFrom = 32 << 10
+	// minLargeRecord is from how many bytes on a record lies in the value log.
+	minLargeRecord = 32 << 10
 	// segmentSize is Options.Segment where that is 0.
 	segmentSize = 64 << 20
 	// maxSegment is the largest Options.Segment: offsets have 32 bits.
-	maxSegment = 1 << 30
-	annexDir   = "annex"
+	maxSegment  = 1 << 30
+	valueLogDir = "annex"
 
 	pointerMark = 0xa5 // first byte of a pointer; no encoded record begins with it
 	pointerSize = 1 + 5*4
@@ -58,7 +56,7 @@ const (
 	cannotReserve = math.MaxInt64
 )
 
-// pointer names a value in the annex: the number of its segment, its offset and length there in bytes, and
+// pointer names a value in the value log: the number of its segment, its offset and length there in bytes, and
 // its CRC-32C.
 type pointer struct {
 	segment, offset, length, sum uint32
@@ -91,8 +89,8 @@ func (p pointer) end() int64 { return int64(p.offset) + int64(p.length) }
 // entrySize returns how many bytes the entry of a value takes in its segment. key is the length of its key.
 func (p pointer) entrySize(key int) int64 { return int64(entryHead+key) + int64(p.length) }
 
-// annex is the set of segments. One goroutine writes, and any may read.
-type annex struct {
+// value log is the set of segments. One goroutine writes, and any may read.
+type valueLog struct {
 	dir     string
 	sync    bool                    // false with Options.NoSync
 	maxSize int64                   // a segment of this size takes no more values
@@ -113,7 +111,7 @@ type annex struct {
 	walks     map[uint64]struct{} // the numbers of those that are under way
 }
 
-// segment is one file of the annex. annex.mu guards the field file. The others belong to the goroutine that
+// segment is one file of the value log. valueLog.mu guards the field file. The others belong to the goroutine that
 // writes.
 type segment struct {
 	number   uint32
@@ -136,13 +134,13 @@ var (
 	errUnopened = errors.New("segment does not open")
 )
 
-// openAnnex opens the annex in dir, and makes it if there is none. The caller then calls countPointer with every
+// openValueLog opens the value log in dir, and makes it if there is none. The caller then calls countPointer with every
 // pointer, and endCount.
-func openAnnex(dir string, o Options) (*annex, error) {
+func openValueLog(dir string, o Options) (*valueLog, error) {
 	if err := makeFolder(dir); err != nil {
 		return nil, err
 	}
-	a := &annex{dir: dir, sync: !o.NoSync, maxSize: o.Segment, step: o.step, segments: make(map[uint32]*segment), walks: make(map[uint64]struct{})}
+	a := &valueLog{dir: dir, sync: !o.NoSync, maxSize: o.Segment, step: o.step, segments: make(map[uint32]*segment), walks: make(map[uint64]struct{})}
 	names, err := filesIn(dir, ".seg")
 	for _, path := range names {
 		var number uint32
@@ -159,16 +157,16 @@ func openAnnex(dir string, o Options) (*annex, error) {
 }
 
 // path returns the path of a segment's file.
-func (a *annex) path(number uint32) string { return segmentPath(a.dir, number) }
+func (a *valueLog) path(number uint32) string { return segmentPath(a.dir, number) }
 
-// segmentPath returns the path of a segment's file in the annex in dir.
+// segmentPath returns the path of a segment's file in the value log in dir.
 func segmentPath(dir string, number uint32) string {
 	return filepath.Join(dir, fmt.Sprintf("%08d.seg", number))
 }
 
 // segment returns the segment of a number, and makes an entry for it if there is none. Its file may be
 // missing.
-func (a *annex) segment(number uint32) *segment {
+func (a *valueLog) segment(number uint32) *segment {
 	s := a.segments[number]
 	if s == nil {
 		s = &segment{number: number}
@@ -178,8 +176,8 @@ func (a *annex) segment(number uint32) *segment {
 }
 
 // countPointer adds the entry of a pointer that the engine has to the live bytes of its segment. key is the length
-// of its key. It is called while the annex is opened.
-func (a *annex) countPointer(p pointer, key int) {
+// of its key. It is called while the value log is opened.
+func (a *valueLog) countPointer(p pointer, key int) {
 	s := a.segment(p.segment)
 	s.live += p.entrySize(key)
 	s.size = max(s.size, p.end())
@@ -188,7 +186,7 @@ func (a *annex) countPointer(p pointer, key int) {
 // endCount is called after the last countPointer. Values will be appended to the newest segment, if it is whole and
 // not full. Segments that no pointer names are left for the first commit to remove: until the store is
 // open, nothing on disk may change.
-func (a *annex) endCount() {
+func (a *valueLog) endCount() {
 	s := a.segments[a.lastNumber]
 	if s != nil && s.live > 0 && s.size < a.maxSize && s.size <= s.fileSize {
 		a.active[0] = s
@@ -196,18 +194,18 @@ func (a *annex) endCount() {
 }
 
 // empty reports whether there are no segments.
-func (a *annex) empty() bool {
+func (a *valueLog) empty() bool {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	return len(a.segments) == 0
 }
 
 // isActive reports whether values are appended to s.
-func (a *annex) isActive(s *segment) bool { return s == a.active[0] || s == a.active[1] }
+func (a *valueLog) isActive(s *segment) bool { return s == a.active[0] || s == a.active[1] }
 
 // append writes a value at the end of active[which]. If that is full, it begins another one. The value is on
 // disk after flush.
-func (a *annex) append(which int, key string, value []byte) (pointer, error) {
+func (a *valueLog) append(which int, key string, value []byte) (pointer, error) {
 	if s := a.active[which]; s != nil && s.size >= a.maxSize {
 		if err := a.flush(); err != nil {
 			return pointer{}, err
@@ -252,8 +250,8 @@ func (a *annex) append(which int, key string, value []byte) (pointer, error) {
 }
 
 // releaseReserved releases the disk space that was reserved for a segment and is not used. Errors do not
-// matter, since they waste only this space. No other process may have the annex open.
-func (a *annex) releaseReserved(s *segment) {
+// matter, since they waste only this space. No other process may have the value log open.
+func (a *valueLog) releaseReserved(s *segment) {
 	if s == nil || s.reserved <= s.fileSize || s.reserved == cannotReserve {
 		return
 	}
@@ -264,7 +262,7 @@ func (a *annex) releaseReserved(s *segment) {
 }
 
 // releaseAll is releaseReserved for the active segments.
-func (a *annex) releaseAll() {
+func (a *valueLog) releaseAll() {
 	for _, s := range a.active {
 		a.releaseReserved(s)
 	}
@@ -280,7 +278,7 @@ func appendEntry(b []byte, key string, length int) []byte {
 }
 
 // newSegment makes a new segment active[which]. When it returns, the name of its file is on disk.
-func (a *annex) newSegment(which int) error {
+func (a *valueLog) newSegment(which int) error {
 	if err := a.step("begin"); err != nil {
 		return err
 	}
@@ -301,7 +299,7 @@ func (a *annex) newSegment(which int) error {
 }
 
 // flush returns when everything that was appended is on disk.
-func (a *annex) flush() error {
+func (a *valueLog) flush() error {
 	for _, s := range a.active {
 		if s == nil || !s.unsynced {
 			continue
@@ -324,13 +322,13 @@ func (a *annex) flush() error {
 }
 
 // addLive counts the entry of a pointer that was committed as live. key is the length of its key.
-func (a *annex) addLive(p pointer, key int) {
+func (a *valueLog) addLive(p pointer, key int) {
 	s := a.segments[p.segment]
 	s.live, s.unneeded = s.live+p.entrySize(key), 0
 }
 
 // removeLive counts the entry of a pointer that was removed or replaced as garbage.
-func (a *annex) removeLive(p pointer, key int) {
+func (a *valueLog) removeLive(p pointer, key int) {
 	if s := a.segments[p.segment]; s != nil {
 		s.live, s.stuck = s.live-p.entrySize(key), false
 	}
@@ -341,7 +339,7 @@ func (a *annex) removeLive(p pointer, key int) {
 const minActiveRemoved = 8
 
 // mostlyGarbage reports whether at least half of the segments that are not active is garbage.
-func (a *annex) mostlyGarbage() bool {
+func (a *valueLog) mostlyGarbage() bool {
 	live, size := int64(0), int64(0)
 	for _, s := range a.segments {
 		if !a.isActive(s) {
@@ -353,7 +351,7 @@ func (a *annex) mostlyGarbage() bool {
 
 // beginWalk keeps the segments that have live values until end is called. A walk shows the state as it was when it began,
 // so it may read values that were replaced or moved since.
-func (a *annex) beginWalk() (end func()) {
+func (a *valueLog) beginWalk() (end func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lastWalk++
@@ -367,7 +365,7 @@ func (a *annex) beginWalk() (end func()) {
 }
 
 // walked reports whether a walk may still read values of s, which has no live ones.
-func (a *annex) walked(s *segment) bool {
+func (a *valueLog) walked(s *segment) bool {
 	a.mu.RLock()
 	defer a.mu.RUnlock()
 	if s.unneeded == 0 {
@@ -382,7 +380,7 @@ func (a *annex) walked(s *segment) bool {
 }
 
 // dead returns the segments that can be removed: they have no live values, and no walk reads them.
-func (a *annex) dead() (list []*segment) {
+func (a *valueLog) dead() (list []*segment) {
 	for _, s := range a.segments {
 		if s.live <= 0 && (!a.isActive(s) || s.size >= a.maxSize/minActiveRemoved) && !a.walked(s) {
 			list = append(list, s)
@@ -392,8 +390,8 @@ func (a *annex) dead() (list []*segment) {
 }
 
 // removeEmpty removes the segments that are dead. If the file of one cannot be removed, that happens after
-// the annex is opened the next time.
-func (a *annex) removeEmpty() {
+// the value log is opened the next time.
+func (a *valueLog) removeEmpty() {
 	for _, s := range a.dead() {
 		if a.step("remove") != nil {
 			return
@@ -408,135 +406,5 @@ func (a *annex) removeEmpty() {
 		delete(a.segments, s.number)
 		a.mu.Unlock()
 		_ = os.Remove(a.path(s.number))
-	}
-}
-
-// maxEntryKey is more than the length of any key in the engine, in bytes.
-const maxEntryKey = 4 << 10
-
-// entry reads the header and the key of the entry at an offset of a segment. It returns the key, and a
-// pointer to the value without its checksum. ok is false if they cannot be read or are damaged.
-func (a *annex) entry(s *segment, at int64) (key string, p pointer, ok bool) {
-	if a.readBuffer == nil {
-		a.readBuffer = make([]byte, entryHead+maxEntryKey)
-	}
-	n, err := a.readAt(s, a.readBuffer, at)
-	if err != nil && !errors.Is(err, io.EOF) || n < entryHead || string(a.readBuffer[:4]) != entryMark {
-		return "", p, false
-	}
-	size := int(binary.BigEndian.Uint32(a.readBuffer[4:]))
-	if size > n-entryHead {
-		return "", p, false
-	}
-	b := a.readBuffer[:entryHead+size]
-	if entrySum(b, b[entryHead:]) != binary.BigEndian.Uint32(b[12:]) {
-		return "", p, false
-	}
-	p = pointer{segment: s.number, offset: uint32(at) + uint32(len(b)), length: binary.BigEndian.Uint32(b[8:])}
-	return string(b[entryHead:]), p, true
-}
-
-// entrySum returns the checksum of an entry's header and key.
-func entrySum[T string | []byte](head []byte, key T) uint32 {
-	return crc32.Update(crc32.Checksum(head[:entryHead-4], castagnoli), castagnoli, []byte(key))
-}
-
-// read returns the value that p names, in buf if that is large enough. Its error wraps errNoSegment,
-// errUnopened or ErrCorrupt. Only after ErrCorrupt may a copy from another replica replace the value.
-func (a *annex) read(p pointer, buf []byte) ([]byte, error) {
-	a.mu.RLock()
-	s := a.segments[p.segment]
-	a.mu.RUnlock()
-	if s == nil {
-		return nil, errNoSegment
-	}
-	if cap(buf) < int(p.length) {
-		buf = make([]byte, p.length)
-	}
-	buf = buf[:p.length]
-	switch _, err := a.readAt(s, buf, int64(p.offset)); {
-	case errors.Is(err, errNoSegment), errors.Is(err, errUnopened):
-		return nil, err
-	case err != nil && !unreadable(err):
-		return nil, fmt.Errorf("%w: %w", errUnopened, err)
-	case err != nil:
-		return nil, fmt.Errorf("%w: read segment: %w", ErrCorrupt, err)
-	case crc32.Checksum(buf, castagnoli) != p.sum:
-		return nil, fmt.Errorf("%w: checksum of a value in a segment", ErrCorrupt)
-	}
-	return buf, nil
-}
-
-// readAt reads from a segment at an offset, like io.ReaderAt.
-func (a *annex) readAt(s *segment, b []byte, at int64) (int, error) {
-	for {
-		f, err := a.file(s)
-		if err != nil {
-			return 0, err
-		}
-		// Another goroutine may close the file meanwhile, because too many are open or because the segment
-		// was removed. The next call of file tells which.
-		if n, err := f.ReadAt(b, at); !errors.Is(err, os.ErrClosed) {
-			return n, err
-		}
-	}
-}
-
-// file returns the file of a segment, and opens it if need be.
-func (a *annex) file(s *segment) (*os.File, error) {
-	a.mu.RLock()
-	f := s.file
-	a.mu.RUnlock()
-	if f != nil {
-		return f, nil
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if s.file != nil {
-		return s.file, nil
-	}
-	if a.segments[s.number] != s {
-		return nil, errNoSegment
-	}
-	f, err := os.OpenFile(a.path(s.number), os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errNoSegment
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errUnopened, err)
-	}
-	a.keepOpen(s, f)
-	return f, nil
-}
-
-// keepOpen notes that f is the open file of s. If too many files are open it closes another one. The caller
-// holds mu.
-func (a *annex) keepOpen(s *segment, f *os.File) {
-	if a.openFiles >= maxOpenFile {
-		for _, other := range a.segments {
-			if other.file != nil && !a.isActive(other) {
-				a.closeFile(other)
-				break
-			}
-		}
-	}
-	s.file, a.openFiles = f, a.openFiles+1
-}
-
-// closeFile closes the file of a segment if it is open. An error loses nothing, because what was acknowledged is
-// synced. The caller holds mu.
-func (a *annex) closeFile(s *segment) {
-	if s.file != nil {
-		s.file.Close()
-		s.file, a.openFiles = nil, a.openFiles-1
-	}
-}
-
-// close closes all files.
-func (a *annex) close() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, s := range a.segments {
-		a.closeFile(s)
 	}
 }

@@ -9,14 +9,14 @@ import (
 )
 
 // Values that a failed commit was to move are moved by a later one.
-func TestAnnexMovesAgain(t *testing.T) {
-	h := annexHome(t, Memory)
+func TestValueLogMovesAgain(t *testing.T) {
+	h := valueLogHome(t, Memory)
 	o := h.o.withDefaults()
-	opened, err := openAnnexed(o.Memory.open(), filepath.Join(h.dir, annexDir), o)
+	opened, err := openSplitEngine(o.Memory.open(), filepath.Join(h.dir, valueLogDir), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := opened.(*annexed)
+	e := opened.(*splitEngine)
 	defer e.Close()
 	put := func(i int) error {
 		name := fmt.Sprint(i)

@@ -18,7 +18,7 @@ import (
 	"github.com/chorus-net/chorus/chord"
 )
 
-// How a host finds another process with its own identity, a twin.
+// How a host finds another process with its own identity, a clone.
 //
 // If a machine is cloned together with a peer's home, two processes have one identity. Neither can connect
 // to the other, since libp2p never dials its own ID. Each receives some of the calls for the other.
@@ -32,19 +32,19 @@ import (
 // with several connections gives the same number on all of them. A process that has ended gives none.
 
 const (
-	twinSuffix = "/twin/1"
-	twinDomain = "chorus/life/1"
-	twinTime   = 2 * time.Second        // time to ask a peer and get its answer
-	twinProbe  = 700 * time.Millisecond // time that this peer has to ask the others
-	maxTwins   = 4                      // other processes that one answer names
-	maxAsked   = 16                     // questions that are answered at the same time; further ones are refused
-	maxWhere   = 256                    // longest address, in bytes
+	cloneSuffix = "/twin/1"
+	cloneDomain = "chorus/life/1"
+	cloneTime   = 2 * time.Second        // time to ask a peer and get its answer
+	cloneProbe  = 700 * time.Millisecond // time that this peer has to ask the others
+	maxClones   = 4                      // other processes that one answer names
+	maxAsked    = 16                     // questions that are answered at the same time; further ones are refused
+	maxWhere    = 256                    // longest address, in bytes
 )
 
 // The kinds of questions.
 const (
-	twinLook  byte = 1 // Which other processes answer under my ID?
-	twinProve byte = 2 // Which process are you? Another one with your ID wants to know.
+	cloneLook  byte = 1 // Which other processes answer under my ID?
+	cloneProve byte = 2 // Which process are you? Another one with your ID wants to know.
 )
 
 // life identifies one run of a process with an identity.
@@ -84,8 +84,8 @@ func parseLife(b []byte) life {
 	return life{number: binary.BigEndian.Uint64(b), started: int64(binary.BigEndian.Uint64(b[8:])), up: b[16] == 1}
 }
 
-// Twin is another process with this host's identity.
-type Twin struct {
+// Clone is another process with this host's identity.
+type Clone struct {
 	Addr    string    // the address at which another peer sees it
 	Started time.Time // by its own clock; zero if it is of an older release, which does not tell
 	// First says that the other process goes on and this one must stop, since the other has served the ring
@@ -99,8 +99,8 @@ type Sighting struct {
 	Addrs []string // the addresses; the first is that of the process that has asked
 }
 
-// twins finds out whether several processes share an identity.
-type twins struct {
+// clones finds out whether several processes share an identity.
+type clones struct {
 	h        *Host
 	protocol protocol.ID
 	life     life
@@ -111,16 +111,16 @@ type twins struct {
 	notify func(Sighting)
 }
 
-// newTwins returns the twins of a host, with a new life.
-func newTwins(h *Host, prefix protocol.ID) *twins {
-	return &twins{
-		h: h, protocol: prefix + twinSuffix, slots: make(chan struct{}, maxAsked),
+// newClones returns the clones of a host, with a new life.
+func newClones(h *Host, prefix protocol.ID) *clones {
+	return &clones{
+		h: h, protocol: prefix + cloneSuffix, slots: make(chan struct{}, maxAsked),
 		life: life{number: rand.Uint64(), started: time.Now().UnixMilli()},
 	}
 }
 
 // self returns this process's life as it is now.
-func (t *twins) self() life {
+func (t *clones) self() life {
 	l := t.life
 	l.up = t.up.Load()
 	return l
@@ -128,18 +128,18 @@ func (t *twins) self() life {
 
 // Serving tells that this peer now serves its ring. From now on it goes on, and processes with the same
 // identity that start later have to stop.
-func (h *Host) Serving() { h.twins.up.Store(true) }
+func (h *Host) Serving() { h.clones.up.Store(true) }
 
-// OnTwin sets the function that is called when two processes with one identity are seen. It may be this
+// OnClone sets the function that is called when two processes with one identity are seen. It may be this
 // host's identity or that of another peer.
-func (h *Host) OnTwin(f func(Sighting)) {
-	h.twins.mu.Lock()
-	defer h.twins.mu.Unlock()
-	h.twins.notify = f
+func (h *Host) OnClone(f func(Sighting)) {
+	h.clones.mu.Lock()
+	defer h.clones.mu.Unlock()
+	h.clones.notify = f
 }
 
-// tell calls the function of OnTwin.
-func (t *twins) tell(s Sighting) {
+// tell calls the function of OnClone.
+func (t *clones) tell(s Sighting) {
 	t.mu.Lock()
 	f := t.notify
 	t.mu.Unlock()
@@ -148,28 +148,28 @@ func (t *twins) tell(s Sighting) {
 	}
 }
 
-// FindTwin asks a peer whether it is connected to another process with this host's identity. It returns nil
+// FindClone asks a peer whether it is connected to another process with this host's identity. It returns nil
 // if it is not. An error means that the peer cannot tell.
-func (h *Host) FindTwin(ctx context.Context, via chord.PeerID) (*Twin, error) {
-	ctx, cancel := context.WithTimeout(ctx, twinTime)
+func (h *Host) FindClone(ctx context.Context, via chord.PeerID) (*Clone, error) {
+	ctx, cancel := context.WithTimeout(ctx, cloneTime)
 	defer cancel()
-	s, err := h.host.NewStream(network.WithAllowLimitedConn(ctx, "twin"), peer.ID(via), h.twins.protocol)
+	s, err := h.host.NewStream(network.WithAllowLimitedConn(ctx, "clone"), peer.ID(via), h.clones.protocol)
 	if err != nil {
-		return nil, fmt.Errorf("look for a twin: %w", err)
+		return nil, fmt.Errorf("look for a clone: %w", err)
 	}
-	twin, err := h.twins.look(ctx, s)
+	clone, err := h.clones.look(ctx, s)
 	if err != nil {
 		_ = s.Reset()
-		return nil, fmt.Errorf("look for a twin: %w", err)
+		return nil, fmt.Errorf("look for a clone: %w", err)
 	}
 	_ = s.Close() // all is said
-	return twin, nil
+	return clone, nil
 }
 
 // look sends the question on a stream, and returns the most important of the processes whose answer is
 // proved.
-func (t *twins) look(ctx context.Context, s network.Stream) (*Twin, error) {
-	q := question{kind: twinLook, life: t.life.number}
+func (t *clones) look(ctx context.Context, s network.Stream) (*Clone, error) {
+	q := question{kind: cloneLook, life: t.life.number}
 	for i := range q.challenge {
 		q.challenge[i] = byte(rand.Uint32())
 	}
@@ -177,8 +177,8 @@ func (t *twins) look(ctx context.Context, s network.Stream) (*Twin, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found *Twin
-	for range maxTwins {
+	var found *Clone
+	for range maxClones {
 		if len(answer) == 0 {
 			break
 		}
@@ -189,7 +189,7 @@ func (t *twins) look(ctx context.Context, s network.Stream) (*Twin, error) {
 		if err != nil {
 			return nil, err
 		}
-		twin := Twin{Addr: string(addr[:min(len(addr), maxWhere)])}
+		clone := Clone{Addr: string(addr[:min(len(addr), maxWhere)])}
 		if len(proof) > 0 {
 			other, err := openProof(t.h.ID(), q.challenge, proof)
 			if err != nil {
@@ -198,17 +198,17 @@ func (t *twins) look(ctx context.Context, s network.Stream) (*Twin, error) {
 			if other.number == t.life.number { // it is this process, over another connection
 				continue
 			}
-			twin.Started, twin.First = time.UnixMilli(other.started), other.before(t.self())
+			clone.Started, clone.First = time.UnixMilli(other.started), other.before(t.self())
 		}
-		if found == nil || twin.First {
-			found = &twin
+		if found == nil || clone.First {
+			found = &clone
 		}
 	}
 	return found, nil
 }
 
 // serve answers one question of another peer.
-func (t *twins) serve(s network.Stream) {
+func (t *clones) serve(s network.Stream) {
 	select {
 	case t.slots <- struct{}{}:
 		defer func() { <-t.slots }()
@@ -225,8 +225,8 @@ func (t *twins) serve(s network.Stream) {
 }
 
 // answer reads a question of either kind, and writes the answer.
-func (t *twins) answer(s network.Stream) error {
-	if err := s.SetDeadline(time.Now().Add(twinTime)); err != nil {
+func (t *clones) answer(s network.Stream) error {
+	if err := s.SetDeadline(time.Now().Add(cloneTime)); err != nil {
 		return err
 	}
 	b, err := readMessage(s)
@@ -237,7 +237,7 @@ func (t *twins) answer(s network.Stream) error {
 	if err != nil {
 		return err
 	}
-	if q.kind == twinLook {
+	if q.kind == cloneLook {
 		return writeMessage(s, t.others(s.Conn(), q))
 	}
 	proof, err := t.prove(q.challenge)
@@ -251,11 +251,11 @@ func (t *twins) answer(s network.Stream) error {
 }
 
 // others asks over all other connections to the peer that has asked, and returns the encoded answers.
-func (t *twins) others(from network.Conn, q question) []byte {
-	ctx, cancel := context.WithTimeout(t.h.ctx, twinProbe)
+func (t *clones) others(from network.Conn, q question) []byte {
+	ctx, cancel := context.WithTimeout(t.h.ctx, cloneProbe)
 	defer cancel()
 	id, asker := from.RemotePeer(), from.RemoteMultiaddr().String()
-	q.kind, q.addr = twinProve, asker[:min(len(asker), maxWhere)]
+	q.kind, q.addr = cloneProve, asker[:min(len(asker), maxWhere)]
 	var (
 		wg    sync.WaitGroup
 		mu    sync.Mutex
@@ -283,7 +283,7 @@ func (t *twins) others(from network.Conn, q question) []byte {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if seen[number] || len(seen) > maxTwins {
+			if seen[number] || len(seen) > maxClones {
 				return
 			}
 			seen[number] = true
@@ -300,8 +300,8 @@ func (t *twins) others(from network.Conn, q question) []byte {
 }
 
 // probe asks which process is at the other end of a connection.
-func (t *twins) probe(ctx context.Context, c network.Conn, q question) ([]byte, error) {
-	s, err := c.NewStream(network.WithAllowLimitedConn(ctx, "twin"))
+func (t *clones) probe(ctx context.Context, c network.Conn, q question) ([]byte, error) {
+	s, err := c.NewStream(network.WithAllowLimitedConn(ctx, "clone"))
 	if err != nil {
 		return nil, err
 	}
@@ -325,9 +325,9 @@ func (t *twins) probe(ctx context.Context, c network.Conn, q question) ([]byte, 
 }
 
 // prove signs this process's life together with the number that the asker has chosen.
-func (t *twins) prove(challenge [32]byte) ([]byte, error) {
+func (t *clones) prove(challenge [32]byte) ([]byte, error) {
 	b := t.self().append(nil)
-	sig, err := t.h.Sign(twinDomain, append(challenge[:], b...))
+	sig, err := t.h.Sign(cloneDomain, append(challenge[:], b...))
 	return append(b, sig...), err
 }
 
@@ -336,7 +336,7 @@ func openProof(id chord.PeerID, challenge [32]byte, proof []byte) (life, error) 
 	if len(proof) <= lifeSize {
 		return life{}, errors.New("a proof that is cut short")
 	}
-	if err := Verify(id, twinDomain, append(challenge[:], proof[:lifeSize]...), proof[lifeSize:]); err != nil {
+	if err := Verify(id, cloneDomain, append(challenge[:], proof[:lifeSize]...), proof[lifeSize:]); err != nil {
 		return life{}, err
 	}
 	return parseLife(proof), nil
@@ -344,10 +344,10 @@ func openProof(id chord.PeerID, challenge [32]byte, proof []byte) (life, error) 
 
 // question is a question of either kind.
 type question struct {
-	kind      byte     // twinLook or twinProve
+	kind      byte     // cloneLook or cloneProve
 	challenge [32]byte // random number that the answer must sign
 	life      uint64   // number of the process that wants to know
-	addr      string   // twinProve: the address at which that process is seen
+	addr      string   // cloneProve: the address at which that process is seen
 }
 
 // append appends the encoding of a question.
@@ -359,7 +359,7 @@ func (q question) append(b []byte) []byte {
 // parseQuestion reads a question.
 func parseQuestion(b []byte) (q question, err error) {
 	const fixed = 1 + len(q.challenge) + 8
-	if len(b) < fixed || len(b) > fixed+maxWhere || b[0] != twinLook && b[0] != twinProve {
+	if len(b) < fixed || len(b) > fixed+maxWhere || b[0] != cloneLook && b[0] != cloneProve {
 		return q, errors.New("no such question")
 	}
 	q.kind, q.life, q.addr = b[0], binary.BigEndian.Uint64(b[fixed-8:]), string(b[fixed:])

@@ -24,9 +24,9 @@ func (e *lateEngine) walk(prefix, from string, fn func([]byte, func() ([]byte, e
 }
 
 // More segments are read than files are kept open, while others are begun.
-func TestAnnexManyFiles(t *testing.T) {
-	h := annexHome(t, Badger4)
-	h.o.Segment, h.o.NoSync = annexFrom, true // a segment for each
+func TestValueLogManyFiles(t *testing.T) {
+	h := valueLogHome(t, Badger4)
+	h.o.Segment, h.o.NoSync = minLargeRecord, true // a segment for each
 	s := h.open()
 	const keys = maxOpenFile + 40
 	for i := range keys {

@@ -12,29 +12,29 @@ import (
 
 // Two processes with one identity both learn from a third peer that there is another, and agree on which
 // of them goes on. That peer is told where both are.
-func TestTwinIsFound(t *testing.T) {
+func TestCloneIsFound(t *testing.T) {
 	key := newKey(t)
 	withKey := func(c *p2p.Config) { c.Key = key }
 	witness, first, second := start(t, nil), start(t, withKey), start(t, withKey)
 	var mu sync.Mutex
 	var seen []p2p.Sighting
-	witness.OnTwin(func(s p2p.Sighting) {
+	witness.OnClone(func(s p2p.Sighting) {
 		mu.Lock()
 		defer mu.Unlock()
 		seen = append(seen, s)
 	})
 	connect(t, first, witness)
-	if twin, err := first.FindTwin(t.Context(), witness.ID()); err != nil || twin != nil {
-		t.Fatalf("the only one with its identity finds %+v, %v", twin, err)
+	if clone, err := first.FindClone(t.Context(), witness.ID()); err != nil || clone != nil {
+		t.Fatalf("the only one with its identity finds %+v, %v", clone, err)
 	}
 	first.Serving()
 	connect(t, second, witness)
 	wait.For(t, "both find each other", func() bool {
-		late, err := second.FindTwin(t.Context(), witness.ID())
+		late, err := second.FindClone(t.Context(), witness.ID())
 		if err != nil || late == nil {
 			return false // the witness was busy, or the other one slow to answer
 		}
-		early, err := first.FindTwin(t.Context(), witness.ID())
+		early, err := first.FindClone(t.Context(), witness.ID())
 		if err != nil || early == nil {
 			return false
 		}
@@ -50,11 +50,11 @@ func TestTwinIsFound(t *testing.T) {
 	}
 }
 
-// A process with two connections to a peer has no twin, nor has one that was started again after a crash.
-func TestNoTwin(t *testing.T) {
+// A process with two connections to a peer has no clone, nor has one that was started again after a crash.
+func TestNoClone(t *testing.T) {
 	key := newKey(t)
 	witness := start(t, quicToo)
-	witness.OnTwin(func(s p2p.Sighting) { t.Errorf("saw %+v", s) })
+	witness.OnClone(func(s p2p.Sighting) { t.Errorf("saw %+v", s) })
 	for range 2 {
 		h := start(t, func(c *p2p.Config) { quicToo(c); c.Key = key })
 		id := peer.ID(h.ID())
@@ -66,8 +66,8 @@ func TestNoTwin(t *testing.T) {
 			wg.Wait()
 			return len(witness.Libp2p().Network().ConnsToPeer(id)) > 1
 		})
-		if twin, err := h.FindTwin(t.Context(), witness.ID()); err != nil || twin != nil {
-			t.Errorf("found %+v, %v", twin, err)
+		if clone, err := h.FindClone(t.Context(), witness.ID()); err != nil || clone != nil {
+			t.Errorf("found %+v, %v", clone, err)
 		}
 		h.Kill()
 	}

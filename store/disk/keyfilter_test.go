@@ -7,11 +7,11 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
-// A key that was added is never said to lack a record, few others are taken for known, and the filter stays small.
-func TestKnown(t *testing.T) {
+// A key that was added is never said to lack a record, few others are false positives, and the filter stays small.
+func TestKeyFilter(t *testing.T) {
 	t.Parallel()
 	const n = 200_000
-	k := newKnown(Badger4)
+	k := newKeyFilter(Badger4)
 	if k.lacks("k") {
 		t.Error("it says what it cannot know yet")
 	}
@@ -35,7 +35,7 @@ func TestKnown(t *testing.T) {
 	if wrong > n/20 {
 		t.Errorf("%d of %d new keys are taken for old ones", wrong, n)
 	}
-	for i := 0; !k.full(); i++ { // some are taken for known, and add no layer
+	for i := 0; !k.full(); i++ { // some are false positives, and add no layer
 		k.room = 0
 		k.add(fmt.Sprint("more/", i))
 	}
@@ -43,17 +43,17 @@ func TestKnown(t *testing.T) {
 	for _, l := range k.layers {
 		blocks += len(l)
 	}
-	if size := blocks * 64; size > 16<<20 || blocks*keysPerBlock < maxKnown {
+	if size := blocks * 64; size > 16<<20 || blocks*keysPerBlock < maxFilterRecords {
 		t.Errorf("%d bytes for %d keys", size, blocks*keysPerBlock)
 	}
-	if k.restart(maxKnown + 1); k.wanted(k.times) {
+	if k.restart(maxFilterRecords + 1); k.wanted(k.times) {
 		t.Error("it is made for more records than it takes")
 	}
 }
 
 // A store that was opened again, or whose filter was full, knows what it has: an older record does not take the place
 // of a newer one.
-func TestKnownAgain(t *testing.T) {
+func TestKeyFilterAgain(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
@@ -81,9 +81,9 @@ func TestKnownAgain(t *testing.T) {
 		return stored
 	}
 	complete := func() bool {
-		s.known.mu.Lock()
-		defer s.known.mu.Unlock()
-		return s.known.complete
+		s.filter.mu.Lock()
+		defer s.filter.mu.Unlock()
+		return s.filter.complete
 	}
 	if got := fill(0, 2); got != n {
 		t.Fatalf("%d of %d are stored", got, n)
@@ -108,18 +108,18 @@ func TestKnownAgain(t *testing.T) {
 		t.Error("after a kill, newer records were replaced")
 	}
 	s = intact
-	s.known.mu.Lock()
-	s.known.layers, s.known.room = append(s.known.layers, make([]knownBlock, lastLayer)), 0
-	s.known.mu.Unlock()
+	s.filter.mu.Lock()
+	s.filter.layers, s.filter.room = append(s.filter.layers, make([]filterBlock, lastLayer)), 0
+	s.filter.mu.Unlock()
 	if got := fill(n, 2); got != n { // while the filter is made again
 		t.Errorf("%d of %d are stored", got, n)
 	}
 	wait.Strict.For(t, "the key filter is complete", complete)
-	s.known.mu.Lock()
-	if len(s.known.layers) > 4 {
-		t.Errorf("%d layers: the filter was not made again", len(s.known.layers))
+	s.filter.mu.Lock()
+	if len(s.filter.layers) > 4 {
+		t.Errorf("%d layers: the filter was not made again", len(s.filter.layers))
 	}
-	s.known.mu.Unlock()
+	s.filter.mu.Unlock()
 	if got := fill(0, 1) + fill(n, 1); got != 0 {
 		t.Errorf("when it was made again, %d newer records were replaced", got)
 	}

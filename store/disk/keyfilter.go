@@ -9,31 +9,31 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// known tells for most keys without a record that there is none, without asking the engine. Most writes are of
+// keyFilter tells for most keys without a record that there is none, without asking the engine. Most writes are of
 // new keys, and a search that finds nothing takes the engine longest.
 //
 // It is a Bloom filter, with blocks as long as a line of the processor's cache. Once complete is set, it has
-// every key at which the engine has a record. It also has the keys of records that were removed, and takes some
-// others for known by chance.
+// every key at which the engine has a record. It also has the keys of records that were removed, and some
+// false positives.
 //
 // The committer adds the key of each record that it writes, and asks the filter before it asks the engine. The
 // keys that were there before come from the tables, which are read when a store opens, see learnTable. After a
 // crash some may be elsewhere. Then another goroutine adds them all, see Store.learn, and complete is set when it
 // has. It does the same when the filter is full, which begins anew (restart). Until then the filter answers for no
-// key. A store with more than maxKnown records does without it.
-type known struct {
+// key. A store with more than maxFilterRecords records does without it.
+type keyFilter struct {
 	seed maphash.Seed
 
 	mu       sync.Mutex
-	layers   [][]knownBlock // each is larger than the one before; keys are added to the last
-	room     int            // how many more keys the last layer should take
+	layers   [][]filterBlock // each is larger than the one before; keys are added to the last
+	room     int             // how many more keys the last layer should take
 	complete bool
 	times    int  // how often the filter was made again
 	off      bool // it is of no use, and stays empty
 }
 
-// knownBlock has the bits of some keys.
-type knownBlock [8]uint64
+// filterBlock has the bits of some keys.
+type filterBlock [8]uint64
 
 const (
 	// firstLayer is how many blocks the first layer has: 16 KiB. Each further layer has layerGrowth times as
@@ -42,24 +42,26 @@ const (
 	layerGrowth = 4
 	lastLayer   = 1 << 17
 	// keysPerBlock is how many keys are added for each block. They have 10.7 bits each, and one key in 50 to
-	// 100 is taken for known by chance.
+	// 100 is a false positive.
 	keysPerBlock = 48
 	// bitsPerKey is how many bits of a block each key sets.
 	bitsPerKey = 6
-	// maxKnown is how many records a store may have for the filter to be made again. All layers take 10.5 million
+	// maxFilterRecords is how many records a store may have for the filter to be made again. All layers take 10.5 million
 	// keys. So at least 6.5 million new ones pay for the search.
-	maxKnown = 4_000_000
+	maxFilterRecords = 4_000_000
 )
 
-// newKnown returns a filter for a new store, or for one whose keys are still to be added. Only Badger 4 gains by it.
-func newKnown(e Engine) *known { return &known{seed: maphash.MakeSeed(), off: e != Badger4} }
+// newKeyFilter returns a filter for a new store, or for one whose keys are still to be added. Only Badger 4 gains by it.
+func newKeyFilter(e Engine) *keyFilter {
+	return &keyFilter{seed: maphash.MakeSeed(), off: e != Badger4}
+}
 
-// newPointed returns a filter for the keys of plain values that lie in an annex, see annexed.pointed. It is complete from the
+// newPointed returns a filter for the keys of plain values that lie in a value log, see splitEngine.pointed. It is complete from the
 // begin, and never made again: with more keys than it has room for it only saves less.
-func newPointed() *known { return &known{seed: maphash.MakeSeed(), complete: true} }
+func newPointed() *keyFilter { return &keyFilter{seed: maphash.MakeSeed(), complete: true} }
 
 // has reports whether all bits of a hash are set.
-func (b *knownBlock) has(h uint64) bool {
+func (b *filterBlock) has(h uint64) bool {
 	for range bitsPerKey {
 		if b[h>>6&7]&(1<<(h&63)) == 0 {
 			return false
@@ -70,7 +72,7 @@ func (b *knownBlock) has(h uint64) bool {
 }
 
 // set sets the bits of a hash.
-func (b *knownBlock) set(h uint64) {
+func (b *filterBlock) set(h uint64) {
 	for range bitsPerKey {
 		b[h>>6&7] |= 1 << (h & 63)
 		h >>= 9
@@ -79,12 +81,12 @@ func (b *knownBlock) set(h uint64) {
 
 // blockOf returns the block of a layer for a hash. The length of a layer is a power of two. The hash is mixed
 // again, because its bits choose those in the block.
-func blockOf(layer []knownBlock, h uint64) *knownBlock {
+func blockOf(layer []filterBlock, h uint64) *filterBlock {
 	return &layer[h*0x9e3779b97f4a7c15>>32&uint64(len(layer)-1)]
 }
 
 // has reports whether a layer has a hash. The caller holds mu.
-func (k *known) has(h uint64) bool {
+func (k *keyFilter) has(h uint64) bool {
 	for i := len(k.layers) - 1; i >= 0; i-- {
 		if blockOf(k.layers[i], h).has(h) {
 			return true
@@ -94,12 +96,12 @@ func (k *known) has(h uint64) bool {
 }
 
 // add notes that there may be a record at a key.
-func (k *known) add(key string) { k.addHash(maphash.String(k.seed, key)) }
+func (k *keyFilter) add(key string) { k.addHash(maphash.String(k.seed, key)) }
 
 // addBytes does the same as add.
-func (k *known) addBytes(key []byte) { k.addHash(maphash.Bytes(k.seed, key)) }
+func (k *keyFilter) addBytes(key []byte) { k.addHash(maphash.Bytes(k.seed, key)) }
 
-func (k *known) addHash(h uint64) {
+func (k *keyFilter) addHash(h uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.off || k.has(h) {
@@ -110,7 +112,7 @@ func (k *known) addHash(h uint64) {
 		if n := len(k.layers); n > 0 {
 			size = min(len(k.layers[n-1])*layerGrowth, lastLayer)
 		}
-		k.layers = append(k.layers, make([]knownBlock, size))
+		k.layers = append(k.layers, make([]filterBlock, size))
 		k.room = size * keysPerBlock
 	}
 	k.room--
@@ -118,42 +120,42 @@ func (k *known) addHash(h uint64) {
 }
 
 // largest reports whether there may be no more layers. The caller holds mu.
-func (k *known) largest() bool {
+func (k *keyFilter) largest() bool {
 	return len(k.layers) > 0 && len(k.layers[len(k.layers)-1]) == lastLayer
 }
 
 // full reports whether the filter has to be made again.
-func (k *known) full() bool {
+func (k *keyFilter) full() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.room <= 0 && k.largest()
 }
 
 // closed reports whether more keys are of no use, since the filter is off or has to be made again.
-func (k *known) closed() bool {
+func (k *keyFilter) closed() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.off || k.room <= 0 && k.largest()
 }
 
 // restart empties the filter for a store with so many records. It returns a number for learned.
-func (k *known) restart(records int64) (times int) {
+func (k *keyFilter) restart(records int64) (times int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.layers, k.room, k.complete, k.off = nil, 0, false, records > maxKnown
+	k.layers, k.room, k.complete, k.off = nil, 0, false, records > maxFilterRecords
 	k.times++
 	return k.times
 }
 
 // wanted reports whether nothing was restarted since restart returned times, and the filter is of use.
-func (k *known) wanted(times int) bool {
+func (k *keyFilter) wanted(times int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.times == times && !k.off
 }
 
 // learned notes that all keys were added that the engine had when restart returned times.
-func (k *known) learned(times int) {
+func (k *keyFilter) learned(times int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.times == times {
@@ -162,21 +164,21 @@ func (k *known) learned(times int) {
 }
 
 // learnedAll notes that all keys of the engine were added. The caller is the only one who may restart the filter.
-func (k *known) learnedAll() {
+func (k *keyFilter) learnedAll() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.complete = !k.off
 }
 
 // wanting reports whether the keys of the engine are still to be added.
-func (k *known) wanting() bool {
+func (k *keyFilter) wanting() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return !k.complete && !k.off
 }
 
 // lacks reports whether there is certainly no record at a key.
-func (k *known) lacks(key string) bool {
+func (k *keyFilter) lacks(key string) bool {
 	h := maphash.String(k.seed, key)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -185,7 +187,7 @@ func (k *known) lacks(key string) bool {
 
 // learnTable adds the keys of the records in a table of Badger 4, whose checksums are right. It reports whether it saw
 // all keys.
-func (k *known) learnTable(t *table.Table) bool {
+func (k *keyFilter) learnTable(t *table.Table) bool {
 	if k.closed() {
 		return false
 	}
@@ -207,7 +209,7 @@ const learnPage = 8192
 // from now on is added. So the committer calls it between two commits, or nobody commits yet.
 func (s *Store) startLearning() {
 	sum := s.totals.sum()
-	times := s.known.restart(sum.Live + sum.Tombstones)
+	times := s.filter.restart(sum.Live + sum.Tombstones)
 	s.learning.Go(func() { s.learn(times) })
 }
 
@@ -222,13 +224,13 @@ func (s *Store) learn(times int) {
 					from, more = string(key), true
 					return false
 				}
-				s.known.add(string(key))
+				s.filter.add(string(key))
 				return true
 			})
 		})
-		if err != nil || !s.known.wanted(times) {
+		if err != nil || !s.filter.wanted(times) {
 			return
 		}
 	}
-	s.known.learned(times)
+	s.filter.learned(times)
 }

@@ -13,22 +13,22 @@ import (
 
 // Times as multiples of Config.SeatAfter. Its default is 10 minutes, which makes them an hour and a day.
 const (
-	awayTrials = 6   // who was away for longer begins a new stay
+	awayTrials = 6   // who was away for longer begins a new tenure
 	KeepTrials = 144 // a peer that lost its seat keeps the shard's records for so long
 )
 
-// How often the stays are saved. What was not saved is lost in a crash, so they are saved after each fiftieth part of the
+// How often the tenures are saved. What was not saved is lost in a crash, so they are saved after each fiftieth part of the
 // time for which this peer has stayed itself, within these bounds.
 const (
-	staysPart  = 50
-	staysFirst = time.Second
-	staysMost  = 5 * time.Minute
+	saveTenurePart  = 50
+	saveTenureFirst = time.Second
+	saveTenureMost  = 5 * time.Minute
 )
 
-// Stays knows for how long each peer has been in the ring, as this peer saw it itself. New peers
+// Tenure knows for how long each peer has been in the ring, as this peer saw it itself. New peers
 // get no vote over keys that others have kept for long. Its methods may be called from any
 // goroutine.
-type Stays struct {
+type Tenure struct {
 	self    chord.PeerID
 	trial   time.Duration // Config.SeatAfter
 	Created time.Time     // when the ring was founded, by its description
@@ -37,9 +37,9 @@ type Stays struct {
 	Book *bootstrap.Stays
 }
 
-// newStays returns the stays that the home has, or none for a peer in memory.
-func newStays(l *Local) *Stays {
-	s := &Stays{self: l.mesh.Self.Peer, trial: l.Policy.SeatAfter, Created: l.mesh.Ring.Created}
+// newTenure returns the tenures that the home has, or none for a peer in memory.
+func newTenure(l *Local) *Tenure {
+	s := &Tenure{self: l.mesh.Self.Peer, trial: l.Policy.SeatAfter, Created: l.mesh.Ring.Created}
 	if l.mesh.Home != nil {
 		s.Book = l.mesh.Home.Stays(awayTrials*s.trial, time.Now())
 	} else {
@@ -49,7 +49,7 @@ func newStays(l *Local) *Stays {
 }
 
 // Update takes in who is in the ring now.
-func (s *Stays) Update(v *chord.View) {
+func (s *Tenure) Update(v *chord.View) {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	now := time.Now()
@@ -63,39 +63,39 @@ func (s *Stays) Update(v *chord.View) {
 	}
 }
 
-// stayOf returns for how long a peer has stayed, or had stayed when it left.
-func (s *Stays) stayOf(id chord.PeerID) time.Duration {
+// of returns for how long a peer has stayed, or had stayed when it left.
+func (s *Tenure) of(id chord.PeerID) time.Duration {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	return s.Book.Of(id, time.Now())
 }
 
 // ringAge returns how old the ring is. If a clock was wrong when the ring was founded, it is at
-// least as old as this peer's own stay. The description has the time in whole seconds, so that up
+// least as old as this peer's own tenure. The description has the time in whole seconds, so that up
 // to one may be missing.
-func (s *Stays) ringAge() time.Duration {
+func (s *Tenure) ringAge() time.Duration {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	return max(s.Book.Of(s.self, time.Now()), time.Since(s.Created)-time.Second)
 }
 
-// Known returns the stays in the form in which package store plans a shard's voters by them.
-func (s *Stays) Known() store.Stays {
+// Known returns the tenures in the form in which package store plans a shard's voters by them.
+func (s *Tenure) Known() store.Stays {
 	return store.Stays{
 		Ring:  s.ringAge(),
 		Trial: s.trial,
-		Of:    func(v store.Voter) time.Duration { return s.stayOf(v.Peer) },
+		Of:    func(v store.Voter) time.Duration { return s.of(v.Peer) },
 	}
 }
 
-// keepSaved saves the stays now and then, and once more when the context ends.
-func (s *Stays) keepSaved(ctx context.Context, l *Local) {
+// keepSaved saves the tenures now and then, and once more when the context ends.
+func (s *Tenure) keepSaved(ctx context.Context, l *Local) {
 	if l.mesh.Home == nil {
 		return
 	}
 	failed := false // a full disk is logged once
 	for more := true; more; {
-		more = mesh.Sleep(ctx, min(max(s.stayOf(s.self)/staysPart, staysFirst), staysMost))
+		more = mesh.Sleep(ctx, min(max(s.of(s.self)/saveTenurePart, saveTenureFirst), saveTenureMost))
 		now := time.Now()
 		s.Mu.Lock()
 		book := s.Book.Clone(now) // others need the lock while the disk is slow

@@ -17,10 +17,10 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 )
 
-// Door decides who may be in a closed ring, as far as this peer knows. It is the p2p.Gate of the
+// Gate decides who may be in a closed ring, as far as this peer knows. It is the p2p.Gate of the
 // peer's host, which asks it about each connection. What makes a pass valid is decided by package
-// pass. The Door keeps the data for that, and saves it in the home, if there is one.
-type Door struct {
+// pass. The Gate keeps the data for that, and saves it in the home, if there is one.
+type Gate struct {
 	ring bootstrap.Ring
 	home *bootstrap.Home // nil: all is in memory only
 	Key  passes.Key      // this peer's public key
@@ -63,13 +63,13 @@ type Door struct {
 }
 
 var (
-	_ p2p.Gate      = (*Door)(nil)
-	_ p2p.ClockGate = (*Door)(nil)
+	_ p2p.Gate      = (*Gate)(nil)
+	_ p2p.ClockGate = (*Gate)(nil)
 )
 
-// openDoor returns the Door of a closed ring to which the home belongs already.
-func (a *Access) openDoor(ring bootstrap.Ring) (*Door, error) {
-	d, err := a.newDoor(ring)
+// openGate returns the Gate of a closed ring to which the home belongs already.
+func (a *Access) openGate(ring bootstrap.Ring) (*Gate, error) {
+	d, err := a.newGate(ring)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (a *Access) openDoor(ring bootstrap.Ring) (*Door, error) {
 
 // restorePass makes this peer's pass with the ring's key. A home needs that which was restored from
 // a backup, and has another identity than the one in the backup.
-func (a *Access) restorePass(d *Door) (passes.Chain, error) {
+func (a *Access) restorePass(d *Gate) (passes.Chain, error) {
 	chain, err := bootstrap.NewPass(d.ring, d.ringKey, a.mesh.Key, a.mesh.Now())
 	if err != nil {
 		return passes.Chain{}, err
@@ -103,8 +103,8 @@ func (a *Access) restorePass(d *Door) (passes.Chain, error) {
 	return chain, a.mesh.Home.SavePass(chain)
 }
 
-// newDoor returns the Door of a ring that this peer has just learnt of. It has no pass yet.
-func (a *Access) newDoor(ring bootstrap.Ring) (*Door, error) {
+// newGate returns the Gate of a ring that this peer has just learnt of. It has no pass yet.
+func (a *Access) newGate(ring bootstrap.Ring) (*Gate, error) {
 	if a.Config.Host != nil {
 		return nil, &bootstrap.Error{
 			Code: bootstrap.CodeNotAvailable, Message: "a closed ring's gate stands in the transports, which a host that is given has made already",
@@ -115,7 +115,7 @@ func (a *Access) newDoor(ring bootstrap.Ring) (*Door, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Door{
+	d := &Gate{
 		ring: ring, home: a.mesh.Home, Key: key, Sign: a.mesh.Key.Sign, Now: a.mesh.Now, log: a.mesh.Log,
 		Authority: passes.NewAuthority(ring.ID, ring.Key), spent: &passes.Spent{},
 		guests: &bootstrap.Guests{}, guestsChanged: make(chan struct{}, 1),
@@ -126,7 +126,7 @@ func (a *Access) newDoor(ring bootstrap.Ring) (*Door, error) {
 }
 
 // Pass implements p2p.Gate: it returns what this peer shows to others.
-func (d *Door) Pass() []byte {
+func (d *Gate) Pass() []byte {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.Chain.Append(nil)
@@ -134,7 +134,7 @@ func (d *Door) Pass() []byte {
 
 // Check implements p2p.Gate: it returns the role of a peer that shows a pass, or why it may not
 // connect. Two guests may not connect to each other.
-func (d *Door) Check(id chord.PeerID, shown []byte) (rpc.Role, error) {
+func (d *Gate) Check(id chord.PeerID, shown []byte) (rpc.Role, error) {
 	if len(shown) == 0 {
 		return rpc.RoleNone, errNotInvited
 	}
@@ -153,7 +153,7 @@ func (d *Door) Check(id chord.PeerID, shown []byte) (rpc.Role, error) {
 var errTwoGuests = &bootstrap.Error{Code: bootstrap.CodeRefused, Message: "both are guests, who talk to members alone"}
 
 // verify returns the role of the peer with an ID that shows a pass, and whether it may invite.
-func (d *Door) verify(id chord.PeerID, shown []byte) (passes.Right, error) {
+func (d *Gate) verify(id chord.PeerID, shown []byte) (passes.Right, error) {
 	chain, err := passes.ParseChain(shown)
 	if err != nil {
 		return passes.Right{}, err
@@ -168,7 +168,7 @@ func (d *Door) verify(id chord.PeerID, shown []byte) (passes.Right, error) {
 }
 
 // CheckSelf returns what is wrong with this peer's own pass, if anything is.
-func (d *Door) CheckSelf() error {
+func (d *Gate) CheckSelf() error {
 	if _, err := d.verify(d.Key.PeerID(), d.Pass()); err != nil {
 		return bootstrap.PassError("this peer's pass", err)
 	}
@@ -176,33 +176,33 @@ func (d *Door) CheckSelf() error {
 }
 
 // Right returns what this peer's own pass allows, and when the pass expires; zero: never.
-func (d *Door) Right() (right passes.Right, expires time.Time) {
+func (d *Gate) Right() (right passes.Right, expires time.Time) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.Chain.Right(), d.Chain.Expires()
 }
 
 // Role returns the role in this peer's own pass.
-func (d *Door) Role() passes.Role {
+func (d *Gate) Role() passes.Role {
 	right, _ := d.Right()
 	return right.Role
 }
 
 // CanInvite reports whether this peer can make tokens.
-func (d *Door) CanInvite() bool {
+func (d *Gate) CanInvite() bool {
 	right, _ := d.Right()
 	return right.Invite
 }
 
 // HasRingKey reports whether this peer has the ring's private key.
-func (d *Door) HasRingKey() bool {
+func (d *Gate) HasRingKey() bool {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.ringKey != nil
 }
 
 // Renewed reports whether this peer's own pass is under the newest key of the ring, after a rotation.
-func (d *Door) Renewed() bool {
+func (d *Gate) Renewed() bool {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
 	return d.Chain.Root == d.Authority.Root() && len(d.Authority.Inviters()) > 0

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// laterTime is how long a command may wait for another one that shares its write.
-	laterTime = 2 * time.Millisecond
-	// maxLater bounds the commands that wait so.
-	maxLater = 1000
+	// maxDeferTime is how long a command may wait for another one that shares its write.
+	maxDeferTime = 2 * time.Millisecond
+	// maxDeferred bounds the commands that wait so.
+	maxDeferred = 1000
 )
 
 // proposal is a command that waits to be proposed.
@@ -32,29 +32,29 @@ func (g *group) joinsQueue(c *mvcc.Command) bool {
 	return g.turns.isQueue(t.Then[0].Put.Key)
 }
 
-// proposeLater proposes a command that nobody is in a hurry for, together with the next one, or after laterTime.
-func (g *group) proposeLater(command []byte, to chan<- answer) {
+// deferProposal proposes a command that nobody is in a hurry for, together with the next one, or after maxDeferTime.
+func (g *group) deferProposal(command []byte, to chan<- answer) {
 	if g.log == nil || !g.log.Leads() {
 		to <- answer{err: errMoved}
 		return
 	}
-	if g.later = append(g.later, proposal{command, to, time.Now()}); len(g.later) >= maxLater {
-		g.proposeWaiting()
+	if g.deferred = append(g.deferred, proposal{command, to, time.Now()}); len(g.deferred) >= maxDeferred {
+		g.proposeDeferred()
 	}
 }
 
-// laterDue returns after how long the commands of proposeLater are proposed if no other one comes.
-func (g *group) laterDue() time.Duration {
-	if len(g.later) == 0 {
+// deferredDue returns after how long the commands of deferProposal are proposed if no other one comes.
+func (g *group) deferredDue() time.Duration {
+	if len(g.deferred) == 0 {
 		return time.Hour
 	}
-	return laterTime - time.Since(g.later[0].since)
+	return maxDeferTime - time.Since(g.deferred[0].since)
 }
 
-// proposeWaiting proposes the commands of proposeLater, in their order.
-func (g *group) proposeWaiting() {
-	list := g.later
-	g.later = nil
+// proposeDeferred proposes the commands of deferProposal, in their order.
+func (g *group) proposeDeferred() {
+	list := g.deferred
+	g.deferred = nil
 	for _, p := range list {
 		g.propose(p.command, p.to)
 	}

@@ -50,7 +50,7 @@ func TestStaysAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
-		restarted, a, b time.Duration // after the save, and the stays when they are seen then
+		restarted, a, b time.Duration // after the save, and the tenures when they are seen then
 	}{
 		{time.Minute, 111 * time.Minute, 0},
 		{-time.Second, 2 * time.Hour, 0}, // the clock was set back a little
@@ -82,10 +82,10 @@ func TestStaysAreKept(t *testing.T) {
 // The table stays bounded, with those that have been there longest.
 func TestStaysAreBounded(t *testing.T) {
 	s := NewStays(time.Hour)
-	for i := range 3 * maxStays {
+	for i := range 3 * maxTenures {
 		s.Came(chord.PeerID(rune(i)), epoch.Add(time.Duration(i)*time.Millisecond))
 	}
-	if len(s.of) > 2*maxStays {
+	if len(s.of) > 2*maxTenures {
 		t.Errorf("%d stays", len(s.of))
 	}
 	if s.Of(chord.PeerID(rune(0)), epoch.Add(time.Hour)) != time.Hour {

@@ -48,15 +48,15 @@ const (
 	queuePause = 5 * time.Millisecond
 )
 
-// shelf is what a shard with a log keeps on disk.
-type shelf struct {
+// storage is what a shard with a log keeps on disk.
+type storage struct {
 	disk  *disk.Store
 	shard store.ShardID
 	gen   byte // generation of the state
 }
 
 // load finishes a batch that a crash has interrupted, and reads the log.
-func (s *shelf) load(ctx context.Context) (saved raftlog.Saved, err error) {
+func (s *storage) load(ctx context.Context) (saved raftlog.Saved, err error) {
 	if err := s.redo(ctx); err != nil {
 		return saved, err
 	}
@@ -76,7 +76,7 @@ func (s *shelf) load(ctx context.Context) (saved raftlog.Saved, err error) {
 }
 
 // readHead reads the head of the log at a key, if there is one, and the generation of the state.
-func (s *shelf) readHead(key string, h *raftlog.Head) (found bool, err error) {
+func (s *storage) readHead(key string, h *raftlog.Head) (found bool, err error) {
 	s.gen = 0
 	b, found, err := s.disk.Value(s.shard, []byte(key))
 	if err != nil || !found {
@@ -94,7 +94,7 @@ func (s *shelf) readHead(key string, h *raftlog.Head) (found bool, err error) {
 
 // hasWork reports whether a lease is on disk, or entries that are yet to be applied, or damage that was found. It reads neither
 // log nor state.
-func (s *shelf) hasWork() (bool, error) {
+func (s *storage) hasWork() (bool, error) {
 	var h raftlog.Head
 	if damaged, err := s.readHead(lostKey, &h); err != nil || damaged {
 		return damaged, err // it has to be copied
@@ -103,11 +103,11 @@ func (s *shelf) hasWork() (bool, error) {
 	if err != nil || !found {
 		return false, err
 	}
-	applied, leases, err := mvcc.Peek(storage{s.disk, s.shard, s.gen})
+	applied, leases, err := mvcc.Peek(machineStorage{s.disk, s.shard, s.gen})
 	return leases || applied < h.Last, err
 }
 
-func (s *shelf) encodeHead(h *raftlog.Head) disk.Write {
+func (s *storage) encodeHead(h *raftlog.Head) disk.Write {
 	b := []byte{headFormat, s.gen}
 	for _, n := range [7]uint64{h.Term, h.Vote, h.Commit, h.StartIndex, h.StartTerm, h.Last, h.Forces} {
 		b = binary.BigEndian.AppendUint64(b, n)
@@ -149,7 +149,7 @@ func sizeOf(w disk.Write) int { return 2*len(w.Key) + len(w.Value) + 96 }
 
 // write returns when all writes are on disk. If they are too many for one batch they are written down
 // first, and then carried out: after a crash in between, load goes on with it.
-func (s *shelf) write(ctx context.Context, writes []disk.Write) error {
+func (s *storage) write(ctx context.Context, writes []disk.Write) error {
 	if fits(writes) {
 		return s.put(ctx, writes)
 	}
@@ -161,7 +161,7 @@ func (s *shelf) write(ctx context.Context, writes []disk.Write) error {
 
 // writeDown stores the writes of a large batch as they are, in parts, and then a mark that all parts are there. A crash
 // before the mark undoes the batch, and one after it does not stop redo.
-func (s *shelf) writeDown(ctx context.Context, writes []disk.Write) error {
+func (s *storage) writeDown(ctx context.Context, writes []disk.Write) error {
 	number := uint32(0)
 	err := inBatches(writes, func(part []disk.Write) error {
 		var b []byte
@@ -205,7 +205,7 @@ func inBatches(writes []disk.Write, do func([]disk.Write) error) error {
 
 // redo carries out a large batch that was written down, and then removes the mark and the parts. It may begin again after a
 // crash: the same writes have the same effect.
-func (s *shelf) redo(ctx context.Context) error {
+func (s *storage) redo(ctx context.Context) error {
 	b, found, err := s.disk.Value(s.shard, []byte(intentKey))
 	if err != nil {
 		return err
@@ -256,7 +256,7 @@ func parsePart(b []byte) (writes []disk.Write, err error) {
 
 // put writes one batch. It is taken although the disk is nearly full: what a log has agreed on has to be
 // stored, and proposals are refused before that.
-func (s *shelf) put(ctx context.Context, writes []disk.Write) error {
+func (s *storage) put(ctx context.Context, writes []disk.Write) error {
 	t, err := s.queue(ctx, writes)
 	if err == nil {
 		_, err = t.Wait(ctx)
@@ -265,7 +265,7 @@ func (s *shelf) put(ctx context.Context, writes []disk.Write) error {
 }
 
 // queue queues one batch. While the disk's queue is full, it waits: a log that misses a write would have to begin anew.
-func (s *shelf) queue(ctx context.Context, writes []disk.Write) (disk.Ticket, error) {
+func (s *storage) queue(ctx context.Context, writes []disk.Write) (disk.Ticket, error) {
 	for {
 		t, err := s.disk.QueueBatch(s.shard, writes, true)
 		if !errors.Is(err, disk.ErrBusy) || !mesh.Sleep(ctx, queuePause) {
@@ -275,7 +275,7 @@ func (s *shelf) queue(ctx context.Context, writes []disk.Write) (disk.Ticket, er
 }
 
 // drop deletes all values whose keys begin with a prefix, damaged ones too.
-func (s *shelf) drop(ctx context.Context, prefix []byte) error {
+func (s *storage) drop(ctx context.Context, prefix []byte) error {
 	for {
 		var writes []disk.Write
 		size := 0
@@ -295,7 +295,7 @@ func (s *shelf) drop(ctx context.Context, prefix []byte) error {
 }
 
 // dropOthers deletes the generations of the state that are not in use.
-func (s *shelf) dropOthers(ctx context.Context) error {
+func (s *storage) dropOthers(ctx context.Context) error {
 	for from := []byte(stateKey); ; {
 		var gen []byte
 		err := s.disk.WalkKeys(s.shard, []byte(stateKey), from, func(key []byte) bool {
@@ -317,27 +317,27 @@ func (s *shelf) dropOthers(ctx context.Context) error {
 	}
 }
 
-// storage is what a machine reads of one generation. It implements mvcc.Storage.
-type storage struct {
+// machineStorage is what a machine reads of one generation. It implements mvcc.Storage.
+type machineStorage struct {
 	disk  *disk.Store
 	shard store.ShardID
 	gen   byte
 }
 
 // Get implements mvcc.Storage.
-func (s storage) Get(key []byte) ([]byte, bool, error) {
+func (s machineStorage) Get(key []byte) ([]byte, bool, error) {
 	return s.disk.Value(s.shard, s.key(key))
 }
 
 // Walk implements mvcc.Storage.
-func (s storage) Walk(prefix, from []byte, fn func(key, value []byte) bool) error {
+func (s machineStorage) Walk(prefix, from []byte, fn func(key, value []byte) bool) error {
 	if from != nil {
 		from = s.key(from)
 	}
 	return s.disk.WalkValues(s.shard, s.key(prefix), from, func(key, value []byte) bool { return fn(key[2:], value) })
 }
 
-func (s storage) key(key []byte) []byte {
+func (s machineStorage) key(key []byte) []byte {
 	b := make([]byte, 0, 64)
 	return append(append(append(b, stateKey...), s.gen), key...)
 }

@@ -34,9 +34,9 @@ func blocked(t *testing.T, home, file string) (free func()) {
 }
 
 func root(n *Node) passes.Key {
-	n.access.Door.Mu.RLock()
-	defer n.access.Door.Mu.RUnlock()
-	return n.access.Door.Authority.Root()
+	n.access.Gate.Mu.RLock()
+	defer n.access.Gate.Mu.RUnlock()
+	return n.access.Gate.Authority.Root()
 }
 
 // A token for one use lets one peer in, also when the disk fails as it is spent.
@@ -127,7 +127,7 @@ func TestRevokedWhileItStalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	decree, err := passes.InviterOf(passes.Chain{Root: ada.access.Door.Chain.Root, Links: ada.access.Door.Chain.Links[:1]})
+	decree, err := passes.InviterOf(passes.Chain{Root: ada.access.Gate.Chain.Root, Links: ada.access.Gate.Chain.Links[:1]})
 	if err != nil {
 		t.Fatal(err)
 	}

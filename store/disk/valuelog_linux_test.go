@@ -11,7 +11,7 @@ import (
 )
 
 // Room is set aside for the segment that is written, and given back when it is full or closed.
-func TestAnnexGivesBack(t *testing.T) {
+func TestValueLogGivesBack(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
 		h.o.Segment = 1 << 20
 		s := h.open()
@@ -51,11 +51,11 @@ func TestAnnexGivesBack(t *testing.T) {
 	})
 }
 
-// An annex that closes late, when another one has the folder already, cuts nothing off.
-func TestAnnexClosesLate(t *testing.T) {
+// A value log that closes late, when another one has the folder already, cuts nothing off.
+func TestValueLogClosesLate(t *testing.T) {
 	dir, o := t.TempDir(), Options{}.withDefaults()
-	appended := func(a *annex, key string) pointer {
-		p, err := a.append(0, key, make([]byte, annexFrom))
+	appended := func(a *valueLog, key string) pointer {
+		p, err := a.append(0, key, make([]byte, minLargeRecord))
 		if err == nil {
 			err = a.flush()
 		}
@@ -65,12 +65,12 @@ func TestAnnexClosesLate(t *testing.T) {
 		a.addLive(p, len(key))
 		return p
 	}
-	old, err := openAnnex(dir, o)
+	old, err := openValueLog(dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	first := appended(old, "/r/a")
-	next, err := openAnnex(dir, o)
+	next, err := openValueLog(dir, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func noFiles(t *testing.T) (again func()) {
 
 // A large record whose file does not open, as the process has too many, is not taken for damaged: an older one does not
 // take its place, and it is not left out where records are counted.
-func TestAnnexTooManyFiles(t *testing.T) {
+func TestValueLogTooManyFiles(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
 		s := h.open()
 		const full = "k/0"
@@ -134,7 +134,7 @@ func TestAnnexTooManyFiles(t *testing.T) {
 // Totals that could not be counted anew are not kept when the store closes.
 func TestTotalsInDoubt(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
-		h.o.Shards, h.o.Segment = 1, annexFrom // a segment for each
+		h.o.Shards, h.o.Segment = 1, minLargeRecord // a segment for each
 		s := h.open()
 		put := func(full string, clock int, value string) {
 			t.Helper()

@@ -15,19 +15,19 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-func newShelf(t *testing.T) *shelf {
+func newStorage(t *testing.T) *storage {
 	t.Helper()
 	d, err := disk.Open(t.Context(), "", disk.Options{Engine: disk.Memory, Shards: 4, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = d.Close() })
-	return &shelf{disk: d, shard: 1}
+	return &storage{disk: d, shard: 1}
 }
 
 // Logs that were stored have to be read for ever.
 func TestGolden(t *testing.T) {
-	s := &shelf{gen: 3}
+	s := &storage{gen: 3}
 	w := s.encodeHead(&raftlog.Head{Term: 1, Vote: 2, Commit: 3, StartIndex: 4, StartTerm: 5, Last: 6, Forces: 7})
 	for _, tt := range []struct {
 		name       string
@@ -45,7 +45,7 @@ func TestGolden(t *testing.T) {
 }
 
 func TestLoad(t *testing.T) {
-	s := newShelf(t)
+	s := newStorage(t)
 	s.gen = 2
 	want := raftlog.Saved{Head: raftlog.Head{Term: 4, Vote: 1, Commit: slots + 1, StartIndex: slots - 2, StartTerm: 3, Last: slots + 2}}
 	writes := []disk.Write{s.encodeHead(&want.Head)}
@@ -59,7 +59,7 @@ func TestLoad(t *testing.T) {
 	if err := s.write(t.Context(), writes); err != nil {
 		t.Fatal(err)
 	}
-	again := shelf{disk: s.disk, shard: 1}
+	again := storage{disk: s.disk, shard: 1}
 	got, err := again.load(t.Context())
 	if diff := cmp.Diff(want, got); err != nil || diff != "" || again.gen != 2 {
 		t.Errorf("generation %d, %v (-want +got):\n%s", again.gen, err, diff)
@@ -74,7 +74,7 @@ func TestLoad(t *testing.T) {
 
 // A change that one batch does not take is carried out whole, also after a crash between its parts.
 func TestLargeChange(t *testing.T) {
-	s := newShelf(t)
+	s := newStorage(t)
 	var writes []disk.Write
 	for i := range byte(9) {
 		writes = append(writes, disk.Write{Key: []byte{'s', 0, i}, Value: bytes.Repeat([]byte{i}, maxBatch/4)})
@@ -86,7 +86,7 @@ func TestLargeChange(t *testing.T) {
 	if err := s.writeDown(t.Context(), writes); err != nil {
 		t.Fatal(err)
 	}
-	again := shelf{disk: s.disk, shard: 1}
+	again := storage{disk: s.disk, shard: 1}
 	if _, err := again.load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestBusyDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	s := newShelf(t)
+	s := newStorage(t)
 	w := []disk.Write{{Key: []byte("k"), Value: make([]byte, maxBatch)}}
 	for {
 		if _, err := s.disk.QueueBatch(2, w, true); errors.Is(err, disk.ErrBusy) {

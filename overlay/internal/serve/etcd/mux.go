@@ -13,12 +13,12 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
-// doors divides the connections of a listener between the gRPC server and the HTTP server, for each of which it has a door. A
-// gRPC client begins with the preface of HTTP/2, or offers nothing but HTTP/2 in the TLS handshake.
-type doors struct {
+// listenerMux divides the connections of one listener between the gRPC server and the HTTP server. A gRPC client begins with
+// the HTTP/2 preface, or offers only HTTP/2 in the TLS handshake.
+type listenerMux struct {
 	net.Listener
 	tls        *tls.Config
-	grpc, http *door
+	grpc, http *subListener
 	strangers  service.Strangers
 	guard      *port.Guard
 	ctx        context.Context // of the handshakes
@@ -29,67 +29,67 @@ type doors struct {
 // patience is how long a client may take until it is known which protocol it speaks.
 const patience = 10 * time.Second
 
-// newDoors returns the doors of a listener. If the guard has TLS, clients have to speak it.
-func newDoors(l net.Listener, guard *port.Guard) *doors {
-	d := &doors{Listener: l, grpc: newDoor(l.Addr()), http: newDoor(l.Addr()), guard: guard}
-	d.ctx, d.stop = context.WithCancel(context.Background())
+// newListenerMux wraps a listener. If the guard has TLS, clients must use it.
+func newListenerMux(l net.Listener, guard *port.Guard) *listenerMux {
+	m := &listenerMux{Listener: l, grpc: newSubListener(l.Addr()), http: newSubListener(l.Addr()), guard: guard}
+	m.ctx, m.stop = context.WithCancel(context.Background())
 	if config := guard.TLS(); config != nil {
-		d.tls = config.Clone()
-		d.tls.NextProtos = []string{"h2", "http/1.1"}
+		m.tls = config.Clone()
+		m.tls.NextProtos = []string{"h2", "http/1.1"}
 		next := config.GetConfigForClient
 		// Only here it is known which protocols a client offers. Later there is but the one that was chosen.
-		d.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			hello.Conn.(*guest).http = slices.Contains(hello.SupportedProtos, "http/1.1")
+		m.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			hello.Conn.(*clientConn).http = slices.Contains(hello.SupportedProtos, "http/1.1")
 			if next == nil {
 				return nil, nil
 			}
 			return next(hello)
 		}
 	}
-	return d
+	return m
 }
 
 // serve accepts connections until Close, and returns when all of them are decided.
-func (d *doors) serve() error {
-	defer d.deciding.Wait()
+func (m *listenerMux) serve() error {
+	defer m.deciding.Wait()
 	pause := 5 * time.Millisecond
 	for {
-		conn, err := d.Accept()
+		conn, err := m.Accept()
 		if temporary, ok := err.(interface{ Temporary() bool }); ok && temporary.Temporary() {
 			select { // too many open files: some will be closed
 			case <-time.After(pause):
 				pause = min(2*pause, time.Second)
 				continue
-			case <-d.ctx.Done():
+			case <-m.ctx.Done():
 			}
 		}
 		if err != nil {
 			return err
 		}
 		pause = 5 * time.Millisecond
-		g := &guest{Conn: conn, known: d.strangers.Add(conn)}
-		d.deciding.Go(func() { d.admit(g) })
+		g := &clientConn{Conn: conn, known: m.strangers.Add(conn)}
+		m.deciding.Go(func() { m.admit(g) })
 	}
 }
 
 // admit finds out which protocol a client speaks, and closes a connection that does not show it in time.
-func (d *doors) admit(g *guest) {
-	ctx, cancel := context.WithTimeout(d.ctx, patience)
+func (m *listenerMux) admit(g *clientConn) {
+	ctx, cancel := context.WithTimeout(m.ctx, patience)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { g.Close() })()
 	var conn net.Conn = g
-	if d.tls != nil {
-		conn = tls.Server(g, d.tls)
+	if m.tls != nil {
+		conn = tls.Server(g, m.tls)
 	}
 	var err error
-	if g.caller, err = d.guard.Admit(ctx, conn); err != nil {
+	if g.caller, err = m.guard.Admit(ctx, conn); err != nil {
 		g.Close()
 		return
 	}
-	to := d.http
+	to := m.http
 	if secure, ok := conn.(*tls.Conn); ok {
 		if secure.ConnectionState().NegotiatedProtocol == "h2" && !g.http {
-			to = d.grpc
+			to = m.grpc
 		}
 	} else {
 		g.first = make([]byte, 3)
@@ -98,7 +98,7 @@ func (d *doors) admit(g *guest) {
 			return
 		}
 		if string(g.first) == "PRI" {
-			to = d.grpc
+			to = m.grpc
 		}
 	}
 	if g.caller.Trusted {
@@ -108,41 +108,41 @@ func (d *doors) admit(g *guest) {
 }
 
 // Close closes the listener, and the connections that are not decided.
-func (d *doors) Close() error {
-	d.stop()
-	err := d.Listener.Close()
-	d.grpc.Close()
-	d.http.Close()
+func (m *listenerMux) Close() error {
+	m.stop()
+	err := m.Listener.Close()
+	m.grpc.Close()
+	m.http.Close()
 	return err
 }
 
-// guest is a connection whose first bytes have been looked at.
-type guest struct {
+// clientConn is a connection whose first bytes have been looked at.
+type clientConn struct {
 	net.Conn
 	caller port.Caller // set before a server gets the connection
 	first  []byte
 	http   bool   // the client also offers HTTP/1.1 in the TLS handshake
-	known  func() // tells doors.strangers that the client is none, or has gone
+	known  func() // tells listenerMux.strangers that the client is none, or has gone
 }
 
 // Close implements net.Conn.
-func (g *guest) Close() error {
+func (g *clientConn) Close() error {
 	g.known()
 	return g.Conn.Close()
 }
 
 // RemoteAddr implements net.Conn. The servers hand the address on to each call, which finds its connection by it.
-func (g *guest) RemoteAddr() net.Addr { return guestAddr{g.Conn.RemoteAddr(), g} }
+func (g *clientConn) RemoteAddr() net.Addr { return clientAddr{g.Conn.RemoteAddr(), g} }
 
-type guestAddr struct {
+type clientAddr struct {
 	net.Addr
-	guest *guest
+	conn *clientConn
 }
 
 // Unwrap returns the address as the listener gave it.
-func (a guestAddr) Unwrap() net.Addr { return a.Addr }
+func (a clientAddr) Unwrap() net.Addr { return a.Addr }
 
-func (g *guest) Read(b []byte) (int, error) {
+func (g *clientConn) Read(b []byte) (int, error) {
 	if len(g.first) > 0 {
 		n := copy(b, g.first)
 		g.first = g.first[n:]
@@ -151,21 +151,21 @@ func (g *guest) Read(b []byte) (int, error) {
 	return g.Conn.Read(b)
 }
 
-// door is a net.Listener whose connections doors has accepted. A server that serves it gets them from Accept.
-type door struct {
+// subListener is the net.Listener of one server. Its Accept returns the connections that the mux has routed to it.
+type subListener struct {
 	addr   net.Addr
 	conns  chan net.Conn
 	closed chan struct{}
 	close  func()
 }
 
-func newDoor(addr net.Addr) *door {
+func newSubListener(addr net.Addr) *subListener {
 	closed := make(chan struct{})
-	return &door{addr: addr, conns: make(chan net.Conn), closed: closed, close: sync.OnceFunc(func() { close(closed) })}
+	return &subListener{addr: addr, conns: make(chan net.Conn), closed: closed, close: sync.OnceFunc(func() { close(closed) })}
 }
 
-// enter hands a connection to the server behind the door, or closes it if the server does not take it while ctx goes on.
-func (d *door) enter(ctx context.Context, conn net.Conn) {
+// enter hands a connection to the server. It closes the connection if ctx ends first.
+func (d *subListener) enter(ctx context.Context, conn net.Conn) {
 	select {
 	case d.conns <- conn:
 	case <-d.closed:
@@ -175,7 +175,7 @@ func (d *door) enter(ctx context.Context, conn net.Conn) {
 	}
 }
 
-func (d *door) Accept() (net.Conn, error) {
+func (d *subListener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-d.conns:
 		return conn, nil
@@ -184,9 +184,9 @@ func (d *door) Accept() (net.Conn, error) {
 	}
 }
 
-func (d *door) Addr() net.Addr { return d.addr }
+func (d *subListener) Addr() net.Addr { return d.addr }
 
-func (d *door) Close() error {
+func (d *subListener) Close() error {
 	d.close()
 	return nil
 }

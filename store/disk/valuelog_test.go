@@ -19,10 +19,10 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// largeValue is a value that the annex takes, another one for each key and clock.
+// largeValue is a value that the value log takes, another one for each key and clock.
 func largeValue(full string, clock int) string {
 	word := fmt.Sprintf("%s@%d ", full, clock)
-	return strings.Repeat(word, annexFrom/len(word)+1)
+	return strings.Repeat(word, minLargeRecord/len(word)+1)
 }
 
 func (h *home) putLarge(s *Store, full string, clock int) {
@@ -31,20 +31,20 @@ func (h *home) putLarge(s *Store, full string, clock int) {
 	h.apply(s, shard, b)
 }
 
-// annexHome has segments of about four values.
-func annexHome(t *testing.T, engine Engine) *home {
-	return &home{t: t, dir: t.TempDir(), o: Options{Engine: engine, Shards: testShards, Segment: 4 * annexFrom}}
+// valueLogHome has segments of about four values.
+func valueLogHome(t *testing.T, engine Engine) *home {
+	return &home{t: t, dir: t.TempDir(), o: Options{Engine: engine, Shards: testShards, Segment: 4 * minLargeRecord}}
 }
 
 func diskEngines(t *testing.T, test func(t *testing.T, h *home)) {
 	for _, engine := range []Engine{Badger4, Badger} {
-		t.Run(string(engine), func(t *testing.T) { test(t, annexHome(t, engine)) })
+		t.Run(string(engine), func(t *testing.T) { test(t, valueLogHome(t, engine)) })
 	}
 }
 
 func (h *home) segments() []string {
 	h.t.Helper()
-	names, err := filepath.Glob(filepath.Join(h.dir, annexDir, "*.seg"))
+	names, err := filepath.Glob(filepath.Join(h.dir, valueLogDir, "*.seg"))
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -52,13 +52,13 @@ func (h *home) segments() []string {
 }
 
 // Golden bytes: what the next version must still read.
-func TestAnnexGolden(t *testing.T) {
+func TestValueLogGolden(t *testing.T) {
 	p := pointer{segment: 1, offset: 0x20304, length: 0x8001, sum: 0xa0b0c0d0}
 	want := []byte{0xa5, 0, 0, 0, 1, 0, 2, 3, 4, 0, 0, 0x80, 1, 0xa0, 0xb0, 0xc0, 0xd0, 0xaa, 0xe2, 0x69, 0xc1}
 	if b := p.encode(); !bytes.Equal(b, want) {
 		t.Errorf("pointer % x, want % x", b, want)
 	}
-	a, err := openAnnex(t.TempDir(), Options{}.withDefaults())
+	a, err := openValueLog(t.TempDir(), Options{}.withDefaults())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,22 +81,22 @@ func FuzzDecodePointer(f *testing.F) {
 	})
 }
 
-// Large records lie in the annex and not in the engine, small ones and other values in the engine.
-func TestAnnexTakesLarge(t *testing.T) {
+// Large records lie in the value log and not in the engine, small ones and other values in the engine.
+func TestValueLogTakesLarge(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
 		s := h.open()
 		h.putLarge(s, "k", 1)
 		shard, b := record("small", 1, "v")
 		h.apply(s, shard, b)
-		if err := s.PutMeta(t.Context(), "m", make([]byte, 2*annexFrom)); err != nil {
+		if err := s.PutMeta(t.Context(), "m", make([]byte, 2*minLargeRecord)); err != nil {
 			t.Fatal(err)
 		}
-		e := s.engine.(*annexed)
+		e := s.engine.(*splitEngine)
 		for key, want := range map[string]bool{
 			recordKey(shardFor("k"), "", "k"): true, recordKey(shard, "", "small"): false, metaKey("m"): false,
 		} {
 			if _, far, err := e.lookup(key); err != nil || far != want {
-				t.Errorf("%s: in the annex %v, %v; want %v", key, far, err, want)
+				t.Errorf("%s: in the value log %v, %v; want %v", key, far, err, want)
 			}
 		}
 		for range 2 {
@@ -114,7 +114,7 @@ func shardFor(full string) store.ShardID {
 
 // Whenever the process dies, what was acknowledged is there: the folder is copied before each step of
 // writing, collecting and removing, as a killed process would leave it, and opened.
-func TestAnnexSteps(t *testing.T) {
+func TestValueLogSteps(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
@@ -196,7 +196,7 @@ func TestAnnexSteps(t *testing.T) {
 
 // A disk that is full at any step: the write is refused and nothing is lost, and writes go on when
 // there is space.
-func TestAnnexFullDisk(t *testing.T) {
+func TestValueLogFullDisk(t *testing.T) {
 	t.Parallel()
 	for _, step := range []string{"begin", "append", "flush", "commit"} {
 		t.Run(step, func(t *testing.T) {
@@ -248,7 +248,7 @@ func TestAnnexFullDisk(t *testing.T) {
 
 // What is overwritten and deleted gives its space back, and
 // what is left can be read.
-func TestAnnexSpace(t *testing.T) {
+func TestValueLogSpace(t *testing.T) {
 	t.Parallel()
 	diskEngines(t, func(t *testing.T, h *home) {
 		s := h.open()
@@ -271,11 +271,11 @@ func TestAnnexSpace(t *testing.T) {
 				h.want(s, full, largeValue(full, clock))
 			}
 			checkTotals(t, s)
-			e := s.engine.(*annexed)
+			e := s.engine.(*splitEngine)
 			s.Crash()
 			end(s) // it collects no more
 			live := int64(0)
-			for _, g := range e.annex.segments {
+			for _, g := range e.valueLog.segments {
 				live += g.live
 			}
 			kept := s.Totals().Bytes
@@ -283,7 +283,7 @@ func TestAnnexSpace(t *testing.T) {
 				kept += int64(entryHead + len(recordKey(0, "k", fmt.Sprint(i))))
 			}
 			if live != kept {
-				t.Errorf("%d bytes are live in the annex, %d are kept", live, kept)
+				t.Errorf("%d bytes are live in the value log, %d are kept", live, kept)
 			}
 			s = h.open()
 		}
@@ -311,7 +311,7 @@ func TestAnnexSpace(t *testing.T) {
 }
 
 // What many deletes in one commit leave to collect is collected when nothing comes any more.
-func TestAnnexIdle(t *testing.T) {
+func TestValueLogIdle(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
 		h.o.Segment, h.o.Shards = 1<<20, 1
 		s := h.open()
@@ -344,7 +344,7 @@ func TestAnnexIdle(t *testing.T) {
 }
 
 // Segments that are damaged cost the values in them, which are reported, and healed by good copies.
-func TestAnnexHarmed(t *testing.T) {
+func TestValueLogHarmed(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
@@ -424,9 +424,9 @@ func TestAnnexHarmed(t *testing.T) {
 
 // Reads and scans while values are overwritten, deleted, and moved by the collection: nothing
 // is missing, damaged or older than what was acknowledged.
-func TestAnnexConcurrent(t *testing.T) {
+func TestValueLogConcurrent(t *testing.T) {
 	eachEngine(t, func(t *testing.T, h *home) {
-		h.o.Segment = 4 * annexFrom
+		h.o.Segment = 4 * minLargeRecord
 		s := h.open()
 		const keys, clocks = 8, 15
 		var acknowledged [keys]atomic.Int64
@@ -485,7 +485,7 @@ func TestFormatOne(t *testing.T) {
 		s := h.open()
 		full := "k/old"
 		shard, b := record(full, 1, largeValue(full, 1))
-		inner := s.engine.(*annexed).engine
+		inner := s.engine.(*splitEngine).engine
 		if err := inner.commit([]op{{key: recordKey(shard, "k", "old"), value: b}}); err != nil {
 			t.Fatal(err)
 		}
@@ -493,7 +493,7 @@ func TestFormatOne(t *testing.T) {
 		<-s.Gone()
 		text := fmt.Sprintf("format 1\nengine %s\nshards %d\n", h.o.Engine, testShards)
 		h.write(formatFile, text+checkWord+checkOf(text))
-		if err := os.RemoveAll(filepath.Join(h.dir, annexDir)); err != nil {
+		if err := os.RemoveAll(filepath.Join(h.dir, valueLogDir)); err != nil {
 			t.Fatal(err)
 		}
 		s = h.open()
@@ -502,7 +502,7 @@ func TestFormatOne(t *testing.T) {
 			t.Fatalf("%q, %v", now, err)
 		}
 		h.want(s, full, largeValue(full, 1))
-		if _, err := os.Stat(filepath.Join(h.dir, annexDir, "00000001.seg")); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(h.dir, valueLogDir, "00000001.seg")); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("something was moved: %v", err)
 		}
 		h.putLarge(s, full, 2)
