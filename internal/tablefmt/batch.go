@@ -11,24 +11,24 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// Batch is what the key of a batch tells, so that a List suffices to find a position, and to know what may go.
+// Batch is the metadata in a batch's key. So a List is enough to find a position, or to apply retention.
 type Batch struct {
 	Key   string
 	Last  int64 // position of its last event
 	Count int64 // of its events
 	Size  int64 // of its value, in bytes
-	At    int64 // when it was appended, or the last one of those that were merged, in seconds since 1970
-	// Merged says that it was made of several ones.
+	At    int64 // when it was appended, in Unix seconds; for a merged batch, its last part
+	// Merged says that it was made from several batches.
 	Merged bool
 }
 
 // First returns the position of the first event.
 func (b Batch) First() int64 { return b.Last - b.Count + 1 }
 
-// Next returns the position behind the last event.
+// Next returns the position after the last event.
 func (b Batch) Next() int64 { return b.Last + 1 }
 
-// BatchesFrom returns the key behind which the batches are that have the event of a position, or later ones.
+// BatchesFrom returns the key after which a List finds the batch with a position, and all later ones.
 func BatchesFrom(table string, position int64) string {
 	return fmt.Sprintf("%s%s%019d", table, EventsKey, position)
 }
@@ -58,18 +58,18 @@ func ParseBatchKey(table, key string) (Batch, bool) {
 			ok = err == nil
 		}
 	}
-	b.SetKey(table) // a key that spells its numbers in another way would sort in a wrong place
+	b.SetKey(table) // any other spelling of the numbers would sort in the wrong place
 	return b, ok && b.Key == key && b.Count >= 1 && b.First() >= 1 && b.Next() >= 1
 }
 
 // The value of a batch:
 //
-//	format (1 byte)   1: the lines as they are, 2: compressed as an S2 block
-//	mark (8 bytes)    a random number, by which the one who appended it recognises it
-//	count (uvarint)   of the events
-//	lines             each event, with a line end behind it
+//	format (1 byte)   1: plain lines, 2: lines compressed as an S2 block
+//	mark (8 bytes)    a random number, by which its appender recognises it
+//	count (uvarint)   the number of events
+//	lines             each event, followed by a newline
 //
-// A value that is the byte 3 alone stands for one that was moved: to the same name behind MovedKey.
+// The single byte 3 stands for a batch that was moved to the same name under MovedKey.
 const (
 	plainLines = 1
 	s2Lines    = 2
@@ -96,7 +96,7 @@ func PackBatch(mark uint64, events [][]byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(events))), lines...)
 }
 
-// MarkOf returns the mark of a batch, or 0 if the value is none.
+// MarkOf returns the mark of a batch, or 0 if the value is too short.
 func MarkOf(value []byte) uint64 {
 	if len(value) < 9 {
 		return 0
@@ -133,7 +133,7 @@ func ParseBatch(value []byte) ([][]byte, error) {
 	return bytes.Split(lines[:len(lines)-1], []byte{'\n'}), nil
 }
 
-// Events returns the events in the value of a batch, which must be as many as its key says.
+// Events parses the value of a batch, and checks that it has as many events as its key says.
 func (b Batch) Events(value []byte) ([][]byte, error) {
 	events, err := ParseBatch(value)
 	if err == nil && int64(len(events)) != b.Count {
@@ -142,7 +142,7 @@ func (b Batch) Events(value []byte) ([][]byte, error) {
 	return events, err
 }
 
-// MovedValue is what stays in the log of a batch that was moved.
+// MovedValue replaces the value of a moved batch in the log.
 var MovedValue = []byte{movedLines}
 
 // Moved returns the key of a batch that was moved out of the log.

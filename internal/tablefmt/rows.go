@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// sumMark stands before the checksum that ends a key under RowsKey. The key carries it, and not the value of MadeKey, because
-	// peers of earlier releases drop the fields of that value which they do not know.
+	// sumMark precedes the checksum at the end of a key under RowsKey. The checksum is not in the value of MadeKey, because
+	// peers of earlier releases drop unknown fields of that value.
 	sumMark = "-crc"
 	// parquetMagic begins a Parquet file.
 	parquetMagic = "PAR1"
 )
 
-// RowsSum is the checksum of a value under RowsKey: the rows of a table, or the answer of a part of its query. The zero value is that
-// of no bytes.
+// RowsSum is the checksum of a value under RowsKey: a table's rows, or the result of a part of its query. The zero value is the
+// checksum of no bytes.
 type RowsSum struct {
 	crc   uint32
 	start string // the first bytes
@@ -31,8 +31,8 @@ func (s *RowsSum) Write(p []byte) (int, error) {
 // Suffix returns what the key of the value must end with.
 func (s *RowsSum) Suffix() string { return fmt.Sprintf("%s%08x", sumMark, s.crc) }
 
-// Fits reports whether the value is the one that was stored under a key. Keys of earlier releases have no checksum, so their values
-// only have to begin as a Parquet file does.
+// Fits reports whether the value matches the checksum in a key. Keys of earlier releases have none, so their values need only
+// begin like a Parquet file.
 func (s *RowsSum) Fits(key string) bool {
 	suffix := s.Suffix()
 	if at := len(key) - len(suffix); at >= 0 && strings.HasPrefix(key[at:], sumMark) {

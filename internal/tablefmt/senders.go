@@ -12,21 +12,21 @@ import (
 type Sender struct {
 	Name   string `json:"name"`
 	Number uint64 `json:"number"` // of its last append
-	First  int64  `json:"first"`  // where that is
+	First  int64  `json:"first"`  // positions of that append, from First to Next
 	Next   int64  `json:"next"`
-	// Input is set for a sender that counts its events. A peer of an earlier release drops it, and then it stays nil.
+	// Input is set for a sender that counts its events. If a peer of an earlier release drops it, it stays nil.
 	Input *Input `json:"input,omitempty"`
 }
 
-// Input describes all events of a sender, so that the same input can be told from another one that begins alike.
+// Input has checksums of all of a sender's events. They tell a repeated input from another one with the same beginning.
 type Input struct {
 	Start int64      `json:"start"` // position of the first event
 	Sum   EventSum   `json:"sum"`   // of all events
 	Marks []EventSum `json:"marks"` // of the first 1, 2, 4, 8, ... events
 }
 
-// InputWith returns the Input of the sender after more events, the first of which has the position at. It is nil if the events
-// before them are not described.
+// InputWith returns the sender's Input after more events, which begin at position at. It returns nil if the sender has earlier
+// events but no Input.
 func (s Sender) InputWith(events [][]byte, at int64) *Input {
 	in := Input{Start: at}
 	if s.Number > 0 {
@@ -60,22 +60,22 @@ func (s Sender) SumOf(n uint64) (EventSum, bool) {
 // SenderSlots is how many keys hold the senders.
 const SenderSlots = 256
 
-// SlotOf returns the key that holds a sender, behind the name of the table.
+// SlotOf returns the key that holds a sender, without the table's name.
 func SlotOf(name string) string {
 	h := fnv.New32a()
 	h.Write([]byte(name))
 	return SenderKey + fmt.Sprintf("%02x", h.Sum32()%SenderSlots)
 }
 
-// StepAppends bounds the appends of one step of a stream. The number of an append is that of the step times StepAppends, plus
-// how many the step has made before.
+// StepAppends bounds the appends in one step of a stream. An append's number is the step's number times StepAppends, plus the
+// step's earlier appends.
 const StepAppends = 1 << 20
 
-// StreamSender returns the name by which the stream with an ID appends.
+// StreamSender returns the sender name of the stream with an ID.
 func StreamSender(id string) string { return "stream " + id }
 
-// FailedWindows returns the table in which a stream lists the windows that it has set aside. A long name of the stream is cut, since the name
-// of a table has 200 bytes at most.
+// FailedWindows returns the table in which a stream lists its failed windows. It cuts a long stream name, since a table's name
+// has at most 200 bytes.
 func FailedWindows(stream string) string {
 	const suffix = "_failed_windows"
 	return strings.ToValidUTF8(stream[:min(len(stream), 200-len(suffix))], "") + suffix

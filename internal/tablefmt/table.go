@@ -6,16 +6,16 @@ import (
 	"fmt"
 )
 
-// The keys of a table, behind its name.
+// The keys of a table. Each follows the table's name.
 const (
 	HeadKey   = "/head"
 	KeptKey   = "/kept"
 	EventsKey = "/e/"
 	SenderKey = "/sender/"
 	TurnKey   = "/turn"
-	// MovedKey begins the keys of batches that were moved out of the log. It is a namespace of its own.
+	// MovedKey begins the keys of batches that were moved out of the log. They form a namespace of their own.
 	MovedKey = ".events/"
-	// MadeKey is the only key of a table that a query has made, and RowsKey begins the keys of its rows.
+	// MadeKey is the only key of a materialised table, and RowsKey begins the keys of its rows.
 	MadeKey = "/made"
 	RowsKey = ".rows/"
 )
@@ -23,17 +23,17 @@ const (
 // ErrNewer says that a newer release has written a value. All other errors of this package mean damage.
 var ErrNewer = errors.New("a newer release has written it")
 
-// HeadFormat is the format of a table. It changes when an earlier release must not append any more.
+// HeadFormat is the format of a table. Raising it keeps earlier releases from appending.
 const HeadFormat = 1
 
-// Head is the end of a table, in JSON. Appends alone change it.
+// Head is the end of a table, stored as JSON. Only appends change it.
 type Head struct {
 	Format int   `json:"format"`
-	Next   int64 `json:"next"`   // position of the next event that comes
+	Next   int64 `json:"next"`   // position of the next event
 	Bytes  int64 `json:"bytes"`  // of all batches that were ever appended
-	Weight int64 `json:"weight"` // of them: a measure of the work that they leave for compaction
-	// Sum is the checksum of the events since ID was drawn at random. By these a reader proves that its copy of the table is still
-	// right. An append by an earlier release drops both, and the next append by this one draws a new ID.
+	Weight int64 `json:"weight"` // of those batches: an estimate of the work for compaction
+	// ID is random, and Sum is the checksum of the events since it was drawn. A reader checks its cached copy of the table with
+	// them. An append by an earlier release drops both, and the next append by this one draws a new ID.
 	ID  uint64   `json:"id,omitempty"`
 	Sum EventSum `json:"sum,omitempty"`
 }
@@ -53,25 +53,25 @@ func malformed(value []byte) error {
 	return fmt.Errorf("its value is not what a table has there: %.80q", value)
 }
 
-// Kept says what a table keeps, and where it lies, in JSON. Compaction and Keep alone change it. Who appends need
-// not know it, so neither waits for the other.
+// Kept is a table's retention and the progress of its compaction, stored as JSON. Only compaction and Keep change it. Appends
+// do not read it, so they never conflict with compaction.
 type Kept struct {
 	First int64 `json:"first"`          // position of the first event that is kept
-	Gone  int64 `json:"gone"`           // what is not there any more of Head.Bytes
+	Gone  int64 `json:"gone"`           // how much of Head.Bytes was deleted or saved by merging
 	Full  int64 `json:"full"`           // batches before this position are not merged any more
-	Moved int64 `json:"moved"`          // and before this one they were moved out of the log
+	Moved int64 `json:"moved"`          // batches before this position were moved out of the log
 	Age   int64 `json:"age,omitempty"`  // in seconds, see client.TableKeep
 	Size  int64 `json:"size,omitempty"` // see client.TableKeep
 }
 
-// NewKept is that of a new table. It is written with the first head. So whoever compacts a table that is deleted meanwhile, and made
-// again, finds another version, and changes nothing.
+// NewKept is written with a new table's first head. So a compaction that began before the table was dropped and created again
+// finds another version, and changes nothing.
 var NewKept = Kept{First: 1, Full: 1, Moved: 1}
 
 // ParseKept reads the value of KeptKey, which may be missing.
 func ParseKept(value []byte) (Kept, error) {
 	k := NewKept
-	if len(value) == 0 { // an earlier release has made the table, and nothing was changed since
+	if len(value) == 0 { // an earlier release created the table, and never wrote this key
 		return k, nil
 	}
 	if err := json.Unmarshal(value, &k); err != nil || k.First < 1 || k.Moved > k.Full {
@@ -83,13 +83,13 @@ func ParseKept(value []byte) (Kept, error) {
 // MadeFormat is the format of the value of MadeKey.
 const MadeFormat = 1
 
-// Made says where the rows are of a table that a query has made. The value of MadeKey has these fields in JSON, and those of
+// Made says where the rows of a materialised table are. The value of MadeKey is JSON with these fields, and those of
 // client.MadeTable.
 type Made struct {
 	Format int      `json:"format"`
 	Key    string   `json:"key"`           // the rows, as a Parquet file
-	Kept   []string `json:"kept"`          // keys with the answers of parts of the query
-	Old    []string `json:"old,omitempty"` // keys of the version before that this one does not need
+	Kept   []string `json:"kept"`          // keys of the results of the query's parts
+	Old    []string `json:"old,omitempty"` // keys that only the previous version needs
 }
 
 // ParseMade reads the value of MadeKey.

@@ -12,13 +12,13 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// Leader is who leads an election, or holds a lock.
+// Leader is the leader of an election, or the holder of a lock.
 type Leader struct {
-	Value []byte `json:"value"` // what it gave to Elect, or which program holds the lock
+	Value []byte `json:"value"` // the value passed to Elect, or the program that holds the lock
 	Token Token  `json:"token"` // its Revision is 0 if nobody leads
 }
 
-// Leader returns who leads an election. The error is [ErrNotFound] if nobody does.
+// Leader returns the leader of an election, or [ErrNotFound] if there is none.
 func (c *Client) Leader(ctx context.Context, name string) (Leader, error) {
 	l, _, err := c.leader(ctx, name, nil)
 	if err == nil && l.Token.Revision == 0 {
@@ -27,16 +27,16 @@ func (c *Client) Leader(ctx context.Context, name string) (Leader, error) {
 	return l, err
 }
 
-// Leaders returns who leads an election now, and then each change: another leader, another value, or nobody. Of several
-// changes at once the last one shows. It waits for peers that do not answer. An error is the last thing that it returns,
-// such as that of the context.
+// Leaders yields the current leader of an election, and then each change: another leader, another value, or no leader. Of
+// several quick changes it may yield only the last. After the first result it retries transient errors. Any other error, such
+// as that of ctx, ends the sequence.
 func (c *Client) Leaders(ctx context.Context, name string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		for seen := (*int64)(nil); ; {
 			l, version, err := c.leader(ctx, name, seen)
 			switch {
 			case err == nil:
-				if seen == nil || *seen != version { // otherwise nothing has changed for a while
+				if seen == nil || *seen != version { // otherwise the long poll timed out
 					if seen = &version; !yield(l, nil) {
 						return
 					}
@@ -57,7 +57,7 @@ func (c *Client) Leaders(ctx context.Context, name string) iter.Seq2[Leader, err
 	}
 }
 
-// leader returns who leads, and the version of that. If it is the one seen, the peer waits for a change.
+// leader returns the leader and its version. If that version is seen, the peer waits for a change.
 func (c *Client) leader(ctx context.Context, name string, seen *int64) (Leader, int64, error) {
 	if err := checkKey(name); err != nil {
 		return Leader{}, 0, err
@@ -72,7 +72,7 @@ func (c *Client) leader(ctx context.Context, name string, seen *int64) (Leader, 
 	return Leader{Value: value, Token: Token{Lock: name, Revision: now.Revision}}, now.Version, err
 }
 
-// passes reports whether a call may succeed later that failed with err.
+// passes reports whether an error is transient.
 func passes(err error) bool {
 	for _, code := range []ErrorCode{CodeTimeout, CodeQuorumLost, CodeNoAnswer, CodeOverloaded} {
 		if errors.Is(err, &Error{Code: code}) {
@@ -82,8 +82,8 @@ func passes(err error) bool {
 	return false
 }
 
-// Guard has a lock protect all keys that begin with a prefix, "NS/PREFIX": they take no write without its token, whoever
-// writes. Where prefixes nest, the longest counts. An empty lock ends the protection of the prefix.
+// Guard makes a lock protect the keys under the prefix "NS/PREFIX": every write to them needs the lock's token. If prefixes
+// nest, the longest applies. An empty lock removes the guard.
 func (c *Client) Guard(ctx context.Context, prefix, lock string) error {
 	for _, text := range []string{prefix, lock} {
 		if err := checkKey(text); err != nil {
@@ -94,7 +94,7 @@ func (c *Client) Guard(ctx context.Context, prefix, lock string) error {
 	return err
 }
 
-// Guards returns which locks guard keys of a namespace: their names by the prefixes of the keys.
+// Guards returns the guards of a namespace, as a map from prefix to lock name.
 func (c *Client) Guards(ctx context.Context, ns string) (map[string]string, error) {
 	if err := checkKey(ns); err != nil {
 		return nil, err

@@ -14,16 +14,15 @@ import (
 )
 
 const (
-	// lockTTL is the time to live of a lock whose taker names none.
+	// lockTTL is the default time to live of a lock.
 	lockTTL = 15 * time.Second
-	// leaveTime bounds the call that gives a lock back, or a place in the queue.
+	// leaveTime bounds the call that releases a lock, or a place in its queue.
 	leaveTime = 2 * time.Second
-	// lockPause is the pause after a call about a lock that failed.
+	// lockPause is the backoff after a failed call.
 	lockPause = 100 * time.Millisecond
 )
 
-// Lock is a lock that is held, or an election that was won. A goroutine renews its lease until Unlock, or
-// until the lock may be lost.
+// Lock is a held lock, or a won election. A goroutine renews its lease until Unlock, or until the lock may be lost.
 type Lock struct {
 	from  *Client
 	name  string
@@ -37,53 +36,49 @@ type Lock struct {
 
 	mu    sync.Mutex
 	until time.Time
-	conn  *Client // makes the calls: from, or another one after the peer was started again
+	conn  *Client // makes the calls: from, or a new client after the peer has restarted
 }
 
-// errUnlocked is why the context of a lock ends that was given back.
+// errUnlocked is the cause with which Unlock cancels a lock's context.
 var errUnlocked = errors.New("the lock was given back")
 
-// Lock waits for its turn, and returns the lock with the name "NS/NAME", where NS is an ordered namespace.
-// Waiters are served in the order in which they came. A lock whose holder has died passes on when its time to
-// live is over: 15 s, or that of [WithTTL] in whole seconds.
+// Lock blocks until it holds the lock "NS/NAME", where NS is an ordered namespace. Waiters are served in order of arrival. If a
+// holder dies, the lock is released after its time to live: 15 s, or that of [WithTTL], rounded up to seconds.
 //
-// Whoever writes what the lock protects shows its token ([WithToken], [Txn.Token]). A holder that stood still
-// for longer than the time to live may not know yet that the lock has passed on, but its writes are refused.
+// Pass the lock's fencing token with each write that it protects ([WithToken], [Txn.Token]). A holder that was paused for
+// longer than the time to live may not know that it has lost the lock, but such writes are then refused.
 func (c *Client) Lock(ctx context.Context, name string, opts ...PutOption) (*Lock, error) {
 	return c.takeLock(ctx, wire.LockEnter, name, program(), opts)
 }
 
-// TryLock is Lock for who does not want to wait. If somebody holds the lock, or waits for it, the error is
-// [ErrConflict].
+// TryLock is like Lock, but does not wait. It returns [ErrConflict] if the lock has a holder or waiters.
 func (c *Client) TryLock(ctx context.Context, name string, opts ...PutOption) (*Lock, error) {
 	return c.takeLock(ctx, wire.LockTry, name, program(), opts)
 }
 
-// Elect waits until this candidate leads, and returns its leadership as a lock. Others read the value by
-// [Client.Leader].
+// Elect blocks until this candidate leads, and returns the leadership as a lock. Others read value with [Client.Leader].
 func (c *Client) Elect(ctx context.Context, name string, value []byte, opts ...PutOption) (*Lock, error) {
 	return c.takeLock(ctx, wire.LockEnter, name, value, opts)
 }
 
-// program names this process to those who ask who holds a lock.
+// program describes this process, for those who ask who holds a lock.
 func program() []byte {
 	host, _ := os.Hostname() // it may have none
 	return fmt.Appendf(nil, "%s, process %d at %s", filepath.Base(os.Args[0]), os.Getpid(), host)
 }
 
-// Token returns the token of the lock. It rises with each holder.
+// Token returns the lock's fencing token. Each holder gets a higher one.
 func (l *Lock) Token() Token { return l.token }
 
-// Until returns the time before which the lock cannot pass on, by this machine's monotonic clock.
+// Until returns the earliest time at which the lock can expire, by this machine's monotonic clock.
 func (l *Lock) Until() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.until
 }
 
-// Context returns a context that ends with parent, with Unlock, and when the lock may be lost. That is a
-// quarter of its time to live before Until, so that there is time to stop what it protects. The cause is then
-// [ErrTokenLost].
+// Context returns a context that ends with parent, at Unlock, or when the lock may be lost. The last happens a quarter of the
+// time to live before Until, which leaves time to stop the protected work. The cause is then [ErrTokenLost].
 func (l *Lock) Context(parent context.Context) context.Context {
 	ctx, cancel := context.WithCancelCause(parent)
 	stop := context.AfterFunc(l.held, func() { cancel(context.Cause(l.held)) })
@@ -91,15 +86,15 @@ func (l *Lock) Context(parent context.Context) context.Context {
 	return ctx
 }
 
-// Unlock gives the lock back, and with that to the next who waits. The error is [ErrTokenLost] if it had
-// passed on before. After any other error it passes on when its time to live is over.
+// Unlock releases the lock to the next waiter. It returns [ErrTokenLost] if the lock was lost already. After any other error
+// the lock is released when its time to live is over.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.end(errUnlocked)
 	<-l.kept
 	return l.leave(ctx)
 }
 
-// takeLock enters the queue of a lock and waits for its turn.
+// takeLock joins the queue of a lock, and waits until it is first.
 func (c *Client) takeLock(ctx context.Context, do, name string, value []byte, opts []PutOption) (*Lock, error) {
 	if err := checkKey(name); err != nil {
 		return nil, err
@@ -121,7 +116,7 @@ func (c *Client) takeLock(ctx context.Context, do, name string, value []byte, op
 			if !first {
 				err = l.await(ctx)
 			}
-			// The answer may come so late that the next waiter has the lock by then.
+			// The answer may be so late that the lock has expired.
 			if err == nil && !time.Now().Before(l.lost()) {
 				err = l.errLost()
 			}
@@ -132,17 +127,17 @@ func (c *Client) takeLock(ctx context.Context, do, name string, value []byte, op
 			<-l.kept
 		}
 		if !errors.Is(err, ErrConflict) {
-			// Its place in the queue would keep others waiting until its time to live is over.
+			// Otherwise its place in the queue would block others until it expires.
 			_ = l.leave(context.WithoutCancel(ctx))
 		}
 		if !errors.Is(err, ErrTokenLost) || ctx.Err() != nil {
 			return nil, err
 		}
-		// It has lost its place, since nobody answered for too long. It begins again behind the others.
+		// Its place expired, since no renewal was answered in time. Join the queue again.
 	}
 }
 
-// enter takes a place in the queue, and reports whether it is the first: then the lock is held.
+// enter joins the queue, and reports whether it is first, and so holds the lock.
 func (l *Lock) enter(ctx context.Context, do string, value []byte) (first bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.KeyTimeout)
 	defer cancel()
@@ -163,7 +158,7 @@ func (l *Lock) enter(ctx context.Context, do string, value []byte) (first bool, 
 	return now.Held, nil
 }
 
-// await returns when all who came before have gone.
+// await blocks until all earlier waiters are gone.
 func (l *Lock) await(ctx context.Context) error {
 	ctx = l.Context(ctx)
 	for {
@@ -184,11 +179,10 @@ func (l *Lock) await(ctx context.Context) error {
 	}
 }
 
-// keep renews the lease until the lock ends. If no renewal succeeds for three quarters of the time to live, it
-// ends the lock.
+// keep renews the lease every quarter of its time to live. If no renewal succeeds for three quarters, it ends the lock.
 func (l *Lock) keep() {
 	defer close(l.kept)
-	pause := time.Duration(0) // after a renewal that failed
+	pause := time.Duration(0) // the backoff after a failed renewal
 	for {
 		lost := l.lost()
 		next := lost.Add(-l.ttl / 2)
@@ -224,14 +218,14 @@ func (l *Lock) keep() {
 	}
 }
 
-// lost returns when the lock ends unless it is renewed before: a quarter of its time to live before Until.
+// lost returns when the lock counts as lost unless it is renewed: a quarter of its time to live before Until.
 func (l *Lock) lost() time.Time { return l.Until().Add(-l.ttl / 4) }
 
 func (l *Lock) errLost() error {
 	return &Error{Code: CodeTokenLost, Message: fmt.Sprintf("lock %q: it could not be renewed in time, and may pass on", l.name)}
 }
 
-// renewed notes that a call has renewed the lease. It counts from when the call was sent.
+// renewed records a renewal. The time to live counts from when the call was sent.
 func (l *Lock) renewed(sent time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -246,12 +240,12 @@ func (l *Lock) leave(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != l.from {
-		_ = l.conn.Close() // nothing is under way
+		_ = l.conn.Close() // no call is in flight
 	}
 	return err
 }
 
-// step makes a call about the lock. The body of its answer is the value of the holder.
+// step makes one call for the lock. holder is the value of the lock's holder.
 func (l *Lock) step(ctx context.Context, do string, value []byte) (now wire.ControlLocked, holder []byte, err error) {
 	c, err := l.connected(ctx)
 	if err != nil {
@@ -262,8 +256,7 @@ func (l *Lock) step(ctx context.Context, do string, value []byte) (now wire.Cont
 	return now, holder, err
 }
 
-// connected returns a client whose connection has not ended: a lock outlives a restart of the peer that is
-// shorter than its time to live.
+// connected returns a client with a live connection, and redials if needed. So a lock survives a short restart of the peer.
 func (l *Lock) connected(ctx context.Context) (*Client, error) {
 	l.mu.Lock()
 	c := l.conn

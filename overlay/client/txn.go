@@ -7,32 +7,31 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// Txn reads and changes keys of one ordered namespace at once. If all conditions hold it carries out Then,
-// otherwise Else: whole, or not at all.
+// Txn is an atomic transaction on the keys of one ordered namespace. It runs Then if all conditions hold, and Else otherwise.
 type Txn struct {
 	If   []Condition `json:"if,omitempty"`
 	Then []Step      `json:"then,omitempty"`
 	Else []Step      `json:"else,omitempty"`
-	// Token has the transaction refused unless the lock is still held by it: the code is "token-lost".
+	// Token, if set, makes the transaction fail with the code "token-lost" unless the token still holds its lock.
 	Token *Token `json:"token,omitempty"`
 }
 
-// Token proves that a lock is held. Revision rises with each grant of the lock.
+// Token is a fencing token: it proves that a lock is held. Each holder gets a higher Revision.
 type Token struct {
 	Lock     string `json:"lock"` // "NS/NAME"
 	Revision int64  `json:"revision"`
 }
 
-// Condition is about one key. Exactly one of the fields after Key counts: the first that is set.
+// Condition tests one key. Of the fields after Key, only the first that is set applies.
 type Condition struct {
 	Key string `json:"key"`
-	// Missing asks that there is no such key, and Exists that there is.
+	// Missing requires that the key does not exist, and Exists that it does.
 	Missing bool `json:"missing,omitempty"`
 	Exists  bool `json:"exists,omitempty"`
-	// Version asks that the key is at this version, as Record.Version has it.
+	// Version requires that the key's Record.Version is this one.
 	Version string `json:"version,omitempty"`
-	// Value is compared with the key's value by Is: "=" (also if it is empty), "!=", "<" or ">", byte by byte.
-	// No value compares with that of a key that does not exist.
+	// Value is compared with the key's value, byte by byte. Is gives the operator: "=" (the default), "!=", "<" or ">". The
+	// comparison fails if the key does not exist.
 	Value []byte `json:"value,omitempty"`
 	Is    string `json:"is,omitempty"`
 }
@@ -48,12 +47,12 @@ type Step struct {
 // TxnResult tells what a Txn did.
 type TxnResult struct {
 	Succeeded bool   `json:"succeeded"` // the conditions held
-	Version   string `json:"version"`   // of what was changed, or of the namespace if nothing was
-	// Records answer the gets, in their order. One of a key that does not exist has no version.
+	Version   string `json:"version"`   // of the changed keys, or of the namespace if nothing changed
+	// Records has the results of the gets, in order. The record of a missing key has no version.
 	Records []Record `json:"records"`
 }
 
-// Txn reads and changes keys of an ordered namespace at once.
+// Txn runs a transaction in an ordered namespace.
 func (c *Client) Txn(ctx context.Context, t Txn) (TxnResult, error) {
 	var r TxnResult
 	_, err := c.call(ctx, wire.MethodCtlTxn, t, nil, &r)

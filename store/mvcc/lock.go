@@ -7,19 +7,19 @@ import (
 )
 
 const (
-	// MaxGuards bounds the guards of a namespace, since each write looks at them.
+	// MaxGuards bounds the guards of a namespace, since each write checks them.
 	MaxGuards = 256
-	// maxHolders bounds how many locks a namespace remembers the holders of.
+	// maxHolders bounds a namespace's cache of lock holders.
 	maxHolders = 4096
 )
 
-// holder is the waiter of a lock that has it.
+// holder is the key that holds a lock.
 type holder struct {
 	key      string
 	revision int64 // create revision of the key; 0: nobody has the lock
 }
 
-// holds returns nil if the lock of t is held by it.
+// holds returns ErrTokenLost unless t still holds its lock.
 func (m *Machine) holds(sp *space, t *Token) error {
 	h, known := sp.holders[string(t.Lock)]
 	if !known {
@@ -47,7 +47,7 @@ func (m *Machine) holds(sp *space, t *Token) error {
 	return nil
 }
 
-// released says that a key was deleted, which may have been a holder's.
+// released drops a deleted key from the cache of holders.
 func (s *space) released(key []byte) {
 	if len(s.holders) == 0 {
 		return
@@ -59,7 +59,7 @@ func (s *space) released(key []byte) {
 	}
 }
 
-// guard is a Guard.
+// guard is the stored form of a Guard.
 type guard struct{ prefix, lock []byte }
 
 func loadGuard(sp *space, key, value []byte) error {
@@ -92,13 +92,13 @@ func (m *Machine) guard(sp *space, g *Guard) error {
 	return nil
 }
 
-// allowed returns nil if no guard keeps the transaction from writing key.
+// allowed returns ErrGuarded if a guard forbids the transaction to write key.
 func (c *change) allowed(key []byte) error {
 	if len(c.sp.guards) == 0 {
 		return nil
 	}
 	var longest *guard
-	// A prefix of key is not above key, and of those the longest comes last.
+	// A prefix of key sorts at or before key, and the longest such prefix sorts last.
 	i := sort.Search(len(c.sp.guards), func(i int) bool { return bytes.Compare(c.sp.guards[i].prefix, key) > 0 })
 	for i--; i >= 0 && longest == nil; i-- {
 		if bytes.HasPrefix(key, c.sp.guards[i].prefix) {

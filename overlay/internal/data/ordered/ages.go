@@ -13,19 +13,22 @@ import (
 // leaseGrace is the least time that a new leader gives the owner of a lease to renew it, unless the lease's time to live is shorter.
 const leaseGrace = time.Minute
 
-// ages tell for how long leases have not been renewed, at least. Each member keeps them, so that a new leader goes on where the
-// last one stopped. They cover the leases of keys with a time to live, and all others that last longer than leaseGrace.
+// ages holds, for each lease, a lower bound of the time since its last renewal. Every member keeps the ages, so that a new
+// leader continues where the last one stopped. They cover the leases of keys with a time to live, and all other leases longer
+// than leaseGrace.
 //
-// A member measures on its own monotonic clock, from the moment at which it applies the grant. That clock stands still while the
-// peer is down. So an age is never too high, whatever the wall clocks say.
+// A member measures on its own monotonic clock, from when it applies the grant. That clock stands still while the peer is down.
+// So an age is never too high, whatever the wall clocks say.
 //
-// Renewals are not in the log. Instead a leader writes a notice before it confirms the first renewal of such a lease in its term,
-// and the lease's age begins anew with the next term. Leaders of earlier releases write no notices. So a leader that does says
-// so by an entry (a pledge), and after a term without one all ages begin anew. The leases of keys with a time to live are exempt
-// from that, since they have no owner who renews them.
+// Renewals are not in the log. Two kinds of entry stand in for them:
 //
-// Neither entry changes the machine, in any release: a notice is an expiry of term 0, and a pledge has no command. The loop owns
-// the ages.
+//   - A notice, which a leader writes before it confirms the first renewal of such a lease in its term. The lease's age then
+//     restarts with the next term.
+//   - A pledge, by which a leader says that it writes notices. Leaders of earlier releases write none, so after a term without
+//     a pledge all ages restart, except those of keys with a time to live, which nobody renews.
+//
+// Neither entry changes the state machine, in any release: a notice is an expiry of term 0, and a pledge has no command. The
+// loop owns the ages.
 type ages struct {
 	of      map[leaseKey]*age
 	term    uint64 // of the last entry that was applied
@@ -36,15 +39,15 @@ type ages struct {
 	began time.Time
 
 	dirty   map[leaseKey]bool // changed since the last save
-	changed time.Time         // when an age last began, or all were read
+	changed time.Time         // when an age last restarted, or all were loaded
 	saved   time.Time         // when the clock was last saved
 }
 
 // age is what a member knows of the time of one lease.
 type age struct {
 	granted uint64        // index of the entry that granted the lease
-	since   time.Duration // the time of the clock at which the age began
-	ofKey   bool          // it is the time to live of a key, and nobody is known to have renewed it
+	since   time.Duration // the clock's reading when the age began
+	ofKey   bool          // the lease is a key's time to live, and no renewal is known
 	renewed bool          // it may have been renewed in the present term
 }
 
@@ -53,7 +56,7 @@ const pledgeSize = 8
 
 func (a *ages) now() time.Duration { return a.base + time.Since(a.began) }
 
-// set has an age saved. nil deletes it.
+// set changes an age and marks it for saving. nil deletes it.
 func (a *ages) set(key leaseKey, to *age) {
 	if to == nil {
 		delete(a.of, key)
@@ -63,7 +66,7 @@ func (a *ages) set(key leaseKey, to *age) {
 	a.dirty[key] = true
 }
 
-// note takes in an entry that the machine has applied, with its command and result.
+// note updates the ages for an entry that was applied.
 func (a *ages) note(e raftlog.Entry, command []byte, r *mvcc.Result) {
 	if e.Term != a.term {
 		a.beginTerm(e.Term)
@@ -71,7 +74,7 @@ func (a *ages) note(e raftlog.Entry, command []byte, r *mvcc.Result) {
 	a.pledged = a.pledged || len(e.Data) == pledgeSize
 	for _, l := range r.Leases {
 		key := leaseKey{l.Namespace, l.ID}
-		// A restore that is published has no events, and no leases but those of keys.
+		// A published restore has no events, and all its leases belong to keys.
 		if ofKey := r.Skipped || isOfKey(l.ID, r.Events); !l.Ended && (ofKey || ttlOf(l.Lease) > leaseGrace) {
 			a.set(key, &age{granted: l.Granted, since: a.now(), ofKey: ofKey})
 			a.changed = time.Now()
@@ -90,8 +93,8 @@ func (a *ages) note(e raftlog.Entry, command []byte, r *mvcc.Result) {
 	}
 }
 
-// beginTerm has the ages begin anew whose leases the last leader may have renewed. A majority has voted for the next leader by
-// now, so the last one can confirm no renewal that was asked for later.
+// beginTerm restarts the ages of leases that the last leader may have renewed. A majority has voted for the next leader by now,
+// so the last one cannot confirm a later renewal.
 func (a *ages) beginTerm(term uint64) {
 	for key, old := range a.of {
 		if old.renewed || !a.pledged && !old.ofKey {
@@ -102,7 +105,7 @@ func (a *ages) beginTerm(term uint64) {
 	a.term, a.pledged = term, false
 }
 
-// isOfKey reports whether the entry that granted a lease also put a key with it, other than that of a lock or a session.
+// isOfKey reports whether the entry that granted a lease also attached a key to it, other than a lock's or a session's.
 func isOfKey(lease int64, events []mvcc.Event) bool {
 	for i := range events {
 		if kv := &events[i].KV; kv.Lease == lease {
@@ -140,7 +143,7 @@ func (a *ages) notice(key leaseKey) []byte {
 	return c.AppendTo(nil)
 }
 
-// pledge has a leader say that it writes notices, once in its term, and only if there are ages.
+// pledge proposes the leader's pledge, once a term, and only if there are ages.
 func (g *group) pledge() error {
 	if g.leases.pledged || len(g.ages.of) == 0 || g.isFull() || !g.logs.ownRoom().writes {
 		return nil

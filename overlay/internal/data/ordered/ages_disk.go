@@ -7,24 +7,24 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// The ages lie beside the machine's values, under a first byte that the machine does not use. So they are written in the same batch
-// as the machine's changes, and a copy of the state carries them to a new member. Numbers have 8 bytes.
+// The ages are stored beside the state machine's values, under a first byte that it does not use. So they share its batches,
+// and a snapshot carries them to a new member. Numbers have 8 bytes.
 //
-//	t                   the format, the index of the last applied entry, the clock in nanoseconds, and whether there is a pledge
-//	t LEASE NAMESPACE   an age: the index of the grant, the clock at its begin, ofKey and renewed
+//	t                   format, last applied index, clock in nanoseconds, whether there is a pledge
+//	t LEASE NAMESPACE   an age: index of the grant, since, ofKey, renewed
 //
-// Earlier releases neither read nor update them. So they count only if their index is that of the machine.
+// Earlier releases neither read nor update the ages. So they are valid only if their index is the state machine's.
 const (
 	agesKey    = 't'
 	agesFormat = 1
 
-	// The clock is saved at pauses of an eighth of the youngest age, within these bounds. A restart loses the time since.
+	// The clock is saved at intervals of 1/8 of the youngest age, within these bounds. A restart loses the time since.
 	minClockPause = time.Second
 	maxClockPause = time.Minute
 )
 
-// loadAges reads the ages that belong to a machine, whose last entry is of a term. Where they are missing or out of date, the
-// ages of all leases begin now.
+// loadAges reads the ages of a state machine whose last entry has the given term. If they are missing or stale, all ages begin
+// now.
 func loadAges(s mvcc.Storage, m *mvcc.Machine, term uint64) (ages, error) {
 	now := time.Now()
 	a := ages{of: make(map[leaseKey]*age), dirty: make(map[leaseKey]bool), term: term, began: now, changed: now, saved: now}
@@ -32,7 +32,7 @@ func loadAges(s mvcc.Storage, m *mvcc.Machine, term uint64) (ages, error) {
 	err := s.Walk([]byte{agesKey}, nil, func(key, value []byte) bool {
 		var n [4]int64
 		_, err := cutNumbers(value, &n[0], &n[1], &n[2], &n[3])
-		if len(key) == 1 { // it comes first
+		if len(key) == 1 { // the header sorts first
 			if current = err == nil && n[0] == agesFormat && uint64(n[1]) == m.Applied(); current {
 				a.base, a.pledged = time.Duration(n[2]), n[3] != 0
 			}
@@ -47,7 +47,7 @@ func loadAges(s mvcc.Storage, m *mvcc.Machine, term uint64) (ages, error) {
 		return true
 	})
 	if !current {
-		// Short leases are among them. Other members may have ages of them, and need a notice if they are renewed.
+		// This includes short leases: other members may have ages for them, and need a notice of a renewal.
 		m.Leases(func(ns string, l mvcc.Lease) bool {
 			a.set(leaseKey{ns, l.ID}, &age{granted: l.Granted, renewed: true})
 			return true
@@ -56,7 +56,7 @@ func loadAges(s mvcc.Storage, m *mvcc.Machine, term uint64) (ages, error) {
 	return a, err
 }
 
-// unsaved returns the changes that bring the disk up to date, for the batch of a machine that has applied an index.
+// unsaved returns the changes to write with the state machine's batch at index applied.
 func (a *ages) unsaved(applied uint64) (list []mvcc.Change) {
 	if len(a.of) == 0 && len(a.dirty) == 0 {
 		return nil
@@ -81,7 +81,7 @@ func bit(set bool) int64 {
 	return 0
 }
 
-// due returns after how long the clock has to be saved again.
+// due returns the time until the clock must be saved again.
 func (a *ages) due() time.Duration {
 	if len(a.of) == 0 {
 		return time.Hour
@@ -89,8 +89,8 @@ func (a *ages) due() time.Duration {
 	return min(max(a.saved.Sub(a.changed)/8, minClockPause), maxClockPause) - time.Since(a.saved)
 }
 
-// saveClock has the next write of the state take the clock along, although no entry was applied. It also forgets the leases of
-// namespaces that were dropped. A disk that is nearly full is spared the write.
+// saveClock schedules a write of the clock although no entry was applied, unless the disk is nearly full. It also forgets the
+// leases of dropped namespaces.
 func (g *group) saveClock() {
 	a := &g.ages
 	a.saved = time.Now()

@@ -18,26 +18,26 @@ import (
 )
 
 const (
-	// tryTime is how long a member may take to answer before another one is asked to look after the leader, or tryFactor
-	// times what recent answers of that log took. If the leader is well after all, it gets twice as long the next time, up
-	// to maxTryTime. The same command may then be under way twice, and counts once.
+	// A member that does not answer in time becomes the suspect, and another member is asked. The timeout is tryFactor times
+	// the log's recent latency, and at least tryTime. It doubles with each failed attempt, up to maxTryTime. A command may so
+	// be sent twice, but takes effect once.
 	tryTime    = 300 * time.Millisecond
 	tryFactor  = 3
 	maxTryTime = 5 * time.Second
-	// retryPause is the pause after all members were asked.
+	// retryPause is the backoff after all members were asked.
 	retryPause = 10 * time.Millisecond
-	// maxRetryPause bounds that pause, which doubles.
+	// maxRetryPause bounds that backoff, which doubles.
 	maxRetryPause = 8 * retryPause
 )
 
 var _ service.Service = (*Logs)(nil)
 
-// ask has the leader of a shard's log carry out a request, and returns the body of its answer. refused is the error of package
-// mvcc by which the leader refused it. err says that no leader answered in time.
+// ask sends a request to the leader of a shard's log, and returns the body of the reply. refused is the mvcc error with which
+// the leader rejected it. err means that no leader answered in time.
 //
-// It asks one member after the other. One that does not lead names the leader, or a newer configuration of the shard. One
-// that is silent becomes the suspect: the next member sees to it that another one leads, if the suspect is really gone. When
-// all members were asked in vain it begins again, after a pause, until the context ends.
+// ask tries one member after another. A follower names the leader, or a newer configuration. A silent member becomes the
+// suspect: the next member checks it, and starts an election if it is really gone. After a round without success ask backs off
+// and starts over, until ctx ends.
 func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op wire.LogOp, body []byte) (out []byte, refused, err error) {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
@@ -46,7 +46,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 		return nil, nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
 	req := wire.LogRequest{Op: op, Body: body}
-	local := op == wire.LogLocal // any member may answer, and not just the leader
+	local := op == wire.LogLocal // any member may answer
 	to, tried := lg.first(id, c, local, &req)
 	at := latencyKey{id, op == wire.LogDo}
 	patience := lg.patience(ctx, at)
@@ -104,7 +104,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 			clear(tried)
 			next = lg.nearest(c)[0]
 			if pause == maxRetryPause {
-				lg.shortage(c.Voters, 0, 0) // asks for what noLeader may have to tell
+				lg.shortage(c.Voters, 0, 0) // fetch the voters' free space, which noLeader may report
 			}
 			if newer, ok := lg.kv.NewerConfig(ctx, id, c); ok {
 				c = newer
@@ -118,7 +118,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 	}
 }
 
-// answered notes which leader has answered a request, and how long that took.
+// answered records which leader answered a request, and its latency.
 func (lg *Logs) answered(at latencyKey, leader store.Voter, took time.Duration) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -127,15 +127,14 @@ func (lg *Logs) answered(at latencyKey, leader store.Voter, took time.Duration) 
 	lg.latencies[at] = max(took, lg.latencies[at]*7/8)
 }
 
-// latencyKey names the requests to a log that take about as long. Writes wait for disks, and reads do not.
+// latencyKey groups the requests to a log that take about equally long. Writes wait for disks, and reads do not.
 type latencyKey struct {
 	shard  store.ShardID
 	writes bool
 }
 
-// patience returns how long a member may take to answer before it becomes the suspect. That follows the answers of late: where
-// machines or disks have too much to do, all answers are late, and to ask twice would add to the load. It leaves the
-// caller time for another attempt.
+// patience returns the timeout of one attempt. It follows recent latencies: on overloaded machines all answers are late, and
+// retries would add to the load. It leaves the caller time for a second attempt.
 func (lg *Logs) patience(ctx context.Context, at latencyKey) time.Duration {
 	lg.mu.Lock()
 	most := min(tryFactor*lg.latencies[at], maxTryTime)
@@ -146,8 +145,8 @@ func (lg *Logs) patience(ctx context.Context, at latencyKey) time.Duration {
 	return max(most, tryTime)
 }
 
-// first returns whom to ask first: the leader of the last call, or else the nearest member. If the last call ended with a
-// member that did not answer, that one is in tried, and the suspect of the request.
+// first returns the member to ask first: the last known leader, or else the nearest member. If a member was silent in the last
+// call, first marks it as tried and makes it the request's suspect.
 func (lg *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.LogRequest) (to store.Voter, tried map[store.Voter]bool) {
 	tried = make(map[store.Voter]bool)
 	lg.mu.Lock()
@@ -182,7 +181,7 @@ func (lg *Logs) askOne(ctx context.Context, patience time.Duration, to store.Vot
 	return lg.call(ctx, to.Peer, h, req)
 }
 
-// nearest returns the members of a configuration, this peer first, then by their round trips.
+// nearest returns the members of a configuration: this peer first, then by round-trip time.
 func (lg *Logs) nearest(c store.Config) []store.Voter {
 	list := slices.Clone(c.Members())
 	slices.SortStableFunc(list, func(a, b store.Voter) int { return lg.mesh.RankByRTT(a) - lg.mesh.RankByRTT(b) })
@@ -208,7 +207,7 @@ func memberOf(c store.Config, incarnation uint64) (store.Voter, bool) {
 	return store.Voter{}, false
 }
 
-// noLeader is the error of a request that no leader answered in time.
+// noLeader returns the error of a request that no leader answered in time.
 func (lg *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, why error) error {
 	if err := lg.mesh.OrClosed(nil); err != nil {
 		return err
@@ -243,7 +242,7 @@ func (lg *Logs) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	return lg.doAt(ctx, id, c.Namespace, c)
 }
 
-// doAt has a shard carry out a command. ns is for errors: not all commands are of one namespace.
+// doAt runs a command at a shard. ns only appears in errors, since not every command belongs to a namespace.
 func (lg *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Command) (mvcc.Result, error) {
 	for again := true; ; again = false {
 		end := lg.number(id, &c.ID)
@@ -258,8 +257,8 @@ func (lg *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Co
 			r, err = mvcc.DecodeResult(body)
 		}
 		end(r.Index)
-		// The shard remembers a bounded number of peers. One that has done nothing there yet cannot have been
-		// forgotten, and says so with the index of this answer.
+		// The shard remembers a bounded number of sessions. A session without an earlier answer cannot have been forgotten, so
+		// it retries once, with the index of this answer as proof.
 		if again && c.ID.Known == 0 && errors.Is(r.Err, mvcc.ErrClientForgotten) {
 			continue
 		}
@@ -270,13 +269,13 @@ func (lg *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Co
 	}
 }
 
-// number gives a command its mvcc.RequestID. The caller calls end when it sends the command no more, with the index of the
-// answer, or 0 if there was none.
+// number gives a command its mvcc.RequestID. When the caller stops retrying, it calls end with the index of the answer, or with
+// 0 if there was none.
 func (lg *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uint64)) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
-	// The shard remembers a bounded number of answers to a session. So one that waits for an old command takes only as many
-	// more, and others take the rest.
+	// The shard remembers a bounded number of answers for each session. A session whose oldest open command is that far behind
+	// takes no new ones, so another session is used.
 	list := lg.sessions[id]
 	i := slices.IndexFunc(list, func(s *session) bool { return len(s.open) == 0 || s.seq-s.open[0] < mvcc.MaxRequests-1 })
 	if i < 0 {
@@ -301,7 +300,7 @@ func (lg *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uin
 	}
 }
 
-// castLater sends a message to a peer to which there is no connection yet.
+// castLater sends a message in the background, to a peer that has to be dialled first.
 func (lg *Logs) castLater(to chord.PeerID, h rpc.Header, data []byte) {
 	lg.mesh.Group.Start(func() {
 		ctx, cancel := context.WithTimeout(lg.mesh.Ctx, mesh.ConfigTimeout)

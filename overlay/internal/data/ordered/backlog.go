@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	// spareBacklog is by how many bytes a backlog may be larger than the copy for which it is kept. A replica that receives more
-	// than is written misses fewer bytes than the copy has while it copies.
+	// spareBacklog is how many bytes a backlog may exceed the size of its snapshot. A replica that receives faster than clients
+	// write misses less than the snapshot's size while it copies.
 	spareBacklog = 64 << 20
-	// copierIdle is how long a backlog is kept for a replica that neither reads its copy nor confirms entries.
+	// copierIdle is how long a backlog is kept for a replica that neither reads its snapshot nor acknowledges entries.
 	copierIdle = 5 * time.Minute
-	// copierEvery is how often the loop looks how far the copiers have come.
+	// copierEvery is how often the loop checks the progress of the copiers.
 	copierEvery = time.Second
-	// blockBytes is the size from which a block of the backlog ends.
+	// blockBytes is the size at which a new block of the backlog begins.
 	blockBytes = 64 << 10
 )
 
-// backlog keeps the entries that leave the log while other replicas copy this one's state, and until they have caught up.
-// Without it a replica would find its copy too old, and copy again for ever.
+// backlog keeps the entries that are cut from the log while other replicas copy a snapshot and catch up. Without it a replica
+// could find each snapshot too old, and copy for ever.
 //
-// The entries lie in a file without a name, so they take no memory and do not outlast the process. The loop owns the backlog.
-// It implements raftlog.Archive.
+// The entries are in an unlinked file, so they take no memory and do not outlast the process. The loop owns the backlog. It
+// implements raftlog.Archive.
 type backlog struct {
 	copiers map[chord.PeerID]*copier
-	looked  time.Time // when watchCopiers last looked at them
+	looked  time.Time // when watchCopiers last ran
 
 	file                   *os.File // nil: there are no entries
 	size                   int64    // of the file, in bytes
@@ -41,15 +41,15 @@ type backlog struct {
 	cached                 []raftlog.Entry // the block that was read last
 }
 
-// copier is a replica that copies the state, or catches up after that.
+// copier is a replica that copies a snapshot, or catches up after that.
 type copier struct {
-	spool uint64    // the number of its copy
-	size  int64     // of the copy, in bytes
-	has   uint64    // the index of the last entry that it has, or that the copy has applied
-	heard time.Time // when it last read its copy, or confirmed more entries
+	spool uint64    // the number of its snapshot
+	size  int64     // of the snapshot, in bytes
+	has   uint64    // index of the last entry that it or its snapshot has
+	heard time.Time // when it last read its snapshot, or acknowledged entries
 }
 
-// block is a part of the file that is read at once. Each entry in it is its term and its length as varints, and its data.
+// block is the unit in which the file is read. Each entry in it is its term and length as varints, then its data.
 type block struct {
 	first  uint64 // index of its first entry
 	offset int64
@@ -114,7 +114,7 @@ func (b *backlog) add(list []raftlog.Entry) error {
 	return out.Flush()
 }
 
-// clear drops all entries, and forgets the copiers. Those that still lag copy the state again.
+// clear drops all entries, and forgets the copiers. Those that still lag need a new snapshot.
 func (b *backlog) clear() {
 	if b.file != nil {
 		_ = b.file.Close() // nothing is lost with it
@@ -122,7 +122,7 @@ func (b *backlog) clear() {
 	*b = backlog{}
 }
 
-// keepFor has the entries behind a copy kept for the peer that reads it.
+// keepFor starts to keep the entries after index for a peer that reads a snapshot.
 func (b *backlog) keepFor(peer chord.PeerID, spool, index uint64) {
 	if b.copiers == nil {
 		b.copiers = make(map[chord.PeerID]*copier)
@@ -130,7 +130,7 @@ func (b *backlog) keepFor(peer chord.PeerID, spool, index uint64) {
 	b.copiers[peer] = &copier{spool: spool, has: index, heard: time.Now()}
 }
 
-// due returns after how long watchCopiers has something to do.
+// due returns the time until watchCopiers must run.
 func (b *backlog) due() time.Duration {
 	if len(b.copiers) == 0 {
 		return time.Hour
@@ -138,8 +138,8 @@ func (b *backlog) due() time.Duration {
 	return copierEvery - time.Since(b.looked)
 }
 
-// watchCopiers notes how far the copiers have come. It forgets those that have caught up or seem to be gone, and drops the
-// backlog with the last one.
+// watchCopiers updates the progress of the copiers. It forgets those that have caught up or seem gone, and drops the backlog
+// when none is left.
 func (g *group) watchCopiers() {
 	b, now := &g.backlog, time.Now()
 	b.looked = now
@@ -159,7 +159,7 @@ func (g *group) watchCopiers() {
 	}
 }
 
-// keepBacklog moves the entries up to an index into the backlog if a copier lacks some of them. The log is cut there next.
+// keepBacklog moves the entries through upTo into the backlog if a copier lacks some. The caller then cuts the log there.
 func (g *group) keepBacklog(upTo uint64) {
 	b := &g.backlog
 	g.watchCopiers()
@@ -168,12 +168,12 @@ func (g *group) keepBacklog(upTo uint64) {
 		switch {
 		case c.has < upTo:
 			limit = max(limit, c.size+spareBacklog)
-		case g.log.Confirmed(peer) >= upTo: // from here on the log itself has what it lacks
+		case g.log.Confirmed(peer) >= upTo: // the log itself has all that it lacks
 			delete(b.copiers, peer)
 		}
 	}
 	if limit == 0 {
-		copiers := b.copiers // their copies are newer than these entries
+		copiers := b.copiers // their snapshots are newer than these entries
 		b.clear()
 		b.copiers = copiers
 		return
@@ -184,7 +184,7 @@ func (g *group) keepBacklog(upTo uint64) {
 	}
 }
 
-// extendBacklog adds the entries up to an index, unless the backlog has more than limit bytes already.
+// extendBacklog adds the entries through upTo. It fails if the backlog has more than limit bytes already.
 func (g *group) extendBacklog(upTo uint64, limit int64) error {
 	b, h := &g.backlog, g.log.Head()
 	switch {

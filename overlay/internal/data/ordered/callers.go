@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	// callsSeen is after how many requests a leader looks by which peers they came.
+	// callsSeen is the number of requests in one sample.
 	callsSeen = 256
-	// minTenure is how long a member leads at least to which another one has handed over. So callers who take turns do not have the
-	// leader move all the time. One that was elected may be any, and need not stay.
+	// minTenure is how long a leader keeps the lead after a transfer, so that it does not move back and forth. It does not
+	// apply to an elected leader.
 	minTenure = 5 * time.Second
-	// followPause is the pause after an attempt to hand over to the callers.
+	// followPause is the least time between two attempts of followCallers.
 	followPause = 20 * time.Millisecond
 )
 
-// callers counts by which peers the requests come that only a leader answers. Any goroutine may call it.
+// callers counts the requests to a leader by the peer that sent them. Any goroutine may call it.
 type callers struct {
 	mu    sync.Mutex
 	total int
 	of    map[chord.PeerID]int
 }
 
-// note counts a request. ended is true after each callsSeen of them: then most is the peer by which three in four have come, or
-// "" if there is none.
+// note counts a request. ended is true at the end of each sample. Then most is the peer that sent at least three quarters of
+// the sample, or "".
 func (c *callers) note(from chord.PeerID) (most chord.PeerID, ended bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,16 +48,15 @@ func (c *callers) note(from chord.PeerID) (most chord.PeerID, ended bool) {
 	return most, true
 }
 
-// called notes by which peer a request for the leader has come. If most come by the same member, that one is to take the lead,
-// and saves them the way to another peer and back.
+// called records the sender of a request. A member that sends most requests should lead, which saves each of them a round trip.
 func (g *group) called(from chord.PeerID) {
 	if most, ended := g.callers.note(from); ended {
 		g.do(func() { g.wanted, g.wantedAt = most, time.Now() })
 	}
 }
 
-// followCallers hands over to the member that is wanted as the leader, unless it lags, or a lease may have lost its owner. That
-// can be otherwise a moment later, so follow tries it again and again.
+// followCallers transfers the lead to the wanted member, unless that member lags or a lease may have lost its owner. Both can
+// change quickly, so it retries for up to minTenure.
 func (g *group) followCallers() error {
 	now := time.Now()
 	if g.wanted == "" || g.wanted == g.logs.mesh.Self.Peer || now.Sub(g.followed) < followPause {
@@ -72,13 +71,13 @@ func (g *group) followCallers() error {
 		return nil
 	}
 	if len(g.backlog.copiers) > 0 {
-		return nil // the next leader would lack the entries behind their copies
+		return nil // the next leader would lack the entries after their snapshots
 	}
 	has := g.log.Holds(g.applied())
 	i := slices.IndexFunc(has, func(v store.Voter) bool { return v.Peer == g.wanted })
 	if i < 0 || !g.isReachable(has[i]) || g.logs.compareDisk(has[i]) < 0 {
 		return nil
 	}
-	g.transferring, g.wanted = now, "" // handOver gives it up if nobody takes over in time
+	g.transferring, g.wanted = now, "" // handOver aborts the transfer if it takes too long
 	return g.log.Transfer(has[i])
 }

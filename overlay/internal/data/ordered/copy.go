@@ -20,27 +20,25 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// A replica whose log ends before the leader's begins copies the leader's state. The protocol is this:
+// A replica whose log ends before the leader's begins needs a snapshot, which this package also calls a copy:
 //
-//  1. Raft offers a snapshot without data. The replica finds that it lacks entries (raftlog.Fetch), and asks for a copy.
-//  2. The other member writes its state, as it is at that moment, to a file without a name, and answers with the number and
-//     size of the copy, and the index and term of the last entry in it (spoolState).
-//  3. The replica reads the file in parts. It writes them to its disk as the next generation of the state, beside the one in
-//     use.
-//  4. It hands the index to the log (raftlog.Group.Install). If the log has not come that far by itself meanwhile, the head
-//     of the log is written with the new generation in it, and the old one is deleted (install). A crash before that leaves
-//     all as it was.
-//  5. The leader sends the entries behind the copy. It has kept them meanwhile, see backlog.
+//  1. Raft offers a snapshot without data. The replica finds that it lacks entries (raftlog.Fetch), and asks for the data.
+//  2. The other member writes its current state to an unlinked file. It answers with the snapshot's number and size, and the
+//     index and term of its last entry (spoolState).
+//  3. The replica reads the file in parts, and stores them as the next generation of its state, beside the one in use.
+//  4. It hands the index to the log (raftlog.Group.Install). Unless the log has caught up by itself, it writes a head that
+//     names the new generation, and deletes the old one (install). A crash before that changes nothing.
+//  5. The leader sends the entries after the snapshot, which it has kept in its backlog.
 const (
-	copyPart  = 512 << 10        // bytes of a copy that one answer has
-	copyMade  = 10 * time.Minute // for how long a replica waits until another one has written its state to a file
-	copyKept  = time.Minute      // for how long a copy is kept that nobody reads
-	maxSpools = 4                // copies that are kept at a time
+	copyPart  = 512 << 10        // bytes of a snapshot in one reply
+	copyMade  = 10 * time.Minute // how long a replica waits for another one to write a snapshot
+	copyKept  = time.Minute      // how long a snapshot is kept that nobody reads
+	maxSpools = 4                // snapshots that a peer keeps at a time
 )
 
-// spool is a copy of a shard's state in a file, which another replica reads in parts. The namespaces go on meanwhile.
+// spool is a snapshot of a shard's state in a file, which another replica reads in parts. Writes continue meanwhile.
 type spool struct {
-	file        *os.File // has no name any more, so the system frees it when it is closed
+	file        *os.File // unlinked, so closing it frees the space
 	size        int64    // in bytes
 	index, term uint64   // of the last entry that the state has applied
 	expiry      *time.Timer
@@ -48,11 +46,11 @@ type spool struct {
 	err         error
 }
 
-// spoolState writes the state as it is now to a file for a peer, and returns its number.
+// spoolState writes a snapshot for a peer, and returns its number.
 func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spool, error) {
 	lg := g.logs
 	select {
-	case lg.spooling <- struct{}{}: // dropSpool takes it out
+	case lg.spooling <- struct{}{}: // dropSpool frees the slot
 	case <-ctx.Done():
 		return 0, nil, fmt.Errorf("wait for other copies that are being read: %w", ctx.Err())
 	}
@@ -62,7 +60,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 	lg.mu.Unlock()
 	begun := make(chan error, 1)
 	g.do(func() {
-		// The loop waits only until the walk has begun: it shows the state of that moment.
+		// The loop waits only until the walk has begun, since the walk sees the state of that moment.
 		if g.log == nil {
 			begun <- errMoved
 			return
@@ -71,7 +69,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 			begun <- err
 			return
 		}
-		// The group needs these writes, whatever becomes of the caller.
+		// These writes must not end with the caller's context.
 		if err := errors.Join(g.save(lg.mesh.Ctx, nil), g.settle(lg.mesh.Ctx, true)); err != nil {
 			begun <- err
 			return
@@ -95,7 +93,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 	var err error
 	select {
 	case err = <-begun:
-	case <-lg.mesh.Ctx.Done(): // the loop has ended, and may not have begun
+	case <-lg.mesh.Ctx.Done(): // the loop has ended, and may never run the function
 		return 0, nil, lg.mesh.Ctx.Err()
 	}
 	if err == nil {
@@ -124,7 +122,7 @@ func (lg *Logs) dropSpool(number uint64) {
 	}
 }
 
-// spoolSize returns the bytes of a copy, and whether it is still kept. The size is 0 while the copy is being written.
+// spoolSize returns the bytes of a snapshot, and whether it is still kept. The size is 0 while it is being written.
 func (lg *Logs) spoolSize(number uint64) (size int64, ok bool) {
 	lg.mu.Lock()
 	s := lg.spools[number]
@@ -140,9 +138,9 @@ func (lg *Logs) spoolSize(number uint64) (size int64, ok bool) {
 	}
 }
 
-// tempFile returns a file without a name, which the system frees when it is closed.
+// tempFile returns an unlinked file, which the system frees when it is closed.
 func (lg *Logs) tempFile() (*os.File, error) {
-	folder := "" // the system's for temporary files, which may lie in memory, as a peer without a folder does
+	folder := "" // the system's folder for temporary files, for a peer without a home on disk
 	if home := lg.mesh.Home; home != nil && !home.InMemory() {
 		folder = home.Dir()
 	}
@@ -156,8 +154,8 @@ func (lg *Logs) tempFile() (*os.File, error) {
 	return f, nil
 }
 
-// fill writes all keys and values of a generation of the state to the file, each with its length in front. It closes started
-// when its walk has begun: from then on the loop may change the state.
+// fill writes a generation of the state to the file: for each key, both lengths as varints, the key and the value. It closes
+// started when its walk has begun. From then on the loop may change the state.
 func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 	begin := func() {
 		if started != nil {
@@ -193,9 +191,8 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 	return errors.Join(err, failed, out.Flush())
 }
 
-// ServeCopy answers a replica that fetches a copy: with the number, size, index and term of a new one if
-// the request names none, and else with a part of it. A request for what is behind the last part says that the copy is
-// not needed any more.
+// ServeCopy answers a replica that fetches a snapshot. A request with number 0 makes a new one, and gets its number, size,
+// index and term. Any other request gets the part at its offset. An offset at the end releases the snapshot.
 func (lg *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
@@ -237,19 +234,19 @@ func (lg *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error)
 	return part, err
 }
 
-// copied is another replica's state that is on disk whole, but not in use yet.
+// copied is a snapshot that is completely on disk, but not in use yet.
 type copied struct {
 	gen byte // generation of the state
 }
 
-// fetching is a copy of another replica's state that is being made beside this one's.
+// fetching is a snapshot that is being copied from another replica.
 type fetching struct {
 	from   store.Voter
 	cancel context.CancelFunc
-	done   chan struct{} // closed when it writes nothing any more
+	done   chan struct{} // closed when its writes have ended
 }
 
-// fetch begins to copy the state of another replica. The loop goes on meanwhile, and fetched ends it.
+// fetch starts to copy a snapshot in the background. The loop calls fetched when that has ended.
 func (g *group) fetch(f *raftlog.Fetch) {
 	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
 	w := &fetching{f.From, cancel, make(chan struct{})}
@@ -270,8 +267,8 @@ func (g *group) fetch(f *raftlog.Fetch) {
 	}
 }
 
-// fetched has the log go on behind a copy. A copy that was begun before the group began anew does not count: what it had
-// written by then was dropped as the rest of an interrupted one.
+// fetched hands a copied snapshot to the log. It ignores one that was begun before the group reopened, since reopening dropped
+// what had been written of it.
 func (g *group) fetched(w *fetching, f *raftlog.Fetch, gen byte, index, term uint64, err error) {
 	if g.fetching != w {
 		return
@@ -286,10 +283,10 @@ func (g *group) fetched(w *fetching, f *raftlog.Fetch, gen byte, index, term uin
 	}
 }
 
-// copyFrom writes a copy as a generation of the state. It fails if the other member has yet to apply the entry at the index
-// least. When it returns, no write of the copy is under way.
+// copyFrom fetches a snapshot and stores it as generation gen. It fails if the snapshot ends before index least. When it
+// returns, none of its writes is in flight.
 func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least uint64) (index, term uint64, err error) {
-	life := g.logs.mesh.Ctx // a write whose context ends may still happen
+	life := g.logs.mesh.Ctx // not ctx: a cancelled write may still happen
 	if err := g.storage.drop(life, []byte{stateKey[0], gen}); err != nil {
 		return 0, 0, err
 	}
@@ -339,11 +336,11 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 	if len(rest) > 0 {
 		return 0, 0, errors.New("the copy ends in the middle of a value")
 	}
-	_, _ = call(number, size) // if it is lost, the copy goes after copyKept
+	_, _ = call(number, size) // releases the snapshot; if the call is lost, it expires after copyKept
 	return uint64(i), uint64(t), nil
 }
 
-// cutChanges takes a part of a copy apart. The last value may go on in the next part: it returns the begin of that as the rest.
+// cutChanges parses a part of a snapshot. If the last item continues in the next part, its beginning is returned as rest.
 func cutChanges(gen byte, b []byte) (writes []disk.Write, rest []byte, err error) {
 	for {
 		key, k := binary.Uvarint(b)
@@ -366,7 +363,7 @@ func cutChanges(gen byte, b []byte) (writes []disk.Write, rest []byte, err error
 	}
 }
 
-// install has the copy that was fetched take the place of the state, as the log wants it.
+// install replaces the state with the snapshot that was fetched.
 func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	if err := g.settle(ctx, true); err != nil {
 		return err
@@ -376,19 +373,19 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 		return errors.New("a snapshot without a copy")
 	}
 	g.storage.gen, g.copied = g.copied.gen, nil
-	g.backlog.clear() // the log no longer begins where that ends
+	g.backlog.clear() // it no longer joins up with the log
 	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
 	if err != nil {
 		return err
 	}
-	if m.Applied() != h.StartIndex { // the log would go on behind another entry
+	if m.Applied() != h.StartIndex { // the log would continue at the wrong entry
 		return fmt.Errorf("the copy has applied %d, and not %d", m.Applied(), h.StartIndex)
 	}
 	if g.ages, err = loadAges(machineStorage{g.storage.disk, g.id, g.storage.gen}, m, h.StartTerm); err != nil {
 		return err
 	}
 	writes := []disk.Write{g.storage.encodeHead(h)}
-	for _, e := range s.Entries { // the leader may have sent some behind the copy already
+	for _, e := range s.Entries { // the leader may have sent entries after the snapshot already
 		writes = append(writes, encodeEntry(e))
 	}
 	if err := g.storage.write(ctx, writes); err != nil {

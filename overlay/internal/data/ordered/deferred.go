@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// maxDeferTime is how long a command may wait for another one that shares its write.
+	// maxDeferTime is how long a command may wait to share a write with another one.
 	maxDeferTime = 2 * time.Millisecond
-	// maxDeferred bounds the commands that wait so.
+	// maxDeferred bounds the deferred commands.
 	maxDeferred = 1000
 )
 
@@ -20,10 +20,10 @@ type proposal struct {
 	since   time.Time
 }
 
-// joinsQueue reports whether a command only takes a place in the queue of a lock, behind others who wait already.
+// joinsQueue reports whether a command only joins a lock's queue, in which others wait already.
 //
-// Who has just given back a lock often wants it again at once. Meanwhile the next holder finishes, and gives it back too. If
-// the former began a write to the disk, the latter would have to wait for its end, and the lock with it.
+// Such a command is not urgent. A client that has released a lock often queues again at once, while the next holder is about to
+// release it. If queueing started a disk write, that release would have to wait for it.
 func (g *group) joinsQueue(c *mvcc.Command) bool {
 	t := c.Txn
 	if t == nil || len(t.If) != 1 || len(t.If[0].End) > 0 || len(t.Then) == 0 || t.Then[0].Put == nil || t.Then[0].Put.Lease == 0 {
@@ -32,7 +32,7 @@ func (g *group) joinsQueue(c *mvcc.Command) bool {
 	return g.turns.isQueue(t.Then[0].Put.Key)
 }
 
-// deferProposal proposes a command that nobody is in a hurry for, together with the next one, or after maxDeferTime.
+// deferProposal proposes a command together with the next one, or after maxDeferTime.
 func (g *group) deferProposal(command []byte, to chan<- answer) {
 	if g.log == nil || !g.log.Leads() {
 		to <- answer{err: errMoved}
@@ -43,7 +43,7 @@ func (g *group) deferProposal(command []byte, to chan<- answer) {
 	}
 }
 
-// deferredDue returns after how long the commands of deferProposal are proposed if no other one comes.
+// deferredDue returns the time until the deferred commands must be proposed.
 func (g *group) deferredDue() time.Duration {
 	if len(g.deferred) == 0 {
 		return time.Hour
@@ -51,7 +51,7 @@ func (g *group) deferredDue() time.Duration {
 	return maxDeferTime - time.Since(g.deferred[0].since)
 }
 
-// proposeDeferred proposes the commands of deferProposal, in their order.
+// proposeDeferred proposes the deferred commands, in order.
 func (g *group) proposeDeferred() {
 	list := g.deferred
 	g.deferred = nil

@@ -18,9 +18,9 @@ import (
 const (
 	// probeTime is how long a peer has to answer a ping, directly or through a third peer.
 	probeTime = 2 * time.Second
-	// probeEvery is the least time between two searches for the way to one peer, and how often a detour in use is checked.
+	// probeEvery is the least time between two route searches for one peer. A detour in use is checked that often.
 	probeEvery = 500 * time.Millisecond
-	// probeGrace is how much later than a ping through a third peer the direct one may be answered.
+	// probeGrace is how long the direct ping may still take after a relayed one was answered.
 	probeGrace = 100 * time.Millisecond
 	// maxProbed is how many third peers one search tries.
 	maxProbed = 3
@@ -28,10 +28,10 @@ const (
 	maxRoutes = 1024
 )
 
-// routes tell how this peer reaches members that did not answer it. The link between two peers may be cut while a third peer
-// reaches both. Then the third one passes the calls on.
+// routes holds the detours to members that did not answer. The link between two peers may be cut while a third peer reaches
+// both, and can forward calls.
 //
-// Only the calls of clients take detours. The messages of Raft do not: a leader has to reach a majority itself.
+// Only client calls take detours. Raft messages do not: a leader must reach a majority itself.
 type routes struct {
 	mu sync.Mutex
 	to map[chord.PeerID]route
@@ -51,8 +51,8 @@ func (r *routes) via(to chord.PeerID) chord.PeerID {
 	return r.to[to].via
 }
 
-// call sends a request of MethodLog or MethodFollow to another peer, through a third one if it has to. After a failure it looks
-// for another route in the background, for the caller's next attempt.
+// call sends a MethodLog or MethodFollow request, by a detour if there is one. After a failure it searches for a route in the
+// background, for the caller's next attempt.
 func (lg *Logs) call(ctx context.Context, to chord.PeerID, h rpc.Header, req *wire.LogRequest) (wire.LogReply, error) {
 	via := lg.routes.via(to)
 	b, err := lg.callVia(ctx, via, to, h, wire.AppendLogRequest(nil, req))
@@ -75,8 +75,8 @@ func (lg *Logs) callVia(ctx context.Context, via, to chord.PeerID, h rpc.Header,
 	return lg.mesh.Host.Call(ctx, via, h, payload)
 }
 
-// ServeForward passes a call on to the peer that the request names, and returns that peer's answer. The request has the peer's
-// ID with its length in front, the method in 8 bytes, and the payload. A call is passed on only once.
+// ServeForward forwards a call to the peer that the request names, and returns the reply. The request is the peer's ID with its
+// length in front, the method in 8 bytes, and the payload. A call is forwarded only once.
 func (lg *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	to, rest, err := cutName(req.Detach())
 	var method int64
@@ -95,7 +95,7 @@ func (lg *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, err
 	return lg.mesh.Host.Call(ctx, chord.PeerID(to), rpc.Header{Method: rpc.Method(method), Shard: req.Shard, Epoch: req.Epoch}, rest)
 }
 
-// probe begins to look for the route to a peer, unless that is under way or has just been done.
+// probe starts a route search for a peer, unless one is running or has just ended.
 func (lg *Logs) probe(to chord.PeerID) {
 	r := &lg.routes
 	r.mu.Lock()
@@ -120,8 +120,8 @@ func (lg *Logs) probe(to chord.PeerID) {
 	})
 }
 
-// findRoute pings a peer directly and through a few others, the present detour among them. It returns the third peer through
-// which the first answer came, or "" if the peer answers directly or not at all.
+// findRoute pings a peer directly and through a few others, including the present detour. It returns the third peer that
+// answered first, or "" if the peer answers directly or not at all.
 func (lg *Logs) findRoute(to, present chord.PeerID) (via chord.PeerID) {
 	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, probeTime)
 	defer cancel()

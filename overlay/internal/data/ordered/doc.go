@@ -1,110 +1,101 @@
-// Package ordered serves the ordered namespaces: all changes of one are in one order, transactions
-// change several keys at once, and leases, locks and watches rest on that. Each shard of an ordered bank
-// has a Raft log (package raftlog), whose entries a state machine applies (package mvcc). This package
-// connects both to the disk and to other peers.
+// Package ordered serves the ordered namespaces. All changes of such a namespace are in one order, and transactions, leases,
+// locks and watches build on that. Each shard of an ordered bank has a Raft log (package raftlog), whose entries a state
+// machine applies (package mvcc). This package connects both to the disk and to other peers.
 //
 // # Main types
 //
-// [Logs] is the part of the peer, and any goroutine may call it. It finds the leader of any shard's log, and has a
-// group for each shard of which this peer is a member.
+// [Logs] is the entry point, and any goroutine may call it. It finds the leader of any shard, and has a group for each shard of
+// which this peer is a member.
 //
-// A group is this peer's part in one log. Its loop is the one goroutine that touches the log, the leases and all
-// writes to the disk. Others hand it functions by group.do. They may read the state machine themselves, under
-// group.state.
+// A group is this peer's replica of one log. Its loop is the only goroutine that touches the log and the leases, and that
+// writes to the disk. Other goroutines pass it functions with group.do. They may read the state machine under group.state.
 //
-//	logs.go, parts of a peer   which shards have a log here
-//	group.go                   the loop of one shard's log
-//	work.go                    what the log wants done: saving, sending, applying
-//	saving.go                  writes on their way to the disk
-//	leading.go                 what a leader does besides
-//	callers.go                 moving the lead to the member by which most requests come
-//	resign.go                  handing the lead over before this peer stops, or is replaced
-//	compact.go                 which past revisions stay
-//	storage.go                 what lies on disk
-//	ask.go                     calls of any peer: finding the leader, trying again
-//	detour.go                  calling a member through a third peer when the link to it is cut
-//	serve.go                   what a member answers
-//	elect.go                   when a member stands for election
-//	read.go, lease.go          linearizable reads; the clocks of leases
-//	ages.go, ages_disk.go      how long leases have lasted, for the next leader
-//	follow.go, tail.go         watches: following a log; telling the newest changes to all
-//	lock.go, turn.go           locks; telling a waiter that it is its turn
-//	deferred.go                commands that wait for the write of another one
-//	copy.go, prepare.go        bringing a replica the state that the log has left behind; doing so before it is a member
-//	backlog.go                 the entries that such a replica misses while it copies
-//	refill.go                  copying the state of others in place of a damaged one
-//	health.go, glance.go       whether a leader serves and this replica is whole; what the logs hold here
-//	full.go, growth.go         which writes are refused for want of room; rooms.go has what the voters have told of theirs
-//	export.go, hold.go         pages for a backup; what stays until a backup has read it
-//	stage.go, restore.go       restoring keys: with their counts of changes, or beside members of an older release
-//	force.go                   going on without a majority
+//	logs.go, group.go          which logs run here; the loop of one log
+//	work.go, saving.go         saving, sending and applying entries; disk writes in flight
+//	storage.go                 the layout on disk
+//	ask.go, detour.go          the client side: finding the leader, retries, routing around a cut link
+//	serve.go                   the server side
+//	elect.go, leading.go       elections; a leader's timers
+//	callers.go, resign.go      transferring the lead: to the busiest caller; before a stop or a move
+//	compact.go                 compacting past revisions
+//	read.go                    linearizable reads
+//	lease.go, ages*.go         lease timers; lease ages, which survive a change of leader
+//	watch.go, follow.go        watches; long polls for changes, which tail.go shares among watches
+//	lock.go, turn.go           locks; waking the next waiter
+//	deferred.go                commands that wait to share a write
+//	copy.go, backlog.go        snapshots for a lagging replica; the entries that it misses meanwhile
+//	prepare.go, refill.go      snapshots for a future member, and for a damaged replica
+//	health.go, glance.go       health probes; local status
+//	full.go, growth.go         refusing writes for lack of space; rooms.go caches the voters' free space
+//	export.go, hold.go         reading a backup; protecting what it has yet to read
+//	stage.go, restore.go       restoring keys with their metadata, or by plain puts beside an older release
+//	force.go                   forced recovery without a majority
 //
 // # A change
 //
-//  1. Any peer takes it (Logs.Do). It gives the command a number, so that it counts once however often it is sent.
-//  2. The peer sends it to the leader of the shard's log (Logs.ask). A member that does not lead says who does.
-//  3. The leader writes it to its log and sends it to the others (group.propose, group.work). Entries that arrive
-//     together share a message and a sync.
+//  1. Any peer accepts it (Logs.Do), and numbers the command, so that retries take effect once.
+//  2. The peer sends it to the shard's leader (Logs.ask). A follower redirects it.
+//  3. The leader appends it to its log and sends it to the followers (group.propose, group.work). Entries that arrive together
+//     share a message and a sync.
 //  4. When a majority has it on disk, each member applies it (group.apply). The leader answers with the result.
 //
-// What entries have done reaches the disk with a later write, or after 50 ms. Until then the log has it.
+// The state machine's changes reach the disk with a later write, or after 50 ms. Until then the log protects them.
 //
-// # What must always hold
+// # Invariants
 //
 //   - The writes of a log reach the disk in the order in which the loop queued them.
-//   - The head on disk names the first and the last entry of the log, and all between them are there. So a head is
-//     written with the entries that it names, or after them, and never after a newer head.
-//   - The log is cut up to what the state on disk has applied, and no further. Whatever a crash takes from the
-//     state can be applied again.
-//   - Who reads the disk anew has first waited for all writes under way (group.abandon).
-//   - Each caller gets an answer: the result of its entry, or errMoved when this member stops to lead. Then it
-//     asks the next leader, with the same number.
+//   - The head on disk names the first and last entry of the log, and all entries between them are there. So a head is written
+//     with or after the entries that it names, and never after a newer head.
+//   - The log is never cut beyond the applied index of the state on disk. So a crash loses only what can be applied again.
+//   - Before a group reloads from disk, it waits for all writes in flight (group.abandon).
+//   - Each caller gets an answer: the result of its entry, or errMoved if this member loses the lead. It then retries at the
+//     next leader, with the same number.
 //
 // # Elections
 //
-// An idle group sends nothing, but for a read each 10 s where somebody follows its changes. So nobody
-// notices that its leader is gone until there is something to do. Then the caller tells another member
-// whom it could not reach. That member asks the leader itself, and stands for election if there is no
-// answer. So a caller that is cut off deposes nobody.
+// An idle group sends no heartbeats, only a read every 10 s if it is watched. So a dead leader is noticed by the next caller,
+// which names it to another member. That member checks the leader itself, and campaigns if there is no answer. So a caller that
+// is cut off deposes nobody.
 //
-// Members stand for election by themselves where work waits that only a leader can do: a lease has to end, or the
-// shard's voters change.
+// Members campaign on their own only if a leader is needed to expire a lease, or to change the shard's voters.
 //
-// A leader applies only what its own disk has. When that takes half a second, and a majority without this disk has long had
-// the same entries, the leader hands over to one of them. Without such a majority the next leader could commit nothing either.
+// A leader transfers the lead in these cases:
 //
-// A leader hands over before its peer stops, and when the shard moves to voters of which it is none. If that fails, or
-// the move is completed first, the others hold an election.
-//
-// The lead also moves to the member by which most requests come. So a program that alone uses a namespace has the leader
-// beside it, and its requests cross the network once. The leader stays if a lease may have lost its owner, since the next one
-// would give it its full time again.
+//   - Its disk has stalled for 500 ms, and a majority without it already has the entries. A leader applies only what its own
+//     disk has. Without such a majority the next leader could commit nothing either.
+//   - Its peer stops, or the shard moves to voters that exclude it. If the transfer fails or the move completes first, the
+//     others hold an election.
+//   - Another member sends most requests. So a program that is a namespace's only user has the leader beside it, and saves a
+//     round trip. The leader stays if a lease may have lost its owner, since the next leader would restart that lease.
 //
 // # Cut links
 //
-// When a call to a member fails, the caller pings that member directly and through a few other peers. If only a third peer gets an
-// answer, further calls go through that peer until the direct way works again. Raft's messages take no detour. So a member that is
-// cut off from the leader falls behind, and watches at its peer move to another member.
+// When a call to a member fails, the caller pings that member directly and through a few other peers. If only a third peer gets
+// an answer, calls take that detour until the link works again. Raft messages take no detour. So a member that is cut off from
+// the leader falls behind, and the watches at its peer switch to another member.
 //
 // # Leases
 //
-// The leader has the clocks. A renewal is confirmed like a read, by a majority, so that a deposed leader confirms none. The end
-// of a lease is an entry that counts only under the leader that wrote it.
+// The leader has the timers. A majority confirms each renewal, like a read, so a deposed leader cannot confirm one. An expiry
+// is a log entry that is valid only in the term of the leader that wrote it.
 //
-// A new leader gives a key with a time to live the time that it has left, by the ages that each member keeps. A lease that has an
-// owner gets its full time again if the last leader may have renewed it. Otherwise it gets the time that it has left, and at
-// least a minute or its full time, whichever is shorter: its owner could not renew it while there was no leader.
+// A new leader sets its timers from the ages that each member keeps:
+//
+//   - A key with a time to live gets the time that it has left.
+//   - A lease that the last leader may have renewed gets its full time.
+//   - Any other lease gets the time that it has left, but at least a minute, or its full time if that is shorter. Its owner
+//     could not renew it while there was no leader.
 //
 // # Full disks and quotas
 //
-// The leader proposes a write that adds bytes only if a majority of the voters has room for it, on their disks and in their
-// quotas. It asks them once a second while it takes writes. A replica applies all that is committed, also beyond its quota. One
-// whose disk takes nothing any more falls behind, and catches up later. A leader with a full disk hands over to a voter with room.
+// The leader proposes a write that adds bytes only if a majority of the voters has room, on disk and in quota. It asks them
+// once a second while it takes writes. A replica applies all committed entries, even beyond its quota. If its disk takes
+// nothing more, it falls behind and catches up later. A leader with a full disk transfers the lead to a voter with room.
 //
 // # Moves
 //
-// The voters of a log are those of the shard's configuration. The leader writes an entry that names a joint
-// configuration; package placement settles on the new voters when that is applied. A replica that lacks
-// more than the log has fetches a copy of the state. Until it has caught up, the member that gave the copy keeps the entries
-// that leave its log in a temporary file, up to the size of the copy and 64 MiB more.
+// The voters of a log are those of the shard's configuration. For a joint configuration the leader writes a marker entry, and
+// package placement completes the move once that is applied. A replica that needs entries which were cut from the log copies a
+// snapshot. Until it has caught up, the snapshot's source keeps the entries that it cuts in a temporary file, up to the
+// snapshot's size plus 64 MiB.
 package ordered

@@ -8,9 +8,9 @@ import (
 	"github.com/chorus-net/chorus/chord"
 )
 
-// This file tells the parts above which peer should do the work on a namespace that one peer can do for all.
+// This file tells the layers above which peer should do a namespace's background work.
 
-// LastLeader returns the peer that led the log of a namespace when this peer last asked it for something, or "".
+// LastLeader returns the leader that answered this peer's last request to a namespace's log, or "".
 func (lg *Logs) LastLeader(ctx context.Context, ns string) chord.PeerID {
 	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
@@ -21,8 +21,8 @@ func (lg *Logs) LastLeader(ctx context.Context, ns string) chord.PeerID {
 	return lg.leaders[id].Peer
 }
 
-// Assigned returns the namespaces of which this peer is the first voter that is in the ring, each with its revision at this peer.
-// Peers that see the same ring agree on that peer, also while a log is idle and has no leader. It sends no message.
+// Assigned returns the namespaces for which this peer is the first voter that is in the ring, with their local revisions. Peers
+// with the same view of the ring agree on that voter, even if the log has no leader. It sends no message.
 func (lg *Logs) Assigned() map[string]int64 {
 	revisions := make(map[string]int64)
 	for id := range lg.replica.Shards.All() {

@@ -13,29 +13,26 @@ import (
 )
 
 const (
-	// aliveTime is how long a leader may take to say that it gets on with its work. Each time that a member stands for
-	// election again within calmTime, leaders get twice as long from it, up to maxAliveTime: they are not dead then, but
-	// all machines have too much to do, and each election adds to that.
+	// aliveTime is how long a leader may take to confirm that it is alive. The timeout doubles, up to maxAliveTime, each time
+	// that this member campaigns again within calmTime. Repeated elections suggest overload, and add to it.
 	aliveTime    = 200 * time.Millisecond
 	maxAliveTime = time.Second
 	calmTime     = 5 * time.Second
-	// stalled is how long a write may take before the member counts as one whose disk stalls. Then others take over.
+	// stalled is how long a write may take before the disk counts as stalled, and another member takes over.
 	stalled = 500 * time.Millisecond
-	// electionStagger is how long a member waits for each one that may stand for election before it.
+	// electionStagger is how long a member waits for each member that may campaign before it.
 	electionStagger = 40 * time.Millisecond
-	// electionTime is how long a member waits for the outcome of an election. It grows with patience, see aliveTime.
+	// electionTime is how long a member waits for the outcome of an election. It grows in step with aliveTime.
 	electionTime = 500 * time.Millisecond
 )
 
-// elect sees to it that the log has a leader. suspect is the incarnation of one that somebody could not reach, or 0. It
-// returns when another leader is known, or after some time: whoever needs a leader calls it again. If another goroutine is in
-// it already, it returns at once.
+// elect tries to get the log a leader. suspect is the incarnation of a leader that a caller could not reach, or 0. elect
+// returns when another leader is known, or after a timeout, and at once if another goroutine is running it.
 //
-//  1. If the suspect still leads, as far as this member knows, it is asked whether it gets on. A caller that is cut off says
-//     that of any leader.
-//  2. The members take turns, so that not all stand at the same time and split the votes. The first election of a log is asked
-//     for by one caller, who need not wait.
-//  3. This member stands for election, and waits for the outcome.
+//  1. If this member takes the suspect for the leader, it asks whether that is alive. The caller may be the one cut off.
+//  2. It waits for its turn, so that members do not split the vote. A log's first election needs no wait, since only one caller
+//     asks for it.
+//  3. It campaigns, and waits for the outcome.
 func (g *group) elect(suspect uint64) {
 	if !g.electing.CompareAndSwap(false, true) {
 		return
@@ -69,8 +66,8 @@ func (g *group) elect(suspect uint64) {
 			}
 		}
 	})
-	// To stand again spoils an election that is under way. So a member that has to do it again and again waits longer for the
-	// votes, which take a sync of each voter's disk.
+	// A new campaign would spoil the election under way. So a member that campaigns repeatedly waits longer for the votes, each
+	// of which takes a disk sync.
 	for end := time.Now().Add(electionTime * (g.patience / aliveTime)); time.Now().Before(end); {
 		if l := g.leader.Load(); l != nil && l.Incarnation != suspect {
 			return
@@ -81,8 +78,8 @@ func (g *group) elect(suspect uint64) {
 	}
 }
 
-// isNew reports whether the log never had a leader, as far as this member knows, and it has not stood for election yet. It waits
-// a moment for a group that has just begun to read its disk.
+// isNew reports whether this member has applied no entry and has never campaigned. It waits briefly for a group that is still
+// reading its disk.
 func (g *group) isNew(ctx context.Context) bool {
 	for end := time.Now().Add(electionStagger); ; {
 		g.state.RLock()
@@ -94,8 +91,8 @@ func (g *group) isNew(ctx context.Context) bool {
 	}
 }
 
-// electionDelay returns how long this member waits before it stands for election: the constant turn for each member that comes before
-// it in the configuration and seems to be well, and a bit more by chance.
+// electionDelay returns how long this member waits before it campaigns: electionStagger for each reachable member before it in
+// the configuration, plus jitter.
 func (g *group) electionDelay(suspect uint64) time.Duration {
 	before := 0
 	for _, v := range g.logs.replica.Shards.SavedConfig(g.id).Members() {
@@ -112,8 +109,8 @@ func (g *group) electionDelay(suspect uint64) time.Duration {
 	return time.Duration(before)*electionStagger + rand.N(electionStagger/2)
 }
 
-// isAlive asks a leader whether it gets on with its work. One whose disk stalls says no. If this member stood for election a
-// short time ago, it is more patient, and asks again until the time is over.
+// isAlive asks a leader whether it is making progress. A leader whose disk is stalled says no. If this member campaigned
+// recently, it waits longer, and keeps asking until the timeout.
 func (g *group) isAlive(ctx context.Context, leader store.Voter) bool {
 	patience := aliveTime
 	if time.Since(g.campaigned) < calmTime {
@@ -135,16 +132,15 @@ func (g *group) isAlive(ctx context.Context, leader store.Voter) bool {
 	}
 }
 
-// askAlive asks another member whether it leads and gets on with its work: then the answer is LogOK, and the leader's heartbeats
-// tell this member of it.
+// askAlive asks a member whether it leads and makes progress. If so it answers LogOK, and sends heartbeats.
 func (g *group) askAlive(ctx context.Context, member store.Voter) (wire.LogReply, error) {
 	req := wire.LogRequest{Op: wire.LogAlive, Member: member.Incarnation}
 	h := rpc.Header{Method: wire.MethodLog, Shard: uint32(g.id), Epoch: g.logs.replica.Shards.Config(g.id).Epoch}
 	return mesh.Call(ctx, g.logs.mesh, member.Peer, h, wire.AppendLogRequest(nil, &req), wire.ParseLogReply)
 }
 
-// isLed asks all other members whether they lead. After a restart a member does not know of a leader, who sends nothing as long
-// as all members have all entries.
+// isLed asks all other members whether they lead. A restarted member does not know the leader, because an idle leader sends no
+// heartbeats.
 func (g *group) isLed(c store.Config) bool {
 	ctx, cancel := context.WithTimeout(g.logs.mesh.Ctx, maxAliveTime) // there may be no connection yet
 	defer cancel()
@@ -163,7 +159,7 @@ func (g *group) isLed(c store.Config) bool {
 	return led.Load()
 }
 
-// isStalled reports whether a write of this log has taken too long by now.
+// isStalled reports whether a write of this log has been in flight for longer than stalled.
 func (g *group) isStalled() bool {
 	since := g.saving.Load()
 	return since != 0 && time.Since(time.Unix(0, since)) > stalled

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// exportBytes is about how much a page of a backup has.
+	// exportBytes is the approximate size of a backup's page.
 	exportBytes = 256 << 10
-	// copyTime is how long a revision is spared from compaction after a backup has read a page of it.
+	// copyTime is how long a revision is protected from compaction after a backup has read a page of it.
 	copyTime = time.Minute
-	// maxCopies bounds the revisions of a shard that are spared.
+	// maxCopies bounds the protected revisions of a shard.
 	maxCopies = 64
 )
 
-// Export returns a page of a namespace for a backup: the keys from one on, as of a revision, or as of now if that is 0. It
-// says which revision that is, and all further pages ask for the same. Unless the leader changes, it is not compacted
-// while pages are read. Otherwise the error may have the code client.CodeLapsed.
+// Export returns a page of a namespace for a backup: the keys starting at from, at a revision (0: the current one). The page
+// names its revision, which the caller passes for all further pages. The leader does not compact that revision while pages are
+// read. After a change of leader the error may have the code client.CodeLapsed.
 func (lg *Logs) Export(ctx context.Context, ns string, from []byte, revision int64) (page mvcc.RangeResult, err error) {
 	b, err := lg.request(ctx, "back up", ns, wire.LogExport, append(appendNumbers(nil, revision), from...))
 	if err != nil {
@@ -32,8 +32,8 @@ func (lg *Logs) Export(ctx context.Context, ns string, from []byte, revision int
 	return mvcc.DecodeRangeResult(b)
 }
 
-// Expiry returns when the keys of a lease expire, at the latest. It is the zero time for the lease of a lock or of a session of
-// ZooKeeper, whose keys belong to a program that runs, and for one that has ended.
+// Expiry returns the latest time at which the keys of a lease expire. It returns the zero time if the lease has ended, or
+// belongs to a lock or a ZooKeeper session, whose keys last only as long as their program.
 func (lg *Logs) Expiry(ctx context.Context, ns string, lease int64) (time.Time, error) {
 	_, left, keys, err := lg.TimeToLive(ctx, ns, lease)
 	if errors.Is(err, mvcc.ErrLeaseNotFound) || slices.ContainsFunc(keys, func(key []byte) bool { return namesLease(key, lease) }) {
@@ -57,7 +57,7 @@ func (g *group) export(ns string, body []byte) wire.LogReply {
 	return wire.LogReply{Body: page.AppendTo(nil)}
 }
 
-// Guards returns the guards of a namespace whose prefixes are above after, and whether there are more.
+// Guards returns a page of a namespace's guards, with prefixes greater than after, and whether there are more.
 func (lg *Logs) Guards(ctx context.Context, ns string, after []byte) (list []mvcc.Guard, more bool, err error) {
 	b, err := lg.request(ctx, "back up", ns, wire.LogGuards, after)
 	if err != nil {
@@ -83,7 +83,7 @@ func (g *group) guards(ns string, after []byte) wire.LogReply {
 	return wire.LogReply{Body: page.AppendTo(nil)}
 }
 
-// copies are the revisions that backups are reading, with the times until which they are spared from compaction.
+// copies holds the revisions that backups are reading, and until when each is protected from compaction.
 type copies struct {
 	mu    sync.Mutex
 	until map[copyOf]time.Time
@@ -106,7 +106,7 @@ func (c *copies) note(ns string, revision int64, now time.Time) {
 	}
 }
 
-// oldest returns the oldest revision of a namespace that is spared, or the highest number if none is.
+// oldest returns the oldest protected revision of a namespace, or math.MaxInt64.
 func (c *copies) oldest(ns string, now time.Time) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

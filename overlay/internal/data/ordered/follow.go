@@ -19,14 +19,14 @@ import (
 const (
 	// followWait is how long a member waits for changes before it answers that there are none.
 	followWait = 10 * time.Second
-	// touchEvery is how often both sides of such a wait look whether a link that they depend on is cut.
+	// touchEvery is how often both sides of such a long poll check for a cut link.
 	touchEvery = time.Second
-	// followEvents is how many events one answer has, about: revisions stay whole.
+	// followEvents is the approximate number of events in a reply. A revision is never split.
 	followEvents = 1000
 )
 
-// follower reads the changes of a namespace from any member, a page at a time. Since it asks from a revision on, it may change
-// members at any time: each has the same changes in the same order. A member that has no changes answers after followWait.
+// follower reads the changes of a namespace from any member, by long polls. It asks by revision, and all members have the same
+// changes in the same order, so it can switch members at any time.
 type follower struct {
 	logs   *Logs
 	ns     string
@@ -94,7 +94,7 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 		}
 		if len(events) == 0 && f.lags(ctx, next) {
 			again, cancel := context.WithTimeout(ctx, time.Second)
-			events, next, err = f.ask(again, c) // the change may have come just then
+			events, next, err = f.ask(again, c) // the change may have arrived just now
 			cancel()
 			if err != nil || len(events) == 0 {
 				tried[f.at] = true
@@ -106,8 +106,8 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 	}
 }
 
-// lags reports whether the member that had no changes before the revision next lacks some that the leader has, as when its
-// disk stands still.
+// lags reports whether the leader has reached revision next. If so, a member that had no changes is behind, perhaps because its
+// disk is stalled.
 func (f *follower) lags(ctx context.Context, next int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -115,10 +115,10 @@ func (f *follower) lags(ctx context.Context, next int64) bool {
 	return err == nil && s.Revision >= next
 }
 
-// followRetryPause is the pause after no member has answered.
+// followRetryPause is the backoff after no member has answered.
 const followRetryPause = 50 * time.Millisecond
 
-// ended returns the error of a Next that stops: ErrClosed after Close, or else that of the caller's context, or else err.
+// ended returns the error of a Next that stops: ErrClosed after Close, else the error of ctx, else err.
 func (f *follower) ended(ctx context.Context, err error) error {
 	if f.ctx.Err() != nil {
 		return client.ErrClosed
@@ -129,7 +129,7 @@ func (f *follower) ended(ctx context.Context, err error) error {
 	return err
 }
 
-// ask asks the member that is followed for changes, and returns the revision to ask from next.
+// ask polls the current member for changes. It also returns the revision to ask for next.
 func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64, error) {
 	body, err := f.logs.poll(ctx, f.at, f.shard, c, wire.LogRequest{Body: appendNumbers(appendName(nil, f.ns), f.from)})
 	if err != nil {
@@ -143,7 +143,7 @@ func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64
 	return events, next, err
 }
 
-// poll asks a member for what it answers when something has happened, or after followWait.
+// poll makes a long poll: the member answers when something has happened, or after followWait.
 func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c store.Config, req wire.LogRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
 	defer cancel()
@@ -173,8 +173,8 @@ func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c st
 	return nil, errMoved
 }
 
-// cancelIfCut ends a long call to a member if the ring suspects the peer to which the call was sent, and that peer answers no
-// ping. It returns when the call ends.
+// cancelIfCut cancels a long poll if the ring suspects its first hop, and that peer answers no ping. It returns when the poll
+// ends.
 func (lg *Logs) cancelIfCut(ctx context.Context, cancel context.CancelFunc, at store.Voter) {
 	first := cmp.Or(lg.routes.via(at.Peer), at.Peer)
 	for mesh.Sleep(ctx, touchEvery) {
@@ -189,8 +189,8 @@ func (lg *Logs) cancelIfCut(ctx context.Context, cancel context.CancelFunc, at s
 	}
 }
 
-// await waits for news, and reports whether some came. It gives up at the time end, or earlier if this member is out of touch with
-// the leader: then no news would come, and the caller does better to ask the leader what it has missed.
+// await waits for a signal on news, and reports whether one came. It gives up at end, or earlier if this member has lost
+// contact with the leader, since no changes would arrive then.
 func (g *group) await(ctx context.Context, news <-chan struct{}, end time.Time) bool {
 	for time.Now().Before(end) {
 		select {
@@ -222,8 +222,8 @@ func (lg *Logs) ServeFollow(ctx context.Context, req *rpc.Request) ([]byte, erro
 	return wire.AppendLogReply(nil, &r), nil
 }
 
-// follow answers a follower at this member: with changes as soon as there are some, or with none after followWait. A request
-// of Op LogTurn waits for the turn of a lock instead.
+// follow answers a long poll: with changes as soon as there are some, or with none after followWait. A LogTurn request waits
+// for a lock instead.
 func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req *wire.LogRequest) wire.LogReply {
 	c := lg.replica.Shards.Config(id)
 	if c.Epoch > epoch || !c.IsVoter(lg.mesh.Self) || req.Member != lg.mesh.Self.Incarnation {
@@ -251,7 +251,7 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 	}
 }
 
-// changes returns changes from a revision on, the revision behind them, and a channel that is closed when there are more.
+// changes returns changes starting at revision from, the next revision, and a channel that is closed when there are more.
 func (g *group) changes(ns string, from int64) (events []mvcc.Event, next int64, news <-chan struct{}, err error) {
 	g.state.RLock()
 	defer g.state.RUnlock()

@@ -13,9 +13,8 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// Longest returns which of the survivors of a shard has the log that ends last. It has each entry that a
-// majority had, if one of them has it. So the shard goes on from there when it is forced. All survivors have
-// to answer.
+// Longest returns the survivor with the most up-to-date log, from which a forced recovery continues. It has every committed
+// entry that any survivor has. All survivors must answer.
 func (lg *Logs) Longest(ctx context.Context, id store.ShardID, c store.Config, survivors []store.Voter) (best store.Voter, err error) {
 	var term, index int64 = -1, -1
 	for _, v := range survivors {
@@ -43,12 +42,12 @@ func (lg *Logs) Longest(ctx context.Context, id store.ShardID, c store.Config, s
 	return best, nil
 }
 
-// forceJump is by how many revisions namespaces step forward when a shard goes on by force.
+// forceJump is how many revisions all namespaces skip in a forced recovery.
 const forceJump = 1 << 32
 
-// force has the log go on at the one member from which its shard was forced to go on. The members that are lost may have told
-// callers of changes that are lost with them. So all namespaces jump forward, right behind the last entry that is known to be
-// committed: no revision comes again with another change.
+// force restarts the log at the member that a forced recovery continues from. The lost members may have acknowledged changes
+// that are lost with them. So all namespaces skip forceJump revisions, right after the last entry that is known to be
+// committed, and no revision is ever used for two changes.
 func (g *group) force(ctx context.Context, c store.Config, s raftlog.Saved, applied uint64) (raftlog.Saved, error) {
 	jump := mvcc.Command{Jump: forceJump}
 	s, err := raftlog.Force(c, s, applied, jump.AppendTo(make([]byte, 8)))
@@ -64,7 +63,8 @@ func (g *group) force(ctx context.Context, c store.Config, s raftlog.Saved, appl
 	return s, g.storage.write(ctx, writes)
 }
 
-// reopenForced has open call force. The commit index has to be on disk before that, as force puts the jump behind it.
+// reopenForced reopens the group, so that open calls force. It saves the commit index first, since force puts the jump after
+// it.
 func (g *group) reopenForced() error {
 	ctx := g.logs.mesh.Ctx
 	h := g.log.Head() // with the latest commit index
@@ -78,7 +78,7 @@ func (g *group) reopenForced() error {
 	return g.open(ctx)
 }
 
-// end tells where this member's log ends.
+// end answers LogEnd with the term and index of this member's last entry.
 func (g *group) end(ctx context.Context) wire.LogReply {
 	to := make(chan wire.LogReply, 1)
 	g.do(func() {

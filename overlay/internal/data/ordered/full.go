@@ -14,17 +14,17 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// A write to an ordered namespace needs a majority of voters with room, as one to a plain key does. The leader decides that
-// before it proposes the write. Every replica applies what is committed, whatever its quota says, so replicas never differ.
+// A write needs a majority of voters with free space. The leader checks that before it proposes the write. Every replica
+// applies what is committed, even beyond its quota, so replicas never diverge.
 
 // shortage names the voters that lack room for a write.
 type shortage struct {
 	disk, quota []store.Voter
-	refuses     bool // too few others are left
+	refuses     bool // the others are no majority
 }
 
-// shortage returns who lacks room for a write that takes toDisk bytes on a disk, and toQuota bytes of a quota. It goes by what
-// is known, and asks voters in the background whose answers are old.
+// shortage returns the voters that lack toDisk bytes on disk, or toQuota bytes of quota. It uses cached reports, and refreshes
+// old ones in the background.
 func (lg *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortage) {
 	able := 0
 	for _, v := range voters {
@@ -44,8 +44,8 @@ func (lg *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortag
 
 func (s shortage) any() bool { return len(s.disk)+len(s.quota) > 0 }
 
-// admit decides whether the leader may propose a command. The error is mvcc.ErrNoSpace if too few voters have room for it, and
-// raftlog.ErrBusy if this member is handing the lead to one with a better disk.
+// admit decides whether the leader may propose a command. It returns mvcc.ErrNoSpace if too few voters have room, and
+// raftlog.ErrBusy if this member is transferring the lead to one with more free space.
 func (g *group) admit(ctx context.Context, c *mvcc.Command) error {
 	lg, adds := g.logs, growth(c, nil)
 	own := lg.ownRoom()
@@ -73,7 +73,7 @@ func (g *group) admit(ctx context.Context, c *mvcc.Command) error {
 	return nil
 }
 
-// netGrowth is growth less the values that the command replaces.
+// netGrowth is growth minus the values that the command replaces.
 func (g *group) netGrowth(c *mvcc.Command) int64 {
 	g.state.RLock()
 	defer g.state.RUnlock()
@@ -89,9 +89,9 @@ func (g *group) netGrowth(c *mvcc.Command) int64 {
 	})
 }
 
-// isRepeated reports whether a command was carried out before. Its first attempt may be what took the last room, and the
-// caller must get that answer and no refusal. The attempt may still be in the log, so isRepeated waits up to roomWait for the
-// entries that are there.
+// isRepeated reports whether a command was applied before. Its first attempt may have used the last space, and the retry must
+// get that result, not a refusal. The attempt may still be unapplied, so isRepeated waits up to roomWait for the entries in the
+// log.
 func (g *group) isRepeated(ctx context.Context, id mvcc.RequestID) bool {
 	ctx, cancel := context.WithTimeout(ctx, roomWait)
 	defer cancel()
@@ -119,7 +119,7 @@ func (g *group) isRepeated(ctx context.Context, id mvcc.RequestID) bool {
 	}
 }
 
-// yields has the loop call yield, and reports whether the lead is on its way to another member.
+// yields runs yield in the loop, and reports whether this member has lost the lead or is transferring it.
 func (g *group) yields(ctx context.Context) bool {
 	handing := make(chan bool, 1)
 	g.do(func() {
@@ -138,8 +138,8 @@ func (g *group) yields(ctx context.Context) bool {
 	}
 }
 
-// yield hands the lead over if this member's disk is full and that of another voter is better. A leader applies only what its
-// own disk has, so the namespace would stop when the last bytes here are gone.
+// yield transfers the lead if this member's disk is full and another voter's ranks higher. A leader applies only what its own
+// disk has, so the namespace would stop when this disk takes nothing more.
 func (g *group) yield() error {
 	if !g.transferring.IsZero() || g.logs.ownRoom().Disk > 0 {
 		return nil
@@ -147,17 +147,17 @@ func (g *group) yield() error {
 	c := g.log.Config()
 	for _, v := range g.log.Holds(g.applied()) {
 		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isReachable(v) && g.logs.compareDisk(v) > 0 {
-			g.transferring = time.Now() // handOver gives it up if nobody takes over in time
+			g.transferring = time.Now() // handOver aborts the transfer if it takes too long
 			return g.log.Transfer(v)
 		}
 	}
 	return nil
 }
 
-// compareDisk returns a positive number if a voter has told lately that its disk is fitter than this peer's, a negative one if
-// it is less fit or has yet to tell, and else 0.
+// compareDisk compares the diskRank of a voter with this peer's. The result is positive if the voter's is higher, and negative
+// if it is lower or there is no recent report.
 func (lg *Logs) compareDisk(v store.Voter) int {
-	lg.roomOf(v, roomEvery) // so that the answer is renewed before it is too old
+	lg.roomOf(v, roomEvery) // refreshes the report before it is too old
 	r, asking := lg.roomOf(v, 2*roomEvery)
 	if asking != nil {
 		return -1
@@ -168,7 +168,7 @@ func (lg *Logs) compareDisk(v store.Voter) int {
 // diskFix is the advice after an error that names peers with full disks.
 const diskFix = "free some space on the disks of these peers (peer peers shows how much is free)"
 
-// names returns the names of some voters, for people.
+// names joins the display names of voters.
 func (lg *Logs) names(voters []store.Voter) string {
 	all := make([]string, len(voters))
 	for i, v := range voters {
@@ -177,8 +177,8 @@ func (lg *Logs) names(voters []store.Voter) string {
 	return mesh.JoinNames(all)
 }
 
-// noRoom returns the error for users of a command that the leader has refused for want of room. It names the peers that are
-// full, which the leader's answer does not.
+// noRoom returns the user's error for a command that the leader refused for lack of space. It names the full peers, which the
+// leader's reply does not.
 func (lg *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) error {
 	voters, adds := lg.replica.Shards.Config(id).Voters, growth(c, nil)
 	lg.refreshRooms(ctx, voters, roomFresh)
@@ -197,8 +197,8 @@ func (lg *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) e
 	return e
 }
 
-// checkRoomForCopy returns an error if a copy of a shard's state does not fit. A member is not held to its quota, since it has
-// to keep up with the log.
+// checkRoomForCopy returns an error if a snapshot does not fit. A member may exceed its quota, since it must keep up with the
+// log.
 func (g *group) checkRoomForCopy(size int64) error {
 	r := g.logs.measureRoom()
 	if size > r.Disk && (size > smallState || !r.writes) || size > r.Quota && !g.isMember() {
@@ -207,7 +207,8 @@ func (g *group) checkRoomForCopy(size int64) error {
 	return nil
 }
 
-// chargeCopy counts the bytes of a copy that this peer makes before it is a member. The machine's own figure replaces them.
+// chargeCopy charges the quota for a snapshot that this peer copies before it is a member. The state machine's own size
+// replaces the figure later.
 func (g *group) chargeCopy(bytes int64) {
 	if !g.isMember() {
 		g.storage.disk.Charge(g.id, bytes)
@@ -216,7 +217,7 @@ func (g *group) chargeCopy(bytes int64) {
 
 func (g *group) isMember() bool { return g.logs.replica.Shards.Config(g.id).IsMember(g.logs.mesh.Self) }
 
-// chargeIdle counts the keys of a log that has no group yet. s has read the head.
+// chargeIdle charges the quota for a log that has no group yet. s must have read the head.
 func (lg *Logs) chargeIdle(s *storage) error {
 	size, err := mvcc.PeekSize(machineStorage{s.disk, s.shard, s.gen})
 	lg.mu.Lock()

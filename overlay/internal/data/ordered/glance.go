@@ -15,14 +15,14 @@ import (
 type Glance struct {
 	Shard   store.ShardID
 	Leader  chord.PeerID // "": this peer knows of none
-	Used    bool         // it has a namespace
-	Copying bool         // it copies the state of another member
-	Paused  bool         // its disk has failed
-	// Copies and LeaderChanges count since the peer began.
+	Used    bool         // the log has a namespace
+	Copying bool         // this replica is copying a snapshot
+	Paused  bool         // this replica's disk has failed
+	// Copies and LeaderChanges count since the peer started.
 	Copies, LeaderChanges uint64
 }
 
-// Glance returns the logs that run at this peer, by their shards. It begins none, and waits for nothing.
+// Glance describes the logs that run at this peer, sorted by shard. It starts none, and does not block.
 func (lg *Logs) Glance() []Glance {
 	groups := lg.running()
 	all := make([]Glance, len(groups))
@@ -39,7 +39,7 @@ func (lg *Logs) Glance() []Glance {
 	return all
 }
 
-// running returns the groups that have begun, by their shards.
+// running returns the started groups, sorted by shard.
 func (lg *Logs) running() []*group {
 	lg.mu.Lock()
 	groups := slices.Collect(maps.Values(lg.groups))
@@ -48,7 +48,7 @@ func (lg *Logs) running() []*group {
 	return groups
 }
 
-// Local is an ordered namespace as this peer's replica has it, which may be behind.
+// Local is this peer's replica of an ordered namespace. It may be stale.
 type Local struct {
 	Name   string
 	Shard  store.ShardID

@@ -18,34 +18,34 @@ import (
 )
 
 const (
-	// tickEvery is the time between two heartbeats while some member lacks entries. After that calmTicks more follow, which
-	// tell the members what is committed. Then an idle leader is silent.
+	// tickEvery is the heartbeat interval while a member lacks entries. calmTicks more heartbeats then spread the commit index.
+	// After that an idle leader is silent.
 	tickEvery = 100 * time.Millisecond
 	calmTicks = 3
-	// awayEvery takes the place of tickEvery if the members that lack entries are not in the ring.
+	// awayEvery replaces tickEvery if the lagging members are not in the ring.
 	awayEvery = time.Second
-	// saveAfter is how long changes of the machine wait for a write of the log that takes them along. They are in no danger:
-	// after a crash the entries are applied again.
+	// saveAfter is how long the state machine's changes wait to share a write with the log. A crash loses nothing, since the
+	// entries are applied again.
 	saveAfter = 50 * time.Millisecond
 	// saveBytes bounds the changes that wait, in bytes.
 	saveBytes = 256 << 10
-	// reopenAfter is the pause before a group begins anew whose disk failed. It doubles up to maxReopenAfter while the group
-	// fails again within that time, since each attempt reads the whole log.
+	// reopenAfter is the backoff before a group reopens after a disk failure. It doubles up to maxReopenAfter while the group
+	// keeps failing, since each attempt reads the whole log.
 	reopenAfter    = time.Second
 	maxReopenAfter = 10 * time.Second
-	// maxEntry bounds a command, in bytes: an entry has to fit into one write of the disk.
+	// maxEntry bounds a command, in bytes: an entry must fit into one batch of the disk.
 	maxEntry = maxBatch - 31<<10
-	// maxInbox bounds the Raft messages that wait for the loop. More are dropped, and sent again.
+	// maxInbox bounds the Raft messages that wait for the loop. More are dropped, and Raft resends them.
 	maxInbox = 4096
-	// maxWaiting bounds the callers that wait for an entry, and by that the entries that are not applied yet.
+	// maxWaiting bounds the callers that wait for an entry, and so the unapplied entries.
 	maxWaiting = slots / 4
 )
 
-// group is this peer's part in the log of one shard. Its loop, the method run, is the only goroutine that touches the log and
-// writes to the disk. Other goroutines hand it functions by do, and read the machine under the lock state.
+// group is this peer's replica of one shard's Raft log. Its loop, run, is the only goroutine that touches the log and writes to
+// the disk. Other goroutines pass it functions with do, and read the state machine under the state lock.
 //
-// A group begins when this peer becomes a member of the shard, and ends with the peer. When the shard has moved on to others,
-// the group stays with an empty log, since this peer may become a member again.
+// A group starts when this peer becomes a member of the shard, and ends with the peer. If the shard moves away, the group stays
+// with an empty log, since this peer may become a member again.
 type group struct {
 	logs    *Logs
 	id      store.ShardID
@@ -55,105 +55,105 @@ type group struct {
 	inbox []func() // to be called by the loop, in order
 	wake  chan struct{}
 
-	// state guards the fields below, but for what has a lock of its own. Only the loop changes the machine.
+	// state guards machine and news. Only the loop changes them.
 	state   sync.RWMutex
 	machine *mvcc.Machine // nil until the disk was read
 	news    chan struct{} // closed, and replaced, when entries have changed keys
-	turns   turns         // who waits until a lock's key is deleted; has its own lock
+	turns   turns         // waiters of locks; has its own lock
 	copies  copies        // revisions that backups read; has its own lock
-	health  health        // how this replica is; has its own lock
-	callers callers       // by which peers requests come; has its own lock
+	health  health        // has its own lock
+	callers callers       // has its own lock
 
 	// The loop writes these, and any goroutine reads them.
 	leader atomic.Pointer[store.Voter] // nil: not known
 	leads  atomic.Bool                 // whether this member is the leader
 	epoch  atomic.Uint64               // the highest epoch that an applied marker names, see wantsMarker
-	saving atomic.Int64                // when the oldest write under way began, in Unix nanoseconds; 0: there is none
+	saving atomic.Int64                // when the oldest write in flight began, in Unix nanoseconds; 0: there is none
 
-	// electing is set by the one goroutine that is in elect. It owns the two fields below.
+	// electing is set by the goroutine that runs elect, which owns the two fields below.
 	electing   atomic.Bool
-	campaigned time.Time     // when this member last stood for election
-	patience   time.Duration // how long a leader may take to say that it is alive, see aliveTime
+	campaigned time.Time     // when this member last campaigned
+	patience   time.Duration // the current timeout for a leader, see aliveTime
 
 	// All fields from here on belong to the loop.
 
-	log     *raftlog.Group // nil while the group fails, or is set aside
+	log     *raftlog.Group // nil after a failure, and while aside is set
 	reopen  time.Time      // when to read the disk again after a failure
-	failing time.Duration  // the pause before reopen
-	damaged bool           // something on disk is, and refill has to see to it
+	failing time.Duration  // the current backoff before reopen
+	damaged bool           // the disk has damaged data, which refill must replace
 	renewed time.Time      // when copyOther last began
 	told    store.Config   // the newest configuration that learn was given
 
-	// While aside is set, this peer is no member, and copying fills the disk with a copy of the shard's state. See prepare.go.
+	// While aside is set, this peer is not a member, and copying writes a snapshot to the disk. See prepare.go.
 	aside   bool
 	copying *prepared
 
-	waiting map[uint64]chan<- answer // the callers of entries that are not applied yet, by the tags of the entries
+	waiting map[uint64]chan<- answer // the callers of unapplied entries, by tag
 	tag     uint64                   // of the last entry that was proposed
 	// proposed has the entries that proposeAll is about to append to the log. Their callers are in waiting.
 	proposed [][]byte
-	deferred []proposal // to be proposed with the next command, see deferProposal
+	deferred []proposal // proposed with the next command, see deferProposal
 	reads    reads
-	leases   leases // of a leader
-	ages     ages   // of leases, at each member
+	leases   leases // only at a leader
+	ages     ages   // at every member
 
-	// Writing: what waits for the next write, what is on its way, and what the disk has.
-	head    *raftlog.Head // has a newer term or commit index than the disk; nil: nothing waits
-	unsaved time.Time     // since when the head or the machine waits; zero: neither does
-	pending []*pending    // in the order in which they were queued
-	saved   uint64        // the index up to which the state on disk has applied entries
+	// Writing to disk.
+	head    *raftlog.Head // an unsaved head with a newer term or commit index; nil: none
+	unsaved time.Time     // since when the head or the state machine has unsaved changes; zero: none
+	pending []*pending    // writes in flight, oldest first
+	saved   uint64        // the applied index of the state on disk
 
-	// What a leader does by the clock.
-	candidate    bool          // it has stood for election since it led last
-	chosen       time.Time     // when the leader before handed over to it; zero: it was elected, or does not lead
-	wanted       chord.PeerID  // the peer by which most requests come, see follow; "": there is none
+	// Leadership.
+	candidate    bool          // this member has campaigned since it last led
+	chosen       time.Time     // when it last got the lead by a transfer; zero: by an election
+	wanted       chord.PeerID  // the peer that sends most requests, see followCallers; "": none
 	wantedAt     time.Time     // when wanted was set
-	followed     time.Time     // when follow last tried to hand over to it
-	ticked       time.Time     // when it last sent heartbeats
-	ticks        int           // how many more to send even if no member lags
-	marker       uint64        // the epoch of the last marker that it proposed
-	resigned     uint64        // the epoch of the last move in which it tried to hand over
-	looked       time.Time     // when it last compared its disk with those of others,
-	late         *pending      // and the write that others had finished before it then; nil: none
-	transferring time.Time     // since when it hands over to another member; zero: it does not
-	ensured      time.Time     // when this member last saw to it that there is a leader,
-	ensurePause  time.Duration // and the pause until it does so again; 0: it need not
+	followed     time.Time     // when followCallers last tried a transfer
+	ticked       time.Time     // when the last heartbeats were sent
+	ticks        int           // heartbeats still to send even if no member lags
+	marker       uint64        // epoch of the last marker that this leader proposed
+	resigned     uint64        // epoch of the last move for which it tried to resign
+	looked       time.Time     // when handOver last compared this disk with the others
+	late         *pending      // the write that another member had finished first at that time; nil: none
+	transferring time.Time     // when the transfer of the lead began; zero: none is under way
+	ensured      time.Time     // when ensureLeader last acted
+	ensurePause  time.Duration // its backoff; 0: it has nothing to do
 
 	// Cutting the log, and compacting the namespaces.
-	bytes     uint64   // about what the entries in the log take
+	bytes     uint64   // approximate size of the entries in the log
 	large     []uint64 // indexes of entries whose slots are emptied when they leave the log, see note
 	history   history
-	written   uint64    // bytes of all commands that were applied since the group began
-	garbage   bool      // Machine.Collect may find something
-	collected time.Time // when it was last called
+	written   uint64    // bytes of all commands applied since the group started
+	garbage   bool      // Machine.Collect may have work
+	collected time.Time // when Collect last ran
 
-	// Copying another replica's state, because the log of the leader begins too late for this one.
-	fetching *fetching // the copy that is being made; nil: none is
-	copied   *copied   // the one that is whole, until the log goes on behind it
+	// Snapshots, see copy.go.
+	fetching *fetching // the one being copied; nil: none
+	copied   *copied   // the one that is complete, until it is installed
 
-	backlog backlog // entries that have left the log, for others that copy this replica's state
+	backlog backlog // entries cut from the log, for replicas that copy from this one
 }
 
-// answer is what the caller of propose gets: the result of its entry, or the reason why there may be none.
+// answer is the result of a proposed entry, or an error if the outcome is unknown.
 type answer struct {
 	result mvcc.Result
 	err    error
 }
 
-// errMoved fails callers when this member leads no more. Their entries may be lost, or still be committed by the next leader.
-// So they ask that one with the same RequestID, which has a command count once.
+// errMoved tells callers that this member no longer leads. Their entries may be lost, or committed by the next leader. They
+// retry there with the same RequestID, so a command takes effect once.
 var errMoved = errors.New("the leader of the log has changed")
 
 func newGroup(lg *Logs, id store.ShardID) *group {
 	return &group{
 		logs: lg, id: id, storage: storage{disk: lg.replica.Disk, shard: id}, wake: make(chan struct{}, 1), news: make(chan struct{}),
 		waiting: make(map[uint64]chan<- answer), leases: newLeases(),
-		tag: rand.Uint64(), // entries that an earlier process has tagged may still be applied here
+		tag: rand.Uint64(), // entries tagged by an earlier process may still be applied here
 	}
 }
 
-// do has the loop call fn, after all that was handed over before. It does not wait. When the peer stops, fn may never be
-// called: who waits for it also waits for the peer's context.
+// do queues fn for the loop, and does not wait. If the peer stops, fn may never run, so a caller that waits for it must also
+// watch a context.
 func (g *group) do(fn func()) {
 	g.mu.Lock()
 	g.inbox = append(g.inbox, fn)
@@ -161,8 +161,8 @@ func (g *group) do(fn func()) {
 	mesh.Signal(g.wake)
 }
 
-// run is the loop. Each round calls the functions in the inbox, and then step does what follows from them. So entries and
-// messages that arrive together share a write. It ends with the context.
+// run is the loop. Each round calls the functions in the inbox, then step. So entries and messages that arrive together share a
+// write. It ends with ctx.
 func (g *group) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -197,12 +197,11 @@ func (g *group) run(ctx context.Context) {
 	}
 }
 
-// open makes the log and the machine from what is on disk. It is called at the start, after a failure, and when the shard has
-// gone on by force.
+// open loads the log and the state machine from disk: at the start, after a failure, and after a forced recovery.
 func (g *group) open(ctx context.Context) error {
 	if g.copying != nil {
 		select {
-		case <-g.copying.done: // it was begun before this peer became a member
+		case <-g.copying.done: // a snapshot begun before this peer became a member
 			g.copying = nil
 		case <-ctx.Done():
 			return ctx.Err()
@@ -220,9 +219,8 @@ func (g *group) open(ctx context.Context) error {
 	if !isWhole(saved) {
 		return fmt.Errorf("entries of the log are missing: %w", disk.ErrCorrupt)
 	}
-	// No state comes to the disk before a head, but for a copy of another replica's. So without a head there is at most the begin
-	// of a copy that was interrupted, and an empty machine must not find its keys. MustForget tells that the shard has gone on by
-	// force without this replica's entries.
+	// State without a head can only be an interrupted snapshot, whose keys an empty state machine must not see. MustForget
+	// means that a forced recovery has discarded this replica's entries.
 	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) {
 		saved = raftlog.Saved{}
 		if err := g.storage.drop(ctx, nil); err != nil {
@@ -250,7 +248,7 @@ func (g *group) open(ctx context.Context) error {
 	g.machine = m
 	close(g.news)
 	g.news = make(chan struct{})
-	g.turns.wakeAll() // the state may be a copy in which some keys are gone
+	g.turns.wakeAll() // the state may be a snapshot in which some keys are gone
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
 	g.storage.disk.Charge(g.id, m.Size())
@@ -261,10 +259,10 @@ func (g *group) open(ctx context.Context) error {
 	for _, e := range saved.Entries {
 		g.note(e)
 	}
-	return g.storage.dropOthers(ctx) // until here callers could read the machine before this one
+	return g.storage.dropOthers(ctx) // only now, since callers could still read the previous state machine
 }
 
-// config returns the newest configuration of the shard that is on disk. The log may go by no other: see raftlog.Group.Learn.
+// config returns the shard's newest configuration that is on disk. The log may use no other, see raftlog.Group.Learn.
 func (g *group) config() store.Config {
 	c := g.logs.replica.Shards.SavedConfig(g.id)
 	if g.told.Epoch > c.Epoch {
@@ -273,15 +271,15 @@ func (g *group) config() store.Config {
 	return c
 }
 
-// fail stops the group after an error of its disk or its log. After a pause the loop opens it again. Until then callers are
-// sent to other members.
+// fail stops the group after an error of its disk or log. The loop reopens it after a backoff. Until then callers are sent to
+// other members.
 func (g *group) fail(err error) {
 	g.logs.mesh.Log.Warn("pausing the log of a shard", "shard", g.id, "err", err)
 	if time.Since(g.reopen) > maxReopenAfter {
 		g.failing = reopenAfter
 	} else {
 		g.failing = min(max(2*g.failing, reopenAfter), maxReopenAfter)
-		g.damaged = g.damaged || isDamage(err) // it was no short fault of the disk
+		g.damaged = g.damaged || isDamage(err) // it failed again, so the fault is not transient
 	}
 	g.log, g.reopen = nil, time.Now().Add(g.failing)
 	g.noteLeader()
@@ -301,8 +299,7 @@ func (g *group) failAll(err error) {
 	g.reads.fail(err)
 }
 
-// learn has the group go by a newer configuration of the shard. It comes from configSaved, once for each configuration and in
-// their order.
+// learn applies a newer configuration of the shard. configSaved passes each configuration once, in order.
 func (g *group) learn(c store.Config) {
 	if c.Epoch > g.told.Epoch {
 		g.told = c
@@ -311,8 +308,8 @@ func (g *group) learn(c store.Config) {
 		if c.IsMember(g.logs.mesh.Self) {
 			g.aside = false
 		}
-		g.reopen = time.Now() // refill may wait for members that are none any more
-		return                // open goes by it
+		g.reopen = time.Now() // refill may be waiting for former members
+		return                // open reads the configuration
 	}
 	if err := g.settle(g.logs.mesh.Ctx, true); err != nil {
 		g.fail(err)
@@ -348,8 +345,8 @@ func (g *group) learn(c store.Config) {
 	}
 }
 
-// forget drops all that this peer has of the shard, and begins with an empty log. Either the shard has other members, or it
-// has gone on by force without the entries that are here.
+// forget drops this peer's data of the shard, and starts with an empty log. Either the shard has moved away, or a forced
+// recovery has discarded this replica's entries.
 func (g *group) forget() error {
 	ctx := g.logs.mesh.Ctx
 	g.abandon()
@@ -362,9 +359,8 @@ func (g *group) forget() error {
 	return g.open(ctx)
 }
 
-// step takes in which writes have ended, does what is due by the clock, and carries out what the log wants done. It waits for
-// the disk only if a batch is too large for one write, if the disk's queue is full, or if a copy takes the place of the
-// state.
+// step handles finished writes, timers, and the work of the log. It blocks on the disk only if a write needs several batches,
+// if the disk's queue is full, or to install a snapshot.
 func (g *group) step(ctx context.Context) error {
 	if err := g.settle(ctx, false); err != nil {
 		return err
@@ -399,7 +395,7 @@ func (g *group) step(ctx context.Context) error {
 		g.saveClock()
 	}
 	if g.isStateDue(saveAfter) {
-		if !g.logs.ownRoom().writes { // a write that fails would stop reads too, and the log has these changes
+		if !g.logs.ownRoom().writes { // a failed write would stop reads too, and the log has these changes
 			g.unsaved = time.Now()
 			return nil
 		}
@@ -410,7 +406,7 @@ func (g *group) step(ctx context.Context) error {
 	return g.compact(ctx)
 }
 
-// pause returns how long the loop may wait, if nobody wakes it, until step has something to do by the clock.
+// pause returns the time until step's next timer.
 func (g *group) pause() time.Duration {
 	next := time.Hour
 	if g.aside {

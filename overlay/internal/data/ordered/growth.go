@@ -10,8 +10,8 @@ import (
 // maxUpkeep bounds the key and the value of a put that counts as upkeep, in bytes.
 const maxUpkeep = 1 << 10
 
-// growth returns how many bytes a command may add, at most. replaced returns what the present value of a key counts for; with
-// nil, no key has one.
+// growth returns an upper bound of the bytes that a command adds. replaced returns the size of a key's present value. If it is
+// nil, all keys count as new.
 func growth(c *mvcc.Command, replaced func(key []byte) int64) int64 {
 	if c.Restore != nil {
 		return restoreGrowth(c.Restore, replaced)
@@ -32,7 +32,7 @@ func restoreGrowth(r *mvcc.Restore, replaced func(key []byte) int64) (sum int64)
 	return sum
 }
 
-// txnGrowth is growth for the list of a transaction that adds more.
+// txnGrowth is growth for the larger branch of a transaction.
 func txnGrowth(t *mvcc.Txn, replaced func(key []byte) int64) (most int64) {
 	for _, ops := range [2][]mvcc.Op{t.Then, t.Else} {
 		sum, deletes := int64(0), slices.ContainsFunc(ops, func(op mvcc.Op) bool { return op.Delete != nil })
@@ -53,11 +53,11 @@ func txnGrowth(t *mvcc.Txn, replaced func(key []byte) int64) (most int64) {
 	return most
 }
 
-// keySize returns what a key counts for, see mvcc.Machine.Size.
+// keySize returns the bytes that a key is charged, see mvcc.Machine.Size.
 func keySize(key, value []byte) int64 { return int64(len(key)+len(value)) + mvcc.KeyOverhead }
 
-// isUpkeep reports whether a put is taken without room, because users could not delete anything otherwise. deletes says that
-// its transaction also deletes a key.
+// isUpkeep reports whether a put is accepted even without space, because users need it to delete anything. deletes says whether
+// its branch also deletes a key.
 func isUpkeep(p *mvcc.Put, deletes bool) bool {
 	switch {
 	case len(p.Key)+len(p.Value) > maxUpkeep:

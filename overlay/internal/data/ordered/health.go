@@ -14,19 +14,19 @@ import (
 const (
 	// catchUpTime is how long a replica may take to apply what the leader had when it answered a probe.
 	catchUpTime = 500 * time.Millisecond
-	// probePause is for how long a probe that went well stays valid, for each log in use. So a peer makes at most 100 probes a
-	// second while all is well, however often it is asked.
+	// A successful probe stays valid for probePause times the number of logs in use. So a healthy peer makes at most 100 probes
+	// a second, however often it is asked.
 	probePause = 10 * time.Millisecond
-	// slowProbeValid is for how long a probe that went well stays valid if it took longer than callers wait, as between far peers.
+	// slowProbeValid is how long a successful probe stays valid if it took longer than callers wait, as between far peers.
 	slowProbeValid = 5 * time.Second
 )
 
-// health is what any goroutine may know about the state of a group.
+// health is the state of a group that any goroutine may read.
 type health struct {
 	// The loop writes these.
 	state         atomic.Uint32 // a wire.ReplicaState: copying, paused, or else whole
-	used          atomic.Bool   // whether the machine has had a namespace
-	copies        atomic.Uint64 // how many copies of another member's state have begun
+	used          atomic.Bool   // the state machine has had a namespace
+	copies        atomic.Uint64 // snapshot copies begun
 	leaderChanges atomic.Uint64
 	lastLeader    store.Voter // belongs to the loop
 
@@ -35,8 +35,8 @@ type health struct {
 	last    *probe // the newest one that has ended
 }
 
-// probe finds out whether a leader serves this peer, and whether this replica has the leader's entries. It has the time limit of
-// an ordinary call, whoever waits for it: with a shorter one it would take a far leader for a dead one, and cause an election.
+// probe checks that a leader serves this peer, and that this replica has the leader's entries. It always has the timeout of an
+// ordinary call. With a shorter one it would take a far leader for dead, and cause an election.
 type probe struct {
 	began  time.Time
 	served atomic.Bool   // a leader has answered the read
@@ -69,8 +69,8 @@ func (g *group) publishHealth() {
 	}
 }
 
-// Examine returns how the logs are of which this peer is a member. It reads through the leader of each log that has a namespace,
-// as a caller would, so a log without a leader holds an election. It returns when the context ends at the latest.
+// Examine reports the health of the logs of which this peer is a member. It reads through the leader of each log that has a
+// namespace, so a log without a leader holds an election. It returns at the latest when ctx ends.
 func (lg *Logs) Examine(ctx context.Context) []wire.LogReport {
 	var groups []*group
 	for id := range lg.replica.Shards.All() {
@@ -104,7 +104,7 @@ func (lg *Logs) Examine(ctx context.Context) []wire.LogReport {
 	return reports
 }
 
-// describe returns what this replica knows without asking others. ReplicaWhole means that it knows of nothing wrong.
+// describe reports what this replica knows without asking others. ReplicaWhole means that it knows of no fault.
 func (g *group) describe(ctx context.Context) wire.LogReport {
 	if !g.isOpen() { // the loop reads the disk before it calls the first function
 		opened := make(chan struct{})
@@ -131,7 +131,7 @@ func (g *group) describe(ctx context.Context) wire.LogReport {
 	return r
 }
 
-// startProbe returns the probe under way, or one that went well within the time valid, or else a new one.
+// startProbe returns the running probe, or a successful one younger than valid, or else a new one.
 func (g *group) startProbe(ns string, valid time.Duration) *probe {
 	h := &g.health
 	h.mu.Lock()
@@ -159,7 +159,7 @@ func (g *group) startProbe(ns string, valid time.Duration) *probe {
 	return p
 }
 
-// outcome waits for a probe, for a caller that began to wait at the given time.
+// outcome waits for a probe's result. began is when the caller started to wait.
 func (g *group) outcome(ctx context.Context, p *probe, began time.Time) wire.ReplicaState {
 	select {
 	case <-p.done:
@@ -180,8 +180,8 @@ func (g *group) outcome(ctx context.Context, p *probe, began time.Time) wire.Rep
 	}
 }
 
-// probe reads through the leader, asks it where its log ends, and waits until this replica has come as far. Leaders of earlier
-// releases answer both questions.
+// probe reads through the leader, asks for its last index, and waits until this replica has applied that. Leaders of earlier
+// releases answer both requests.
 func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaState {
 	lg := g.logs
 	present := 0
@@ -213,7 +213,7 @@ func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaStat
 	return wire.ReplicaWhole
 }
 
-// LastIndex asks a member of a shard for the index of the last entry in its log. ok is false if the member does not tell in time.
+// LastIndex asks a member for the index of its last entry. ok is false if the member does not answer in time.
 func (lg *Logs) LastIndex(ctx context.Context, id store.ShardID, member store.Voter) (index uint64, ok bool) {
 	r, err := lg.askOne(ctx, mesh.OpTimeout, member, id, lg.replica.Shards.Config(id), &wire.LogRequest{Op: wire.LogEnd})
 	if err != nil || r.Status != wire.LogOK {

@@ -9,8 +9,7 @@ import (
 // openTime bounds how long Held waits for a log that is being read from the disk.
 const openTime = time.Second
 
-// Held returns how many keys a shard has in ordered namespaces, as far as this peer has them, and the names of up to so many
-// namespaces, in order.
+// Held returns the number of ordered keys in this peer's replica of a shard, and the first names of its namespaces, sorted.
 func (lg *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
 	g := lg.usedGroup(id)
 	if g == nil {
@@ -37,7 +36,7 @@ func (lg *Logs) Held(id store.ShardID, names int) (keys int, some []string) {
 	return keys, some[:min(len(some), names)]
 }
 
-// usedGroup returns the group of a shard, and begins it if the disk has a log of the shard. It returns nil if there is neither.
+// usedGroup returns the group of a shard, and starts it if the shard has a log on disk. Otherwise it returns nil.
 func (lg *Logs) usedGroup(id store.ShardID) *group {
 	lg.mu.Lock()
 	g := lg.groups[id]

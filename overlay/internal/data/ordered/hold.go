@@ -14,19 +14,19 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// A backup holds what it has yet to read: some past revisions, and the plain keys to which ordered keys refer. The hold is in
-// the memory of all members of all logs. So it needs no room on a disk, it outlasts a change of leader, and it lapses by itself.
+// A hold protects what a backup has yet to read: past revisions, and the plain keys to which ordered keys refer. All members of
+// all logs keep it in memory. So it needs no disk space, survives a change of leader, and expires by itself.
 
 const (
 	// HoldTime is how long a hold lasts after it was renewed.
 	HoldTime = time.Minute
-	// maxHolds bounds the backups of which a peer keeps holds.
+	// maxHolds bounds the holds that a peer keeps.
 	maxHolds = 64
 	// holdTimeout is how long a member may take to confirm a hold.
 	holdTimeout = 3 * time.Second
 )
 
-// holds are those of the backups that are running, by their numbers.
+// holds has the holds of running backups, by the backup's number.
 type holds struct {
 	mu   sync.Mutex
 	list map[uint64]hold
@@ -34,11 +34,11 @@ type holds struct {
 
 type hold struct {
 	until     time.Time
-	revisions map[string]int64 // that are spared from compaction, by namespace
+	revisions map[string]int64 // protected from compaction, by namespace
 }
 
-// Hold begins or renews the hold of a backup at the members of some shards. revisions replaces what it has spared before. A
-// member that does not answer, or is of an older release, holds nothing: the backup finds out by checking what it has read.
+// Hold creates or renews a backup's hold at the members of shards. revisions replaces those of the previous call. A member that
+// does not answer, or runs an older release, holds nothing. The backup detects that by checking what it has read.
 func (lg *Logs) Hold(ctx context.Context, backup uint64, shards []store.ShardID, revisions map[string]int64) {
 	body := appendNumbers(nil, int64(backup), 1)
 	for _, ns := range slices.Sorted(maps.Keys(revisions)) {
@@ -71,8 +71,8 @@ func (lg *Logs) tellMembers(ctx context.Context, shards []store.ShardID, body []
 	all.Wait()
 }
 
-// BackedUp reports whether a backup may still need plain keys to which the namespace referred earlier. Whoever deletes such keys
-// first takes the reference away, and then asks. If the answer is false, no backup can have seen the reference.
+// BackedUp reports whether a backup may still need plain keys to which the namespace once referred. To delete such keys, first
+// remove the reference, then call BackedUp. If it returns false, no running backup has seen the reference.
 func (lg *Logs) BackedUp(ctx context.Context, ns string) (bool, error) {
 	if lg.holds.any(time.Now()) {
 		return true, nil
@@ -85,7 +85,7 @@ func (lg *Logs) BackedUp(ctx context.Context, ns string) (bool, error) {
 	return len(out) > 0, err
 }
 
-// serveBackup answers the requests about backups that any peer answers.
+// serveBackup answers the requests about backups that need no leader.
 func (lg *Logs) serveBackup(req *wire.LogRequest) wire.LogReply {
 	if req.Op == wire.LogRestores {
 		return wire.LogReply{}
@@ -121,12 +121,11 @@ func (h *holds) serve(body []byte, now time.Time) wire.LogReply {
 	return wire.LogReply{}
 }
 
-// lapse forgets the holds that were not renewed in time. The caller has the lock.
+// lapse drops expired holds. The caller holds the lock.
 func (h *holds) lapse(now time.Time) {
 	maps.DeleteFunc(h.list, func(_ uint64, one hold) bool { return now.After(one.until) })
 }
 
-// any reports whether there is a hold.
 func (h *holds) any(now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -142,7 +141,7 @@ func (h *holds) tell(now time.Time) wire.LogReply {
 	return wire.LogReply{}
 }
 
-// oldest returns the oldest revision of a namespace that is held, or the highest number if none is.
+// oldest returns the oldest held revision of a namespace, or math.MaxInt64.
 func (h *holds) oldest(ns string, now time.Time) int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()

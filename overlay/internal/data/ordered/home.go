@@ -13,7 +13,7 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// Home makes the state of a shard's log on the disk of a peer that does not run yet, from a backup.
+// Home restores a shard's state from a backup, on the disk of a stopped peer.
 type Home struct {
 	storage storage
 	machine *mvcc.Machine
@@ -21,8 +21,8 @@ type Home struct {
 	config  store.Config
 }
 
-// NewHome begins with a shard that has nothing, and will go on by a configuration. revision is the highest that a
-// namespace of it had in the backup: all that is restored comes later.
+// NewHome starts an empty shard that will run under configuration c. revision is the highest of the shard's namespaces in the
+// backup. All restored keys get later revisions.
 func NewHome(d *disk.Store, id store.ShardID, c store.Config, revision int64) (*Home, error) {
 	h := &Home{storage: storage{disk: d, shard: id}, term: uint64(c.Forces()) << 32, config: c}
 	var err error
@@ -37,7 +37,7 @@ func NewHome(d *disk.Store, id store.ShardID, c store.Config, revision int64) (*
 	return h, nil
 }
 
-// apply has the machine carry out the next entry of a log that nobody keeps.
+// apply applies a command as the next entry. No log is written.
 func (h *Home) apply(c mvcc.Command) (mvcc.Result, error) {
 	r, err := h.machine.Apply(h.machine.Applied()+1, max(h.term, 1), c.AppendTo(nil))
 	if err = errors.Join(err, r.Err); err != nil {
@@ -46,7 +46,7 @@ func (h *Home) apply(c mvcc.Command) (mvcc.Result, error) {
 	return r, nil
 }
 
-// do is apply for a command without an answer.
+// do is apply without the result.
 func (h *Home) do(c mvcc.Command) error {
 	_, err := h.apply(c)
 	return err
@@ -71,7 +71,7 @@ func (h *Home) Guard(ns string, guards []backupfmt.Key) error {
 	return nil
 }
 
-// Close writes the head of the log, which begins behind all that was restored.
+// Close writes the head of an empty log that starts after the restored state.
 func (h *Home) Close(ctx context.Context) error {
 	if err := h.do(mvcc.Command{Marker: h.config.Epoch}); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (h *Home) Close(ctx context.Context) error {
 	})
 }
 
-// save writes what the machine has changed, and the head if there is one.
+// save writes the state machine's changes, and the head if it is not nil.
 func (h *Home) save(ctx context.Context, head *raftlog.Head) error {
 	batch := h.machine.Unsaved()
 	writes := make([]disk.Write, 0, len(batch.Changes)+1)

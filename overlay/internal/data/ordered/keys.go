@@ -17,17 +17,17 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// This file has the calls on keys that programs and the command line make: it turns them into commands of package mvcc, and
-// their errors into those of package client. A version that callers see is the revision of the key's last change.
+// This file turns the client's calls on keys into mvcc commands, and mvcc errors into client errors. The version that callers
+// see is the key's mod revision.
 
-// Serves reports whether a key is in an ordered namespace, as far as this peer knows without asking. If it
-// does not know, calls on plain keys fail with kv.ErrOrdered.
+// Serves reports whether this peer knows, without asking others, that a key is in an ordered namespace. If the key is in one
+// that it does not know of yet, the plain call fails with kv.ErrOrdered.
 func (lg *Logs) Serves(ctx context.Context, key string) bool {
 	ns, _ := store.SplitKey(key)
 	return lg.kv.IsOrdered(ctx, ns)
 }
 
-// split returns the namespace and the name of a key that users may have in an ordered namespace.
+// split checks a user's key, and returns its namespace and its name.
 func split(key string) (ns, name string, err error) {
 	ns, name = store.SplitKey(key)
 	if err = mesh.CheckKey(ns, name); err == nil && name == "" {
@@ -93,8 +93,8 @@ func (lg *Logs) Delete(ctx context.Context, key string, opts ...client.PutOption
 	return lg.receipt(ctx, "delete", key, ns, t)
 }
 
-// putOptions completes the options of a write by the settings of the namespace. Each write is at a majority,
-// so other levels are refused.
+// putOptions fills in the options of a write from the namespace's settings. Every write goes to a majority, so other levels are
+// refused.
 func (lg *Logs) putOptions(ctx context.Context, ns string, o client.PutOptions, size int) (client.PutOptions, error) {
 	if o.W != "" && o.W != client.LevelQuorum {
 		return o, noLevels(string(o.W))
@@ -118,8 +118,8 @@ func noLevels(level string) error {
 	}
 }
 
-// receipt carries out a write, and says who keeps the key. A majority has synced it, but the log tells of none but the leader
-// which member that was. So the receipt names the leader alone.
+// receipt runs a write and returns its receipt. A majority has synced the write, but the log does not say which followers. So
+// the receipt names only the leader.
 func (lg *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (_ client.Receipt, err error) {
 	defer lg.kv.Metrics.End(verb, lg.kv.Metrics.Begin(), &err)
 	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Txn: &t})
@@ -136,7 +136,7 @@ func (lg *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (
 	lg.mu.Lock()
 	leader := lg.leaders[id]
 	lg.mu.Unlock()
-	if leader.Peer != "" { // the others that have it are not told
+	if leader.Peer != "" {
 		ack := client.Ack{Peer: lg.mesh.FormatID(leader.Peer), Synced: true}
 		if p, ok := lg.mesh.View().Peer(leader.Peer); ok && p.Name != mesh.ShortID(ack.Peer) {
 			ack.Name = p.Name
@@ -146,8 +146,7 @@ func (lg *Logs) receipt(ctx context.Context, verb, key, ns string, t mvcc.Txn) (
 	return out, nil
 }
 
-// Get does the work of Node.Get for a key of an ordered namespace. Level one reads any replica, which may be
-// behind.
+// Get does the work of Node.Get for a key of an ordered namespace. Level one reads any replica, which may be stale.
 func (lg *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (_ client.Record, err error) {
 	defer lg.kv.Metrics.End("get", lg.kv.Metrics.Begin(), &err)
 	ns, name, err := split(key)
@@ -168,13 +167,12 @@ func (lg *Logs) Get(ctx context.Context, key string, opts ...client.GetOption) (
 	return record(key, page.KVs[0]), nil
 }
 
-// record returns a key as callers see it.
+// record converts a key to the client's form.
 func record(key string, kv mvcc.KV) client.Record {
 	return client.Record{Key: key, Value: kv.Value, Version: strconv.FormatInt(kv.Mod, 10), Size: int64(len(kv.Value)), Replies: 1}
 }
 
-// List returns up to limit keys of an ordered namespace that begin with prefix and sort behind after. Both
-// are full keys.
+// List returns up to limit keys that begin with prefix and sort after after. Both arguments include the namespace.
 func (lg *Logs) List(ctx context.Context, ns, prefix, after string, limit int) (keys []string, err error) {
 	start := ns + "/"
 	r := mvcc.Range{Key: []byte{0}, End: []byte{0}, KeysOnly: true, Limit: int64(limit)}
@@ -299,7 +297,7 @@ func (lg *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err 
 	return done, nil
 }
 
-// condition adds the comparison that a condition stands for.
+// condition adds a client's condition to t, as a comparison.
 func condition(t *mvcc.Txn, key []byte, c client.Condition) error {
 	is := mvcc.Compare{Key: key, Target: mvcc.TargetCreate}
 	switch {

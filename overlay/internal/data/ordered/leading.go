@@ -9,8 +9,7 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// due does what a leader has to do by the clock: it sends heartbeats, hands over if its disk stalls, ends leases, compacts
-// namespaces, and begins reads.
+// due runs a leader's timers: heartbeats, transfers of the lead, lease expiry, compaction, and reads.
 func (g *group) due() error {
 	if !g.log.Leads() {
 		return nil
@@ -38,17 +37,16 @@ func (g *group) due() error {
 	return g.reads.begin(g.log)
 }
 
-// handOver has another member lead when this one's disk stalls. A leader applies only entries that its own disk has, so all
+// handOver transfers the lead when this member's disk stalls. A leader applies only entries that its own disk has, so all
 // callers would wait for that disk.
 //
-// It looks twice, a quarter of a second apart. If the same write is still under way the second time, and another member had
-// its entries on disk the first time already, that member takes over. Where all disks are as slow, nobody is that far ahead,
-// and the leader stays.
+// It checks twice, 250 ms apart. If the same write is still in flight, and another member had its entries on disk at the first
+// check, that member takes over. If all disks are equally slow, the leader stays.
 func (g *group) handOver() error {
 	switch {
 	case g.stallDue() > 0:
 		return nil
-	case !g.transferring.IsZero(): // nobody took over in time, and a log that is being handed over takes no entries
+	case !g.transferring.IsZero(): // abort a transfer that timed out, since it blocks proposals
 		g.transferring = time.Time{}
 		return g.log.Transfer(g.logs.mesh.Self)
 	}
@@ -62,8 +60,8 @@ func (g *group) handOver() error {
 	return g.log.Transfer(to)
 }
 
-// overtaken returns the oldest write under way that has entries, and a member that has them on disk already. It returns nil
-// if there is no such member in the ring.
+// overtaken returns the oldest write in flight that has entries, and a reachable member that has them on disk. It returns nil
+// if there is no such member.
 func (g *group) overtaken() (*pending, store.Voter) {
 	for _, p := range g.pending {
 		if len(p.saves) == 0 || len(p.saves[0].Entries) == 0 {
@@ -79,7 +77,7 @@ func (g *group) overtaken() (*pending, store.Voter) {
 	return nil, store.Voter{}
 }
 
-// stallDue returns after how long handOver has something to do.
+// stallDue returns the time until handOver must run.
 func (g *group) stallDue() time.Duration {
 	switch {
 	case !g.transferring.IsZero():
@@ -90,9 +88,8 @@ func (g *group) stallDue() time.Duration {
 	return stalled/2 - min(time.Since(g.pending[0].began), time.Since(g.looked))
 }
 
-// mostPending returns how many writes may be on their way to the disk. The loop takes no more work from the log beyond that.
-// A leader that hands over is an exception: the message that does it comes from the log as well, behind work that needs
-// writes.
+// mostPending returns how many writes may be in flight before the loop stops taking work from the log. The limit is higher
+// during a transfer of the lead, whose message is queued behind work that needs writes.
 func (g *group) mostPending() int {
 	if !g.transferring.IsZero() {
 		return 50 * maxPending
@@ -100,8 +97,8 @@ func (g *group) mostPending() int {
 	return maxPending
 }
 
-// lead does what a leader does as soon as it leads, or has worked: it proposes the marker of a configuration that needs one,
-// hands over if the shard moves away from it, and begins reads.
+// lead runs after each Work of a leader. It resigns if the shard moves away from this member, proposes a marker if the
+// configuration needs one, and starts reads.
 func (g *group) lead() error {
 	if !g.log.Leads() {
 		return nil
@@ -114,7 +111,7 @@ func (g *group) lead() error {
 		switch err := g.proposeOwn(mvcc.Command{Marker: c.Epoch}); {
 		case err == nil:
 			g.marker = c.Epoch
-		case errors.Is(err, raftlog.ErrBusy): // it hands over just now; heartbeats bring it here again
+		case errors.Is(err, raftlog.ErrBusy): // a transfer is under way; retry after the next heartbeat
 			g.ticks = calmTicks
 		default:
 			return err
@@ -123,21 +120,21 @@ func (g *group) lead() error {
 	return g.reads.begin(g.log)
 }
 
-// wantsMarker reports whether the log has yet to apply a marker, an entry that names the epoch of a configuration. Joint
-// configurations need one: when it is committed, a majority of the new voters has all entries, and the shard may settle on
-// them. A shard that goes on by force needs one too, as then its survivor leads and has applied what it found in the log.
+// wantsMarker reports whether the configuration still needs a marker, an entry that names its epoch. Once the marker of a joint
+// configuration is committed, a majority of the new voters has all entries, and the move can complete. After a forced recovery
+// the marker shows that the survivor leads, and has applied its log.
 func (g *group) wantsMarker(c store.Config) bool {
 	marked := g.epoch.Load()
 	return marked < c.Epoch && (!c.Stable() || (store.Config{Epoch: marked}).Forces() < c.Forces())
 }
 
-// The pauses between two attempts of stand. They double from the first to the last.
+// The backoff of ensureLeader doubles between these bounds.
 const (
 	minEnsurePause = 200 * time.Millisecond
 	maxEnsurePause = 5 * time.Second
 )
 
-// ensureLeader sees to it that there is a leader although nobody uses the log: without one it gets no marker, and no lease ends.
+// ensureLeader starts an election in an idle log that needs a leader, to write a marker or to expire leases.
 func (g *group) ensureLeader() {
 	c := g.log.Config()
 	if !c.IsMember(g.logs.mesh.Self) || !g.wantsMarker(c) && (g.leader.Load() != nil || !g.mayHoldLeases()) {
@@ -156,15 +153,14 @@ func (g *group) ensureLeader() {
 		return
 	}
 	g.logs.mesh.Group.Start(func() {
-		// An election would depose a leader that is well, and prolong leases.
+		// An election would depose a healthy leader, and prolong leases.
 		if suspect != 0 || !g.isLed(c) {
 			g.elect(suspect)
 		}
 	})
 }
 
-// tickDue returns after how long the next heartbeat is due, if this replica leads. That is about never if all members have
-// all entries and no read waits to be confirmed.
+// tickDue returns the time until a leader's next heartbeat. That is up to an hour if no member lags and no read waits.
 func (g *group) tickDue() time.Duration {
 	since := time.Since(g.ticked)
 	if g.ticks > 0 {
@@ -180,8 +176,8 @@ func (g *group) tickDue() time.Duration {
 	return due
 }
 
-// noteLeader publishes who leads. If this member has just ceased to, it answers all callers with errMoved and drops what only
-// a leader keeps.
+// noteLeader publishes who leads. If this member has just lost the lead, it fails all callers with errMoved and drops the
+// leader's state.
 func (g *group) noteLeader() {
 	leads := g.log != nil && g.log.Leads()
 	if was := g.leads.Swap(leads); !was && leads {

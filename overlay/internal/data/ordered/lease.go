@@ -8,35 +8,35 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// expireAtOnce bounds the leases that a leader ends in one step.
+// expireAtOnce bounds the leases that a leader expires in one step.
 const expireAtOnce = 100
 
-// leaseKey names a lease. The same name may be granted again later, which leaseClock.granted tells.
+// leaseKey names a lease. An ID can be granted again later, and leaseClock.granted tells the grants apart.
 type leaseKey struct {
 	namespace string
 	id        int64
 }
 
-// leases are the clocks of a leader. They are monotonic: no change of the wall clock ends a lease.
+// leases holds a leader's lease timers. They use the monotonic clock, so setting the wall clock ends no lease.
 //
-// The machine has the leases themselves, the same at each member, and knows no time. A new leader sets the clocks by the
-// ages (loadLeases), and then follows the log (note). When the time of a lease is over it proposes an entry, and the lease ends
-// when that is applied.
+// The leases themselves are in the state machine, which has no clock. A new leader sets the timers from the ages (loadLeases),
+// and then follows the log (note). When a timer runs out the leader proposes an expiry, and the lease ends when that is
+// applied.
 type leases struct {
-	known   bool // all leases of the machine are here; before that none is ended or renewed
+	known   bool // loadLeases has run; until then no lease expires or is renewed
 	pledged bool // this leader has proposed its pledge, see ages
 	clocks  map[leaseKey]*leaseClock
 	order   leaseHeap
 }
 
-// leaseClock is the time of one lease.
+// leaseClock is the timer of one lease.
 type leaseClock struct {
 	leaseKey
 	granted uint64 // index of the entry that granted it
 	ttl     time.Duration
 	ends    time.Time
-	ending  bool // its end is in the log, so no renewal is confirmed any more
-	unheard bool // it has not been renewed since this member leads
+	ending  bool // its expiry is in the log, so renewals are no longer confirmed
+	unheard bool // it has not been renewed under this leader
 	at      int  // its place in leases.order
 }
 
@@ -44,12 +44,12 @@ func newLeases() leases { return leases{clocks: make(map[leaseKey]*leaseClock)} 
 
 func (l *leases) clear() { *l = newLeases() }
 
-// ttlOf returns the time to live of a lease. It stops at 100 years, so that sums of times do not overflow.
+// ttlOf returns the time to live of a lease, capped at 100 years so that sums do not overflow.
 func ttlOf(l mvcc.Lease) time.Duration {
 	return time.Duration(min(l.TTL, int64(100*365*24*time.Hour/time.Second))) * time.Second
 }
 
-// start has the time of a lease begin now.
+// start starts or restarts the timer of a lease.
 func (l *leases) start(ns string, lease mvcc.Lease) {
 	key := leaseKey{ns, lease.ID}
 	c := l.clocks[key]
@@ -69,26 +69,27 @@ func (l *leases) renew(c *leaseClock) {
 	heap.Fix(&l.order, c.at)
 }
 
-// renew has the time of a lease begin anew. If the other members have to hear of that, it proposes a notice. Then the renewal may
-// be confirmed only when the channel has an answer without an error. Otherwise the channel is nil.
+// renew restarts the timer of a lease. If the ages need a notice, it proposes one and returns a channel. The renewal may then
+// be confirmed only after an answer without an error. Otherwise it returns nil.
 func (g *group) renew(c *leaseClock) (noticed chan answer) {
 	g.leases.renew(c)
 	if notice := g.ages.notice(c.leaseKey); notice != nil {
 		noticed = make(chan answer, 1)
 		if g.logs.ownRoom().writes {
 			g.propose(notice, noticed)
-		} else { // a write that fails would stop reads too
+		} else { // a failed write would stop reads too
 			noticed <- answer{err: raftlog.ErrBusy}
 		}
 	}
 	return noticed
 }
 
-// maxTransferLeases is with how many leases a leader hands over to its callers at most, since it looks at all of them.
+// maxTransferLeases is the most leases with which a leader still follows its callers, since canTransfer checks each.
 const maxTransferLeases = 1000
 
-// canTransfer reports whether the next leader may begin all clocks anew without much harm. A lease whose owner is dead then ends
-// later, by at most half its time to live, and only once: the next leader keeps the lead until it has heard of all owners.
+// canTransfer reports whether it does little harm if the next leader restarts all timers. The lease of a dead owner then ends
+// later by at most half its time to live. That happens only once, since the next leader keeps the lead until every lease is
+// renewed or gone.
 func (l *leases) canTransfer() bool {
 	if !l.known || len(l.clocks) > maxTransferLeases {
 		return false
@@ -110,8 +111,8 @@ func (l *leases) drop(key leaseKey) {
 	}
 }
 
-// note takes in what an entry did to leases. Their clocks follow the log, and not the callers: one may be gone before its
-// lease is granted.
+// note applies an entry's lease changes to the timers. Timers follow the log and not the callers, since a caller may be gone
+// before its lease is granted.
 func (l *leases) note(list []mvcc.LeaseChange) {
 	if !l.known {
 		return // loadLeases finds them
@@ -125,7 +126,7 @@ func (l *leases) note(list []mvcc.LeaseChange) {
 	}
 }
 
-// next returns when the next lease ends, or an hour.
+// next returns the time until the next lease ends, at most an hour.
 func (l *leases) next() time.Duration {
 	if len(l.order) == 0 {
 		return time.Hour
@@ -133,8 +134,7 @@ func (l *leases) next() time.Duration {
 	return min(time.Until(l.order[0].ends), time.Hour)
 }
 
-// loadLeases sets the clocks of all leases, once this leader has applied an entry of its own term and
-// so knows all that were granted.
+// loadLeases sets all timers once this leader has applied an entry of its own term, and so knows every lease.
 func (g *group) loadLeases() {
 	if !g.log.IsCurrent() {
 		return
@@ -151,7 +151,7 @@ func (g *group) loadLeases() {
 	g.leases.known = true
 }
 
-// expireLeases proposes the end of leases whose time is over. The entry counts only in this leader's term.
+// expireLeases proposes the expiry of leases whose time is over. Such an entry is valid only in this leader's term.
 func (g *group) expireLeases() error {
 	if !g.leases.known {
 		if g.loadLeases(); !g.leases.known {
@@ -167,7 +167,7 @@ func (g *group) expireLeases() error {
 			g.leases.drop(c.leaseKey)
 			continue
 		}
-		if c.ending { // for as long as this replica leads, the entry stays in the log, and need not be proposed again
+		if c.ending { // the entry stays in the log while this member leads, so it is not proposed again
 			c.ends = time.Now().Add(time.Hour)
 			heap.Fix(&g.leases.order, c.at)
 			continue
@@ -180,26 +180,26 @@ func (g *group) expireLeases() error {
 		default:
 			return err
 		}
-		c.ends = time.Now().Add(time.Second) // to try again, if the log took no entry
+		c.ends = time.Now().Add(time.Second) // retry then, if the log was busy
 		heap.Fix(&g.leases.order, c.at)
 	}
 	return nil
 }
 
-// holdsLeases reports whether there are leases, which end only if somebody leads the log.
+// holdsLeases reports whether there are leases. They expire only while the log has a leader.
 func (g *group) holdsLeases() bool {
 	g.state.RLock()
 	defer g.state.RUnlock()
 	return g.machine != nil && g.machine.HasLeases()
 }
 
-// mayHoldLeases reports whether there are leases, or entries that may grant some when a leader has committed them.
+// mayHoldLeases reports whether there are leases, or unapplied entries that may grant some.
 func (g *group) mayHoldLeases() bool {
 	_, last := g.log.Span()
 	return g.applied() < last || g.holdsLeases()
 }
 
-// hasLease reports whether there still is the lease of a clock, and not another one with its ID.
+// hasLease reports whether a timer's lease still exists, and was not replaced by a later grant of its ID.
 func (g *group) hasLease(c *leaseClock) bool {
 	g.state.RLock()
 	defer g.state.RUnlock()
@@ -207,7 +207,7 @@ func (g *group) hasLease(c *leaseClock) bool {
 	return err == nil && l.Granted == c.granted
 }
 
-// leaseHeap has the lease that ends first in front.
+// leaseHeap orders the timers by their end.
 type leaseHeap []*leaseClock
 
 func (h leaseHeap) Len() int           { return len(h) }

@@ -15,16 +15,16 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// leaderWait is how long a call waits for another leader before it answers with the same one.
+// leaderWait is how long Leader waits for a change before it returns the same holder.
 const leaderWait = 30 * time.Second
 
-// waiters returns the range of the keys of all who hold a lock or wait for it. They are those of etcd's recipe,
-// see package mvcc.
+// waiters returns the range over the keys of a lock's holder and waiters, limited to the oldest key. The keys follow etcd's
+// recipe, see package mvcc.
 func waiters(lock []byte) mvcc.Range {
 	return mvcc.Range{Key: append(bytes.Clone(lock), '/'), End: append(bytes.Clone(lock), '/'+1), Sort: mvcc.SortCreate, Limit: 1}
 }
 
-// Lock carries out one step of taking, keeping or leaving a lock. The package client has the program's side.
+// Lock performs one step of acquiring, renewing or releasing a lock. Package client drives the steps.
 func (lg *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (now wire.ControlLocked, holder []byte, err error) {
 	ns, lock, err := split(in.Lock)
 	if err != nil {
@@ -56,9 +56,9 @@ func (lg *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (no
 	return now, holder, clientError("lock", in.Lock, err)
 }
 
-// enter puts a candidate into the queue of a lock, and looks who is the first, in one entry of the log. LockTry takes no place
-// behind others. If the call is repeated, since its answer was lost, the candidate's lease exists already: then it keeps its
-// place, and enter only looks.
+// enter adds a candidate to a lock's queue and reads the holder, in one transaction. With LockTry it adds the candidate only if
+// the queue is empty. If the call is a retry after a lost reply, the candidate's lease exists already. It then keeps its place,
+// and enter only reads.
 func (lg *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, in *wire.ControlLock) (now wire.ControlLocked, holder []byte, err error) {
 	first := waiters(lock)
 	free := mvcc.Compare{Key: key, Target: mvcc.TargetCreate}
@@ -98,7 +98,7 @@ func (lg *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, i
 	return now, leader.Value, nil
 }
 
-// renewLock has the lease of a lock begin anew, if the holder's or waiter's key is still there.
+// renewLock renews the lease of a holder or waiter, and checks that its key still exists.
 func (lg *Logs) renewLock(ctx context.Context, ns string, key []byte, in *wire.ControlLock) error {
 	if _, err := lg.Renew(ctx, ns, in.Lease); err != nil {
 		return err
@@ -110,8 +110,8 @@ func (lg *Logs) renewLock(ctx context.Context, ns string, key []byte, in *wire.C
 	return err
 }
 
-// Leader returns who leads an election or holds a lock. If that is as the caller has seen it, Leader waits for a
-// change.
+// Leader returns the leader of an election, or the holder of a lock. If in.Seen is its version, Leader waits up to leaderWait
+// for a change.
 func (lg *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.ControlLed, value []byte, err error) {
 	ns, lock, err := split(in.Lock)
 	if err != nil {
@@ -140,8 +140,7 @@ func (lg *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Con
 	}
 }
 
-// waitersChanged returns when a key with a prefix has changed, from a revision on. A caller that was away for too long looks
-// at the keys anyway.
+// waitersChanged blocks until a key under prefix changes, at revision from or later. It also returns if from is compacted.
 func (lg *Logs) waitersChanged(ctx context.Context, ns, prefix string, from int64) error {
 	w := &Watch{logs: lg, ns: ns, prefix: prefix, news: make(chan struct{}, 1)}
 	if err := w.begin(ctx, from); err != nil {
@@ -159,7 +158,7 @@ func (lg *Logs) waitersChanged(ctx context.Context, ns, prefix string, from int6
 	return nil
 }
 
-// Guard has a lock protect all keys of its namespace that begin with a prefix, or ends that if the lock is "".
+// Guard makes a lock protect the keys under a prefix of its namespace. An empty lock removes the guard.
 func (lg *Logs) Guard(ctx context.Context, in wire.ControlGuard) error {
 	ns, prefix, found := strings.Cut(in.Prefix, "/")
 	if !found {
@@ -197,7 +196,7 @@ func (lg *Logs) GuardList(ctx context.Context, ns string) ([]wire.ControlGuard, 
 	return list, nil
 }
 
-// tokenOf returns a token as package mvcc has it, for a change in a namespace. The zero token is none.
+// tokenOf converts a fencing token for a change in namespace ns. The zero token gives nil.
 func tokenOf(t client.Token, ns string) (*mvcc.Token, error) {
 	if t == (client.Token{}) {
 		return nil, nil //nolint:nilnil // most changes have none

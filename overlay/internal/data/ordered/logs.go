@@ -15,7 +15,7 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// Logs has the logs of the shards of which this peer is a member, and finds the leaders of all others. It implements
+// Logs runs the logs of the shards of which this peer is a member, and finds the leader of any shard. It implements
 // service.Service, and any goroutine may call it.
 type Logs struct {
 	mesh    *mesh.Peer
@@ -27,7 +27,7 @@ type Logs struct {
 	// shard may settle. Package overlay sets it.
 	Marked func(store.ShardID)
 
-	// Synced, if set, is called when a write of a log is on disk, before it counts. Tests have it wait, as a slow disk would.
+	// Synced, if set, is called after each write of a log, before the write counts. Tests block in it to act as a slow disk.
 	Synced atomic.Pointer[func()]
 
 	Keep Keep // of past revisions; it does not change once the peer runs
@@ -38,7 +38,7 @@ type Logs struct {
 
 	rooms rooms // of this peer and of other voters
 
-	spooling chan struct{} // holds a value for each entry of spools, which bounds them
+	spooling chan struct{} // a semaphore that bounds spools
 
 	mu     sync.Mutex // guards all that follows
 	groups map[store.ShardID]*group
@@ -47,13 +47,13 @@ type Logs struct {
 	sessions  map[store.ShardID][]*session
 	leaders   map[store.ShardID]store.Voter // the leader that answered last
 	silent    map[store.ShardID]store.Voter // a member that did not answer in time, until a leader has answered
-	latencies map[latencyKey]time.Duration  // how long the answers of leaders took of late
+	latencies map[latencyKey]time.Duration  // recent latencies of leaders
 
 	// For the shards of which this peer is a member, or becomes one.
 	learning map[store.ShardID]bool      // whether catchUp is exchanging the configuration with another member
-	spools   map[uint64]*spool           // states that others are copying, by random numbers
-	waits    map[store.ShardID]waiting   // since when moves of shards have waited for copies
-	prepared map[store.ShardID]*prepared // copies that this peer makes, or has made, before it is a member
+	spools   map[uint64]*spool           // snapshots that others are copying, by random number
+	waits    map[store.ShardID]waiting   // since when each move has waited for snapshots
+	prepared map[store.ShardID]*prepared // snapshots that this peer copies before it is a member
 }
 
 // New returns the part. Start begins its work.
@@ -67,7 +67,7 @@ func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 	return lg
 }
 
-// group returns the group of a shard, and begins it if this peer is a member. It returns nil if it is none.
+// group returns the group of a shard, and starts it if this peer is a member. It returns nil if there is none.
 func (lg *Logs) group(id store.ShardID) *group {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -84,7 +84,7 @@ func (lg *Logs) group(id store.ShardID) *group {
 	return g
 }
 
-// configSaved is told of each configuration of a shard, in order, when it is on disk.
+// configSaved is called with each configuration of a shard, in order, once it is on disk.
 func (lg *Logs) configSaved(id store.ShardID, c store.Config) {
 	if !id.HasLog(lg.mesh.Ring.Shards) {
 		return
@@ -93,7 +93,7 @@ func (lg *Logs) configSaved(id store.ShardID, c store.Config) {
 	g := lg.groups[id]
 	lg.mu.Unlock()
 	if g == nil && !c.Stable() && c.IsMember(lg.mesh.Self) {
-		// The configuration is not visible as saved before this call returns, so the group begins behind it.
+		// SavedConfig shows c only after this call returns, so the group starts in the background.
 		lg.mesh.Group.Start(func() { lg.group(id) })
 		return
 	}
@@ -102,8 +102,8 @@ func (lg *Logs) configSaved(id store.ShardID, c store.Config) {
 	}
 }
 
-// IsMarked reports whether a joint configuration of a shard may settle, as far as the log is concerned: its marker is applied
-// here, so a majority of the new voters has all that was committed before. See package raftlog.
+// IsMarked reports whether the log allows a joint configuration to complete: its marker is applied here. A majority of the new
+// voters then has all entries committed before it. See package raftlog.
 func (lg *Logs) IsMarked(id store.ShardID, c store.Config) bool {
 	if !id.HasLog(lg.mesh.Ring.Shards) {
 		return true
@@ -112,9 +112,8 @@ func (lg *Logs) IsMarked(id store.ShardID, c store.Config) bool {
 	return g != nil && g.epoch.Load() >= c.Epoch
 }
 
-// Start begins the logs with leases that this peer had before it was started again. Leases end only if somebody leads the
-// log, and it may be that nobody asks for their keys. All other logs begin when they are needed. It also drops what the disk
-// has of shards that belong to others.
+// Start reopens the logs that have leases, unapplied entries or damage. Leases expire only under a leader, and no caller may
+// ever ask for one. Other logs start on demand. Start also drops the data of shards that have moved away.
 func (lg *Logs) Start() { lg.mesh.Loop(lg.resume) }
 
 func (lg *Logs) resume(ctx context.Context) {
@@ -152,8 +151,8 @@ func (lg *Logs) resume(ctx context.Context) {
 	}
 }
 
-// PeerDown is told that a peer has dropped out of the ring. Logs that it led get a new leader if they have leases, which would
-// not end otherwise. The others wait until somebody uses them.
+// PeerDown is called when a peer drops out of the ring. The logs that it led elect a new leader now if they have leases, which
+// would not expire otherwise. The others wait for their next caller.
 func (lg *Logs) PeerDown(id chord.PeerID) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -168,13 +167,13 @@ func (lg *Logs) PeerDown(id chord.PeerID) {
 	}
 }
 
-// session numbers the commands that this peer sends to a shard, so that each counts once however often it is sent. Its fields
-// make up the mvcc.RequestID of a command.
+// session numbers the commands that this peer sends to a shard, so that a retried command takes effect once. Its fields make up
+// the mvcc.RequestID.
 type session struct {
 	client uint64   // random
 	seq    uint64   // of the newest command
 	open   []uint64 // numbers of commands that have no answer yet, in order
-	known  uint64   // the highest index of an answer, of all sessions with the shard
+	known  uint64   // the highest index of an answer, over all sessions with the shard
 }
 
 func newSession() *session {

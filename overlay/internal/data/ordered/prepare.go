@@ -14,33 +14,33 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// When a shard moves to other peers, these copy its state before they become members:
+// When a shard moves, the new peers copy a snapshot before they become members:
 //
-//  1. The member that moves the shard calls Prepare, and puts the move off until the copies are there.
-//  2. Each new peer makes its copy (prepare, copyAhead). It has no group yet, or sets the one aside that it has from an
-//     earlier time as a member. Meanwhile no group may use the disk of the shard.
-//  3. It becomes a member: a group begins with the copy, and gets the entries since from the leader.
-//  4. If it becomes none within preparedFor, it drops the copy.
+//  1. The member that moves the shard calls Prepare, and delays the move until the snapshots are there.
+//  2. Each new peer copies one (prepare, copyAhead). No group may use the shard's storage meanwhile, so a group left from an
+//     earlier membership is set aside.
+//  3. The peer becomes a member. Its group starts from the snapshot, and gets the later entries from the leader.
+//  4. A peer that is not a member after preparedFor drops the snapshot.
 const (
-	// smallState and smallLog are the bytes and entries that new members may copy when they are members: it takes no
-	// longer than an election.
+	// A shard of less than smallState bytes and smallLog entries moves without preparation. Copying it takes no longer than an
+	// election.
 	smallState = 1 << 20
 	smallLog   = 256
-	// preparedFor is for how long a peer keeps a copy of a shard in which it gets no seat.
+	// preparedFor is how long a peer keeps the snapshot of a shard in which it gets no seat.
 	preparedFor = 10 * time.Minute
-	// prepareFor bounds how long a move waits for copies. After that the new members copy as members.
+	// prepareFor bounds how long a move waits for snapshots. After that the new peers copy as members.
 	prepareFor = 10 * time.Minute
 )
 
-// prepared is a copy that this peer makes before it is a member.
+// prepared is a snapshot that this peer copies before it is a member.
 type prepared struct {
-	done chan struct{} // closed when the copy no longer changes the disk, and err is set
-	err  error         // nil: the copy is whole
+	done chan struct{} // closed when its writes have ended, and err is set
+	err  error         // nil: the snapshot is complete
 }
 
-// Prepare has peers copy the state of a shard before they become members. Under a joint configuration nothing
-// is committed until a majority of the new members has everything, so writes would wait for the copies. It
-// fails if a copy is not ready when the context ends; it is then being made, and a later call finds it.
+// Prepare makes peers copy a shard's snapshot before they become members. A joint configuration commits nothing until a
+// majority of the new members has caught up, so writes would otherwise wait. Prepare fails if a snapshot is not ready when ctx
+// ends. The copying continues, and a later call finds it.
 func (lg *Logs) Prepare(ctx context.Context, id store.ShardID, c store.Config, peers []store.Voter) error {
 	g := lg.group(id)
 	if !id.HasLog(lg.mesh.Ring.Shards) || g == nil || g.isSmall() {
@@ -67,7 +67,7 @@ func (lg *Logs) Prepare(ctx context.Context, id store.ShardID, c store.Config, p
 	})
 }
 
-// waiting is since when a move from a configuration has waited for copies.
+// waiting records since when the move from an epoch has waited for snapshots.
 type waiting struct {
 	epoch uint64
 	at    time.Time
@@ -75,7 +75,7 @@ type waiting struct {
 
 var errNotCopied = errors.New("a new member has yet to copy the log")
 
-// isSmall reports whether new members may copy the namespaces when they are members.
+// isSmall reports whether the shard can move without preparation.
 func (g *group) isSmall() bool {
 	g.state.RLock()
 	defer g.state.RUnlock()
@@ -90,7 +90,7 @@ func (g *group) isSmall() bool {
 	return bytes < smallState && g.machine.Applied() < smallLog
 }
 
-// prepare copies the state of a shard of which this peer is no member yet.
+// prepare answers LogCopy at a peer that is not a member yet.
 func (lg *Logs) prepare(ctx context.Context, id store.ShardID, c store.Config, from chord.PeerID) wire.LogReply {
 	lg.mu.Lock()
 	p := lg.prepared[id]
@@ -117,8 +117,8 @@ func (lg *Logs) prepare(ctx context.Context, id store.ShardID, c store.Config, f
 	return wire.LogReply{Status: wire.LogElsewhere}
 }
 
-// copyAhead makes the copy, and drops it if this peer does not become a member. earlier is the group of a peer that was
-// one before, and may be nil.
+// copyAhead copies the snapshot, and drops it if this peer does not become a member. earlier is the group of a former
+// membership, or nil.
 func (lg *Logs) copyAhead(p *prepared, earlier *group, id store.ShardID, c store.Config, from chord.PeerID) {
 	g := newGroup(lg, id) // it has no loop, and only copies
 	if p.err = errNotCopied; earlier == nil || earlier.setAside(lg.mesh.Ctx, p) {
@@ -130,7 +130,7 @@ func (lg *Logs) copyAhead(p *prepared, earlier *group, id store.ShardID, c store
 	}
 	lg.mu.Lock()
 	if earlier != nil || lg.groups[id] != nil {
-		if lg.prepared[id] == p { // otherwise the copy was dropped, and there may be another one
+		if lg.prepared[id] == p { // otherwise it was dropped, and another may have begun
 			delete(lg.prepared, id)
 		}
 		lg.mu.Unlock()
@@ -144,8 +144,8 @@ func (lg *Logs) copyAhead(p *prepared, earlier *group, id store.ShardID, c store
 	lg.dropUnused(id)
 }
 
-// dropUnused drops what is on disk of a shard that has neither a group nor a copy here. A group that begins meanwhile waits for
-// the end of that, as for a copy.
+// dropUnused deletes the stored data of a shard that has neither a group nor a prepared snapshot here. A group that starts
+// meanwhile waits for it.
 func (lg *Logs) dropUnused(id store.ShardID) {
 	p := &prepared{done: make(chan struct{}), err: errNotCopied}
 	lg.mu.Lock()
@@ -168,7 +168,7 @@ func (lg *Logs) dropUnused(id store.ShardID) {
 	close(p.done)
 }
 
-// copyAhead puts a copy in place of what is on disk.
+// copyAhead replaces the shard's stored data with a snapshot.
 func (g *group) copyAhead(ctx context.Context, c store.Config, from chord.PeerID) error {
 	index, term, err := uint64(0), uint64(0), g.storage.drop(ctx, nil)
 	g.chargeCopy(0)
@@ -185,8 +185,8 @@ func (g *group) copyAhead(ctx context.Context, c store.Config, from chord.PeerID
 	return err
 }
 
-// setAside has a group of which this peer is no member any more leave the disk to a copy, until this peer is a member
-// again. It reports false if it is one already.
+// setAside pauses the group of a former member, so that a snapshot can use its storage. It returns false if this peer is a
+// member again.
 func (g *group) setAside(ctx context.Context, p *prepared) bool {
 	aside := make(chan bool, 1)
 	g.do(func() {
@@ -207,7 +207,7 @@ func (g *group) setAside(ctx context.Context, p *prepared) bool {
 	}
 }
 
-// dropPrepared forgets that there is a copy, as it is dropped with the state. The next one is made anew.
+// dropPrepared forgets a finished snapshot, whose data the caller is about to delete.
 func (lg *Logs) dropPrepared(id store.ShardID) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -215,12 +215,12 @@ func (lg *Logs) dropPrepared(id store.ShardID) {
 		select {
 		case <-p.done:
 			delete(lg.prepared, id)
-		default: // it has yet to be written
+		default: // it is still being copied
 		}
 	}
 }
 
-// takeBack has a group that was set aside for a copy go on without it.
+// takeBack resumes a group that was set aside, and discards the snapshot.
 func (g *group) takeBack(p *prepared) {
 	if !g.aside || g.copying != p {
 		return

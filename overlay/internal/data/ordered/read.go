@@ -6,32 +6,32 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// maxFresh bounds the reads that wait for the next round. They pile up at a leader that no majority answers.
+// maxFresh bounds the reads that wait for the next round. They pile up at a leader that has lost its majority.
 const maxFresh = 64 << 10
 
-// reads are the linearizable reads of a leader. It may answer one when a majority has confirmed that it still leads, and when
-// it has applied all that was committed before. Each read goes through three stages:
+// reads holds a leader's linearizable reads, by Raft's ReadIndex. A read may proceed when a majority has confirmed the leader,
+// and the leader has applied all that was committed before. A read passes three stages:
 //
-//	fresh      it waits until the round of messages under way has ended, and shares the next one with all others
-//	asked      the members are being asked
-//	confirmed  it waits until an entry is applied
+//	fresh      it waits for the next round of heartbeats, which all fresh reads share
+//	asked      its round is under way
+//	confirmed  it waits until its read index is applied
 //
-// The loop owns them. A read is a channel that gets nil when its caller may look, or an error.
+// The loop owns them. A read is a channel that receives nil when its caller may proceed, or an error.
 type reads struct {
 	fresh     []chan<- error
-	number    uint64         // of the round under way, by raftlog.Group.Read; 0: there is none
+	number    uint64         // of the round under way, from raftlog.Group.Read; 0: there is none
 	begun     time.Time      // when that began
 	asked     []chan<- error // the reads of that round
 	confirmed []confirmed
 }
 
-// confirmed are reads that may look once an index is applied.
+// confirmed holds reads that may proceed once index is applied.
 type confirmed struct {
 	index   uint64
 	waiting []chan<- error
 }
 
-// begin asks the members for all fresh reads, unless a round is under way.
+// begin starts a round for all fresh reads, unless one is under way.
 func (r *reads) begin(log *raftlog.Group) error {
 	if r.number != 0 || len(r.fresh) == 0 {
 		return nil
@@ -44,8 +44,7 @@ func (r *reads) begin(log *raftlog.Group) error {
 	return nil
 }
 
-// due returns when the leader has to ask again who confirms the reads under way: its heartbeats, or the answers to them,
-// may be lost.
+// due returns the time until the round's heartbeats are repeated, since they or their replies may be lost.
 func (r *reads) due() time.Duration {
 	if r.number == 0 {
 		return time.Hour
@@ -53,7 +52,7 @@ func (r *reads) due() time.Duration {
 	return tickEvery - time.Since(r.begun)
 }
 
-// confirm takes in which rounds a majority has answered.
+// confirm advances the reads of a round that a majority has answered.
 func (r *reads) confirm(list []raftlog.ReadyRead) {
 	for _, c := range list {
 		if c.Number == r.number {
@@ -63,7 +62,7 @@ func (r *reads) confirm(list []raftlog.ReadyRead) {
 	}
 }
 
-// release answers the reads for which enough entries are applied.
+// release answers the reads whose index is applied.
 func (r *reads) release(applied uint64) {
 	for len(r.confirmed) > 0 && r.confirmed[0].index <= applied {
 		for _, to := range r.confirmed[0].waiting {
@@ -73,7 +72,7 @@ func (r *reads) release(applied uint64) {
 	}
 }
 
-// fail answers all reads with an error, since this member leads no more.
+// fail answers all reads with an error, when this member no longer leads.
 func (r *reads) fail(err error) {
 	for _, c := range append(r.confirmed, confirmed{waiting: r.asked}, confirmed{waiting: r.fresh}) {
 		for _, to := range c.waiting {
@@ -83,7 +82,7 @@ func (r *reads) fail(err error) {
 	*r = reads{}
 }
 
-// read has the channel, which has room for it, told when a linearizable read may look at the machine.
+// read queues a linearizable read. The channel must have room for the answer.
 func (g *group) read(to chan<- error) {
 	if g.log == nil || !g.log.Leads() {
 		to <- errMoved

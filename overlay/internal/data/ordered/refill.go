@@ -13,26 +13,26 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// A replica on whose disk something is damaged copies the state of another member beside its own, and goes on with that.
+// A replica with damaged data copies a snapshot from another member, beside its own state, and continues from that.
 //
-// If the log is whole, the replica has all that it has confirmed. So it votes and confirms entries while it copies, and then the
-// copy takes the place of the state. Only a replica that cannot apply entries because of the damage has to wait for the copy.
+// If the log is intact, the replica has every entry that it acknowledged. So it keeps voting and acknowledging while it copies.
+// It waits for the snapshot only if the damage keeps it from applying entries.
 //
-// If the log is damaged, the replica lacks entries that it has confirmed. If it took part all the same, the shard could lose what
-// a majority had. So it has no log until it has a copy in which as many entries are applied as its own log had. All that others
-// have applied is committed. So the copy has each of the confirmed entries that still counts.
+// If the log is damaged, the replica has lost entries that it acknowledged, and its vote could lose committed ones. So it takes
+// no part until it has a snapshot that reaches the last index of its old log. A snapshot holds only committed entries, so it
+// covers each acknowledged entry that still matters.
 //
-// Neither needs a majority: several replicas of a shard may be damaged at a time, and copy from one that is not.
+// Neither case needs a majority: several damaged replicas can copy from one that is intact.
 
-// renewEvery is the least time between two copies that a replica makes while its log goes on.
+// renewEvery is the least time between two such repairs while the log keeps running.
 const renewEvery = time.Minute
 
-// isDamage reports whether an error says that something on disk is not what was written.
+// isDamage reports whether an error means corrupt data on disk.
 func isDamage(err error) bool {
 	return errors.Is(err, disk.ErrCorrupt) || errors.Is(err, mvcc.ErrCorrupt)
 }
 
-// found is told of an error while the machine was read. If it is damage, the group copies another member's state.
+// found handles an error from reading the state machine. If it is damage, the group copies a snapshot.
 func (g *group) found(err error) {
 	if isDamage(err) {
 		g.do(func() {
@@ -43,8 +43,8 @@ func (g *group) found(err error) {
 	}
 }
 
-// refill begins to copy another member's state if something on disk is damaged, and reports whether it does. Then the loop makes
-// no log until the copy has ended.
+// refill starts to copy a snapshot if the disk is damaged, and reports whether it did. The loop then leaves the log closed
+// until the copy has ended.
 func (g *group) refill(ctx context.Context, c store.Config) (bool, error) {
 	var h raftlog.Head
 	noted, err := g.storage.readHead(lostKey, &h)
@@ -52,12 +52,12 @@ func (g *group) refill(ctx context.Context, c store.Config) (bool, error) {
 		return false, err
 	}
 	g.damaged = false
-	// The note has a head too. This one is as new, or newer if an earlier release has run since.
+	// The value at lostKey is a head too. The one at headKey is as new, or newer if an earlier release has run since.
 	if there, err := g.storage.readHead(headKey, &h); err != nil || !there {
 		return false, err
 	}
 	if !c.IsMember(g.logs.mesh.Self) || raftlog.MustForget(g.logs.mesh.Self, c, h) {
-		return false, g.storage.drop(ctx, nil) // none of it counts any more
+		return false, g.storage.drop(ctx, nil) // the data is obsolete
 	}
 	whole := false
 	if !noted {
@@ -79,8 +79,8 @@ func isWhole(s raftlog.Saved) bool {
 	return s.Head.StartIndex+uint64(len(s.Entries)) == max(s.Head.Last, s.Head.StartIndex)
 }
 
-// copyOther begins to copy another member's state. h is the head of this replica's log, and whole says whether all entries are
-// there.
+// copyOther starts to copy a snapshot from another member. h is the head of this replica's log, and whole says whether the log
+// is intact.
 func (g *group) copyOther(h raftlog.Head, whole bool) {
 	g.logs.mesh.Log.Warn("copying the state of a log from another replica, since this one's is damaged", "shard", g.id)
 	g.renewed = time.Now()
@@ -100,15 +100,15 @@ func (g *group) copyOther(h raftlog.Head, whole bool) {
 	g.fetching = w
 }
 
-// copyAny writes a copy of some member's state as a generation, and returns the index and term of the last entry in it. The
-// leader is asked first.
+// copyAny stores some member's snapshot as generation gen, and returns its last index and term. It tries the leader first.
 func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, whole bool, gen byte) (index, term uint64, err error) {
 	least := h.StartIndex
 	if !whole {
 		least = h.Last
-		// The log of the others may be shorter. If there is no majority to make it longer, one of them may have enough already.
+		// The others' log may be shorter, so pad it with no-ops. If there is no majority for that, a member may have enough
+		// entries anyway.
 		for last := uint64(0); last < least && err == nil; {
-			r, why := g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // changes nothing: no shard has a lower epoch
+			r, why := g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // a no-op: no shard has a lower epoch
 			last, err = r.Index, errors.Join(why, r.Err)
 		}
 	}
@@ -141,7 +141,7 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 	return 0, 0, errors.Join(errors.New("no member has a copy"), err)
 }
 
-// refilled ends what copyOther began. If there is a copy, the group begins anew with it.
+// refilled finishes copyOther. If there is a snapshot, the group reopens with it.
 func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint64, whole bool, err error) {
 	if g.fetching != w {
 		return
@@ -166,7 +166,7 @@ func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint
 	}
 }
 
-// takeOver has a copy take the place of the state on disk. No write of the log may be under way.
+// takeOver replaces the state on disk with a snapshot. No write of the log may be in flight.
 func (g *group) takeOver(ctx context.Context, c store.Config, gen byte, index, term uint64, whole bool) error {
 	var saved raftlog.Saved
 	var err error
@@ -187,11 +187,11 @@ func (g *group) takeOver(ctx context.Context, c store.Config, gen byte, index, t
 		if index > h.StartIndex {
 			at = saved.Entries[index-h.StartIndex-1].Term
 		}
-		if at == term { // the log goes on behind the copy
+		if at == term { // the log continues from the snapshot, so keep it
 			return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(h)})
 		}
 	}
-	// The log begins anew behind the copy. A crash in the middle of that leaves the note, and then all is copied again.
+	// Start an empty log after the snapshot. A crash in between leaves lostKey, and then the repair starts over.
 	if err := g.storage.put(ctx, []disk.Write{{Key: []byte(lostKey), Value: g.storage.encodeHead(h).Value}}); err != nil {
 		return err
 	}

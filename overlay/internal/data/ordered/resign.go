@@ -10,11 +10,11 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// resignTime is how long a peer that stops waits for other members to take the lead. Where none does, they hold an election later.
+// resignTime is how long a stopping peer waits for its transfers of the lead. If one fails, an election follows later.
 const resignTime = 200 * time.Millisecond
 
-// Resign hands the lead of each log over to another member, and returns when those lead. A peer calls it before it stops, so
-// that callers wait for no election.
+// Resign transfers the lead of each log to another member, and waits up to resignTime for that. A peer calls it before it
+// stops, so that callers need not wait for an election.
 func (lg *Logs) Resign() {
 	leading := lg.leading()
 	if len(leading) == 0 {
@@ -33,7 +33,7 @@ func (lg *Logs) Resign() {
 		})
 		select {
 		case ok := <-begun:
-			// This member stays until it knows the next leader, who may need its vote.
+			// Stay until the next leader is known, since it may need this member's vote.
 			for ok && mesh.Sleep(ctx, time.Millisecond) {
 				l := g.leader.Load()
 				ok = l == nil || *l == lg.mesh.Self
@@ -53,9 +53,9 @@ func (lg *Logs) leading() []*group {
 	return slices.DeleteFunc(slices.Collect(maps.Values(lg.groups)), func(g *group) bool { return !g.leads.Load() })
 }
 
-// resignIfReplaced hands the lead over if the shard moves to voters of which this member is none. It waits for the marker of
-// the move: a member that has the marker knows the joint configuration, and any other would drop the message. It tries once
-// for each move, since the log takes no entries meanwhile.
+// resignIfReplaced transfers the lead if the shard moves to voters that exclude this member. It first waits for the move's
+// marker, since a member that lacks the joint configuration would drop the message. It tries once for each move, because a
+// transfer blocks proposals.
 func (g *group) resignIfReplaced(c store.Config) error {
 	if c.Stable() || slices.Contains(c.Next, g.logs.mesh.Self) || g.epoch.Load() < c.Epoch || g.resigned == c.Epoch {
 		return nil
@@ -67,8 +67,8 @@ func (g *group) resignIfReplaced(c store.Config) error {
 	return err
 }
 
-// resign begins to hand the lead to a member that is well, has all applied entries, and stays a voter whether or not a move
-// is completed. It reports whether a hand-over is under way.
+// resign starts a transfer to a reachable member that has all applied entries, and is a voter both before and after any move.
+// It reports whether a transfer is under way.
 func (g *group) resign() (ok bool, err error) {
 	if g.log == nil || !g.log.Leads() {
 		return false, nil
@@ -80,14 +80,14 @@ func (g *group) resign() (ok bool, err error) {
 	for _, v := range g.log.Holds(g.applied()) {
 		if c.IsVoter(v) && (c.Stable() || slices.Contains(c.Next, v)) && g.isReachable(v) {
 			g.logs.mesh.Log.Debug("handing over the lead of a log", "shard", g.id, "peer", g.logs.mesh.FormatID(v.Peer))
-			g.transferring = time.Now() // handOver gives it up if nobody takes over in time
+			g.transferring = time.Now() // handOver aborts the transfer if it takes too long
 			return true, g.log.Transfer(v)
 		}
 	}
 	return false, nil
 }
 
-// isReachable reports whether a member is in the ring, and has answered of late.
+// isReachable reports whether a member is in the ring, and not suspected.
 func (g *group) isReachable(v store.Voter) bool {
 	return g.logs.mesh.Present(v) && !g.logs.mesh.View().Suspect(v.Peer)
 }

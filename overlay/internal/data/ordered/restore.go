@@ -9,21 +9,21 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// restoreJump is by how many revisions a restored namespace is ahead of its backup. Its original may have gone on since, also
-// by force, which takes forceJump each time.
+// restoreJump is how many revisions a restored namespace is ahead of its backup. The original may have advanced since, by
+// forceJump for each forced recovery.
 const restoreJump = 1 << 40
 
-// jumps returns the commands by which revisions get from one number far above another one.
+// jumps returns the commands that raise the revision from from to above+restoreJump.
 func jumps(from, above int64) (list []mvcc.Command) {
-	const most = 1 << 42 // a command takes no more
+	const most = 1 << 42 // the largest jump of one command
 	for left := above - from + restoreJump; left > 0; left -= most {
 		list = append(list, mvcc.Command{Jump: min(left, most)})
 	}
 	return list
 }
 
-// GoAbove makes sure that a namespace is not below a revision which its original had. If it is, the revisions of its whole
-// shard jump forward, so that none comes again with other changes.
+// GoAbove makes sure that a namespace is not below a revision that its original had. If it is, the revisions of its whole shard
+// jump forward, so that none is used for two changes.
 func (lg *Logs) GoAbove(ctx context.Context, ns string, revision int64) error {
 	s, err := lg.Status(ctx, ns)
 	if err != nil || s.Revision >= revision {
@@ -45,12 +45,12 @@ func (lg *Logs) GoAbove(ctx context.Context, ns string, revision int64) error {
 const (
 	// restoreKeys is how many keys a transaction restores. Each takes two of its operations.
 	restoreKeys = mvcc.MaxOps / 2
-	// restoreBytes bounds them, unless one is larger.
+	// restoreBytes bounds the keys and values of one such transaction, approximately.
 	restoreBytes = 256 << 10
 )
 
-// Restore puts those keys of a backup that a namespace lacks, and counts what became of each. A key that exists stays:
-// revisions only rise, so it is as new as that of the backup, or newer.
+// Restore puts the keys of a backup that a namespace lacks, and counts the outcomes. An existing key is kept: revisions only
+// rise, so it is at least as new as the backup's.
 func (lg *Logs) Restore(ctx context.Context, ns string, entries []backupfmt.Entry) (done client.Restored, err error) {
 	for len(entries) > 0 && err == nil {
 		count, size := 0, 0
@@ -64,7 +64,7 @@ func (lg *Logs) Restore(ctx context.Context, ns string, entries []backupfmt.Entr
 	return done, err
 }
 
-// restore restores some keys in one transaction. If a lock guards one of them, each gets its own.
+// restore restores keys in one transaction. If a lock guards one of them, it retries each key alone.
 func (lg *Logs) restore(ctx context.Context, ns string, entries []backupfmt.Entry, done *client.Restored) error {
 	t := mvcc.Txn{Then: make([]mvcc.Op, len(entries))}
 	for i, e := range entries {
@@ -118,8 +118,8 @@ func (lg *Logs) restoreLarge(ctx context.Context, ns string, e backupfmt.Entry, 
 	return nil
 }
 
-// restoreKey puts a key unless it exists. If it does, the answer has the key only if it is still at the revision of the
-// backup: then its value is the same, and it counts as restored.
+// restoreKey returns a transaction that puts a key unless it exists. Otherwise it reads the key only if it is still at the
+// backup's revision. Such a key has the same value, and counts as restored.
 func restoreKey(e backupfmt.Entry) *mvcc.Txn {
 	return &mvcc.Txn{
 		If:   []mvcc.Compare{{Key: e.Key, Target: mvcc.TargetCreate, Relation: mvcc.Equal}},
@@ -128,7 +128,7 @@ func restoreKey(e backupfmt.Entry) *mvcc.Txn {
 	}
 }
 
-// RestoreGuards has locks guard prefixes as they did in a backup. A prefix that is guarded now stays as it is.
+// RestoreGuards restores the guards of a backup. A prefix that has a guard now keeps it.
 func (lg *Logs) RestoreGuards(ctx context.Context, ns string, entries []backupfmt.Entry) error {
 	has := make(map[string]bool)
 	for after, more := []byte(nil), true; more; {

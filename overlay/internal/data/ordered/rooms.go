@@ -17,22 +17,22 @@ import (
 const (
 	// roomEvery is how often a leader that takes writes asks the other voters for their room.
 	roomEvery = time.Second
-	// roomFresh is the age up to which an answer about room counts as the present state.
+	// roomFresh is the age up to which a report of free space counts as current.
 	roomFresh = 100 * time.Millisecond
-	// roomWait bounds how long a request waits for such answers. Its caller asks another member after tryTime.
+	// roomWait bounds how long a request waits for such reports. It is below tryTime, after which the caller retries.
 	roomWait = 200 * time.Millisecond
 )
 
-// room is how many more bytes a peer takes.
+// room is a peer's free space, in bytes.
 type room struct {
 	disk.Room
 	writes bool // its disk takes the writes of a log, see disk.Store.TakesBatches
 }
 
-// unlimitedRoom is the room of a peer that has not told its own, such as one of an earlier release.
+// unlimitedRoom is assumed for a peer that has not reported, such as one of an earlier release.
 var unlimitedRoom = room{disk.Room{Quota: math.MaxInt64, Disk: math.MaxInt64}, true}
 
-// diskRank orders disks by their fitness for a leader: 2 has room, 1 takes deletes, and 0 takes nothing.
+// diskRank ranks a disk for leadership: 2 has room, 1 takes only deletes, and 0 takes nothing.
 func (r room) diskRank() int {
 	switch {
 	case r.Disk > 0:
@@ -43,17 +43,17 @@ func (r room) diskRank() int {
 	return 0
 }
 
-// rooms remembers how much room this peer and others have. Any goroutine may use it.
+// rooms caches the free space of this peer and others. Any goroutine may use it.
 type rooms struct {
 	mu   sync.Mutex
 	told map[chord.PeerID]*reportedRoom
 }
 
-// reportedRoom is the last answer of a peer, less what this peer has sent it since.
+// reportedRoom is a peer's last report, minus what this peer has sent it since.
 type reportedRoom struct {
 	room
-	at     time.Time     // when it came, or when the question failed
-	asking chan struct{} // closed when the question under way has ended; nil: none is
+	at     time.Time     // when the report came, or the request failed
+	asking chan struct{} // closed when the request in flight ends; nil: there is none
 }
 
 // of returns the entry of a peer. The caller holds the lock.
@@ -69,7 +69,7 @@ func (r *rooms) of(peer chord.PeerID) *reportedRoom {
 	return t
 }
 
-// spend notes that some voters are about to keep so many more bytes.
+// spend subtracts bytes from the cached room of voters.
 func (r *rooms) spend(voters []store.Voter, bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,8 +104,8 @@ func (lg *Logs) measureRoom() room {
 	return room{r, r.Disk > 0 || lg.replica.Disk.TakesBatches()}
 }
 
-// roomOf returns what is known of a voter's room, without waiting. If that is older than maxAge, it asks the voter, and the
-// channel is closed when the question has ended. Otherwise the channel is nil.
+// roomOf returns a voter's cached room, without waiting. If that is older than maxAge, it asks the voter, and returns a channel
+// that is closed when the request ends. Otherwise the channel is nil.
 func (lg *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct{}) {
 	if v == lg.mesh.Self {
 		return lg.ownRoom(), nil
@@ -125,8 +125,8 @@ func (lg *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct
 	return t.room, t.asking
 }
 
-// askRoom asks a peer for its room, and keeps the answer in t. Without an answer the peer counts as one with room: if it is
-// down, the log finds that out by itself.
+// askRoom asks a peer for its room, and stores the report in t. A silent peer counts as having room: if it is down, Raft
+// notices by itself.
 func (lg *Logs) askRoom(peer chord.PeerID, t *reportedRoom, done chan struct{}) {
 	defer close(done)
 	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, mesh.ConfigTimeout)
@@ -140,7 +140,7 @@ func (lg *Logs) askRoom(peer chord.PeerID, t *reportedRoom, done chan struct{}) 
 	t.room, t.at, t.asking = r, time.Now(), nil
 }
 
-// refreshRooms returns when what is known of the voters' room is no older than maxAge, or after roomWait.
+// refreshRooms waits until the voters' reports are no older than maxAge, for at most roomWait.
 func (lg *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge time.Duration) {
 	var open []<-chan struct{}
 	for _, v := range voters {
@@ -161,8 +161,8 @@ func (lg *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge t
 	}
 }
 
-// ServeRoom tells a leader how much room this peer has: the bytes by its quota, those on its disk, and 1 if the disk takes
-// the writes of a log. Each number has 8 bytes, big-endian.
+// ServeRoom reports this peer's room: free bytes of quota, free bytes on disk, and 1 if the disk takes the writes of a log.
+// Each number has 8 bytes, big-endian.
 func (lg *Logs) ServeRoom(context.Context, *rpc.Request) ([]byte, error) {
 	r, writes := lg.measureRoom(), int64(0)
 	if r.writes {

@@ -11,22 +11,21 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// maxPending is how many writes of a log are on their way to the disk at a time. The log goes on meanwhile: followers get new
-// entries while this replica still saves those before them. What comes while all are on their way shares the next write.
+// maxPending is how many writes of a log may be in flight. Followers get new entries while this replica still saves earlier
+// ones. Entries that arrive while the limit is reached share the next write.
 const maxPending = 3
 
-// pending is a write on its way to the disk.
+// pending is a disk write in flight.
 type pending struct {
-	saves []*raftlog.Save // to be confirmed to the log by Group.Saved, in order; empty: the log does not wait for this write
-	batch *mvcc.Batch     // to be confirmed to the machine by Machine.Saved; nil: the write has no changes of it
+	saves []*raftlog.Save // reported to Group.Saved afterwards, in order; may be empty
+	batch *mvcc.Batch     // reported to Machine.Saved afterwards; may be nil
 	began time.Time
 	done  chan struct{} // closed when the write has ended and err is set
 	err   error
 }
 
-// save writes entries and the head of the log, and takes along what the machine has changed, if that has waited for long enough.
-// s may be nil: then it is called for the changes alone. It does not wait for the disk, since settle finds out when the batch is
-// there.
+// save starts a write of the entries and head in s. It adds the state machine's changes if they are due, or if s is nil. It
+// does not wait for the disk: settle handles the result.
 func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 	var writes []disk.Write
 	h := g.head
@@ -55,13 +54,13 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 		}
 		p.batch, g.unsaved = &batch, time.Time{}
 	}
-	if len(writes) == 0 { // only the head had waited, and has left with entries since
+	if len(writes) == 0 { // only the head was waiting, and another write has taken it
 		return nil
 	}
 	return g.write(ctx, writes, p)
 }
 
-// confirm answers for a Save that needs no write of its own, as soon as the writes before it are on disk.
+// confirm completes a Save that needs no write of its own, as soon as the earlier writes are on disk.
 func (g *group) confirm(s *raftlog.Save) error {
 	if n := len(g.pending); n > 0 {
 		last := g.pending[n-1]
@@ -73,9 +72,8 @@ func (g *group) confirm(s *raftlog.Save) error {
 	return err
 }
 
-// isStateDue reports whether the changes of the machine have waited for so long, or are so many, that they have to be written.
-// Many entries change the same few values, such as the revision of a namespace. So it is less work to write the changes of
-// many entries at once than those of each write of the log.
+// isStateDue reports whether the state machine's changes have waited for after, or exceed saveBytes. Many entries change the
+// same few values, such as a namespace's revision, so waiting saves writes.
 func (g *group) isStateDue(after time.Duration) bool {
 	if !g.unsaved.IsZero() && time.Since(g.unsaved) >= after {
 		return true
@@ -90,8 +88,8 @@ func (g *group) isStateDue(after time.Duration) bool {
 	return g.machine.UnsavedBytes() > saveBytes
 }
 
-// write begins to write. If it takes more than one batch, it waits for the disk: then the parts have to be written down
-// first, and carried out after that (see storage.write), with no other write of this log in between.
+// write starts a write. It blocks if the write needs several batches (see storage.write), since no other write of this log may
+// come between them.
 func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) error {
 	p.began, p.done = time.Now(), make(chan struct{})
 	if !fits(writes) {
@@ -132,9 +130,8 @@ func (g *group) synced() {
 	}
 }
 
-// settle tells the log and the machine which writes are on disk, in the order in which they were queued. It sends the
-// messages that waited for them, such as votes and confirmations of entries. With all set it returns when no write is under
-// way any more.
+// settle tells the log and the state machine which writes are on disk, in queue order. It sends the messages that waited for
+// them, such as votes and acknowledgements. If all is set, it waits for every write in flight.
 func (g *group) settle(ctx context.Context, all bool) error {
 	for len(g.pending) > 0 {
 		p := g.pending[0]
@@ -174,8 +171,8 @@ func (g *group) settle(ctx context.Context, all bool) error {
 	return nil
 }
 
-// abandon waits until no write is on its way any more, whatever became of them, and stops a copy that is being made. So what
-// is read from the disk afterwards does not change by itself.
+// abandon waits for all writes in flight, ignoring their results, and cancels a snapshot copy. After it the shard's stored data
+// no longer changes.
 func (g *group) abandon() {
 	if g.fetching != nil {
 		g.fetching.cancel()

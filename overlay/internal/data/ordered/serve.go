@@ -19,10 +19,10 @@ import (
 // MaxCall bounds a request about a log, in bytes.
 const MaxCall = mvcc.MaxCommand + 4<<10
 
-// busyPause is how long a caller waits when the leader has too much to do.
+// busyPause is the backoff when the leader is busy.
 const busyPause = 20 * time.Millisecond
 
-// ServeLog answers another peer that asks for something of a shard's log.
+// ServeLog answers another peer's request to a shard's log.
 func (lg *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
@@ -37,12 +37,12 @@ func (lg *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) 
 	return wire.AppendLogReply(nil, &r), nil
 }
 
-// serve carries out a request, which came by the peer from, at this member. All but a few are for the leader alone. If no leader is known, or the caller
-// suspects the one that is, this member first sees to it that there is one. It answers
+// serve handles a request from the peer from. Most requests need the leader. If no leader is known, or the caller suspects it,
+// serve first calls elect. The reply is one of:
 //
-//   - LogOK or LogRefused, with the result, as the leader;
-//   - LogReferral with the shard's configuration, if the caller has an older one, or takes this peer for a member by mistake;
-//   - LogElsewhere with the leader, if it is known, when somebody else should be asked.
+//   - LogOK or LogRefused, with the result;
+//   - LogReferral, with the shard's configuration, if the caller's is older or this peer is not a member;
+//   - LogElsewhere, with the leader if it is known, if another member should be asked.
 func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, epoch uint64, req *wire.LogRequest) wire.LogReply {
 	c := lg.replica.Shards.Config(id)
 	if req.Op == wire.LogCopy && req.Member == lg.mesh.Self.Incarnation && !c.IsMember(lg.mesh.Self) {
@@ -65,7 +65,7 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 		return g.end(ctx)
 	default:
 	}
-	// Whoever asks with LogAlive stands for election itself if nobody leads.
+	// The sender of LogAlive campaigns itself if nobody leads.
 	if l := g.leader.Load(); l == nil && req.Op != wire.LogAlive || l != nil && req.Suspect != 0 && l.Incarnation == req.Suspect {
 		g.elect(req.Suspect)
 	}
@@ -74,7 +74,7 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 			break
 		}
 		if req.Op == wire.LogAlive {
-			// Whoever asks may not know what is committed: the heartbeats that said so can have been lost.
+			// The sender may lack the commit index, if the last heartbeats were lost.
 			g.do(func() { g.ticks = calmTicks })
 			return wire.LogReply{}
 		}
@@ -96,8 +96,7 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 	return wire.LogReply{Status: wire.LogElsewhere}
 }
 
-// serveAsLeader makes one attempt to carry out a request as the leader. A read first waits until a majority has confirmed that this
-// member still leads.
+// serveAsLeader makes one attempt at a request. A read first waits until a majority has confirmed this leader.
 func (g *group) serveAsLeader(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
 	if req.Op == wire.LogDo {
 		return g.change(ctx, req.Body)
@@ -118,8 +117,7 @@ func (g *group) serveAsLeader(ctx context.Context, req *wire.LogRequest) (wire.L
 	return g.answer(ctx, req), nil
 }
 
-// change appends a command to the log, and returns its result when the entry is applied. If the caller is gone before that,
-// the command is carried out all the same.
+// change proposes a command, and returns its result once it is applied. The command goes ahead even if the caller gives up.
 func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, error) {
 	c, err := mvcc.DecodeCommand(command)
 	if err == nil {
@@ -148,8 +146,8 @@ func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, erro
 	}
 }
 
-// refused is the answer that carries an error of package mvcc. If it comes from this replica's disk, as when the peer is being
-// killed, another replica may do better.
+// refused returns the reply for an mvcc error. Any other error, such as one of this replica's disk, sends the caller to another
+// member.
 func refused(err error) wire.LogReply {
 	if !mvcc.IsRefusal(err) {
 		return wire.LogReply{Status: wire.LogElsewhere}
@@ -158,7 +156,7 @@ func refused(err error) wire.LogReply {
 	return wire.LogReply{Status: wire.LogRefused, Body: r.AppendTo(nil)}
 }
 
-// answer answers a request that only reads the machine.
+// answer serves a request that only reads the state machine.
 func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 	ns, rest, err := cutName(req.Body)
 	if err != nil {
@@ -204,11 +202,10 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 	}
 }
 
-// maxListedLeases bounds the leases that one answer lists.
+// maxListedLeases bounds the leases in one reply.
 const maxListedLeases = 64 << 10
 
-// ofLease renews a lease, or tells how much time it has left. The loop of the leader has the clocks. The caller has confirmed
-// that this member leads.
+// ofLease renews a lease, or reports its remaining time. The caller has confirmed that this member leads.
 func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
 	ns, rest, err := cutName(req.Body)
 	if err != nil || len(rest) != 8 {
@@ -217,7 +214,7 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 	key := leaseKey{ns, int64(binary.BigEndian.Uint64(rest))}
 	type found struct {
 		ttl, left int64
-		noticed   chan answer // tells when the notice of the renewal is applied; nil: none is needed
+		noticed   chan answer // answers when the renewal's notice is applied; nil: none is needed
 		err       error
 	}
 	to := make(chan found, 1)
@@ -231,7 +228,7 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 		case c == nil || !g.hasLease(c):
 			to <- found{err: mvcc.ErrLeaseNotFound}
 		case req.Op == wire.LogRenew && c.ending:
-			to <- found{err: raftlog.ErrBusy} // its end is in the log, so the caller waits until that is applied
+			to <- found{err: raftlog.ErrBusy} // its expiry is in the log, so retry until that is applied
 		default:
 			var noticed chan answer
 			if req.Op == wire.LogRenew {
@@ -270,7 +267,7 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 	return wire.LogReply{Body: body}, nil
 }
 
-// withKeys completes the answer about a lease by the index of its grant, and its keys.
+// withKeys appends the index of a lease's grant, and its keys, to a reply.
 func (g *group) withKeys(body []byte, key leaseKey) (wire.LogReply, error) {
 	g.state.RLock()
 	defer g.state.RUnlock()
@@ -306,7 +303,7 @@ func (lg *Logs) Register(add rpc.Add) {
 	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, lg.ServeCopy)
 }
 
-// ServeRaft takes in a message of another member of a shard's Raft group.
+// ServeRaft receives a Raft message from another member.
 func (lg *Logs) ServeRaft(_ context.Context, req *rpc.Request) ([]byte, error) {
 	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
@@ -321,14 +318,14 @@ func (lg *Logs) ServeRaft(_ context.Context, req *rpc.Request) ([]byte, error) {
 	g.mu.Lock()
 	full := len(g.inbox) >= maxInbox
 	g.mu.Unlock()
-	if !full { // otherwise it is lost, and sent again
+	if !full { // otherwise it is dropped, and Raft resends it
 		g.do(func() { g.receive(from, epoch, data) })
 	}
 	return nil, nil
 }
 
-// receive has the log take in a message, if its sender goes by the same configuration of the shard. Otherwise the one with
-// the older configuration gets the newer one, and the message is lost.
+// receive passes a message to the log if its sender has the same configuration. Otherwise it drops the message, and the side
+// that is behind gets the newer configuration.
 func (g *group) receive(peer chord.PeerID, epoch uint64, data []byte) {
 	if g.log == nil {
 		return
@@ -351,8 +348,8 @@ func (g *group) receive(peer chord.PeerID, epoch uint64, data []byte) {
 	}
 }
 
-// catchUp has this peer and another one exchange the newest configuration of a shard. It does so once at a time for each
-// shard. Raft repeats the messages that were dropped meanwhile.
+// catchUp exchanges the newest configuration of a shard with a peer, one exchange at a time for each shard. Raft resends the
+// messages that were dropped meanwhile.
 func (lg *Logs) catchUp(id store.ShardID, peer chord.PeerID, epoch uint64) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -387,7 +384,7 @@ func (lg *Logs) catchUp(id store.ShardID, peer chord.PeerID, epoch uint64) {
 	}
 }
 
-// Bodies of requests begin with the name of a namespace, its length in front.
+// appendName appends a name with its length in front. Request bodies begin with their namespace in this form.
 func appendName(b []byte, ns string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(ns))), ns...)
 }
@@ -407,7 +404,7 @@ func appendNumbers(b []byte, list ...int64) []byte {
 	return b
 }
 
-// cutNumbers reads as many numbers as there are places for them, and returns the rest.
+// cutNumbers reads a big-endian number of 8 bytes into each of to, and returns the rest.
 func cutNumbers(b []byte, to ...*int64) ([]byte, error) {
 	if len(b) < 8*len(to) {
 		return nil, fmt.Errorf("answer of %d bytes", len(b))

@@ -9,8 +9,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// request asks the leader of a namespace's log for something. The body is the name of the namespace, and the rest as op wants
-// it.
+// request sends op to the leader of a namespace's log. The body is the namespace's name, followed by rest.
 func (lg *Logs) request(ctx context.Context, verb, ns string, op wire.LogOp, rest []byte) ([]byte, error) {
 	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {

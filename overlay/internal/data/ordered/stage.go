@@ -13,20 +13,21 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// This file restores keys by mvcc.Restore, with all that clients can see of them. restore.go has the way by plain puts, for
-// shards with members of an older release.
+// This file restores keys with mvcc.Restore, which keeps their metadata. restore.go uses plain puts, for shards with members of
+// an older release.
 
-// restoreRoom is by how many bytes a command that restores may be longer than others: it says more about the same value.
+// restoreRoom is how many bytes a restore command may exceed maxEntry, since it adds metadata to the same value.
 const restoreRoom = 64
 
-// CanRestore returns an error with client.CodeNotAvailable if a member of the namespace's shard does not know mvcc.Restore. A
-// member that is away is not asked. If that one is of an older release, it stops at the entry until it is updated, or gets a copy.
+// CanRestore returns an error with client.CodeNotAvailable if a member of the namespace's shard does not know mvcc.Restore.
+// Members that are away are not asked. If one of those runs an older release, it stops at the entry until it is upgraded or
+// gets a snapshot.
 func (lg *Logs) CanRestore(ctx context.Context, ns string) error {
 	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
 		return err
 	}
-	if _, err := lg.Status(ctx, ns); err != nil { // by that this peer learns the newest configuration
+	if _, err := lg.Status(ctx, ns); err != nil { // this also fetches the newest configuration
 		return err
 	}
 	c, err := lg.kv.ConfigOf(ctx, id)
@@ -51,11 +52,11 @@ func (lg *Logs) CanRestore(ctx context.Context, ns string) error {
 	})
 }
 
-// restoreAsks is how often CanRestore asks a member that does not answer. One that has just died is away by then.
+// restoreAsks is how often CanRestore asks a silent member. By then a dead one has dropped out of the ring.
 const restoreAsks = 10
 
-// Vacant reports whether a namespace has no guard, and no key but those that begin with leftovers, if that is not empty. It returns
-// the revision for which that holds.
+// Vacant reports whether a namespace has no guards and no keys, and the revision at which it looked. If leftovers is not empty,
+// keys with that prefix are ignored.
 func (lg *Logs) Vacant(ctx context.Context, ns, leftovers string) (vacant bool, revision int64, err error) {
 	all, err := lg.Range(ctx, ns, mvcc.Range{Key: []byte{0}, End: []byte{0}, CountOnly: true}, false)
 	var left mvcc.RangeResult
@@ -69,8 +70,9 @@ func (lg *Logs) Vacant(ctx context.Context, ns, leftovers string) (vacant bool, 
 	return len(guards) == 0, all.Revision, err
 }
 
-// BeginRestore prepares a namespace whose revision is now, and was in the backup, for RestoreKeys. If it is behind the backup, it
-// goes on far above, so that no revision comes again with other changes. With a stage other than 0 the keys stay hidden until Publish.
+// BeginRestore prepares a namespace for RestoreKeys. now is its current revision, and was is that of the backup. If now is
+// lower, the revision jumps far above was, so that none is used for two changes. With a stage other than 0 the keys stay hidden
+// until Publish.
 func (lg *Logs) BeginRestore(ctx context.Context, ns string, stage uint64, now, was int64) error {
 	r := mvcc.Restore{Step: mvcc.RestoreBegin, Stage: stage}
 	if now < was {
@@ -82,7 +84,7 @@ func (lg *Logs) BeginRestore(ctx context.Context, ns string, stage uint64, now, 
 	return err
 }
 
-// RestoreKeys puts those keys that the namespace, or its stage, lacks, and counts what became of each.
+// RestoreKeys puts the keys that the namespace or its stage lacks, and counts the outcomes.
 func (lg *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys []backupfmt.Key) (client.Restored, error) {
 	return restoreKeysBy(keys, func(r mvcc.Restore) (mvcc.Result, error) {
 		r.Stage = stage
@@ -90,7 +92,7 @@ func (lg *Logs) RestoreKeys(ctx context.Context, ns string, stage uint64, keys [
 	})
 }
 
-// restoreKeysBy cuts keys into commands, and has do carry them out. Keys whose time is over are left out.
+// restoreKeysBy splits keys into commands, and runs each with do. It skips expired keys.
 func restoreKeysBy(keys []backupfmt.Key, do func(mvcc.Restore) (mvcc.Result, error)) (done client.Restored, err error) {
 	for len(keys) > 0 {
 		r, now := mvcc.Restore{Step: mvcc.RestoreKeys}, time.Now().UnixMilli()
@@ -119,7 +121,8 @@ func restoreKeysBy(keys []backupfmt.Key, do func(mvcc.Restore) (mvcc.Result, err
 	return done, nil
 }
 
-// Publish makes all keys of a stage visible at once. It reports false if the namespace is no longer at the revision that Vacant told.
+// Publish makes all keys of a stage visible at once. It returns false if the namespace has changed since revision, which comes
+// from Vacant.
 func (lg *Logs) Publish(ctx context.Context, ns string, stage uint64, revision int64) (bool, error) {
 	r, err := lg.restoreStep(ctx, ns, mvcc.Restore{Step: mvcc.RestorePublish, Stage: stage, Revision: revision})
 	return r.Succeeded, err

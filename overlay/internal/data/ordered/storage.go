@@ -35,20 +35,20 @@ const (
 
 	headFormat = 1
 	slots      = 1 << 14
-	// keepEntries is how many applied entries stay in the log, for replicas that lag. The rest of the
-	// slots is for those that are not applied yet.
+	// keepEntries is how many applied entries stay in the log, for replicas that lag. The other slots are for unapplied
+	// entries.
 	keepEntries = slots / 4
-	// keepBytes bounds what they take in memory.
+	// keepBytes bounds the bytes of those entries.
 	keepBytes = 4 << 20
 
-	// roomForKeys is set aside in a batch for what the disk adds to keys and values.
+	// maxBatch bounds a batch, in bytes. It leaves room for what the disk adds to keys and values.
 	maxBatch = disk.MaxBatch - 64<<10
 
-	// queuePause is the pause before a batch is offered again for which the disk's queue had no room.
+	// queuePause is the backoff when the disk's queue is full.
 	queuePause = 5 * time.Millisecond
 )
 
-// storage is what a shard with a log keeps on disk.
+// storage holds a shard's log and state on disk.
 type storage struct {
 	disk  *disk.Store
 	shard store.ShardID
@@ -92,12 +92,11 @@ func (s *storage) readHead(key string, h *raftlog.Head) (found bool, err error) 
 	return true, nil
 }
 
-// hasWork reports whether a lease is on disk, or entries that are yet to be applied, or damage that was found. It reads neither
-// log nor state.
+// hasWork reports whether the disk has leases, unapplied entries, or a damage mark. It loads neither log nor state.
 func (s *storage) hasWork() (bool, error) {
 	var h raftlog.Head
 	if damaged, err := s.readHead(lostKey, &h); err != nil || damaged {
-		return damaged, err // it has to be copied
+		return damaged, err // the state must be copied
 	}
 	found, err := s.readHead(headKey, &h)
 	if err != nil || !found {
@@ -129,7 +128,7 @@ func decodeEntry(b []byte) raftlog.Entry {
 	return raftlog.Entry{Index: binary.BigEndian.Uint64(b), Term: binary.BigEndian.Uint64(b[8:]), Data: b[16:]}
 }
 
-// stateWrite returns a change of the machine as a write in a generation.
+// stateWrite converts a change of the state machine to a write in generation gen.
 func stateWrite(gen byte, c mvcc.Change) disk.Write {
 	key := make([]byte, 0, 2+len(c.Key))
 	return disk.Write{Key: append(append(key, stateKey...), append([]byte{gen}, c.Key...)...), Value: c.Value}
@@ -144,11 +143,11 @@ func fits(writes []disk.Write) bool {
 	return size <= maxBatch && len(writes) < maxWrites
 }
 
-// sizeOf returns about what the disk counts for a write, in bytes. It stores keys as hex digits.
+// sizeOf estimates the bytes that the disk counts for a write. The disk stores keys as hex digits.
 func sizeOf(w disk.Write) int { return 2*len(w.Key) + len(w.Value) + 96 }
 
-// write returns when all writes are on disk. If they are too many for one batch they are written down
-// first, and then carried out: after a crash in between, load goes on with it.
+// write stores writes atomically, and returns when they are on disk. If they exceed one batch, it first records them as a redo
+// log, which load replays after a crash.
 func (s *storage) write(ctx context.Context, writes []disk.Write) error {
 	if fits(writes) {
 		return s.put(ctx, writes)
@@ -159,8 +158,8 @@ func (s *storage) write(ctx context.Context, writes []disk.Write) error {
 	return s.redo(ctx)
 }
 
-// writeDown stores the writes of a large batch as they are, in parts, and then a mark that all parts are there. A crash
-// before the mark undoes the batch, and one after it does not stop redo.
+// writeDown stores the redo log of a large write in parts, and then a commit mark. After a crash the write is discarded if the
+// mark is missing, and replayed if it is there.
 func (s *storage) writeDown(ctx context.Context, writes []disk.Write) error {
 	number := uint32(0)
 	err := inBatches(writes, func(part []disk.Write) error {
@@ -184,7 +183,7 @@ func (s *storage) writeDown(ctx context.Context, writes []disk.Write) error {
 	return s.put(ctx, []disk.Write{{Key: []byte(intentKey), Value: binary.BigEndian.AppendUint32(nil, number)}})
 }
 
-// maxWrites is how many writes one batch has. The disk takes a few more.
+// maxWrites bounds the writes in one batch. The disk's own limit is slightly higher.
 const maxWrites = 4000
 
 // inBatches calls do with the writes, as many at a time as a batch takes.
@@ -203,8 +202,8 @@ func inBatches(writes []disk.Write, do func([]disk.Write) error) error {
 	return nil
 }
 
-// redo carries out a large batch that was written down, and then removes the mark and the parts. It may begin again after a
-// crash: the same writes have the same effect.
+// redo replays a committed redo log, and then deletes the mark and the parts. It is idempotent, so it can restart after a
+// crash.
 func (s *storage) redo(ctx context.Context) error {
 	b, found, err := s.disk.Value(s.shard, []byte(intentKey))
 	if err != nil {
@@ -228,7 +227,7 @@ func (s *storage) redo(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.drop(ctx, []byte(partKey)) // also those of a batch that was not written down to its end
+	return s.drop(ctx, []byte(partKey)) // also the parts of an uncommitted redo log
 }
 
 func parsePart(b []byte) (writes []disk.Write, err error) {
@@ -254,8 +253,7 @@ func parsePart(b []byte) (writes []disk.Write, err error) {
 	return writes, err
 }
 
-// put writes one batch. It is taken although the disk is nearly full: what a log has agreed on has to be
-// stored, and proposals are refused before that.
+// put writes one batch, even if the disk is nearly full. Committed entries must be stored, and admit refuses proposals earlier.
 func (s *storage) put(ctx context.Context, writes []disk.Write) error {
 	t, err := s.queue(ctx, writes)
 	if err == nil {
@@ -264,7 +262,7 @@ func (s *storage) put(ctx context.Context, writes []disk.Write) error {
 	return err
 }
 
-// queue queues one batch. While the disk's queue is full, it waits: a log that misses a write would have to begin anew.
+// queue queues one batch. It waits while the disk's queue is full, since a log that misses a write would have to reopen.
 func (s *storage) queue(ctx context.Context, writes []disk.Write) (disk.Ticket, error) {
 	for {
 		t, err := s.disk.QueueBatch(s.shard, writes, true)
@@ -317,7 +315,7 @@ func (s *storage) dropOthers(ctx context.Context) error {
 	}
 }
 
-// machineStorage is what a machine reads of one generation. It implements mvcc.Storage.
+// machineStorage is the state machine's view of one generation. It implements mvcc.Storage.
 type machineStorage struct {
 	disk  *disk.Store
 	shard store.ShardID

@@ -11,42 +11,40 @@ import (
 )
 
 const (
-	// maxQueued is how many changes a watch may have that it has not taken. One that has more reads them again by itself
-	// when it goes on.
+	// maxQueued bounds the events queued for a watch. A slower watch leaves the tail, and catches up by itself.
 	maxQueued = 1000
-	// keepRecent is how many changes a tail remembers, for watches that are about to join. Else they could read for long
-	// without ever being up to date, where much is written.
+	// keepRecent is how many changes a tail keeps for watches that are about to join. Without them a watch of a busy namespace
+	// might never catch up.
 	keepRecent = 1000
 )
 
-// tails are the newest changes of the namespaces that are watched at this peer. All watches of a namespace share one
-// follower. So a change is fetched once, and costs time only for the watches whose prefix it has.
+// tails fans out the newest changes of each watched namespace. All its watches share one follower. So a change is fetched once,
+// and costs time only for the watches whose prefix it matches.
 //
-// A watch that has older changes to read does so by itself, and joins when it has come to the end. If it is then too slow, it
-// leaves, and reads by itself again.
+// A watch reads older changes by itself, and joins the tail when it has caught up. If it falls behind, it leaves again.
 type tails struct {
 	mu   sync.Mutex
 	list map[string]*tail // by namespace
 }
 
-// tail is one namespace with the watches that have joined. The lock of tails guards it.
+// tail is one namespace and the watches that have joined it. tails.mu guards it.
 type tail struct {
-	next    int64                          // the first revision that the watches were not told yet
+	next    int64                          // the first revision not yet delivered
 	first   int64                          // recent has all changes from this revision on
 	recent  []change                       // the newest ones, for watches that are about to join
 	watches map[string]map[*Watch]struct{} // by their prefixes
-	lengths map[int]int                    // how many prefixes have a length; tell looks up each start of a key that long
+	lengths map[int]int                    // number of prefixes of each length; tell looks a key up at each length
 	stop    context.CancelFunc
 }
 
-// change is an event as watches are told it.
+// change is an event with its revision.
 type change struct {
 	client.Event
 	revision int64
 }
 
-// join has w told all changes from w.next on. It returns false if the tail does not have the first of them any more: then w
-// reads by itself.
+// join subscribes w to all changes from w.next on. It returns false if the tail no longer has that revision. Then w must read
+// by itself.
 func (t *tails) join(lg *Logs, w *Watch) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,7 +85,7 @@ func (t *tails) join(lg *Logs, w *Watch) bool {
 	return true
 }
 
-// leave has w read by itself from next on, the first revision that it was not told. A tail without watches ends. t is locked.
+// leave unsubscribes w, which continues by itself at revision next. A tail without watches ends. The caller holds t.mu.
 func (t *tails) leave(w *Watch, next int64) {
 	at := w.tail
 	if at == nil {
@@ -108,7 +106,7 @@ func (t *tails) leave(w *Watch, next int64) {
 	}
 }
 
-// read tells the watches all changes that f returns, until the last watch has left, or f fails. Then each watch has the error.
+// read delivers the changes from f until the last watch has left, or f fails. Each watch then gets the error.
 func (t *tails) read(at *tail, f *follower) {
 	defer f.cancel()
 	for {
@@ -134,7 +132,7 @@ func (t *tails) read(at *tail, f *follower) {
 	}
 }
 
-// tell queues changes at the watches that want them.
+// tell queues events at the watches whose prefix they match.
 func (t *tails) tell(at *tail, ns string, events []mvcc.Event) {
 	for i := range events {
 		c := change{eventOf(ns, &events[i]), events[i].KV.Mod}
@@ -147,7 +145,7 @@ func (t *tails) tell(at *tail, ns string, events []mvcc.Event) {
 			for w := range at.watches[key[:length]] {
 				switch {
 				case c.revision < w.next:
-				case len(w.told) >= maxQueued && c.revision != w.last: // it gets revisions whole
+				case len(w.told) >= maxQueued && c.revision != w.last: // a revision is never split
 					t.leave(w, c.revision)
 				default:
 					w.told, w.last = append(w.told, c.Event), c.revision

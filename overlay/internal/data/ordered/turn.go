@@ -12,31 +12,30 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// maxTurns bounds the waiters of all locks of a shard that one member tells when it is their turn.
+// maxTurns bounds the lock waiters that one member tracks for a shard.
 const maxTurns = 16 << 10
 
-// turns wakes the waiters of locks. The queue of a lock is a list of keys, in the order in which they were created. Each
-// waiter waits until the key before its own is deleted, and not for the holder's. So one waiter wakes when a lock passes on,
-// and not all.
+// turns wakes the waiters of locks. A lock's queue is a list of keys, in order of creation. Each waiter waits for the deletion
+// of the key just before its own. So a release wakes one waiter, and not all.
 type turns struct {
 	mu    sync.Mutex
-	keys  map[string][]chan struct{} // who waits for the deletion of a key
-	locks map[string]int             // how many wait for a lock, by its name with a slash
+	keys  map[string][]chan struct{} // the waiters for the deletion of each key
+	locks map[string]int             // number of waiters of each lock, by lockOf
 	count int                        // of all channels
 }
 
-// lockOf returns the name of the lock, with a slash, in whose queue a key is.
+// lockOf returns the name of a key's lock, with the trailing slash.
 func lockOf(key []byte) []byte { return key[:bytes.LastIndexByte(key, '/')+1] }
 
-// isQueue reports whether somebody waits in the queue in which a key is.
+// isQueue reports whether a key's lock has waiters.
 func (t *turns) isQueue(key []byte) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.count > 0 && t.locks[string(lockOf(key))] > 0
 }
 
-// wait returns a channel that gets a token when a key is deleted, or nil if too many wait. Keys of the same
-// name in other namespaces count as well, so the caller looks again.
+// wait returns a channel that is signalled when a key is deleted, or nil if too many wait. The same key in another namespace
+// signals it too, so the caller must check again.
 func (t *turns) wait(key []byte) chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -51,7 +50,7 @@ func (t *turns) wait(key []byte) chan struct{} {
 	return c
 }
 
-// forget ends a wait that nobody needs any more.
+// forget cancels a wait.
 func (t *turns) forget(key []byte, c chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,7 +76,7 @@ func (t *turns) set(key []byte, list []chan struct{}) {
 	}
 }
 
-// told wakes those who wait for what an entry has deleted.
+// told wakes the waiters for the keys that an entry has deleted.
 func (t *turns) told(events []mvcc.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,7 +93,7 @@ func (t *turns) told(events []mvcc.Event) {
 	}
 }
 
-// wakeAll has all waiters look again.
+// wakeAll makes all waiters check again.
 func (t *turns) wakeAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,8 +105,8 @@ func (t *turns) wakeAll() {
 	t.keys, t.locks, t.count = nil, nil, 0
 }
 
-// turn returns true when nobody is before a waiter in the queue of a lock, and false if that takes longer than followWait:
-// then the caller asks again. The waiter's key was created at the revision create.
+// turn returns true when a waiter is first in a lock's queue. It returns false after followWait at most, and the caller asks
+// again. create is the create revision of the waiter's key.
 func (lg *Logs) turn(ctx context.Context, ns string, key []byte, create int64) (held bool, err error) {
 	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {
@@ -119,7 +118,7 @@ func (lg *Logs) turn(ctx context.Context, ns string, key []byte, create int64) (
 	}
 	body := append(appendNumbers(appendName(nil, ns), create), key...)
 	lg.mu.Lock()
-	at, known := lg.leaders[id] // any member can tell, but the leader hears first of what is committed
+	at, known := lg.leaders[id] // any member can answer, but the leader learns first what is committed
 	lg.mu.Unlock()
 	tried := make(map[store.Voter]bool)
 	for why := errMoved; ; {
@@ -142,10 +141,10 @@ func (lg *Logs) turn(ctx context.Context, ns string, key []byte, create int64) (
 	}
 }
 
-// serveTurn answers a waiter of a lock: with 1 when it is its turn, and with 0 if that takes too long.
+// serveTurn answers a waiter with 1 when it holds the lock, or with 0 after a timeout.
 //
-// Any member can tell that. Who came before a waiter stands before it in the log. So once a member has applied the
-// waiter's own entry, nobody can appear before it any more.
+// Any member can answer. Earlier waiters come earlier in the log, so once a member has applied the waiter's own entry, nobody
+// can appear before it.
 func (g *group) serveTurn(ctx context.Context, body []byte) wire.LogReply {
 	ns, rest, err := cutName(body)
 	if err != nil {
@@ -176,8 +175,8 @@ func (g *group) serveTurn(ctx context.Context, body []byte) wire.LogReply {
 	}
 }
 
-// before returns the key that stands before a waiter's in the queue of a lock, or nil, and a channel that tells when that
-// is gone. While this member lags, it is the waiter's own key, and the channel tells when there is news.
+// before returns the key just before a waiter's in a lock's queue, and a channel that signals its deletion. The key is nil if
+// the waiter is first. While this member lags, before returns the waiter's own key, and a channel that signals any change.
 func (g *group) before(ns string, key []byte, create int64) (before []byte, gone chan struct{}, err error) {
 	g.state.RLock()
 	defer g.state.RUnlock()
@@ -201,5 +200,5 @@ func (g *group) before(ns string, key []byte, create int64) (before []byte, gone
 		return nil, nil, err
 	}
 	before = page.KVs[0].Key
-	return before, g.turns.wait(before), nil // nothing is applied before this function returns
+	return before, g.turns.wait(before), nil // the read lock keeps the key from being deleted first
 }

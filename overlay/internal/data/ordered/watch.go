@@ -11,30 +11,29 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// Watch follows the keys of an ordered namespace that begin with a prefix. It shows each change once, in the
-// order in which they were made, and those of one transaction together. It implements control.Watch.
+// Watch follows the keys under a prefix of an ordered namespace. It delivers each change once and in order, and those of one
+// transaction together. It implements control.Watch.
 //
-// It reads by itself until it has seen all that is there, and is told the rest by the tail of the namespace.
+// It reads by itself until it has caught up, and then joins the namespace's tail.
 type Watch struct {
 	logs       *Logs
 	ns, prefix string
 	from       *follower
 	events     []client.Event // that were not returned yet
-	news       chan struct{}  // has a token when the tail has told something
+	news       chan struct{}  // signalled when the tail has queued events
 
 	// The lock of Logs.tails guards these.
-	next int64          // the first revision that it has not read; while it has a tail, that knows better
+	next int64          // the first unread revision; tail.next overrides it while joined
 	tail *tail          // nil: it reads by itself
 	told []client.Event // queued by the tail
 	last int64          // revision of the newest event in told
 	err  error          // why the tail has ended
 }
 
-// cursorMark begins the cursors of these watches, before the revision from which they go on.
+// cursorMark begins a cursor. The revision at which to resume follows it.
 const cursorMark = "rev-"
 
-// Watch begins to follow a namespace. The cursor is a revision: a watch that goes on there misses and repeats
-// nothing.
+// Watch starts a watch. Its cursor is a revision, so a watch that resumes there misses nothing.
 func (lg *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error) {
 	ns, prefix, _ := strings.Cut(spec.Prefix, "/")
 	if spec.Registers {
@@ -67,17 +66,17 @@ func (lg *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error
 	return w, w.begin(ctx, from)
 }
 
-// begin has the watch go on from a revision.
+// begin starts the watch at revision next.
 func (w *Watch) begin(ctx context.Context, next int64) error {
 	f, err := w.logs.Follow(ctx, w.ns, next)
 	if err != nil {
 		return err
 	}
-	w.from, w.next = f.(*follower), next // Follow returns no other
+	w.from, w.next = f.(*follower), next // Follow returns no other type
 	return nil
 }
 
-// readExisting has the keys come first that are there at a revision.
+// readExisting queues a put event for each key that exists at a revision.
 func (w *Watch) readExisting(ctx context.Context, lg *Logs, revision int64) error {
 	r := mvcc.Range{Key: []byte{0}, End: []byte{0}, Revision: revision, KeysOnly: true}
 	if w.prefix != "" {
@@ -120,8 +119,7 @@ func (w *Watch) Take(ctx context.Context, limit int) ([]client.Event, error) {
 	return out, nil
 }
 
-// more waits until there is something to look at. It may return without any event, since the changes that it read by itself
-// need not have the prefix.
+// more waits for changes. It may return without events, since the changes need not match the prefix.
 func (w *Watch) more(ctx context.Context) error {
 	t := &w.logs.tails
 	t.mu.Lock()
@@ -172,8 +170,8 @@ func eventOf(ns string, e *mvcc.Event) client.Event {
 	return client.Event{Kind: kind, Key: ns + "/" + string(e.KV.Key), Version: strconv.FormatInt(e.KV.Mod, 10)}
 }
 
-// Cursor implements control.Watch. In the middle of a transaction it is that transaction's revision, so that
-// whoever goes on there sees it whole.
+// Cursor implements control.Watch. In the middle of a transaction it is that transaction's revision, so a resumed watch sees
+// all of it.
 func (w *Watch) Cursor() string {
 	t := &w.logs.tails
 	t.mu.Lock()

@@ -13,8 +13,8 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// work carries out one Work of the log. The order matters: messages leave first, since a leader need not wait for its own
-// disk, and reads are released only when all entries before them are applied.
+// work handles one Work of the log. Messages go first, since a leader need not wait for its own disk. Reads go after the
+// committed entries are applied.
 func (g *group) work(ctx context.Context) error {
 	w, err := g.log.Work()
 	if err != nil {
@@ -28,7 +28,7 @@ func (g *group) work(ctx context.Context) error {
 	case s.Sync && !s.Written:
 		err = g.save(ctx, s)
 	default:
-		g.head = &s.Head // nobody was promised anything by it, so it goes along with the next write
+		g.head = &s.Head // nothing depends on it yet, so it can share the next write
 		if g.unsaved.IsZero() {
 			g.unsaved = time.Now()
 		}
@@ -54,7 +54,7 @@ func (g *group) work(ctx context.Context) error {
 	case w.Fetch == nil:
 	case g.fetching == nil:
 		g.fetch(w.Fetch)
-	case g.fetching.from != w.Fetch.From && !g.logs.mesh.Present(g.fetching.from): // another member leads, and the former one is gone
+	case g.fetching.from != w.Fetch.From && !g.logs.mesh.Present(g.fetching.from): // the source is gone, and another member leads
 		g.fetching.cancel() // the leader repeats its offer
 	}
 	return nil
@@ -67,9 +67,8 @@ func (g *group) applied() uint64 {
 	return g.machine.Applied()
 }
 
-// apply has the machine carry out committed entries, and answers those who wait for them. All members do that with the same
-// entries, in the same order. An entry is the tag of its caller in 8 bytes, and a command of package mvcc. One that begins a
-// term is empty.
+// apply applies committed entries to the state machine, and answers their callers. An entry is its caller's tag in 8 bytes,
+// followed by an mvcc command. The first entry of a term is empty.
 func (g *group) apply(entries []raftlog.Entry) error {
 	if len(entries) == 0 {
 		return nil
@@ -87,7 +86,7 @@ func (g *group) apply(entries []raftlog.Entry) error {
 		g.state.Unlock()
 	}()
 	for _, e := range entries {
-		// Entries of other leaders have tags as well, but those are not in waiting here.
+		// Entries of other leaders have tags too, but match no caller here.
 		tag, command := uint64(0), e.Data
 		if len(e.Data) >= 8 {
 			tag, command = binary.BigEndian.Uint64(e.Data), e.Data[8:]
@@ -107,7 +106,7 @@ func (g *group) apply(entries []raftlog.Entry) error {
 		}
 	}
 	g.storage.disk.Charge(g.id, g.machine.Size())
-	g.garbage = true // there may have been a compaction among them
+	g.garbage = true // one of the entries may have been a compaction
 	if epoch := g.machine.Epoch(); epoch > g.epoch.Load() {
 		g.epoch.Store(epoch)
 		g.logs.Marked(g.id)
@@ -115,11 +114,10 @@ func (g *group) apply(entries []raftlog.Entry) error {
 	return nil
 }
 
-// propose has a command appended to the log by proposeAll, if this replica leads, and the answer sent to the channel,
-// which has room for it.
+// propose queues a command for proposeAll, if this member leads. The channel must have room for the answer.
 func (g *group) propose(command []byte, to chan<- answer) {
 	if len(g.deferred) > 0 {
-		g.proposeDeferred() // the log may break by that
+		g.proposeDeferred()
 	}
 	if g.log == nil || !g.log.Leads() {
 		to <- answer{err: errMoved}
@@ -137,8 +135,7 @@ func (g *group) propose(command []byte, to chan<- answer) {
 	g.waiting[tag] = to
 }
 
-// proposeAll appends the commands to the log that have come since the last call. So they share their messages to the other
-// members, and the answers to these.
+// proposeAll appends the queued commands to the log together, so that they share messages.
 func (g *group) proposeAll() error {
 	if len(g.proposed) == 0 {
 		return nil
@@ -162,23 +159,23 @@ func (g *group) proposeAll() error {
 	return nil
 }
 
-// proposeOwn appends a command of the leader's own to the log. Nobody waits for its answer, so it has no tag.
+// proposeOwn appends a command of the leader itself. Nobody waits for it, so its tag is 0.
 func (g *group) proposeOwn(c mvcc.Command) error {
-	if g.isFull() || !g.logs.ownRoom().writes { // a write that fails would stop reads and renewals too
+	if g.isFull() || !g.logs.ownRoom().writes { // a failed write would stop reads and renewals too
 		return raftlog.ErrBusy
 	}
 	return g.log.Propose(c.AppendTo(make([]byte, 8)))
 }
 
-// isFull reports whether the log takes no more entries until it is cut. With more than slots entries it would write over the
-// first of them. Here it stops earlier: a member that lags may have cut its log later than the leader.
+// isFull reports whether the log must be cut before it takes more entries. Beyond slots entries it would overwrite its first
+// ones. The limit is lower than that, since a lagging member may cut its log later than the leader.
 func (g *group) isFull() bool {
 	start, last := g.log.Span()
 	return last-start+uint64(len(g.proposed)) > keepEntries+maxWaiting
 }
 
-// note counts an entry that is written to the log. When entries leave the log, the disk keeps them in their slots until newer
-// ones take their place. That would be too much room for entries of 1 KiB and more, so compact empties their slots.
+// note accounts for an entry that is written to the log. Entries cut from the log stay in their slots on disk until they are
+// overwritten. That wastes too much for entries of 1 KiB and more, so note lists them for compact to delete.
 func (g *group) note(e raftlog.Entry) {
 	g.bytes += uint64(len(e.Data)) + 64
 	if len(e.Data) >= 1<<10 {
@@ -186,8 +183,8 @@ func (g *group) note(e raftlog.Entry) {
 	}
 }
 
-// compact cuts the log once it has twice as many entries, or bytes, as it keeps for members that lag. Only entries whose
-// effects are on disk go. A member that needs them nevertheless copies the state, and the backlog keeps those behind its copy.
+// compact cuts the log when it reaches twice keepEntries or keepBytes. It drops only entries whose effects are on disk. A
+// member that still needs them copies a snapshot.
 func (g *group) compact(ctx context.Context) error {
 	start, last := g.log.Span()
 	count := last - start
@@ -204,7 +201,7 @@ func (g *group) compact(ctx context.Context) error {
 	if err != nil || h == nil {
 		return err
 	}
-	g.head = nil // an older one would bring back the former begin, while entries behind that are gone
+	g.head = nil // an older head would name entries that are gone
 	g.bytes = g.bytes * (last - upTo) / count
 	writes := []disk.Write{g.storage.encodeHead(h)}
 	for len(g.large) > 0 && g.large[0] <= upTo {
@@ -216,8 +213,8 @@ func (g *group) compact(ctx context.Context) error {
 	return g.write(ctx, writes, &pending{})
 }
 
-// send sends messages to other members. It does not wait, and messages may be lost: the leader sends again what is not
-// confirmed, with its next heartbeats.
+// send sends Raft messages without waiting. They may be lost: the leader resends unacknowledged entries with its next
+// heartbeats.
 func (g *group) send(list []raftlog.Message) {
 	for _, m := range list {
 		h := rpc.Header{Method: wire.MethodRaft, Shard: uint32(g.id), Epoch: m.Epoch}

@@ -25,20 +25,19 @@ const (
 	appendTimeout = 20 * time.Second
 	// maxAppending bounds the appends to a table that wait at one peer.
 	maxAppending = 1 << 14
-	// maxAppenders is from how many tables on a peer forgets the ends of those to which nobody appends at the moment.
+	// maxAppenders is the number of appenders at which a peer drops the idle ones.
 	maxAppenders = 256
-	// maxGroupSenders bounds the appends of one transaction that have a sender, since each may change a key of its own.
+	// maxGroupSenders bounds the appends with a sender in one transaction, since each may change another key.
 	maxGroupSenders = 64
-	// maxGather bounds how long a transaction waits for appends that are about to come.
+	// maxGather bounds how long a transaction waits for further appends.
 	maxGather = 3 * time.Millisecond
 )
 
-// Append appends events to the end of a table. When it returns without an error, a majority of the replicas has them on
-// disk, and all readers see them, in one order. It happens once, also if it had to be sent again. Appends that are made at
-// the same time share a transaction.
+// Append appends events to a table. When it succeeds, a majority of the replicas has them on disk, and all readers see them in
+// the same order. Internal retries add no duplicates. Concurrent appends share a transaction.
 //
-// [client.ErrUnknownOutcome] means that there was no answer in time. Append the same again, with the same sender and number, and
-// the events count once.
+// [client.ErrUnknownOutcome] means that no answer came in time. Repeat the append with the same sender and number, and the
+// events count once.
 func (ts *Tables) Append(ctx context.Context, s client.AppendSpec) (client.AppendResult, error) {
 	events, err := checkAppend(s)
 	if err != nil {
@@ -84,7 +83,7 @@ func (ts *Tables) appender(table string) *appender {
 	return a
 }
 
-// checkAppend refuses what cannot be appended, and returns the events as lines.
+// checkAppend validates an append, and returns each event as one line.
 func checkAppend(s client.AppendSpec) ([][]byte, error) {
 	if err := CheckName(s.Table); err != nil {
 		return nil, err
@@ -107,9 +106,9 @@ func checkAppend(s client.AppendSpec) ([][]byte, error) {
 		if why := client.EventFault(e); why != "" {
 			return nil, bad(client.CodeUsage, "", "event %d %s: %.60q", i+1, why, e)
 		}
-		if bytes.ContainsAny(e, "\r\n") { // between its tokens, where they mean nothing
+		if bytes.ContainsAny(e, "\r\n") { // JSON allows them only between tokens
 			var line bytes.Buffer
-			_ = json.Compact(&line, e) // EventFault has read it
+			_ = json.Compact(&line, e) // EventFault has parsed it
 			events[i] = line.Bytes()
 		}
 		if size += len(events[i]) + 1; len(events[i]) > maxTableEvent {
@@ -122,8 +121,7 @@ func checkAppend(s client.AppendSpec) ([][]byte, error) {
 	return events, nil
 }
 
-// appender makes the appends of this peer to one table. Those that wait are carried out together, by a goroutine that
-// ends when nobody waits.
+// appender runs this peer's appends to one table, as a group commit. Its goroutine ends when no append waits.
 type appender struct {
 	ts    *Tables
 	table string
@@ -131,19 +129,19 @@ type appender struct {
 	mu       sync.Mutex
 	waiting  []*appending
 	busy     bool          // the goroutine runs
-	trouble  error         // of the last attempt, while it goes on
+	trouble  error         // the error of the last attempt, while the group is retried
 	full     bool          // the last group left appends waiting
-	expected int           // how many appends will wait when the callers of the last group have come back
-	gathered chan struct{} // has a token when so many wait
+	expected int           // the queue's length once the last group's callers have appended again
+	gathered chan struct{} // signalled when the queue has that length
 
 	compacting atomic.Bool // a compaction that an append has begun is under way
 
-	// The goroutine alone uses what follows: the table as it was when the head had this version.
-	known     bool // what follows is set
+	// Only the goroutine uses the rest. It caches the table's state at one version of the head.
+	known     bool // the cache is valid
 	head      tablefmt.Head
 	version   string             // "": there is no table yet
-	slots     map[string]senders // by their keys; only those that were needed
-	compacted time.Time          // when compaction began last
+	slots     map[string]senders // by key; loaded on demand
+	compacted time.Time          // when the last compaction began
 	route     route
 }
 
@@ -152,8 +150,8 @@ type appending struct {
 	ctx    context.Context //nolint:containedctx // of the caller, who waits for it
 	spec   client.AppendSpec
 	events [][]byte
-	passed bool          // another peer has forwarded it, so it goes no further
-	done   chan struct{} // closed behind the result
+	passed bool          // forwarded by another peer, so it is not forwarded again
+	done   chan struct{} // closed when result and err are set
 	result client.AppendResult
 	err    error
 }
@@ -163,7 +161,7 @@ func (p *appending) end(r client.AppendResult, err error) {
 	close(p.done)
 }
 
-// newAppending returns an append that is yet to be queued. The events are checked lines.
+// newAppending returns an unqueued append. The events come from checkAppend.
 func newAppending(ctx context.Context, s client.AppendSpec, events [][]byte) *appending {
 	return &appending{ctx: ctx, spec: s, events: events, done: make(chan struct{})}
 }
@@ -213,7 +211,7 @@ func (a *appender) unknown(err error) error {
 	}
 }
 
-// run carries out what waits until there is nothing left.
+// run commits groups until the queue is empty.
 func (a *appender) run() {
 	for group := a.nextGroup(); len(group) > 0; group = a.nextGroup() {
 		began := time.Now()
@@ -224,7 +222,7 @@ func (a *appender) run() {
 	}
 }
 
-// nextGroup takes as many of the appends that wait as fit into a transaction. If there are none, the goroutine must end.
+// nextGroup takes as many queued appends as fit into a transaction. If it returns none, the goroutine must end.
 func (a *appender) nextGroup() []*appending {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -248,15 +246,15 @@ func (a *appender) nextGroup() []*appending {
 	return group
 }
 
-// answer is told that the callers of a group are about to get their results. Most of them append again at once.
+// answer is called just before a group's callers get their results. It expects each to append again at once.
 func (a *appender) answer(group []*appending) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.expected = len(a.waiting) + len(group)
 }
 
-// gather waits a moment for the callers that were just answered. Otherwise the first to come back would get a transaction of its
-// own, and the others would wait for all of it. took is how long the last group took. A lone caller never waits.
+// gather waits briefly for the callers that were just answered. Otherwise the first to return would get a transaction of its
+// own, and delay the others. took is how long the last group took. A lone caller never waits.
 func (a *appender) gather(took time.Duration) {
 	a.mu.Lock()
 	select {

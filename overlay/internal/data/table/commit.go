@@ -14,46 +14,46 @@ import (
 )
 
 const (
-	// batchLines is up to how many bytes of lines one key has, unless one event alone has more.
+	// batchLines bounds the bytes of lines in one batch, unless a single event is larger.
 	batchLines = 256 << 10
-	// appendPause is the pause after an attempt that failed, or while it is another one's turn.
+	// appendPause is the backoff after a failed attempt, or while another appender has the turn.
 	appendPause = 10 * time.Millisecond
-	// maxLate is how often an append may come too late before it takes the turn.
+	// maxLate is how many races a commit loses before it takes the turn.
 	maxLate = 3
-	// maxTurnPause bounds that pause. It doubles while another one has the turn, since each attempt is an entry of the log
-	// that all replicas save.
+	// maxTurnPause bounds the backoff while another appender has the turn. It doubles, since each attempt is a log entry that
+	// all replicas save.
 	maxTurnPause = 160 * time.Millisecond
-	// turnTTL is how long others wait for whoever took the turn and died. Where attempts take long it is turnTries of
-	// them, up to maxTurnTTL. Otherwise the turn of an appender at a busy peer would end before its append arrives.
+	// turnTTL is how long a turn lasts if its holder dies. If attempts are slow it lasts for turnTries of them, up to
+	// maxTurnTTL. Otherwise a busy peer's turn would expire before its append arrives.
 	turnTTL    = 2 * time.Second
 	maxTurnTTL = 20 * time.Second
 	turnTries  = 10
 )
 
-// commit is the transaction that appends the events of a group. Others may change the head before it arrives. Then it is
-// made anew from the head as it is. An appender far from the leader could come too late for ever, so after some attempts it
-// takes the turn: a key that all transactions but its own want to be missing.
+// commit is the optimistic transaction that appends a group's events. If another appender changes the head first, it is rebuilt
+// on the new head. An appender far from the leader could lose every race, so after maxLate losses it takes the turn: a key that
+// makes all other appends fail while it exists.
 type commit struct {
 	a     *appender
 	group []*appending
 	late  int
-	waits int           // attempts in a row that met the turn of another one
-	took  time.Duration // by the last transaction
-	turn  string        // what the key of the turn holds while it is this one's; "": it is not
+	waits int           // attempts in a row that found another appender's turn
+	took  time.Duration // duration of the last transaction
+	turn  string        // value of the turn's key while this commit holds it, else ""
 
-	ready    bool // what follows is set
-	sent     bool // the transaction was sent without an answer, so it may have come into effect, or may yet
-	lost     bool // it can't be known any more whether it did
+	ready    bool // prepare has set the fields from head on
+	sent     bool // an attempt got no answer, so it may have taken effect, or still may
+	lost     bool // its outcome can no longer be found out
 	head     tablefmt.Head
-	slots    map[string]senders // that change
+	slots    map[string]senders // those that change
 	steps    []client.Step
-	results  []client.AppendResult // of the group
-	refusals []error               // of the group: why an append is left out, or nil
+	results  []client.AppendResult // one for each append
+	refusals []error               // for each append: why it is left out, or nil
 	first    string                // key of the first batch; "": there is nothing to append
-	mark     uint64                // of the batches
+	mark     uint64                // identifies this commit's batches
 }
 
-// commit carries out the appends of a group, and tries as long as somebody waits for one.
+// commit appends a group, and retries while any of its callers waits.
 func (a *appender) commit(group []*appending) {
 	t := commit{a: a, group: group}
 	for {
@@ -96,7 +96,7 @@ func (a *appender) commit(group []*appending) {
 	}
 }
 
-// wanted reports whether somebody waits for the group.
+// wanted reports whether any caller still waits for the group.
 func (t *commit) wanted() bool {
 	for _, one := range t.group {
 		if one.ctx.Err() == nil {
@@ -106,7 +106,7 @@ func (t *commit) wanted() bool {
 	return false
 }
 
-// try makes one attempt. It returns false without an error if others were faster.
+// try makes one attempt. It returns false without an error if it lost a race.
 func (t *commit) try(ctx context.Context) (done bool, err error) {
 	a := t.a
 	cached := a.known
@@ -144,14 +144,14 @@ func (t *commit) try(ctx context.Context) (done bool, err error) {
 		maps.Copy(a.slots, t.slots)
 		a.ts.counters.transactions.Add(1)
 		a.compact(weight)
-		t.turn = "" // its key was deleted, too
+		t.turn = "" // the transaction has deleted its key
 		return true, nil
 	}
 	return t.missed(ctx, r.Records)
 }
 
-// confirmRepeated ends a commit whose events the table has already. If that is known only from earlier appends, it checks the
-// head first: the table may have been dropped since, or restored.
+// confirmRepeated finishes a commit whose events are all duplicates. If only the cache says so, it checks the head first, since
+// the table may have been dropped or restored.
 func (t *commit) confirmRepeated(ctx context.Context, cached bool) (done bool, err error) {
 	if !cached {
 		return true, nil
@@ -167,7 +167,7 @@ func (t *commit) confirmRepeated(ctx context.Context, cached bool) (done bool, e
 	return false, err
 }
 
-// missed learns from the records that a transaction has read why it was not done.
+// missed handles a transaction whose conditions failed, from the records that its Else branch read.
 func (t *commit) missed(ctx context.Context, records []client.Record) (done bool, err error) {
 	a := t.a
 	if len(records) != 2+len(t.slots) {
@@ -176,9 +176,9 @@ func (t *commit) missed(ctx context.Context, records []client.Record) (done bool
 	head, turn := records[0], records[1]
 	if head.Version != a.version {
 		if t.sent {
-			// If an earlier attempt did that, its batch is there. If not, none of them can come into effect any more.
+			// If an unanswered attempt changed the head, its batch is there. If not, no earlier attempt can succeed any more.
 			if done, err = t.landed(ctx); done || err != nil {
-				a.known = !done // others may have appended behind it
+				a.known = !done // others may have appended after it
 				return done, err
 			}
 		}
@@ -208,7 +208,7 @@ func (t *commit) missed(ctx context.Context, records []client.Record) (done bool
 	return false, nil
 }
 
-// takeTurn has all others wait until this append is done, unless somebody else was faster.
+// takeTurn tries to take the turn, which blocks all other appends until this one is done.
 func (t *commit) takeTurn(ctx context.Context) error {
 	mine, key := fmt.Sprintf("%016x", rand.Uint64()), t.a.table+tablefmt.TurnKey
 	ttl := min(max(turnTTL, turnTries*t.took), maxTurnTTL)
@@ -219,7 +219,7 @@ func (t *commit) takeTurn(ctx context.Context) error {
 	return err
 }
 
-// leaveTurn ends the turn of a commit that was given up, so that nobody waits for it.
+// leaveTurn releases the turn, if this commit still holds it.
 func (t *commit) leaveTurn() {
 	if t.turn == "" {
 		return
@@ -230,14 +230,14 @@ func (t *commit) leaveTurn() {
 	_, _ = t.a.ts.keys.Txn(ctx, client.Txn{If: []client.Condition{{Key: key, Value: []byte(t.turn)}}, Then: []client.Step{{Do: "delete", Key: key}}}) // otherwise it expires
 }
 
-// landed reports whether an attempt without an answer came into effect.
+// landed reports whether an unanswered attempt took effect.
 func (t *commit) landed(ctx context.Context) (bool, error) {
 	ts, table := t.a.ts, t.a.table
 	value, err := ts.getBatch(ctx, table, t.first)
 	if !errors.Is(err, client.ErrNotFound) {
 		return err == nil && tablefmt.MarkOf(value) == t.mark, err
 	}
-	// The position is that of another one's batch. Only if that was merged or deleted already, nobody can tell.
+	// Another appender's batch has the position. The outcome is unknown only if that batch was merged or deleted.
 	list, err := ts.batches(ctx, table, t.a.head.Next)
 	if err == nil && (len(list) == 0 || list[0].Merged || list[0].First() != t.a.head.Next) {
 		t.lost = true
@@ -246,7 +246,7 @@ func (t *commit) landed(ctx context.Context) (bool, error) {
 	return false, err
 }
 
-// prepare makes the steps of the transaction from the table as it is known.
+// prepare builds the transaction's steps from the cached state, which it loads if needed.
 func (t *commit) prepare(ctx context.Context) error {
 	a := t.a
 	if !a.known {
@@ -264,7 +264,7 @@ func (t *commit) prepare(ctx context.Context) error {
 	var events [][]byte
 	for i, one := range t.group {
 		fresh, r, err := t.number(ctx, one, a.head.Next+int64(len(events)))
-		if errors.Is(err, client.ErrDamaged) { // the key of its sender, which the others do not need
+		if errors.Is(err, client.ErrDamaged) { // its sender's key, which the other appends do not need
 			t.refusals[i] = damaged(a.table, "%v", err)
 		} else if err != nil {
 			return err
@@ -285,8 +285,7 @@ func (t *commit) prepare(ctx context.Context) error {
 	return nil
 }
 
-// number returns the events of an append that the table does not have yet, and where they will be if the next position
-// is at.
+// number deduplicates an append. It returns the events that the table lacks, and their positions if they begin at at.
 func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, client.AppendResult, error) {
 	s, events := p.spec, p.events
 	r := client.AppendResult{First: at, Next: at + int64(len(events))}
@@ -326,7 +325,7 @@ func (t *commit) number(ctx context.Context, p *appending, at int64) ([][]byte, 
 	return events, r, nil
 }
 
-// cut puts events into batches, and the batches into the head.
+// cut packs events into batches, and advances the head.
 func (t *commit) cut(events [][]byte) {
 	t.mark = rand.Uint64()
 	if t.head.ID == 0 {

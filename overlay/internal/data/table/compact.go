@@ -12,28 +12,27 @@ import (
 )
 
 const (
-	// compactWeight is how much is appended between two times that a table is compacted: so many small batches, or so many times
-	// compactBytes.
+	// An appender compacts its table each time the head's weight has grown by compactWeight. A batch weighs 1, plus 1 for each
+	// compactBytes of its size.
 	compactWeight = 64
 	compactBytes  = 8 << 10
-	// compactEvery is how often an appender compacts its table at least, for the sake of what has become too old, and compactPause how
-	// often at most.
+	// An active appender compacts at least once in compactEvery, to delete expired events, and at most once in compactPause.
 	compactEvery = time.Minute
 	compactPause = time.Second
-	// compactTimeout bounds one time.
+	// compactTimeout bounds one compaction.
 	compactTimeout = 20 * time.Second
-	// batchPage is how many batches one transaction replaces or deletes at most.
+	// batchPage bounds the batches that one transaction replaces or deletes.
 	batchPage = 100
-	// minMerge is from how many small batches on they are merged.
+	// minMerge is the least number of small batches worth merging.
 	minMerge = 16
-	// fullBatch is up to how many bytes a merged batch has, and maxMergedLines how many bytes its lines have.
+	// fullBatch bounds the bytes of a merged batch, and maxMergedLines those of its uncompressed lines.
 	fullBatch      = 384 << 10
 	maxMergedLines = 4 << 20
-	// youngBatch is how long a batch is left alone. Who appended it may not know yet that it has arrived, and look for it.
+	// youngBatch is the age below which a batch is not merged. Its appender may have missed the reply, and still look for it.
 	youngBatch = 10 * time.Second
 )
 
-// compact compacts the table beside the appends, if there is reason to after one that had this weight.
+// compact starts a compaction in the background if one is due. weight is that of the append just committed.
 func (a *appender) compact(weight int64) {
 	much := a.head.Weight/compactWeight != (a.head.Weight-weight)/compactWeight
 	if since := time.Since(a.compacted); since < compactPause || !much && since < compactEvery || a.compacting.Swap(true) {
@@ -46,8 +45,7 @@ func (a *appender) compact(weight int64) {
 	})
 }
 
-// compact deletes what a table is not to keep, and merges and moves the rest. After an error the next pass
-// goes on.
+// compact applies a table's retention, then merges and moves the remaining batches. After an error the next pass resumes.
 func (ts *Tables) compact(ctx context.Context, table string) error {
 	bounded, cancel := context.WithTimeout(ctx, compactTimeout)
 	defer cancel()
@@ -59,8 +57,8 @@ func (ts *Tables) compact(ctx context.Context, table string) error {
 	return err
 }
 
-// changeKept carries out steps that depend on what a table keeps. It reports false if somebody else was faster, or has deleted
-// the table: a key of its own that is left then would keep its name from being used again.
+// changeKept writes kept and runs steps, if NAME/kept is still at version. It reports false if it lost a race, or if the table
+// was dropped: a key written then would block the table's name.
 func (ts *Tables) changeKept(ctx context.Context, table, version string, kept tablefmt.Kept, steps ...client.Step) (bool, error) {
 	r, err := ts.keys.Txn(ctx, client.Txn{
 		If:   []client.Condition{{Key: table + tablefmt.HeadKey, Exists: true}, atVersion(table+tablefmt.KeptKey, version)},
@@ -69,7 +67,7 @@ func (ts *Tables) changeKept(ctx context.Context, table, version string, kept ta
 	return r.Succeeded, err
 }
 
-// batches returns up to batchPage batches from a position on.
+// batches returns up to batchPage batches, starting at a position.
 func (ts *Tables) batches(ctx context.Context, table string, from int64) ([]tablefmt.Batch, error) {
 	keys, err := ts.keys.List(ctx, table+tablefmt.EventsKey, tablefmt.BatchesFrom(table, from), batchPage)
 	list := make([]tablefmt.Batch, len(keys))
@@ -81,9 +79,8 @@ func (ts *Tables) batches(ctx context.Context, table string, from int64) ([]tabl
 	return list, err
 }
 
-// appendedBefore returns how many batches of a page, from its first one on, were appended before a time in seconds since 1970.
-// Those behind a batch were appended after it. So a batch that has a date in the future, from an appender whose clock was
-// wrong, is at least as old as the next one that has none.
+// appendedBefore returns how many leading batches of a page were appended before limit, in Unix seconds. A batch dated in the
+// future, by a wrong clock, counts as no younger than the next batch with a plausible date.
 func (ts *Tables) appendedBefore(ctx context.Context, table string, page []tablefmt.Batch, limit int64) (n int, err error) {
 	now, seen := time.Now().Unix(), 0
 	for list := page; len(list) > 0 && n < len(page) && err == nil; list, err = ts.batches(ctx, table, list[len(list)-1].Next()) {
@@ -101,10 +98,10 @@ func (ts *Tables) appendedBefore(ctx context.Context, table string, page []table
 	return n, err
 }
 
-// trimTable deletes what a table is not to keep. First it says that it does not keep the events, so that nobody looks for
-// them, and then it deletes them. Whoever comes next finds what a program left that died in between.
+// trimTable applies a table's retention. It first advances Kept.First, so that readers stop looking for the events, and then
+// deletes them. After a crash in between, the next call finishes the deletion.
 //
-// Batches that were moved out of the log stay while a backup runs, which may have read the table when it still kept them.
+// Moved batches stay while a backup runs, since the backup may have seen the table when it still kept them.
 func (ts *Tables) trimTable(ctx context.Context, table string) error {
 	for held := false; ; {
 		kept, version, err := ts.tableKept(ctx, table)
@@ -146,7 +143,7 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 			}
 		}
 		old := kept
-		kept.Moved = max(kept.Moved, kept.First) // there is nothing before the first event, see deleteBatches
+		kept.Moved = max(kept.Moved, kept.First) // nothing is left before the first event, see deleteBatches
 		for i, b := range list {
 			if large := kept.Size > 0 && head.Bytes-kept.Gone > kept.Size; !large && i >= tooOld {
 				break
@@ -163,9 +160,9 @@ func (ts *Tables) trimTable(ctx context.Context, table string) error {
 	}
 }
 
-// deleteBatches deletes batches that are not kept any more. The key in the log goes last, since it alone tells of the other.
-// moved is tablefmt.Kept.Moved. The batch that begins there may have been copied by a program that died before the log knew. It deletes
-// nothing if what the table keeps is not at version any more: the table may have been deleted and made anew.
+// deleteBatches deletes expired batches. It deletes the moved copy first, since only the key in the log leads to it. moved is
+// Kept.Moved. The batch that begins there may have a copy too, from a mover that crashed. Nothing is deleted unless NAME/kept
+// is still at version, since the table may have been dropped and created again.
 func (ts *Tables) deleteBatches(ctx context.Context, table string, list []tablefmt.Batch, version string, moved int64) error {
 	t := client.Txn{If: []client.Condition{atVersion(table+tablefmt.KeptKey, version)}}
 	var copies []string
@@ -176,8 +173,8 @@ func (ts *Tables) deleteBatches(ctx context.Context, table string, list []tablef
 		t.Then = append(t.Then, client.Step{Do: "delete", Key: b.Key})
 	}
 	if len(copies) > 0 {
-		// The copies of a table that is made anew have the same names. It has none before it is youngBatch old, so those that are
-		// deleted within that time are of the table that the transaction has seen.
+		// A table that is created again uses the same names for its copies, but has none until it is youngBatch old. So deletes
+		// within that time of the check hit only the old table.
 		ctx, cancel := context.WithTimeout(ctx, youngBatch)
 		defer cancel()
 		r, err := ts.keys.Txn(ctx, client.Txn{If: t.If, Then: []client.Step{{Do: "get", Key: table + tablefmt.KeptKey}}})
@@ -225,13 +222,13 @@ func (ts *Tables) mergeTable(ctx context.Context, table string) error {
 			kept.Full = part[len(part)-1].Next()
 		}
 		if ok, err := ts.changeKept(ctx, table, version, kept, steps...); err != nil || !ok {
-			return err // somebody else does this
+			return err // another peer is compacting
 		}
 	}
 }
 
-// mergeable returns which of the batches to merge, and whether the result is full. Where they do not fill a batch yet, those
-// are left alone that are larger than all behind them together. So an event is written again a few times only.
+// mergeable picks the batches to merge, and reports whether the result is full. If they do not fill a batch, it skips leading
+// ones that are larger than all later ones together. So an event is rewritten only a few times.
 func mergeable(list []tablefmt.Batch) (part []tablefmt.Batch, full bool) {
 	n, size := 0, int64(0)
 	for n < len(list) && (n == 0 || size+list[n].Size <= fullBatch) {
@@ -251,8 +248,8 @@ func mergeable(list []tablefmt.Batch) (part []tablefmt.Batch, full bool) {
 	return list, false
 }
 
-// merged returns the steps that replace batches by one, and how many bytes that saves. If their lines are too long for one,
-// it takes fewer, and says that the result is full.
+// merged returns the steps that replace batches by one, and the bytes that this saves. If their lines do not fit into one
+// batch, it shortens part and sets full.
 func (ts *Tables) merged(ctx context.Context, table string, part *[]tablefmt.Batch, full *bool) (steps []client.Step, gone int64, err error) {
 	list, asked := *part, len(*part)
 	if len(list) == 1 {
@@ -269,7 +266,7 @@ func (ts *Tables) merged(ctx context.Context, table string, part *[]tablefmt.Bat
 		if err != nil {
 			return nil, 0, err
 		}
-		if i > 0 && b.First() != list[i-1].Next() { // a merged batch would give its events wrong positions
+		if i > 0 && b.First() != list[i-1].Next() { // a gap: merging would give events wrong positions
 			list, *full = list[:i], true
 			break
 		}
@@ -290,7 +287,7 @@ func (ts *Tables) merged(ctx context.Context, table string, part *[]tablefmt.Bat
 	value := tablefmt.PackBatch(0, events)
 	whole := tablefmt.Batch{Last: last.Last, Count: int64(len(events)), Size: int64(len(value)), At: last.At, Merged: true}
 	whole.SetKey(table)
-	if whole.Size < fullBatch/2 && len(list) == asked { // it became much smaller, so that more will fit
+	if whole.Size < fullBatch/2 && len(list) == asked { // it compressed well, so more will fit
 		*full = false
 	}
 	for _, b := range list {
@@ -299,14 +296,14 @@ func (ts *Tables) merged(ctx context.Context, table string, part *[]tablefmt.Bat
 	return append(steps, client.Step{Do: "put", Key: whole.Key, Value: value}), gone - whole.Size, nil
 }
 
-// moveBatch moves the first full batch out of the log that is still there. Its name and its bytes stay the same, so it does
-// no harm if several do that, or if one dies before the end. It reports false if somebody else was faster.
+// moveBatch moves the oldest full batch that is still in the log out of it. The copy always has the same key and bytes, so
+// concurrent or interrupted moves do no harm. It reports false if it lost a race.
 func (ts *Tables) moveBatch(ctx context.Context, table string, kept tablefmt.Kept, version string) (bool, error) {
 	list, err := ts.batches(ctx, table, max(kept.Moved, kept.First))
 	if err != nil {
 		return false, err
 	}
-	if len(list) == 0 || list[0].Next() > kept.Full { // those before were deleted
+	if len(list) == 0 || list[0].Next() > kept.Full { // the full batches were deleted
 		kept.Moved = kept.Full
 		return ts.changeKept(ctx, table, version, kept)
 	}
@@ -315,7 +312,7 @@ func (ts *Tables) moveBatch(ctx context.Context, table string, kept tablefmt.Kep
 	if err != nil {
 		return false, err
 	}
-	if bytes.Equal(rec.Value, tablefmt.MovedValue) { // by somebody else, meanwhile
+	if bytes.Equal(rec.Value, tablefmt.MovedValue) { // another peer has moved it
 		return false, nil
 	}
 	if _, err := ts.keys.Put(ctx, b.Moved(table), rec.Value, client.WithoutTTL()); err != nil {
@@ -324,7 +321,7 @@ func (ts *Tables) moveBatch(ctx context.Context, table string, kept tablefmt.Kep
 	kept.Moved = b.Next()
 	ok, err := ts.changeKept(ctx, table, version, kept, client.Step{Do: "put", Key: b.Key, Value: tablefmt.MovedValue})
 	if err == nil && !ok {
-		if _, err := ts.keys.Get(ctx, b.Key); errors.Is(err, client.ErrNotFound) { // it became too old meanwhile
+		if _, err := ts.keys.Get(ctx, b.Key); errors.Is(err, client.ErrNotFound) { // it expired meanwhile
 			_, err = ts.keys.Delete(ctx, b.Moved(table))
 			return false, err
 		}
@@ -332,7 +329,7 @@ func (ts *Tables) moveBatch(ctx context.Context, table string, kept tablefmt.Kep
 	return ok, err
 }
 
-// getBatch reads the value of a batch, wherever it lies.
+// getBatch reads the value of a batch, from the log or from its moved copy.
 func (ts *Tables) getBatch(ctx context.Context, table, key string) ([]byte, error) {
 	rec, err := ts.keys.Get(ctx, key)
 	if err == nil && bytes.Equal(rec.Value, tablefmt.MovedValue) {
@@ -346,8 +343,8 @@ func (ts *Tables) getBatch(ctx context.Context, table, key string) ([]byte, erro
 	return rec.Value, err
 }
 
-// whyMissing returns the error about a batch that was moved and is not there: ErrNotFound if it was deleted meanwhile. Else the
-// replicas have lost it.
+// whyMissing returns the error for a moved batch whose copy is missing: ErrNotFound if it was deleted meanwhile, and otherwise
+// that the replicas have lost it.
 func (ts *Tables) whyMissing(ctx context.Context, table, key string) error {
 	b, err := parseBatchKey(table, key)
 	if err != nil {

@@ -1,38 +1,37 @@
-// Package table keeps the tables of a ring: logs of events, and tables that a query has made. It owns appending,
-// reading, compaction, retention and dropping. It stores nothing by itself: all is in keys of the ring, so a guest runs the same code
-// with the keys of a member, who checks the guest's role.
+// Package table keeps the tables of a ring. There are two kinds: logs of events, and materialised tables, which hold the result
+// of a query. It owns appending, reading, compaction, retention and dropping. All its state is in keys of the ring, so a guest
+// runs the same code through a member, which checks the guest's role.
 //
-//	table.go, info.go      making a table, its limits; its state, its damage, the list of all
-//	names.go               names of tables, and the keys that users may not write
-//	format.go, senders.go  errors about values; what a table remembers of senders
-//	append.go, commit.go   the queue of appends; the transaction that carries a group of them
-//	forward.go, serve.go   appends that go by the leader of the table's log
+//	table.go, info.go      creating a table, and its limits; describing and listing tables
+//	names.go               valid names, and the keys that users may not write
+//	format.go, senders.go  errors for bad values; deduplication by sender
+//	append.go, commit.go   the queue of appends; the transaction that commits a group of them
+//	forward.go, serve.go   forwarding appends to the leader of the table's log
 //	read.go                reading and following
-//	compact.go             retention, merging and moving batches
-//	sweep.go               doing that for tables to which nobody appends
-//	drop.go, made.go       deleting a table; tables that a query has made
-//	stats.go               counters and the log
+//	compact.go, sweep.go   retention, merging and moving batches; the same for idle tables
+//	drop.go, made.go       dropping a table; materialised tables
+//	stats.go               counters and log lines
 //
 // # Keys
 //
-// A table is an ordered namespace of its own, so its order, its syncs at a quorum and its transactions are those of the namespace.
-// Package internal/tablefmt lists the keys, and has their format.
+// A table is an ordered namespace of its own, from which it gets its order, its durability and its transactions. Package
+// internal/tablefmt defines the keys and their format.
 //
 // # Appends
 //
-// The appends that wait at a peer share one transaction. It compares the version of the head, and puts the batch and the new head.
-// So the appends of all peers are in one order, and no position is given twice. A peer whose transaction came too late forwards
-// its next appends to the leader of the table's log, so that all peers share transactions.
+// The appends that wait at a peer share one transaction. It compares the version of the head, and puts the batch and the new
+// head. So the appends of all peers are in one order, and no position is used twice. A peer whose transaction lost a race
+// forwards its next appends to the leader of the table's log, so that all peers share transactions.
 //
 // # Compaction
 //
-// The peer that commits appends compacts the table beside them. Besides, each table is assigned to the first voter of its shard that
-// is in the ring. That peer reads the revision of its own replica every 5 s. It makes a pass when changes have ceased, once a minute
-// while they go on, and when the oldest batch expires. So an idle table costs no message. Each step of a pass compares the version of
-// NAME/kept, so it does no harm if two peers take a table for theirs.
+// The peer that commits appends also compacts the table, in the background. In addition, each table is assigned to the first
+// voter of its shard that is in the ring. That peer checks the revision of its own replica every 5 s, so an idle table costs no
+// message. It compacts when changes have stopped, once a minute while they continue, and when the oldest batch expires. Each
+// step compares the version of NAME/kept, so it does no harm if two peers compact the same table.
 //
 // # Earlier clients
 //
-// Programs that were built with an earlier release of package client append and compact by themselves, with the same keys and
-// transactions. So each step here must stay correct when others take the same steps at the same time, or die between two of them.
+// Programs built with an earlier release of package client append and compact by themselves, with the same keys and
+// transactions. So each step here must stay correct when others run it concurrently, or crash between two steps.
 package table

@@ -11,8 +11,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Drop deletes a table of either kind, also a damaged one. The error is [client.ErrConflict] while a stream reads the table or
-// writes it. After another error the table may have lost events; Drop then goes on where it ended.
+// Drop deletes a table of either kind, even a damaged one. It returns [client.ErrConflict] while a stream reads or writes the
+// table. After any other error some events may be gone, and calling Drop again finishes the job.
 func (ts *Tables) Drop(ctx context.Context, name string) error {
 	info, err := ts.Info(ctx, name)
 	broken := errors.Is(err, client.ErrDamaged)
@@ -29,7 +29,7 @@ func (ts *Tables) Drop(ctx context.Context, name string) error {
 		err = ts.dropRows(ctx, name) // it may be of either kind
 	}
 	for done := false; !done && err == nil; {
-		if !broken { // most of it goes while others may append, so that they do not wait for long
+		if !broken { // delete most events before taking the turn, which blocks appends
 			err = ts.dropEvents(ctx, name)
 		}
 		if err == nil {
@@ -46,7 +46,7 @@ func (ts *Tables) Drop(ctx context.Context, name string) error {
 	return ts.Dropped(ctx, name)
 }
 
-// dropEvents deletes all events of a table that there are.
+// dropEvents deletes all present events of a table.
 func (ts *Tables) dropEvents(ctx context.Context, table string) error {
 	for {
 		head, _, err := ts.tableHead(ctx, table)
@@ -63,18 +63,18 @@ func (ts *Tables) dropEvents(ctx context.Context, table string) error {
 			if ok, err := ts.changeKept(ctx, table, version, kept); err != nil {
 				return err
 			} else if !ok {
-				continue // somebody compacts the table
+				continue // a compaction came first
 			}
 		}
 		return ts.trimTable(ctx, table)
 	}
 }
 
-// dropGrowing deletes a table that has few events. It takes the turn meanwhile, so that nobody appends. It reports false if that was
-// another one's, or was over too early. Of a broken table it deletes the keys without reading them.
+// dropGrowing deletes a table of events that is almost empty. It holds the turn meanwhile, so that nobody appends. It reports
+// false if another had the turn, or if the turn expired. It deletes the keys of a broken table without reading them.
 func (ts *Tables) dropGrowing(ctx context.Context, table string, broken bool) (done bool, err error) {
 	t := commit{a: &appender{ts: ts, table: table}, took: maxTurnTTL / turnTries}
-	defer t.leaveTurn() // also after an error, since the turn may have been taken all the same
+	defer t.leaveTurn() // even after an error, which may hide that the turn was taken
 	if err := t.takeTurn(ctx); err != nil {
 		return false, err
 	}
@@ -91,7 +91,7 @@ func (ts *Tables) dropGrowing(ctx context.Context, table string, broken bool) (d
 			return false, err
 		}
 	}
-	if err := ts.dropKeys(ctx, table+tablefmt.MovedKey); err != nil { // copies of peers that died
+	if err := ts.dropKeys(ctx, table+tablefmt.MovedKey); err != nil { // copies left by movers that crashed
 		return false, err
 	}
 	turn := table + tablefmt.TurnKey
@@ -141,7 +141,7 @@ func (ts *Tables) dropKeys(ctx context.Context, prefix string) error {
 	}
 }
 
-// deleteAll deletes up to batchPage keys at the same time.
+// deleteAll deletes keys in parallel. Callers pass at most batchPage.
 func (ts *Tables) deleteAll(ctx context.Context, keys []string) error {
 	errs := make([]error, len(keys))
 	var all sync.WaitGroup

@@ -11,7 +11,7 @@ import (
 
 // This file gives the errors of package tablefmt their codes, and says what to do about them.
 
-// damaged returns the error about a table that cannot be used any more.
+// damaged returns the error for a table that can no longer be used.
 func damaged(table, format string, args ...any) error {
 	return &client.Error{
 		Code: client.CodeValueDamaged, Message: fmt.Sprintf("table %q is damaged: ", table) + fmt.Sprintf(format, args...),
@@ -19,7 +19,7 @@ func damaged(table, format string, args ...any) error {
 	}
 }
 
-// badValue returns the error about a key of a table whose value was not parsed, or nil if err is nil.
+// badValue converts the error of parsing a table's key. It returns nil for nil.
 func badValue(table, key string, err error) error {
 	switch {
 	case err == nil:
@@ -54,7 +54,7 @@ func batchEvents(table string, b tablefmt.Batch, value []byte) ([][]byte, error)
 	if err == nil {
 		return events, nil
 	}
-	if errors.Is(err, tablefmt.ErrNewer) && int64(len(value)) != b.Size { // no release has written it
+	if errors.Is(err, tablefmt.ErrNewer) && int64(len(value)) != b.Size { // damage, and not a newer format
 		err = fmt.Errorf("its value has %d bytes instead of %d", len(value), b.Size)
 	}
 	e := client.AsError(badValue(table, b.Key, err))

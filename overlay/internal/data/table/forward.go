@@ -15,18 +15,18 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Peers that append to one table at the same time spoil each other's transactions. So a peer that has lost such a race forwards its
-// groups to the leader of the table's log, where they share transactions with those of the others. That is only for speed. If the
-// leader does not answer, or is of an earlier release, the peer commits the group by itself.
+// Peers that append to one table at the same time make each other's transactions fail. So a peer that has lost such a race
+// forwards its groups to the leader of the table's log, where all share transactions. This is only for speed: if the leader
+// does not answer, or runs an earlier release, the peer commits the group itself.
 //
-// The leader may have committed it, too. So the appends without a sender travel as one append, with the appender as their sender, and
-// the table counts them once.
+// The leader may then have committed it too. So the appends without a sender travel as one append, with the appender as their
+// sender, and the table deduplicates them.
 
 const (
-	// maxAlone is after how many forwarded groups without events of others between them a peer commits by itself again. Then the lead
-	// can move to it.
+	// maxAlone is how many groups in a row a peer forwards without seeing events of other peers. Then it commits by itself
+	// again, so that the lead can move to it.
 	maxAlone = 32
-	// forwardTimeout is how long a peer waits for the leader, beside the travel time of the events and three times the last call.
+	// forwardTimeout is how long a peer waits for the leader, plus the events' travel time and three times the last latency.
 	forwardTimeout = 500 * time.Millisecond
 	// forwardPause is how long a peer commits by itself after the leader has not answered.
 	forwardPause = 5 * time.Second
@@ -34,25 +34,25 @@ const (
 	maxForward = 2 * maxAppend
 )
 
-// route says whether an appender forwards its groups. The appender's goroutine alone uses it.
+// route decides whether an appender forwards its groups. Only the appender's goroutine uses it.
 type route struct {
-	credit int           // groups that it forwards unless it meets events of others again
-	paused time.Time     // it forwards nothing before this time
-	took   time.Duration // by the last call that was answered
-	end    int64         // position behind the last group that it forwarded
+	credit int           // groups still to forward; contention resets it to maxAlone
+	paused time.Time     // nothing is forwarded before this time
+	took   time.Duration // latency of the last answered call
+	end    int64         // position after the last forwarded group
 
-	sender string // under which it forwards the appends without one; "": not chosen yet
-	number uint64 // of the last of those
+	sender string // the sender for appends that have none; "": not chosen yet
+	number uint64 // that sender's last number
 }
 
-// noteCommit is told whether a group that this peer committed had lost a race.
+// noteCommit records whether a local commit lost a race.
 func (r *route) noteCommit(late bool) {
 	if late {
 		r.credit = maxAlone
 	}
 }
 
-// noteAnswer is told what the leader has answered.
+// noteAnswer records the leader's reply. A gap in the positions shows that other peers append too.
 func (r *route) noteAnswer(reply wire.Appended, took time.Duration) {
 	r.credit, r.took = r.credit-1, took
 	for _, one := range reply.Results {
@@ -68,7 +68,7 @@ func (r *route) noteAnswer(reply wire.Appended, took time.Duration) {
 	}
 }
 
-// forward has the leader of the table's log carry out a group. It reports false if this peer is to commit the group as it is.
+// forward sends a group to the leader of the table's log. It reports false if this peer should commit the group itself.
 func (a *appender) forward(group []*appending) bool {
 	r, m := &a.route, a.ts.mesh
 	if r.credit <= 0 || time.Now().Before(r.paused) || slices.ContainsFunc(group, func(p *appending) bool { return p.passed }) {
@@ -78,7 +78,7 @@ func (a *appender) forward(group []*appending) bool {
 	if leader == "" || leader == m.Self.Peer {
 		return false
 	}
-	// The copies end when nobody waits for the group any more.
+	// The copies are cancelled when the group's last caller has given up.
 	ctx, cancel := context.WithCancel(m.Ctx)
 	defer cancel()
 	var left atomic.Int64
@@ -97,7 +97,7 @@ func (a *appender) forward(group []*appending) bool {
 	return true
 }
 
-// bundle returns the appends that stand for a group: a copy of each that has a sender, and then one for all others.
+// bundle returns the appends to forward for a group: a copy of each that has a sender, then one for all the rest.
 func (r *route) bundle(ctx context.Context, table string, group []*appending) (copies []*appending) {
 	var events [][]byte
 	for _, p := range group {
@@ -116,7 +116,7 @@ func (r *route) bundle(ctx context.Context, table string, group []*appending) (c
 	return append(copies, newAppending(ctx, client.AppendSpec{Table: table, Sender: r.sender, Number: r.number}, events))
 }
 
-// unbundle ends the appends of a group with the results of those that stood for them.
+// unbundle gives the appends of a group the results of their copies.
 func unbundle(group, copies []*appending) {
 	shared := copies[len(copies)-1]
 	at := shared.result.First
@@ -135,7 +135,7 @@ func unbundle(group, copies []*appending) {
 	}
 }
 
-// deliver gives each append of a list its result: that of the leader, or else that of a commit at this peer. All have a sender.
+// deliver sends appends to the leader, and commits locally those that the leader did not. Each must have a sender.
 func (a *appender) deliver(ctx context.Context, leader chord.PeerID, list []*appending) {
 	began := time.Now()
 	reply, err := a.callLeader(ctx, leader, list)

@@ -39,7 +39,7 @@ func (ts *Tables) Info(ctx context.Context, name string) (client.TableInfo, erro
 	if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrDamaged) {
 		return info, err
 	}
-	// Programs may have keys such as NAME/head in an ordered namespace of their own, which is no damaged table.
+	// A program may have keys such as NAME/head in its own ordered namespace. That is not a damaged table.
 	switch remains, bad := ts.hasRemains(ctx, name); {
 	case bad != nil:
 		return client.TableInfo{}, bad
@@ -48,7 +48,7 @@ func (ts *Tables) Info(ctx context.Context, name string) (client.TableInfo, erro
 	case !remains:
 		return client.TableInfo{}, noTable(name)
 	}
-	if info, err = ts.growing(ctx, name); errors.Is(err, client.ErrNotFound) { // else it was made meanwhile
+	if info, err = ts.growing(ctx, name); errors.Is(err, client.ErrNotFound) { // otherwise it was created meanwhile
 		err = damaged(name, "its key %s is missing", name+tablefmt.HeadKey)
 	}
 	return info, err
@@ -73,12 +73,12 @@ func (ts *Tables) growing(ctx context.Context, name string) (client.TableInfo, e
 	}, nil
 }
 
-// description matches the values that a table has under its keys head, kept and made.
+// description matches the values of a table's keys head, kept and made.
 var description = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\{("format":\d+,"next":\d+,"bytes":|"first":\d+,"gone":|"format":\d+,"name":".*","question":)`)
 })
 
-// isDescribed reports whether one of some keys of a namespace has a value that only a table has there.
+// isDescribed reports whether any of the given keys of a namespace has a value that matches description.
 func (ts *Tables) isDescribed(ctx context.Context, name string, keys ...string) (bool, error) {
 	for _, key := range keys {
 		rec, err := ts.keys.Get(ctx, name+key)
@@ -112,14 +112,14 @@ func (ts *Tables) hasRemains(ctx context.Context, name string) (bool, error) {
 	return ns.Class == client.ClassOrdered, err
 }
 
-// hasRows reports whether a query has stored rows for a table. If nobody can tell, it says yes.
+// hasRows reports whether rows of a materialised table are stored under name. On an error it reports true.
 func (ts *Tables) hasRows(ctx context.Context, name string) bool {
 	keys, err := ts.keys.List(ctx, name+tablefmt.RowsKey, "", 1)
 	return err != nil || len(keys) > 0
 }
 
-// explainMissing improves an error that says that there is no table of events: a query may have made the table, or it may have
-// lost its head. It returns other errors as they are.
+// explainMissing refines ErrNotFound for a table of events: the table may be materialised, or have lost its head. It returns
+// other errors unchanged.
 func (ts *Tables) explainMissing(ctx context.Context, name string, err error) error {
 	if !errors.Is(err, client.ErrNotFound) {
 		return err
@@ -136,8 +136,7 @@ func (ts *Tables) explainMissing(ctx context.Context, name string, err error) er
 	return err
 }
 
-// List returns all tables of both kinds, in the order of their names. A table that is damaged or cannot be read is listed with its
-// problem.
+// List returns all tables of both kinds, sorted by name. A table that is damaged or unreadable is listed with its problem.
 func (ts *Tables) List(ctx context.Context) ([]client.TableInfo, error) {
 	var tables []client.TableInfo
 	for after, more := "", true; more; {
@@ -169,8 +168,8 @@ func (ts *Tables) List(ctx context.Context) ([]client.TableInfo, error) {
 	return list, nil
 }
 
-// examine returns the entry of a table in a list, or false if the namespace is no table. It takes half of the caller's time at
-// most, so that a table without a majority leaves time for the others.
+// examine returns a table's entry for List, or false if the namespace is not a table. It uses at most half of the caller's
+// time, so that a table without a majority leaves time for the others.
 func (ts *Tables) examine(ctx context.Context, name string) (client.TableInfo, bool) {
 	limit := mesh.OpTimeout
 	if end, ok := ctx.Deadline(); ok {
@@ -197,7 +196,7 @@ func withProblem(info client.TableInfo, err error) client.TableInfo {
 	return info
 }
 
-// checkEnds looks for stray keys before and behind the batches of a table, where nearly all wrong names sort.
+// checkEnds looks for stray keys before and after a table's batches, where nearly all wrong names sort.
 func (ts *Tables) checkEnds(ctx context.Context, info client.TableInfo) error {
 	for _, after := range []string{"", tablefmt.BatchesFrom(info.Name, info.Next)} {
 		keys, err := ts.keys.List(ctx, info.Name+tablefmt.EventsKey, after, 1)

@@ -10,8 +10,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// ExamineReplica returns the entry of a table in a list as this peer's replica has it, or false if the namespace is no table. read
-// reads that replica. Unless the table is damaged, ExamineReplica sends no message.
+// ExamineReplica is examine on this peer's replica, which read reads. It sends no message unless the table is damaged.
 func (ts *Tables) ExamineReplica(ctx context.Context, name string, read func(mvcc.Range) (mvcc.RangeResult, error)) (client.TableInfo, bool) {
 	if CheckName(name) != nil {
 		return client.TableInfo{}, false
@@ -19,7 +18,7 @@ func (ts *Tables) ExamineReplica(ctx context.Context, name string, read func(mvc
 	info, isTable := New(ts.mesh, replicaKeys{ts.keys, name, read}, ts.logs).examine(ctx, name)
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	// Damage in the middle of a table is known to the peer that compacts it.
+	// Only the peer that compacts a table finds damage in the middle of it.
 	i, found := slices.BinarySearchFunc(ts.maintained, name, func(m client.TableInfo, name string) int { return strings.Compare(m.Name, name) })
 	if found && !info.Damaged && ts.maintained[i].Damaged && errors.Is(ts.failures[name], client.ErrDamaged) {
 		info.Problem, info.Fix, info.Damaged = ts.maintained[i].Problem, ts.maintained[i].Fix, true
@@ -46,7 +45,7 @@ func (r replicaKeys) Get(_ context.Context, key string, _ ...client.GetOption) (
 	return client.Record{Key: key, Value: page.KVs[0].Value}, nil
 }
 
-// List implements Keys. A prefix in the namespace has to end in a slash, and after has to begin with the prefix.
+// List implements Keys. A prefix in the namespace must end in a slash, and after must begin with the prefix.
 func (r replicaKeys) List(ctx context.Context, prefix, after string, limit int) (keys []string, err error) {
 	start := r.name + "/"
 	within, ok := strings.CutPrefix(prefix, start)
@@ -62,7 +61,7 @@ func (r replicaKeys) List(ctx context.Context, prefix, after string, limit int) 
 	return keys, err
 }
 
-// Namespace implements Keys, for the namespace. It tells nothing but the class.
+// Namespace implements Keys. It returns only the name and the class.
 func (r replicaKeys) Namespace(context.Context, string) (client.Namespace, error) {
 	return client.Namespace{Name: r.name, Class: client.ClassOrdered}, nil
 }

@@ -13,23 +13,22 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// A table that a query has made is an ordered namespace too. Its one key NAME/made says where the rows are, so a new version
-// appears whole, and at once. The rows lie in a namespace of their own, spread over the ring, and so does what parts of the
-// query have answered. What a version does not need any more is deleted when the next one but one comes: readers that began
-// with it have until then.
+// A materialised table holds the result of a query. It is an ordered namespace with one key, NAME/made, which points to the
+// rows. So a new version appears atomically. The rows, and the results of the query's parts, are in another namespace that is
+// spread over the ring. The keys of a version are deleted two versions later, so that its readers have time to finish.
 
 // madeManifest is the value of tablefmt.MadeKey, in JSON: the fields of tablefmt.Made, and what users see.
 type madeManifest struct {
 	Format int `json:"format"`
 	client.MadeTable
-	Kept []string `json:"kept"`          // keys with the answers of parts
-	Old  []string `json:"old,omitempty"` // keys of the version before that this one does not need
+	Kept []string `json:"kept"`          // keys of the results of parts
+	Old  []string `json:"old,omitempty"` // keys that only the previous version needs
 }
 
 // keys returns all keys that a version needs.
 func (m madeManifest) keys() []string { return append([]string{m.Key}, m.Kept...) }
 
-// Made returns what is known of a table that a query has made. The error is [client.ErrNotFound] if there is none.
+// Made describes a materialised table. It returns [client.ErrNotFound] if there is none.
 func (ts *Tables) Made(ctx context.Context, name string) (client.MadeTable, error) {
 	m, _, err := ts.made(ctx, name)
 	if errors.Is(err, client.ErrDamaged) && !ts.hasRows(ctx, name) { // a program's own key of that name
@@ -59,8 +58,8 @@ func (ts *Tables) made(ctx context.Context, name string) (m madeManifest, versio
 	return m, rec.Version, nil
 }
 
-// NextVersion tells a client what it needs to store the next version of a table that a query makes. anew says that there must be
-// none yet.
+// NextVersion returns what a client needs to store the next version of a materialised table. With anew set, the table must not
+// exist yet.
 func (ts *Tables) NextVersion(ctx context.Context, name string, anew bool) (wire.ControlTableVersion, error) {
 	last, version, err := ts.made(ctx, name)
 	switch {
@@ -76,8 +75,8 @@ func (ts *Tables) NextVersion(ctx context.Context, name string, anew bool) (wire
 	return wire.ControlTableVersion{Follows: version, Prefix: name + tablefmt.RowsKey, Parts: last.Kept}, err
 }
 
-// Publish makes the rows under t.Key the table, provided that its version is still v.Follows. Others see all rows from then on, or
-// none if there is an error.
+// Publish makes the rows under t.Key the table's next version, if its present one is still v.Follows. Readers see all of the
+// new rows or none.
 func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.ControlTableVersion) (client.MadeTable, error) {
 	last, version, err := ts.made(ctx, t.Name)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
@@ -116,8 +115,8 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 	return t, nil
 }
 
-// rowsBeside returns the keys of rows that are not needed by a version which is about to come. Whoever stores rows at this moment for
-// another version comes too late. It must not be called once the version is there: others may then store rows for the next one.
+// rowsBeside returns the keys of rows other than those in needed. Call it only before the new version is published. Until then,
+// anybody else who stores rows will lose the race. Afterwards such rows may belong to the next version.
 func (ts *Tables) rowsBeside(ctx context.Context, name string, needed []string) (unneeded []string, err error) {
 	const page = 1000
 	for after := ""; ; {
@@ -145,7 +144,7 @@ func (ts *Tables) deleteRows(ctx context.Context, keys []string) error {
 	return nil
 }
 
-// DropMade deletes a table that a query has made.
+// DropMade deletes a materialised table.
 func (ts *Tables) DropMade(ctx context.Context, name string) error {
 	if _, _, err := ts.made(ctx, name); err != nil {
 		return err
@@ -153,7 +152,7 @@ func (ts *Tables) DropMade(ctx context.Context, name string) error {
 	return ts.dropRows(ctx, name)
 }
 
-// dropRows deletes the keys of a table that a query has made, without reading them.
+// dropRows deletes the keys of a materialised table, without reading them.
 func (ts *Tables) dropRows(ctx context.Context, name string) error {
 	rows, err := ts.rowsBeside(ctx, name, nil)
 	if err != nil {

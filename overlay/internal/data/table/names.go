@@ -11,7 +11,7 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// CheckName refuses what is no name of a table.
+// CheckName returns an error if name is not a valid table name.
 func CheckName(name string) error {
 	why := ""
 	switch {
@@ -36,7 +36,7 @@ func CheckName(name string) error {
 // streamFiles is the namespace of the files that streams join.
 const streamFiles = "stream-files"
 
-// checkNewName refuses the names of namespaces that the system needs. Earlier releases made tables of such names, which still work.
+// checkNewName refuses names that the system reserves. Tables that earlier releases created under such names still work.
 func checkNewName(name string) error {
 	why := ""
 	switch {
@@ -50,11 +50,11 @@ func checkNewName(name string) error {
 	return &client.Error{Code: client.CodeBadKey, Message: fmt.Sprintf("table %q: %s", name, why), Fix: "take a name such as clicks"}
 }
 
-// CheckWrite refuses a put or a delete that would damage a table. The key is in an ordered namespace. Keys of the same
-// names in a namespace that is no table stay free.
+// CheckWrite refuses a put or delete in an ordered namespace that would damage a table. It allows the same key names in a
+// namespace that is not a table.
 //
-// Programs that were built with an earlier client change tables by transactions, and delete the keys of senders and NAME/made one
-// by one. So transactions are not checked, and those deletes are allowed.
+// Clients of earlier releases change tables by transactions, and delete NAME/made and the keys of senders one by one. So
+// transactions are not checked, and those deletes are allowed.
 func (ts *Tables) CheckWrite(ctx context.Context, key string, deletes bool) error {
 	name, _ := store.SplitKey(key)
 	part := key[len(name):]

@@ -19,19 +19,19 @@ const (
 	readAhead = 8
 	// readPage is how many batches are looked up at once.
 	readPage = 64
-	// pageBytes is from how many bytes of events on a page ends, at the end of the batches that were fetched together. From
-	// maxPageBytes on it ends behind any batch.
+	// A page ends once it has pageBytes of events, after the batches that were fetched together. At maxPageBytes it ends after
+	// the current batch.
 	pageBytes    = 1 << 20
 	maxPageBytes = 16 << 20
 	// pollTime is how long Page waits for new events.
 	pollTime = 30 * time.Second
-	// wakeEvents is how many changes of keys a reader takes at once when it wakes up.
+	// wakeEvents is how many watch events a reader consumes when it wakes up.
 	wakeEvents = 1000
 	// maxWaiting bounds the calls of Page that wait, since each holds a worker of the control socket.
 	maxWaiting = 256
-	// maxMisses is how often in a row a reader may find no batch where the head says that there is one.
+	// maxMisses is how many times in a row a reader may miss a batch that the head promises, before it reports damage.
 	maxMisses = 3
-	// followPause is the pause after a call that failed while a table is followed.
+	// followPause is the backoff after a failed call while following a table.
 	followPause = 100 * time.Millisecond
 )
 
@@ -62,8 +62,8 @@ func (ts *Tables) Read(ctx context.Context, s client.ReadTableSpec) iter.Seq2[cl
 	}
 }
 
-// Page returns the next events of a table for a client, and the position of the first. There are none at the end of the table. With
-// s.Follow it waits for events there, for up to 30 s. The peer keeps nothing between two calls.
+// Page returns the next events of a table, and the position of the first. At the end of the table it returns none, or with
+// s.Follow waits up to 30 s for some. The peer keeps no state between calls.
 func (ts *Tables) Page(ctx context.Context, s client.ReadTableSpec) (first int64, events [][]byte, err error) {
 	r := tableReader{ts: ts, table: s.Table, next: s.From}
 	if events, err = r.read(ctx, false); err != nil || len(events) > 0 || !s.Follow {
@@ -89,14 +89,14 @@ func (ts *Tables) Page(ctx context.Context, s client.ReadTableSpec) (first int64
 type tableReader struct {
 	ts    *Tables
 	table string
-	next  int64 // position of the next event; 0: the first that there is
-	watch Watch // tells that there are new batches; nil: the reader has not waited yet
+	next  int64 // position of the next event; 0: the oldest one
+	watch Watch // signals new batches; nil until the reader first waits
 
-	checked bool // that the table keeps the first event
+	checked bool // checkKept has passed
 }
 
-// read returns the next events, which end before r.next, or an error. At the end of the table it returns neither, unless it is to
-// wait.
+// read returns the next events, and advances r.next past them. At the end of the table it returns none, or blocks if wait is
+// set.
 func (r *tableReader) read(ctx context.Context, wait bool) (events [][]byte, err error) {
 	if err := CheckName(r.table); err != nil {
 		return nil, err
@@ -108,15 +108,15 @@ func (r *tableReader) read(ctx context.Context, wait bool) (events [][]byte, err
 		events, err = r.page(ctx)
 		switch {
 		case len(events) > 0:
-			return events, nil // an error behind them comes again
+			return events, nil // any error will recur in the next call
 		case err != nil:
 		case !wait:
 			return nil, nil
-		case r.watch == nil: // events may come before it begins, so the loop reads once more
+		case r.watch == nil: // events may arrive before the watch starts, so read once more
 			r.watch, err = r.ts.keys.Watch(ctx, client.WatchSpec{Prefix: r.table + tablefmt.EventsKey})
 		default:
 			if _, err = r.watch.Take(ctx, wakeEvents); errors.Is(err, client.ErrNotFound) {
-				r.endWatch() // the member of this guest has ended it, since nobody asked for long
+				r.endWatch() // this guest's member has ended the idle watch
 				err = nil
 			}
 		}
@@ -131,7 +131,7 @@ func (r *tableReader) endWatch() {
 	}
 }
 
-// page returns some of the events that there are, also those before an error.
+// page returns the next available events. It may return events together with an error.
 func (r *tableReader) page(ctx context.Context) (events [][]byte, err error) {
 	for pause, misses := time.Duration(0), 0; ; {
 		if !r.checked {
@@ -156,7 +156,7 @@ func (r *tableReader) page(ctx context.Context) (events [][]byte, err error) {
 		if events, err = r.batches(ctx, keys); err != nil || len(events) > 0 {
 			return events, err
 		}
-		// The first one was merged, moved or deleted meanwhile. It is looked up again, after a pause from the second time on.
+		// The first batch was merged, moved or deleted meanwhile. List again, with a pause from the second retry on.
 		if !mesh.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
@@ -164,7 +164,7 @@ func (r *tableReader) page(ctx context.Context) (events [][]byte, err error) {
 	}
 }
 
-// checkKept begins with the first event that the table keeps, or finds out whether it keeps the next one.
+// checkKept moves position 0 to the oldest event. It returns an error if any other position has expired.
 func (r *tableReader) checkKept(ctx context.Context) error {
 	kept, _, err := r.ts.tableKept(ctx, r.table)
 	if err == nil && r.next > 0 && r.next < kept.First {
@@ -174,8 +174,8 @@ func (r *tableReader) checkKept(ctx context.Context) error {
 	return err
 }
 
-// atEnd finds out why there are no events behind the present position: they are not there yet, or not any more. It reports
-// whether there are some now.
+// atEnd finds out why there is no batch at r.next: the events have expired, or are yet to come. more is true if the head says
+// that they exist.
 func (r *tableReader) atEnd(ctx context.Context) (more bool, err error) {
 	head, _, err := r.ts.tableHead(ctx, r.table)
 	if err != nil {
@@ -200,7 +200,7 @@ func (r *tableReader) gone(first int64) error {
 	}
 }
 
-// batches returns the events of some batches, as far as a page goes. It stops at one that is not there any more.
+// batches returns up to a page of events from the given batches. It stops at a batch that is gone.
 func (r *tableReader) batches(ctx context.Context, keys []string) (events [][]byte, err error) {
 	size := 0
 	for together := range slices.Chunk(keys, readAhead) {

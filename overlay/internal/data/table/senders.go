@@ -8,12 +8,12 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// slotSenders is how many senders one key has. The one that was quiet for longest makes room for a new one.
+// slotSenders is how many senders one key holds. A new one evicts the least recently used.
 const slotSenders = 16
 
 type sender = tablefmt.Sender
 
-// senders are those of one key, the one that appended last at the end.
+// senders is the value of one key, with the most recent sender last.
 type senders []sender
 
 func parseSenders(value []byte) (senders, error) {
@@ -27,7 +27,7 @@ func parseSenders(value []byte) (senders, error) {
 	return s, nil
 }
 
-// find returns what is known of a sender. The zero sender means nothing.
+// find returns a sender's record, or the zero sender if there is none.
 func (s senders) find(name string) sender {
 	for _, one := range s {
 		if one.Name == name {

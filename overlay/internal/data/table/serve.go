@@ -16,11 +16,11 @@ func (ts *Tables) Register(add rpc.Add) {
 	add(wire.MethodAppend, rpc.Spec{Name: "table.append", MaxBytes: maxForward}, ts.serveAppend)
 }
 
-// serveAppend carries out the appends that another peer has forwarded.
+// serveAppend commits the appends that another peer has forwarded.
 func (ts *Tables) serveAppend(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
-	list, err := parseForwarded(ctx, bytes.Clone(req.Payload)) // the appender may use the events after this call has given up
+	list, err := parseForwarded(ctx, bytes.Clone(req.Payload)) // the appender may use the events after this call returns
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (ts *Tables) serveAppend(ctx context.Context, req *rpc.Request) ([]byte, er
 	return wire.AppendControl(nil, reply, nil)
 }
 
-// parseForwarded returns the appends of a request, of which there is at least one. It checks them as those of a program.
+// parseForwarded returns the appends of a request, at least one, validated as those of any caller.
 func parseForwarded(ctx context.Context, payload []byte) (list []*appending, err error) {
 	var in []wire.ForwardedAppend
 	body, err := wire.ParseControl(payload, &in)

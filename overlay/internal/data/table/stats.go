@@ -11,8 +11,8 @@ import (
 type Stats struct {
 	Appends            int64 // calls that succeeded
 	AppendFailures     int64 // calls that failed, other than for bad input
-	Events             int64 // that those calls added
-	Transactions       int64 // by which this peer appended; each carries one or more appends
+	Events             int64 // events that those calls added
+	Transactions       int64 // transactions that this peer committed, each with one or more appends
 	Compactions        int64 // passes over a table that ended without an error
 	CompactionFailures int64
 }
@@ -58,7 +58,7 @@ func (ts *Tables) noteCompaction(table string, err error) {
 	}
 }
 
-// forgetFailure is told that a table is gone.
+// forgetFailure forgets the compaction error of a table that is gone.
 func (ts *Tables) forgetFailure(table string) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

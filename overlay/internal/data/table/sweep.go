@@ -14,29 +14,29 @@ import (
 )
 
 const (
-	// sweepEvery is how often a peer looks at the revisions of the tables that are assigned to it.
+	// sweepEvery is how often a peer checks the revisions of its assigned tables.
 	sweepEvery = 5 * time.Second
 	// sweepParallel is how many tables a peer works on at the same time.
 	sweepParallel = 4
-	// maxRest bounds the time between two passes over a table that has events and a limit of age, since clocks may be corrected.
+	// maxRest bounds the time between two passes over a table with events that can expire, since clocks may be corrected.
 	maxRest = time.Hour
 )
 
 // swept is what a peer remembers of a namespace that is assigned to it.
 type swept struct {
 	revision int64
-	changed  time.Time // when the peer first saw that revision; zero: a pass has dealt with it
+	changed  time.Time // when the peer first saw that revision; zero: a pass has handled it
 	passed   time.Time // when the last pass began
-	due      time.Time // of the next pass although nothing changes; zero: none is needed
+	due      time.Time // when a pass is due even without changes; zero: never
 
 	info    client.TableInfo
 	isTable bool
 }
 
-// isQuiet reports whether the last change is so old that all batches may be merged.
+// isQuiet reports whether the last change is old enough for all batches to be merged.
 func (s *swept) isQuiet(now time.Time) bool { return now.Sub(s.changed) > youngBatch+time.Second }
 
-// isDue reports whether it is time for a pass: when changes have ceased, once in compactEvery while they go on, and at s.due.
+// isDue reports whether a pass is due: when changes have stopped, every compactEvery while they continue, and at s.due.
 func (s *swept) isDue(now time.Time) bool {
 	if !s.changed.IsZero() && (s.isQuiet(now) || now.Sub(s.passed) >= compactEvery) {
 		return true
@@ -44,7 +44,7 @@ func (s *swept) isDue(now time.Time) bool {
 	return !s.due.IsZero() && !now.Before(s.due)
 }
 
-// Start begins to compact the tables that are assigned to this peer, whether or not somebody appends to them.
+// Start compacts this peer's assigned tables in the background, whether or not anybody appends to them.
 func (ts *Tables) Start() {
 	ts.mesh.Loop(func(ctx context.Context) {
 		for known := map[string]*swept{}; mesh.Sleep(ctx, sweepEvery); {
@@ -53,16 +53,16 @@ func (ts *Tables) Start() {
 	})
 }
 
-// Maintained returns the tables that are assigned to this peer, in the order of their names. Each table of the ring is assigned to
-// one member. The state is that of the last pass, so it may be a minute old. Its problem includes a compaction that failed.
-// Maintained sends no message.
+// Maintained returns this peer's assigned tables, sorted by name. Each table of the ring is assigned to one member. The state
+// is that of the last pass, so it may be a minute old. A failed compaction shows as the table's problem. Maintained sends no
+// message.
 func (ts *Tables) Maintained() []client.TableInfo {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	return slices.Clone(ts.maintained)
 }
 
-// sweep makes the passes that are due, and returns what it knows then.
+// sweep runs the passes that are due, and returns the state for the next sweep.
 func (ts *Tables) sweep(ctx context.Context, before map[string]*swept) map[string]*swept {
 	now, known := time.Now(), make(map[string]*swept)
 	var due []string
@@ -119,8 +119,8 @@ func (ts *Tables) pass(ctx context.Context, name string) (info client.TableInfo,
 	return info, isTable, time.Now().Add(compactEvery)
 }
 
-// mayBeTable reports whether this peer's replica of a namespace has a key that describes a table. So other ordered namespaces cost no
-// message.
+// mayBeTable reports whether the nearest replica of a namespace has one of a table's main keys. That is this peer's own, so
+// other ordered namespaces cost no message.
 func (ts *Tables) mayBeTable(ctx context.Context, name string) bool {
 	return slices.ContainsFunc([]string{tablefmt.HeadKey, tablefmt.KeptKey, tablefmt.MadeKey}, func(key string) bool {
 		_, err := ts.keys.Get(ctx, name+key, client.WithR(client.LevelOne))
@@ -128,20 +128,20 @@ func (ts *Tables) mayBeTable(ctx context.Context, name string) bool {
 	})
 }
 
-// nextExpiry returns when a table that does not change has batches to delete, or the zero time if it never has.
+// nextExpiry returns when an unchanged table will have batches to delete, or the zero time if never.
 func (ts *Tables) nextExpiry(ctx context.Context, info client.TableInfo) (time.Time, error) {
 	list, err := ts.batches(ctx, info.Name, 0)
 	switch {
 	case err != nil || len(list) == 0:
 		return time.Time{}, err
-	case list[0].Next() <= info.First: // its deletion was put off
+	case list[0].Next() <= info.First: // its deletion was postponed
 		return time.Now().Add(compactEvery), nil
 	case info.Age == 0:
 		return time.Time{}, nil
 	}
 	oldest := slices.MinFunc(list, func(a, b tablefmt.Batch) int { return cmp.Compare(a.At, b.At) })
 	rest := time.Until(time.Unix(oldest.At+1, 0).Add(info.Age))
-	if rest < 0 { // it is too old, and still there: a batch with a wrong date, or a backup, keeps it
+	if rest < 0 { // expired but still there, because of a wrong date or a backup
 		rest = compactEvery
 	}
 	return time.Now().Add(min(rest, maxRest)), nil

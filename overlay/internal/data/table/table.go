@@ -32,14 +32,14 @@ type Tables struct {
 	mesh *mesh.Peer
 	keys Keys
 	logs Logs
-	// call calls another peer. Tests put a faulty network in its place.
+	// call calls another peer. Tests replace it with a faulty network.
 	call func(ctx context.Context, to chord.PeerID, h rpc.Header, payload []byte) ([]byte, error)
 
 	// InUse returns an error if a stream reads or writes a table, which Drop then refuses to delete.
 	InUse func(ctx context.Context, table string) error
-	// Dropped is told that Drop has deleted a table of events.
+	// Dropped is called after Drop has deleted a table of events.
 	Dropped func(ctx context.Context, table string) error
-	// BackedUp reports whether a backup runs that may need batches or rows to which a table no longer refers.
+	// BackedUp reports whether a running backup may need batches or rows to which a table no longer refers.
 	BackedUp func(ctx context.Context, table string) (bool, error)
 
 	counters counters
@@ -47,7 +47,7 @@ type Tables struct {
 
 	mu         sync.Mutex
 	appenders  map[string]*appender // by table
-	failures   map[string]error     // by table, if its last compaction at this peer failed
+	failures   map[string]error     // the error of each table whose last compaction here failed
 	maintained []client.TableInfo   // see Maintained
 }
 
@@ -93,7 +93,7 @@ func New(m *mesh.Peer, keys Keys, logs Logs) *Tables {
 	}
 }
 
-// tableKept reads what a table keeps, and the version of that key.
+// tableKept reads NAME/kept, and its version.
 func (ts *Tables) tableKept(ctx context.Context, name string) (tablefmt.Kept, string, error) {
 	rec, err := ts.keys.Get(ctx, name+tablefmt.KeptKey)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
@@ -116,14 +116,14 @@ func (ts *Tables) tableHead(ctx context.Context, name string) (tablefmt.Head, st
 	return head, rec.Version, err
 }
 
-// Make makes a table without events. That there is one already is no error.
+// Make creates an empty table. It succeeds if the table exists already.
 func (ts *Tables) Make(ctx context.Context, name string) (client.TableInfo, error) {
 	info, err := ts.growing(ctx, name)
 	if !errors.Is(err, client.ErrNotFound) {
 		return info, err
 	}
 	head, err := ts.newTable(ctx, name)
-	if err == nil { // if somebody else has made it meanwhile, this does nothing
+	if err == nil { // does nothing if another caller has created it meanwhile
 		_, err = ts.keys.Txn(ctx, client.Txn{If: []client.Condition{atVersion(name+tablefmt.HeadKey, "")}, Then: []client.Step{putHead(name, head), putKept(name, tablefmt.NewKept)}})
 	}
 	if err != nil {
@@ -132,13 +132,13 @@ func (ts *Tables) Make(ctx context.Context, name string) (client.TableInfo, erro
 	return ts.Info(ctx, name)
 }
 
-// Keep changes what a table keeps. What is beyond the new bounds is deleted before it returns.
+// Keep sets a table's retention, and deletes the events beyond it before it returns.
 func (ts *Tables) Keep(ctx context.Context, name string, keep client.TableKeep) (client.TableInfo, error) {
 	if keep.Age < 0 || keep.Size < 0 {
 		return client.TableInfo{}, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("table %q: an age of %v and a size of %d bytes: neither may be negative", name, keep.Age, keep.Size)}
 	}
 	for {
-		if _, err := ts.growing(ctx, name); err != nil { // there may be none
+		if _, err := ts.growing(ctx, name); err != nil { // the table may not exist
 			return client.TableInfo{}, ts.explainMissing(ctx, name, err)
 		}
 		kept, version, err := ts.tableKept(ctx, name)
@@ -165,20 +165,20 @@ func atVersion(key, version string) client.Condition {
 	return client.Condition{Key: key, Version: version, Missing: version == ""}
 }
 
-// isTurn reports whether a key is the turn of an append. It is left when the table is deleted during the append.
+// isTurn reports whether a key is an append's turn. Such a key is left over if the table is dropped during the append.
 func (ts *Tables) isTurn(ctx context.Context, key, table string) bool {
 	if key != table+tablefmt.TurnKey {
 		return false
 	}
 	rec, err := ts.keys.Get(ctx, key)
 	if errors.Is(err, client.ErrNotFound) {
-		return true // it has just ended
+		return true // it has just expired
 	}
 	_, bad := strconv.ParseUint(string(rec.Value), 16, 64)
 	return err == nil && bad == nil && len(rec.Value) == 16
 }
 
-// newTable returns the head of a table that does not exist yet, once its namespace is ready for it.
+// newTable prepares the namespace of a new table, and returns its first head, which it does not store.
 func (ts *Tables) newTable(ctx context.Context, name string) (tablefmt.Head, error) {
 	head := tablefmt.Head{Format: tablefmt.HeadFormat, Next: 1}
 	taken := &client.Error{
@@ -194,7 +194,7 @@ func (ts *Tables) newTable(ctx context.Context, name string) (tablefmt.Head, err
 	}
 	if len(keys) > 1 || len(keys) == 1 && !ts.isTurn(ctx, keys[0], name) {
 		if _, _, err := ts.tableHead(ctx, name); err == nil {
-			return head, nil // somebody else has made it meanwhile, so that the transaction will fail and show it
+			return head, nil // another caller has created it meanwhile, which the transaction will find
 		}
 		if err := ts.explainMissing(ctx, name, client.ErrNotFound); !errors.Is(err, client.ErrNotFound) {
 			return head, err
@@ -215,7 +215,7 @@ func (ts *Tables) newTable(ctx context.Context, name string) (tablefmt.Head, err
 	return head, err
 }
 
-// passes reports whether a call that failed with err may succeed later.
+// passes reports whether an error is transient.
 func passes(err error) bool {
 	for _, code := range []client.ErrorCode{client.CodeQuorumLost, client.CodeNoAnswer, client.CodeOverloaded} {
 		if errors.Is(err, &client.Error{Code: code}) {

@@ -15,7 +15,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// lockServer is etcd's service for locks. Its waiters stand in one queue with those of etcd's Go client.
+// lockServer is etcd's Lock service. Its waiters share a queue with those of etcd's Go client.
 type lockServer struct {
 	*Server
 	v3lockpb.UnsafeLockServer
@@ -50,24 +50,24 @@ func (s lockServer) Unlock(ctx context.Context, r *v3lockpb.UnlockRequest) (*v3l
 	return &v3lockpb.UnlockResponse{Header: s.header(res.Revision)}, nil
 }
 
-// ticket is a place in the queue of a lock or an election: the key "NAME/LEASE", with the lease's ID in hex. Whose key was created
-// first has the lock, or leads. The key goes with the lease, so the place of a client that has died is free when that ends.
+// ticket is a place in the queue of a lock or an election: the key "NAME/LEASE", with the lease's ID in hex. The oldest key
+// holds the lock, or leads. The key is attached to the lease, so a dead client's place expires with it.
 type ticket struct {
 	prefix, key []byte // "NAME/", and the whole key
 	lease       int64
 	created     int64 // create revision of the key
-	existed     bool  // the lease had the place before, as after a repeated call
-	// revision is the mod revision of the key. Whoever finds the place of an earlier call writes the key again, and so raises it.
-	// Then the place is no longer that of the earlier call, which must not leave it.
+	existed     bool  // the key existed already, as after a retry
+	// revision is the key's mod revision. A later call with the same lease rewrites the key, and so takes the place over. The
+	// earlier call must then not delete it.
 	revision int64
 	first    bool      // the key was the first one at that revision
 	began    time.Time // before the lease was renewed for this call
 }
 
-// sessionTTL is the time to live of a lease for those who bring none, in seconds. It is etcd's, and nobody renews it.
+// sessionTTL is the time to live, in seconds, of the lease for a caller that brings none. As in etcd, nobody renews it.
 const sessionTTL = 60
 
-// enter takes a place in the queue, or takes over the one that the lease has, which gets the value too.
+// enter joins the queue. If the lease has a place already, enter takes it over and sets its value.
 func (s *Server) enter(ctx context.Context, name []byte, lease int64, value []byte) (*ticket, error) {
 	began := time.Now()
 	if lease == 0 {
@@ -105,8 +105,8 @@ func (s *Server) enter(ctx context.Context, name []byte, lease int64, value []by
 	return t, nil
 }
 
-// outlast returns a context that goes on for leaveTimeout after ctx. A caller may give up while its place in the queue is
-// being taken. If nobody learned that it was taken, it would block the lock for as long as the client keeps the lease alive.
+// outlast returns a context that ends leaveTimeout after ctx. A caller may give up while its key is being written. If nobody
+// saw the outcome, the key would block the lock for as long as the client renews the lease.
 func outlast(ctx context.Context) (context.Context, context.CancelFunc) {
 	var cancel context.CancelFunc
 	longer := context.WithoutCancel(ctx)
@@ -132,14 +132,14 @@ func endOf(prefix []byte) []byte {
 // shortestLease is the least time to live that a lease can have.
 const shortestLease = time.Second
 
-// awaitTurn waits until t is the first, and returns a revision at which it is. Each caller waits for the one before it alone, so
-// a lock that is passed on wakes one of them.
+// awaitTurn blocks until t is first, and returns a revision at which it is. Each caller watches only its predecessor, so a
+// release wakes one waiter.
 func (s *Server) awaitTurn(ctx context.Context, t *ticket) (int64, error) {
 	if t.first && time.Since(t.began) < shortestLease { // otherwise the lease may have ended before the answer came
 		return t.revision, nil
 	}
 	for {
-		// The two newest keys up to that of t: its own, and whom it waits for.
+		// Read t's own key and its predecessor.
 		res, err := s.read(ctx, mvcc.Range{
 			Key: t.prefix, End: endOf(t.prefix), Sort: mvcc.SortCreate, Descend: true, Limit: 2, MaxCreate: t.created, KeysOnly: true,
 		}, false)
@@ -157,8 +157,8 @@ func (s *Server) awaitTurn(ctx context.Context, t *ticket) (int64, error) {
 	}
 }
 
-// awaitDelete returns when one of two keys is deleted at a revision or later, or when that may have been missed. The caller looks
-// again in any case.
+// awaitDelete blocks until key a or b is deleted, at revision from or later. It also returns if it may have missed that, so the
+// caller must check again.
 func (s *Server) awaitDelete(ctx context.Context, a, b []byte, from int64) error {
 	now, err := s.feed.present(ctx)
 	if err != nil {
@@ -179,12 +179,11 @@ func (s *Server) awaitDelete(ctx context.Context, a, b []byte, from int64) error
 	return nil
 }
 
-// leaveTimeout bounds how long a caller that has given up is still busy with its place in the queue. After that the key
-// goes with its lease.
+// leaveTimeout bounds the cleanup for a caller that has given up. After that its key expires with its lease.
 const leaveTimeout = 5 * time.Second
 
-// leave gives up the place of t, also where the caller's time is over. It leaves a place alone that a later call has taken over,
-// and one that may be the lock of an earlier call. Such a place goes with the last call that gives it up.
+// leave gives up t's place, even if ctx has ended. If a later call has taken the place over, or an earlier call may hold the
+// lock with it, leaveLast decides.
 func (s *Server) leave(ctx context.Context, t *ticket) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
@@ -201,9 +200,9 @@ func (s *Server) leave(ctx context.Context, t *ticket) {
 	}
 }
 
-// leaveLast gives up a place that several calls have had, and deletes its key if all of them have given it up. Each call wrote the
-// key once, so its version counts them. They may be at different gateways. Therefore each that gives up grants the next free one of
-// some leases, which nobody else sees among the keys, and which end by themselves.
+// leaveLast gives up a place that several calls share, and deletes the key once all have given up. Each call wrote the key
+// once, so its version counts them. They may be at different peers, so those that give up count themselves with numbered
+// leases, which are not visible as keys and expire by themselves.
 func (s *Server) leaveLast(ctx context.Context, t *ticket) error {
 	given := int64(1)
 	for {
@@ -225,7 +224,7 @@ func (s *Server) leaveLast(ctx context.Context, t *ticket) error {
 	return err
 }
 
-// resign deletes the key of a place in the queue if a comparison holds, which is about that key.
+// resign deletes the key of a comparison if the comparison holds.
 func (s *Server) resign(ctx context.Context, still mvcc.Compare) (mvcc.Result, error) {
 	return s.do(ctx, mvcc.Command{Txn: &mvcc.Txn{If: []mvcc.Compare{still}, Then: []mvcc.Op{{Delete: &mvcc.Delete{Key: still.Key}}}}})
 }
