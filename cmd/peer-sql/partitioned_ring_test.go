@@ -67,7 +67,7 @@ func TestPartitionedTables(t *testing.T) {
 		if wrong != "" {
 			t.Fatal(wrong)
 		}
-		run("no rows move, since ", "sql", query, "--explain", "--share-from", "1")
+		run("no rows are shuffled, since ", "sql", query, "--explain", "--share-from", "1")
 		shared, told := peer(t, folder, query, "--home", home, "--share-from", "1", "-o", "json")
 		var want, got struct {
 			Rows   []any

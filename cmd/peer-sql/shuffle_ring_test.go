@@ -36,7 +36,7 @@ func TestSharedQueryShuffles(t *testing.T) {
 		all = append(all, fmt.Sprintf("skewed%d.csv", f), skewed.String())
 	}
 	folder := files(t, append(all, "regions.csv", "region,name\nA,Alp\nB,Bay\nC,Cape\nD,Dune\nE,East\nF,Fen\n")...)
-	if out, _ := peer(t, folder, "select count(*) from 'sales*.csv' join 'items*.csv' on sale = sale_of", "--home", home, "--explain", "--share-from", "1", "--move-from", "1KiB"); !strings.HasPrefix(out, "rows that are joined move to the same of 8 partitions:\n") {
+	if out, _ := peer(t, folder, "select count(*) from 'sales*.csv' join 'items*.csv' on sale = sale_of", "--home", home, "--explain", "--share-from", "1", "--move-from", "1KiB"); !strings.HasPrefix(out, "rows are shuffled by their join key into 8 partitions:\n") {
 		t.Errorf("%s, want that rows move", out)
 	}
 	for i, query := range []string{

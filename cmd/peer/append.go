@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// appendAtOnce is from how many bytes on events are sent, though more are there. With the next one they still fit into
-	// one append.
+	// appendAtOnce is the size in bytes at which a batch of events is sent, even if more are waiting. A batch that one more
+	// event takes beyond it still fits into one append.
 	appendAtOnce = 512 << 10
-	// appendWait is how long events wait for others to be sent with.
+	// appendWait is how long a batch waits for more events.
 	appendWait = 5 * time.Millisecond
 )
 
@@ -72,7 +72,7 @@ leaves open whether the last events were appended.`,
 	return cmd
 }
 
-// checkEvents reads a file to its end, unless it can be read only once, as a pipe.
+// checkEvents returns an error if a line of a file is not an event. It skips inputs that can be read only once, such as pipes.
 func checkEvents(ctx context.Context, from eventSource) error {
 	if info, err := os.Stat(from.name); from.name == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir() {
 		return nil
@@ -104,7 +104,7 @@ func checkEvents(ctx context.Context, from eventSource) error {
 type appendedDoc struct {
 	Table    string `json:"table"`
 	Appended int64  `json:"appended"`
-	Repeated int64  `json:"repeated"` // events that the table had from this sender
+	Repeated int64  `json:"repeated"` // events that this sender had appended before
 	Next     int64  `json:"next,omitempty"`
 }
 
@@ -209,8 +209,8 @@ func stoppedAfter(err error, done appendedDoc, unknown int) error {
 	return &e
 }
 
-// readEvents reads events into a channel, without the first skip ones. When that is closed, the other one has the error that ended
-// it, or nil.
+// readEvents reads events into a channel, except the first skip events. When it stops, it sends the error, or nil, to the
+// second channel and closes the first.
 func readEvents(ctx context.Context, r io.Reader, from eventSource, skip uint64) (<-chan []byte, <-chan error) {
 	events, end := make(chan []byte, 4096), make(chan error, 1)
 	go func() {

@@ -17,10 +17,10 @@ const (
 	openInput    inputVerdict = iota // it may be, so far
 	sameInput                        // one of the two begins with all events of the other
 	otherInput                       // they differ
-	unknownInput                     // the table does not show it
+	unknownInput                     // the table has too little left to decide
 )
 
-// earlierInput is an input that a sender has appended before, while a new one is compared with it.
+// earlierInput is an input that a sender has appended before, and the state of its comparison with a new input.
 type earlierInput struct {
 	tablefmt.Sender
 	client  *client.Client
@@ -29,7 +29,7 @@ type earlierInput struct {
 
 	next func() (client.TableEvent, error, bool) // reads the table, for an input without checksums
 	stop func()
-	gaps bool // other events lay between those that were found there
+	gaps bool // the table has other events between those of this input
 }
 
 func (e *earlierInput) settled() bool { return e.verdict != openInput }
@@ -97,7 +97,7 @@ func (e *earlierInput) readFrom(ctx context.Context, position int64) {
 	e.next, e.stop = iter.Pull2(e.client.ReadTable(ctx, client.ReadTableSpec{Table: e.table.Name, From: position}))
 }
 
-// compareShort settles the verdict for a new input that has ended before this one does, after n events with a checksum.
+// compareShort sets the verdict for a new input that is shorter than this one. It had n events, whose checksum is sum.
 func (e *earlierInput) compareShort(ctx context.Context, n uint64, sum tablefmt.EventSum) error {
 	if _, known := e.SumOf(n); known || e.Input == nil && e.table.First == 1 && !e.gaps {
 		e.verdict = sameInput // compare has found no difference

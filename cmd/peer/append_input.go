@@ -15,7 +15,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// maxEventLine is up to how many bytes a line may have: a bit more than an event, for blanks.
+// maxEventLine is the longest line in bytes. It is a little more than the largest event, to allow for white space.
 const maxEventLine = 600 << 10
 
 // eventSource says where events come from.
@@ -24,7 +24,7 @@ type eventSource struct {
 	encoding string // see tabular.Options.Encoding
 }
 
-// eventInput reads events from lines as programs write them: compressed and encoded as files of SQL may be, with CRLF, and with empty lines.
+// eventInput reads one event from each line. It accepts the compressions and encodings that `peer sql` does, CRLF, and empty lines.
 type eventInput struct {
 	text *tabular.Text
 	r    *bufio.Reader
@@ -53,7 +53,7 @@ func inputError(name string, err error) error {
 	return cli.ReadError(name, err)
 }
 
-// next returns the next event. The error is io.EOF behind the last one.
+// next returns the next event. The error is io.EOF after the last one.
 func (in *eventInput) next() ([]byte, error) {
 	for {
 		line, err := in.r.ReadSlice('\n')
@@ -89,7 +89,7 @@ func (in *eventInput) next() ([]byte, error) {
 	}
 }
 
-// undecoded reports whether a line had bytes that are no character.
+// undecoded reports whether a line had bytes that its encoding does not allow.
 func (in *eventInput) undecoded(line []byte) bool {
 	return !utf8.Valid(line) || in.text.Converted() && bytes.ContainsRune(line, utf8.RuneError)
 }
@@ -103,7 +103,7 @@ func (in *eventInput) fault(line []byte, why string) error {
 	fix := "each line must be a JSON object, such as {\"page\":\"/\"}"
 	switch {
 	case in.undecoded(line):
-		fix = "--encoding names that of the input, such as --encoding windows-1252"
+		fix = "--encoding names the encoding of the input, such as --encoding windows-1252"
 	case line[0] == '[':
 		fix = "jq -c '.[]' " + file + " | peer append TABLE"
 	case line[0] == '{' && in.line == 1 && len(line) == 1:

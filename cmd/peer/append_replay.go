@@ -8,8 +8,8 @@ import (
 	"os"
 )
 
-// replay reads the beginning of an input, and then gives all of it again. A file is read twice. What a pipe gives is copied to a
-// temporary file.
+// replay lets an input be read twice: first its beginning, then all of it. A file is simply read again. What is read from a
+// pipe is kept in a temporary file.
 type replay struct {
 	r     io.Reader
 	file  *os.File // r, if that is a regular file

@@ -16,10 +16,10 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// recognise finds out whether an input continues one that the sender has appended before. It returns the name under which the table
-// knows the input, or will, and how many of its events the table has.
+// recognise finds out whether an input continues one that the sender has appended before. It returns the name of the input in
+// the table, and how many of its events the table has.
 //
-// Each input has a name of its own: the sender's, a hash of the first event, and a checksum if another input has both already.
+// Each input has a name of its own: the sender's, a hash of the first event, and also a checksum if another input has that name.
 func recognise(ctx context.Context, c *cli.Console, cl *client.Client, spec client.AppendSpec, r io.Reader, from eventSource) (string, uint64, error) {
 	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: spec.Sender, from: from}
 	done := make(chan error, 1)
@@ -35,8 +35,8 @@ func recognise(ctx context.Context, c *cli.Console, cl *client.Client, spec clie
 	}
 }
 
-// noteJoined warns if an input goes on with the first event of another input of its sender, as files do that cat has joined. spec has the
-// first events after those that the table knows.
+// noteJoined warns if the new part of an input begins with the first event of another input of its sender. That happens when cat
+// has joined files. spec has the first new events.
 func noteJoined(ctx context.Context, c *cli.Console, cl *client.Client, sender string, spec client.AppendSpec, from eventSource) {
 	m := &inputMatch{console: c, client: cl, table: spec.Table, sender: sender}
 	// If the peer does not answer, the append reports that.
@@ -59,7 +59,7 @@ type inputMatch struct {
 	sum     tablefmt.EventSum // of them
 }
 
-// run reads the input until no earlier one is in question any more.
+// run reads the input until each earlier one has a verdict.
 func (m *inputMatch) run(ctx context.Context, r io.Reader) error {
 	defer func() {
 		for _, e := range m.earlier {
@@ -103,7 +103,7 @@ func (m *inputMatch) compareShort(ctx context.Context, open []*earlierInput) err
 	return nil
 }
 
-// findEarlier reads what the table remembers of the sender's inputs with a first event, the oldest first.
+// findEarlier finds the sender's earlier inputs that begin with the event first, and sorts them by age.
 func (m *inputMatch) findEarlier(ctx context.Context, first []byte) error {
 	hash := fnv.New64a()
 	hash.Write(first)

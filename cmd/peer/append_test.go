@@ -148,7 +148,7 @@ func TestTableDrop(t *testing.T) {
 	ada.ok("stream", "run", "select page, count(*) as n from clicks group by page, window(1 minute)", "--into", "counts")
 	ada.run("table", "drop", "clicks").fails(client.CodeConflict, "counts reads it", "peer stream stop counts")
 	ada.run("table", "drop", "counts").fails(client.CodeConflict, "counts writes it")
-	ada.ok("table", "drop", "page") // the question has a column of the name
+	ada.ok("table", "drop", "page") // the query has a column of the name
 	ada.ok("stream", "stop", "counts")
 	ada.ok("table", "drop", "clicks")
 	ada.run("table", "read", "clicks").fails(client.CodeNotFound, "peer table ls")

@@ -88,12 +88,12 @@ func writeBackup(ctx context.Context, c *cli.Console, cl *client.Client, file st
 		defer out.drop()
 		if sum, err = cl.Backup(ctx, out, o); err == nil {
 			err = out.keep()
-		} else if len(sum.Flaws) > 0 { // the rest may be needed, but must not pass for a whole backup, or replace one
+		} else if len(sum.Flaws) > 0 { // keep the rest, under a name that neither looks like a complete backup nor replaces one
 			out.name, out.force = file+".partial", true
 			if bad := out.keep(); bad != nil {
 				err = bad
 			} else {
-				c.Warn("all else is in %s, which peer restore takes", out.name)
+				c.Warn("everything else is in %s, which peer restore accepts", out.name)
 			}
 		}
 	}

@@ -42,8 +42,6 @@ namespaces.`,
 	}
 }
 
-// bashWords is the function of the package bash-completion that cobra's script needs, and one
-// that stands in for it where the package is not installed: it splits the line at blanks alone.
 const (
 	// bashWords is the line in cobra's script for bash that needs the package bash-completion.
 	bashWords = `_get_comp_words_by_ref "$@" cur prev words cword`
@@ -71,7 +69,6 @@ func bashCompletion(root *cobra.Command, out io.Writer) error {
 	return err
 }
 
-// Bounds of what is asked of the peer while somebody types.
 const (
 	// completionTimeout is how long completion may wait for the running peer, while somebody types.
 	completionTimeout = time.Second
@@ -191,7 +188,7 @@ func namespacesOf(ctx context.Context, cl *client.Client, _ string) ([]string, e
 	return names, err
 }
 
-// orderedOf returns the beginnings of the names that locks may have.
+// orderedOf returns the ordered namespaces, each with a slash: the name of a lock begins with one of them.
 func orderedOf(ctx context.Context, cl *client.Client, _ string) ([]string, error) {
 	list, err := cl.Namespaces(ctx, "", maxCompletions)
 	var names []string

@@ -10,9 +10,9 @@ import (
 	"slices"
 )
 
-// copyCSV copies the CSV that the engine wrote, and reports whether it changed anything. f sees the names and all cells but those of the
-// columns with numbers, where -inf is no formula. Cells that would read back in another way get quotes, and so does the last cell of a
-// row of nulls, which would be skipped as empty.
+// copyCSV copies the CSV that the engine wrote, and reports whether it changed anything. f checks the header and all cells for
+// formulas, except in columns of numbers, where -inf is no formula. A cell gets quotes if it would otherwise be read back differently.
+// So does the last cell of a row of nulls, or readers would skip the row as empty.
 func copyCSV(to io.Writer, from io.Reader, numbers []bool, f *formulas) (changed bool, err error) {
 	in := newCellReader(bufio.NewReaderSize(from, 64<<10), ",")
 	nulls := false // the row has nothing else so far
@@ -65,8 +65,8 @@ func finishCSV(name string, numbers []bool, f *formulas) (string, error) {
 	return finished.Name(), errors.Join(err, out.Flush(), finished.Close())
 }
 
-// isPlainCSV reports whether copyCSV would surely find nothing in a text, and takes a fraction of its time. It does not follow quotes, and
-// so takes what comes after any comma, quote or line end for the start of a cell.
+// isPlainCSV reports whether copyCSV would certainly leave a text unchanged. It is much faster, because it does not parse quotes:
+// it assumes that a cell may start after any comma, quote or line end.
 func isPlainCSV(from io.Reader) bool {
 	in := bufio.NewScanner(from)
 	in.Buffer(make([]byte, 256<<10), math.MaxInt)

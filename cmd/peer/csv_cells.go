@@ -17,7 +17,7 @@ type cellReader struct {
 	row, column int       // of the cell, from 0
 }
 
-// newCellReader returns a reader for cells between which stands one of some separators.
+// newCellReader returns a reader for cells that any of the characters in separators may separate.
 func newCellReader(from io.Reader, separators string) *cellReader {
 	r := &cellReader{Scanner: bufio.NewScanner(from), column: -1}
 	for _, c := range []byte(separators + "\n") {

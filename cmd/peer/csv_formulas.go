@@ -44,7 +44,7 @@ func (f *formulas) cell(text string) string {
 	return text
 }
 
-// raw is cell for the cell at which a reader stands. It returns the bytes with their quotes and their end.
+// raw does what cell does, for the current cell of a reader. It returns the cell with its quotes and its separator.
 func (f *formulas) raw(in *cellReader) []byte {
 	start := bytes.TrimPrefix(in.raw, []byte{'"'})
 	if len(start) == 0 || strings.IndexByte(formulaStarts, start[0]) < 0 {

@@ -20,9 +20,9 @@ func doctorCommand(c *cli.Console) *cobra.Command {
 		Long: `Check the whole ring, and print what is wrong with the remedy. Each member
 checks itself: its connections, addresses, clock and disk, the copies of its
 keys, the leaders and replicas of ordered namespaces, tables, streams, its pass
-and its limits. The members' speed in the last 2 to 15 minutes, as many as give
-enough samples, is compared, to find slow disks, slow peers and slow
-connections, and keys that get most of the calls. A remedy that has to be
+and its limits. The command also compares the speed of the members, to find slow
+disks, slow peers, slow connections, and keys that get most of the calls. It
+looks back 2 to 15 minutes, until it has enough samples. A remedy that has to be
 carried out at another peer begins with the name of that peer.
 
 The exit status is 5 if a check failed at any peer. Warnings do not count.`,
@@ -85,7 +85,7 @@ func somePeers(names []string) string {
 	return text
 }
 
-// remedy returns the fix of a check. Its command gets the home that was given only if this peer alone is the place to run it.
+// remedy returns the fix of a check. It adds --home only if the command is to be run at this peer and no other.
 func remedy(c *cli.Console, check client.Check) string {
 	switch r := check.Remedy; {
 	case r == nil && len(check.Peers) == 0:

@@ -135,7 +135,7 @@ var examplePages = map[string]examplePage{
 		`peer sql "select page`:            {before: "peer append clicks events.jsonl", prints: `/help +2`},
 		`peer sql 'select * from "reports`: {before: `peer put reports/2024/may.csv $'total\n7\n'`, prints: `total\n +7`},
 		"peer sql --format lines":          {before: buildWords, prints: `key +n +sum\n\w+ +\d+ +\d+`},
-		"peer sql --explain":               {prints: `answered here, in one piece: the files are small`},
+		"peer sql --explain":               {prints: `runs on this machine alone: the files are small`},
 		"STEP ":                            notCommands,
 		"type total struct":                notCommands,
 	}},

@@ -11,8 +11,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// download writes a value to a file. While it does, the file is called path.part. If it was interrupted
-// before, it goes on where that file ends to be correct.
+// download writes a value to a file. While it does, the file is called path.part. After an interrupted
+// download it keeps the correct beginning of that file, and fetches the rest.
 func download(c *cli.Console, s *client.Stream, path string) error {
 	part, err := os.OpenFile(path+".part", os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {

@@ -101,8 +101,8 @@ func idleRules() []idleFlags {
 	}
 }
 
-// warnOfIdleFlags names the flags that do nothing in this call. A value from the config file or the environment is a default
-// for many calls, and is named for `peer run` only.
+// warnOfIdleFlags warns of the flags that do nothing in this call. A value from the config file or the environment is a default
+// for many calls, so only `peer run` warns of those.
 func warnOfIdleFlags(c *cli.Console, cmd *cobra.Command) {
 	for _, rule := range idleRules() {
 		if rule.command != cmd.CommandPath() || !rule.is(cli.ValueOf(cmd.Flags().Lookup(rule.other))) {

@@ -16,7 +16,7 @@ import (
 )
 
 // newConfig is the config file of a new home.
-const newConfig = `# Settings of this peer. A flag beats its PEER_ variable, which beats this file.
+const newConfig = `# Settings of this peer. A flag overrides its PEER_ variable, which overrides this file.
 # peer config show --origin lists every key, its value and what set it.
 
 # timeout = "30s"

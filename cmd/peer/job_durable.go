@@ -15,17 +15,17 @@ type durableJob struct {
 	id      string // "" until the job goes on without this command, or if there is none
 }
 
-// learn says which job does the work, once it goes on without this command.
+// learn prints the ID of the job once, as soon as the job no longer depends on this command.
 func (j *durableJob) learn(s *client.MapReduceStats) {
 	if j.id != "" || s.Job == "" {
 		return
 	}
 	j.id = s.Job
 	j.console.Progress("")
-	j.console.Note("job %s goes on without this command; its rows come by: %s", j.id, j.console.AddHome(j.result+" "+j.id))
+	j.console.Note("job %s goes on without this command; get its rows with: %s", j.id, j.console.AddHome(j.result+" "+j.id))
 }
 
-// waitedFor returns the error of a wait for the rows. The job goes on where only the wait has ended.
+// waitedFor returns the error of a wait for the rows. If only the wait has ended, the error says how to get them later.
 func (j *durableJob) waitedFor(err error) error {
 	e := client.AsError(err)
 	if j.id == "" {
@@ -34,7 +34,7 @@ func (j *durableJob) waitedFor(err error) error {
 	result := j.result + " " + j.id
 	switch e.Code {
 	case client.CodeClosed, client.CodeNoPeer:
-		e.Message, e.Fix = fmt.Sprintf("the peer stopped while job %s was waited for; others go on with it", j.id), result+" --home HOME, with that of another peer"
+		e.Message, e.Fix = fmt.Sprintf("the peer stopped during the wait for job %s; others go on with it", j.id), result+" --home HOME, with the home of another peer"
 	case client.CodeTimeout, client.CodeInterrupted:
 		e.Message, e.Fix = fmt.Sprintf("the wait for job %s ended before the job, which goes on", j.id), result+" (waits again), or peer job cancel "+j.id
 	default:
@@ -53,6 +53,6 @@ func printStarted(c *cli.Console, id, result string) error {
 			fmt.Fprintln(out, id)
 			return
 		}
-		fmt.Fprintf(out, "job %s is under way; its rows come by: %s\n", id, c.AddHome(result+" "+id))
+		fmt.Fprintf(out, "job %s is under way; get its rows with: %s\n", id, c.AddHome(result+" "+id))
 	})
 }

@@ -93,13 +93,13 @@ func waitError(err error, job client.Job, id, why string) error {
 // peerStopped returns the error of a wait during which the running peer stopped.
 func peerStopped(err error, id string) error {
 	e := client.AsError(err)
-	e.Message = fmt.Sprintf("the peer stopped while job %s was waited for, and the job with it unless it is durable", id)
-	e.Fix = "peer job get " + id + " --home HOME, with that of another peer, if it is durable"
+	e.Message = fmt.Sprintf("the peer stopped during the wait for job %s; the job ended with it, unless it is durable", id)
+	e.Fix = "peer job get " + id + " --home HOME, with the home of another peer, if the job is durable"
 	return e
 }
 
 // unknownFunction cancels a job whose function no peer has, and returns an error with the nearest name.
-// Such a name is far more often wrong than that of a function which a later peer brings.
+// A misspelt name is far more likely than a peer that brings the function later.
 func unknownFunction(ctx context.Context, c *cli.Console, cl *client.Client, job client.Job) error {
 	hint, fix := "", fmt.Sprintf("peer submit %s --wait=false, to let the job wait for a peer that has it", job.Code)
 	if status, err := cl.Status(ctx); err == nil {

@@ -52,7 +52,7 @@ need the token.
 	return cmd
 }
 
-// oneAndCommand accepts so many arguments, or fewer, and any number behind a --.
+// oneAndCommand accepts 1 to most arguments, and any number of them after --.
 func oneAndCommand(most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		own := len(args)
@@ -66,7 +66,7 @@ func oneAndCommand(most int) cobra.PositionalArgs {
 	}
 }
 
-// holdLock takes a lock, and holds it while a command runs or, if there is none, until this one is interrupted.
+// holdLock takes a lock, and holds it while a command runs or, if there is none, until the process is interrupted.
 func holdLock(ctx context.Context, c *cli.Console, name string, command []string, take func(context.Context, *client.Client) (*client.Lock, error)) error {
 	if len(command) > 0 {
 		if _, err := exec.LookPath(command[0]); err != nil {
@@ -96,7 +96,7 @@ func holdLock(ctx context.Context, c *cli.Console, name string, command []string
 		lost := errors.Is(err, client.ErrTokenLost)
 		back := l.Unlock(context.WithoutCancel(ctx)) // although a signal has come
 		if errors.Is(back, client.ErrTokenLost) && !lost {
-			return back // it had passed on while the command believed to hold it
+			return back // the lock was lost without the command noticing
 		}
 		if back != nil && !lost {
 			c.Note("the lock passes on when its time to live is over: %s", cli.OneLine(back.Error()))

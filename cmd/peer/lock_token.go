@@ -17,8 +17,8 @@ func tokenFlag(cmd *cobra.Command) {
 	cmd.Flags().String("token", "", "write only while the lock with this `token` is held; under peer lock, the default is its token for keys of the same namespace")
 }
 
-// lockToken returns the token that a write of a key shows: that of --token or, under peer lock, of the lock that is held
-// in the same namespace. Without either it is the zero token.
+// lockToken returns the token to send with a write of a key. That is --token or, under peer lock, the token of the held lock
+// if it is in the key's namespace. Without either it is the zero token.
 func lockToken(c *cli.Console, cmd *cobra.Command, key string) (client.Token, error) {
 	flag := cmd.Flags().Lookup("token")
 	text := flag.Value.String()

@@ -13,7 +13,7 @@ import (
 	"github.com/chorus-net/chorus/overlay"
 )
 
-// firstSignalPeriod is for how long after the first signal others are ignored. timeout(1), and scripts that end a
+// firstSignalPeriod is how long further signals are ignored after the first. timeout(1), and scripts that end a
 // process and its group, send two signals at once, and the second would end the peer before it has stopped
 // in order.
 const firstSignalPeriod = 200 * time.Millisecond

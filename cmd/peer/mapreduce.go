@@ -103,7 +103,7 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 	case f.limit < 0:
 		return spec, cli.Usage(command, "--limit must not be negative")
 	case !f.wait && !f.durable:
-		return spec, cli.Usage(command, "--wait=false leaves the rows in the ring, which takes --durable")
+		return spec, cli.Usage(command, "--wait=false leaves the rows in the ring, which needs --durable")
 	case !f.wait && f.out != "":
 		return spec, cli.Usage(command, "--wait=false writes no rows; leave --out to: peer mapreduce result")
 	}
@@ -150,7 +150,7 @@ func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec clie
 	}
 	defer run.Close()
 	if run.Stats().Join != "" {
-		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("job %s answers a question in SQL", spec.Job), Fix: "peer sql result " + spec.Job}
+		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("job %s runs an SQL query", spec.Job), Fix: "peer sql result " + spec.Job}
 	}
 	for row, err := range run.Rows(ctx) {
 		if err == nil {

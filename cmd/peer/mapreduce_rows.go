@@ -16,8 +16,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// rowWriter writes rows of a key and a value, as CSV or JSON Lines. A file is written beside its name, and takes its name when
-// it is whole.
+// rowWriter writes rows of a key and a value, as CSV or JSON Lines. A file is written as NAME.part, and renamed when it is
+// complete.
 type rowWriter struct {
 	path string   // "": standard output
 	file *os.File // nil: standard output
@@ -59,7 +59,7 @@ func newRowWriter(c *cli.Console, path string, f formulas) (*rowWriter, error) {
 	return w, w.writeCSV("key", "value")
 }
 
-// writeCSV writes a row of CSV by one call, as a terminalGuard needs it.
+// writeCSV writes a row of CSV by one call, as Console.GuardCSV needs it.
 func (w *rowWriter) writeCSV(key, value string) error {
 	w.line.Reset()
 	if err := w.csv.WriteAll([][]string{{w.formulas.cell(key), w.formulas.cell(value)}}); err != nil {
@@ -78,7 +78,7 @@ func (w *rowWriter) write(row client.MapReduceRow) error {
 	}
 	if !utf8.ValidString(key) || !utf8.ValidString(value) {
 		return &client.Error{
-			Code: client.CodeUsage, Message: fmt.Sprintf("row %d, with key %.40q, is not UTF-8, which JSON takes alone", w.rows, key), Fix: "write CSV, which takes any bytes: --out rows.csv",
+			Code: client.CodeUsage, Message: fmt.Sprintf("row %d, with key %.40q, is not UTF-8, and JSON allows nothing else", w.rows, key), Fix: "write CSV, which takes any bytes: --out rows.csv",
 		}
 	}
 	return w.failed(w.json.Encode(struct {
@@ -102,7 +102,7 @@ func (w *rowWriter) finish() error {
 	return nil
 }
 
-// discard removes a file that is not whole.
+// discard removes a file that is not complete.
 func (w *rowWriter) discard() {
 	if w.file != nil {
 		w.file.Close()

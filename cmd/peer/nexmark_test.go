@@ -98,10 +98,10 @@ func TestNexmark(t *testing.T) {
 	for _, q := range queries {
 		ada.ok("stream", "run", q.stream, "--into", q.name, "--delay", "2s", "--time", "time")
 	}
-	rows := func(question string) string {
+	rows := func(query string) string {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "rows.csv")
-		ada.ok("sql", "from ("+question+") order by all", "--out", file)
+		ada.ok("sql", "from ("+query+") order by all", "--out", file)
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -62,7 +62,7 @@ With the name of a namespace alone, the command lists its guards.`,
 // guardDoc is a guard as JSON.
 type guardDoc struct {
 	Prefix string `json:"prefix"`
-	Lock   string `json:"lock"` // empty: the guard has ended
+	Lock   string `json:"lock"` // empty if the guard was removed
 }
 
 // showGuards prints the guards of a namespace: each prefix with the lock that its writers have to hold.

@@ -40,8 +40,8 @@ func spareInputs(flag, path string, inputs ...string) error {
 	return nil
 }
 
-// moveFile moves a file, also to another disk. Under its new name it is there whole or not at all. It gets the rights of the file
-// that it replaces, or else those of the user's new files. A link stays a link, and a device or a named pipe gets a copy.
+// moveFile moves a file, also to another disk. It appears under its new name complete or not at all. It gets the permissions of the
+// file that it replaces, or else those of the user's new files. A link stays a link, and a device or a named pipe gets a copy.
 func moveFile(from, to string) error {
 	old, err := os.Stat(to)
 	exists := err == nil
@@ -68,7 +68,7 @@ func moveFile(from, to string) error {
 		}
 	}
 	if os.Rename(from, part) != nil {
-		_ = out.Chmod(old.Mode()) // before it has a content; some file systems have no rights
+		_ = out.Chmod(old.Mode()) // before it has a content; some file systems have no permissions
 		if err := errors.Join(copyFile(out, from), out.Close()); err != nil {
 			return err
 		}

@@ -69,14 +69,14 @@ func passphraseOf(file string) ([]byte, error) {
 }
 
 // askPassphrase asks for a passphrase at the terminal, without showing what is typed.
-func askPassphrase(c *cli.Console, question string) ([]byte, error) {
+func askPassphrase(c *cli.Console, prompt string) ([]byte, error) {
 	in, ok := cli.Unwatched(c.In).(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
 		return nil, &client.Error{
 			Code: client.CodeUsage, Message: "there is no terminal to ask for the passphrase", Fix: "the same command with --passphrase-file FILE",
 		}
 	}
-	fmt.Fprint(c.Err, question)
+	fmt.Fprint(c.Err, prompt)
 	line, err := term.ReadPassword(int(in.Fd()))
 	fmt.Fprintln(c.Err)
 	if err != nil {

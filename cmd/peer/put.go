@@ -54,7 +54,7 @@ register is set again before.`,
 			}
 			if c.IsSet(cmd, "if-version") {
 				if w.Value != "" || cmd.Flags().Changed("token") {
-					return cli.Usage("peer put", "--if-version goes with neither --w nor --token: each change of a register is at a majority, and has no lock")
+					return cli.Usage("peer put", "--if-version goes with neither --w nor --token: a majority stores each change of a register, and registers have no locks")
 				}
 				return putRegister(cmd.Context(), c, args, file, version, ttl)
 			}

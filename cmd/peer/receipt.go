@@ -26,7 +26,7 @@ func printReceipt(c *cli.Console, verb string, r client.Receipt) error {
 				synced++
 			}
 		}
-		if len(r.Acks) < r.W { // of an ordered namespace, whose leader alone knows who has it
+		if len(r.Acks) < r.W { // in an ordered namespace only the leader knows which replicas have the write
 			fmt.Fprintf(out, "%s %s at version %s: %d or more of %d replicas synced it, led by %s\n",
 				verb, cli.Quoted(r.Key), r.Version, r.W, r.N, cli.Visible(names.List(ids)))
 			return
@@ -34,7 +34,7 @@ func printReceipt(c *cli.Console, verb string, r client.Receipt) error {
 		fmt.Fprintf(out, "%s %s at %d of %d replicas, %d synced (%s), needed %d\n",
 			verb, cli.Quoted(r.Key), len(r.Acks), r.N, synced, cli.Visible(names.List(ids)), r.W)
 		if len(r.Hints) > 0 {
-			fmt.Fprintf(out, "stored for the others by %s: reads do not find it until these have handed it over\n", cli.PeerNames(nil).List(r.Hints))
+			fmt.Fprintf(out, "%s stored it as a hint for the other replicas: reads do not find it until it is handed over\n", cli.PeerNames(nil).List(r.Hints))
 		}
 		if r.Chunks > 0 {
 			fmt.Fprintf(out, "%s in %d chunks, %d of them there already\n", cli.ByteCount(r.Bytes), r.Chunks, r.Reused)

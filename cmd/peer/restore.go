@@ -148,7 +148,7 @@ func printRestored(c *cli.Console, out io.Writer, r restoreArgs, doc restoreDoc)
 	if doc.Into == "home" {
 		fmt.Fprintf(out, "next: peer run --home %s\n", c.Home)
 	} else if d.Jobs > 0 {
-		c.Note("%s of the backup: a new home alone takes those", cli.Count(int(d.Jobs), "durable job"))
+		c.Note("%s of the backup left out: only a restore into a new home brings jobs back", cli.Count(int(d.Jobs), "durable job"))
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 // clientsFlags say which ordered namespaces a peer serves to clients of another system.
 type clientsFlags struct {
 	system     string   // "etcd" or "zookeeper": the name of the flag, and the beginning of the others
-	port       int      // that its clients expect
+	port       int      // the usual port of that system
 	namespaces []string // NS=ADDR
 	token      string   // path of the file with the token that clients must know
 	cert, key  string   // paths of the certificate and its key
@@ -101,7 +101,7 @@ func (s *clientsServer) listen(flag string, expected int) (err error) {
 	return nil
 }
 
-// serveClients begins to serve them, and says so.
+// serveClients starts the servers, and prints their addresses.
 func serveClients(ctx context.Context, c *cli.Console, node *overlay.Node, servers clientsServers) error {
 	for _, s := range servers {
 		ns, serve := s.config.Namespace, node.ServeEtcd

@@ -27,9 +27,9 @@ const (
 	maxHTTPConns = 512
 	// maxHTTPHeader has room for the cursor of a watch over 500 peers.
 	maxHTTPHeader = 128 << 10
-	// httpStall is how long a caller may take no byte of an answer.
+	// httpStall is how long a caller may go without reading any of a response.
 	httpStall = time.Minute
-	// httpPiece is how many bytes a caller has to take within httpStall.
+	// httpPiece is how many bytes a caller has to read within httpStall.
 	httpPiece = 32 << 10
 )
 
@@ -116,7 +116,7 @@ func (s *httpServers) listen(at string) error {
 	return nil
 }
 
-// start begins to serve them. Scripts wait for the line that says that the peer is ready, so the socket is there before.
+// start starts the servers. It is called before the peer prints that it is ready, since scripts then expect the socket.
 func (s *httpServers) start(node *overlay.Node, log *slog.Logger) error {
 	api, err := node.HTTP(s.config)
 	if err != nil {
@@ -152,7 +152,7 @@ func (s *httpServers) start(node *overlay.Node, log *slog.Logger) error {
 func (s *httpServers) serve(l net.Listener, api http.Handler, secure *tls.Config, log *slog.Logger) {
 	server := &http.Server{
 		Handler: api, TLSConfig: secure, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHTTPHeader,
-		Protocols: new(http.Protocols),                               // HTTP/2 lets callers stop an answer for ever, which no deadline of the connection ends
+		Protocols: new(http.Protocols),                               // no HTTP/2: there a caller can stall a response for ever, despite deadlines
 		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug), // strangers cause most of it
 	}
 	server.Protocols.SetHTTP1(true)
@@ -175,7 +175,7 @@ func (s *httpServers) close() {
 	}
 }
 
-// patientListener ends connections of callers that take no byte for httpStall.
+// patientListener ends connections of callers that read nothing for httpStall.
 type patientListener struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -189,7 +189,7 @@ func (l patientListener) Accept() (net.Conn, error) {
 
 type patientConn struct{ net.Conn }
 
-// Write implements net.Conn. Each piece has httpStall, so that a slow caller can take a large answer.
+// Write implements net.Conn. Each piece has httpStall, so that a slow caller can read a large response.
 func (c patientConn) Write(p []byte) (n int, err error) {
 	for {
 		if err := c.SetWriteDeadline(time.Now().Add(httpStall)); err != nil {

@@ -13,7 +13,7 @@ import (
 func sqlCommand(c *cli.Console) *cobra.Command {
 	f := sqlFlags{memory: 1 << 30, share: 1 << 30, move: 256 << 20}
 	cmd := &cobra.Command{
-		Use:   "sql {QUESTION | --file FILE | --describe FILE}",
+		Use:   "sql {QUERY | --file FILE | --describe FILE}",
 		Short: "Run an SQL query on files and tables",
 		Long: `Run an SQL query on files. A name in single quotes is a file, or several files
 with the same columns: CSV, JSON Lines, lines of text or Parquet, plain or
@@ -35,16 +35,16 @@ With --function the query can call the map and reduce functions of peer
 mapreduce: words(line) returns a list of pairs with the fields key and value,
 and total(key, list(value)) one text.
 
-"create table NAME as QUESTION" keeps the rows as a table of the ring. With
-"create table NAME partitioned by (COLUMN) as QUESTION" peers can join it, without
-moving rows, with another table that is partitioned by the joined column.
+"create table NAME as QUERY" stores the rows as a materialised table of the
+ring. "create table NAME partitioned by (COLUMN) as QUERY" also partitions it.
+Peers join two tables without a shuffle if both are partitioned by the join key.
 
 Days begin and times are printed in UTC, unless --time-zone names another zone.
 
 Nothing is guessed. A column has a type if all its cells fit that type. If a row
 does not fit, or a file can be read in two ways, the error names the line and
-the flag that settles it. A column that looks like numbers, dates or times and
-cannot be read is an error where the query orders, compares or sums by it.
+the flag that settles it. A column may look like numbers, dates or times, and
+yet have cells that are none. A query that orders, compares or sums by it fails.
 
 --type COLUMN=TYPE[:FORMAT] gives a column its type: text, boolean, number,
 integer, double, date, time, timestamp, timestamp_ns or timestamptz. The format
@@ -58,7 +58,7 @@ of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 	flags.SortFlags = false
 	flags.StringVarP(&f.file, "file", "f", "", "read the query from this `file`; - is standard input")
 	flags.StringVar(&f.describe, "describe", "", "show the columns, types, encoding, separator and header of this `file`, and how each was found")
-	flags.BoolVar(&f.explain, "explain", false, "show how the query would be divided among peers, without running it")
+	flags.BoolVar(&f.explain, "explain", false, "show how the query would be distributed among peers, without running it")
 	f.addFlags(flags)
 	flags.StringVar(&f.bad, "bad", "", "write rows that do not fit to this `file`, and continue without them")
 	flags.StringVar(&f.zone, "time-zone", "", "`name` of the zone in which days begin and times are printed, such as Europe/Berlin; UTC by default")
@@ -66,8 +66,8 @@ of a number is point or comma. That of a date is dmy, mdy or like %d.%m.%y.`,
 	flags.BoolVar(&f.wait, "wait", true, "wait for the result; --wait=false needs --durable, and prints the ID of the job")
 	flags.StringArrayVar(&f.functions, "function", nil, "WebAssembly `module` that the query calls as a function: NAME=FILE.wasm; may be repeated")
 	flags.Var(&f.memory, "memory", "memory limit of the engine; it uses temporary files beyond that")
-	flags.Var(&f.share, "share-from", "divide a query among peers if its files have at least this size in `bytes`, as Parquet")
-	flags.Var(&f.move, "move-from", "for a join, move rows between peers if each table has at least this size in `bytes`, as Parquet")
+	flags.Var(&f.share, "share-from", "distribute a query among peers if its files have at least this size in `bytes`, as Parquet")
+	flags.Var(&f.move, "move-from", "for a join, shuffle rows between peers if each table has at least this size in `bytes`, as Parquet")
 	o := &f.options
 	flags.StringVar(&o.Format, "format", "", "format of the files: csv, jsonl, lines or parquet; by default from their names")
 	flags.StringVar(&o.Encoding, "encoding", "", "encoding of a text that is not UTF-8, such as windows-1252")
@@ -106,21 +106,21 @@ func runSQL(ctx context.Context, c *cli.Console, args []string, f sqlFlags) erro
 	case printsRows(c) && (f.explain || f.describe != "" || !f.wait):
 		return cli.Usage("peer sql", "-o %s is for the rows of a query, which --explain, --describe and --wait=false do not print", c.Output)
 	case f.durable && (f.explain || f.describe != ""):
-		return cli.Usage("peer sql", "--durable goes with a question that is answered, not with --explain or --describe")
+		return cli.Usage("peer sql", "--durable goes with a query that runs, not with --explain or --describe")
 	case !f.wait && !f.durable:
-		return cli.Usage("peer sql", "--wait=false leaves the answer in the ring, which takes --durable")
+		return cli.Usage("peer sql", "--wait=false leaves the result in the ring, which needs --durable")
 	case !f.wait && f.out != "":
 		return cli.Usage("peer sql", "--wait=false writes no rows; leave --out to: peer sql result")
 	case len(args) == 1 && f.explain && f.describe+f.out+f.bad == "":
-		return explainQuestion(ctx, c, args[0], f)
+		return explainQuery(ctx, c, args[0], f)
 	case f.explain:
-		return cli.Usage("peer sql", "--explain goes with a question alone, and --out or --bad with its answer")
+		return cli.Usage("peer sql", "--explain needs a query, and does not run it: leave --describe, --out and --bad out")
 	case len(args) == 1 && f.describe == "":
-		return ask(ctx, c, args[0], f)
+		return runQuery(ctx, c, args[0], f)
 	case f.describe == "" || len(args) == 1:
-		return cli.Usage("peer sql", "type a question, or --describe FILE")
+		return cli.Usage("peer sql", "type a query, or --describe FILE")
 	case f.out+f.bad != "" || len(f.functions) > 0:
-		return cli.Usage("peer sql", "--out, --bad and --function go with a question, not with --describe")
+		return cli.Usage("peer sql", "--out, --bad and --function go with a query, not with --describe")
 	}
 	f.options.Progress = readingProgress(c)
 	t, err := sql.Describe(ctx, sql.Question{Options: f.options, Stdin: f.stdin}, f.describe)

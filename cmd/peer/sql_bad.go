@@ -13,7 +13,7 @@ import (
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
-// badRows writes rows that do not fit to a file. That gets its name at the end, when it is known to be none of the inputs.
+// badRows writes rows that do not fit to a temporary file. The file gets its name at the end, when it is certain that this replaces no input.
 type badRows struct {
 	name     string
 	file     *os.File // in the folder for temporary files

@@ -41,7 +41,7 @@ type (
 	}
 )
 
-// printDescription shows how the files of a table read.
+// printDescription prints how the files of a table are read.
 func printDescription(c *cli.Console, name string, t *tabular.Table) error {
 	doc := tableDoc{Table: name, Blank: t.Blank}
 	for _, f := range t.Files {
@@ -96,7 +96,7 @@ func describeFile(f tabular.File) string {
 	add(f.Empty > 0, "%s left out", cli.Count(int(f.Empty), "empty row"))
 	add(f.Totals > 0, "%s of totals left out", cli.Count(int(f.Totals), "row"))
 	add(true, "%s", map[string]string{"csv": "CSV", "jsonl": "JSON Lines", "lines": "lines of text", "parquet": "Parquet"}[f.Format])
-	add(f.Compression != "", "packed by %s", f.Compression)
+	add(f.Compression != "", "compressed with %s", f.Compression)
 	add(f.Mark, "%s by its byte-order mark", f.Encoding)
 	add(!f.Mark && f.Encoding != "", "%s", f.Encoding)
 	add(f.Separator != "" && f.Separator != "none", "separator %s because %s", f.Separator, f.Why)

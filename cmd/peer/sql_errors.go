@@ -28,18 +28,18 @@ func sqlError(err error) error {
 	out := &client.Error{Code: client.CodeInternal, Message: e.Text}
 	switch e.Kind {
 	case sql.KindQuestion:
-		out.Code, out.Fix = client.CodeBadQuestion, "correct the question; peer sql --describe FILE shows the columns of a file"
+		out.Code, out.Fix = client.CodeBadQuestion, "correct the query; peer sql --describe FILE shows the columns of a file"
 		if strings.Contains(e.Text, "Function with name") {
 			out.Fix += "; --function NAME=FILE.wasm adds a function of your own"
 		}
 	case sql.KindRefused:
-		out.Code, out.Fix = client.CodeBadQuestion, "ask by select; --out FILE writes the rows to a file"
+		out.Code, out.Fix = client.CodeBadQuestion, "write a select statement; --out FILE writes the rows to a file"
 	case sql.KindMemory:
 		out.Code, out.Fix = client.CodeOverloaded, "give it more memory, such as --memory 4GiB"
 	case sql.KindDisk:
 		out.Code, out.Fix = client.CodeDiskFull, "free some space, or name a folder on another disk by XDG_CACHE_HOME"
 	case sql.KindFunction:
-		out.Code, out.Fix = client.CodeTaskFailed, "correct the function, or leave such rows out of the question"
+		out.Code, out.Fix = client.CodeTaskFailed, "correct the function, or leave such rows out of the query"
 	case sql.KindZone:
 		out.Code, out.Fix = client.CodeUsage, `name a zone such as --time-zone Europe/Berlin; peer sql "select name from pg_timezone_names()" lists them`
 	case sql.KindInternal:

@@ -10,9 +10,9 @@ import (
 	"github.com/chorus-net/chorus/compute/sql"
 )
 
-// explainQuestion shows how a question would be answered.
-func explainQuestion(ctx context.Context, c *cli.Console, question string, f sqlFlags) error {
-	peers := newQuestionPeers(c)
+// explainQuery shows how a query would run.
+func explainQuery(ctx context.Context, c *cli.Console, query string, f sqlFlags) error {
+	peers := newQueryPeers(c)
 	defer peers.close()
 	functions, err := openFunctions(f.functions)
 	defer functions.close()
@@ -20,7 +20,7 @@ func explainQuestion(ctx context.Context, c *cli.Console, question string, f sql
 		return err
 	}
 	f.options.Progress = readingProgress(c)
-	s, err := sql.Explain(ctx, sql.Question{Stdin: f.stdin, Functions: functions.all, Tables: peers.table, Events: peers.events, SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
+	s, err := sql.Explain(ctx, sql.Question{Stdin: f.stdin, Functions: functions.all, Tables: peers.table, Events: peers.events, SQL: query, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1)})
 	if c.Progress(""); err != nil {
 		return c.ExplainTimeout(sqlError(err))
 	}
@@ -39,27 +39,27 @@ func explainQuestion(ctx context.Context, c *cli.Console, question string, f sql
 	}
 	return c.Print(doc, func(out io.Writer) {
 		if s.Parts == 0 {
-			fmt.Fprintf(out, "answered here, in one piece: %s\n", cli.Visible(s.Alone))
+			fmt.Fprintf(out, "runs on this machine alone: %s\n", cli.Visible(s.Alone))
 			return
 		}
 		switch {
 		case len(s.Alike) > 0:
-			fmt.Fprintf(out, "no rows move, since %s by the key of the question; %s, each answered by some peer:\n  %s\n", divided(s.Alike), cli.Count(s.Parts, "part"), cli.Visible(s.Part))
+			fmt.Fprintf(out, "no rows are shuffled, since %s by the key of the query; %s, each run by some peer:\n  %s\n", partitioned(s.Alike), cli.Count(s.Parts, "part"), cli.Visible(s.Part))
 		case s.Moved == nil:
-			fmt.Fprintf(out, "%s of '%s', each answered by some peer:\n  %s\n", cli.Count(s.Parts, "part"), cli.Visible(s.Table), cli.Visible(s.Part))
+			fmt.Fprintf(out, "%s of '%s', each run by some peer:\n  %s\n", cli.Count(s.Parts, "part"), cli.Visible(s.Table), cli.Visible(s.Part))
 		default:
-			fmt.Fprintf(out, "rows that are joined move to the same of %s:\n", cli.Count(s.Parts, "partition"))
+			fmt.Fprintf(out, "rows are shuffled by their join key into %s:\n", cli.Count(s.Parts, "partition"))
 			for _, m := range s.Moved.Moves {
 				fmt.Fprintf(out, "  %s\n", cli.Visible(m.Rows))
 			}
-			fmt.Fprintf(out, "then each partition is answered by some peer:\n  %s\n", cli.Visible(s.Part))
+			fmt.Fprintf(out, "then some peer runs this on each partition:\n  %s\n", cli.Visible(s.Part))
 		}
 		fmt.Fprintf(out, "then, here:\n  %s\n", cli.Visible(s.Join))
 	})
 }
 
-// divided says which tables are divided.
-func divided(tables []string) string {
+// partitioned returns the clause that says which tables are partitioned.
+func partitioned(tables []string) string {
 	if len(tables) == 1 {
 		return cli.Visible(tables[0]) + " is partitioned"
 	}

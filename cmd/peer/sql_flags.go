@@ -24,11 +24,11 @@ type sqlFlags struct {
 	options  tabular.Options
 
 	functions []string
-	stdin     io.Reader // has the rows of '-'; nil if it had the query, and for a refresh
+	stdin     io.Reader // the source of the file '-'; nil if the query was read from it, and in a refresh
 	sqlOutput
 }
 
-// allow returns an error if the command cannot read the files that a name in a query stands for, or would replace one of them.
+// allow checks the files that a name in a query stands for. It returns an error if the command cannot read them, or would overwrite one.
 func (f *sqlFlags) allow(files []string) error {
 	if f.file == "-" && (files[0] == "-" || files[0] == "/dev/stdin") {
 		return cli.Usage("peer sql", "standard input has the query, so it cannot have rows too; name a file after --file")
@@ -39,7 +39,7 @@ func (f *sqlFlags) allow(files []string) error {
 	return f.spare(files...)
 }
 
-// spare returns an error if --out or --bad names one of some files that the command reads.
+// spare returns an error if --out or --bad names one of the files that the command reads.
 func (f *sqlFlags) spare(inputs ...string) error {
 	if f.out != "" && filepath.Clean(f.out) == filepath.Clean(f.bad) {
 		return cli.Usage("peer sql", "--out and --bad name the same file")

@@ -15,18 +15,18 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// functionName is what a function of a question can be called by without quotes.
+// functionName matches the names of functions that a query can call without quotes.
 var functionName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_]*$`) })
 
-// questionFunctions has the modules of --function, and what runs them.
-type questionFunctions struct {
+// queryFunctions has the modules of --function, and the pool that runs them.
+type queryFunctions struct {
 	all  map[string]sql.Function
 	pool *wasm.Pool
 }
 
 // openFunctions reads the modules of --function, each given as NAME=FILE.wasm.
-func openFunctions(flags []string) (f *questionFunctions, err error) {
-	f = &questionFunctions{all: make(map[string]sql.Function)}
+func openFunctions(flags []string) (f *queryFunctions, err error) {
+	f = &queryFunctions{all: make(map[string]sql.Function)}
 	if len(flags) == 0 {
 		return f, nil
 	}
@@ -57,10 +57,10 @@ func openFunctions(flags []string) (f *questionFunctions, err error) {
 	return f, nil
 }
 
-// howToBuild is how a module is made that has a map or reduce function.
+// howToBuild says how to build a module with a map or reduce function.
 const howToBuild = "GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o FILE.wasm, of a program whose handle returns task.Map or task.Reduce"
 
-func (f *questionFunctions) close() {
+func (f *queryFunctions) close() {
 	if f.pool != nil {
 		_ = f.pool.Close()
 	}

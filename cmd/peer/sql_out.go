@@ -26,7 +26,7 @@ type sqlOutput struct {
 	format   string // as sql.Question.Out; choose sets it
 }
 
-// addFlags declares the flags of the output. Its -o stands in for the global one, and has more values.
+// addFlags declares the flags of the output. Its -o replaces the global one, and has more values.
 func (o *sqlOutput) addFlags(flags *pflag.FlagSet) {
 	flags.VarP(cli.NewChoice("table", "json", "csv", "jsonl"), "output", "o", "format of the rows on standard output: table, json, csv or jsonl")
 	flags.StringVar(&o.out, "out", "", "write the rows to this `file`: .csv, .jsonl or .parquet; - is standard output, as with -o csv")
@@ -58,7 +58,7 @@ func (o *sqlOutput) choose(c *cli.Console) error {
 // printsRows reports whether -o names a format that only rows have.
 func printsRows(c *cli.Console) bool { return c.Output == "csv" || c.Output == "jsonl" }
 
-// giveRows prints an answer, or writes it to a file.
+// giveRows prints the result of a query, or writes it to a file.
 func giveRows(ctx context.Context, c *cli.Console, a *sql.Answer, o *sqlOutput, report *stepReport) error {
 	if o.format == "csv" || o.format == "jsonl" && (o.out != "" || !c.JSON) {
 		for _, doubt := range a.Doubts {
@@ -97,7 +97,7 @@ func giveRows(ctx context.Context, c *cli.Console, a *sql.Answer, o *sqlOutput, 
 	return err
 }
 
-// saveRows writes an answer to the file of --out.
+// saveRows writes the result of a query to the file of --out.
 func saveRows(c *cli.Console, a *sql.Answer, o *sqlOutput, report *stepReport) (err error) {
 	file := a.File
 	if o.format == "csv" {

@@ -11,23 +11,23 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// questionPeers has the peers of the ring answer parts of a question, if a peer runs here.
-type questionPeers struct {
+// queryPeers connects a query to the ring: it fetches tables, and has peers run the parts of the query. It needs a peer in the home.
+type queryPeers struct {
 	console *cli.Console
 	client  *client.Client
-	leave   bool       // a durable question is not waited for
-	job     durableJob // of a durable question
-	began   time.Time  // when peers began with a question
+	leave   bool       // the command starts a durable query and does not wait for it
+	job     durableJob // of a durable query
+	began   time.Time  // when the peers began to run the parts
 	ended   time.Time
 	stats   client.MapReduceStats
 }
 
-func newQuestionPeers(c *cli.Console) *questionPeers {
-	return &questionPeers{console: c, job: durableJob{console: c, result: "peer sql result"}}
+func newQueryPeers(c *cli.Console) *queryPeers {
+	return &queryPeers{console: c, job: durableJob{console: c, result: "peer sql result"}}
 }
 
 // dial connects to the peer that runs here.
-func (p *questionPeers) dial(ctx context.Context) (err error) {
+func (p *queryPeers) dial(ctx context.Context) (err error) {
 	if p.client == nil {
 		p.client, err = p.console.Dial(ctx)
 	}
@@ -35,7 +35,7 @@ func (p *questionPeers) dial(ctx context.Context) (err error) {
 }
 
 // events brings the cache's copy of a table of events up to date.
-func (p *questionPeers) events(ctx context.Context, name, cache string) (int64, []string, error) {
+func (p *queryPeers) events(ctx context.Context, name, cache string) (int64, []string, error) {
 	if err := p.dial(ctx); err != nil {
 		return 0, nil, err
 	}
@@ -43,7 +43,7 @@ func (p *questionPeers) events(ctx context.Context, name, cache string) (int64, 
 }
 
 // table writes a table of the ring into files.
-func (p *questionPeers) table(ctx context.Context, name, folder string) ([]string, error) {
+func (p *queryPeers) table(ctx context.Context, name, folder string) ([]string, error) {
 	if err := p.dial(ctx); err != nil {
 		return nil, err
 	}
@@ -57,7 +57,8 @@ func (p *questionPeers) table(ctx context.Context, name, folder string) ([]strin
 	return files, err
 }
 
-func (p *questionPeers) answer(ctx context.Context, parts sql.Parts) (_ []string, err error) {
+// answer has peers run the parts of a query, and returns the files with their results. With leave it only starts them.
+func (p *queryPeers) answer(ctx context.Context, parts sql.Parts) (_ []string, err error) {
 	if err := p.dial(ctx); err != nil {
 		return nil, err
 	}
@@ -73,8 +74,8 @@ func (p *questionPeers) answer(ctx context.Context, parts sql.Parts) (_ []string
 	return p.client.AnswerParts(ctx, client.QuestionParts(parts), p.progress)
 }
 
-// progress says how far peers are.
-func (p *questionPeers) progress(s client.MapReduceStats) {
+// progress shows how far the peers are.
+func (p *queryPeers) progress(s client.MapReduceStats) {
 	p.stats = s
 	if !p.leave {
 		p.job.learn(&s)
@@ -85,24 +86,24 @@ func (p *questionPeers) progress(s client.MapReduceStats) {
 	case "map":
 		p.console.Progress("%d of %s of %s", s.Done, cli.Count(s.Maps, "part"), cli.ByteCount(s.Bytes))
 	case "reduce":
-		p.console.Progress("%d of %s, for which %s moved", s.Done, cli.Count(s.Reduces, "partition"), cli.ByteCount(s.Moved))
+		p.console.Progress("%d of %s, %s shuffled", s.Done, cli.Count(s.Reduces, "partition"), cli.ByteCount(s.Moved))
 	}
 }
 
-func (p *questionPeers) close() {
+func (p *queryPeers) close() {
 	if p.client != nil {
 		_ = p.client.Close()
 	}
 }
 
-// startedError ends a question that goes on as a durable job, whose ID it is.
+// startedError ends the local run of a query that goes on as a durable job. Its value is the ID of the job.
 type startedError string
 
 // Error implements error.
-func (e startedError) Error() string { return "job " + string(e) + " answers the question" }
+func (e startedError) Error() string { return "job " + string(e) + " runs the query" }
 
-// report returns what peers did for a question, or nil if it was answered in one piece.
-func (p *questionPeers) report(a *sql.Answer) *stepReport {
+// report returns what peers did for a query, or nil if it was not distributed.
+func (p *queryPeers) report(a *sql.Answer) *stepReport {
 	if a.Shared.Parts == 0 {
 		return nil
 	}

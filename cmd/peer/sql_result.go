@@ -31,7 +31,7 @@ accept the same ID.`,
 			}
 			q := sql.Question{Memory: int64(f.memory), Out: f.format}
 			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				peers := newQuestionPeers(c)
+				peers := newQueryPeers(c)
 				if peers.job.id, err = fullID(ctx, cl, args[0]); err != nil {
 					return err
 				}

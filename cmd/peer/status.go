@@ -55,8 +55,8 @@ the others are about to join.`,
 	}
 }
 
-// healthFor returns the health of the ring. The first look may cause an election in an ordered namespace that was idle, or meet a
-// table that is half dropped. So it looks again before it has the command fail for such a problem.
+// healthFor returns the health of the ring. The first check may start an election in an idle ordered namespace, or see a table
+// that is being dropped. So a failure counts only if a second check finds one too.
 func healthFor(ctx context.Context, cl *client.Client, s client.Status) (client.Health, error) {
 	h, err := cl.Health(ctx)
 	if err == nil && s.UptimeS >= ringStartTime.Seconds() && slices.ContainsFunc(h.Problems, failsCalls) {

@@ -9,7 +9,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// stepReport says what peers did in each step of a MapReduce or a question.
+// stepReport says what peers did in each step of a MapReduce or a query.
 type stepReport struct {
 	Steps []client.StepStats `json:"steps"`
 	// These are as in client.MapReduceStats.
@@ -22,8 +22,8 @@ func newStepReport(s *client.MapReduceStats) *stepReport {
 	return &stepReport{s.Steps, s.Heaviest, s.HeaviestRecords, s.MedianRecords}
 }
 
-// tell prints the report to stderr, unless -q was given. The heaviest key has records that are called of.
-func (r *stepReport) tell(c *cli.Console, of string) {
+// tell prints the report to stderr, unless -q was given. noun names the records of the heaviest key, such as "row".
+func (r *stepReport) tell(c *cli.Console, noun string) {
 	if c.Quiet || len(r.Steps) == 0 {
 		return
 	}
@@ -37,7 +37,7 @@ func (r *stepReport) tell(c *cli.Console, of string) {
 		t.Row(s.Step, s.Tasks, s.Rows, took, cli.ByteCount(s.Moved), cli.ByteCount(s.Spilled), s.Again, s.Job)
 	}
 	t.Write(c, c.Err)
-	// Where no key stands out, the records of this one were not counted in all tasks.
+	// A key below the median does not stand out, and not all tasks have counted its records.
 	if r.Heaviest == "" || r.HeaviestRecords < max(r.MedianRecords, 1) {
 		return
 	}
@@ -45,7 +45,7 @@ func (r *stepReport) tell(c *cli.Console, of string) {
 	if r.MedianRecords > 0 {
 		median = fmt.Sprintf("; half of the keys have at most %d", r.MedianRecords)
 	}
-	c.Note("heaviest key: %s, with %s%s", cli.Visible(r.Heaviest), cli.Count(int(r.HeaviestRecords), of), median)
+	c.Note("heaviest key: %s, with %s%s", cli.Visible(r.Heaviest), cli.Count(int(r.HeaviestRecords), noun), median)
 }
 
 // stepOf says how far a MapReduce is.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStepReport(t *testing.T) {
-	p := &questionPeers{stats: client.MapReduceStats{
+	p := &queryPeers{stats: client.MapReduceStats{
 		Heaviest: "sales.csv: region = N\nE", HeaviestRecords: 900, MedianRecords: 3, Reduces: 8,
 		Steps: []client.StepStats{
 			{Step: "map", Job: "a1", Tasks: 4, Rows: 5000, MS: 1234, Moved: 3 << 20, Spilled: 1 << 20},
@@ -18,7 +18,7 @@ func TestStepReport(t *testing.T) {
 		},
 	}}
 	if p.report(&sql.Answer{}) != nil {
-		t.Error("there is a report of a question that was answered in one piece")
+		t.Error("there is a report of a query that was not distributed")
 	}
 	r := p.report(&sql.Answer{Rows: 9, Shared: sql.Shared{Parts: 8}})
 	r.Steps[2].MS = 20

@@ -34,7 +34,7 @@ func streamCommand(c *cli.Console) *cobra.Command {
 func streamRunCommand(c *cli.Console) *cobra.Command {
 	spec := client.StreamSpec{Delay: 10 * time.Second}
 	cmd := &cobra.Command{
-		Use:   "run QUESTION",
+		Use:   "run QUERY",
 		Short: "Start a continuous query",
 		Long: `Run an SQL query on each time window of a table of events (peer append), until
 you stop the stream. The results are appended to another table. The ring runs
@@ -48,7 +48,7 @@ to a separate table, with the reason. A window on which the query fails is set
 aside, and later ones appear.
 
 If the table after --into has results, the stream continues after them, and
-counts the windows again that were set aside. So you can stop a stream, mend its
+counts the windows again that were set aside. So you can stop a stream, fix its
 query or its flags, and run it again: no window appears twice.
 
 Names in single quotes are files, which are read once, when the stream begins.`,
@@ -62,7 +62,7 @@ Names in single quotes are files, which are read once, when the stream begins.`,
 					return err
 				}
 				return c.Print(info, func(out io.Writer) {
-					fmt.Fprintf(out, "the stream %s runs; peer table read %[1]s --follow shows its answers\n", cli.Visible(info.Into))
+					fmt.Fprintf(out, "the stream %s runs; peer table read %[1]s --follow shows its results\n", cli.Visible(info.Into))
 					if info.Continues {
 						fmt.Fprintln(out, "it continues after the last window of that table; earlier results stay as they are")
 					}
@@ -116,7 +116,7 @@ func startStream(ctx context.Context, c *cli.Console, cl *client.Client, spec cl
 			return info, liveError(err)
 		}
 	}
-	if spec.Time, err = proveStream(ctx, c, cl, spec, q, engine); err != nil {
+	if spec.Time, err = checkStream(ctx, c, cl, spec, q, engine); err != nil {
 		return info, err
 	}
 	if spec.Files, err = upload(ctx, cl, files); err == nil {
@@ -134,8 +134,8 @@ func startStream(ctx context.Context, c *cli.Console, cl *client.Client, spec cl
 	return info, err
 }
 
-// proveStream runs the query of a stream on some events of its table. It returns the column that has their time.
-func proveStream(ctx context.Context, c *cli.Console, cl *client.Client, spec client.StreamSpec, q *live.Question, engine live.Engine) (string, error) {
+// checkStream runs the query of a stream on some events of its table. It returns the column that has their time.
+func checkStream(ctx context.Context, c *cli.Console, cl *client.Client, spec client.StreamSpec, q *live.Question, engine live.Engine) (string, error) {
 	first, last, err := sampleEvents(ctx, cl, q.Table)
 	if err != nil {
 		return "", err
@@ -166,7 +166,7 @@ func lacksColumn(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "Referenced column") || strings.Contains(err.Error(), "does not have a column"))
 }
 
-// sampleEvents returns the first events of a table, from which a stream learns its columns, and the last ones, which may have further columns.
+// sampleEvents returns the first and the last events of a table. A stream learns its columns from the first; the last may have more columns.
 func sampleEvents(ctx context.Context, cl *client.Client, table string) (first, last [][]byte, err error) {
 	const most = 1000
 	read := func(from int64) (list [][]byte, err error) {

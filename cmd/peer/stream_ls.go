@@ -26,7 +26,7 @@ func streamListCommand(c *cli.Console) *cobra.Command {
 					return err
 				}
 				return c.Print(list, func(out io.Writer) {
-					t := cli.NewTable("STREAM", "PEER", "COMPLETE UP TO", "LATE", "FAILED", "QUESTION")
+					t := cli.NewTable("STREAM", "PEER", "COMPLETE UP TO", "LATE", "FAILED", "QUERY")
 					for _, s := range list {
 						complete := ""
 						if !s.Note.Mark.IsZero() {
@@ -54,11 +54,11 @@ func explainStream(c *cli.Console, out io.Writer, s client.StreamInfo) {
 			fmt.Fprintf(out, "fix: %s\n", cli.Visible(c.Advice(s.Note.Fix)))
 		}
 	case s.Note.Peer == "":
-		fmt.Fprintf(out, "%s does not run yet; it takes a peer that has the program peer-sql\n", name)
+		fmt.Fprintf(out, "%s does not run yet; it needs a peer that has the program peer-sql\n", name)
 	}
 	if s.Note.Failed > 0 {
 		fmt.Fprintf(out, "%s has set windows aside, which the table %s lists; the last cause: %s\n", name, cli.Visible(s.FailedTable()), cli.Visible(s.Note.Cause))
-		fmt.Fprintf(out, "fix: stop the stream, and run it with a mended query or other flags; it then counts them again\n")
+		fmt.Fprintf(out, "fix: stop the stream, and run it with a corrected query or other flags; it then counts them again\n")
 	}
 	if s.Note.Lost > 0 {
 		fmt.Fprintf(out, "%s lacks events that its table deleted while it was stopped: up to %d\n", name, s.Note.Lost)

@@ -16,7 +16,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// A question that cannot run is refused before there is a stream.
+// A query that cannot run is refused before there is a stream.
 func TestStreamRefusals(t *testing.T) {
 	t.Parallel()
 	ada := startPeers(t, "ada")[0]
@@ -28,8 +28,8 @@ func TestStreamRefusals(t *testing.T) {
 		t.Errorf("streams of a new ring:\n%s", out)
 	}
 	ada.run("stream", "stop", "none").fails(client.CodeNotFound, "none", "peer stream ls")
-	const question = "select page, count(*) from clicks group by page, window(1 minute)"
-	ada.run("stream", "run", question).fails(client.CodeNotFound, "no table clicks", "peer append clicks")
+	const query = "select page, count(*) from clicks group by page, window(1 minute)"
+	ada.run("stream", "run", query).fails(client.CodeNotFound, "no table clicks", "peer append clicks")
 	ada.ok("append", "clicks", file)
 	for _, bad := range []struct {
 		args []string
@@ -38,17 +38,17 @@ func TestStreamRefusals(t *testing.T) {
 	}{
 		{[]string{"select count(*) from clicks"}, client.CodeBadQuestion, "group by page, window(1 minute)"},
 		{[]string{"select count(*) from 'clicks.csv' group by window(1 minute)"}, client.CodeBadQuestion, "no table that grows"},
-		{[]string{question}, client.CodeBadQuestion, "--time sent"},
-		{[]string{question, "--time", "sent", "--into", "clicks"}, client.CodeUsage, "--into"},
-		{[]string{question, "--time", "sent", "--into", "a/b"}, client.CodeBadKey, "slash"},
-		{[]string{question, "--time", "sent", "--into", "a", "--late", "a"}, client.CodeUsage, "of their own"},
-		{[]string{question, "--time", "sent", "--delay", "-1s"}, client.CodeUsage, "negative"},
+		{[]string{query}, client.CodeBadQuestion, "--time sent"},
+		{[]string{query, "--time", "sent", "--into", "clicks"}, client.CodeUsage, "--into"},
+		{[]string{query, "--time", "sent", "--into", "a/b"}, client.CodeBadKey, "slash"},
+		{[]string{query, "--time", "sent", "--into", "a", "--late", "a"}, client.CodeUsage, "of their own"},
+		{[]string{query, "--time", "sent", "--delay", "-1s"}, client.CodeUsage, "negative"},
 		{[]string{"select name from clicks join 'none.csv' using (page) group by name, window(1 minute)", "--time", "sent"}, client.CodeNoFile, "none.csv"},
 	} {
 		ada.run(append([]string{"stream", "run"}, bad.args...)...).fails(bad.code, bad.want)
 	}
 	if out := ada.ok("stream", "ls"); strings.Count(out, "\n") != 1 {
-		t.Errorf("a refused question has left:\n%s", out)
+		t.Errorf("a refused query has left:\n%s", out)
 	}
 }
 
@@ -91,10 +91,10 @@ func TestStreamOutlivesPeers(t *testing.T) {
 	}
 	names := write("names.csv", "page;name\n/0;Start\n/1;Help\n/2;News\n/3;Prices\n/4;Jobs\n/5;Press\n/6;About\n")
 	bela.ok("append", "clicks", write("first.jsonl", clicks(100)))
-	question := "select name, count(*) as n, sum(ms) as ms from clicks join '" + names + "' using (page) group by name, window(1 second)"
-	bela.run("stream", "run", strings.ReplaceAll(question, "name,", "nam,")).fails(client.CodeBadQuestion, "nam")
-	bela.ok("stream", "run", question, "--into", "counts", "--delay", "2s")
-	ada.run("stream", "run", question, "--into", "counts").fails(client.CodeConflict, "peer stream stop counts")
+	query := "select name, count(*) as n, sum(ms) as ms from clicks join '" + names + "' using (page) group by name, window(1 second)"
+	bela.run("stream", "run", strings.ReplaceAll(query, "name,", "nam,")).fails(client.CodeBadQuestion, "nam")
+	bela.ok("stream", "run", query, "--into", "counts", "--delay", "2s")
+	ada.run("stream", "run", query, "--into", "counts").fails(client.CodeConflict, "peer stream stop counts")
 
 	var list []client.StreamInfo
 	sent := 100

@@ -50,7 +50,7 @@ func tableListCommand(c *cli.Console) *cobra.Command {
 							if info.Bytes > 0 {
 								size = cli.ByteCount(info.Bytes)
 							}
-							t.Row(info.Name, info.Made.Rows, size, "made by a question at "+info.Made.Made.Local().Format("2006-01-02 15:04"))
+							t.Row(info.Name, info.Made.Rows, size, "materialised at "+info.Made.Made.Local().Format("2006-01-02 15:04"))
 						default:
 							t.Row(info.Name, info.Next-info.First, cli.ByteCount(info.Bytes), keeps(info.TableKeep))
 						}
@@ -115,7 +115,7 @@ func tableShowCommand(c *cli.Console) *cobra.Command {
 					return err
 				}
 				if info.Made != nil {
-					return printMadeTable(c, *info.Made)
+					return printMaterialised(c, *info.Made)
 				}
 				return printTableInfo(c, info)
 			})
@@ -228,7 +228,7 @@ json adds their positions. To resume later, pass the last position plus 1 to
 
 // printTableEvents writes events as they come.
 func printTableEvents(ctx context.Context, c *cli.Console, cl *client.Client, spec client.ReadTableSpec) (err error) {
-	present := int64(0) // where the table ends; behind that events are to show at once
+	present := int64(0) // position of the last stored event; each later one is flushed at once
 	if spec.Follow {
 		info, err := cl.TableInfo(ctx, spec.Table)
 		if err != nil {

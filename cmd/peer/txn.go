@@ -105,11 +105,11 @@ func splitWords(text string) (words []string, err error) {
 	return words, nil
 }
 
-// txnWords are the words of a transaction that are not read yet. Keys of ordered namespaces have a slash, and the words
-// of the language have none.
+// txnWords are the words of a transaction that are not parsed yet. A slash tells a key from a keyword, since each key of an
+// ordered namespace has one.
 type txnWords []string
 
-// take returns the next n words, which belong to what.
+// take returns the next n words. what names their clause in the error.
 func (w *txnWords) take(n int, what string) ([]string, error) {
 	if len(*w) < n {
 		return nil, cli.Usage("peer txn", "%s needs %d more", strings.TrimSpace(what+" "+strings.Join(*w, " ")), n-len(*w))
@@ -119,7 +119,7 @@ func (w *txnWords) take(n int, what string) ([]string, error) {
 	return list, nil
 }
 
-// parseTxn reads a transaction from its words: conditions, the steps to do if they hold, and behind "else"
+// parseTxn reads a transaction from its words: conditions, the steps to do if they hold, and after "else"
 // the steps to do if not.
 func parseTxn(words txnWords) (t client.Txn, err error) {
 	steps := &t.Then
@@ -178,7 +178,7 @@ func (w *txnWords) condition(after string) (client.Condition, error) {
 	return is, nil
 }
 
-// step reads what stands behind the first word of a step.
+// step reads what follows the first word of a step.
 func (w *txnWords) step(do string) (s client.Step, err error) {
 	n := 1
 	if do == "put" {
@@ -234,7 +234,7 @@ func runTxn(ctx context.Context, c *cli.Console, cl *client.Client, t client.Txn
 		case r.Succeeded:
 			fmt.Fprintf(out, "done at version %s\n", r.Version)
 		default:
-			fmt.Fprintf(out, "the conditions did not hold: did what stands behind else, at version %s\n", r.Version)
+			fmt.Fprintf(out, "the conditions did not hold: ran the steps after else, at version %s\n", r.Version)
 		}
 	})
 }

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	chooseKeys    = 64  // that the calls are about
-	registers     = 16  // that they are about, too; always the same, as a deleted one leaves 200 bytes
+	chooseKeys    = 64  // plain keys that the calls use
+	registers     = 16  // registers that they use; always the same ones, since a deleted one leaves 200 bytes
 	chooseAtOnce  = 256 // calls under way at a time; further ones are left out
 	chooseAskers  = 16  // peers from which replicas are measured
 	chooseSamples = 8   // keys that are measured at a time
@@ -28,7 +28,7 @@ const (
 	removal = 20 * time.Second
 )
 
-// Load puts calls on the running peer at a steady rate, and measures each level. Meanwhile peers of the ring measure their replicas.
+// Load calls the running peer at a steady rate, and measures each level. Meanwhile peers of the ring measure their replicas.
 type Load struct {
 	ValueBytes int
 	Rate       float64 // calls a second
@@ -45,7 +45,7 @@ type Load struct {
 type Measured struct {
 	Status  client.Status
 	N       int // replicas that the measured keys have once there are enough peers; 0: too few peers answer to tell
-	Peers   int // that answered when they were asked to measure
+	Peers   int // peers that measured their replicas
 	Puts    map[client.Level]*LevelTimes
 	Gets    map[client.Level]*LevelTimes
 	Left    int               // calls that were not made, as too many were under way
@@ -69,10 +69,10 @@ type LevelTimes struct {
 	Err    error // the first
 }
 
-// Levels are those that calls on plain keys can have, but for sloppy, which is like quorum while no replica is away.
+// Levels are the levels of calls on plain keys. Sloppy is left out, since it equals quorum while no replica is away.
 var Levels = []client.Level{client.LevelOne, client.LevelQuorum, client.LevelAll}
 
-// These stand beside the levels for calls on registers and ordered keys, which have none.
+// Calls on registers and ordered keys have no level. Their times are kept under these names.
 const register, ordered client.Level = "register", "ordered"
 
 // kinds returns all kinds of calls that a Load makes.
@@ -196,8 +196,8 @@ func (l Load) calls(ctx, loaded context.Context, m *Measured, t *targets) {
 	}
 }
 
-// sample has peers measure their replicas until loaded ends: this peer all the time, and the others one after the other. A replica
-// with a slow disk holds up who measures it, and those that are asked at the same time go on.
+// sample has peers measure their replicas until loaded ends: this peer all the time, and the others one after the other. The two
+// loops run side by side, so that a replica with a slow disk does not hold up all measurements.
 func (m *Measured) sample(ctx, loaded context.Context, cl *client.Client, alive []client.PeerInfo, valueBytes int) {
 	others := slices.DeleteFunc(alive, func(p client.PeerInfo) bool { return p.ID == m.Status.ID })
 	random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })

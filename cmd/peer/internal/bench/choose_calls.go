@@ -13,24 +13,24 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// targets are the keys and registers that the calls of a Load are about.
+// targets are the keys and registers that the calls of a Load use.
 type targets struct {
 	cl      *client.Client
 	value   []byte
-	life    time.Duration // of what is put, should this process be killed
-	keys    []string      // that could be stored
+	life    time.Duration // time to live of the keys, in case this process is killed
+	keys    []string      // plain keys that could be stored
 	ordered []string
-	free    chan client.Register // those that no change is about
+	free    chan client.Register // registers that no call is changing
 
 	used      []string // keys that may have been written
-	registers int      // that may have been, from the first one on
+	registers int      // how many registers may have been written, from the first one on
 }
 
 // registerKey returns the key of one of the registers, from 0 on.
 func registerKey(i int) string { return fmt.Sprintf("bench/choose/%d", i) }
 
-// prepare writes the keys, and reads the registers. Where replicas are away some cannot be written: the error is that of the
-// first one if none can.
+// prepare writes the keys, and reads the registers. Keys whose replicas are away are skipped. If no key can be written, it
+// returns the first error.
 func (t *targets) prepare(ctx context.Context, ordered string, m *Measured) error {
 	run := rand.Text()
 	type stored struct {
@@ -130,7 +130,7 @@ func (t *targets) remove(ctx context.Context) (first error) {
 // anyOf returns one of some keys.
 func anyOf(keys []string) string { return keys[random.IntN(len(keys))] }
 
-// put returns a put, and its level. If all registers are being changed, it is a put at level quorum in place of one more change.
+// put returns a put, and its level. If all registers are being changed, it returns a plain put at level quorum instead.
 func (t *targets) put(ctx context.Context, level client.Level) (client.Level, func() error) {
 	if level == ordered {
 		return level, func() error {
@@ -178,7 +178,7 @@ func (t *targets) get(ctx context.Context, level client.Level) func() error {
 	}
 }
 
-// refused hands a value to the peer that no replica is asked to store, since a key cannot be empty.
+// refused makes a put with an empty key, which the peer refuses without asking a replica. Its time is the cost of a call itself.
 func (t *targets) refused(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()

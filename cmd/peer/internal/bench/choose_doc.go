@@ -28,7 +28,7 @@ type ChooseDoc struct {
 	Checks     []ChooseCheck  `json:"checks"`
 	Advice     []ChooseAdvice `json:"advice"`
 	Kept       string         `json:"kept,omitempty"` // why some keys of the benchmark were not removed
-	// Simulated is how many peers the ring had in which the faults happened, of which each lasted FaultS; 0: there were none.
+	// Simulated is the number of peers in the simulated ring, 0 if there was none. Each fault in it lasted FaultS seconds.
 	Simulated int     `json:"simulated"`
 	FaultS    float64 `json:"fault_s"`
 	NoFaults  string  `json:"no_faults,omitempty"` // why there were none, though they were asked for
@@ -77,7 +77,7 @@ type ChooseCheck struct {
 	Error       string  `json:"error,omitempty"` // of the first call that failed
 }
 
-// ChooseAdvice is a sentence, what it rests on, and the command that follows it.
+// ChooseAdvice is a recommendation, the rows that support it, and the command that applies it.
 type ChooseAdvice struct {
 	About   string `json:"about"` // "slow disk", "consistency", "storage", "computation" or "coordination"
 	Text    string `json:"text"`
@@ -103,7 +103,7 @@ func (l Load) AtPeer(ctx context.Context, cl *client.Client) (ChooseDoc, error) 
 	return d, ctx.Err()
 }
 
-// doc works out the document as far as it follows from what was measured, and returns what it is drawn from. If ctx ends, it is
+// doc computes the parts of the document that follow from the measurements, and also returns their forecast. If ctx ends, it is
 // incomplete.
 func (l Load) doc(ctx context.Context, m Measured) (ChooseDoc, *forecast.Forecast) {
 	d := ChooseDoc{

@@ -16,8 +16,8 @@ const mostSimulated = 7
 // ChooseFaults is what callers noticed of faults in the simulated ring.
 type ChooseFaults struct {
 	Failed float64 `json:"failed"` // share of the calls
-	// These are the longest times without a success that a caller had, while another peer stood still or was killed, and while a
-	// peer was cut off, also beside that one.
+	// These are the longest times without a success that a caller had, while another peer was paused or killed, and while any
+	// peer was cut off, its own included.
 	PausedMs float64 `json:"paused_ms"`
 	KilledMs float64 `json:"killed_ms"`
 	CutOffMs float64 `json:"cut_off_ms"`
@@ -40,7 +40,7 @@ type ChooseUse struct {
 	First     string `json:"first,omitempty"` // describes the first of Wrong
 }
 
-// addFaults has a simulated ring with the measured round trips and syncs suffer faults, and adds to the rows what callers noticed.
+// addFaults injects faults into a simulated ring with the measured round trips and sync times, and adds their effects to the rows.
 func (d *ChooseDoc) addFaults(ctx context.Context, l Load, f *forecast.Forecast) {
 	if l.Fault == 0 || ctx.Err() != nil {
 		return

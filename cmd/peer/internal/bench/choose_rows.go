@@ -17,7 +17,7 @@ func (d *ChooseDoc) counts() []int {
 	return counts
 }
 
-// usual returns the number of replicas that the rows are about which show at first.
+// usual returns the number of replicas of the rows that are shown without --details.
 func (d *ChooseDoc) usual() int {
 	n := 0
 	for _, r := range d.Rows {
@@ -109,7 +109,7 @@ func (d *ChooseDoc) add(row ChooseRow, put, get forecast.Times) {
 	d.Rows = append(d.Rows, row)
 }
 
-// Brief returns the rows that matter to most: those of the usual number of replicas, one for each other number, and those that the
+// Brief returns the rows that most users need: those of the usual number of replicas, one for each other number, and those that the
 // advice rests on. Of plain keys these are the ones with levels that somebody may want.
 func (d *ChooseDoc) Brief() (rows []ChooseRow) {
 	n := d.usual()

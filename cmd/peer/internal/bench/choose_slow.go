@@ -8,7 +8,7 @@ import (
 	"github.com/chorus-net/chorus/cmd/peer/internal/forecast"
 )
 
-// A peer is slow beside the others, as for peer doctor: it takes so many times as long as the median of them, and so much longer.
+// As in peer doctor, a peer is slow if it takes slowTimes as long as the median of the others, and at least slowWorth longer.
 const (
 	slowTimes  = 4
 	slowWorth  = 2 * time.Millisecond

@@ -16,7 +16,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// rounds is into how many a comparison is divided. Each gives a pair of medians for a Difference.
+// rounds is how many periods of time a comparison has. Each gives a pair of medians for a Difference.
 const rounds = 32
 
 // Compare measures levels of puts, or of gets, against the first of them. The level is drawn for each call. So they all meet the same

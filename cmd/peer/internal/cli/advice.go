@@ -44,8 +44,8 @@ func (c *Console) AddHome(command string) string {
 	return command + " --home " + ShellWord(c.HomeFlag)
 }
 
-// Advice returns a fix with the home that was given. A fix that is one command and nothing else is for this peer, and gets the flag.
-// Any other text stays as it is, since its commands may be for other peers: a note behind it names the flag.
+// Advice returns a fix with --home, if that flag was given. A fix that is just one command is for this peer, and gets the flag.
+// In any other text the commands may be for other peers, so they stay as they are, and a note at the end names the flag.
 func (c *Console) Advice(fix string) string {
 	switch {
 	case c.HomeFlag == "" || !c.needsHome(fix):
@@ -57,7 +57,7 @@ func (c *Console) Advice(fix string) string {
 	}
 }
 
-// needsHome reports whether a text has a command that needs a home, and names none.
+// needsHome reports whether a text has a command that needs a home, but no --home.
 func (c *Console) needsHome(text string) bool {
 	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ()`,;:.", r) })
 	if slices.Contains(words, "--home") || slices.Contains(words, "--help") {
@@ -75,9 +75,9 @@ func (c *Console) needsHome(text string) bool {
 // flagName matches a long flag in a fix.
 var flagName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:^|[ (])--([a-z][a-z-]*)`) })
 
-// withOwnFlags returns the fix of an error so that the running command can follow it. Errors about files and queries advise the flags of
-// `peer sql`, which other commands may lack. If the command has set a detour, the fix then names that way to use them. Otherwise it
-// loses the parts with such flags.
+// withOwnFlags returns the fix of an error in a form that suits the running command. Errors about files and queries advise flags of
+// `peer sql`, which other commands may lack. If the command has set Detour, the fix then points to it. Otherwise the parts with such
+// flags are left out.
 func (c *Console) withOwnFlags(e *client.Error) string {
 	if c.Command == "" || c.Detour == "" && e.Code != client.CodeBadFile && e.Code != client.CodeBadQuestion {
 		return e.Fix

@@ -15,10 +15,10 @@ import (
 // errUnread is why the context of whileRead ends.
 var errUnread = errors.New("nobody reads standard output any more")
 
-// unreadEvery is how often whileRead looks whether ctx has ended.
+// unreadEvery is how often whileRead checks whether ctx has ended.
 const unreadEvery = 500 * time.Millisecond
 
-// whileRead returns a context that ends when the program behind a pipe has ended, such as head. A command that follows something
+// whileRead returns a context that ends when the program that reads standard output has ended, such as head. A command that follows something
 // would learn of that only when it writes the next line.
 func (c *Console) whileRead(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -39,7 +39,7 @@ func (c *Console) whileRead(ctx context.Context) (context.Context, context.Cance
 }
 
 // WithFollowingClient is WithPatientClient for a command that follows something. It ends without an error once nobody reads what the
-// command prints. A signal is its usual end, so that gives the exit status and no message.
+// command prints. Such a command is usually ended by a signal, so a signal sets the exit status but prints no error.
 func (c *Console) WithFollowingClient(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	ctx, cancel := c.whileRead(ctx)
 	defer cancel(nil)

@@ -20,21 +20,24 @@ type Console struct {
 	Getenv   func(string) string
 	Environ  func() []string // lists the variables; may be nil
 
-	configured  bool          // LoadSettings has set the fields below
 	Home        string        // folder of the peer, as an absolute path
+	HomeFlag    string        // Home if the flag --home was given, otherwise ""
 	JSON        bool          // the flag -o json
 	Output      string        // the flag -o
 	Quiet       bool          // the flag -q
 	Timeout     time.Duration // the flag --timeout, for a call to the running peer
 	NoTimeLimit bool          // --timeout has its default, so commands that wait for a job have no time limit
 	Settings    *Settings
-	root        *cobra.Command // the tree of all commands
-	Waiter      *Waiter        // says what a silent command waits for; nil with -q and -o json
-	HomeFlag    string         // home if the flag --home was given, otherwise ""
+	Waiter      *Waiter // says what a silent command waits for; nil with -q and -o json
 
 	Args    []string // the command line without the name of the program
 	Command string   // the command that failed, with its parents, such as "peer job show"
-	Detour  string   // what `peer sql` does in its place, and the command line; see withOwnFlags
+	// Detour is set by a command that reads files but lacks some flags of `peer sql`. It describes a call of `peer sql` that does
+	// the same work, and ends with that command line. A fix that needs such a flag then points to it.
+	Detour string
+
+	root       *cobra.Command // the tree of all commands
+	configured bool           // LoadSettings has read the global flags
 }
 
 // New returns a console for the process.
@@ -84,7 +87,7 @@ func IsTerminal(stream any) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// These are codes of SGR, the escape sequence that sets the style of text in a terminal.
+// These are the codes for Style: parameters of SGR, the escape sequence that sets the style of text in a terminal.
 const (
 	bold  = "1"
 	Faint = "2"

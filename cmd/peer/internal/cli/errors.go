@@ -39,8 +39,8 @@ func asError(err error) *client.Error {
 	return client.AsError(err)
 }
 
-// interrupted reports whether err says no more than that a signal has ended the command. If the peer did not answer for
-// another reason, that is more useful to know.
+// interrupted reports whether err only means that a signal has ended the command. An error that says why a peer did not answer
+// does not count, because it tells more.
 func interrupted(ctx context.Context, err error) bool {
 	return ctx.Err() != nil && errors.Is(err, context.Canceled) && asError(err).Code != client.CodeNoAnswer
 }

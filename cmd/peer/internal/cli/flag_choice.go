@@ -8,7 +8,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Choice is a flag with a few possible values. The first word is the default.
+// Choice is a flag with a few possible values. Words are these values, and Value is the one that was set.
 type Choice struct {
 	Words   []string
 	Value   string

@@ -30,7 +30,7 @@ func (s *Size) Set(text string) error {
 // intSize is a flag for a whole number that counts bytes. It takes every whole number, a negative one too, and sizes.
 type intSize struct{ pflag.Value }
 
-// TakeSizes lets flags for whole numbers take sizes.
+// TakeSizes makes the named integer flags also accept sizes, such as 4KiB.
 func TakeSizes(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		f := flags.Lookup(name)

@@ -14,12 +14,12 @@ const (
 	quietWait = 2 * time.Second
 	// progressAgain is how long it may then be silent before it says how far it is, if that has changed.
 	progressAgain = 30 * time.Second
-	// silenceCheck is how often that is looked at.
+	// silenceCheck is how often the waiter checks for silence.
 	silenceCheck = 200 * time.Millisecond
 )
 
 // Waiter writes to standard error what a command waits for, when the command has been silent for quietWait. It names each
-// reason once. It stands between the command and the standard streams, and so knows when they were used. A nil waiter does
+// reason once. It wraps the standard streams, and so knows when they were last used. A nil waiter does
 // nothing.
 type Waiter struct {
 	err   io.Writer
@@ -80,7 +80,7 @@ func (w *Waiter) untilOutput() {
 	}
 }
 
-// change calls f under the lock, and lets the silence begin anew.
+// change calls f under the lock, and restarts the period of silence.
 func (w *Waiter) change(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -71,7 +71,7 @@ type Forecast struct {
 	ping map[[2]string]time.Duration // the fastest, from a peer to a replica
 }
 
-// New returns a Forecast from samples, in the order in which they were taken. Each peer that asked counts alike. cost has measured
+// New returns a Forecast from samples, in the order in which they were taken. Each peer that asked has the same weight. cost has measured
 // times of a call that asks no replica, which are added.
 func New(samples []Sample, cost []time.Duration, rng *rand.Rand) *Forecast {
 	f := &Forecast{rng: rng, cost: cost, at: make(map[string]int), ping: make(map[[2]string]time.Duration)}
@@ -413,7 +413,7 @@ func (f *Forecast) Between(from, to string) time.Duration {
 	return 0
 }
 
-// Unstored is how long a write counts to have taken that had no answer, though the replica answered a read. Samples wait for so long.
+// Unstored is the time assumed for a write without an answer at a replica that answered a read. A sample waits that long.
 const Unstored = time.Second
 
 // Syncs returns by how much writes to a peer took longer than reads from it, which is what its disk took.
@@ -458,18 +458,18 @@ func (f *Forecast) Stale(n int, w, r Level) float64 {
 			continue
 		}
 		all++
-		type question struct {
+		type replicaRead struct {
 			to  Answer
 			way time.Duration // the round trip from the reader
 		}
 		reader := f.rng.IntN(len(f.by))
-		questions := make([]question, 0, n)
-		for _, i := range f.rng.Perm(n) { // equally near replicas are asked alike
-			questions = append(questions, question{answers[i], f.guess(reader, answers[i].Peer)})
+		reads := make([]replicaRead, 0, n)
+		for _, i := range f.rng.Perm(n) { // equally near replicas are equally likely to be asked
+			reads = append(reads, replicaRead{answers[i], f.guess(reader, answers[i].Peer)})
 		}
-		slices.SortStableFunc(questions, func(a, b question) int { return cmp.Compare(a.way, b.way) })
+		slices.SortStableFunc(reads, func(a, b replicaRead) int { return cmp.Compare(a.way, b.way) })
 		seen := false
-		for _, q := range questions[:r.Need(n)] {
+		for _, q := range reads[:r.Need(n)] {
 			// Half of a round trip is the way to the replica.
 			stored := q.to.Write - f.guess(at, q.to.Peer)/2
 			seen = seen || q.to.Write > 0 && (q.to.Write <= acked || stored <= acked+q.way/2)

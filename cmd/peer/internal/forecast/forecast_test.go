@@ -244,7 +244,7 @@ func TestStale(t *testing.T) {
 	if old := newForecast(strangers).Stale(3, One, One); old < 0.28 || old > 0.39 {
 		t.Errorf("%v are old between strangers, want a third", old)
 	}
-	// All replicas have the write before anybody's question can arrive.
+	// All replicas have the write before any read can arrive.
 	even := newForecast(steady([]time.Duration{ms, ms, ms}, func(int, int) time.Duration { return 0 }))
 	if old := even.Stale(3, One, One); old != 0 {
 		t.Errorf("%v are old with equal replicas", old)

@@ -111,7 +111,7 @@ func printChoose(c *cli.Console, out io.Writer, d bench.ChooseDoc, details bool)
 	}{
 		{d.Away > 0, cli.Count(d.Away, "peer") + " away: peer doctor says what to do"},
 		{d.Refused > 0, fmt.Sprintf("%s could not be stored at first, since replicas are away", cli.Count(d.Refused, "key"))},
-		{d.LeftOut > 0, fmt.Sprintf("the ring was too slow for %s of these", cli.Count(d.LeftOut, "call"))},
+		{d.LeftOut > 0, fmt.Sprintf("the ring was too slow, so the load lacked %s", cli.Count(d.LeftOut, "call"))},
 		{d.Kept != "", "some keys are left: " + d.Kept},
 		{d.NoFaults != "", "there were no faults: " + d.NoFaults},
 	} {
@@ -120,7 +120,7 @@ func printChoose(c *cli.Console, out io.Writer, d bench.ChooseDoc, details bool)
 		}
 	}
 	if d.Simulated > 0 {
-		fmt.Fprintf(out, "faults in a simulated ring of %s like these, %.3g s each: one stood still, one was cut off, one was killed, and one was lost\n", cli.Count(d.Simulated, "peer"), d.FaultS)
+		fmt.Fprintf(out, "faults in a simulated ring of %s like these, %.3g s each: one was paused, one was cut off, one was killed, and one was lost\n", cli.Count(d.Simulated, "peer"), d.FaultS)
 	}
 	if details {
 		printChooseRows(c, out, d)
@@ -146,7 +146,7 @@ func printChoose(c *cli.Console, out io.Writer, d bench.ChooseDoc, details bool)
 	}
 }
 
-// printChooseBrief prints the rows that matter to most.
+// printChooseBrief prints the rows that most users need.
 func printChooseBrief(c *cli.Console, out io.Writer, d bench.ChooseDoc) {
 	t := cli.NewTable("ROW\t", "KEYS", "N\t", "W", "R", "PUT\t", "GET\t", "FAILED\t", "ONE DOWN\t", "CUT OFF\t", "OLD READS\t", "LOST\t", "MAY DIE\t", "YOU HANDLE")
 	for _, r := range d.Brief() {

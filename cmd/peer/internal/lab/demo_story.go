@@ -14,7 +14,6 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// What the story is made of.
 const (
 	// storyKey is the key that is read in the story.
 	storyKey    = "songs/aria"
@@ -22,7 +21,7 @@ const (
 	replicas    = 3         // of each key, the default of a ring
 	storyTasks  = 200       // how many tasks are submitted
 	storyPrimes = 2_500_000 // input of the first task, for a few milliseconds of work
-	// agreeSoon is how long the peers take to agree where the machine is not busy. If it takes longer, the
+	// agreeSoon is how long the peers take to agree on an idle machine. If it takes longer, the
 	// demo says so.
 	agreeSoon = 3 * time.Second
 	// stepTimeout is how long each step may take.

@@ -8,8 +8,8 @@ import (
 	"github.com/chorus-net/chorus/netsim/model"
 )
 
-// historiesDoc tells what happened in the random histories that were played. Without that, a run of easy
-// histories could pass for a proof. Counts by a range have keys like "1", "3+" or "<=8".
+// historiesDoc counts what happened in the random histories, so that a reader can judge how hard they
+// were. Counts by a range have keys like "1", "3+" or "<=8".
 type historiesDoc struct {
 	Steps     int    `json:"steps"` // the invariant was checked after each
 	Messages  uint64 `json:"messages"`

@@ -49,10 +49,10 @@ type Peers struct {
 // Peer is a peer on the page. Its state is "stopped" if it can be started by a click.
 type Peer struct {
 	client.PeerOverview
-	Seen time.Time `json:"seen_at,omitzero"` // when it last told of itself. What it told is as old
+	Seen time.Time `json:"seen_at,omitzero"` // when it last reported; its figures are from then
 }
 
-// Checkup is what takes the peers more work to tell.
+// Checkup has what is expensive for the peers to report: the findings of the doctor, times and connections.
 type Checkup struct {
 	At     time.Time          `json:"at"`
 	Error  string             `json:"error,omitempty"`
@@ -69,7 +69,7 @@ type Runs struct {
 }
 
 const (
-	maxPinged = 64     // peers to which the way is shown
+	maxPinged = 64     // peers whose kind of connection is shown
 	maxRuns   = 10_000 // runs that are kept and shown, of all peers together
 )
 
@@ -83,7 +83,7 @@ type Looker struct {
 	runs    cached[Runs]
 }
 
-// cached is the latest answer to a question. Whoever asks while it is fresh gets the same.
+// cached is the latest result of a request to the ring. All callers share it while it is fresh.
 type cached[T any] struct {
 	mu    sync.Mutex // held while the ring is asked: all who wait for it get its answer
 	asked time.Time
@@ -95,7 +95,7 @@ func (c *cached[T]) get(ctx context.Context, fresh time.Duration, ask func(conte
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.asked) >= fresh {
-		c.value = ask(context.WithoutCancel(ctx), c.value) // it is for all browsers, whichever of them goes
+		c.value = ask(context.WithoutCancel(ctx), c.value) // all browsers share the result, so none may cancel it
 		c.asked = time.Now()
 	}
 	return c.value
@@ -163,7 +163,7 @@ func explain(err error) (text, fix string) {
 	return text, ""
 }
 
-// follow returns the peers as they are. One that is silent keeps what it told last.
+// follow returns the peers as they are. A peer that does not answer keeps its last figures.
 func follow(last []Peer, peers []client.PeerOverview, now time.Time) []Peer {
 	all := make([]Peer, len(peers))
 	for i, p := range peers {
@@ -232,7 +232,7 @@ func (l *Looker) Checkup(ctx context.Context) Checkup {
 	})
 }
 
-// ways finds out which way calls to each peer take.
+// ways finds out whether each peer is reached directly or by a relay.
 func ways(ctx context.Context, r Ring, peers []Peer) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -271,7 +271,7 @@ func (l *Looker) Runs(ctx context.Context) Runs {
 			return err
 		})
 		if err != nil {
-			return last // Peers tells of the error
+			return last // Peers reports the error
 		}
 		next := Runs{Peers: merge(last.Peers, told)}
 		tag := uint64(len(next.Peers))

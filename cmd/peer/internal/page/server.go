@@ -114,7 +114,7 @@ func (s *Server) handler() http.Handler {
 	return s.guard(mux)
 }
 
-// guard lets only browsers in that have the key and were sent here by nobody else.
+// guard refuses requests that lack the key, name another host, or come from another origin.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()

@@ -45,7 +45,7 @@
         .map(([title, text]) => make('div', {}, make('dt', {}, title), make('dd', {}, title === 'Do' ? make('code', {}, text) : text)))))));
   }
 
-  // slowest returns the stage of a peer's own work in which 99 of 100 took longest.
+  // slowest returns the stage of a peer's own work with the highest 99th percentile.
   function slowest(p) {
     const times = checkup && checkup.times.find(t => t.id === p.id);
     const own = times ? times.stages.filter(s => !s.of && !['put', 'get', 'task.run', 'task.queue'].includes(s.stage) && s.count >= 20) : [];
@@ -82,15 +82,15 @@
         make('th', { scope: 'row', title: p.id }, nameOf(p)), stateOf(p),
         make('td', { 'data-label': 'Share', class: 'number' }, share, (100 * p.owns).toFixed(1) + '%'),
         cell('Keys', told ? p.keys.toLocaleString('en') : '', 'number'), cell('Lack copies', told ? p.lacking.toLocaleString('en') : '', 'number' + (p.lacking ? ' warn' : '')),
-        cell('Room', room), cell('Way', (way === 'self' ? 'here' : way) + (way && p.rtt_us ? ', ' + millis(p.rtt_us / 1000) : '')), cell('Slowest stage', slowest(p)), cell('Tasks', tasksOf(p)),
+        cell('Space', room), cell('Connection', (way === 'self' ? 'here' : way) + (way && p.rtt_us ? ', ' + millis(p.rtt_us / 1000) : '')), cell('Slowest stage', slowest(p)), cell('Tasks', tasksOf(p)),
         data.switch ? make('td', {}, make('button', { type: 'button', 'aria-disabled': busy.has(p.id) && 'true', 'data-focus': p.id, 'data-do': p.state === 'stopped' ? 'start' : 'kill', 'aria-label': `${p.state === 'stopped' ? 'Start' : 'Kill'} ${nameOf(p)}` }, p.state === 'stopped' ? 'Start' : 'Kill')) : '');
     }));
   }
 
   const about = {
-    put: 'from the call until it was done', get: 'from the call until it was done', 'put.send': 'a write waits until the next call to its replica sets out',
+    put: 'from the call until it was done', get: 'from the call until it was done', 'put.send': 'a write waits until the next call to its replica starts',
     answer: 'a replica answers a write', 'answer.read': 'a replica answers a read', 'disk.queue': 'a write waits until the disk takes it', 'disk.sync': 'the disk writes and syncs',
-    'task.queue': 'a task waits until it runs', 'task.steal': 'another peer answers that was asked for tasks', 'task.run': 'a task runs', late: 'work waits for a processor', awake: 'a timer fires late',
+    'task.queue': 'a task waits until it runs', 'task.steal': 'another peer answers a request for tasks', 'task.run': 'a task runs', late: 'work waits for a processor', awake: 'a timer fires late',
   };
 
   // showTimes groups the peers by stage, the slowest first, so that one that stands out is seen.
@@ -111,7 +111,7 @@
           return make('tr', {}, make('th', { scope: 'row' }, nameOf(p)), ...[s.count.toLocaleString('en'), millis(s.p50_ms), millis(s.p99_ms)].map(t => make('td', { class: 'number' }, t)),
             make('td', {}, make('div', { class: 'track' }, bar)));
         })));
-    }) : make('p', {}, 'No peer has told its times yet.'));
+    }) : make('p', {}, 'No peer has reported its times yet.'));
   }
 
   // drawTasks draws the stream up to now, or up to when it was held.

@@ -9,18 +9,18 @@ import (
 	"github.com/chorus-net/chorus/compute/sql"
 )
 
-// ask answers a question, and prints the rows or writes them to a file.
-func ask(ctx context.Context, c *cli.Console, question string, f sqlFlags) error {
-	q := sql.Question{SQL: question, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1), Durable: f.durable}
+// runQuery runs a query, and prints the rows or writes them to a file.
+func runQuery(ctx context.Context, c *cli.Console, query string, f sqlFlags) error {
+	q := sql.Question{SQL: query, TimeZone: f.zone, Options: f.options, Memory: int64(f.memory), ShareFrom: max(int64(f.share), 1), MoveFrom: max(int64(f.move), 1), Durable: f.durable}
 	var err error
-	if made, err := makeTable(ctx, c, question, f); made {
+	if made, err := makeTable(ctx, c, query, f); made {
 		return err
 	}
 	if err := cmp.Or(f.choose(c), f.spare(f.file)); err != nil {
 		return err
 	}
 	q.Out, q.Allow = f.format, f.allow
-	if q.SQL, err = withRingTables(ctx, c, question); err != nil {
+	if q.SQL, err = withRingTables(ctx, c, query); err != nil {
 		return err
 	}
 	printing := ctx // has no time limit, since a reader such as less takes its time
@@ -42,7 +42,7 @@ func ask(ctx context.Context, c *cli.Console, question string, f sqlFlags) error
 	if bad != nil {
 		q.Options.Bad = bad.add
 	}
-	peers := newQuestionPeers(c)
+	peers := newQueryPeers(c)
 	defer peers.close()
 	peers.leave = !f.wait
 	q.Peers, q.Tables, q.Events = peers.answer, peers.table, peers.events
@@ -63,10 +63,10 @@ func ask(ctx context.Context, c *cli.Console, question string, f sqlFlags) error
 	}
 	report := peers.report(a)
 	switch {
-	case report != nil && !c.JSON: // else it is a part of the document
+	case report != nil && !c.JSON: // with -o json the report is a part of the result
 		report.tell(c, "row")
 	case report == nil && !peers.began.IsZero() && !c.JSON:
-		c.Note("answered here after all: %s", cli.Visible(cmp.Or(a.Shared.Unmoved, a.Shared.Alone)))
+		c.Note("the query ran on this machine after all: %s", cli.Visible(cmp.Or(a.Shared.Unmoved, a.Shared.Alone)))
 	}
 	return giveRows(printing, c, a, &f.sqlOutput, report)
 }

@@ -21,12 +21,12 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// createTable is how a statement begins that makes a table.
+// createTable matches the beginning of a statement that creates a materialised table.
 var createTable = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?is)^\s*create\s+(or\s+replace\s+)?table\s+(` + sqlName + `)(?:\s+(partitioned\s+by\s*\(.*?\)))?\s+as\s+`)
 })
 
-// partitionedBy is how a table is divided: by a column, or by bucket(PARTS, COLUMN).
+// partitionedBy matches how a table is partitioned: by a column, or by bucket(PARTS, COLUMN).
 var partitionedBy = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?is)^partitioned\s+by\s*\(\s*(?:(` + sqlName + `)|bucket\s*\(\s*([1-9]\d{0,5})\s*,\s*(` + sqlName + `)\s*\))\s*\)$`)
 })
@@ -42,7 +42,7 @@ func plainName(s string) string {
 	return s
 }
 
-// makeTable makes a table by the question that follows `create table NAME as`. It reports false if the statement is another one.
+// makeTable creates a materialised table from the query that follows `create table NAME as`. It reports false if the statement is another one.
 func makeTable(ctx context.Context, c *cli.Console, statement string, f sqlFlags) (bool, error) {
 	statement = sql.Bare(statement)
 	m := createTable().FindStringSubmatch(statement)
@@ -50,13 +50,13 @@ func makeTable(ctx context.Context, c *cli.Console, statement string, f sqlFlags
 		return false, nil
 	}
 	if f.durable {
-		return true, cli.Usage("peer sql", "--durable goes with a question, not with create table, whose rows stay in the ring anyway")
+		return true, cli.Usage("peer sql", "--durable goes with a query, not with create table, whose rows stay in the ring anyway")
 	}
 	if f.out != "" || printsRows(c) {
 		return true, cli.Usage("peer sql", "--out, -o csv and -o jsonl go with a query that prints its rows, not with create table")
 	}
 	if len(f.functions) > 0 {
-		return true, cli.Usage("peer sql", "--function goes with a question that prints its rows, not with create table, which a refresh asks again without it")
+		return true, cli.Usage("peer sql", "--function goes with a query that prints its rows, not with create table, since a refresh would run the query without the function")
 	}
 	saved := saveOptions(f.options)
 	if m[3] != "" {
@@ -65,7 +65,7 @@ func makeTable(ctx context.Context, c *cli.Console, statement string, f sqlFlags
 			return true, cli.Usage("peer sql", "a table is partitioned by one column: partitioned by (id), or by (bucket(16, id)) for 16 parts")
 		}
 		saved.PartitionBy = plainName(by[1] + by[3])
-		saved.Partitions, _ = strconv.Atoi(by[2]) // "" is 0, by which the number follows from the rows
+		saved.Partitions, _ = strconv.Atoi(by[2]) // "" gives 0: the number then follows from the size of the rows
 	}
 	folder, err := os.Getwd()
 	if err != nil {
@@ -79,7 +79,7 @@ func makeTable(ctx context.Context, c *cli.Console, statement string, f sqlFlags
 	return true, fillTable(ctx, c, t, m[1] == "", f)
 }
 
-// fillTable asks the question of a table, and makes the rows its new version.
+// fillTable runs the query of a materialised table, and publishes the rows as its new version. With anew the table must not exist yet.
 func fillTable(ctx context.Context, c *cli.Console, t client.MadeTable, anew bool, f sqlFlags) error {
 	var saved savedOptions
 	if err := json.Unmarshal(t.Setup, &saved); err != nil {
@@ -99,7 +99,7 @@ func fillTable(ctx context.Context, c *cli.Console, t client.MadeTable, anew boo
 			return err
 		}
 		began := time.Now()
-		peers := newQuestionPeers(c)
+		peers := newQueryPeers(c)
 		peers.client = cl
 		options := saved.options()
 		options.Progress, options.Note = readingProgress(c), cellNotes(c)
@@ -154,13 +154,13 @@ type savedOptions struct {
 	Types     []string `json:"types,omitempty"`
 	// Styles is set by the releases that read cells such as 9:05 and -$5.00 as values. The tables of older ones keep them as text.
 	Styles bool `json:"styles,omitempty"`
-	// PartitionBy is the column by which the rows are divided, and Partitions the number of parts, if the statement has one.
+	// PartitionBy is the column by which the table is partitioned, and Partitions the number of partitions, if the statement has one.
 	PartitionBy string `json:"partition_by,omitempty"`
 	Partitions  int    `json:"partitions,omitempty"`
 }
 
-// needsNewer stands among the columns of --text if a table has options that older releases do not know. Their refresh then fails,
-// and shows this text, where it would otherwise read the files in another way.
+// needsNewer is added to the columns of --text if a table has options that older releases do not know. A refresh by such a release
+// then fails with this text. Otherwise it would ignore the options, and read the files differently.
 const needsNewer = "(this table was made with --type or --totals: refresh it with a newer peer)"
 
 func saveOptions(o tabular.Options) savedOptions {
@@ -223,7 +223,7 @@ func tableRefreshCommand(c *cli.Console) *cobra.Command {
 		Use:   "refresh TABLE",
 		Short: "Run the query of a table again",
 		Long: `Run the query again that created a table with peer sql "create table ...". If
-the query can be divided, it runs only for the parts whose files have changed.
+the query can be distributed, it runs only for the parts whose files have changed.
 Readers see either the old rows or the new ones.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -244,8 +244,8 @@ Readers see either the old rows or the new ones.`,
 	return cmd
 }
 
-// printMadeTable shows how a table was made.
-func printMadeTable(c *cli.Console, t client.MadeTable) error {
+// printMaterialised prints the definition and the size of a materialised table.
+func printMaterialised(c *cli.Console, t client.MadeTable) error {
 	return c.Print(t, func(out io.Writer) {
 		var saved savedOptions
 		_ = json.Unmarshal(t.Setup, &saved) // a newer release may have written something else
@@ -253,7 +253,7 @@ func printMadeTable(c *cli.Console, t client.MadeTable) error {
 		if t.Parts > 0 {
 			parts = cli.Count(t.Parts, "part")
 		}
-		list := []any{"table", t.Name, "rows", fmt.Sprint(t.Rows), "made", t.Made.Local().Format("2006-01-02 15:04:05"), "by", t.Question, "in", t.Folder, "asked in", parts}
+		list := []any{"table", t.Name, "rows", fmt.Sprint(t.Rows), "made", t.Made.Local().Format("2006-01-02 15:04:05"), "by", t.Question, "in", t.Folder, "computed in", parts}
 		if saved.PartitionBy != "" {
 			list = append(list, "partitioned by", saved.PartitionBy)
 		}
