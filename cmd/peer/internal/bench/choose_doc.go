@@ -1,16 +1,5 @@
 package bench
 
-import (
-	"context"
-	"math/rand/v2"
-	"slices"
-	"time"
-
-	"github.com/chorus-net/chorus/cmd/peer/internal/forecast"
-	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/store"
-)
-
 // ChooseDoc is the result of "peer bench choose", as it is in JSON.
 type ChooseDoc struct {
 	Peers      int            `json:"peers"`
@@ -87,102 +76,45 @@ type ChooseAdvice struct {
 	Once bool `json:"once"`
 }
 
-// AtPeer measures the running ring under the load, and predicts the rest.
-func (l Load) AtPeer(ctx context.Context, cl *client.Client) (ChooseDoc, error) {
-	m, err := l.Run(ctx, cl)
-	if err != nil {
-		return ChooseDoc{}, err
-	}
-	l.Report("working it out")
-	d, f := l.doc(ctx, m)
-	if f.RoundTrip() > 0 {
-		d.addFaults(ctx, l, f)
-		d.addModels(ctx, l, f.RoundTrip())
-	}
-	d.advise()
-	return d, ctx.Err()
+// ChooseFaults is what callers noticed of faults in the simulated ring.
+type ChooseFaults struct {
+	Failed float64 `json:"failed"` // share of the calls
+	// These are the longest times without a success that a caller had, while another peer was paused or killed, and while any
+	// peer was cut off, its own included.
+	PausedMs float64 `json:"paused_ms"`
+	KilledMs float64 `json:"killed_ms"`
+	CutOffMs float64 `json:"cut_off_ms"`
+	OldReads float64 `json:"old_reads"` // share of the gets that saw an older value than an acknowledged one
+	// LostKeys of Keys have lost their last acknowledged value, since a peer was cut off and then lost.
+	LostKeys int `json:"lost_keys"`
+	Keys     int `json:"keys"`
+	// The same counter, lock and queue of each kind that can do it. A flag is what the puts and gets are about.
+	Counter *ChooseUse `json:"counter,omitempty"`
+	Lock    *ChooseUse `json:"lock,omitempty"`
+	Queue   *ChooseUse `json:"queue,omitempty"`
 }
 
-// doc computes the parts of the document that follow from the measurements, and also returns their forecast. If ctx ends, it is
-// incomplete.
-func (l Load) doc(ctx context.Context, m Measured) (ChooseDoc, *forecast.Forecast) {
-	d := ChooseDoc{
-		Peers: m.Status.Peers, Away: m.Away, Asked: m.Peers, Replicas: replicasOf(m.Samples), FullN: m.N, ValueBytes: l.ValueBytes, Rate: l.Rate,
-		LeftOut: m.Left, Refused: m.Refused, Reads: l.Reads, DurationS: l.Duration.Seconds(), Rows: []ChooseRow{}, Checks: []ChooseCheck{},
-		Advice: []ChooseAdvice{}, Successors: []ChooseSuccessors{}, Slow: []ChooseSlow{},
-	}
-	if m.Kept != nil {
-		d.Kept = m.Kept.Error()
-	}
-	stop := func() bool { return ctx.Err() != nil }
-	large := l.ValueBytes > store.BriefValue
-	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	all := forecast.New(m.Samples, m.Cost, rng)
-	all.Large, all.Stop = large, stop
-	here := slices.DeleteFunc(slices.Clone(m.Samples), func(s forecast.Sample) bool { return s.At != m.Status.ID })
-	own := forecast.New(here, m.Cost, rng)
-	own.Large, own.Stop, own.Keys = large, stop, m.Keys
-	d.check(l.kinds(), m, own, all)
-	d.addPlain(all)
-	d.addOthers(all)
-	d.addSlow(all, func(id string) string { return m.Names[id] })
-	return d, all
+// ChooseUse is what became of a counter, a lock or a queue that callers at several peers shared.
+type ChooseUse struct {
+	Done      int    `json:"done"`
+	Failed    int    `json:"failed"`
+	Conflicts int    `json:"conflicts"`       // calls that came too late, and were made again
+	Wrong     int    `json:"wrong"`           // additions that are missing or were made twice, second holders, items lost or taken twice
+	First     string `json:"first,omitempty"` // describes the first of Wrong
 }
 
-// check adds what was measured at this peer, beside what is predicted of it. own has the samples of this peer alone.
-func (d *ChooseDoc) check(kinds []client.Level, m Measured, own, all *forecast.Forecast) {
-	led := *all // which peer leads the ordered namespace is known
-	led.At, led.Leader = m.Status.ID, m.Leader
-	for _, op := range []struct {
-		name     string
-		measured map[client.Level]*LevelTimes
-		level    func(int, forecast.Level) (forecast.Times, bool)
-		register func(int) (forecast.Times, bool)
-		ordered  func(int) (forecast.Times, bool)
-	}{
-		{"put", m.Puts, own.Put, own.ChangeRegister, led.ChangeOrdered},
-		{"get", m.Gets, own.Get, own.ReadRegister, led.ReadOrdered},
-	} {
-		for _, kind := range kinds {
-			t := op.measured[kind]
-			c := ChooseCheck{Op: op.name, Level: string(kind), Ops: len(t.Times), Failed: t.Failed, MeasuredUs: micros(median(t.Times))}
-			if t.Err != nil {
-				c.Error = t.Err.Error()
-			}
-			var times forecast.Times
-			var ok bool
-			switch kind {
-			case register:
-				times, ok = op.register(0)
-			case ordered:
-				times, ok = op.ordered(m.LedN)
-			default:
-				times, ok = op.level(0, forecast.Level(kind))
-			}
-			if ok {
-				c.PredictedUs = micros(times.P50)
-			}
-			d.Checks = append(d.Checks, c)
-		}
-	}
+// ChooseSuccessors is what a successor list of some length saves when half of the peers die at once, and what it costs. All are means
+// of modelRuns rings.
+type ChooseSuccessors struct {
+	Successors int     `json:"successors"` // distinct peers in the list
+	Peers      int     `json:"peers"`
+	Wrong      float64 `json:"wrong"`      // share of the lookups in modelTime after the deaths that failed or named a wrong peer
+	HealBytes  float64 `json:"heal_bytes"` // that each peer sent in this time
 }
 
-// replicasOf returns how many replicas most keys have.
-func replicasOf(samples []forecast.Sample) int {
-	counts, most := make(map[int]int), 0
-	for _, s := range samples {
-		n := len(s.Answers)
-		if counts[n]++; counts[n] > counts[most] {
-			most = n
-		}
-	}
-	return most
-}
-
-// median returns the middle one of some times, 0 if there are none.
-func median(times []time.Duration) time.Duration {
-	if len(times) == 0 {
-		return 0
-	}
-	return slices.Sorted(slices.Values(times))[len(times)/2]
+// ChooseSlow is a peer that stores writes more slowly than the others.
+type ChooseSlow struct {
+	Peer     string  `json:"peer"`      // its name
+	StoreUs  float64 `json:"store_us"`  // median time to store a write, without the network. One that took a second counts as a second
+	OthersUs float64 `json:"others_us"` // the same, at the other peers
 }

@@ -13,33 +13,6 @@ import (
 // mostSimulated is how many peers the simulated ring has at most: as many as the most replicas that have rows.
 const mostSimulated = 7
 
-// ChooseFaults is what callers noticed of faults in the simulated ring.
-type ChooseFaults struct {
-	Failed float64 `json:"failed"` // share of the calls
-	// These are the longest times without a success that a caller had, while another peer was paused or killed, and while any
-	// peer was cut off, its own included.
-	PausedMs float64 `json:"paused_ms"`
-	KilledMs float64 `json:"killed_ms"`
-	CutOffMs float64 `json:"cut_off_ms"`
-	OldReads float64 `json:"old_reads"` // share of the gets that saw an older value than an acknowledged one
-	// LostKeys of Keys have lost their last acknowledged value, since a peer was cut off and then lost.
-	LostKeys int `json:"lost_keys"`
-	Keys     int `json:"keys"`
-	// The same counter, lock and queue of each kind that can do it. A flag is what the puts and gets are about.
-	Counter *ChooseUse `json:"counter,omitempty"`
-	Lock    *ChooseUse `json:"lock,omitempty"`
-	Queue   *ChooseUse `json:"queue,omitempty"`
-}
-
-// ChooseUse is what became of a counter, a lock or a queue that callers at several peers shared.
-type ChooseUse struct {
-	Done      int    `json:"done"`
-	Failed    int    `json:"failed"`
-	Conflicts int    `json:"conflicts"`       // calls that came too late, and were made again
-	Wrong     int    `json:"wrong"`           // additions that are missing or were made twice, second holders, items lost or taken twice
-	First     string `json:"first,omitempty"` // describes the first of Wrong
-}
-
 // addFaults injects faults into a simulated ring with the measured round trips and sync times, and adds their effects to the rows.
 func (d *ChooseDoc) addFaults(ctx context.Context, l Load, f *forecast.Forecast) {
 	if l.Fault == 0 || ctx.Err() != nil {

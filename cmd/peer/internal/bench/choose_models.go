@@ -15,15 +15,6 @@ const (
 	modelRuns                   = 3
 )
 
-// ChooseSuccessors is what a successor list of some length saves when half of the peers die at once, and what it costs. All are means
-// of modelRuns rings.
-type ChooseSuccessors struct {
-	Successors int     `json:"successors"` // distinct peers in the list
-	Peers      int     `json:"peers"`
-	Wrong      float64 `json:"wrong"`      // share of the lookups in modelTime after the deaths that failed or named a wrong peer
-	HealBytes  float64 `json:"heal_bytes"` // that each peer sent in this time
-}
-
 // addModels adds what longer successor lists save and cost, and the shortest task that is worth a steal. Both come from the code of
 // the peers, in virtual time.
 func (d *ChooseDoc) addModels(ctx context.Context, l Load, roundTrip time.Duration) {

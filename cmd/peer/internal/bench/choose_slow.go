@@ -15,13 +15,6 @@ const (
 	slowEnough = 10 // writes that were measured at each peer
 )
 
-// ChooseSlow is a peer that stores writes more slowly than the others.
-type ChooseSlow struct {
-	Peer     string  `json:"peer"`      // its name
-	StoreUs  float64 `json:"store_us"`  // median time to store a write, without the network. One that took a second counts as a second
-	OthersUs float64 `json:"others_us"` // the same, at the other peers
-}
-
 // addSlow adds the peers that store writes more slowly than the others.
 func (d *ChooseDoc) addSlow(f *forecast.Forecast, name func(id string) string) {
 	medians := make(map[string]time.Duration)

@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/netsim/cluster"
@@ -44,3 +45,11 @@ type submitter interface {
 
 // micros returns a duration in microseconds.
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
+
+// median returns the middle one of some times, 0 if there are none.
+func median(times []time.Duration) time.Duration {
+	if len(times) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(times))[len(times)/2]
+}
