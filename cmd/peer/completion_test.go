@@ -42,6 +42,7 @@ func TestCompletesValues(t *testing.T) {
 
 // Bash completes also where the package bash-completion is not installed.
 func TestCompletesInPlainBash(t *testing.T) {
+	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("there is no bash here")

@@ -14,6 +14,7 @@ import (
 )
 
 func TestPlainCSVNeedsNoChange(t *testing.T) {
+	t.Parallel()
 	rng, plain := rand.New(rand.NewPCG(1, 2)), 0
 	pieces := strings.Split("1~1~a~a~-5~-~.~,~\"~\n~\r~ ~=~+~@~;~|~\t", "~")
 	for range 2000 {

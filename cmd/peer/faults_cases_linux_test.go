@@ -176,7 +176,7 @@ func rebuilt(t *testing.T, file, old, line string) string {
 			t.Fatal(err)
 		}
 	}
-	if out, err := exec.Command("go", "build", "-overlay", list, "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-overlay", list, "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build peer: %v\n%s", err, out)
 	}
 	return program

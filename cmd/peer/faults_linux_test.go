@@ -74,6 +74,9 @@ func TestFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many processes")
 	}
+	if *faults == "" { // the other faults are judged by times, which tests beside them would spoil
+		t.Parallel()
+	}
 	pattern := regexp.MustCompile(*faults)
 	for _, f := range allFaults {
 		if *faults == "" && !f.quick || !pattern.MatchString(f.name) {

@@ -49,6 +49,7 @@ func unpack(t *testing.T, archive, dir string) {
 // What a peer of the first release kept is there, whole, whichever engine kept it, and whether the
 // peer was stopped or killed. Disk format 2, home format 1.
 func TestHomesOfTheFirstRelease(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	unpack(t, "testdata/homes-disk2-home1.tar.gz", dir)
 	for home, engine := range map[string]string{"killed": "badger4", "stopped": "badger"} {

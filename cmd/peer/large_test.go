@@ -111,6 +111,7 @@ func sameFile(t *testing.T, path string, want []byte) {
 
 // What shows progress on a terminal says nothing anywhere else.
 func TestProgressIsForTerminals(t *testing.T) {
+	t.Parallel()
 	peers := startPeers(t, "ada")
 	in := filepath.Join(t.TempDir(), "in")
 	writeTestFile(t, in, strings.Repeat("x", 1<<20))

@@ -24,7 +24,7 @@ func TestDurableMapReduceOutlivesProcess(t *testing.T) {
 		t.Skip("compiles modules")
 	}
 	words, sum := buildFunction(t, "mapwords"), buildFunction(t, "sum")
-	pattern, want := writeBooks(t)
+	pattern, want := writeBooks(t, longBook)
 	peers := startPeersWith(t, []string{"--workers", "1"}, "anna", "bert", "carl", "dora")
 	functions := []string{"mapreduce", "--map", words, "--reduce", sum}
 	peers[0].run(append(functions, pattern, "--wait=false")...).fails(client.CodeUsage, "--durable")

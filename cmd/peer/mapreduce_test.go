@@ -45,14 +45,17 @@ func buildFunction(t *testing.T, example string) string {
 	return path
 }
 
-// writeBooks writes some text files, and returns a pattern for them with the rows that their words give.
-func writeBooks(t *testing.T) (pattern string, rows [][]string) {
+// longBook is a number of words that keeps a ring busy long enough for a kill to interrupt it.
+const longBook = 200_000
+
+// writeBooks writes 12 text files with a number of words each. It returns a pattern for them, and the rows that counting the words gives.
+func writeBooks(t *testing.T, words int) (pattern string, rows [][]string) {
 	t.Helper()
 	dir := t.TempDir()
 	counts := make(map[string]int)
 	for i := range 12 {
 		var text strings.Builder
-		for n := range 200_000 {
+		for n := range words {
 			word := fmt.Sprintf("w%d", (n*n+i)%5003)
 			if n%1000 == 0 {
 				word = []string{`"quoted"`, "a,b", "007", "été", "=1+1"}[n/1000%5]
@@ -79,7 +82,7 @@ func TestMapReduce(t *testing.T) {
 		t.Skip("compiles modules")
 	}
 	words, sum := buildFunction(t, "mapwords"), buildFunction(t, "sum")
-	pattern, want := writeBooks(t)
+	pattern, want := writeBooks(t, longBook/10)
 	s := newShell(t)
 	s.ok("init", "--open")
 	s.start()
@@ -101,7 +104,7 @@ func TestMapReduce(t *testing.T) {
 	s.ok("mapreduce", "--map", words, "--reduce", sum, pattern, "--out", out)
 	check("one peer")
 
-	if line, _, _ := strings.Cut(s.ok("mapreduce", "--map", words, "--combine", sum, "--reduce", sum, pattern, "-o", "json"), "\n"); line != `{"key":"\"quoted\"","value":"480"}` {
+	if line, _, _ := strings.Cut(s.ok("mapreduce", "--map", words, "--combine", sum, "--reduce", sum, pattern, "-o", "json"), "\n"); line != `{"key":"\"quoted\"","value":"48"}` {
 		t.Errorf("the first line of JSON is %s", line)
 	}
 	s.run("mapreduce", "--map", words, pattern).fails(client.CodeUsage, "--reduce")
@@ -110,6 +113,7 @@ func TestMapReduce(t *testing.T) {
 	s.run("mapreduce", "--map", sum, "--reduce", words, pattern).fails(client.CodeTaskFailed, "no map function")
 	s.run("mapreduce", "--func", "nobody-has-it", pattern).fails(client.CodeUnknownFunction, "mapreduce/v1")
 
+	pattern, want = writeBooks(t, longBook)
 	peers := startPeersWith(t, []string{"--workers", "1"}, "anna", "bert", "carl")
 	cmd := peers[0].command("mapreduce", "--map", words, "--reduce", sum, pattern, "--out", out)
 	var said bytes.Buffer

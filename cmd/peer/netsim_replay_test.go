@@ -14,7 +14,7 @@ import (
 func brokenBinary(t *testing.T) string {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "peer")
-	plant := "-ldflags=-X=github.com/chorus-net/chorus/chord.planted=skip-copy"
+	plant := "-ldflags=-s -w -X=github.com/chorus-net/chorus/chord.planted=skip-copy"
 	if out, err := exec.Command("go", "build", plant, "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build a broken peer: %v\n%s", err, out)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // process is `peer run` in a process of its own.
@@ -79,12 +81,7 @@ func agreed(t *testing.T, peers []*process) {
 	t.Helper()
 	wait.Holds(t, func() bool {
 		for _, p := range peers {
-			var ring struct {
-				Peers     []struct{ ID string }
-				Agree, Of int
-			}
-			p.doc(&ring, "ring")
-			if len(ring.Peers) != len(peers) || ring.Agree != len(peers) || ring.Of != len(peers) {
+			if ring := p.ring(); len(ring.Peers) != len(peers) || ring.Agree != len(peers) || ring.Of != len(peers) {
 				return false
 			}
 		}
@@ -96,6 +93,19 @@ func agreed(t *testing.T, peers []*process) {
 		}
 		return "the ring does not agree:\n" + sees
 	})
+}
+
+// ring returns the ring as the peer sees it. It calls the socket, because a command for each poll would keep a processor busy.
+func (p *process) ring() client.Ring {
+	p.t.Helper()
+	ctx, cancel := context.WithTimeout(p.t.Context(), wait.Patience)
+	defer cancel()
+	cl, err := client.Dial(ctx, p.home)
+	wait.NoError(p.t, err)
+	defer cl.Close()
+	ring, err := cl.Ring(ctx)
+	wait.NoError(p.t, err)
+	return ring
 }
 
 // during runs a command, calls act a moment after it has reached its peer, and returns

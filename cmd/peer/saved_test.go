@@ -26,6 +26,7 @@ func savedAs(text string) map[string]string {
 }
 
 func TestSettingsAsPeopleSaveThem(t *testing.T) {
+	t.Parallel()
 	for way, text := range savedAs("# Zoë\ntimeout = '7s'\n[run]\nname = 'ada'\n") {
 		t.Run(way, func(t *testing.T) {
 			s := withConfig(t, text)

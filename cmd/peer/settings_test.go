@@ -39,6 +39,7 @@ func (s *shell) settingOf(key string, flags ...string) (value, origin string) {
 }
 
 func TestPrecedence(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	expect := func(wantValue, wantOrigin string, flags ...string) {
 		t.Helper()
@@ -74,6 +75,7 @@ func TestEveryFlagHasTwins(t *testing.T) {
 }
 
 func TestConfigFileKinds(t *testing.T) {
+	t.Parallel()
 	s := withConfig(t, `
 quiet = true
 bench = { kv = { peers = 3, "value-bytes" = 7 } }
@@ -110,6 +112,7 @@ ttl = "1m"
 }
 
 func TestBadConfig(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		content string
 		line    int

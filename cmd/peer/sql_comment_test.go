@@ -8,6 +8,7 @@ import (
 
 // A query that begins with a comment is no flag, and the statement behind the comment counts.
 func TestQueryBeginsWithComment(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	s.run("sql", "-- totals\ncreate table x as select 1; -- done", "--durable").fails(client.CodeUsage, "not with create table")
 	s.run("sql", "--=====\ndrop table x;").fails(client.CodeBadQuestion, "peer table drop x")

@@ -146,6 +146,7 @@ func TestOutKeepsFiles(t *testing.T) {
 }
 
 func TestQueryFromFile(t *testing.T) {
+	t.Parallel()
 	const query = "-- für heute\r\nselect 'é\r\n' as a; -- done\r\n"
 	var little, big []byte
 	for _, u := range utf16.Encode([]rune(query)) {

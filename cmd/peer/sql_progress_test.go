@@ -15,6 +15,7 @@ import (
 
 // Progress shows after a delay, and then at most once in that time.
 func TestReadingProgress(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "big.csv")
 	if err := os.WriteFile(path, []byte("k,v\n"+strings.Repeat("x,1\n", 1<<18-1)), 0o600); err != nil {
 		t.Fatal(err)

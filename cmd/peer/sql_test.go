@@ -11,6 +11,7 @@ import (
 
 // How a file reads needs neither a peer nor the engine.
 func TestDescribe(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	dir := t.TempDir()
 	file := func(name, content string) string {

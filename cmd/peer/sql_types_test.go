@@ -22,6 +22,7 @@ func saveCells(t *testing.T, name, content string) string {
 }
 
 func TestDescribeTypes(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	path := saveCells(t, "f.csv", "month,day\nDec-23,31.12.23\nJan-24,15.01.24\n")
 	out := s.ok("sql", "--describe", path) + s.ok("sql", "--describe", path, "--type", "month=date:%b-%y")

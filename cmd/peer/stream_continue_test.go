@@ -85,6 +85,7 @@ func TestStreamMendedAfterRestore(t *testing.T) {
 // Streams of an earlier release go on at a new peer, whether they run, are stuck or were stopped. After that a peer of that release
 // does not run them.
 func TestUpgradeStreams(t *testing.T) {
+	t.Parallel()
 	old, s := programs.Release(t, tablesRelease), engineShell(t)
 	s.binary = old
 	s.ok("init")

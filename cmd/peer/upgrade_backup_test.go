@@ -12,6 +12,7 @@ import (
 // Commands and peers of the release before format 2 back up and restore beside new ones. None harms a table that is there, and the
 // old peer gets no entry that it cannot apply.
 func TestUpgradeBackup(t *testing.T) {
+	t.Parallel()
 	old := programs.Release(t, tablesRelease)
 	first := newShell(t)
 	first.binary = old

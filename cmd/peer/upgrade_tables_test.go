@@ -21,6 +21,7 @@ func (p *process) by(program, in string) *shell {
 
 // Programs with the earlier client work on the same table as new ones, at peers of both releases, and compact and drop it.
 func TestUpgradeTables(t *testing.T) {
+	t.Parallel()
 	old := programs.Release(t, tablesRelease)
 	first := newShell(t)
 	first.binary = old

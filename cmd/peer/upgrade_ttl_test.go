@@ -15,6 +15,7 @@ import (
 // One of three replicas is of the last release whose leaders began all leases anew, and the leader is killed again and again. A
 // key that was put there ends, and not early. The old replica applies all that new leaders write.
 func TestUpgradeOrderedTTL(t *testing.T) {
+	t.Parallel()
 	const ttl = 15 * time.Second
 	old := programs.Release(t, "a2b18ca")
 	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Names: []string{"ada", "bela", "old"}, Setup: func(p *proctest.Peer) {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestUsageErrors(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		args []string
 		want []string
@@ -90,6 +91,7 @@ func TestErrorsAsJSON(t *testing.T) {
 }
 
 func TestNoPeer(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	for _, args := range [][]string{
 		{"status"},
@@ -216,6 +218,7 @@ func TestExitStatusIsExplained(t *testing.T) {
 
 // TestHelpIsComplete asks each command for help: all must describe themselves.
 func TestHelpIsComplete(t *testing.T) {
+	t.Parallel()
 	s := newShell(t)
 	for _, path := range []string{
 		"", "demo", "init", "run", "leave", "forget", "put", "get", "del", "ls", "txn", "lock", "elect", "ns guard", "submit", "job", "job ls", "job show", "job logs",

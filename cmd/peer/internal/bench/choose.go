@@ -26,6 +26,8 @@ type Load struct {
 	// Fault is how long each fault of the simulated ring lasts; 0: there is none.
 	Fault  time.Duration
 	Report Report
+
+	runs uint64 // of the model, for each length of successor lists; 0: modelRuns
 }
 
 // kinds returns all kinds of calls that a Load makes.

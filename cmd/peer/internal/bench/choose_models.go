@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,19 +19,19 @@ const (
 // addModels adds what longer successor lists save and cost, and the shortest task that is worth a steal. Both come from the code of
 // the peers, in virtual time.
 func (d *ChooseDoc) addModels(ctx context.Context, l Load, roundTrip time.Duration) {
-	way := max(roundTrip/2, time.Microsecond)
+	way, runs := max(roundTrip/2, time.Microsecond), cmp.Or(l.runs, modelRuns)
 	for _, n := range []int{2, 4, 8, 16} {
 		l.Report("simulating successor lists of %d peers", n)
 		sum := ChooseSuccessors{Successors: n, Peers: min(max(d.Peers, leastModelled), mostModelled)}
-		for seed := range uint64(modelRuns) {
+		for seed := range runs {
 			rep, err := model.Run(ctx, model.Settings{
 				Peers: sum.Peers, Seed: seed, SuccessorPeers: n, Formed: true, Kill: modelKilled, Duration: modelTime, Lookups: 400, MinDelay: way, MaxDelay: way,
 			})
 			if err != nil {
 				return // ctx has ended
 			}
-			sum.Wrong += (1 - rep.Lookups.Right) / modelRuns
-			sum.HealBytes += rep.BytesPerPeerS * modelTime.Seconds() / modelRuns
+			sum.Wrong += (1 - rep.Lookups.Right) / float64(runs)
+			sum.HealBytes += rep.BytesPerPeerS * modelTime.Seconds() / float64(runs)
 		}
 		d.Successors = append(d.Successors, sum)
 	}

@@ -198,7 +198,7 @@ func TestChoose(t *testing.T) {
 		}
 	}
 
-	load := Load{ValueBytes: 10, Rate: 200, Reads: 0.5, Duration: 2 * time.Second, Report: func(string, ...any) {}}
+	load := Load{ValueBytes: 10, Rate: 200, Reads: 0.5, Duration: 2 * time.Second, Report: func(string, ...any) {}, runs: 1}
 	doc, err := load.AtPeer(t.Context(), cl)
 	if err != nil {
 		t.Fatal(err)
