@@ -4,11 +4,20 @@ import (
 	"archive/tar"
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // unpack puts the folders of an archive of homes into dir.
@@ -46,7 +55,7 @@ func unpack(t *testing.T, archive, dir string) {
 	}
 }
 
-// What a peer of the first release kept is there, whole, whichever engine kept it, and whether the
+// What a peer of the first release, ab00735, kept is there, whole, whichever engine kept it, and whether the
 // peer was stopped or killed. Disk format 2, home format 1.
 func TestHomesOfTheFirstRelease(t *testing.T) {
 	t.Parallel()
@@ -55,36 +64,130 @@ func TestHomesOfTheFirstRelease(t *testing.T) {
 	for home, engine := range map[string]string{"killed": "badger4", "stopped": "badger"} {
 		t.Run(home, func(t *testing.T) {
 			t.Parallel()
-			s := &shell{t: t, home: filepath.Join(dir, home)}
-			p := s.start("--engine", engine)
-			var status struct{ ID, Name, Ring string }
-			p.doc(&status, "status")
-			if status.Ring != "choir" {
-				t.Errorf("ring %q", status.Ring)
-			}
-			for key, want := range map[string]string{
-				"songs/0": "song 0", "songs/19": "song 19", "lasting": "for years", "vault/gold": "bar",
-				"@" + status.ID + "/diary": "mine", "films/one": strings.Repeat("x", 700_000),
-			} {
-				if got := p.ok("get", key); strings.TrimSuffix(got, "\n") != want {
-					t.Errorf("%s is %.60q", key, got)
-				}
-			}
-			if keys := strings.Fields(p.ok("ls", "songs/")); len(keys) != 19 {
-				t.Errorf("%d songs, want 20 without the one that was deleted: %v", len(keys), keys)
-			}
-			if got := p.ok("get", "leader", "--register"); !strings.Contains(got, "bela") {
-				t.Errorf("the register says %q", got)
-			}
-			p.ok("put", "leader", "ciro", "--if-version", "2")
-			if got := p.ok("ns", "show", "vault"); !strings.Contains(got, "all") {
-				t.Errorf("settings of vault: %s", got)
-			}
+			p := (&shell{t: t, home: filepath.Join(dir, home)}).start("--engine", engine)
+			hasOldKeys(p)
 			if got := p.ok("job", "ls"); !strings.Contains(got, "sha256/v1") || !strings.Contains(got, "done") {
 				t.Errorf("durable jobs: %s", got)
 			}
-			// The owner's signature is made with the key of the home.
-			p.ok("put", "@"+status.ID+"/diary", "still mine")
 		})
+	}
+}
+
+// What a peer of release a2b18ca kept is there, whether the peer was stopped or killed, and so is what it wrote to a backup file.
+// The ring has one durable job, too, which is not checked: that release keeps a job for a week.
+func TestHomesOfTheSecondRelease(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	unpack(t, "testdata/homes-a2b18ca.tar.gz", dir)
+	for _, home := range []string{"killed", "stopped", "restored"} {
+		t.Run(home, func(t *testing.T) {
+			t.Parallel()
+			s := &shell{t: t, home: filepath.Join(dir, home)}
+			restored := home == "restored" // a backup of that release lacks the versions of ordered keys and of ZooKeeper's nodes
+			if restored {
+				s.ok("restore", filepath.Join(dir, "ring.backup"), "--identity")
+			}
+			p := s.start("--zookeeper", "tree=127.0.0.1:0")
+			hasOldKeys(p)
+			hasOldOrderedKeys(p, !restored)
+			hasOldTables(p)
+			hasOldTree(p, !restored)
+			p.lists("select sum(v) as s from sales group by window(1 day)")
+			p.signal(syscall.SIGTERM)
+
+			t.Run("with peer-sql", func(t *testing.T) {
+				engine := engineShell(t)
+				engine.home = s.home
+				p := engine.start()
+				if got := p.ok("sql", "select v * 100 as v from total"); !strings.Contains(got, "700") {
+					t.Errorf("the materialised table has %s", got)
+				}
+				// The stream goes on where it was: it knows that this day is over, and does not count a day again.
+				p.by("", `{"at":"2024-01-01T12:00:00Z","v":8}`).ok("append", "sales")
+				p.shows("days_late", `"late"}`)
+				p.shows("days", `"s":3}`, `"s":4}`)
+			})
+		})
+	}
+}
+
+// hasOldKeys checks the plain keys, the register and the settings that both releases were given.
+func hasOldKeys(p *process) {
+	t := p.t
+	var status struct{ ID, Name, Ring string }
+	p.doc(&status, "status")
+	if status.Ring != "choir" {
+		t.Errorf("ring %q", status.Ring)
+	}
+	for key, want := range map[string]string{
+		"songs/0": "song 0", "songs/19": "song 19", "lasting": "for years", "vault/gold": "bar",
+		"@" + status.ID + "/diary": "mine", "films/one": strings.Repeat("x", 700_000),
+	} {
+		if got := p.ok("get", key); strings.TrimSuffix(got, "\n") != want {
+			t.Errorf("%s is %.60q", key, got)
+		}
+	}
+	if keys := strings.Fields(p.ok("ls", "songs/")); len(keys) != 19 {
+		t.Errorf("%d songs, want 20 without the one that was deleted: %v", len(keys), keys)
+	}
+	if got := p.ok("get", "leader", "--register"); !strings.Contains(got, "bela") {
+		t.Errorf("the register says %q", got)
+	}
+	p.ok("put", "leader", "ciro", "--if-version", "2")
+	if got := p.ok("ns", "show", "vault"); !strings.Contains(got, "all") {
+		t.Errorf("settings of vault: %s", got)
+	}
+	// The owner's signature is made with the key of the home.
+	p.ok("put", "@"+status.ID+"/diary", "still mine")
+}
+
+// hasOldOrderedKeys checks an ordered namespace in which a transaction has moved 30 from ada to bob, and deleted a third key.
+func hasOldOrderedKeys(p *process, versions bool) {
+	conditions := "bank/ada = 70 bank/bob = 130 bank/gone missing bank/safe/gold = bar"
+	if versions {
+		conditions += " bank/ada version 3"
+	}
+	p.by("", "if "+conditions+" put bank/ada 71").ok("txn", "-")
+	p.run("put", "bank/safe/gold", "lead").fails(client.CodeTokenLost, "guarded")
+}
+
+// hasOldTables checks a table whose first 40 events were compacted, and one that remembers its sender.
+func hasOldTables(p *process) {
+	want := ""
+	for n := 1; n <= 71; n++ {
+		want += fmt.Sprintf("{\"n\":%d}\n", n)
+	}
+	p.by("", `{"n":71}`).ok("append", "counts")
+	if got := p.ok("table", "read", "counts"); got != want {
+		p.t.Errorf("the table has\n%s", got)
+	}
+	sales := p.ok("table", "read", "sales")
+	if got := p.by("", sales).ok("append", "sales", "--sender", "till"); strings.Count(sales, "\n") != 3 || !strings.Contains(got, "appended 0 events") {
+		p.t.Errorf("the same sender appends\n%sagain: %s", sales, got)
+	}
+}
+
+// hasOldTree checks a node of ZooKeeper that was changed once, and has two sequential children.
+func hasOldTree(p *process, versions bool) {
+	t := p.t
+	var found []string
+	wait.Holds(t, func() bool {
+		found = regexp.MustCompile(`zookeeper: clients at (\S+)`).FindStringSubmatch(p.Log())
+		return found != nil
+	}, p.Log)
+	c, _, err := zk.Connect(found[1:], time.Minute, zk.WithLogInfo(false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if data, stat, err := c.Get("/queue"); err != nil || string(data) != "second" || stat.NumChildren != 2 || versions && stat.Version != 1 {
+		t.Errorf("/queue is %q, %+v, %v", data, stat, err)
+	}
+	if data, _, err := c.Get("/queue/job-0000000001"); err != nil || string(data) != "b" {
+		t.Errorf("its second child is %q, %v", data, err)
+	}
+	const next = "/queue/job-0000000002"
+	if path, err := c.Create("/queue/job-", nil, zk.FlagSequence, zk.WorldACL(zk.PermAll)); err != nil || path < next || versions && path != next {
+		t.Errorf("its next child is %q, %v", path, err)
 	}
 }

@@ -70,9 +70,12 @@ func TestUpgradeTables(t *testing.T) {
 		t.Errorf("after the earlier client has set a limit: %+v", info)
 	}
 	bela.by(old, "").ok("table", "drop", "clicks")
-	if left := bela.ok("ls", "clicks"); left != "" {
-		t.Errorf("after the earlier client has dropped the table: %s", left)
-	}
+	// The new peer may be moving a batch just now. It deletes the copy when it finds the table gone.
+	left := ""
+	wait.Strict.Holds(t, func() bool {
+		left = bela.ok("ls", "clicks")
+		return left == ""
+	}, func() string { return "after the earlier client has dropped the table: " + left })
 	if got := bela.by("", "{}").ok("append", "clicks"); !strings.Contains(got, "the last one at 1") {
 		t.Errorf("the new peer appends to a table that was dropped: %s", got)
 	}

@@ -52,12 +52,12 @@ func upgradePeerByPeer(t *testing.T, oldBinary string) {
 			key, value := fmt.Sprintf("%s/%d", when, i), fmt.Sprintf("by %d %s", i, when)
 			succeeds(t, p, "put", key, value)
 			written[key] = value
-			if r := p.run("put", "counter", fmt.Sprint(version), "--if-version", fmt.Sprint(version)); r.code != 0 {
-				// An answer that was lost leaves open whether the register changed.
-				if got := succeeds(t, p, "get", "counter", "--register", "-q"); !strings.Contains(got, fmt.Sprint(version)) {
-					succeeds(t, p, "put", "counter", fmt.Sprint(version), "--if-version", fmt.Sprint(version))
-				}
-			}
+			// An answer that was lost leaves open whether the register changed. Each try may lose its answer.
+			next := fmt.Sprint(version)
+			wait.Strict.For(t, "the register is at "+next, func() bool {
+				return p.run("put", "counter", next, "--if-version", next).code == 0 ||
+					strings.TrimSpace(p.run("get", "counter", "--register", "-q").out) == next
+			})
 			version++
 		}
 		for _, p := range peers {
