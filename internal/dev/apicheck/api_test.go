@@ -2,6 +2,7 @@ package apicheck
 
 import (
 	"flag"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -48,6 +49,42 @@ func TestReleases(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// golden are the files that pin commands, flags, codes, messages and stored formats. Some tests write theirs anew with -rewrite.
+var golden = []string{
+	"cmd/peer/testdata/*.txt", "internal/wire/testdata/*.*", "bootstrap/testdata/*.*", "bootstrap/pass/testdata/*.hex",
+	"compute/shuffle/testdata/*.golden",
+}
+
+// The golden files still have each line that they had in the last release.
+func TestGoldenFilesOnlyGrow(t *testing.T) {
+	commits := strings.Fields(*releases)
+	if len(commits) == 0 {
+		t.Skip("-releases names no earlier release: make api does")
+	}
+	old := filesAt(t, commits[len(commits)-1])
+	lines := func(files fs.FS, name string) []string {
+		b, err := fs.ReadFile(files, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Split(string(b), "\n")
+	}
+	for _, pattern := range golden {
+		names, err := fs.Glob(old, pattern)
+		if err != nil || len(names) == 0 {
+			t.Errorf("the last release has no %s (%v)", pattern, err)
+		}
+		for _, name := range names {
+			now := lines(os.DirFS(checkout), name)
+			for _, line := range lines(old, name) {
+				if !slices.Contains(now, line) {
+					t.Errorf("%s has lost the line %.200q", name, line)
+				}
+			}
+		}
 	}
 }
 

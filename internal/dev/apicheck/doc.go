@@ -8,6 +8,8 @@
 //   - apidiff ignores struct tags. Here a field of the API keeps its JSON key. Every other struct with JSON keys, such as the
 //     output of a command or a stored record, may move and change its name, but some struct must still have all its keys.
 //
+// A further test sees to it that the golden files of commands, codes, messages and formats lose no line of the last release.
+//
 // The releases are read from the git history and type-checked, not compiled. This is a module of its own, so that the product
 // does not depend on apidiff. Run it with make api.
 package apicheck

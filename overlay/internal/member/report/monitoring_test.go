@@ -2,23 +2,30 @@ package report
 
 import (
 	"encoding/json"
+	"flag"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chorus-net/chorus/internal/dev/pin"
 )
 
-// The alarms and the dashboard in docs/monitoring name only metrics that a peer serves.
-func TestMonitoring(t *testing.T) {
-	t.Parallel()
+var rewrite = flag.Bool("rewrite", false, "add new metrics to the golden file")
+
+// describedMetrics returns the names of the metrics that a peer serves, each with the names of its labels.
+func describedMetrics(t *testing.T) map[string][]string {
+	t.Helper()
 	meter, err := NewMeter()
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := make(map[string]bool)
+	served := make(map[string][]string)
 	described := make(chan *prometheus.Desc)
 	go func() {
 		defer close(described)
@@ -27,10 +34,31 @@ func TestMonitoring(t *testing.T) {
 		stateCollector{}.Describe(described)
 		meter.registry.Describe(described)
 	}()
-	name := regexp.MustCompile(`fqName: "([a-z0-9_]+)"`)
+	parts := regexp.MustCompile(`fqName: "(\w+)".* constLabels: {(.*)}, variableLabels: {(.*)}}`)
 	for d := range described {
-		served[name.FindStringSubmatch(d.String())[1]] = true
+		m := parts.FindStringSubmatch(d.String())
+		served[m[1]] = append(served[m[1]], strings.Fields(strings.ReplaceAll(m[2]+" "+m[3], ",", " "))...)
 	}
+	return served
+}
+
+// Dashboards and alarms of users name metrics and labels.
+func TestMetricsArePinned(t *testing.T) {
+	t.Parallel()
+	var lines []string
+	for name, labels := range describedMetrics(t) {
+		lines = append(lines, name)
+		for _, label := range labels {
+			lines = append(lines, name+" "+label)
+		}
+	}
+	pin.Lines(t, "testdata/metrics.txt", lines, *rewrite)
+}
+
+// The alarms and the dashboard in docs/monitoring name only metrics that a peer serves.
+func TestMonitoring(t *testing.T) {
+	t.Parallel()
+	served := slices.Collect(maps.Keys(describedMetrics(t)))
 	files, err := filepath.Glob("../../../../docs/monitoring/*")
 	if err != nil || len(files) != 2 {
 		t.Fatalf("%v, %v", files, err)
@@ -49,7 +77,7 @@ func TestMonitoring(t *testing.T) {
 			for _, suffix := range []string{"_bucket", "_count", "_sum"} { // of a histogram
 				of = strings.TrimSuffix(of, suffix)
 			}
-			if !served[metric] && !served[of] {
+			if !slices.Contains(served, metric) && !slices.Contains(served, of) {
 				t.Errorf("%s: no peer serves %s", filepath.Base(file), metric)
 			}
 		}

@@ -1,13 +1,30 @@
 package httpapi
 
 import (
+	"flag"
 	"maps"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/chorus-net/chorus/internal/dev/pin"
 )
+
+var rewrite = flag.Bool("rewrite", false, "add new routes and parameters to the golden file")
+
+// Programs name routes and parameters, and their tokens have roles.
+func TestRoutesArePinned(t *testing.T) {
+	var lines []string
+	for name, r := range routes {
+		lines = append(lines, name+" for "+r.role.String())
+		for _, param := range r.params {
+			lines = append(lines, name+"?"+param)
+		}
+	}
+	pin.Lines(t, "testdata/routes.txt", lines, *rewrite)
+}
 
 // The document has the routes of the handler with their parameters and roles, and no others.
 func TestRoutesAreDescribed(t *testing.T) {
