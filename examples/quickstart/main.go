@@ -1,4 +1,4 @@
-// Quickstart uses Chorus from a module of its own: a peer in memory, a key, a task.
+// Quickstart starts a peer in memory, stores a key, and runs a Go function as a task.
 package main
 
 import (

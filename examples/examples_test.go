@@ -1,0 +1,60 @@
+package examples
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
+)
+
+// Each program prints what its reader expects, and could be copied into another module.
+func TestPrograms(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links programs")
+	}
+	dir := t.TempDir()
+	// Without tables for debuggers the linker needs half of the time.
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", dir, "./...").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
+	song := filepath.Join(dir, "song.txt")
+	if err := os.WriteFile(song, []byte("Row, row, row\nyour boat\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	programs := map[string]struct {
+		args []string
+		want string // a regular expression
+	}{
+		"quickstart": {nil, `HELLO 1 of 1\n`},
+		"leader":     {nil, `turn 1: \w+ leads\nturn 2: \w+ leads\nturn 3: \w+ leads\n`},
+		"wordcount":  {[]string{song}, `boat 1\nrow 3\nyour 1\n`},
+	}
+	sources, err := filepath.Glob("*/main.go")
+	if err != nil || len(sources) != len(programs) {
+		t.Fatalf("there are the programs %q (%v), and the test knows %d", sources, err, len(programs))
+	}
+	for name, p := range programs {
+		t.Run(name, func(t *testing.T) {
+			source, err := os.ReadFile(filepath.Join(name, "main.go"))
+			if err != nil || strings.Contains(string(source), "/internal/") {
+				t.Errorf("cannot be read (%v), or imports an internal package", err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
+			defer cancel()
+			var stderr bytes.Buffer
+			cmd := exec.CommandContext(ctx, filepath.Join(dir, name), p.args...)
+			cmd.Stderr = &stderr
+			out, err := cmd.Output()
+			wait.NoError(t, ctx.Err())
+			if err != nil || !regexp.MustCompile(`^`+p.want+`$`).Match(out) {
+				t.Errorf("printed %q, want %q: %v\n%s", out, p.want, err, &stderr)
+			}
+		})
+	}
+}
