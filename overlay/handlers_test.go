@@ -3,17 +3,14 @@ package overlay
 import (
 	"flag"
 	"fmt"
-	"os"
-	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
+	"github.com/chorus-net/chorus/internal/dev/pin"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite golden files")
+var rewrite = flag.Bool("rewrite", false, "add new calls to the golden file")
 
 // TestRegistry pins what other peers may call: numbers, names, roles and limits
 // are part of the protocol.
@@ -26,21 +23,9 @@ func TestRegistry(t *testing.T) {
 // checkRegistry compares the calls that a member of a closed ring serves with those that are pinned.
 func checkRegistry(t *testing.T, calls []rpc.Listing) {
 	t.Helper()
-	var b strings.Builder
+	var lines []string
 	for _, l := range calls {
-		fmt.Fprintf(&b, "%3d %-20s %-8s %7d\n", l.Method, l.Name, l.Role, l.MaxBytes)
+		lines = append(lines, fmt.Sprintf("%3d %-20s %-8s %7d", l.Method, l.Name, l.Role, l.MaxBytes))
 	}
-	const golden = "testdata/registry.txt"
-	if *rewrite {
-		if err := os.WriteFile(golden, []byte(b.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff(string(want), b.String()); diff != "" {
-		t.Errorf("registry (-want +got):\n%s", diff)
-	}
+	pin.Lines(t, "testdata/registry.txt", lines, *rewrite)
 }

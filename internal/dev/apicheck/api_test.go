@@ -55,7 +55,7 @@ func TestReleases(t *testing.T) {
 // golden are the files that pin commands, flags, codes, messages and stored formats. Some tests write theirs anew with -rewrite.
 var golden = []string{
 	"cmd/peer/testdata/*.txt", "internal/wire/testdata/*.*", "bootstrap/testdata/*.*", "bootstrap/pass/testdata/*.hex",
-	"compute/shuffle/testdata/*.golden",
+	"compute/shuffle/testdata/*.golden", "overlay/testdata/registry.txt",
 }
 
 // The golden files still have each line that they had in the last release.
