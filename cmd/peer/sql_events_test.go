@@ -49,7 +49,7 @@ func TestQueryConvertsNewEventsAlone(t *testing.T) {
 	}
 	const query = "select count(*) as events, max(n) as n, sum(later) as later from clicks"
 	if got := ask(cache, query, "--share-from", "1"); !strings.Contains(got.out, `[{"events":6,"n":2.0,"later":7}]`) || !strings.Contains(got.out, `"shared"`) {
-		t.Errorf("divided: %s%s", got.out, got.err)
+		t.Errorf("distributed: %s%s", got.out, got.err)
 	}
 	if got := ask(cache, query, "--type", "n=integer"); !strings.Contains(got.err, "clicks: line 4, column n") {
 		t.Errorf("the error does not name the position: %s", got.err)

@@ -171,7 +171,7 @@ func TestQueryFromFile(t *testing.T) {
 	}
 }
 
-// The zone reaches the tasks of divided, moved and durable queries, and stays with a stored table.
+// The zone reaches the tasks of distributed, shuffled and durable queries, and stays with a stored table.
 func TestTimeZoneAtPeers(t *testing.T) {
 	t.Parallel()
 	s, _, file := outputShell(t)
@@ -182,20 +182,20 @@ func TestTimeZoneAtPeers(t *testing.T) {
 		all = filepath.Dir(file(fmt.Sprint("a", i, ".csv"), fmt.Sprintf("id,t\n%d,%s\n", i, at)))
 		file(fmt.Sprint("b", i, ".csv"), fmt.Sprintf("ref,n\n%d,9007199254740993\n", i))
 	}
-	divided := "select t::date as day, max(t) as last from '" + all + "/a*.csv' group by 1 order by 1"
-	moved := strings.Replace(divided, " group", " join '"+all+"/b*.csv' on id = ref group", 1)
+	distributed := "select t::date as day, max(t) as last from '" + all + "/a*.csv' group by 1 order by 1"
+	shuffled := strings.Replace(distributed, " group", " join '"+all+"/b*.csv' on id = ref group", 1)
 	const berlin = "day,last\n2024-01-31,2024-01-31 23:30:00+01\n2024-02-01,2024-02-01 00:30:00+01\n"
-	for query, step := range map[string]string{divided: "answer ", moved: "move "} {
+	for query, step := range map[string]string{distributed: "answer ", shuffled: "move "} {
 		r := s.run("sql", query, "--time-zone", "Europe/Berlin", "--share-from", "1", "--move-from", "1", "-o", "csv")
 		if r.out != berlin || !strings.Contains(r.err, step) {
 			t.Errorf("%s:\n%s%s", query, r.out, r.err)
 		}
 	}
-	job := strings.TrimSpace(s.ok("sql", divided, "--time-zone", "Europe/Berlin", "--durable", "--wait=false", "-q"))
+	job := strings.TrimSpace(s.ok("sql", distributed, "--time-zone", "Europe/Berlin", "--durable", "--wait=false", "-q"))
 	if got := s.ok("sql", "result", job, "-o", "csv"); got != berlin {
 		t.Errorf("durable: %s", got)
 	}
-	stored := "create or replace table days as " + strings.Replace(moved, "max(t) as last", "sum(n) as n", 1)
+	stored := "create or replace table days as " + strings.Replace(shuffled, "max(t) as last", "sum(n) as n", 1)
 	s.ok("sql", stored)
 	if got, want := s.ok("sql", "from days", "-o", "csv"), "day,n\n2024-01-31,18014398509481986\n"; got != want {
 		t.Errorf("in UTC: %s, want %s", got, want)

@@ -94,7 +94,7 @@ func (c *Console) WatchSilence(reason string) {
 		w.reasons, w.own = []*string{&reason}, true
 	}
 	c.Waiter, c.In, c.Out, c.Err = w, watchedInput{c.In, w}, watchedOutput{c.Out, w}, watchedErrors{c.Err, w}
-	go func() { // ends with stop
+	go func() { // ends with Stop
 		for {
 			select {
 			case <-time.After(silenceCheck):

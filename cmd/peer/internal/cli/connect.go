@@ -65,7 +65,7 @@ const (
 	startGrace = 300 * time.Millisecond
 )
 
-// Dial connects to the peer of the home. A peer locks its home first and opens its socket last, so dial waits while the
+// Dial connects to the peer of the home. A peer locks its home first and opens its socket last, so Dial waits while the
 // home is locked.
 func (c *Console) Dial(ctx context.Context) (*client.Client, error) {
 	cl, err := client.Dial(ctx, c.Home)

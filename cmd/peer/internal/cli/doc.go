@@ -22,5 +22,5 @@
 //	escape.go, terminal.go        text from other peers cannot control the terminal
 //	files.go, job_input.go        reading files, and the errors about them
 //
-// The fields of a Console are set before the command runs. From then on its methods may be called from any goroutine.
+// A command may print, show progress and connect from several goroutines. Only the goroutine that runs it sets fields of the Console.
 package cli

@@ -49,7 +49,7 @@ func ShellLine(words ...string) string {
 	return strings.Join(typed, " ")
 }
 
-// visibleLines does for a text of several lines what visible does for one.
+// visibleLines does for a text of several lines what Visible does for one.
 func visibleLines(value string) string {
 	lines := strings.Split(value, "\n")
 	for i, line := range lines {

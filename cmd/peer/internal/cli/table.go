@@ -12,7 +12,7 @@ type Table struct {
 	titles []string
 	right  []bool // columns with numbers, which are aligned to the right
 	Rows   [][]string
-	widths []int // of the columns, once write was called
+	widths []int // of the columns, once Write was called
 }
 
 // NewTable returns a table with these columns. A column whose title ends with a tab is aligned to the
@@ -48,7 +48,7 @@ func (t *Table) Write(c *Console, w io.Writer) {
 	t.WriteRows(w)
 }
 
-// WriteRows prints the rows alone, in the widths of the last call of write.
+// WriteRows prints the rows alone, in the widths of the last call of Write.
 func (t *Table) WriteRows(w io.Writer) {
 	for _, row := range t.Rows {
 		fmt.Fprintln(w, t.line(t.widths, row))

@@ -24,7 +24,7 @@ const (
 type Waiter struct {
 	err   io.Writer
 	own   bool          // the command has named its own reason
-	ended chan struct{} // closed by stop
+	ended chan struct{} // closed by Stop
 
 	mu       sync.Mutex // also held while writing to err
 	reasons  []*string  // the last one counts; "" means that the command does not wait

@@ -217,7 +217,7 @@ func printSuccessors(c *cli.Console, out io.Writer, lists []bench.ChooseSuccesso
 // seconds returns a number of milliseconds in seconds.
 func seconds(ms float64) string { return fmt.Sprintf("%.1f s", ms/1000) }
 
-// microsOrNone is micros for a time that may be missing.
+// microsOrNone is cli.Micros for a time that may be missing.
 func microsOrNone(us float64) string {
 	if us == 0 {
 		return "-"
