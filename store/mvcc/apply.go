@@ -7,31 +7,31 @@ import (
 )
 
 const (
-	// maxWork bounds what a transaction looks at and deletes: the sum of its keys, each with 64 bytes more. That is
-	// about 200,000 keys.
+	// maxWork bounds the keys that a transaction reads and deletes, in bytes. Each key counts 64 bytes more, so it allows about
+	// 200,000 keys.
 	maxWork = 16 << 20
 	// maxAnswer bounds the keys and values that the operations of a transaction return together.
 	maxAnswer = 4 * MaxPageBytes
-	// maxPrevious bounds the long values of earlier versions that the events of one revision tell.
+	// maxPrevious bounds the bytes of long values in the Event.Prev of one revision.
 	maxPrevious = 4 << 20
 )
 
-// change is a command under way. It writes into the first layer of the machine, and changes nothing else until commit.
-// So whoever fails before that only has to reset the layer.
+// change is a command being applied. Until commit it writes only to the machine's first layer, so a failure only has to reset
+// that layer.
 type change struct {
 	m        *Machine
 	sp       *space
-	revision int64         // the one that it takes if it changes something
+	revision int64         // the revision that it takes if it changes a key
 	token    *Token        // the transaction's, if it has one
 	events   []Event       // what it changes, in order
 	granted  []*lease      // Txn.Leases
 	leases   []LeaseChange // for Result.Leases
-	leased   []leased      // which keys come to leases or leave them, in the order of the changes
-	bytes    int64         // by how much the namespace grows
-	restores bool          // each event is of a key that begins to exist, whatever its version
+	leased   []leased      // keys attached to leases or detached from them, in order
+	bytes    int64         // growth of the namespace
+	restores bool          // every event creates its key, whatever its version
 
-	// path has for each transaction that is carried out, nested ones too, whether its comparisons held. decide fills it before
-	// the first change, and run follows it.
+	// path says for each transaction that runs, nested ones too, whether its comparisons held. decide fills it before the first
+	// change, and run follows it.
 	path []bool
 
 	work     int // against maxWork, in bytes
@@ -39,15 +39,14 @@ type change struct {
 	previous int // against maxPrevious, in bytes
 }
 
-// change begins a command. There is one at a time, so that its memory is used again.
+// change begins a command. Only one runs at a time, so its memory is reused.
 func (m *Machine) change(sp *space) *change {
 	c := &m.doing
 	*c = change{m: m, sp: sp, revision: sp.revision + 1, leased: c.leased[:0], path: c.path[:0]}
 	return c
 }
 
-// leased says that a lease has one key more (by is 1) or less (-1), and by how many bytes its keys grow. The lease itself
-// changes at commit.
+// leased records that a lease gains (by is 1) or loses (-1) a key, and the change of its size in bytes. commit applies it.
 type leased struct {
 	lease    *lease
 	by, size int
@@ -62,7 +61,7 @@ func refuse(err error, format string, args ...any) error {
 	return refusal{fmt.Errorf(format+": %w", append(args, err)...)}
 }
 
-// commit makes the changes count, and returns them. It reads no storage, so nothing can fail halfway.
+// commit makes the changes visible, and returns their events. It reads no storage, so it cannot fail halfway.
 func (c *change) commit() []Event {
 	m, sp := c.m, c.sp
 	written := m.layers[0]
@@ -109,8 +108,7 @@ func (c *change) commit() []Event {
 	return c.events
 }
 
-// transact carries out a transaction: it checks the token, notes the leases, decides which lists are carried out, and does
-// that.
+// transact runs a transaction: it checks the token, prepares the leases, chooses the branches, and runs them.
 func (c *change) transact(t *Txn) (TxnResult, error) {
 	if c.token = t.Token; c.token != nil {
 		if err := c.m.holds(c.sp, c.token); err != nil {
@@ -129,7 +127,7 @@ func (c *change) transact(t *Txn) (TxnResult, error) {
 	return c.run(t, &path)
 }
 
-// grant notes a lease, which commit grants if a key has taken it.
+// grant prepares a lease. commit grants it only if a key is attached to it.
 func (c *change) grant(l Lease) error {
 	if c.lease(l.ID) != nil {
 		return refuse(ErrLeaseExists, "lease %d", l.ID)
@@ -141,8 +139,8 @@ func (c *change) grant(l Lease) error {
 	return nil
 }
 
-// decide finds out whether the comparisons of t hold, and then those of the transactions in the list that t carries out. As
-// in etcd, all of them look at the keys as they were before the transaction.
+// decide evaluates the comparisons of t, and then those of the transactions nested in the chosen branch. As in etcd, all of
+// them see the keys as they were before the transaction.
 func (c *change) decide(t *Txn) error {
 	holds := true
 	for i := range t.If {
@@ -165,7 +163,7 @@ func (c *change) decide(t *Txn) error {
 	return nil
 }
 
-// list returns the operations that are carried out, by whether the comparisons hold.
+// list returns the branch to run.
 func (t *Txn) list(holds bool) []Op {
 	if holds {
 		return t.Then
@@ -173,7 +171,7 @@ func (t *Txn) list(holds bool) []Op {
 	return t.Else
 }
 
-// run carries out a transaction whose comparisons decide has looked at.
+// run runs the branches that decide has chosen.
 func (c *change) run(t *Txn, path *[]bool) (TxnResult, error) {
 	res := TxnResult{Succeeded: (*path)[0]}
 	*path = (*path)[1:]
@@ -204,7 +202,7 @@ func (c *change) run(t *Txn, path *[]bool) (TxnResult, error) {
 	return res, nil
 }
 
-// worked counts what the transaction looks at.
+// worked counts a key against maxWork.
 func (c *change) worked(key []byte) error {
 	if c.work += len(key) + 64; c.work > maxWork {
 		return refuse(ErrTooLarge, "transaction looks at more than %d MiB of keys", maxWork>>20)
@@ -212,7 +210,7 @@ func (c *change) worked(key []byte) error {
 	return nil
 }
 
-// answered counts what the transaction returns.
+// answered counts a returned key against maxAnswer.
 func (c *change) answered(v *KV) error {
 	if c.answer += len(v.Key) + len(v.Value); c.answer > maxAnswer {
 		return refuse(ErrTooLarge, "answer of more than %d MiB", maxAnswer>>20)
@@ -275,8 +273,8 @@ func (c *change) put(p *Put, r *Response) error {
 	return nil
 }
 
-// tell reports whether the event of a change has the version before it as Event.Prev, and fetches the value of that version
-// then. If one revision replaces many long values, the last ones are left out.
+// tell reports whether a change's event gets old as its Event.Prev, and if so fetches its value. Long values beyond maxPrevious
+// are left out.
 func (c *change) tell(old *version) (bool, error) {
 	if old.size > inlineValue {
 		if c.previous += old.size; c.previous > maxPrevious {
@@ -286,8 +284,8 @@ func (c *change) tell(old *version) (bool, error) {
 	return true, c.m.fetch(c.sp.id, old)
 }
 
-// write writes a new version of a key, or its deletion, in up to three places of the layout: the event, the current version,
-// and the value if it is long. old is the version before, which the new event names. tells is what tell said of it.
+// write stores a new version of a key, or its deletion: the event, the current version, and the value if it is long. old is the
+// previous version, to which the event links. tells is the result of tell for it.
 func (c *change) write(key []byte, old, next *version, tells bool) {
 	m := c.m
 	next.at, next.size = place{c.revision, uint32(len(c.events))}, len(next.Value)
@@ -296,7 +294,7 @@ func (c *change) write(key []byte, old, next *version, tells bool) {
 	at := m.memory.keep(appendEventKey(m.memory.take(eventKey), atEvent, c.sp.id, next.at))
 	b := m.memory.keep(e.appendTo(m.memory.take(versionHead + 20 + len(next.Key) + inline)))
 	m.layers[0].put(at, b)
-	// What the events tell must outlive the entry, so their value is that which is kept.
+	// Events outlive the entry's bytes, so they must use the stored copy of the value.
 	if next.size > inlineValue {
 		next.Value = m.memory.copy(next.Value)
 		at = m.memory.keep(appendEventKey(m.memory.take(eventKey), atValue, c.sp.id, next.at))
@@ -326,7 +324,7 @@ func (c *change) write(key []byte, old, next *version, tells bool) {
 	c.events = append(c.events, told)
 }
 
-// delete carries out Op.Delete. It finds all keys before it removes the first: a scan must not meet its own changes.
+// delete runs Op.Delete. It finds all keys before it removes any, so that the scan does not see its own changes.
 func (c *change) delete(d *Delete, r *Response) error {
 	var found []version
 	err := c.each(d.Key, d.End, func(v *version) (bool, error) {
@@ -375,7 +373,7 @@ func (c *change) remove(old *version) error {
 	return nil
 }
 
-// each yields the keys of a range, with the changes of the transaction so far, and counts them as work.
+// each yields the keys of a range, including the transaction's own changes, and counts them against maxWork.
 func (c *change) each(from, end []byte, fn func(v *version) (bool, error)) error {
 	return c.m.scan(c.sp, from, end, now, 0, func(v *version) (bool, error) {
 		if err := c.worked(v.Key); err != nil {
@@ -431,7 +429,7 @@ func (q *Compare) holds(kv *KV) bool {
 	return false
 }
 
-// read is a range in a transaction, which sees its changes. It has no next page.
+// read runs a range inside a transaction, and sees its changes. The result must fit into one page.
 func (c *change) read(r *Range) (*RangeResult, error) {
 	res, whole, err := c.m.read(c.sp, r, c)
 	if err != nil {

@@ -9,27 +9,26 @@ import (
 )
 
 const (
-	// MaxClients bounds the clients of which a machine remembers requests. Those that were heard last stay.
+	// MaxClients bounds the clients whose requests a machine remembers. It forgets the least recently used.
 	MaxClients = 1024
-	// MaxRequests bounds the requests of a client that are remembered. The newest stay.
+	// MaxRequests bounds the remembered requests of one client. The oldest are forgotten.
 	MaxRequests = 1024
 
-	shortAnswer = 32       // an answer of so many bytes lies with its client, a longer one under its own key
-	longAnswer  = 64 << 10 // a still longer one is lost
-	longAnswers = 1 << 20  // and so are the oldest of a client, if they take more than this together
+	shortAnswer = 32       // an answer of up to this many bytes is stored with its client, a longer one under its own key
+	longAnswer  = 64 << 10 // an answer longer than this is not kept
+	longAnswers = 1 << 20  // bounds a client's long answers together; the oldest are dropped
 )
 
-// plainAnswer is that of most requests: one put that asked for nothing.
+// plainAnswer is the most common answer: that of one put which returns nothing.
 var plainAnswer = appendResponses(nil, make([]Response, 1))
 
-// client is what the machine knows of a RequestID.Client: the answers to its last requests, which it gets again if these come
-// again.
+// client holds the answers to the last requests of a RequestID.Client, for deduplication.
 type client struct {
 	id      uint64
 	last    uint64   // index of the entry with its last command
-	done    uint64   // it waits for no answer to a request below this one, so these are forgotten
+	done    uint64   // requests below this one are finished, and forgotten
 	answers []answer // sorted by seq
-	long    int      // bytes of those that lie under keys of their own
+	long    int      // bytes of the answers that have their own keys
 
 	gone  bool // it was forgotten
 	dirty bool // see Machine.touch
@@ -41,8 +40,8 @@ type answer struct {
 	head      byte // the error's code, and whether the transaction succeeded
 	revision  int64
 	lease     int64
-	responses []byte // encoded; nil if they lie under a key of their own, or are lost
-	size      int    // of responses that lie there; 0 if they are lost
+	responses []byte // encoded; nil if they have their own key, or were dropped
+	size      int    // of responses under their own key; 0 if they were dropped
 }
 
 func (c *client) save() (key, value []byte) {
@@ -83,7 +82,7 @@ func (m *Machine) loadClient(key, value []byte) error {
 	})
 	m.clients[c.id] = c
 	if c.last > m.header.applied {
-		// As in a copy that has a part of a later state. To go on would take the entries up to there for repeated ones.
+		// This happens in a snapshot that mixes in later state. Continuing would take new entries for duplicates.
 		return fmt.Errorf("client of entry %d, and %d is applied: %w", c.last, m.header.applied, ErrCorrupt)
 	}
 	return firstError(k.whole("client"), r.whole("client"))
@@ -94,16 +93,16 @@ func answerKey(client, seq uint64) []byte {
 	return binary.BigEndian.AppendUint64(b, seq)
 }
 
-// once carries out a command, unless that was done before: then it returns the same answer again. A command that changes
-// nothing may as well be carried out again, so its answer is not kept.
+// once runs a command, or returns its earlier answer if it is a duplicate. A read-only command simply runs again, so its answer
+// is not kept.
 func (m *Machine) once(c *Command, index, term uint64) (Result, error) {
 	if c.ID.Client == 0 || c.Txn != nil && c.Txn.reads() {
 		return m.do(c, index, term)
 	}
 	cl := m.clients[c.ID.Client]
 	if cl == nil {
-		// The machine may have carried out this command, and forgotten its client since. Then the entry was at header.forgotten
-		// or before. The command was first proposed after Known, so that cannot be if Known is not below header.forgotten.
+		// The machine may have run this command and then forgotten its client. Its entry would be at or before
+		// header.forgotten. But the command was first proposed after Known, so it is new if Known is at least header.forgotten.
 		if c.ID.Known < m.header.forgotten {
 			return Result{Err: ErrClientForgotten}, nil
 		}
@@ -122,7 +121,7 @@ func (m *Machine) once(c *Command, index, term uint64) (Result, error) {
 	return res, err
 }
 
-// reads reports whether t can change nothing. Then it may as well be carried out again.
+// reads reports whether t is read-only.
 func (t *Txn) reads() bool {
 	for _, ops := range [2][]Op{t.Then, t.Else} {
 		for i := range ops {
@@ -134,7 +133,7 @@ func (t *Txn) reads() bool {
 	return true
 }
 
-// find returns the place of a request, and whether it is there.
+// find returns the index of a request in c.answers, and whether it is there.
 func (c *client) find(seq uint64) (int, bool) {
 	if n := len(c.answers); n == 0 || c.answers[n-1].seq < seq {
 		return n, false
@@ -147,7 +146,7 @@ func (c *client) find(seq uint64) (int, bool) {
 	})
 }
 
-// repeat gives the answer to a request again.
+// repeat returns the stored answer to a request.
 func (m *Machine) repeat(c *client, a *answer) (Result, error) {
 	res := Result{Revision: a.revision, Lease: a.lease, Succeeded: a.head&1 != 0, Err: codes[a.head>>1]}
 	b := a.responses
@@ -165,7 +164,7 @@ func (m *Machine) repeat(c *client, a *answer) (Result, error) {
 	return res, r.whole("answer")
 }
 
-// remember keeps an answer, and forgets those that nobody waits for.
+// remember stores an answer, and drops those that the client no longer needs.
 func (m *Machine) remember(c *client, id *RequestID, index uint64, res *Result) {
 	if c == nil {
 		if len(m.clients) >= MaxClients {
@@ -215,7 +214,7 @@ func (m *Machine) lose(c *client, a *answer) {
 	}
 }
 
-// forget drops the client that was not heard for longest.
+// forget drops the least recently used client.
 func (m *Machine) forget() {
 	var oldest *client
 	for _, c := range m.clients {

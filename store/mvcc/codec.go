@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// An encoded command is the format byte, the kind with flagID, the ID if it has one, and what the kind says. Numbers
-// are varints but for RequestID.Client, and bytes have their length in front.
+// An encoded command is the format byte, the kind with flagID, the ID if there is one, and the fields of that kind. Numbers are
+// varints, except RequestID.Client. Byte strings have their length in front.
 //
-// Commands stay in logs, and all replicas have to read them alike. So whatever is added needs a new format, which older
-// releases refuse with ErrNewer: none may read a command as another one.
+// Commands stay in logs, and all replicas must read them the same way. So every addition needs a new format, which older
+// releases refuse with ErrNewer.
 const (
-	commandFormat = 2 // the newest one. Only Restore has it, so that older releases read all other commands
+	commandFormat = 2 // the newest; only Restore uses it, so older releases read all other commands
 	firstFormat   = 1
 	flagID        = 0x80
 )
@@ -178,8 +178,7 @@ func (c *Command) decode(b []byte) error {
 	return c.Check()
 }
 
-// checkFormat looks at the first byte of an encoding. A format that is a few numbers above the newest one known here is that
-// of a newer release, and all else is garbage.
+// checkFormat checks the first byte of an encoding. Up to 16 above newest it means a newer release, and beyond that garbage.
 func checkFormat(b []byte, newest byte) error {
 	switch {
 	case len(b) == 0 || b[0] == 0 || b[0] > newest+16:
@@ -285,12 +284,12 @@ func (r *reader) txn(t *Txn) {
 	t.Else = list(r, 3, r.op)
 }
 
-// op reads an operation. One with flags that its kind does not have is malformed.
+// op reads an operation. A flag that its kind does not have makes it malformed.
 func (r *reader) op(o *Op) {
 	head := r.byte()
 	has := func(flag byte) bool { return head&flag != 0 }
 	if head&^opFlags[head&3] > opTxn {
-		r.bad = true // what is added later needs another format, or replicas would differ
+		r.bad = true // a new flag needs a new format, or replicas would diverge
 		return
 	}
 	switch head & 3 {

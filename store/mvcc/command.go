@@ -2,8 +2,8 @@ package mvcc
 
 import "fmt"
 
-// Bounds of a command. They decide what an entry does, so all replicas must have the same: another value needs
-// another format of commands.
+// Limits of a command. They decide what an entry does, so all replicas must agree on them. Changing one needs a new command
+// format.
 const (
 	// MaxCommand bounds an encoded command, in bytes. It is etcd's bound of a request.
 	MaxCommand = 3 << 19
@@ -11,9 +11,9 @@ const (
 	MaxNamespace = 1 << 10
 	// MaxKey bounds a key, in bytes.
 	MaxKey = 8 << 10
-	// MaxOps bounds the comparisons of a transaction, and the operations that it carries out, nested ones included.
+	// MaxOps bounds the comparisons of a transaction, and the operations that it runs, nested ones included.
 	MaxOps = 128
-	// maxTree bounds all that the lists of a transaction name, also those that are not carried out.
+	// maxTree bounds the comparisons and operations in all branches of a transaction together.
 	maxTree = 8 * MaxOps
 )
 
@@ -23,25 +23,25 @@ type Command struct {
 	Namespace string // not for Marker and Jump, which concern the whole shard
 
 	Txn     *Txn
-	Compact int64   // revisions below this one may go; it must not lie in the future
-	Grant   *Lease  // a new lease; ID 0 has the machine choose one, see Result.Lease
+	Compact int64   // revisions below this one may be discarded; it must not be in the future
+	Grant   *Lease  // a new lease; with ID 0 the machine chooses the ID, see Result.Lease
 	Revoke  int64   // ends the lease with this ID, and deletes its keys
 	Expire  *Expiry // ends a lease whose time is over
 	Guard   *Guard
-	Drop    bool   // forgets the namespace with all that it has; its revisions begin again
+	Drop    bool   // deletes the namespace and all its data; its revisions start over
 	Marker  uint64 // an epoch, see Machine.Epoch
-	Jump    int64  // all namespaces step forward by so many revisions, and what was before counts as compacted
+	Jump    int64  // all namespaces skip this many revisions, and earlier ones count as compacted
 	Restore *Restore
 }
 
-// RequestID has a command count once, however often it stands in the log: when it comes again, it does nothing and
-// has the answer that it had before.
+// RequestID makes a command take effect once, however often it is in the log. A duplicate changes nothing, and gets the answer
+// of the first.
 type RequestID struct {
-	Client uint64 // random, one for each life of a proposer; 0: the command counts each time
+	Client uint64 // random, new for each run of a proposer; 0: no deduplication
 	Seq    uint64 // rises with each command of the client, from 1
 	Done   uint64 // the client waits for no answer below this Seq
-	// Known is an index that the shard had applied before this command was first proposed, such as the newest
-	// Result.Index that the client has seen, or 0. A command that is proposed again keeps it. See ErrClientForgotten.
+	// Known is an index that the shard had applied before this command was first proposed, such as the client's newest
+	// Result.Index, or 0. A retry keeps it. See ErrClientForgotten.
 	Known uint64
 }
 
@@ -50,33 +50,32 @@ type Lease struct {
 	ID      int64  // above 0
 	TTL     int64  // seconds, from 1 to MaxTTL
 	Granted uint64 // index of the entry that granted it; set by the machine
-	Keys    int    // how many keys have it; set by the machine
+	Keys    int    // number of attached keys; set by the machine
 }
 
 // MaxTTL is the longest time to live of a lease, in seconds. It is etcd's.
 const MaxTTL = 9_000_000_000
 
-// Expiry ends a lease. It does nothing unless the entry's own term is Term, and the lease is still the one that
-// was granted at Granted: a leader that was deposed meanwhile must not end a lease that its successor has renewed.
+// Expiry ends a lease, but only if the entry's term is Term and the lease was granted at index Granted. So a deposed leader
+// cannot end a lease that its successor has renewed.
 type Expiry struct {
 	Lease   int64
 	Granted uint64 // Lease.Granted
 	Term    uint64 // of the leader that proposes it
 }
 
-// Guard has a lock protect all keys that begin with Prefix: a transaction that writes one of them is refused unless
-// it bears a Token of Lock. The waiters' keys of Lock itself are exempt. Where prefixes nest, the longest counts.
-// An empty Lock ends the protection of exactly this Prefix.
+// Guard makes a lock protect the keys under Prefix: a transaction that writes one needs a Token of Lock. The lock's own queue
+// is exempt. If prefixes nest, the longest applies. An empty Lock removes the guard of exactly this Prefix.
 type Guard struct{ Prefix, Lock []byte }
 
-// Token proves who holds a lock. See the package's documentation for what a lock is.
+// Token is a fencing token: it proves that a lock is held. See Locks in the package's documentation.
 type Token struct {
 	Lock     []byte
 	Revision int64 // create revision of the holder's key
 }
 
-// Check reports whether c is well-formed, with the error that Apply would give. A proposer calls it first, so that
-// no bad command gets into the log.
+// Check returns the error that Apply would give if c is malformed. A proposer calls it first, to keep bad commands out of the
+// log.
 func (c *Command) Check() error {
 	set := 0
 	for _, is := range [...]bool{

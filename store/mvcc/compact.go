@@ -18,19 +18,19 @@ func (m *Machine) compact(sp *space, to int64) error {
 	return nil
 }
 
-// cut makes revisions below to unreadable, and has collect free their room.
+// cut makes the revisions below to unreadable, and queues the namespace for collect.
 func (m *Machine) cut(sp *space, to int64) {
 	if sp.isCollected() {
 		m.collecting = append(m.collecting, sp)
 	}
 	if sp.collected.revision == sp.compacted {
-		sp.collected.sub = 0 // the deletions of this revision stayed, and go now
+		sp.collected.sub = 0 // revisit this revision, whose deletions were kept
 	}
 	sp.compacted = to
 	m.touch(sp, &sp.dirty)
 }
 
-// endSub is behind all events of a revision.
+// endSub sorts after all events of a revision.
 const endSub = 1<<32 - 1
 
 // isCollected reports whether compaction has left nothing to do.
@@ -58,8 +58,8 @@ func (m *Machine) drop(sp *space) {
 	m.layers[1].put(appendSpace(nil, atDropped, sp.id), []byte{1})
 }
 
-// Collect frees what compactions and dropped namespaces have left: up to so many items. It returns whether there are more.
-// It changes nothing that anybody sees, so each replica calls it when it has time. The next batch has what it did.
+// Collect frees up to items items left by compactions and dropped namespaces, and reports whether more remain. No read can see
+// its effect, so each replica calls it when it has time. Its changes go into the next batch.
 func (m *Machine) Collect(items int) (more bool, err error) {
 	for len(m.collecting) > 0 {
 		if items <= 0 {
@@ -89,12 +89,12 @@ func (m *Machine) Collect(items int) (more bool, err error) {
 	return false, nil
 }
 
-// collect frees the room of what nobody can read any more. It looks at up to so many events, up to the compacted revision C:
+// collect deletes versions that can no longer be read. It visits up to items events, through the compacted revision C:
 //
-//   - Each event replaces the one before it of the same key, which goes.
-//   - A deletion below C goes itself. One at C stays, since History still tells it, and goes with the next compaction.
+//   - For each event it deletes the previous event of the same key.
+//   - It deletes a deletion below C. One at C stays until the next compaction, since History still returns it.
 //
-// It returns how many events it has looked at, and one more.
+// It returns the number of events visited, plus one.
 func (m *Machine) collect(sp *space, items int) (int, error) {
 	var found []event
 	end := place{sp.compacted, endSub}
@@ -157,13 +157,13 @@ func (m *Machine) collect(sp *space, items int) (int, error) {
 	return len(found) + 1, nil
 }
 
-// garbage is a dropped namespace that still takes room.
+// garbage is a dropped namespace whose data is still stored.
 type garbage struct {
 	id   uint32
-	next []byte // where to go on
+	next []byte // the key at which sweep resumes
 }
 
-// sweep deletes up to so many keys of the layout that a dropped namespace has left, and returns how many.
+// sweep deletes up to items storage keys of a dropped namespace, and returns how many.
 func (m *Machine) sweep(g *garbage, items int) (int, error) {
 	done := 0
 	for _, kind := range []byte{atCount, atCurrent, atEvent, atGuard, atLeased, atLease, atValue} {

@@ -7,17 +7,17 @@ import (
 	"sort"
 )
 
-// maxCount is how many keys a count has at most, before it is split. Two neighbours that have less than a quarter of it
-// together become one.
+// maxCount is the number of keys above which a count is split. Two neighbours are merged when they have less than a quarter of
+// it together.
 const maxCount = 128
 
-// count says how many keys there are from one key up to the next count's, so that the count of a range need not look at
-// all its keys, but at those of two counts at most. The first count of a namespace begins at the empty key.
+// count is the number of keys in one interval, which ends where the next count begins. To count a range, the machine adds up
+// counts, and scans only the two intervals at its ends. A namespace's first count begins at the empty key.
 type count struct {
 	space *space
 	from  []byte
 	keys  int64
-	gone  bool // it became part of the count before it
+	gone  bool // it was merged into the previous count
 	dirty bool // see Machine.touch
 }
 
@@ -36,12 +36,12 @@ func loadCount(sp *space, key, value []byte) error {
 	return r.whole("count of keys")
 }
 
-// block returns the place of the count that key belongs to.
+// block returns the index of the count that covers key.
 func (s *space) block(key []byte) int {
 	return sort.Search(len(s.counts), func(i int) bool { return bytes.Compare(s.counts[i].from, key) > 0 }) - 1
 }
 
-// counted says that a key has begun to exist (1) or has ended (-1).
+// counted records that a key was created (by is 1) or deleted (-1).
 func (m *Machine) counted(sp *space, key []byte, by int64) {
 	i := sp.block(key)
 	c := sp.counts[i]
@@ -60,7 +60,7 @@ func (m *Machine) counted(sp *space, key []byte, by int64) {
 	}
 }
 
-// split divides a count that has become too wide. Storage may fail: then nothing has changed.
+// split divides a count that has too many keys. If storage fails, nothing changes.
 func (m *Machine) split(c *count) error {
 	sp := c.space
 	i := slices.Index(sp.counts, c)
@@ -94,11 +94,11 @@ func (m *Machine) split(c *count) error {
 	return nil
 }
 
-// count returns how many keys there are from from to end, see Range, at a revision. own are the events of the transaction
-// that asks, which count if the revision is now.
+// count returns the number of keys in a range (see Range) at a revision. own has the events of the asking transaction, which
+// are included if the revision is now.
 //
-// For an earlier revision it takes the present number, and undoes the events since. If there are many more events than keys,
-// it goes through the keys instead.
+// For an earlier revision it takes the present number, and undoes the events since. If there are many more events than keys, it
+// scans the keys instead.
 func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int64, error) {
 	n, err := m.present(sp, from, end)
 	if err != nil {
@@ -112,7 +112,7 @@ func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int
 		}
 		return n, nil
 	}
-	if sp.revision-at > 8*n+1000 { // then fewer keys than events
+	if sp.revision-at > 8*n+1000 { // scanning the keys is cheaper
 		n = 0
 		err := m.scan(sp, from, end, at, maxStep, func(*version) (bool, error) {
 			n++
@@ -124,8 +124,7 @@ func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int
 	return n - births, err
 }
 
-// present returns how many keys of a range there are now, without the changes of a transaction under way. Counts that lie
-// within the range are added up. Of the two at its ends only a part may lie in it, so keys are counted there.
+// present returns the number of keys in a range now, without the changes of the running transaction.
 func (m *Machine) present(sp *space, from, end []byte) (n int64, err error) {
 	first, last := sp.block(from), len(sp.counts)-1
 	if !isOpen(end) {
@@ -156,7 +155,7 @@ func (m *Machine) present(sp *space, from, end []byte) (n int64, err error) {
 	return n, nil
 }
 
-// countPart counts keys one by one, without those of a transaction under way.
+// countPart counts keys one by one, without the changes of the running transaction.
 func (m *Machine) countPart(sp *space, from, end []byte) (n int64, err error) {
 	start := append(appendSpace(make([]byte, 0, spaceKey+len(from)), atCurrent, sp.id), from...)
 	err = m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
@@ -171,7 +170,7 @@ func (m *Machine) countPart(sp *space, from, end []byte) (n int64, err error) {
 	return n, err
 }
 
-// births returns how many more keys of a range have begun to exist than have ended since a revision.
+// births returns the keys created in a range since a revision, minus those deleted.
 func (m *Machine) births(sp *space, from, end []byte, since int64) (n int64, err error) {
 	start := appendEventKey(make([]byte, 0, eventKey), atEvent, sp.id, place{revision: since + 1})
 	var fault error
@@ -186,14 +185,14 @@ func (m *Machine) births(sp *space, from, end []byte, since int64) (n int64, err
 			return false
 		}
 		if within(e.Key, from, end) {
-			n += births(e.deleted, e.before.revision == 0 || e.beforeEnded) // a restored key begins at any version
+			n += births(e.deleted, e.before.revision == 0 || e.beforeEnded) // a restored key can be created at any version
 		}
 		return true
 	})
 	return n, firstError(err, fault)
 }
 
-// births returns 1 for the event with which a key begins to exist, -1 for its deletion, and 0 for others.
+// births returns 1 for an event that creates a key, -1 for a deletion, and otherwise 0.
 func births(deleted, first bool) int64 {
 	switch {
 	case deleted:

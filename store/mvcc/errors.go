@@ -2,8 +2,8 @@ package mvcc
 
 import "errors"
 
-// Errors of commands and reads. They go through the codec, so that errors.Is finds them at another peer and in the
-// answer to a repeated command.
+// Errors of commands and reads. They are encoded with results, so errors.Is finds them at another peer, and in the answer to a
+// duplicate.
 var (
 	ErrBadCommand     = errors.New("malformed command")
 	ErrTooLarge       = errors.New("too large for one request: split it")
@@ -24,27 +24,27 @@ var (
 	ErrTokenLost      = errors.New("lock is not held by this token")
 	ErrGuarded        = errors.New("key is guarded by a lock, so a write needs the lock's token")
 	ErrTooManyGuards  = errors.New("namespace has too many guards")
-	// ErrAnswered is the answer to a command that may have been carried out, but not now: its client has said that it
-	// waits no longer, or has asked for too many others since, see MaxRequests.
+	// ErrAnswered means that a command may have run earlier, and did not run now. Its answer is forgotten, because its client
+	// declared it done, or has sent more than MaxRequests others since.
 	ErrAnswered = errors.New("request came again after its answer was forgotten")
-	// ErrAnswerLost means that the command was carried out once, but that its answer was too large to keep.
+	// ErrAnswerLost means that the command ran earlier, but its answer was too large to keep.
 	ErrAnswerLost = errors.New("request was carried out, but its answer is lost")
 	// ErrNoSpace refuses a write while too few replicas have room for it. The machine itself never returns it.
 	ErrNoSpace = errors.New("disk is nearly full: deletes are still taken")
-	// ErrClientForgotten is the answer to a client of which the machine has nothing, though it may have had: it
-	// remembers a bounded number of clients. If the command was proposed this once, it was not carried out, and the
-	// client proposes it again with Result.Index as RequestID.Known. If it was proposed before, nobody knows.
+	// ErrClientForgotten means that the machine does not know the client, and may have forgotten it (see MaxClients). If this
+	// was the command's first attempt, it did not run, and the client retries with Result.Index as RequestID.Known. Otherwise
+	// the outcome is unknown.
 	ErrClientForgotten = errors.New("shard no longer knows what this client did")
 )
 
-// ErrNewer is returned by Apply, and by decoders, for what a newer release has written. A replica that cannot read
-// an entry must stop there, or it would differ from those that can.
+// ErrNewer is returned by Apply and by decoders for data of a newer release. A replica that cannot read an entry must stop
+// there, or it would diverge from those that can.
 var ErrNewer = errors.New("written by a newer release: update this peer")
 
-// ErrCorrupt is returned by Open, Apply and reads if the storage has what no machine writes.
+// ErrCorrupt is returned by Open, Apply and reads if the stored data is malformed.
 var ErrCorrupt = errors.New("ordered namespace is damaged on disk")
 
-// codes has the errors that have a code in encoded results. The place is the code: add at the end alone.
+// codes lists the errors of encoded results. The index is the code, so add only at the end.
 var codes = [...]error{
 	nil, ErrBadCommand, ErrTooLarge, ErrTooManyOps, ErrDuplicateKey, ErrEmptyKey, ErrKeyNotFound, ErrValueProvided,
 	ErrLeaseProvided, ErrCompacted, ErrFutureRevision, ErrLeaseNotFound, ErrLeaseExists, ErrTooManyLeases, ErrLeaseFull,
@@ -52,13 +52,13 @@ var codes = [...]error{
 	ErrClientForgotten, ErrNoSpace,
 }
 
-// IsRefusal reports whether err is one of those by which a command or a read is refused, at any replica alike. Others come from
-// the storage of this one.
+// IsRefusal reports whether err refuses a command or a read, as every replica would. Other errors come from this replica's
+// storage.
 func IsRefusal(err error) bool {
 	return code(err) > 1 || errors.Is(err, ErrBadCommand) || errors.Is(err, ErrNewer)
 }
 
-// code returns the code of err, and that of ErrBadCommand for one that has none.
+// code returns the code of err. An unknown error gets that of ErrBadCommand.
 func code(err error) byte {
 	if err == nil {
 		return 0

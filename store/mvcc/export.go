@@ -5,11 +5,10 @@ import (
 	"cmp"
 )
 
-// Export returns a page of a namespace for who copies it: the keys from one on, as they were at a revision, or now if
-// that is 0. The page has about size bytes at most, and the revision of which it is. The next one begins at the last key
-// with a zero byte behind it, and asks for this revision.
+// Export returns a page for copying a namespace: about size bytes of the keys starting at from, at a revision (0: the current
+// one). For the next page, pass the last key plus a zero byte, and the page's Revision.
 //
-// Range does the same, and counts what is left. That costs more the older the revision is.
+// Unlike Range it does not count the remaining keys, which is costly at an old revision.
 func (m *Machine) Export(ns string, from []byte, revision int64, size int) (RangeResult, error) {
 	sp := m.space(ns)
 	res := RangeResult{Revision: cmp.Or(revision, sp.revision)}
@@ -33,8 +32,8 @@ func (m *Machine) Export(ns string, from []byte, revision int64, size int) (Rang
 // exportKeys bounds the keys of a page, since writes wait while one is read.
 const exportKeys = 2000
 
-// Guards returns the guards of a namespace whose prefix is above after, sorted by prefix: as many as have about size bytes,
-// and one at least if there is any.
+// Guards returns about size bytes of a namespace's guards with prefixes greater than after, sorted by prefix. It returns at
+// least one if there is any.
 func (m *Machine) Guards(ns string, after []byte, size int) (list []Guard, more bool) {
 	for _, g := range m.space(ns).guards {
 		if after != nil && bytes.Compare(g.prefix, after) <= 0 {

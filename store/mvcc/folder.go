@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// maxFolders bounds the folders that a namespace remembers, and maxFolder the keys of each.
+	// maxFolders bounds the cached folders of a namespace, and maxFolder the keys of each.
 	maxFolders = 4096
 	maxFolder  = 256
-	// manyDeleted is how many deletions a scan has to pass before its folder is remembered, see Machine.manyDeleted.
+	// manyDeleted is how many deletions a scan must skip before its folder is cached.
 	manyDeleted = 16
 )
 
-// A folder has the keys below a prefix that ends in a slash, as they are now, in order. It is nil if there are too many.
+// A folder caches the live keys under a prefix that ends in a slash, in order. It is nil if there are too many.
 //
-// A deleted key stays in storage until it is compacted. So whoever looks into the queue of a busy lock would pass all who
-// were in it lately. Folders are no part of the state: each replica has others, and reads the same.
+// A deleted key stays in storage until it is compacted. Without the cache, a scan of a busy lock's queue would pass all its
+// recent waiters. Folders are not part of the state: replicas cache different ones, and read the same.
 type folder []version
 
-// sparse is a folder in which a scan has passed many deletions.
+// sparse is a range in which a scan has skipped many deletions.
 type sparse struct {
 	space     *space
 	from, end []byte
@@ -32,8 +32,7 @@ func isFolder(from, end []byte) bool {
 	return last >= 0 && len(end) == len(from) && from[last] == '/' && end[last] == '/'+1 && bytes.Equal(from[:last], end[:last])
 }
 
-// folder returns what a range has now, with the changes of the transaction under way, if the range is a folder that is
-// remembered.
+// folder returns the live keys of a range, including the running transaction's changes, if the range is a cached folder.
 func (m *Machine) folder(sp *space, from, end []byte, at int64) (f folder, known bool) {
 	if len(sp.folders) == 0 || at != now || !isFolder(from, end) {
 		return nil, false
@@ -61,7 +60,7 @@ func (m *Machine) folder(sp *space, from, end []byte, at int64) (f folder, known
 	}
 }
 
-// passed notes that a scan has passed so many deletions. Only what entries scan counts, since other reads change nothing.
+// passed records that a scan has skipped deletions. Only scans by Apply count, since other reads must not change the machine.
 func (m *Machine) passed(sp *space, from, end []byte, deleted int) {
 	if !m.applying || deleted < m.manyDeleted || !isFolder(from, end) {
 		return
@@ -71,7 +70,7 @@ func (m *Machine) passed(sp *space, from, end []byte, deleted int) {
 	}
 }
 
-// readFolder has a folder remembered. No transaction is under way.
+// readFolder loads a folder into the cache. No transaction may be running.
 func (m *Machine) readFolder(s *sparse) error {
 	f := folder{}
 	err := m.scan(s.space, s.from, s.end, now, maxFolder, func(v *version) (bool, error) {
@@ -94,7 +93,7 @@ func (m *Machine) readFolder(s *sparse) error {
 	return nil
 }
 
-// changed tells the folders of a key what has happened to it.
+// changed applies an event to the cached folders that contain its key.
 func (s *space) changed(e *Event, at place) {
 	if len(s.folders) == 0 {
 		return

@@ -44,7 +44,7 @@ func appendSpace(b []byte, kind byte, id uint32) []byte {
 	return binary.BigEndian.AppendUint32(append(b, kind), id)
 }
 
-// place is where an event lies. The zero place is nowhere.
+// place is the position of an event. The zero place means none.
 type place struct {
 	revision int64
 	sub      uint32 // counts the events of the revision, from 0
@@ -68,35 +68,35 @@ func appendLeaseKey(b []byte, kind byte, id uint32, lease int64) []byte {
 	return binary.BigEndian.AppendUint64(appendSpace(b, kind, id), uint64(lease))
 }
 
-// version is one version of a key, or its deletion. The zero version stands for a key that never was.
+// version is one version of a key, or its deletion. The zero version means that the key never existed.
 type version struct {
 	KV
 	deleted bool
 	at      place // of its event; at.revision is Mod
 	size    int   // of the value, in bytes
-	far     bool  // the value is not in KV yet, but under atValue; fetch reads it
+	far     bool  // the value is stored under atValue, and fetch has not read it yet
 }
 
 // live reports whether the key exists at this version.
 func (v *version) live() bool { return v.Mod != 0 && !v.deleted }
 
-// inlineValue is the longest value that lies beside the key as well as in the event. So a read of most keys finds all
-// in one place. A longer value is written but once, and who looks at events alone, such as Collect, does not read it.
+// inlineValue is the longest value that is stored both with the key and in the event, so that most reads need one lookup. A
+// longer value is stored once, apart, where scans of events such as Collect do not read it.
 const inlineValue = 256
 
 const (
 	flagDeleted = 1 << iota
 	flagHasLease
 	flagFar         // the size follows in place of the value
-	flagBefore      // event: there is one before it
-	flagBeforeEnded // event: that is a deletion
-	flagBeforeFar   // event: that has a value under atValue
+	flagBefore      // event: it has a previous event
+	flagBeforeEnded // event: the previous one is a deletion
+	flagBeforeFar   // event: the previous one has a value under atValue
 )
 
 // versionHead is how many bytes the flags and numbers of a version take at most.
 const versionHead = 1 + 5*binary.MaxVarintLen64
 
-// appendCurrent appends what lies under atCurrent.
+// appendCurrent encodes a version as it is stored under atCurrent.
 func appendCurrent(b []byte, v *version) []byte {
 	b = append(b, v.flags())
 	b = binary.AppendUvarint(b, uint64(v.Mod))
@@ -118,7 +118,7 @@ func appendValue(b []byte, v *version) []byte {
 	return append(b, v.Value...)
 }
 
-// appendLife appends what only versions that are no deletions have, but for the value.
+// appendLife appends the create revision, version and lease, which a deletion lacks.
 func appendLife(b []byte, v *version) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Mod-v.Create))
 	b = binary.AppendUvarint(b, uint64(v.Version))
@@ -165,10 +165,10 @@ func (r *reader) value(v *version, head byte) {
 	v.Value, v.size = r.b, len(r.b)
 }
 
-// event is a version as it lies under atEvent.
+// event is a version as it is stored under atEvent.
 type event struct {
 	version
-	before      place // the event before it of the same key; nowhere if there is none
+	before      place // the key's previous event; zero if there is none
 	beforeEnded bool  // that one is a deletion
 	beforeFar   bool  // that one has a value under atValue
 }
@@ -195,7 +195,7 @@ func (e *event) decode(b []byte, p place) error {
 	if head&flagBefore != 0 {
 		e.before = place{e.Mod - int64(r.uint()), uint32(r.uint())}
 		if e.before.revision <= 0 || e.before.revision >= e.Mod {
-			r.bad = true // going back has to end
+			r.bad = true // or following the links might never end
 		}
 	}
 	if !e.deleted {

@@ -11,11 +11,11 @@ import (
 const (
 	// MaxLeases bounds the leases of a namespace.
 	MaxLeases = 100_000
-	// MaxLeaseKeys bounds the keys of a lease, since all of them go at once. Together they have at most 16 MiB.
+	// MaxLeaseKeys bounds the keys of a lease, since they are all deleted at once. Together they have at most 16 MiB.
 	MaxLeaseKeys = 50_000
 )
 
-// lease is a Lease as the machine keeps it. Its keys lie in storage.
+// lease is a Lease as the machine keeps it. Its keys are in storage.
 type lease struct {
 	space   *space
 	id, ttl int64
@@ -103,7 +103,7 @@ func (m *Machine) leasedKeys(id uint32, lease int64) (keys [][]byte, err error) 
 	return keys, err
 }
 
-// grant carries out Command.Grant. An ID that the machine chooses follows from the index, so that all replicas choose the same.
+// grant runs Command.Grant. If the machine chooses the ID, it derives it from the index, so all replicas choose the same.
 func (m *Machine) grant(sp *space, g *Lease, index uint64) (int64, error) {
 	id := g.ID
 	if id == 0 {
@@ -123,8 +123,7 @@ func (m *Machine) grant(sp *space, g *Lease, index uint64) (int64, error) {
 	return id, nil
 }
 
-// scatter spreads numbers that follow each other (the finaliser of SplitMix64), so that the IDs chosen here seldom meet
-// those that clients choose.
+// scatter spreads consecutive numbers (the finaliser of SplitMix64), so that these IDs rarely collide with those of clients.
 func scatter(n uint64) uint64 {
 	n += 0x9e3779b97f4a7c15
 	n = (n ^ n>>30) * 0xbf58476d1ce4e5b9
@@ -162,7 +161,7 @@ func (c *change) end(id int64) ([]Event, error) {
 	return events, nil
 }
 
-// noteLease has the result say that a lease was granted, or has ended.
+// noteLease adds a granted or ended lease to the result.
 func (c *change) noteLease(l *lease) {
 	c.leases = append(c.leases, LeaseChange{Namespace: c.sp.name, Lease: l.public(), Ended: l.gone})
 }
@@ -189,7 +188,7 @@ func (c *change) lease(id int64) *lease {
 	return c.sp.leases[id]
 }
 
-// moveLease has a key go with another lease. 0 stands for none.
+// moveLease moves a key from one lease to another. 0 means no lease.
 func (c *change) moveLease(key []byte, from, to int64) error {
 	if to != 0 {
 		l := c.lease(to)

@@ -7,37 +7,36 @@ import (
 	"slices"
 )
 
-// Storage is what has been saved of a machine. Reads may run beside each other.
+// Storage holds the saved state of a machine. It must allow concurrent reads.
 type Storage interface {
-	// Get returns the value of key. Nobody changes it afterwards, neither the machine nor the storage.
+	// Get returns the value of key. Neither the machine nor the storage may change it afterwards.
 	Get(key []byte) (value []byte, found bool, err error)
-	// Walk calls fn for the keys that begin with prefix, in order of their bytes, from the first that is not below from,
-	// until fn returns false. Key and value need to be valid only until fn returns, and fn does not read the storage.
+	// Walk calls fn for the keys that begin with prefix and are not below from, in byte order, until fn returns false. Key and
+	// value need only be valid until fn returns. fn does not read the storage.
 	Walk(prefix, from []byte, fn func(key, value []byte) bool) error
 }
 
 // Change is a key to be written, or to be deleted if Value is nil.
 type Change struct{ Key, Value []byte }
 
-// Batch is a set of changes that has to be written whole or not at all, after those before it. No key is in it twice. It
-// is small unless many keys were deleted at once: then it can have some 50 MiB, and 700,000 changes.
+// Batch is a set of changes that must be written atomically, after the earlier batches. No key is in it twice. It is small
+// unless many keys were deleted at once. Then it can reach about 50 MiB and 700,000 changes.
 type Batch struct {
 	Changes []Change
 	Index   uint64 // of the last entry in it
 	number  uint64
 }
 
-// Machine is the state of all ordered namespaces of a shard. Keys, their past versions and long answers lie in storage, and
-// are read when they are needed. Namespaces, leases, guards, counts and clients are small, and are kept decoded in memory as
-// well.
+// Machine is the state of all ordered namespaces of a shard. Keys, past versions and long answers are read from storage on
+// demand. Namespaces, leases, guards, counts and clients are small, and are also kept decoded in memory.
 type Machine struct {
 	storage Storage
 	header  header
 	spaces  map[string]*space  // by name
 	clients map[uint64]*client // by RequestID.Client
 
-	collecting []*space   // namespaces with compacted versions that take room, for Collect
-	dropped    []*garbage // dropped namespaces that do
+	collecting []*space   // namespaces with compacted versions that Collect has yet to free
+	dropped    []*garbage // dropped namespaces that Collect has yet to free
 
 	// layers are the changes that storage may lack, the newest first:
 	//
@@ -53,22 +52,22 @@ type Machine struct {
 	applying bool              // whether Apply is under way, as opposed to a read
 	dirty    []record          // to be encoded into the next batch
 
-	// Work that a command has found for this machine alone. It is done before the next entry is applied, since it reads
-	// storage, and an error of that must not interrupt a command halfway.
-	wide   *count  // has too many keys, and is to be split
-	sparse *sparse // has too many deletions, and is to be remembered as a folder
+	// Maintenance that a command has found necessary. It runs before the next entry, because it reads storage, and a storage
+	// error must not interrupt a command halfway.
+	wide   *count  // a count to split
+	sparse *sparse // a folder to cache
 
-	maxCount    int64 // see there; tests have smaller ones
+	maxCount    int64 // the constants of these names; tests lower them
 	manyDeleted int
 }
 
-// record is something that is kept decoded in memory. It is encoded once a batch, however often it has changed.
+// record is state that is kept decoded in memory. It is encoded once for each batch, however often it changed.
 type record interface {
 	// save returns the record's key, and its value, which is nil if it is gone.
 	save() (key, value []byte)
 }
 
-// touch has r saved with the next batch. dirty is its own mark that it will be.
+// touch queues r for the next batch. dirty is r's flag that it is queued.
 func (m *Machine) touch(r record, dirty *bool) {
 	if !*dirty {
 		*dirty = true
@@ -76,7 +75,7 @@ func (m *Machine) touch(r record, dirty *bool) {
 	}
 }
 
-// Open returns the machine as storage has it: empty if that is.
+// Open loads a machine from storage, which may be empty.
 func Open(s Storage) (*Machine, error) {
 	m := &Machine{
 		storage: s,
@@ -93,8 +92,7 @@ func Open(s Storage) (*Machine, error) {
 	return m, nil
 }
 
-// Peek tells of a machine in storage up to which index it has applied entries, and whether it has leases. That costs less than
-// to open it.
+// Peek returns the applied index of a stored machine, and whether it has leases. It is cheaper than Open.
 func Peek(s Storage) (applied uint64, leases bool, err error) {
 	m := Machine{storage: s}
 	b, err := m.get([]byte{atHeader})
@@ -117,12 +115,12 @@ func (m *Machine) Applied() uint64 { return m.header.applied }
 // Epoch returns the highest epoch that a Command.Marker has named.
 func (m *Machine) Epoch() uint64 { return m.header.epoch }
 
-// Apply applies the entry of the next index; a machine that has applied none takes any as its first. An empty entry
-// does nothing, as a leader writes it at the begin of its term. A bad or refused command changes nothing but the index,
-// and the result says why. The machine keeps nothing of the entry's bytes.
+// Apply applies the entry with the next index. A machine that has applied nothing accepts any first index. An empty entry,
+// which a leader writes at the start of its term, does nothing. A malformed or refused command only advances the index, and
+// Result.Err says why. The machine keeps no reference to entry.
 //
-// An error is not about the command, but says that the entry could not be applied: storage failed, or the entry is
-// ErrNewer. Nothing has changed then, and Apply may be called again with the same entry.
+// An error means that the entry was not applied: storage failed, or the error is ErrNewer. Nothing has changed, and Apply may
+// be called again with the same entry.
 func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 	if index != m.header.applied+1 && (m.header.applied != 0 || index == 0) {
 		return Result{}, fmt.Errorf("apply entry %d after %d", index, m.header.applied)
@@ -162,8 +160,8 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 	return res, nil
 }
 
-// Unsaved returns what has changed since the last call, as a batch without changes if nothing has. The machine keeps these
-// changes in memory until Saved is called. If a batch cannot be written, the machine must be opened anew.
+// Unsaved returns the changes since the last call, which may be none. The machine keeps them in memory until Saved is called.
+// If a batch cannot be written, the machine must be reopened.
 func (m *Machine) Unsaved() Batch {
 	if !m.changed {
 		return Batch{Index: m.header.applied}
@@ -194,8 +192,7 @@ func (m *Machine) Unsaved() Batch {
 	return b
 }
 
-// Saved tells that b, and all batches before it, are on disk. The machine no longer keeps them in memory. Each batch
-// that is not saved yet makes reads a little slower.
+// Saved reports that b and all earlier batches are on disk, and frees their memory. Each unsaved batch slows reads a little.
 func (m *Machine) Saved(b Batch) {
 	for last := len(m.layers) - 1; last > 1 && m.layers[last].number <= b.number; last-- {
 		m.layers[last] = nil
@@ -203,7 +200,7 @@ func (m *Machine) Saved(b Batch) {
 	}
 }
 
-// UnsavedBytes returns about how much memory the changes take that are not known to be saved.
+// UnsavedBytes estimates the memory of the changes that Saved has not confirmed.
 func (m *Machine) UnsavedBytes() int {
 	n := 0
 	for _, t := range m.layers {
@@ -212,7 +209,7 @@ func (m *Machine) UnsavedBytes() int {
 	return n
 }
 
-// Namespaces returns the names of all that exist, sorted: one does from its first change on.
+// Namespaces returns the names of all namespaces, sorted. A namespace exists from its first change.
 func (m *Machine) Namespaces() []string { return slices.Sorted(maps.Keys(m.spaces)) }
 
 // Status returns the size of a namespace, and whether it exists.

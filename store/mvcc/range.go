@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Range returns a page of keys. A namespace in which nothing was ever done is empty, at revision 1.
+// Range returns a page of keys. A namespace that was never changed is empty, at revision 1.
 func (m *Machine) Range(ns string, r Range) (RangeResult, error) {
 	if err := r.check(); err != nil {
 		return RangeResult{}, err
@@ -16,7 +16,7 @@ func (m *Machine) Range(ns string, r Range) (RangeResult, error) {
 	return res, err
 }
 
-// read returns a page, and whether it has all that was asked for. own is the change that asks, if one does.
+// read returns a page, and whether it has all that was asked for. own is the asking transaction, or nil.
 func (m *Machine) read(sp *space, r *Range, own *change) (RangeResult, bool, error) {
 	res := RangeResult{Revision: sp.revision}
 	at := int64(now)
@@ -52,7 +52,7 @@ func (m *Machine) read(sp *space, r *Range, own *change) (RangeResult, bool, err
 	return res, !p.cut && (!res.More || len(res.KVs) == int(r.Limit)), nil
 }
 
-// has returns nil if the namespace can be read as of a revision.
+// has returns an error unless the namespace can be read at a revision.
 func (s *space) has(revision int64) error {
 	if revision > s.revision {
 		return refuse(ErrFutureRevision, "revision %d of %d", revision, s.revision)
@@ -68,14 +68,14 @@ type page struct {
 	m         *Machine
 	sp        *space
 	r         *Range
-	at        int64        // the revision of which it is, or now
-	own       []Event      // what the transaction that reads has changed so far
-	res       *RangeResult // what is returned
-	limit     int          // bound of keys
-	room      int          // bound of bytes
-	bytes     int          // what the keys of res have
-	cut       bool         // the page's size has ended it, not the limit
-	uncounted bool         // nobody asks how many keys follow the page
+	at        int64   // the revision to read, or now
+	own       []Event // the asking transaction's changes so far
+	res       *RangeResult
+	limit     int  // most keys
+	room      int  // most bytes
+	bytes     int  // bytes in res so far
+	cut       bool // the page ended at room, not at limit
+	uncounted bool // the keys after the page need not be counted
 }
 
 // add appends a key to the page, or returns false if there is no room.
@@ -124,7 +124,7 @@ func (r *Range) takes(kv *KV) bool {
 		(r.MinCreate == 0 || kv.Create >= r.MinCreate) && (r.MaxCreate == 0 || kv.Create <= r.MaxCreate)
 }
 
-// inOrder reads a range by key, and ends when the page is full. What is left is only counted.
+// inOrder reads a range in key order until the page is full, and counts the rest.
 func (p *page) inOrder() error {
 	var next []byte // the first key that did not fit
 	err := p.m.scan(p.sp, p.r.Key, p.r.End, p.at, p.limit+1, func(v *version) (bool, error) {
@@ -145,13 +145,13 @@ func (p *page) inOrder() error {
 	return err
 }
 
-// count returns how many keys the range has from one on.
+// count returns the number of keys in the range from a key on.
 func (p *page) count(from []byte) (int64, error) {
 	return p.m.count(p.sp, from, p.r.End, p.at, p.own)
 }
 
-// sorted reads a range by anything but the key. It goes through all keys, and sorts what it holds whenever that is twice as
-// much as the page takes, to drop the rest. So memory is bounded, whatever the range has.
+// sorted reads a range in any order but ascending by key. It scans all keys. Whenever it holds twice a page, it sorts them and
+// drops the excess, so its memory is bounded.
 func (p *page) sorted() error {
 	var best []version
 	held := 0
@@ -221,8 +221,8 @@ func (r *Range) compare(a, b version) int {
 	return order
 }
 
-// History returns the events from revision from on, of whole revisions and in order, and the revision from which to go
-// on. It ends after the revision in which it has limit events or 1 MiB. ErrCompacted says that some are gone.
+// History returns the events from revision from on, in order, and the revision at which to continue. It ends with the revision
+// in which it reaches limit events or 1 MiB, and never splits one. It returns ErrCompacted if from is compacted.
 func (m *Machine) History(ns string, from int64, limit int) (events []Event, next int64, err error) {
 	sp := m.space(ns)
 	if from < sp.compacted {
@@ -272,8 +272,8 @@ func (m *Machine) History(ns string, from int64, limit int) (events []Event, nex
 	return events, next, nil
 }
 
-// tell returns an event with the version before it, as change.write told it. previous is how much long values of such
-// versions have taken in this revision.
+// tell converts a stored event, and adds Event.Prev as change.write did. previous counts the revision's bytes against
+// maxPrevious.
 func (m *Machine) tell(sp *space, e *event, previous *int) (Event, error) {
 	if err := m.fetch(sp.id, &e.version); err != nil {
 		return Event{}, err

@@ -20,12 +20,12 @@ func flag(is bool, f byte) byte {
 	return 0
 }
 
-// reader takes an encoding apart. After the first fault it is bad, and yields zeros: callers look once, at the end.
+// reader decodes bytes. After the first fault it is bad and returns zeros, so callers check once, at the end.
 type reader struct {
 	b    []byte
 	bad  bool
-	ops  int  // how many items lists may still have, which bounds nesting too; 0: no such bound
-	full bool // there were more
+	ops  int  // list items still allowed, which also bounds nesting; 0: no bound
+	full bool // ops was exceeded
 }
 
 // end returns an error unless all bytes were read, and none was malformed. It is for encodings that others have sent.
@@ -105,7 +105,7 @@ func (r *reader) bytes() []byte {
 	return r.take(int(n))
 }
 
-// list reads a list whose items take at least so many bytes each, which bounds what a lying count can allocate.
+// list reads a list. Each item takes at least least bytes, which bounds the allocation for a false count.
 func list[T any](r *reader, least int, item func(*T)) []T {
 	n := r.uint()
 	if n == 0 {

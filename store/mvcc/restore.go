@@ -10,16 +10,16 @@ import (
 	"strings"
 )
 
-// Restore is one step of bringing a namespace back from a backup.
+// Restore is one step of restoring a namespace from a backup.
 //
-// With a Stage the keys are collected in a hidden namespace, and RestorePublish puts that in the place of the real one. So
-// readers see all keys or none. Without a Stage the keys go straight into the namespace, where it lacks them.
+// With a Stage the keys are collected in a hidden namespace, and RestorePublish swaps that in. So readers see all keys or none.
+// Without a Stage, missing keys go straight into the namespace.
 //
-// Earlier releases do not know this command, and stop at it with ErrNewer. The proposer asks the replicas first.
+// Earlier releases stop at this command with ErrNewer, so the proposer asks the replicas first.
 type Restore struct {
 	Step  RestoreStep
 	Stage uint64 // a random number that all steps of one restore share; 0: there is no stage
-	// Revision is, for RestoreBegin, the lowest revision from which the namespace may go on. For RestorePublish it is the
+	// Revision is, for RestoreBegin, the lowest revision at which the namespace may continue. For RestorePublish it is the
 	// revision that the real namespace must still have.
 	Revision int64
 	Keys     []RestoredKey // of RestoreKeys, at most MaxRestoredKeys
@@ -28,7 +28,7 @@ type Restore struct {
 // RestoreStep says what a Restore does.
 type RestoreStep byte
 
-// The steps of a restore. The numbers are in logs.
+// The steps of a restore. Their numbers are stored in logs.
 const (
 	// RestoreBegin raises the revision. With a Stage it makes that stage, and drops all others of the namespace.
 	RestoreBegin RestoreStep = iota + 1
@@ -48,12 +48,12 @@ const MaxRestoredKeys = 2048
 type RestoredKey struct {
 	Key, Value []byte
 	Create     int64 // its create revision; 0: that of the restore
-	Version    int64 // its count of changes; 0: 1
+	Version    int64 // its version; 0: 1
 	Lease      Lease // it is granted unless the namespace has one with this ID; ID 0: none
 }
 
-// Restored returns what became of the keys of a RestoreKeys: how many were put or have this value already, how many have
-// another value, and how many are missing under a guard.
+// Restored returns the outcome of a RestoreKeys: how many keys were put or had this value already, how many have another value,
+// and how many stay missing because of a guard.
 func (r *Result) Restored() (restored, kept, guarded int64) {
 	var counts [3]int64
 	for i, one := range r.Responses {
@@ -165,7 +165,7 @@ func (c *change) restore(r *Restore) (res Result, err error) {
 	return res, nil
 }
 
-// raise has a namespace go on from a revision, unless it is there already. What was before counts as compacted.
+// raise lifts a namespace's revision to at least revision. Earlier ones then count as compacted.
 func (m *Machine) raise(sp *space, revision int64) {
 	if sp.revision < revision {
 		sp.revision = revision
@@ -205,7 +205,7 @@ func (c *change) restoreKeys(keys []RestoredKey) ([]Response, error) {
 	return []Response{{Range: &RangeResult{Count: restored}}, {Range: &RangeResult{Count: kept}}, {Range: &RangeResult{Count: guarded}}}, nil
 }
 
-// restoreKey puts a key that is missing. key is that of the layout.
+// restoreKey puts a missing key. key is its storage key.
 func (c *change) restoreKey(key []byte, old *version, k *RestoredKey) error {
 	if k.Lease.ID != 0 && c.lease(k.Lease.ID) == nil {
 		if err := c.grant(k.Lease); err != nil {
@@ -222,7 +222,7 @@ func (c *change) restoreKey(key []byte, old *version, k *RestoredKey) error {
 	return nil
 }
 
-// publish puts the stage in the place of its namespace. It reports false if somebody would lose a guard or a leased key by that.
+// publish replaces a namespace by its stage. It reports false if that would lose a guard or a leased key.
 func (c *change) publish(target *space) bool {
 	m, stage := c.m, c.sp
 	if len(target.guards) > 0 {
@@ -234,12 +234,12 @@ func (c *change) publish(target *space) bool {
 		}
 	}
 	m.drop(target)
-	// The records of both namespaces are saved in order, and the stage's has to come last: it gets the key of the other.
+	// The stage takes over the storage key of the dropped namespace, so its record must be saved last.
 	m.layers[1].put(append([]byte{atSpace}, stage.name...), nil)
 	m.dirty = slices.DeleteFunc(m.dirty, func(r record) bool { return r == record(stage) })
 	stage.dirty = false
 	delete(m.spaces, stage.name)
-	for _, id := range slices.Sorted(maps.Keys(stage.leases)) { // the clocks of leases go by the name of the namespace
+	for _, id := range slices.Sorted(maps.Keys(stage.leases)) { // the driver's lease timers are keyed by namespace
 		l := stage.leases[id].public()
 		c.leases = append(c.leases, LeaseChange{Namespace: stage.name, Lease: l, Ended: true}, LeaseChange{Namespace: target.name, Lease: l})
 	}

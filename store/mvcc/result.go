@@ -3,13 +3,13 @@ package mvcc
 // KV is one version of a key. Its bytes must not be changed.
 type KV struct {
 	Key, Value []byte
-	Create     int64 // revision at which the key began to exist
+	Create     int64 // revision at which the key was created
 	Mod        int64 // revision of this version
-	Version    int64 // 1 when the key begins to exist, and one more with each put
+	Version    int64 // 1 at creation, and one more with each put
 	Lease      int64 // 0: none
 }
 
-// Event is one change of a key. For a deletion KV has the key and the revision as Mod, no more.
+// Event is one change of a key. For a deletion, KV has only Key and Mod.
 type Event struct {
 	Deleted bool
 	KV      KV
@@ -18,17 +18,17 @@ type Event struct {
 
 // Result is what an entry did.
 type Result struct {
-	Index     uint64 // of the entry; if it repeats a command, that of the repetition
+	Index     uint64 // of the entry; for a duplicate, of the duplicate
 	Revision  int64  // of the namespace when the command was done
 	Succeeded bool   // of a transaction: its comparisons held
 	Responses []Response
 	Lease     int64   // the lease that was granted
-	Events    []Event // what changed, for watches; a repeated command has none
-	Err       error   // why the command was refused: then it has changed nothing
+	Events    []Event // the changes, for watches; a duplicate has none
+	Err       error   // why the command was refused; nothing has changed then
 
-	// Leases are those that the command has granted or ended. A repeated command has none, and no encoded result.
+	// Leases has the leases that the command granted or ended. A duplicate has none. The field is not encoded.
 	Leases []LeaseChange
-	// Skipped says that the revision may have gone on without events, so that watches have to look. It is not encoded either.
+	// Skipped says that the revision may have advanced without events, so watches must check. It is not encoded either.
 	Skipped bool
 }
 
@@ -39,7 +39,7 @@ type LeaseChange struct {
 	Ended bool
 }
 
-// Response answers one Op, at the same place in the list that was carried out.
+// Response answers the Op at the same index of the branch that ran.
 type Response struct {
 	Prev    []KV         // of a put or delete that asked for it
 	Deleted int64        // how many keys a delete removed
@@ -53,8 +53,7 @@ type TxnResult struct {
 	Responses []Response
 }
 
-// Bounds of a page. A range in a transaction cannot go on with a next page, so a transaction that reads more is refused
-// with ErrTooLarge.
+// Limits of a page. A range inside a transaction has no next page, so a transaction that reads more fails with ErrTooLarge.
 const (
 	MaxPageKeys  = 10_000
 	MaxPageBytes = 1 << 20 // keys and values; the first key is returned whatever its size
@@ -62,19 +61,19 @@ const (
 
 // RangeResult is a page of keys.
 //
-// If More is set, there are more keys in the range than the page has. The next page begins at the last key with a zero
-// byte behind it, and takes Revision as its own, which makes all pages one consistent view. A range that is sorted by
-// anything but the key has no next page: who needs more than MaxPageKeys of it reads all by key and sorts them.
+// More means that the range has further keys. To read the next page, start at the last key plus a zero byte, and pass Revision,
+// so that all pages form one consistent view. A range that is not sorted by key has no next page. To get more than MaxPageKeys
+// of it, read by key and sort.
 type RangeResult struct {
 	KVs      []KV
 	More     bool
-	Count    int64 // of all keys in the range, whatever the page has
-	Revision int64 // of the namespace now, whichever was asked for
+	Count    int64 // of all keys in the range, not only those of the page
+	Revision int64 // the namespace's current revision, whichever was read
 }
 
 // Status says how large a namespace is.
 type Status struct {
-	// ID is another one when a namespace begins again after it was dropped, and 0 before it begins.
+	// ID changes when a namespace is dropped and created again. It is 0 if the namespace does not exist.
 	ID        uint32
 	Revision  int64 // of the last transaction that wrote; 1 if there was none
 	Compacted int64 // revisions below are gone; 0: none is

@@ -7,7 +7,7 @@ import (
 
 const resultFormat = 1
 
-// AppendTo appends the encoding of r to b, without its Events. Of Err only which error of this package it is remains.
+// AppendTo appends the encoding of r to b, without its Events. Of Err it keeps only the code.
 func (r *Result) AppendTo(b []byte) []byte {
 	b = append(b, resultFormat, code(r.Err)<<1|flag(r.Succeeded, 1))
 	b = binary.AppendUvarint(b, r.Index)
@@ -53,7 +53,7 @@ func (r *Range) AppendTo(b []byte) []byte { return r.appendTo(b) }
 
 // DecodeRange reads exactly one range, which is well-formed. Its bytes alias b.
 func DecodeRange(b []byte) (Range, error) {
-	if len(b) == 0 || b[0]&3 != opRange { // a transaction would be read without a bound of how deep it is
+	if len(b) == 0 || b[0]&3 != opRange { // a transaction would be decoded without a bound on its depth
 		return Range{}, fmt.Errorf("no range: %w", ErrBadCommand)
 	}
 	r := reader{b: b}
@@ -127,7 +127,7 @@ func appendResponses(b []byte, rs []Response) []byte {
 	return b
 }
 
-// response returns what reads a response that lies so deep in others.
+// response returns a decoder for a response at a depth of nesting.
 func (r *reader) response(depth int) func(*Response) {
 	return func(s *Response) {
 		head := r.byte()

@@ -1,10 +1,10 @@
 package mvcc
 
-// KeyOverhead is how many bytes a key counts for beside its name and its value. A key of a plain namespace has as many.
+// KeyOverhead is the bytes that a key is charged beside its name and value, the same as in a plain namespace.
 const KeyOverhead = 89
 
-// Size returns how many bytes the present keys of all namespaces count for. Past revisions are not in it, so a delete lowers
-// it at once.
+// Size returns the bytes charged for the live keys of all namespaces. Past revisions are not included, so a delete lowers it at
+// once.
 func (m *Machine) Size() (bytes int64) {
 	for _, sp := range m.spaces {
 		bytes += sp.size()
@@ -25,7 +25,7 @@ func PeekSize(s Storage) (bytes int64, err error) {
 
 func (s *space) size() int64 { return s.bytes + s.keys*KeyOverhead }
 
-// HasAnswered reports whether a command was carried out already, so that it changes nothing if it comes again.
+// HasAnswered reports whether a command has run already, so that a duplicate would change nothing.
 func (m *Machine) HasAnswered(id RequestID) bool {
 	cl := m.clients[id.Client]
 	if cl == nil {

@@ -6,20 +6,20 @@ import (
 	"slices"
 )
 
-// saveFormat is the first byte of the header, which has the format of all that lies in storage.
+// saveFormat is the format of all stored state. It is the header's first byte.
 const saveFormat = 1
 
 // header is what a machine knows beside its namespaces and clients.
 type header struct {
 	applied, epoch uint64
 	spaces         uint32 // the highest ID of a namespace
-	jumped         int64  // sum of all Command.Jump: a namespace that begins later begins above
-	forgotten      uint64 // see Machine.client
+	jumped         int64  // sum of all Command.Jump; a new namespace starts above it
+	forgotten      uint64 // last index of the client that was forgotten last, see Machine.once
 }
 
 func (h *header) first() int64 { return 1 + h.jumped }
 
-// compacted is where a namespace begins to have a history.
+// compacted returns the compacted revision of a new namespace.
 func (h *header) compacted() int64 {
 	if h.jumped == 0 {
 		return 0
@@ -47,7 +47,7 @@ func (h *header) load(b []byte) error {
 	return r.whole("header")
 }
 
-// whole is end for what was read from storage.
+// whole is like end, for data from storage.
 func (r *reader) whole(what string) error {
 	if r.bad || len(r.b) > 0 {
 		return fmt.Errorf("%s: %w", what, ErrCorrupt)
@@ -61,7 +61,7 @@ type space struct {
 	id        uint32 // stands for the name in keys of the layout
 	revision  int64  // of the last change
 	compacted int64  // revisions below it cannot be read any more
-	collected place  // up to where collect has freed what compactions left
+	collected place  // how far collect has come
 	keys      int64
 	bytes     int64 // see Status.Bytes
 
@@ -69,8 +69,8 @@ type space struct {
 	guards []guard          // sorted by prefix
 	counts []*count         // sorted by their first keys
 
-	// These two are not saved, and other replicas have others.
-	holders map[string]holder // who holds a lock, by the lock; a lock that is missing is looked up
+	// These two are caches, and are not saved.
+	holders map[string]holder // the holder of each lock
 	folders map[string]folder // by their prefixes; see folder
 
 	gone  bool // it was dropped
@@ -98,7 +98,7 @@ func loadSpace(name string, b []byte) (*space, error) {
 	return s, r.whole("namespace")
 }
 
-// space returns a namespace. One in which nothing was ever done is empty, and exists only when born is called.
+// space returns a namespace. If there is none, it returns an empty one, which exists only once born is called.
 func (m *Machine) space(name string) *space {
 	if sp := m.spaces[name]; sp != nil {
 		return sp
@@ -109,7 +109,7 @@ func (m *Machine) space(name string) *space {
 	return sp
 }
 
-// born has a namespace exist from now on.
+// born creates a namespace, unless it exists.
 func (m *Machine) born(sp *space) {
 	if m.spaces[sp.name] == nil {
 		m.header.spaces = sp.id
@@ -175,8 +175,7 @@ func (m *Machine) load() error {
 	return nil
 }
 
-// each calls load for everything of a kind, with what follows the kind in its key. What load keeps of key and value it
-// has to copy.
+// each calls load for every record of a kind, with the kind cut from its key. load must copy what it keeps.
 func (m *Machine) each(kind byte, load func(key, value []byte) error) error {
 	var fault error
 	err := m.walk(true, []byte{kind}, []byte{kind}, func(key, value []byte) bool {

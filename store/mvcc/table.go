@@ -9,8 +9,8 @@ import (
 // tableBlock is how many items a block of a table has at most. Inserting moves half of them on average.
 const tableBlock = 64
 
-// table is a sorted set of changes that are in memory. Its items lie in blocks, which keeps an insertion cheap without a
-// tree's pointers. None but the first is ever empty.
+// table is a sorted set of changes in memory. Its items are in blocks, which keeps insertion cheap without a tree's pointers.
+// Only the first block can be empty.
 type table struct {
 	blocks [][]item
 	bytes  int
@@ -23,7 +23,7 @@ type item struct{ key, value []byte }
 // itemOverhead is what an item takes beside its bytes.
 const itemOverhead = 64
 
-// seek returns the place of the first item that is not below key. It may be behind the last one of its block.
+// seek returns the position of the first item that is not below key. It may be just past the end of its block.
 func (t *table) seek(key []byte) (block, at int) {
 	if len(t.blocks) == 0 {
 		return 0, 0
@@ -60,7 +60,7 @@ func (t *table) put(key, value []byte) {
 	t.bytes += len(key) + len(value) + itemOverhead
 	if len(items) == tableBlock {
 		half := tableBlock / 2
-		if at == tableBlock { // keys that rise fill their blocks
+		if at == tableBlock { // ascending inserts leave full blocks
 			half = tableBlock
 		}
 		upper := append(make([]item, 0, tableBlock), items[half:]...)
@@ -91,7 +91,7 @@ type cursor struct {
 	block, at int
 }
 
-// item returns the item under the cursor, or nil behind the last.
+// item returns the item under the cursor, or nil at the end.
 func (c *cursor) item() *item {
 	for c.block < len(c.t.blocks) {
 		if items := c.t.blocks[c.block]; c.at < len(items) {
@@ -102,8 +102,7 @@ func (c *cursor) item() *item {
 	return nil
 }
 
-// slab hands out memory in small pieces, so that a change does not take several allocations. A piece keeps those
-// beside it alive.
+// slab is an arena for small slices, which saves allocations. Each slice keeps its whole block alive.
 type slab struct {
 	free []byte
 	size int // of the last block
@@ -111,7 +110,7 @@ type slab struct {
 
 const maxSlab = 64 << 10
 
-// take returns an empty slice with room for n bytes. The next take gives out the same room, unless keep was called.
+// take returns an empty slice with room for n bytes. The next take reuses that room, unless keep was called.
 func (s *slab) take(n int) []byte {
 	if n > len(s.free) {
 		if n > maxSlab/4 {
@@ -123,7 +122,7 @@ func (s *slab) take(n int) []byte {
 	return s.free[:0:n]
 }
 
-// keep returns b, which take gave and which has been filled since, and gives its memory to nobody else.
+// keep reserves and returns b, which must be the filled result of the last take.
 func (s *slab) keep(b []byte) []byte {
 	if len(b) > 0 && len(s.free) > 0 && &b[0] == &s.free[0] {
 		s.free = s.free[len(b):]

@@ -1,14 +1,14 @@
 package mvcc
 
-// Txn is a transaction. If all comparisons of If hold, it carries out Then, otherwise Else. It does all or nothing.
-// All comparisons, those of nested transactions too, look at the keys as they were before it.
+// Txn is an atomic transaction. It runs Then if all comparisons of If hold, and Else otherwise. All comparisons, even those of
+// nested transactions, see the keys as they were before it.
 type Txn struct {
 	If         []Compare
 	Then, Else []Op
-	// Leases are granted first, so that a put with a time to live of its own is one entry. Each needs an ID, and is
-	// granted only if a put that is carried out takes it.
+	// Leases are granted first, so that a put with its own time to live takes one entry. Each needs an ID, and is granted only
+	// if a put that runs uses it.
 	Leases []Lease
-	Token  *Token // the transaction is refused unless this lock is held; only that of the outermost counts
+	Token  *Token // if set, the transaction is refused unless it holds its lock
 }
 
 // Op is one operation of a transaction. Exactly one field is set.
@@ -22,7 +22,7 @@ type Op struct {
 // Put writes a key. A transaction puts a key at most once, and does not delete it as well.
 type Put struct {
 	Key, Value  []byte
-	Lease       int64 // the key goes with this lease; 0: it stays
+	Lease       int64 // the lease to attach the key to; 0: none
 	Prev        bool  // the answer has the key as it was before
 	IgnoreValue bool  // keep the value; the key must exist
 	IgnoreLease bool  // keep the lease; the key must exist
@@ -34,8 +34,8 @@ type Delete struct {
 	Prev     bool // the answer has the keys as they were before
 }
 
-// Range reads the keys from Key up to, but without, End. An empty End means Key alone, and an End of one zero byte all
-// keys from Key on.
+// Range reads the keys from Key up to, but excluding, End. An empty End means Key alone. An End of one zero byte means all keys
+// from Key on.
 type Range struct {
 	Key, End  []byte
 	Revision  int64 // as of this revision; 0: now
@@ -45,7 +45,7 @@ type Range struct {
 	Sort      Sort
 	Descend   bool
 
-	// Keys whose revisions lie outside are left out, though not of the count. 0 means no bound.
+	// Keys with revisions outside these bounds are left out, but still counted. 0 means no bound.
 	MinMod, MaxMod, MinCreate, MaxCreate int64
 }
 
@@ -61,8 +61,8 @@ const (
 	SortValue
 )
 
-// Compare compares each key from Key to End, see Range, with a constant: it holds if "key Relation constant" does for
-// all. A key that does not exist has no value, which compares false with any, and 0 for all else.
+// Compare holds if "Target Relation constant" is true for each key from Key to End (see Range). If there is no such key, a
+// comparison of the value fails, and all other targets are 0.
 type Compare struct {
 	Key, End []byte
 	Target   Target

@@ -22,7 +22,7 @@ func (t *Txn) check() error {
 		return fmt.Errorf("token without a lock: %w", ErrBadCommand)
 	}
 	if len(t.If) == 0 && len(t.Then) == 1 && len(t.Else) == 0 && t.Then[0].Txn == nil {
-		return t.Then[0].check() // most transactions: nothing in it can meet
+		return t.Then[0].check() // the common case: a single operation conflicts with nothing
 	}
 	left := maxTree
 	ops, err := t.measure(&left)
@@ -36,8 +36,8 @@ func (t *Txn) check() error {
 	return err
 }
 
-// measure checks each operation by itself, and returns how many are carried out at most, comparisons included. left counts
-// down from maxTree for all that is written down, nested transactions included.
+// measure checks each operation, and returns the count that MaxOps limits. left counts down from maxTree over all branches,
+// nested ones included.
 func (t *Txn) measure(left *int) (int, error) {
 	if *left -= len(t.If) + len(t.Then) + len(t.Else); *left < 0 {
 		return 0, fmt.Errorf("more than %d comparisons and operations: %w", maxTree, ErrTooManyOps)
@@ -123,15 +123,14 @@ func checkKeys(key, end []byte) error {
 	return nil
 }
 
-// writes are the keys that operations may change. They show whether a transaction changes a key twice, which etcd forbids:
-// then it would matter in which order operations are carried out.
+// writes holds the keys that operations may change. As in etcd, a transaction may not change a key twice, since the order of
+// its operations would then matter.
 type writes struct {
 	puts    [][]byte
 	deletes []*Delete
 }
 
-// writes returns what the transaction may change in either of its lists, or ErrDuplicateKey if one list has a key
-// twice. Deletes may overlap: the second finds nothing.
+// writes returns what either branch may change, or ErrDuplicateKey if one branch changes a key twice. Deletes may overlap.
 func (t *Txn) writes() (both writes, err error) {
 	for _, ops := range [2][]Op{t.Then, t.Else} {
 		var list writes

@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// tables returns the layers, the newest first. That of the command under way is among them only if own is set.
+// tables returns the layers, newest first. It includes that of the running command only if own is set.
 func (m *Machine) tables(own bool) []*table {
 	if own {
 		return m.layers
@@ -14,7 +14,7 @@ func (m *Machine) tables(own bool) []*table {
 	return m.layers[1:]
 }
 
-// get returns the value of a key of the layout (layout.go), or nil if there is none.
+// get returns the value of a storage key (see layout.go), or nil if there is none.
 func (m *Machine) get(key []byte) ([]byte, error) {
 	for _, t := range m.layers {
 		if value, found := t.get(key); found {
@@ -46,8 +46,8 @@ func (m *Machine) walk(own bool, prefix, from []byte, fn func(key, value []byte)
 		return m.storage.Walk(prefix, from, fn)
 	}
 	stopped := false
-	// merge calls fn for what is in memory up to the key at which the walk through storage stands. It reports whether memory
-	// has that key too: then the value in storage is old. upTo is nil behind the last key of storage.
+	// merge calls fn for the items in memory through upTo, the current key in storage, or for all if upTo is nil. It reports
+	// whether memory has upTo itself, which makes the stored value stale.
 	merge := func(upTo []byte) (covered bool) {
 		for !stopped && !covered {
 			var next *item
@@ -90,12 +90,12 @@ func (m *Machine) walk(own bool, prefix, from []byte, fn func(key, value []byte)
 // now is the revision of a read that sees everything, the changes of its own transaction too.
 const now = math.MaxInt64
 
-// scan yields the keys from from to end, see Range, as they were at a revision.
+// scan yields the keys of a range (see Range) as they were at a revision.
 //
-// It collects some keys, ends the walk through storage, and then calls fn for them: fn may read from the machine, which must
-// not happen during a walk. first is how many keys it collects at first, and after that ever more.
+// fn may read from the machine, which is not allowed during a walk. So scan collects a chunk of keys, ends the walk, and then
+// calls fn. first is the size of the first chunk, and later ones are larger.
 //
-// Keys and values stay valid afterwards. Values longer than inlineValue are left out, until fetch is called.
+// Keys and values stay valid afterwards. Values longer than inlineValue are left out until fetch is called.
 func (m *Machine) scan(sp *space, from, end []byte, at int64, first int, fn func(v *version) (bool, error)) error {
 	if f, known := m.folder(sp, from, end, at); known {
 		for _, v := range f { // fn may change its copy
@@ -182,8 +182,7 @@ func firstError(errs ...error) error {
 	return nil
 }
 
-// current returns the current version of a key, without its value if that is far. A key that never was has Mod 0. The
-// key is that of the layout.
+// current returns the current version for a storage key, without its value if that is far. A key that never existed has Mod 0.
 func (m *Machine) current(key []byte) (version, error) {
 	b, err := m.get(key)
 	if err != nil || b == nil {
@@ -205,8 +204,8 @@ func (m *Machine) event(id uint32, p place) (e event, found bool, err error) {
 	return e, err == nil, err
 }
 
-// back returns the version that a key had at a revision. Each event names the one before it of the same key, so it starts at
-// the event of v and goes from one to the next. The result is not live if the key did not exist then.
+// back returns the version that a key had at a revision, by following the links from v's event to earlier ones. The result is
+// not live if the key did not exist then.
 func (m *Machine) back(id uint32, v *version, at int64) (version, error) {
 	p := v.at
 	for {
@@ -215,7 +214,7 @@ func (m *Machine) back(id uint32, v *version, at int64) (version, error) {
 		case err != nil:
 			return version{}, err
 		case !found && p.revision <= at:
-			return version{}, nil // a deletion that was collected: all else that a read can want stays
+			return version{}, nil // a collected deletion; nothing else that a read needs is collected
 		case !found:
 			return version{}, fmt.Errorf("event of revision %d is missing: %w", p.revision, ErrCorrupt)
 		case p.revision <= at:
@@ -227,7 +226,7 @@ func (m *Machine) back(id uint32, v *version, at int64) (version, error) {
 	}
 }
 
-// fetch reads the value of v, if that is long and so lies apart from the key.
+// fetch reads the value of v, if it is stored apart from the key.
 func (m *Machine) fetch(id uint32, v *version) error {
 	if !v.far {
 		return nil

@@ -8,18 +8,18 @@ import (
 	"github.com/chorus-net/chorus/chord"
 )
 
-// Archive holds entries that Compact has dropped, for members that lag further than the log reaches. It need not survive a
-// restart: without it such a member copies the state again.
+// Archive holds entries that Compact has dropped, for members that lag beyond the log. It need not survive a restart: such a
+// member then copies a new snapshot.
 type Archive interface {
-	// Span tells that the archive has the entries from start+1 to last, and the term of the entry at start. All are 0 if it has
-	// none.
+	// Span says that the archive has the entries from start+1 to last, and gives the term of entry start. All are 0 if it is
+	// empty.
 	Span() (start, startTerm, last uint64)
-	// From returns one or more consecutive entries, the first of which has the index. If it cannot read them it returns none,
-	// and the archive is empty from then on.
+	// From returns one or more consecutive entries, starting at index. If it cannot read them it returns none, and the archive
+	// is empty from then on.
 	From(index uint64) []Entry
 }
 
-// SetArchive has a leader send entries from an archive, as long as that ends where the log begins.
+// SetArchive lets a leader send entries from an archive, as long as that ends where the log begins.
 func (g *Group) SetArchive(a Archive) { g.log.archive = a }
 
 // Entries returns the entries of the log from its first one up to an index, so that the caller can archive them before Compact.
@@ -28,8 +28,7 @@ func (g *Group) Entries(upTo uint64) ([]Entry, error) {
 	return entries(list), err
 }
 
-// Confirmed returns the index up to which a member has confirmed the leader's entries. It returns 0 if this replica does not
-// lead, or if the peer is no member.
+// Confirmed returns a member's match index. It returns 0 if this replica does not lead, or if the peer is not a member.
 func (g *Group) Confirmed(peer chord.PeerID) (index uint64) {
 	if !g.Leads() {
 		return 0
@@ -42,7 +41,7 @@ func (g *Group) Confirmed(peer chord.PeerID) (index uint64) {
 	return index
 }
 
-// start returns the index of the last entry that has left the memory.
+// start returns the index of the last compacted entry.
 func (l *log) start() uint64 {
 	first, _ := l.MemoryStorage.FirstIndex() // it never fails
 	return first - 1

@@ -13,13 +13,13 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// Limits of a group. Messages are small, since a leader that does not know how far a replica has come repeats its first message
-// to it until there is an answer.
+// Limits of a group. Messages are small, since a leader that probes a follower repeats its first message until there is an
+// answer.
 const (
 	maxMessage       = 64 << 10 // bytes of entries in a message, unless one entry alone has more
-	entryOverhead    = 32       // bytes that an entry has in a message beside its data, at most
-	maxInflight      = 64       // messages with entries on their way to one replica
-	maxInflightBytes = 4 << 20  // of these entries: a connection drops messages when its queue has 16 MiB
+	entryOverhead    = 32       // most bytes of an entry in a message, beside its data
+	maxInflight      = 64       // append messages in flight to one replica
+	maxInflightBytes = 4 << 20  // bytes of those; a connection drops messages when its queue has 16 MiB
 	maxUncommitted   = 16 << 20 // bytes of entries that wait to be committed
 )
 
@@ -28,27 +28,25 @@ var (
 	ErrNotLeader = errors.New("not the leader of the shard's log")
 	// ErrBusy refuses a proposal while too many wait to be committed.
 	ErrBusy = errors.New("too many entries wait to be committed")
-	// ErrBroken is returned when the library met a state that cannot be. The group does nothing any more: make
-	// another one from what is on disk.
+	// ErrBroken is returned after the library has panicked. The group is unusable: make a new one from disk.
 	ErrBroken = errors.New("broken Raft group")
 	// ErrBadMessage refuses a message that no honest member sends.
 	ErrBadMessage = errors.New("bad message of a Raft group")
 )
 
-// Group is this peer's part in the Raft group of one shard.
+// Group is this peer's replica in the Raft group of one shard.
 type Group struct {
 	self     store.Voter
 	config   store.Config
 	log      *log
-	node     *raft.RawNode     // the library's side; nil while this peer is no member, and after ErrBroken
+	node     *raft.RawNode     // nil while this peer is not a member, and after ErrBroken
 	applied  uint64            // index of the last entry that Done has confirmed
 	applying []*raftpb.Message // what the library gets back when Done is called
 	reads    reads
 	fetch    *Fetch // for the next Work; nil: nothing to copy
 }
 
-// New returns a group that goes on from what is on disk. applied is the index of the last entry whose
-// effects are there.
+// New returns a group that continues from saved. applied is the index of the last entry whose effects are on disk.
 func New(self store.Voter, c store.Config, saved Saved, applied uint64) (*Group, error) {
 	l, err := newLog(saved, applied)
 	if err != nil {
@@ -58,7 +56,7 @@ func New(self store.Voter, c store.Config, saved Saved, applied uint64) (*Group,
 	return g, g.restart()
 }
 
-// restart makes the node anew, as a follower, from what the log has on disk. That is always safe: it is what a crash does.
+// restart recreates the node as a follower, from the saved log. That is always safe, since a crash does the same.
 func (g *Group) restart() (err error) {
 	g.node, g.fetch, g.applying, g.reads = nil, nil, nil, reads{last: g.reads.last}
 	if !g.config.IsMember(g.self) {
@@ -91,14 +89,14 @@ func (g *Group) try(fn func() error) (err error) {
 	return fn()
 }
 
-// Config returns the configuration that the group goes by.
+// Config returns the group's current configuration.
 func (g *Group) Config() store.Config { return g.config }
 
-// Learn has the group go by a later configuration. Before that the configuration and each Save must be on disk, and Saved
-// must have been called, since the node may begin anew. Older configurations change nothing.
+// Learn switches the group to a later configuration, and ignores older ones. The node may restart, so first the configuration
+// and every Save must be on disk, and Saved must have been called.
 //
-// A leader goes on leading only in the three steps that the library knows: the voters stay, a joint configuration follows, or
-// the shard settles on its new voters. After all others it is a follower, and there may be an election.
+// A leader keeps the lead only in the three steps that the library knows: the voters stay the same, a joint configuration is
+// entered, or it is completed. After any other step it is a follower.
 func (g *Group) Learn(c store.Config) error {
 	old := g.config
 	if c.Epoch <= old.Epoch {
@@ -111,7 +109,7 @@ func (g *Group) Learn(c store.Config) error {
 	g.log.config = c
 	same := slices.Equal(old.Voters, c.Voters)
 	switch {
-	case old.Stable() && c.Stable() && same: // a raised horizon
+	case old.Stable() && c.Stable() && same: // only the horizon has changed
 		return nil
 	case old.Stable() && !c.Stable() && same:
 		return g.try(func() error { g.node.ApplyConfChange(enter(c)); return nil })
@@ -122,7 +120,7 @@ func (g *Group) Learn(c store.Config) error {
 		// The library confirms a read only when another voter answers, and there may be none left.
 		g.reads.asked = 0
 		return g.askReads()
-	default: // given up, or forced
+	default: // an abandoned move, or a forced recovery
 		return g.restart()
 	}
 }
@@ -142,20 +140,20 @@ func enter(c store.Config) *raftpb.ConfChangeV2 {
 	return cc
 }
 
-// Propose appends an entry to the log, if this replica leads. It keeps data. Nothing says later that the entry was lost: if
-// another replica takes the lead, the caller sees that by Leads, and does not know whether the entry will be committed.
+// Propose appends an entry to the log, if this replica leads. The group keeps data. There is no notice if the entry is lost:
+// once Leads is false, the caller does not know whether it will be committed.
 func (g *Group) Propose(data []byte) error {
 	_, err := g.ProposeAll([][]byte{data})
 	return err
 }
 
-// ProposeAll is Propose for many entries, which share their messages. After an error only the first taken of them are in the log.
+// ProposeAll is Propose for many entries, which share messages. After an error only the first taken entries are in the log.
 func (g *Group) ProposeAll(list [][]byte) (taken int, err error) {
 	for taken < len(list) {
 		if !g.Leads() {
 			return taken, ErrNotLeader
 		}
-		// The library sends one message for a proposal. What that does not take would have to wait for an answer.
+		// The library sends one message for each proposal. Entries that do not fit would have to wait for its reply.
 		m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(g.self.Incarnation)}
 		size := 0
 		for _, data := range list[taken:] {
@@ -176,7 +174,7 @@ func (g *Group) ProposeAll(list [][]byte) (taken int, err error) {
 	return taken, nil
 }
 
-// Campaign has this replica stand for election, unless it leads. Leads says later whether it has won. It may be called again.
+// Campaign starts an election, unless this replica leads. Leads shows later whether it has won. It may be called again.
 func (g *Group) Campaign() error {
 	if g.node == nil || g.Leads() {
 		return nil
@@ -189,7 +187,7 @@ func (g *Group) Campaign() error {
 	})
 }
 
-// Tick has a leader send heartbeats. Their answers have it send again what was lost, and confirm reads.
+// Tick makes a leader send heartbeats. Their replies trigger resends, and confirm reads.
 func (g *Group) Tick() error {
 	if !g.Leads() {
 		return nil
@@ -197,8 +195,8 @@ func (g *Group) Tick() error {
 	return g.try(func() error { g.node.Tick(); return nil })
 }
 
-// Transfer has the leader hand over to another voter. Until that has happened, or Transfer is called
-// with this peer itself, which gives it up, the group takes no proposals.
+// Transfer starts to transfer the lead to another voter. The group refuses proposals until that is done. Calling Transfer with
+// this peer itself aborts it.
 func (g *Group) Transfer(to store.Voter) error {
 	if !g.Leads() {
 		return ErrNotLeader
@@ -234,7 +232,7 @@ func (g *Group) voter(id uint64) (store.Voter, bool) {
 	return store.Voter{}, false
 }
 
-// Lagging returns the members that have not confirmed all entries. It is for a leader: others get none.
+// Lagging returns the members that have not acknowledged all entries. It returns none unless this replica leads.
 func (g *Group) Lagging() (list []store.Voter) {
 	if !g.Leads() {
 		return nil
@@ -248,8 +246,8 @@ func (g *Group) Lagging() (list []store.Voter) {
 	return list
 }
 
-// Holds returns the other voters that have confirmed all entries up to an index. It is for a leader: others get none. It
-// returns none either as long as these entries are not committed.
+// Holds returns the other voters that have acknowledged all entries through index. It returns none unless this replica leads
+// and index is committed.
 func (g *Group) Holds(index uint64) (list []store.Voter) {
 	if !g.Leads() || g.node.BasicStatus().GetCommit() < index {
 		return nil
@@ -262,8 +260,8 @@ func (g *Group) Holds(index uint64) (list []store.Voter) {
 	return list
 }
 
-// RetryCopies has the leader offer its state again to the replicas to which it has offered it. It would wait for ever for one
-// whose copy has failed, or whose answer is lost. A replica that still copies ignores the offer.
+// RetryCopies makes the leader repeat its open snapshot offers. Otherwise it would wait for ever for a replica whose copy
+// failed, or whose reply was lost. A replica that is still copying ignores the offer.
 func (g *Group) RetryCopies() error {
 	if !g.Leads() {
 		return nil

@@ -13,32 +13,29 @@ import (
 
 // Head is what is saved of a group beside its entries.
 type Head struct {
-	// Term is the highest term of which this replica knows, Vote whom it has voted for in that term, by the incarnation (0:
-	// nobody), and Commit the index up to which it knows entries to be committed.
+	// Term, Vote and Commit are Raft's hard state. Vote is the incarnation of the candidate, or 0.
 	Term, Vote, Commit uint64
-	// The log has the entries from StartIndex+1 to Last. StartTerm is the term of the entry at StartIndex, which has left it.
+	// The log has the entries from StartIndex+1 to Last. StartTerm is the term of the compacted entry at StartIndex.
 	StartIndex, StartTerm, Last uint64
-	// Forces is how often the shard had gone on by force when this was written.
+	// Forces is the shard's number of forced recoveries when this was written.
 	Forces uint64
 }
 
-// MustForget reports whether a replica has to drop its log and its state, since the shard has gone on by
-// force without them: c is the shard's configuration, and h what the replica has. Only the survivor from
-// which the others begin keeps what it has. All others may have entries that the shard has lost.
+// MustForget reports whether a replica with head h must drop its log and state, because configuration c comes from a forced
+// recovery. Only the survivor from which the shard continues keeps them. The others may have entries that the shard has lost.
 func MustForget(self store.Voter, c store.Config, h Head) bool {
 	return uint64(c.Forces()) > h.Forces && h != Head{} && (len(c.Voters) != 1 || c.Voters[0] != self)
 }
 
-// GoesOnAlone reports whether a shard goes on by force from what this replica has, and the log does not say so yet. Then
-// the caller has to save what Force returns before it makes the group.
+// GoesOnAlone reports whether a forced recovery continues from this replica, and its log does not show that yet. The caller
+// must then save the result of Force before it calls New.
 func GoesOnAlone(self store.Voter, c store.Config, h Head) bool {
 	return uint64(c.Forces()) > h.Forces && len(c.Voters) == 1 && c.Voters[0] == self
 }
 
-// Force returns the log with which a shard goes on by force: what is known to be committed, an entry with the given data,
-// and then the rest. The dead may have committed other entries in place of the rest. So the new entry has to see to it
-// that whatever follows is told from what they have answered. applied is the index of the last entry that was applied.
-// It fails if an entry is missing.
+// Force returns the log for a forced recovery: the entries known to be committed, a new entry with data, and then the rest. The
+// lost members may have committed other entries in place of the rest. So the new entry must make all later results distinct
+// from theirs. applied is the applied index. Force fails if an entry is missing.
 func Force(c store.Config, s Saved, applied uint64, data []byte) (Saved, error) {
 	l, err := newLog(s, applied)
 	if err != nil {
@@ -63,18 +60,17 @@ func Force(c store.Config, s Saved, applied uint64, data []byte) (Saved, error) 
 	return Saved{Head: h, Entries: list}, nil
 }
 
-// Saved is what is on disk of a group. Entries that are not from behind Head.StartIndex up to Head.Last
-// are left out of it.
+// Saved is a group's state on disk. Entries has exactly those from Head.StartIndex+1 to Head.Last.
 type Saved struct {
 	Head    Head
 	Entries []Entry
 }
 
-// log is the raft.Storage of a group. It has in memory all entries that are on disk: Saved adds them, and Compact drops them.
+// log is the raft.Storage of a group. It holds all saved entries in memory: Saved adds them, and Compact drops them.
 type log struct {
 	*raft.MemoryStorage
-	head    Head         // as of the newest Save, which may still be on its way to the disk
-	asked   Head         // as of the newest Save that had to be written, or as it was on disk at the begin
+	head    Head         // as of the newest Save, which may still be in flight
+	asked   Head         // as of the newest Save that needed a write, or as loaded
 	config  store.Config // has the voters, which the library asks for
 	archive Archive      // has entries before the first one; may be nil
 }
@@ -101,7 +97,7 @@ func newLog(s Saved, applied uint64) (*log, error) {
 	if last := l.last(); last != max(s.Head.Last, s.Head.StartIndex) || applied > last || applied < s.Head.StartIndex {
 		return nil, fmt.Errorf("the log has the entries from %d to %d, and not up to %d, and %d is applied", s.Head.StartIndex+1, last, s.Head.Last, applied)
 	}
-	// The commit index is saved with a later write. What is applied was committed.
+	// The saved commit index may lag, but all applied entries were committed.
 	l.head.Commit = max(l.head.Commit, applied, l.head.StartIndex)
 	l.head.Last = l.last()
 	return l, nil
@@ -112,7 +108,7 @@ func (l *log) last() uint64 {
 	return last
 }
 
-// raiseTerm has the term be least or more. The vote of an earlier term does not count in a later one.
+// raiseTerm raises the term to at least least. A new term has no vote.
 func (l *log) raiseTerm(least uint64) {
 	if l.head.Term < least {
 		l.head.Term, l.head.Vote = least, 0
@@ -137,8 +133,7 @@ func (l *log) confState() *raftpb.ConfState {
 	return &raftpb.ConfState{Voters: ids(l.config.Next), VotersOutgoing: ids(l.config.Voters)}
 }
 
-// Snapshot implements raft.Storage. It says from where on the log goes, and has no data: the receiver
-// fetches a copy of the state.
+// Snapshot implements raft.Storage. It says only where the log begins. The receiver fetches the data separately.
 func (l *log) Snapshot() (*raftpb.Snapshot, error) {
 	index, term, ok := l.archived()
 	if !ok {
@@ -151,8 +146,8 @@ func (l *log) Snapshot() (*raftpb.Snapshot, error) {
 	return &raftpb.Snapshot{Metadata: at}, nil
 }
 
-// Compact drops the entries up to an index from memory, and returns the head that says so. Their
-// effects must be on disk. The caller saves the head, and may then drop them there.
+// Compact drops the entries through index from memory, and returns the new head. Their effects must be on disk. The caller
+// saves the head, and may then delete them from disk.
 func (g *Group) Compact(index uint64) (*Head, error) {
 	l := g.log
 	if index <= l.head.StartIndex {
@@ -173,20 +168,20 @@ func (g *Group) Compact(index uint64) (*Head, error) {
 	return &h, nil
 }
 
-// TermOf returns the term of an entry that is in the log, or was the last one to leave it.
+// TermOf returns the term of an entry that is in the log, or was the last to be compacted.
 func (g *Group) TermOf(index uint64) (uint64, error) { return g.log.Term(index) }
 
 // End returns the term and the index of the last entry.
 func (g *Group) End() (term, index uint64) {
 	index = g.log.last()
-	term, _ = g.log.Term(index) // of the last entry it is always known
+	term, _ = g.log.Term(index) // the last entry's term is always known
 	return term, index
 }
 
 // Head returns what is saved of the group beside its entries.
 func (g *Group) Head() Head { return g.log.head }
 
-// Span returns the indexes of the last entry that has left the log, and of the last one in it.
+// Span returns the indexes of the last compacted entry, and of the last entry in the log.
 func (g *Group) Span() (start, last uint64) { return g.log.head.StartIndex, g.log.head.Last }
 
 // silent is a raft.Logger that says nothing. The library relies on it to panic.

@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// ReadyRead is a read that may look once the entry of an index is applied.
+// ReadyRead is a confirmed read. It may proceed once entry Index is applied.
 type ReadyRead struct{ Number, Index uint64 }
 
 // reads are the linearizable reads that a leader has begun, and that no majority has confirmed yet.
@@ -17,8 +17,8 @@ type reads struct {
 	asked int      // how many of them, from the front, the library has been given
 }
 
-// Read begins a linearizable read at the leader. A later Work has its number in Reads, with the index
-// up to which entries have to be applied before it may look. The read is lost if this replica stops leading before that.
+// Read starts a linearizable read at the leader. A later Work has its number and read index in Reads. The read is lost if this
+// replica loses the lead before that.
 func (g *Group) Read() (number uint64, err error) {
 	if !g.Leads() {
 		return 0, ErrNotLeader
@@ -38,8 +38,8 @@ func (g *Group) IsCurrent() bool {
 	return err == nil && term == g.node.BasicStatus().GetTerm()
 }
 
-// askReads hands the reads that wait to the library, once the leader is current. The library lets a lone voter answer from
-// its commit index at any time, and after a restart that index can be older than writes that were confirmed.
+// askReads hands the waiting reads to the library, once the leader is current. The library lets a lone voter answer from its
+// commit index at any time, and after a restart that index can be behind acknowledged writes.
 func (g *Group) askReads() error {
 	r := &g.reads
 	if len(r.open) > 0 && !g.Leads() {

@@ -25,49 +25,48 @@ type Message struct {
 	Data  []byte
 }
 
-// Fetch says that this replica lacks entries that the leader has dropped from its log. It has to copy
-// the leader's state, and then to call Install.
+// Fetch says that this replica lacks entries that the leader has compacted. It must copy the leader's snapshot, and then call
+// Install.
 type Fetch struct {
 	From store.Voter
-	// Index is the least that the copy must have applied.
+	// Index is the least applied index that the snapshot must have.
 	Index uint64
 	term  uint64
 }
 
-// Work is what the group wants done. Its parts may be carried out side by side, but for those of which the fields say what
-// comes first.
+// Work is what the driver must do. Its parts may run concurrently, except where a field says otherwise.
 type Work struct {
-	Messages  []Message // may leave now
+	Messages  []Message // may be sent now
 	Save      *Save     // nil: nothing to save
 	Committed []Entry   // to be applied in order, before Done is called
 	Reads     []ReadyRead
 	Fetch     *Fetch // nil: nothing to copy
 }
 
-// Save is what has to come to the disk. Several may be on their way, and arrive in their order.
+// Save is a write to disk. Several may be in flight, and must complete in order.
 type Save struct {
 	Head Head
 	// Entries replace those of the same and higher indexes.
 	Entries []Entry
-	// Installed says that the copy that was fetched counts from now on.
+	// Installed says that the fetched snapshot replaces the state.
 	Installed bool
-	// Sync asks for a call of Saved. Without it the head may go along with a later write.
+	// Sync asks for a call of Saved. Without it the head may share a later write.
 	Sync bool
-	// Written is set if all but a newer commit index is in an earlier Save. So this one needs no write of its own, and Saved may
-	// be called when those before it are on disk. The head may go along with a later write. Most answers to a leader that only
-	// tells what is committed are such.
+	// Written says that an earlier Save has everything but a newer commit index. No write is needed: call Saved when the
+	// earlier ones are on disk. The head may share a later write. This is the usual case when a leader only announces its
+	// commit index.
 	Written bool
 
 	stable   []*raftpb.Entry   // Entries, as the library has them
-	snapshot *raftpb.Snapshot  // says where the copy ends; set if Installed is
-	then     []*raftpb.Message // what the library wants delivered when all is on disk, to this replica and to others
-	after    []Message         // what this package keeps back until then as well, see Work
+	snapshot *raftpb.Snapshot  // where the snapshot ends; set if Installed is
+	then     []*raftpb.Message // the library's messages to deliver after the write, to this replica and others
+	after    []Message         // further messages that Work holds back until then
 }
 
 // HasWork reports whether there is something to do.
 func (g *Group) HasWork() bool { return g.node != nil && (g.fetch != nil || g.node.HasReady()) }
 
-// Work returns what is to be done. Done has to follow before any other call but Saved.
+// Work returns the pending work. Done must follow before any other call except Saved.
 func (g *Group) Work() (w Work, err error) {
 	var rd raft.Ready
 	if err := g.try(func() error { rd = g.node.Ready(); return nil }); err != nil {
@@ -95,14 +94,14 @@ func (g *Group) Work() (w Work, err error) {
 			wait = append(wait, msg)
 		}
 	}
-	// A candidate's term and vote are on disk before others hear of them. Otherwise it could lead one term
-	// twice, with a crash in between.
+	// A candidate's term and vote must be on disk before others hear of them. Otherwise a crash could let it lead one term
+	// twice.
 	if w.Save != nil && w.Save.Sync {
 		w.Save.after = wait
 	} else {
 		w.Messages = append(w.Messages, wait...)
 	}
-	if g.fetch != nil && g.fetch.Index > g.log.head.Commit { // otherwise a copy was installed after the offer came
+	if g.fetch != nil && g.fetch.Index > g.log.head.Commit { // otherwise a snapshot was installed since the offer
 		w.Fetch = g.fetch
 	}
 	g.fetch = nil
@@ -148,7 +147,7 @@ func (g *Group) newSave(m *raftpb.Message) *Save {
 	return s
 }
 
-// Saved tells that a Save is on disk, and all before it. It returns the messages that may leave now.
+// Saved reports that a Save and all earlier ones are on disk. It returns the messages that may now be sent.
 func (g *Group) Saved(s *Save) (list []Message, err error) {
 	if s.Installed {
 		if err := g.log.ApplySnapshot(s.snapshot); err != nil {
@@ -178,7 +177,7 @@ func (g *Group) Saved(s *Save) (list []Message, err error) {
 	return list, nil
 }
 
-// Done tells that the last Work's entries are applied.
+// Done reports that the last Work's entries are applied.
 func (g *Group) Done() error {
 	for _, m := range g.applying {
 		if list := m.GetEntries(); len(list) > 0 {
@@ -203,8 +202,7 @@ func entries(list []*raftpb.Entry) []Entry {
 	return out
 }
 
-// Step takes in a message of another member, who is known to have sent it. The caller has compared its
-// epoch with that of Config.
+// Step receives a message from an authenticated member. The caller has checked that its epoch is that of Config.
 func (g *Group) Step(from store.Voter, data []byte) error {
 	if g.node == nil {
 		return nil
@@ -225,13 +223,13 @@ func (g *Group) Step(from store.Voter, data []byte) error {
 		}
 		return nil
 	}
-	// The library answers an offer of what this replica has with its commit index. So a leader that missed the answer to a
-	// copy learns that it can send entries again.
+	// The library answers an outdated snapshot offer with its commit index. So a leader that missed the reply to a snapshot
+	// learns that it can send entries again.
 	return g.try(func() error { return g.node.Step(m) })
 }
 
-// check refuses messages that no honest member sends, if the library would panic at them or believe them. Terms are bounded
-// too: a member that made one up could otherwise use up all numbers.
+// check refuses messages that no honest member sends, and that the library would believe or panic at. It also bounds terms, so
+// that a lying member cannot use up all numbers.
 func (g *Group) check(m *raftpb.Message) error {
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %v: %s", ErrBadMessage, m.GetType(), fmt.Sprintf(format, args...))
@@ -266,9 +264,8 @@ func (g *Group) check(m *raftpb.Message) error {
 	return nil
 }
 
-// Install has the log begin behind a copy of another replica's state that is on disk beside the old
-// one. The copy has applied the entry of an index and term. The next Work says whether it counts: not
-// if the log has come further meanwhile.
+// Install hands the log a snapshot that is on disk beside the old state, and ends at index and term. The next Work says whether
+// it is used. It is not if the log has caught up meanwhile.
 func (g *Group) Install(f *Fetch, index, term uint64) error {
 	if g.node == nil || index < f.Index {
 		return nil

@@ -1,5 +1,4 @@
-// Package service is what the fronts of ordered namespaces stand on, such as that for the clients of
-// etcd: the interface between them and the driver of the logs. The commands, reads and errors are those
-// of package mvcc, whose documentation has their semantics. mvcctest.Local is an implementation in one
-// process, without a log. Strangers bounds what those can hold who do not know a front's token.
+// Package service is the interface between the front ends of ordered namespaces, such as the server for etcd's clients, and the
+// driver of the logs. Commands, reads and errors are those of package mvcc, which documents their semantics. mvcctest.Local
+// implements it in one process, without a log. Strangers limits the connections that have not shown a front end's token.
 package service

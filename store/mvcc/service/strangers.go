@@ -13,16 +13,15 @@ const (
 	maxStrangers = 512
 	// strangerTime is how long a stranger may stay.
 	strangerTime = 30 * time.Second
-	// strangerGrace is how long no other stranger takes its place.
+	// strangerGrace is how long a stranger is safe from eviction.
 	strangerGrace = time.Second
 )
 
-// Strangers has the connections of a front whose clients have yet to show its token. They get a small share of all
-// connections and little time, so that whoever does not know the token cannot keep clients out. The zero value is
-// ready, and its methods may be called from any goroutine.
+// Strangers tracks a front end's connections that have not shown its token yet. They get few slots and little time, so that
+// they cannot keep clients out. The zero value is ready, and any goroutine may call it.
 type Strangers struct {
 	mu   sync.Mutex
-	list []*stranger // the one that has been there longest is the first
+	list []*stranger // oldest first
 }
 
 type stranger struct {
@@ -31,12 +30,11 @@ type stranger struct {
 	late  *time.Timer // closes conn
 }
 
-// Add takes in a new connection. If there are too many strangers, it closes the oldest one first, and waits until that had its
-// time of grace. The caller has to call known when the client has shown the token, and when the connection has
-// ended. It may do both.
+// Add registers a new connection. If there are too many strangers, it waits until the oldest has had strangerGrace, and closes
+// it. The caller calls known when the client has shown the token, and when the connection ends. Calling it twice is fine.
 func (s *Strangers) Add(conn net.Conn) (known func()) {
 	if secure, ok := conn.(*tls.Conn); ok {
-		conn = secure.NetConn() // its Close waits for nobody
+		conn = secure.NetConn() // closing this one does not block
 	}
 	for !s.makeRoom() {
 		time.Sleep(strangerGrace / 100)
