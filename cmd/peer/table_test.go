@@ -37,7 +37,7 @@ func TestTablesOfAllKinds(t *testing.T) {
 	if got := strings.Join(strings.Fields(ada.ok("sql", "SHOW TABLES;")), " "); got != "name clicks daily log" {
 		t.Errorf("show tables: %s", got)
 	}
-	ada.run("table", "read", "daily").fails(client.CodeWrongClass, "a query has made it")
+	ada.run("table", "read", "daily").fails(client.CodeWrongClass, "it is a materialised table")
 	ada.run("sql", "from log").fails(client.CodeValueDamaged, "log/head")
 	ada.run("sql", "drop table log").fails(client.CodeBadQuestion, "does not delete")
 	ada.ok("table", "drop", "log")

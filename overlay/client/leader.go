@@ -116,7 +116,7 @@ func ParseToken(text string) (Token, error) {
 	i := strings.LastIndexByte(text, '@')
 	revision, err := strconv.ParseInt(text[i+1:], 10, 64)
 	if i <= 0 || err != nil || revision <= 0 {
-		return Token{}, &Error{Code: CodeUsage, Message: fmt.Sprintf("%.100q is no token of a lock: want NS/NAME@NUMBER", text)}
+		return Token{}, &Error{Code: CodeUsage, Message: fmt.Sprintf("%.100q is not a token of a lock: want NS/NAME@NUMBER", text)}
 	}
 	return Token{Lock: text[:i], Revision: revision}, nil
 }

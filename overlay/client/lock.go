@@ -222,7 +222,7 @@ func (l *Lock) keep() {
 func (l *Lock) lost() time.Time { return l.Until().Add(-l.ttl / 4) }
 
 func (l *Lock) errLost() error {
-	return &Error{Code: CodeTokenLost, Message: fmt.Sprintf("lock %q: it could not be renewed in time, and may pass on", l.name)}
+	return &Error{Code: CodeTokenLost, Message: fmt.Sprintf("lock %q: it could not be renewed in time, and may be lost", l.name)}
 }
 
 // renewed records a renewal. The time to live counts from when the call was sent.

@@ -31,7 +31,7 @@ func (lg *Logs) Serves(ctx context.Context, key string) bool {
 func split(key string) (ns, name string, err error) {
 	ns, name = store.SplitKey(key)
 	if err = mesh.CheckKey(ns, name); err == nil && name == "" {
-		err = &client.Error{Code: client.CodeBadKey, Message: fmt.Sprintf("key %q: it has nothing behind its namespace", key)}
+		err = &client.Error{Code: client.CodeBadKey, Message: fmt.Sprintf("key %q: it has no name after its namespace", key)}
 	}
 	return ns, name, err
 }
@@ -113,7 +113,7 @@ func (lg *Logs) putOptions(ctx context.Context, ns string, o client.PutOptions, 
 func noLevels(level string) error {
 	return &client.Error{
 		Code:    client.CodeWrongClass,
-		Message: fmt.Sprintf("level %q: an ordered namespace goes by a majority of its replicas", level),
+		Message: fmt.Sprintf("level %q: an ordered namespace always uses a majority of its replicas", level),
 		Fix:     "leave the level out, or use a namespace of class eventual",
 	}
 }
@@ -256,7 +256,7 @@ func (lg *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err 
 				ops = append(ops, mvcc.Op{Range: &mvcc.Range{Key: key}})
 				gets[i] = append(gets[i], s.Key)
 			default:
-				return client.TxnResult{}, mesh.Usage("transaction: %q is no step: want put, delete or get", s.Do)
+				return client.TxnResult{}, mesh.Usage("transaction: %q is not a step: want put, delete or get", s.Do)
 			}
 		}
 		if i == 0 {
@@ -307,7 +307,7 @@ func condition(t *mvcc.Txn, key []byte, c client.Condition) error {
 	case c.Version != "":
 		v, err := strconv.ParseInt(c.Version, 10, 64)
 		if err != nil || v < 1 {
-			return mesh.Usage("transaction: %q is no version of an ordered key", c.Version)
+			return mesh.Usage("transaction: %q is not a version of an ordered key", c.Version)
 		}
 		is.Target, is.Number = mvcc.TargetMod, v
 	default:
@@ -332,7 +332,7 @@ func clientError(verb, key string, err error) error {
 		{mvcc.ErrTooLarge, client.CodeValueTooLarge, "split it into several transactions"},
 		{mvcc.ErrTooManyOps, client.CodeUsage, "split it into several transactions"},
 		{mvcc.ErrDuplicateKey, client.CodeUsage, "change each key once"},
-		{mvcc.ErrCompacted, client.CodeLapsed, "begin anew, from the keys that are there"},
+		{mvcc.ErrCompacted, client.CodeLapsed, "start again from the current keys"},
 		{mvcc.ErrFutureRevision, client.CodeUsage, "ask for a version that a call has returned"},
 		{mvcc.ErrTokenLost, client.CodeTokenLost, "stop, or take the lock again: somebody else may hold it now"},
 		{mvcc.ErrGuarded, client.CodeTokenLost, "take the lock, and show its token"},

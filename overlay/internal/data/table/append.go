@@ -95,7 +95,7 @@ func checkAppend(s client.AppendSpec) ([][]byte, error) {
 	case len(s.Events) == 0:
 		return nil, bad(client.CodeUsage, "", "there are no events")
 	case len(s.Sender) > maxSender || !utf8.ValidString(s.Sender):
-		return nil, bad(client.CodeUsage, "", "the name of the sender is to be text of at most %d bytes", maxSender)
+		return nil, bad(client.CodeUsage, "", "the name of the sender must be text of at most %d bytes", maxSender)
 	case s.Sender != "" && s.Number == 0:
 		return nil, bad(client.CodeUsage, "", "a sender numbers its appends from 1 on")
 	case s.Counted && s.Number < uint64(len(s.Events)):

@@ -362,6 +362,6 @@ func (ts *Tables) whyMissing(ctx context.Context, table, key string) error {
 	}
 	return &client.Error{
 		Code: client.CodeValueDamaged, Message: fmt.Sprintf("the events from %d to %d are at none of their replicas", b.First(), b.Last),
-		Fix: fmt.Sprintf("peer table read %s --from %d (goes on behind them)", table, b.Next()),
+		Fix: fmt.Sprintf("peer table read %s --from %d (continues after them)", table, b.Next()),
 	}
 }

@@ -43,7 +43,7 @@ func parseKept(table string, value []byte) (tablefmt.Kept, error) {
 func parseBatchKey(table, key string) (tablefmt.Batch, error) {
 	b, ok := tablefmt.ParseBatchKey(table, key)
 	if !ok {
-		return b, &client.Error{Code: client.CodeValueDamaged, Message: fmt.Sprintf("table %q: %q is no key of a table", table, key), Fix: "peer del " + key}
+		return b, &client.Error{Code: client.CodeValueDamaged, Message: fmt.Sprintf("table %q: %q is not a key of a table", table, key), Fix: "peer del " + key}
 	}
 	return b, nil
 }
@@ -59,7 +59,7 @@ func batchEvents(table string, b tablefmt.Batch, value []byte) ([][]byte, error)
 	}
 	e := client.AsError(badValue(table, b.Key, err))
 	if e.Code == client.CodeValueDamaged {
-		e.Fix = fmt.Sprintf("peer table read %s --from %d (goes on behind these events)", table, b.Next())
+		e.Fix = fmt.Sprintf("peer table read %s --from %d (continues after these events)", table, b.Next())
 	}
 	return nil, e
 }

@@ -129,7 +129,7 @@ func (ts *Tables) explainMissing(ctx context.Context, name string, err error) er
 		return bad
 	case info.Made != nil:
 		return &client.Error{
-			Code: client.CodeWrongClass, Message: fmt.Sprintf("table %q: a query has made it, so it has rows and no events", name),
+			Code: client.CodeWrongClass, Message: fmt.Sprintf("table %q: it is a materialised table, so it has rows and no events", name),
 			Fix: `peer sql 'from "` + strings.NewReplacer(`"`, `""`, `'`, `'\''`).Replace(name) + `"'`,
 		}
 	}

@@ -43,7 +43,7 @@ func (ts *Tables) made(ctx context.Context, name string) (m madeManifest, versio
 	}
 	rec, err := ts.keys.Get(ctx, name+tablefmt.MadeKey)
 	if errors.Is(err, client.ErrNotFound) {
-		return m, "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("table %q: no query has made a table of this name", name), Fix: "peer table ls"}
+		return m, "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("table %q: there is no materialised table of this name", name), Fix: "peer table ls"}
 	}
 	if err != nil {
 		return m, "", fmt.Errorf("table %q: %w", name, err)
@@ -82,7 +82,7 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return t, err
 	}
-	conflict := &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: somebody else has made a version of it meanwhile", t.Name), Fix: "peer table show " + t.Name}
+	conflict := &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: another query has published a new version meanwhile", t.Name), Fix: "peer table show " + t.Name}
 	if version != v.Follows {
 		return t, conflict
 	}

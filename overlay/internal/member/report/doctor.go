@@ -81,7 +81,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 				told++
 			}
 		}
-		speed = append(speed, Fine("speed", "no peer's disk, network or answers are slow beside the others, as %d peers measured", told))
+		speed = append(speed, Fine("speed", "no peer's disk, network or answers are much slower than the others' (measured by %d peers)", told))
 	}
 	checks = append(checks, speed...)
 	suggestLeave(checks, survey, rp.mesh.Ring.Replicas)
@@ -206,7 +206,7 @@ func (rp *Reporter) checkDisk() client.Check {
 	fault := rp.replica.Disk.Fault()
 	switch {
 	case fault != nil && !errors.Is(fault, disk.ErrFull): // free says that
-		return here(Broken("disk", "the log of the system (dmesg) says what is wrong with the disk: repair or replace it. The peer goes on as soon as it can write",
+		return here(Broken("disk", "repair or replace the disk; dmesg shows what is wrong with it. The peer resumes as soon as it can write",
 			"the disk refuses writes: %v", fault), "")
 	case quota.State == client.CheckFail:
 		return quota
@@ -220,7 +220,7 @@ func (rp *Reporter) checkDisk() client.Check {
 		return quota
 	case rp.damagedSince() != "":
 		return here(Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
-			"files on the disk were damaged: the peer has put them aside on %s, in the folder %s, and copied its keys from others", rp.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
+			"files on the disk were damaged: on %s the peer moved them to the folder %s, and copied its keys from other peers", rp.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
 	default:
 		return space
 	}
@@ -241,7 +241,7 @@ func (rp *Reporter) damagedSince() string {
 // checkAgreement says whether this peer and its neighbours see the same ring.
 func checkAgreement(s client.Status) client.Check {
 	if s.Agree < s.Of {
-		return here(Odd("ring", "peer ring (names who disagrees); wait some seconds after peers came or went", "%d of %d neighbours agree on the ring", s.Agree, s.Of), "peer ring")
+		return here(Odd("ring", "peer ring (names who disagrees); wait a few seconds after peers have joined or left", "%d of %d neighbours agree on the ring", s.Agree, s.Of), "peer ring")
 	}
 	return Fine("ring", "%d peers, all %d neighbours agree", s.Peers, s.Of)
 }
@@ -273,11 +273,11 @@ func (rp *Reporter) CheckPass(visits []Visit) client.Check {
 	right, end := rp.access.Right()
 	switch {
 	case differ > 0:
-		return Odd("pass", "wait a minute: they spread by themselves", "%d of %d peers know of other revocations or keys of the ring than this one", differ, len(visits))
+		return Odd("pass", "wait a minute: the peers exchange them by gossip", "%d of %d peers know other revocations or key changes than this peer", differ, len(visits))
 	case !end.IsZero() && end.Sub(standing.At) < passWarns:
-		return Odd("pass", "peer invite (at an inviter), then peer run --join TOKEN in a new home", "it ends at %s", end.Format(time.RFC3339))
+		return Odd("pass", "peer invite (at an inviter), then peer run --join TOKEN in a new home", "this peer's pass expires at %s", end.Format(time.RFC3339))
 	default:
-		return Fine("pass", "role %s, inviter %v; all peers know the same %d revocations and keys of the ring", right.Role, right.Invite, standing.Decrees)
+		return Fine("pass", "role %s, inviter %v; all peers know the same %d revocations and key changes", right.Role, right.Invite, standing.Decrees)
 	}
 }
 
@@ -288,7 +288,7 @@ func CheckLimits[C any](conns []C) client.Check {
 		return Fine("limits", "%d connections; this system does not tell how many files may be open", len(conns))
 	}
 	if files.Cur < filesWarn {
-		return here(Odd("limits", "ulimit -n 4096 (before peer run)", "%d files may be open, %d connections are", files.Cur, len(conns)), "")
+		return here(Odd("limits", "ulimit -n 4096 (before peer run)", "the limit is %d open files, and %d connections are open", files.Cur, len(conns)), "")
 	}
-	return Fine("limits", "%d files may be open, %d connections are", files.Cur, len(conns))
+	return Fine("limits", "the limit is %d open files, and %d connections are open", files.Cur, len(conns))
 }

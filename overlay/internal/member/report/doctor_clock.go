@@ -21,7 +21,7 @@ const (
 // CheckClock compares this machine's clock with those of the peers that have answered. It also lists peers
 // whose clocks are wrong.
 func CheckClock(now time.Time, visits []Visit) client.Check {
-	const fix = "set the clock of this machine (date -u shows it), and keep it by NTP"
+	const fix = "set the clock of this machine (date -u shows it), and synchronise it by NTP"
 	if now.Year() < earliestClock {
 		return here(Broken("clock", fix, "the clock here says %s", now.UTC().Format(time.RFC3339)), "")
 	}
@@ -32,7 +32,7 @@ func CheckClock(now time.Time, visits []Visit) client.Check {
 		}
 	}
 	if len(ahead) == 0 {
-		return Fine("clock", "it says %s; nobody answers to compare with", now.UTC().Format(time.RFC3339))
+		return Fine("clock", "it says %s; no other peer answers, so it cannot be compared", now.UTC().Format(time.RFC3339))
 	}
 	most := mostClocks(ahead)
 	whose := "those of most peers"
@@ -45,12 +45,12 @@ func CheckClock(now time.Time, visits []Visit) client.Check {
 	}
 	switch {
 	case most.Abs() >= clockFails:
-		return here(Broken("clock", fix, "the clock here is %s%s; from %v on peers refuse each other", off, whose, passes.Skew), "")
+		return here(Broken("clock", fix, "the clock here is %s%s; peers refuse each other at a difference of %v", off, whose, passes.Skew), "")
 	case most.Abs() >= clockWarns:
 		return here(Odd("clock", fix, "the clock here is %s%s", off, whose), "")
 	}
 	if odds := oddClocks(visits, most); len(odds) > 0 {
-		return Odd("clock", "set the clocks of those machines (date -u shows them), and keep them by NTP", "clocks of other peers are wrong: %s", strings.Join(odds, ", "))
+		return Odd("clock", "set the clocks of those machines (date -u shows them), and synchronise them by NTP", "clocks of other peers are wrong: %s", strings.Join(odds, ", "))
 	}
 	others := fmt.Sprintf("the clocks of %d other peers", len(ahead))
 	if len(ahead) == 1 {

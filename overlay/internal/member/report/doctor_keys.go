@@ -21,13 +21,13 @@ func checkCopies(s client.Status, h client.Health) client.Check {
 	case silent >= 0:
 		return h.Problems[silent]
 	case s.UnderReplicated > 0:
-		return here(Odd("keys", "peer peers (to see who is missing); copies are made by themselves after 30 s", "%d of %d keys here have too few copies", s.UnderReplicated, s.Keys), "peer peers")
+		return here(Odd("keys", "peer peers (to see who is missing); the ring makes new copies after 30 s", "%d of %d keys here have too few copies", s.UnderReplicated, s.Keys), "peer peers")
 	case h.Lacking > 0:
-		return here(Odd("keys", "peer peers (to see who is missing, and where); copies are made by themselves after 30 s", "%d keys at other peers have too few copies", h.Lacking), "peer peers")
+		return here(Odd("keys", "peer peers (to see who is missing, and where); the ring makes new copies after 30 s", "%d keys at other peers have too few copies", h.Lacking), "peer peers")
 	case slices.ContainsFunc(s.Blockers, func(b client.Blocker) bool { return b.Why != "" }):
-		return here(Odd("keys", "peer status (says why); peer doctor at the peers that it names", "%d deleted keys wait for peers that refuse to settle them", s.Deleted), "peer status")
+		return here(Odd("keys", "peer status (says why); peer doctor at the peers that it names", "%d deleted keys cannot be purged, because some peers refuse", s.Deleted), "peer status")
 	case len(s.Blockers) > 0:
-		return here(Odd("keys", "peer forget "+s.Blockers[0].Peer+" (if it is gone for good)", "%d deleted keys wait for peers that are out of reach", s.Deleted), "peer forget "+s.Blockers[0].Peer)
+		return here(Odd("keys", "peer forget "+s.Blockers[0].Peer+" (if it is gone for good)", "%d deleted keys cannot be purged, because some peers are unreachable", s.Deleted), "peer forget "+s.Blockers[0].Peer)
 	default:
 		return Fine("keys", "%d here, all with their copies", s.Keys)
 	}
@@ -44,7 +44,7 @@ func checkQuota(kept, quota int64, usedUp bool) (check client.Check, short bool)
 		return here(Odd("disk", "give this peer a larger --quota, or delete keys", "%.1f MiB of a quota of %.1f MiB are used; new keys are refused when it is full",
 			float64(kept)/mebibyte, float64(quota)/mebibyte), ""), true
 	default:
-		return here(Broken("disk", "give this peer a larger --quota, or delete keys: their room is back after 10 minutes",
+		return here(Broken("disk", "give this peer a larger --quota, or delete keys, which frees their space after 10 minutes",
 			"%.1f MiB are kept, and the quota is %.1f MiB: new keys are refused", float64(kept)/mebibyte, float64(quota)/mebibyte), ""), true
 	}
 }

@@ -124,9 +124,9 @@ func lossyLink(ends []end) client.Check {
 	for _, e := range ends {
 		sent, lost = sent+e.Sent, lost+e.Lost
 	}
-	c := Odd("link", "look at the cable, the switch port or the radio link of the machine: ip -s link counts errors",
+	c := Odd("link", "check the machine's cable, switch port or radio link: ip -s link counts errors",
 		"the network loses packets: %d of %d had to be sent again in the last 2 minutes (%.1f%%, as %s measured)", lost, sent, 100*float64(lost)/float64(sent), measuredBy(ends))
-	c.Gain = "calls that do not wait until a lost packet is sent again, which takes 200 ms and more if it was the last one"
+	c.Gain = "calls no longer wait for retransmissions, which can take 200 ms or more"
 	c.Cost, c.Undo = "the peer is out of reach while a cable or port is changed", "use the former cable or port"
 	return c
 }
@@ -134,10 +134,10 @@ func lossyLink(ends []end) client.Check {
 // longLink returns the finding about ways that have become longer.
 func longLink(ends []end) client.Check {
 	worst := slices.MaxFunc(ends, func(a, b end) int { return cmp.Compare(a.RTT, b.RTT) })
-	c := Odd("link", "look for what fills the line or leads it another way: ping and traceroute between the machines",
+	c := Odd("link", "look for congestion or a changed route: run ping and traceroute between the machines",
 		"the network has become slow: a round trip takes %v, and took %v at best, as %s measured", round(worst.RTT), round(worst.Best), measuredBy(ends))
-	c.Gain = fmt.Sprintf("calls on these ways end %v earlier", round(worst.RTT-worst.Best))
-	c.Cost, c.Undo = "other traffic has less of the line", "give the other traffic its share again"
+	c.Gain = fmt.Sprintf("calls over these links take %v less", round(worst.RTT-worst.Best))
+	c.Cost, c.Undo = "other traffic gets less bandwidth", "give the other traffic its share again"
 	return c
 }
 

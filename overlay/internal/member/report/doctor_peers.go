@@ -149,15 +149,15 @@ var (
 		"look at the process on its machine: ps shows the state T if it is halted, and kill -CONT PID continues it; otherwise restart it",
 	}
 	cutOff = silence{
-		"the network between this peer and the silent one is cut: other peers do hear from it",
-		"look at firewalls, routes and cables between the two machines; peer ping NAME shows when the way is open again",
+		"the network between this peer and the silent one is cut: other peers still reach it",
+		"look at firewalls, routes and cables between the two machines; peer ping NAME shows when the link works again",
 	}
 	noMachine = silence{
 		"neither the peer nor its machine answers: the machine is down, or its network is cut",
 		"start the machine, or repair its network. If it is gone for good: peer forget NAME",
 	}
 	noReason = silence{
-		"the peer does not answer, and has no TCP port of its own that would tell why", "peer ring (shows the addresses); start the peer, or open its ports to this host",
+		"the peer does not answer, and has no direct TCP address by which to find out why", "peer ring (shows the addresses); start the peer, or open its ports to this host",
 	}
 )
 

@@ -32,12 +32,12 @@ func checkReach(r p2p.Reach, addrs []string) client.Check {
 	case r.State == p2p.ReachPrivate:
 		return here(Odd("reach", forward, "behind a NAT or firewall (%d peers tried): reached by relay, through %d peers, and directly where hole punching works", r.Asked, len(r.Relays)), "")
 	case r.State == p2p.ReachPublic:
-		return Fine("reach", "public: %d peers beyond this network were asked and reached it; it relays for those that cannot be", r.Asked)
+		return Fine("reach", "public: %d peers beyond this network were asked and reached it; it relays for peers that are not reachable", r.Asked)
 	case public > 0:
-		return Fine("reach", "%d public addresses; no peer elsewhere is connected that could tell whether a firewall is in between", public)
+		return Fine("reach", "%d public addresses; no peer outside this network is connected, so a firewall cannot be ruled out", public)
 	case direct > 0:
 		return Fine("reach", "private: %d addresses in a local network, and all connected peers are in it", direct)
 	default:
-		return here(Odd("reach", listen, "loopback alone: peers of this machine only can reach this one"), listen)
+		return here(Odd("reach", listen, "loopback only: peers on other machines cannot reach this one"), listen)
 	}
 }

@@ -95,7 +95,7 @@ func checkPanics(count int) []client.Check {
 		return nil
 	}
 	const fix = "restart the peer, and report the stack that its log has at the level ERROR"
-	return []client.Check{here(Odd("panics", fix, "requests have met a bug of this program since the peer was started: %d of them", count), "")}
+	return []client.Check{here(Odd("panics", fix, "requests that hit a bug in this program since the peer started: %d", count), "")}
 }
 
 // checkHotKey looks for a key that a large part of all calls is about. Its replicas do the work of many.
@@ -104,7 +104,7 @@ func checkHotKey(k times.HotKey) []client.Check {
 		return nil
 	}
 	share := 100 * float64(k.Calls) / float64(k.All)
-	c := Odd("hotkey", "divide the key into several, or have the program keep the value and follow its changes: peer watch KEY",
+	c := Odd("hotkey", "split the key into several, or have the program cache the value and watch it: peer watch KEY",
 		"%.0f%% of the calls here are for one key, %q (%d calls in about 12 minutes)", share, k.Key, k.All)
 	c.About = k.Key
 	c.Gain = fmt.Sprintf("up to %.0f%% fewer calls to the replicas of this key", share)
@@ -136,7 +136,7 @@ func checkMemory(w times.Work, minutes int, used, limit int64) []client.Check {
 // checkLate looks for a process that stands still, or whose work has to wait for processors. late is how long goroutines waited for
 // one, and awake by how much timers were late.
 func checkLate(late, awake times.Summary) []client.Check {
-	const fix = "top (on its machine) shows what takes the processors: move that away, or run fewer tasks at this peer: peer run --workers N"
+	const fix = "top (on its machine) shows what takes the processors: move that elsewhere, or run fewer tasks at this peer: peer run --workers N"
 	var c client.Check
 	still := standsStill(awake.Count, awake.Sum)
 	switch {
@@ -145,7 +145,7 @@ func checkLate(late, awake times.Summary) []client.Check {
 			100*still, awake.Count)
 		c.Gain = fmt.Sprintf("calls that do not wait for this peer while it stands still, %v at a time", round(awake.Quantile(0.5)))
 	case late.Count >= enoughStarts && late.Quantile(0.5) >= lateWarns:
-		c = Odd("load", fix, "there are too few processors: half of the steps of its work wait %v for one, and 1 in 100 waits %v (%d steps measured)",
+		c = Odd("load", fix, "there are too few processors: goroutines wait %v for one at the median, and %v at the 99th percentile (%d samples)",
 			round(late.Quantile(0.5)), round(late.Quantile(0.99)), late.Count)
 		c.Gain = fmt.Sprintf("each step of a call starts %v earlier", round(late.Quantile(0.5)))
 	default:
@@ -170,7 +170,7 @@ func checkGrain(runs, steals times.Summary, minutes int) []client.Check {
 		return nil
 	}
 	c := Odd("tasks", "give each task more work: more lines, files or numbers in one input",
-		"the tasks are too short to share them: half of %d ran for at most %v, and a steal took %v (%d steals in the last %d minutes)",
+		"the tasks are too short to be worth stealing: half of %d ran for at most %v, and a steal took %v (%d steals in the last %d minutes)",
 		runs.Count, max(round(run), shortest), round(steal), steals.Count, minutes)
 	c.Gain = "longer tasks spread over the ring, and short ones run faster where they are"
 	c.Cost, c.Undo = "a task that fails repeats more work", "smaller inputs again"
@@ -215,6 +215,6 @@ func checkRelay(name string, rtt time.Duration, addrs []string) (client.Check, b
 	c := Odd("relay", fmt.Sprintf("let this machine open connections to %s: a firewall there, here or on the way refuses them", addrs[at]),
 		"calls to %s go through a relay, though it has the public address %s; a call takes %v", name, addrs[at], round(rtt))
 	c.About = name
-	c.Gain, c.Cost, c.Undo = "calls and answers that go directly, and bandwidth at the relay", "a port that is open to the outside", "close the port: the relay takes over automatically"
+	c.Gain, c.Cost, c.Undo = "direct calls, and less traffic at the relay", "a port that is open to the outside", "close the port: the relay takes over automatically"
 	return here(c, ""), true
 }

@@ -108,11 +108,11 @@ func checkSpeed(all []pace) (found []client.Check) {
 
 // slowDisk returns the finding about a peer whose writes are synced more slowly than those of the others.
 func slowDisk(name string, own wire.StageTimes, usual time.Duration, others int) client.Check {
-	c := Odd("sync", "iostat -x 1 (on its machine) shows what keeps the disk busy: move that away, or the peer's home to another disk. Until then peer bench choose shows which levels do not wait for this peer, and what they cost",
+	c := Odd("sync", "iostat -x 1 (on its machine) shows what keeps the disk busy: move that elsewhere, or move the peer's home to another disk. Until then peer bench choose shows which levels do not wait for this peer, and what they cost",
 		"its disk is slow: a write takes %v to be synced, and %v at %d other peers (medians of the last %d minutes, %d writes)",
 		round(own.P50), round(usual), others, minutes(own), own.Count)
 	c.Peers = []string{name}
-	c.Gain = fmt.Sprintf("writes that wait for this peer end %v earlier", round(own.P50-usual))
+	c.Gain = fmt.Sprintf("writes that wait for this peer take %v less", round(own.P50-usual))
 	c.Cost, c.Undo = "the peer is away while its home is moved", "stop the peer, and move the home back"
 	return atPeers(c, "")
 }
@@ -153,11 +153,11 @@ func checkAnswers(p pace, all []pace) (client.Check, bool) {
 	slices.Sort(own)
 	slices.Sort(usual)
 	one, other := own[len(own)/2], usual[len(usual)/2]
-	c := Odd("answers", "top (on its machine) shows what takes its processors; peer ping "+p.name+" shows the way to it",
+	c := Odd("answers", "top (on its machine) shows what takes its processors; peer ping "+p.name+" shows the path to it",
 		"its answers are late: they take %v, and those of other peers %v, as %s measured (medians of the last %d minutes, %d calls). Neither its disk nor the network is the cause: it has too little processor time, or too much to do",
 		round(one), round(other), strings.Join(callers[:min(len(callers), 3)], ", "), back, samples)
 	c.Peers = []string{p.name}
-	c.Gain = fmt.Sprintf("calls that wait for this peer end %v earlier", round(one-other))
+	c.Gain = fmt.Sprintf("calls that wait for this peer take %v less", round(one-other))
 	c.Cost, c.Undo = "other work on its machine has to move. If nothing helps, peer leave (there) moves its keys to other peers", "peer run (there) lets it join again"
 	return atPeers(c, ""), true
 }
@@ -187,5 +187,5 @@ func checkReleases(peers []heard, name func(chord.PeerID) string) []client.Check
 	}
 	slices.Sort(all)
 	return []client.Check{Odd("release", "replace the older ones, one peer at a time, each with its home: docs/upgrades.md",
-		"peers run different releases: %s. What the oldest lacks, the ring cannot do", strings.Join(all, "; "))}
+		"peers run different releases: %s. New features may not work until all peers have them", strings.Join(all, "; "))}
 }

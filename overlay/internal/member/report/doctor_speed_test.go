@@ -132,7 +132,7 @@ func TestCheckOwnSpeed(t *testing.T) {
 		{"a tight memory limit", checkMemory(times.Work{All: time.Minute, Collector: 30 * time.Second}, 2, 60<<20, 64<<20), "takes 50% of the processor time (1m0s in the last 2 minutes)"},
 		{"a busy collector with room left", checkMemory(times.Work{All: time.Minute, Collector: 30 * time.Second}, 2, 30<<20, 64<<20), ""},
 		{"no memory limit", checkMemory(times.Work{All: time.Minute, Collector: 30 * time.Second}, 2, 60<<20, math.MaxInt64), ""},
-		{"too few processors", checkLate(took(20*time.Millisecond, 1000), times.Summary{}), "half of the steps of its work wait 20ms"},
+		{"too few processors", checkLate(took(20*time.Millisecond, 1000), times.Summary{}), "goroutines wait 20ms"},
 		{"enough processors", checkLate(took(time.Millisecond, 1000), took(20*time.Millisecond, 1000)), ""},
 		{"a process that is halted now and then", checkLate(took(time.Millisecond, 1000), took(200*time.Millisecond, 1000)), "stands still for 29% of the time"},
 		{"a process that was halted, and has just begun", checkLate(times.Summary{}, took(200*time.Millisecond, 99)), ""},

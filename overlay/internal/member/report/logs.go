@@ -143,11 +143,11 @@ var (
 	}
 	pausedLog = logTrouble{
 		client.CheckFail, "%s cannot be stored at %s, since the disk fails or is full",
-		"the log of the peer says why: free space, or repair the disk. The peer goes on as soon as it can write", true,
+		"the log of the peer says why: free space, or repair the disk. The peer resumes as soon as it can write", true,
 	}
 	copyingLog = logTrouble{
 		client.CheckWarn, "a copy of %s is still being made at %s",
-		"stop no other peer until peer wait returns. If the copy does not end, write less for a while, or give the peer a faster line", false,
+		"stop no other peer until peer wait returns. If the copy does not end, write less for a while, or give the peer a faster connection", false,
 	}
 	laggingLog = logTrouble{
 		client.CheckWarn, "the replica of %s is behind at %s",

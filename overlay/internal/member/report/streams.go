@@ -54,7 +54,7 @@ func (rp *Reporter) lookAtStreams(spaces []ordered.Local) (h holding) {
 				c.State = client.CheckFail
 			}
 		case s.note.Failed > 0:
-			fix := fmt.Sprintf("mend the query or its flags: %s, then peer stream run counts these windows again", stop)
+			fix := fmt.Sprintf("fix the query or its flags: %s, then peer stream run counts these windows again", stop)
 			c = here(Odd(KindStreams, fix, "stream %q has failed windows (%d) and late events (%d); the last cause: %s", s.name, s.note.Failed, s.note.Late, s.note.Cause), stop)
 		default:
 			continue
