@@ -18,9 +18,8 @@ var errNotInvited = &bootstrap.Error{
 	Fix: "peer invite (at an inviter of the ring), then peer run --join TOKEN",
 }
 
-// Admit implements p2p.Gate: it answers a stranger, who shows a token or a pass. A token is
-// redeemed: the answer has a pass. To the owner of a pass it says what is wrong with that, or else
-// which decrees the peer has to know before it can meet others.
+// Admit implements p2p.Gate. A stranger with a token gets a pass. One with a pass learns what is wrong with it, or else gets
+// the key changes that it needs to connect to others.
 func (d *Gate) Admit(id chord.PeerID, request []byte) []byte {
 	a, err := d.admit(id, request)
 	if err != nil {
@@ -52,7 +51,7 @@ func (d *Gate) admit(id chord.PeerID, request []byte) (bootstrap.Admission, erro
 			err = d.announceInviter(a.Pass)
 		}
 		return a, err
-	// Somebody who only asks whether the ring is closed.
+	// A peer that only asks whether the ring is closed.
 	case len(r.Pass) == 0:
 		return bootstrap.Admission{}, errNotInvited
 	}
@@ -64,8 +63,8 @@ func (d *Gate) admit(id chord.PeerID, request []byte) (bootstrap.Admission, erro
 	return bootstrap.Admission{Decrees: d.decreesFor(chain)}, err
 }
 
-// redeem makes a pass for the peer that presents a token. A token for one use is noted as spent on
-// disk first, so that no crash lets a second peer in by it. A guest may give its name.
+// redeem issues a pass to the peer that presents a token. A single-use token is first marked as spent on disk, so that a crash
+// cannot let a second peer in with it. A guest may give its name.
 func (d *Gate) redeem(id chord.PeerID, text, name string) (bootstrap.Admission, error) {
 	token, err := passes.ParseToken(text)
 	if err != nil {
@@ -120,7 +119,7 @@ func (d *Gate) lockedRightOf(t passes.Token, joiner passes.Key, now time.Time) (
 func (d *Gate) admission(t passes.Token, l passes.Link) (bootstrap.Admission, error) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
-	// A revocation may have voided the token while it was noted as spent.
+	// A revocation may have voided the token while spend ran.
 	if _, err := d.lockedRightOf(t, l.Key, d.Now()); err != nil {
 		return bootstrap.Admission{}, bootstrap.PassError("the token", err)
 	}
@@ -144,8 +143,7 @@ func (d *Gate) mayIssue(right passes.Right) error {
 	return nil
 }
 
-// spend notes that a token was redeemed, on disk if there is a home. It is an error if another peer
-// redeemed a token for one use before.
+// spend marks a token as redeemed, on disk if there is a home. It fails if another peer has redeemed a single-use token.
 func (d *Gate) spend(t passes.Token, joiner passes.Key, now time.Time) error {
 	d.spending <- struct{}{}
 	defer func() { <-d.spending }()
@@ -173,8 +171,7 @@ func (d *Gate) IssuePass(l passes.Link) (passes.Chain, error) {
 	return d.Chain.Extend(d.ring.ID, l, d.Sign)
 }
 
-// announceInviter tells the other peers of a new inviter before the inviter has its pass. So they
-// know it when they meet a pass that it signed.
+// announceInviter tells the other peers of a new inviter before that has its pass, so that they recognise the passes it signs.
 func (d *Gate) announceInviter(c passes.Chain) error {
 	decree, err := passes.InviterOf(c)
 	if err != nil {
@@ -185,9 +182,8 @@ func (d *Gate) announceInviter(c passes.Chain) error {
 	return err
 }
 
-// CheckClock implements p2p.ClockGate: it refuses a stranger whose clock differs by more than 10
-// minutes, and says by how much. The ring could not work with it. Nobody can tell which of the two
-// clocks is wrong, so the log of this peer tells of it, too.
+// CheckClock implements p2p.ClockGate. It refuses a stranger whose clock is more than 10 minutes off, and says by how much.
+// Either clock may be the wrong one, so this peer logs the difference too.
 func (d *Gate) CheckClock(id chord.PeerID, ahead time.Duration) []byte {
 	if ahead.Abs() <= passes.Skew {
 		return nil
@@ -198,7 +194,7 @@ func (d *Gate) CheckClock(id chord.PeerID, ahead time.Duration) []byte {
 	}
 	now := time.Now()
 	d.Mu.Lock()
-	if now.Sub(d.clockWarned) > time.Minute { // any stranger can cause this, as often as it likes
+	if now.Sub(d.clockWarned) > time.Minute { // rate-limited, since any stranger can cause it
 		d.clockWarned = now
 		d.log.Warn("a stranger's clock differs from this machine's: one of them is wrong", "peer", p2p.FormatPeerID(id), "ahead", ahead)
 	}

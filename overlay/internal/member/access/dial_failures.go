@@ -11,8 +11,8 @@ import (
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
-// dialFailures logs why the addresses do not answer by which a peer looks for its ring. It logs a
-// reason once for each address, though the peer tries again and again. The zero value is ready.
+// dialFailures logs why addresses do not answer while a peer looks for its ring. It logs each reason once for each address,
+// however often the peer retries. The zero value is ready.
 type dialFailures struct {
 	mu   sync.Mutex
 	seen map[string]string // the last reason by address
@@ -22,8 +22,8 @@ type dialFailures struct {
 	giveUp  context.CancelFunc
 }
 
-// giveUpOn has cancel called once each of the contacts has failed at all its addresses, so that nobody waits for peers that are
-// down. Addresses of QUIC do not count beside those of TCP: they stay silent where a port of TCP refuses the connection.
+// giveUpOn arranges for cancel to be called once all addresses of the contacts have failed, so that nobody waits for peers that
+// are down. It ignores the QUIC addresses of a contact that has TCP ones: QUIC stays silent where TCP refuses at once.
 func (f *dialFailures) giveUpOn(contacts []bootstrap.Contact, cancel context.CancelFunc) {
 	f.awaited, f.giveUp = make(map[string]bool), cancel
 	for _, c := range contacts {
@@ -51,8 +51,8 @@ func (f *dialError) Error() string { return f.why }
 // Unwrap returns the whole error.
 func (f *dialError) Unwrap() error { return f.err }
 
-// note returns err as a dialError, and logs it if the reason is new. It leaves a refusal as it is,
-// and the error of a search that has ended.
+// note wraps err in a dialError, and logs it if the reason is new. It returns refusals and the errors of a cancelled search
+// unchanged.
 func (f *dialFailures) note(ctx context.Context, a *Access, addr string, err error) error {
 	if err == nil || IsRefusal(err) || errors.Is(ctx.Err(), context.Canceled) { // another one answered, or the caller gave up
 		return err

@@ -26,10 +26,8 @@ func WithSearchTimeout(ctx context.Context) (context.Context, context.CancelFunc
 	return context.WithTimeout(ctx, seekTimeout)
 }
 
-// FindRing settles which ring this peer belongs to: the home's, the one that the configuration
-// leads to, or a new one. It sets mesh.Peer.Ring, and makes the Gate of a closed ring. It returns
-// the peers of the ring that are worth a try: those in the configuration, and those that the home
-// remembers.
+// FindRing decides which ring this peer belongs to: the home's, the one that the configuration leads to, or a new one. It sets
+// mesh.Peer.Ring, and makes the Gate of a closed ring. It returns the contacts from the configuration and from the home.
 func (a *Access) FindRing(ctx context.Context) ([]bootstrap.Contact, error) {
 	places, err := bootstrap.ParsePlaces(a.Config.Peers)
 	if err != nil {
@@ -80,9 +78,8 @@ func (a *Access) FindRing(ctx context.Context) ([]bootstrap.Contact, error) {
 	return f.contacts, a.checkName(a.mesh.Ring)
 }
 
-// withoutSelf takes this peer out of the places to join by. It may be there where all peers have
-// the same configuration. If no other place is left, and the peer has to join a ring, that is an
-// error.
+// withoutSelf removes this peer from the places to join, where it appears if all peers share one configuration. It fails if the
+// peer must join a ring and no other place is left.
 func (a *Access) withoutSelf(p bootstrap.Places, joins bool) (bootstrap.Places, error) {
 	rest := mesh.ContactsExcept(p.Contacts, a.mesh.Self.Peer)
 	if len(rest) == len(p.Contacts) {
@@ -129,7 +126,7 @@ func (a *Access) homeRing() (bootstrap.Ring, error) {
 	return a.mesh.Home.Ring()
 }
 
-// createRing makes a new ring, and the home one of it.
+// createRing creates a new ring, and binds the home to it.
 func (a *Access) createRing() error {
 	if a.Config.Open {
 		ring, err := bootstrap.NewRing(a.Config.Ring, passes.Key{}, a.Config.Shards, a.Config.Replicas, a.Config.Successors, time.Now())

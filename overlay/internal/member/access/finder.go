@@ -31,12 +31,11 @@ func NewAsker(key crypto.PrivKey, rng *rand.Rand) Finder {
 	return Finder{access: New(&mesh.Peer{Key: key}, nil, Config{}), rng: rng}
 }
 
-// checkTime bounds what a peer that has a ring asks others before it starts. They may be down as well.
+// checkTime bounds how long a restarting peer waits for others, which may be down too.
 const checkTime = 2 * time.Second
 
-// checkRing is for a peer whose home belongs to a ring. It returns an error if the configuration
-// leads to another ring, or if no peer takes this one's pass. Peers that do not answer soon are no
-// error.
+// checkRing checks a peer whose home belongs to a ring. It fails if the configuration leads to another ring, or if no peer
+// accepts the pass. Silent peers are not an error.
 func (f *Finder) checkRing(ctx context.Context) error {
 	for _, t := range f.places.Tokens {
 		if !isOf(t, f.access.mesh.Ring) {
@@ -120,7 +119,7 @@ func (f *Finder) showPass(ctx context.Context, contacts []bootstrap.Contact) (re
 	return nil, err
 }
 
-// joinRing makes the home one of the open ring to which the contacts belong.
+// joinRing binds the home to the open ring of the contacts.
 func (f *Finder) joinRing(ctx context.Context) error {
 	ring, err := f.askRing(ctx, f.contacts)
 	if err != nil {
@@ -132,8 +131,7 @@ func (f *Finder) joinRing(ctx context.Context) error {
 	return f.enter(ring)
 }
 
-// redeem exchanges the first token that is accepted for a pass, and makes the home one of the
-// token's ring.
+// redeem exchanges the first accepted token for a pass, and binds the home to the token's ring.
 func (f *Finder) redeem(ctx context.Context) error {
 	var errs []error
 	for _, t := range f.places.Tokens {
@@ -149,14 +147,13 @@ func (f *Finder) redeem(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// The inviter may be wrong, or have another idea of the time. Nothing is saved before the
-		// pass has proved valid here.
+		// The inviter may be faulty, or have another time. So nothing is saved until the pass is verified here.
 		d.Chain = a.Pass
 		if err := d.CheckSelf(); err != nil {
 			return err
 		}
 		if f.access.mesh.Home != nil {
-			// An earlier attempt to join may have left the decrees of another ring.
+			// An earlier attempt to join may have left the revocations of another ring.
 			if err := f.access.mesh.Home.DropDecrees(); err != nil {
 				return err
 			}
@@ -175,8 +172,8 @@ func (f *Finder) redeem(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// redeemToken has a token redeemed. A guest gives its name, too, which an inviter of an earlier
-// release refuses: then it asks again without.
+// redeemToken redeems a token. A guest also sends its name. An inviter of an earlier release refuses that, so the guest then
+// retries without it.
 func (f *Finder) redeemToken(ctx context.Context, t passes.Token) (bootstrap.Admission, error) {
 	if err := t.CheckClock(f.access.mesh.Now()); err != nil {
 		return bootstrap.Admission{}, bootstrap.PassError("the token", err)
@@ -200,8 +197,8 @@ func (f *Finder) redeemToken(ctx context.Context, t passes.Token) (bootstrap.Adm
 	return f.present(ctx, t, r)
 }
 
-// present sends a request with token t to the inviter that made it. If other inviters may redeem
-// the token, it asks them at the same time. What the first inviter refuses is refused.
+// present sends a request with token t to the inviter that made it, and to other inviters if they may redeem it. A refusal by
+// its maker is final.
 func (f *Finder) present(ctx context.Context, t passes.Token, r bootstrap.AdmissionRequest) (bootstrap.Admission, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -235,8 +232,8 @@ func (f *Finder) present(ctx context.Context, t passes.Token, r bootstrap.Admiss
 	return a, err
 }
 
-// enter makes the home one of a ring. It saves the contacts first: after a crash in between, a home
-// that belongs to a ring and knows nobody would take itself for the first peer of the ring.
+// enter binds the home to a ring. It saves the contacts first: after a crash in between, a home with a ring and no contacts
+// would take itself for the ring's first peer.
 func (f *Finder) enter(ring bootstrap.Ring) error {
 	f.access.mesh.Ring = ring
 	if f.access.mesh.Home == nil {
@@ -261,8 +258,7 @@ func (f *Finder) askRing(ctx context.Context, contacts []bootstrap.Contact) (boo
 			if err == nil {
 				return bootstrap.ParseRing(text)
 			}
-			// Peers of closed rings do not answer that question. A request for admission tells whether this
-			// is one.
+			// Peers of closed rings do not answer AskRing. A request for admission shows whether this is one.
 			if _, refusal := f.Ask(ctx, addr, []byte(`{"format":1}`)); IsRefusal(refusal) {
 				return bootstrap.Ring{}, refusal
 			}
@@ -286,7 +282,7 @@ func (f *Finder) askIn(ctx context.Context, contacts []bootstrap.Contact, r boot
 			each = append(each, bootstrap.Contact{ID: c.ID, Addrs: []string{a}})
 		}
 	}
-	if f.failures.giveUp != nil { // only a few are asked at a time, and those of QUIC would keep the others waiting
+	if f.failures.giveUp != nil { // few are asked at a time, and silent QUIC addresses would hold up the others
 		tcp := func(c bootstrap.Contact) bool { return isTCP(c.Addrs[0]) }
 		others := slices.DeleteFunc(slices.Clone(each), tcp)
 		each = append(slices.DeleteFunc(each, func(c bootstrap.Contact) bool { return !tcp(c) }), others...)

@@ -28,25 +28,23 @@ type Gate struct {
 	Now  func() time.Time
 	log  *slog.Logger
 
-	// unknownKey is set when a peer showed a pass under a ring key that does not count here. The
-	// ring's key may have been replaced while this peer was away, and Gossip asks for news then.
+	// unknownKey is set when a peer showed a pass under a ring key that is not valid here. The key may have changed while this
+	// peer was away, so Gossip then asks for key changes.
 	unknownKey atomic.Bool
 	// Refusal is why other peers do not let this one in; nil if they do.
 	Refusal atomic.Pointer[bootstrap.Error]
 
-	// Announce tells other peers of decrees that this peer made. It is set before the gate opens.
+	// Announce tells other peers of this peer's own revocations and key changes. It is set before the gate opens.
 	Announce func([]passes.Decree)
-	// CatchUp learns the decrees that a few other peers know. It takes a second at most. Nil: there
-	// are no other peers.
+	// CatchUp fetches revocations from a few other peers, for at most a second. Nil: there are no other peers.
 	CatchUp func()
 
-	// saving and rotating are locks that a caller can stop waiting for. Whoever has put a token in
-	// may save decrees, or replace the ring's key.
+	// saving and rotating are locks that a caller can stop waiting for. The first is held to save decrees, the second to
+	// replace the ring's key.
 	saving, rotating chan struct{}
-	decreesUnsaved   bool // the home lacks some of the decrees that are in force; guarded by saving
+	decreesUnsaved   bool // the home lacks some of decrees; guarded by saving
 
-	// spending is the lock of the next two fields, which is held while they are written to disk. Mu is free
-	// meanwhile, so that the handshakes of other peers go on.
+	// spending locks the next two fields, also while they are written to disk. Mu is free meanwhile, so handshakes continue.
 	spending     chan struct{}
 	spent        *passes.Spent // the tokens for one use that were redeemed here
 	spentUnsaved bool          // the home lacks some of spent
@@ -58,8 +56,8 @@ type Gate struct {
 	digest        [32]byte        // of decrees
 	Chain         passes.Chain    // this peer's pass
 	guests        *bootstrap.Guests
-	guestsChanged chan struct{} // holds a token while the home lacks some of guests
-	clockWarned   time.Time     // when the log last told of a stranger with another time
+	guestsChanged chan struct{} // signalled when guests has unsaved changes
+	clockWarned   time.Time     // when CheckClock last logged a warning
 }
 
 var (
@@ -93,8 +91,8 @@ func (a *Access) openGate(ring bootstrap.Ring) (*Gate, error) {
 	return d, nil
 }
 
-// restorePass makes this peer's pass with the ring's key. A home needs that which was restored from
-// a backup, and has another identity than the one in the backup.
+// restorePass issues this peer's pass with the ring's key. That is needed in a home that was restored from a backup under a new
+// identity.
 func (a *Access) restorePass(d *Gate) (passes.Chain, error) {
 	chain, err := bootstrap.NewPass(d.ring, d.ringKey, a.mesh.Key, a.mesh.Now())
 	if err != nil {

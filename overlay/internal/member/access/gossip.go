@@ -16,11 +16,10 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// There are two ways by which decrees reach all peers. Whoever learns of one pushes it to a few others. And
-// now and then each peer compares everything that it knows with a random one. The first way is fast, and
-// the second leaves nobody out.
+// Revocations and key changes spread in two ways. A peer that learns of one pushes it to a few others, which is fast. And each
+// peer regularly compares its whole set with a random one, which reaches everybody.
 const (
-	// fanout is how many peers a peer tells of new decrees.
+	// fanout is how many peers get each push.
 	fanout = 8
 	// gossipEvery is the mean time between two comparisons.
 	gossipEvery = 10 * time.Second
@@ -28,7 +27,7 @@ const (
 	exchangeTime = 5 * time.Second
 	// reconcileTime is how long a comparison may take, which may need many calls.
 	reconcileTime = time.Minute
-	// recheckEvery is how often the connections are ended whose passes have expired.
+	// recheckEvery is how often connections with expired passes are closed.
 	recheckEvery = time.Minute
 	// catchUpTime bounds how long an inviter asks others before it redeems a token.
 	catchUpTime = time.Second
@@ -36,11 +35,11 @@ const (
 	maxAskedForKeys = 8
 )
 
-// Gossip spreads decrees among the peers of a closed ring: revocations, and keys of the ring.
+// Gossip spreads revocations and key changes among the peers of a closed ring.
 type Gossip struct {
 	access *Access
 	every  time.Duration
-	wake   chan struct{} // holds a token while something waits to be pushed
+	wake   chan struct{} // signalled when pending is not empty
 	// Reachable returns the peers that this one can call: for a member all others, for a guest its
 	// contacts.
 	Reachable func() []chord.PeerID
@@ -50,7 +49,7 @@ type Gossip struct {
 	reconciling bool            // a comparison is under way
 }
 
-// OpenGossip makes the gossip of this peer, and has the Gate tell it of new decrees. That of a guest gets another Reachable.
+// OpenGossip makes this peer's Gossip, and connects the Gate to it. A guest then replaces Reachable.
 func (a *Access) OpenGossip() {
 	every := gossipEvery
 	if a.Config.GossipEvery != 0 {
@@ -60,8 +59,7 @@ func (a *Access) OpenGossip() {
 	a.Gate.Announce, a.Gate.CatchUp = a.Gossip.Spread, a.Gossip.CatchUp
 }
 
-// Spread has new decrees pushed to other peers, and has this peer act on them. Both happen in Run,
-// which starts when the peer is in the ring.
+// Spread queues new revocations and key changes. Run, which starts when the peer is in the ring, enforces and pushes them.
 func (s *Gossip) Spread(fresh []passes.Decree) {
 	if len(fresh) == 0 {
 		return
@@ -76,9 +74,8 @@ func (s *Gossip) Spread(fresh []passes.Decree) {
 	mesh.Signal(s.wake)
 }
 
-// Run ends the connections of peers that were revoked, pushes new decrees, and compares with random
-// peers, until ctx ends. It waits for no answer of another peer, so that a revocation takes effect
-// here at once.
+// Run closes the connections of revoked peers, pushes what is new, and compares with random peers, until ctx ends. It never
+// waits for another peer, so a revocation takes effect here at once.
 func (s *Gossip) Run(ctx context.Context) {
 	rechecked := time.Now()
 	timer := time.NewTimer(0)
@@ -95,7 +92,7 @@ func (s *Gossip) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// The timer: catch up with what this peer missed, and with what the time alone changes.
+		// The timer: fetch what this peer missed, and handle what has expired.
 		s.renewPass(ctx)
 		s.startReconciling(ctx)
 		if time.Since(rechecked) >= min(recheckEvery, 6*s.every) {
@@ -106,7 +103,7 @@ func (s *Gossip) Run(ctx context.Context) {
 	}
 }
 
-// CatchUp learns the decrees of a few peers, as far as they answer within catchUpTime.
+// CatchUp fetches revocations and key changes from a few peers, for at most catchUpTime.
 func (s *Gossip) CatchUp() {
 	if !s.access.mesh.Up.Load() {
 		return
@@ -124,8 +121,8 @@ func (s *Gossip) CatchUp() {
 	wg.Wait()
 }
 
-// Exchange sends decrees to a peer, and asks for a page of its own from a position on. The answer
-// has none if both know the same.
+// Exchange sends a page of revocations and key changes to a peer, and asks for a page of that peer's, starting at index from.
+// The reply is empty if both have the same set.
 func (s *Gossip) Exchange(ctx context.Context, peer chord.PeerID, from int, page []byte) (wire.DecreesReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTime)
 	defer cancel()
@@ -136,7 +133,7 @@ func (s *Gossip) Exchange(ctx context.Context, peer chord.PeerID, from int, page
 // Register adds the calls of other peers that this part serves.
 func (a *Access) Register(add rpc.Add) {
 	if a.Gate == nil {
-		return // an open ring has no decrees
+		return // an open ring has no revocations
 	}
 	add(wire.MethodDecrees, rpc.Spec{Name: "ring.decrees", Role: rpc.RoleRead, MaxBytes: wire.MaxDecreesPage + 4<<10}, a.ServeDecrees)
 }
@@ -153,7 +150,7 @@ func (a *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, er
 	}
 	fresh, err := a.Gate.learnFor(ctx, list, req.Park)
 	a.Gossip.Spread(fresh)
-	if err != nil && len(list) > 0 { // who only asks can do without what this peer could not keep
+	if err != nil && len(list) > 0 { // a caller that sent nothing is not affected by a failed save
 		return nil, err
 	}
 	mine, digest := a.Gate.Decrees()
@@ -164,9 +161,8 @@ func (a *Access) ServeDecrees(ctx context.Context, req *rpc.Request) ([]byte, er
 	return wire.AppendDecreesReply(nil, &out), nil
 }
 
-// renewPass does what follows from a rotation of the ring's key: it repeats the revocations of this
-// peer under the new key, and renews this peer's pass once it is time. The certificate goes on
-// showing the pass of the start, which others renew by the same decrees.
+// renewPass follows a key change: it repeats this peer's revocations under the new key, and renews this peer's pass when that
+// is due.
 func (s *Gossip) renewPass(ctx context.Context) {
 	list, err := s.access.Gate.reissueRevocations()
 	if err == nil && len(list) > 0 {
@@ -198,8 +194,8 @@ func (s *Gossip) push(ctx context.Context) {
 	}
 }
 
-// pushNow sends decrees to a few random peers and waits for their answers. It returns how many
-// peers know the decrees, this one included.
+// pushNow sends a list to a few random peers, and waits for their answers. It returns how many peers have it, including this
+// one.
 func (s *Gossip) pushNow(ctx context.Context, list []passes.Decree) int {
 	peers := s.randomPeers(fanout)
 	answers := make(chan error, len(peers))
@@ -225,7 +221,7 @@ func (s *Gossip) pushNow(ctx context.Context, list []passes.Decree) int {
 	return told
 }
 
-// pages encodes decrees in parts that fit a message.
+// pages encodes a list in parts that each fit into a message.
 func pages(list []passes.Decree) [][]byte {
 	var out [][]byte
 	for len(list) > 0 {
@@ -235,7 +231,7 @@ func pages(list []passes.Decree) [][]byte {
 	return out
 }
 
-// firstPage encodes as many decrees as a message has room for, and returns their number.
+// firstPage encodes as much of a list as fits into a message, and returns the number of items.
 func firstPage(list []passes.Decree) (page []byte, n int) {
 	for n < len(list) {
 		longer := passes.AppendDecrees(page, list[n:n+1])
@@ -276,7 +272,7 @@ func (s *Gossip) startReconciling(ctx context.Context) {
 	})
 }
 
-// reconcile compares the decrees of this peer with those of a random one. Both know the same afterwards.
+// reconcile compares this peer's set with that of a random peer. Both have the same afterwards.
 func (s *Gossip) reconcile(ctx context.Context) {
 	peers := s.randomPeers(1)
 	if p := s.access.Config.GossipWith; p != "" {
@@ -289,10 +285,10 @@ func (s *Gossip) reconcile(ctx context.Context) {
 	}
 }
 
-// pull learns all decrees of a peer, page by page, and then sends it those that it lacks.
+// pull fetches a peer's whole set, and then sends it this peer's if they still differ.
 func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 	var theirs wire.Digest
-	// Take all that the peer knows, page by page. It sends none if both digests are the same.
+	// The peer sends nothing if both digests are equal.
 	for from := 0; ; {
 		reply, err := s.Exchange(ctx, peer, from, nil)
 		if err != nil {
@@ -315,7 +311,7 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 			break
 		}
 	}
-	// Whatever this peer knows beyond that, the other one lacks. It does not say what, so it gets all.
+	// If the digests still differ, the other peer lacks something. It does not say what, so it gets everything.
 	mine, digest := s.access.Gate.Decrees()
 	if wire.Digest(digest) == theirs {
 		return nil
@@ -328,10 +324,9 @@ func (s *Gossip) pull(ctx context.Context, peer chord.PeerID) error {
 	return nil
 }
 
-// fetchRingKeys asks peers for the keys that the ring has had since this peer last heard. It asks
-// as a stranger may, since it cannot connect to peers whose passes are under a key that it does not
-// know. It also learns that it was revoked in this way, since connections that end do not say why.
-// The log and the doctor tell of that.
+// fetchRingKeys asks peers for the key changes that this peer has missed. It asks as a stranger, since it cannot connect to
+// peers whose passes are under an unknown key. This is also how a peer learns that it was revoked, since a closed connection
+// gives no reason. The log and the doctor report that.
 func (s *Gossip) fetchRingKeys(ctx context.Context) {
 	contacts := s.access.mesh.Seen.Contacts(maxAskedForKeys)
 	f := Finder{access: s.access, rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))}

@@ -7,15 +7,13 @@ import (
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
 )
 
-// Learn takes in decrees that others made: revocations, keys of the ring, and links of inviters.
-// Valid ones are in force at once. Learn returns those that were new once they are saved. It also
-// saves what an earlier call could not.
+// Learn applies revocations, key changes and links of inviters. Valid ones take effect at once. Learn returns the new ones when
+// they are saved. It also saves what an earlier call could not.
 func (d *Gate) Learn(ctx context.Context, list []passes.Decree) (fresh []passes.Decree, err error) {
 	return d.learnFor(ctx, list, func() {})
 }
 
-// learnFor is Learn for a handler. It calls wait before it waits for another caller or for the
-// disk, so that the handler can give its worker back.
+// learnFor is Learn for a handler. It calls wait before it blocks, so that the handler can release its worker.
 func (d *Gate) learnFor(ctx context.Context, list []passes.Decree, wait func()) (fresh []passes.Decree, err error) {
 	select {
 	case d.saving <- struct{}{}:
@@ -28,7 +26,7 @@ func (d *Gate) learnFor(ctx context.Context, list []passes.Decree, wait func()) 
 		}
 	}
 	defer func() { <-d.saving }()
-	// In force: the next check of a pass sees the decrees, whether they can be saved or not.
+	// They apply to the next check of a pass, even if they cannot be saved.
 	d.Mu.Lock()
 	before := d.Authority.Root()
 	fresh, err = d.Authority.Learn(list)
@@ -37,7 +35,7 @@ func (d *Gate) learnFor(ctx context.Context, list []passes.Decree, wait func()) 
 	}
 	all, root := d.decrees, d.Authority.Root()
 	d.Mu.Unlock()
-	// On disk: all of them are written, and so are those that an earlier call could not write.
+	// Save the whole set, including what an earlier call could not.
 	again := d.decreesUnsaved
 	d.decreesUnsaved = again || len(fresh) > 0
 	if !d.decreesUnsaved || d.home == nil {
@@ -55,12 +53,10 @@ func (d *Gate) learnFor(ctx context.Context, list []passes.Decree, wait func()) 
 	return fresh, err
 }
 
-// cacheDecrees keeps the list of decrees and its digest for Decrees and Digest, which other peers
-// may ask for at any rate. The caller holds the lock.
+// cacheDecrees caches the results of Decrees and Digest, which other peers may ask for at any rate. The caller holds the lock.
 func (d *Gate) cacheDecrees() { d.decrees, d.digest = d.Authority.Decrees(), d.Authority.Digest() }
 
-// Decrees returns all decrees that this peer knows, and their digest. The caller must not change
-// the list.
+// Decrees returns all known revocations and key changes, and their digest. The caller must not change the list.
 func (d *Gate) Decrees() ([]passes.Decree, [32]byte) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
@@ -74,7 +70,7 @@ func (d *Gate) Digest() [32]byte {
 	return d.digest
 }
 
-// decreesFor returns the decrees that a peer with a pass has to know before it can meet others.
+// decreesFor returns the key changes that a peer with a pass needs to connect to others.
 func (d *Gate) decreesFor(c passes.Chain) []passes.Decree {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
@@ -95,8 +91,8 @@ func (d *Gate) Revoked(key passes.Key) bool {
 	return d.Authority.Revoked(key)
 }
 
-// IsInviter reports whether a key is known as that of an inviter, by the decrees, by this peer's
-// own pass, or by the pass that the peer showed last, if there is one. The caller holds the lock.
+// IsInviter reports whether a key is known to be an inviter's: from gossip, from this peer's own pass, or from shown, the last
+// pass of that peer, if any. The caller holds the lock.
 func (d *Gate) IsInviter(key passes.Key, shown []byte) bool {
 	if d.Authority.IsInviter(key) || d.Chain.Links[0].Key == key {
 		return true

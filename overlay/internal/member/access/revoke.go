@@ -43,9 +43,8 @@ func (a *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error
 	return client.Revoked{ID: p2p.FormatPeerID(id), Told: told, Of: a.mesh.View().Len(), Stranded: a.stranded()}, nil
 }
 
-// Revoke makes the decree that revokes a key, and with it the tokens that were made before. It does
-// not put the decree in force. shown is the pass that the peer with that key showed last, if it
-// did: an inviter cannot revoke an inviter.
+// Revoke signs the revocation of a key, which also voids earlier tokens, but does not apply it. shown is the last pass of the
+// peer with that key, if any. It matters because an inviter cannot revoke an inviter.
 func (d *Gate) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
 	d.Mu.RLock()
 	defer d.Mu.RUnlock()
@@ -73,8 +72,8 @@ func (d *Gate) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
 	return passes.RevokeByInviter(d.ring.ID, own, key, now, d.Sign)
 }
 
-// enforce puts decrees of this peer in force: it ends the connections that they forbid, and tells
-// other peers. It returns how many peers know of them, this one included.
+// enforce applies this peer's revocations: it closes the connections that they forbid, and tells other peers. It returns how
+// many peers know them, including this one.
 func (a *Access) enforce(ctx context.Context, list []passes.Decree) (told int, err error) {
 	fresh, err := a.Gate.Learn(ctx, list)
 	if err != nil {

@@ -46,9 +46,8 @@ func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.R
 	return r, nil
 }
 
-// rotate replaces the ring's key, and returns the decrees by which other peers learn of it. The new
-// key is on disk before any other peer knows of it, so that no crash can leave a ring whose key
-// nobody has.
+// rotate replaces the ring's key, and returns the key change for other peers. The new key is on disk first, so that no crash
+// can leave a ring whose key nobody has.
 func (d *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decree, error) {
 	select {
 	case d.rotating <- struct{}{}:
@@ -76,8 +75,8 @@ func (d *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decr
 		return nil, err
 	}
 	now := d.Now()
-	// The rotation is signed by both keys. The links of the inviters are signed anew, and so is this
-	// peer's own, which no decree may have told of yet.
+	// Both keys sign the rotation. The inviters' links are signed again, including this peer's own, which may never have been
+	// announced.
 	d.Mu.RLock()
 	inviters := d.Authority.Inviters()
 	if c := d.Chain.Links[0].Key; !d.Authority.IsInviter(c) {
@@ -97,9 +96,8 @@ func (d *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decr
 	return fresh, err
 }
 
-// nextKey returns the key that will replace the ring's. It is on disk then. If an earlier rotation
-// failed halfway, its key is in the home still, and nextKey returns that one: other peers may have
-// that rotation in force.
+// nextKey returns the ring's next key, after saving it. If an earlier rotation failed halfway, it returns that rotation's key,
+// which other peers may have accepted.
 func (d *Gate) nextKey(root passes.Key) (crypto.PrivKey, error) {
 	if d.home != nil {
 		// A rotation may have come into force through other peers, though it failed here.
@@ -134,9 +132,8 @@ func (d *Gate) adoptRingKey(root passes.Key) error {
 	return nil
 }
 
-// renewPass goes over to a pass under the ring's newest key. It waits for the middle of the
-// overlap: a peer that does not know the new key yet would refuse the pass, and those that this
-// peer issues.
+// renewPass switches to a pass under the ring's newest key. It waits until halfway through the overlap, since a peer that does
+// not know the new key yet would refuse this pass, and those issued with it.
 func (d *Gate) renewPass() error {
 	now := d.Now()
 	d.Mu.Lock()
@@ -155,9 +152,8 @@ func (d *Gate) renewPass() error {
 	return d.home.SavePass(c)
 }
 
-// reissueRevocations returns the revocations of this peer once more, under the ring's newest key.
-// Whoever rotated the key may not have known them. There are none if this peer is no inviter, or
-// has done so already.
+// reissueRevocations signs this peer's revocations again under the ring's newest key, since the rotating peer may not have
+// known them. It returns none if this peer is not an inviter, or has done so already.
 func (d *Gate) reissueRevocations() ([]passes.Decree, error) {
 	now := d.Now()
 	d.Mu.RLock()

@@ -25,7 +25,7 @@ func (a *Access) CanInvite() bool { return a.IsClosed() && a.Gate.CanInvite() }
 // HasRingKey reports whether this peer has the key of a closed ring.
 func (a *Access) HasRingKey() bool { return a.IsClosed() && a.Gate.HasRingKey() }
 
-// Revoked reports whether a key was put out of a closed ring.
+// Revoked reports whether a key was revoked in a closed ring.
 func (a *Access) Revoked(key passes.Key) bool { return a.IsClosed() && a.Gate.Revoked(key) }
 
 // Guests returns this peer's list of guests. An open ring has none.
@@ -36,11 +36,11 @@ func (a *Access) Guests() []client.Guest {
 	return a.Gate.Guests()
 }
 
-// Standing says whether this peer is welcome in its closed ring.
+// Standing says whether this peer's closed ring accepts it.
 type Standing struct {
-	Invalid error            // why the pass does not hold; nil if it does
+	Invalid error            // why the pass is invalid; nil if it is valid
 	Refusal *bootstrap.Error // why the others do not let this peer in; nil if they do
-	Decrees int              // revocations and keys of the ring that this peer knows
+	Decrees int              // how many revocations and key changes this peer knows
 	At      time.Time        // now, by the clock that passes are judged by
 }
 
@@ -50,14 +50,14 @@ func (a *Access) Standing() Standing {
 	return Standing{Invalid: a.Gate.CheckSelf(), Refusal: a.Gate.Refusal.Load(), Decrees: len(decrees), At: a.Gate.Now()}
 }
 
-// DecreesDiffer asks a peer whether it knows other decrees than this one. It reports false in an open ring, and if
-// the peer does not answer.
+// DecreesDiffer asks a peer whether it has other revocations or key changes than this one. It reports false in an open ring,
+// and if the peer does not answer.
 func (a *Access) DecreesDiffer(ctx context.Context, peer chord.PeerID) bool {
 	if a.Gossip == nil {
 		return false
 	}
 	digest := a.Gate.Digest()
-	// The position is behind all decrees, so the answer has the digest only.
+	// The index is past the end of any set, so the reply has only the digest.
 	reply, err := a.Gossip.Exchange(ctx, peer, 1<<16, nil)
 	return err == nil && reply.Digest != digest
 }

@@ -90,7 +90,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	return client.Diagnosis{Checks: checks}, rp.mesh.OrClosed(ctx.Err())
 }
 
-// order has the names of the checks, causes before what they bring about. What the operator may want as it is comes last.
+// order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
 	"ring", "reach", "pass",
@@ -104,8 +104,8 @@ func sortChecks(checks []client.Check) {
 	})
 }
 
-// place returns where a check stands in the order. A pass that others refuse explains all else. That one ends soon, or that the ring is
-// open, explains nothing.
+// place returns a check's rank in order. A refused pass explains everything else, so it comes first. A pass that expires soon,
+// or an open ring, explains nothing.
 func place(c client.Check) int {
 	if c.Name == "pass" && c.State == client.CheckFail {
 		return -1
@@ -113,8 +113,8 @@ func place(c client.Check) int {
 	return slices.Index(order, c.Name)
 }
 
-// checkOthers returns what is wrong with this peer's speed, and what other peers find wrong with themselves. What several peers
-// say stands there once, with the names of all of them. Where own says it already, the names are added there.
+// checkOthers returns the findings about this peer's speed, and those of other peers about themselves. Equal findings are
+// merged, with the names of all their peers. If own has the finding already, the names are added there.
 func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client.Check) {
 	add := func(name string, c client.Check) {
 		same := func(o client.Check) bool {
@@ -152,7 +152,7 @@ func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []clien
 	return all
 }
 
-// compareSpeed compares the peers of the ring, and the ways between them.
+// compareSpeed compares the peers of the ring, and the links between them.
 func (rp *Reporter) compareSpeed(lines []wire.Link, visits []Visit) []client.Check {
 	all := []pace{{rp.mesh.Self.Peer, rp.mesh.DisplayName(rp.mesh.Self.Peer), rp.ownTimes(steadySamples)}}
 	links := map[chord.PeerID][]wire.Link{rp.mesh.Self.Peer: lines}

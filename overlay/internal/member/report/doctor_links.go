@@ -42,24 +42,24 @@ func isLonger(now, best time.Duration) bool {
 	return best > 0 && now >= slower*best && now-best >= longerWay
 }
 
-// loses reports whether too many packets get lost.
+// loses reports whether a link loses too many packets.
 func loses(l wire.Link) bool {
 	return l.Sent >= enoughPackets && float64(l.Lost) >= lossWarns*float64(l.Sent)
 }
 
-// longer reports whether packets take much longer than a whole call once did. So a peer that is always far away does not count, nor
-// one that answers late although its packets come in time.
+// longer reports whether a link's round trip is much longer than its best call. So neither a peer that is always far counts,
+// nor one whose packets are on time and whose answers are late.
 func longer(l wire.Link) bool { return isLonger(l.RTT, l.Best) }
 
-// end is what one peer measured of the way to another.
+// end is one peer's measurement of its link to another.
 type end struct {
 	by, to chord.PeerID
 	name   string // of the one that measured
 	wire.Link
 }
 
-// checkLinks looks for a bad network between peers. links has what each peer measured. If most ways of one peer are bad, the cause
-// is at that peer; otherwise it is between two.
+// checkLinks looks for bad links. links has each peer's measurements. If most links of one peer are bad, the finding names that
+// peer, and otherwise the pair.
 func checkLinks(links map[chord.PeerID][]wire.Link, name func(chord.PeerID) string) (all []client.Check) {
 	for _, kind := range []struct {
 		bad  func(wire.Link) bool
@@ -103,7 +103,7 @@ func checkLinks(links map[chord.PeerID][]wire.Link, name func(chord.PeerID) stri
 		for key := range groups {
 			keys = append(keys, key)
 		}
-		slices.SortFunc(keys, func(a, b string) int { // the peer or pair with most bad ways first
+		slices.SortFunc(keys, func(a, b string) int { // the peer or pair with most bad links first
 			if d := len(groups[b]) - len(groups[a]); d != 0 {
 				return d
 			}
@@ -118,7 +118,7 @@ func checkLinks(links map[chord.PeerID][]wire.Link, name func(chord.PeerID) stri
 	return all
 }
 
-// lossyLink returns the finding about ways on which packets are lost.
+// lossyLink returns the finding about links that lose packets.
 func lossyLink(ends []end) client.Check {
 	var sent, lost uint64
 	for _, e := range ends {
@@ -131,7 +131,7 @@ func lossyLink(ends []end) client.Check {
 	return c
 }
 
-// longLink returns the finding about ways that have become longer.
+// longLink returns the finding about links that have become slow.
 func longLink(ends []end) client.Check {
 	worst := slices.MaxFunc(ends, func(a, b end) int { return cmp.Compare(a.RTT, b.RTT) })
 	c := Odd("link", "look for congestion or a changed route: run ping and traceroute between the machines",

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// answersSoon is how long a peer may take before this one looks whether its machine is there.
+	// answersSoon is how long a peer may take before this one probes its machine.
 	answersSoon = 500 * time.Millisecond
 	// awayCounts is how long a peer that dropped out of the ring counts as missing. After that the ring has long gone on without it.
 	awayCounts = 24 * time.Hour
@@ -67,7 +67,7 @@ func (rp *Reporter) visitPeers(ctx context.Context) []Visit {
 			knocked := make(chan p2p.Knocked, 1)
 			go func() { knocked <- rp.knockLate(answered, ctx, id) }()
 			v := rp.VisitPeer(ctx, id)
-			if v.Err == nil { // peers of earlier releases know neither question: checkReleases names them
+			if v.Err == nil { // peers of earlier releases know neither call; checkReleases names them
 				stop()
 				var told sync.WaitGroup
 				told.Go(func() {
@@ -91,7 +91,7 @@ func (rp *Reporter) visitPeers(ctx context.Context) []Visit {
 	return append(visits, gone...)
 }
 
-// knockLate knocks at the machine of a peer, unless the peer answers soon.
+// knockLate probes the TCP port of a peer, unless the peer answers within answersSoon.
 func (rp *Reporter) knockLate(answered, ctx context.Context, id chord.PeerID) p2p.Knocked {
 	if !mesh.Sleep(answered, answersSoon) {
 		return p2p.KnockedUnknown

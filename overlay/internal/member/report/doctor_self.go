@@ -30,7 +30,7 @@ const (
 	enoughStarts  = 1000                 // goroutines that started
 	lateWarns     = 5 * time.Millisecond // half of the goroutines wait for a processor for at least this
 	enoughTimers  = 100                  // timers that fired, two a second
-	stillWarns    = 0.15                 // of the time that the process stands still
+	stillWarns    = 0.15                 // share of the time in which the process is paused
 )
 
 // examineSpeed returns what this peer finds wrong with its own speed, and whether it has caught panics.
@@ -155,7 +155,8 @@ func checkLate(late, awake times.Summary) []client.Check {
 	return []client.Check{here(c, "peer run --workers N")}
 }
 
-// standsStill returns for which share of the time a process stood still, if so many timers fired late by sum in all.
+// standsStill returns the share of the time in which a process was paused, given the number of timers and the sum of their
+// delays.
 func standsStill(timers uint64, sum time.Duration) float64 {
 	if timers < enoughTimers {
 		return 0
@@ -163,7 +164,7 @@ func standsStill(timers uint64, sum time.Duration) float64 {
 	return sum.Seconds() / (sum + time.Duration(timers)*mesh.WakeEvery).Seconds()
 }
 
-// checkGrain looks for tasks that take less time than to move them to another peer. minutes is how far back the steals go.
+// checkGrain looks for tasks that take less time than a steal. minutes is how far back the steals go.
 func checkGrain(runs, steals times.Summary, minutes int) []client.Check {
 	run, steal := runs.Quantile(0.5), steals.Quantile(0.5)
 	if runs.Count < enoughTasks || steals.Count < enoughTasks || run >= steal || runs.Sum >= steals.Sum { // a steal may bring many tasks
@@ -177,7 +178,7 @@ func checkGrain(runs, steals times.Summary, minutes int) []client.Check {
 	return []client.Check{c}
 }
 
-// shortest is what round returns of anything that takes time, and no less.
+// shortest is the unit in which round begins.
 const shortest = 10 * time.Microsecond
 
 // round returns a duration with two or three digits.
@@ -200,10 +201,10 @@ func (rp *Reporter) checkRelays() (all []client.Check) {
 			all = append(all, c)
 		}
 	}
-	return all[:min(len(all), 3)] // what blocks one way mostly blocks the others
+	return all[:min(len(all), 3)] // what blocks one link usually blocks the others
 }
 
-// checkRelay judges a relayed way to a peer, which has some addresses.
+// checkRelay judges a relayed connection to a peer with the given addresses.
 func checkRelay(name string, rtt time.Duration, addrs []string) (client.Check, bool) {
 	at := slices.IndexFunc(addrs, func(s string) bool {
 		a, err := multiaddr.NewMultiaddr(s)

@@ -13,13 +13,13 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// A peer counts as slow beside the others, not by fixed times: what is slow in a room is fast around the world.
+// A peer counts as slow in comparison with the others, not by fixed times: what is slow in one room is fast across the world.
 const (
 	enoughSamples = 100                    // of a stage, at a peer
 	steadySamples = 1000                   // with fewer the last two minutes do not count alone
 	slower        = 4                      // times the median of the others
 	worth         = 2 * time.Millisecond   // a smaller difference is not worth a finding
-	fastestDisk   = 100 * time.Microsecond // who syncs faster keeps its keys in memory
+	fastestDisk   = 100 * time.Microsecond // a peer that syncs faster keeps its keys in memory
 )
 
 // pace is what a peer has told of its times.
@@ -38,8 +38,8 @@ func (p pace) median(stage times.Stage, of chord.PeerID) (wire.StageTimes, bool)
 	return p.times[i], true
 }
 
-// waits reports whether the process stands still now and then, or waits for processors for so long that this explains slow syncs.
-// checkLate tells of it at that peer.
+// waits reports whether pauses or waits for a processor explain a peer's slow syncs. That peer reports them itself, in
+// checkLate.
 func (p pace) waits() bool {
 	late, _ := p.median(times.Late, "")
 	awake, _ := p.median(times.Awake, "")
@@ -55,7 +55,7 @@ func minutes(s wire.StageTimes) int {
 	return s.Minutes
 }
 
-// stands returns the median of some times, and whether one time stands out from them.
+// stands returns the median of others, and whether one is an outlier above it.
 func stands(one time.Duration, others []time.Duration) (usual time.Duration, out bool) {
 	if len(others) == 0 {
 		return 0, false
@@ -91,7 +91,8 @@ func checkSpeed(all []pace) (found []client.Check) {
 		}
 		if usual, out := stands(own.P50, others); out {
 			slow[p.id] = true
-			// Far fewer writes than at the others are of other moments, as at a peer that has just begun to keep keys: all disks may have been slow then.
+			// Far fewer samples than the others have may be from another period, in which all disks were slow. That happens at
+			// a peer that has just begun to keep keys.
 			slices.Sort(counts)
 			if own.Count >= steadySamples && 2*own.Count >= counts[len(counts)/2] {
 				found = append(found, slowDisk(p.name, own, usual, len(others)))
@@ -117,8 +118,8 @@ func slowDisk(name string, own wire.StageTimes, usual time.Duration, others int)
 	return atPeers(c, "")
 }
 
-// checkAnswers asks those who called a peer how it answers beside the others that they called. So the distance between peers counts
-// for each caller alone. A long way has all answers late, and a slow peer most.
+// checkAnswers compares, at each caller, a peer's latency with that of the caller's other peers. It ignores latency that
+// distance explains: distance delays even the fastest answers, and overload does not.
 func checkAnswers(p pace, all []pace) (client.Check, bool) {
 	var callers []string
 	var own, usual []time.Duration

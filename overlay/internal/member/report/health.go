@@ -90,7 +90,7 @@ type heard struct {
 	chord.Peer
 	report *wire.PeerReport // nil if there was none
 	rtt    time.Duration    // round trip of a call; 0: no call was answered
-	older  bool             // the peer answers, but is of an earlier release that does not know the question
+	older  bool             // the peer runs an earlier release, which does not know the call
 	err    error
 }
 

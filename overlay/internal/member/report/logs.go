@@ -101,8 +101,8 @@ type olderReplica struct {
 	member store.Voter
 }
 
-// askOlder asks members of earlier releases where their logs end, and notes those that are behind. If this peer is no member of
-// the shard, its configuration may be too old for the question, so the lack of an answer says nothing.
+// askOlder asks members of earlier releases for their last index, and marks those that are behind. If this peer is not a member
+// of the shard, its configuration may be too old to ask, so silence means nothing.
 func (rp *Reporter) askOlder(ctx context.Context, logs map[store.ShardID]*logHealth, older []olderReplica) {
 	ctx, cancel := context.WithTimeout(ctx, olderTime)
 	defer cancel()
