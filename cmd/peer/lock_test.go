@@ -72,7 +72,7 @@ func TestOrderedCommands(t *testing.T) {
 		"txn putt bank/x 1":          "did you mean put?",
 		"txn put bank/x 1 put a/b 2": "only one",
 		"txn put bank/x 1 ttl soon":  "no",
-		"put bank/x 1 --token x":     "no token",
+		"put bank/x 1 --token x":     "not a token",
 		"lock bank/x true":           "after --",
 		"elect bank/x -- true":       "VALUE",
 	} {

@@ -87,7 +87,7 @@ func (a *Access) withoutSelf(p bootstrap.Places, joins bool) (bootstrap.Places, 
 	}
 	if joins && len(rest) == 0 {
 		return p, &bootstrap.Error{
-			Code: bootstrap.CodeBadAddress, Message: fmt.Sprintf("what to join by names this peer itself, %s: a peer joins a ring by another one", a.mesh.ID()),
+			Code: bootstrap.CodeBadAddress, Message: fmt.Sprintf("the address to join names this peer itself, %s: use that of another peer", a.mesh.ID()),
 			Fix: "peer status (at a peer of the ring, for its address), or peer init (here, to make a new ring)",
 		}
 	}

@@ -143,13 +143,13 @@ func (f *Finder) redeem(ctx context.Context) error {
 		if err := f.access.checkName(a.Ring); err != nil {
 			return err
 		}
-		d, err := f.access.newGate(a.Ring)
+		g, err := f.access.newGate(a.Ring)
 		if err != nil {
 			return err
 		}
 		// The inviter may be faulty, or have another time. So nothing is saved until the pass is verified here.
-		d.Chain = a.Pass
-		if err := d.CheckSelf(); err != nil {
+		g.Chain = a.Pass
+		if err := g.CheckSelf(); err != nil {
 			return err
 		}
 		if f.access.mesh.Home != nil {
@@ -158,10 +158,10 @@ func (f *Finder) redeem(ctx context.Context) error {
 				return err
 			}
 		}
-		if _, err := d.Learn(ctx, a.Decrees); err != nil {
+		if _, err := g.Learn(ctx, a.Decrees); err != nil {
 			return err
 		}
-		f.access.Gate = d
+		f.access.Gate = g
 		if f.access.mesh.Home != nil {
 			if err := f.access.mesh.Home.SavePass(a.Pass); err != nil {
 				return err
@@ -301,7 +301,7 @@ func (f *Finder) Ask(ctx context.Context, addr string, request []byte) (bootstra
 	b, err := p2p.AskAdmissionOver(ctx, f.access.Config.Network, f.access.mesh.Key, addr, request)
 	if errors.Is(err, p2p.ErrNoAdmission) {
 		return bootstrap.Admission{}, &bootstrap.Error{
-			Code: bootstrap.CodeWrongRing, Message: addr + " is of no closed ring", Err: err,
+			Code: bootstrap.CodeWrongRing, Message: addr + " does not belong to a closed ring", Err: err,
 			Fix: "peer run --join MULTIADDR, if its ring is an open one",
 		}
 	}

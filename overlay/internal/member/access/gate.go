@@ -67,34 +67,34 @@ var (
 
 // openGate returns the Gate of a closed ring to which the home belongs already.
 func (a *Access) openGate(ring bootstrap.Ring) (*Gate, error) {
-	d, err := a.newGate(ring)
+	g, err := a.newGate(ring)
 	if err != nil {
 		return nil, err
 	}
-	if d.Authority, err = a.mesh.Home.Authority(ring); err != nil {
+	if g.Authority, err = a.mesh.Home.Authority(ring); err != nil {
 		return nil, err
 	}
-	d.cacheDecrees()
-	if d.ringKey, err = a.mesh.Home.RingKey(d.Authority.Root()); err != nil {
+	g.cacheDecrees()
+	if g.ringKey, err = a.mesh.Home.RingKey(g.Authority.Root()); err != nil {
 		return nil, err
 	}
-	if d.Chain, err = a.mesh.Home.Pass(); errors.Is(err, fs.ErrNotExist) && d.ringKey != nil {
-		d.Chain, err = a.restorePass(d)
+	if g.Chain, err = a.mesh.Home.Pass(); errors.Is(err, fs.ErrNotExist) && g.ringKey != nil {
+		g.Chain, err = a.restorePass(g)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if d.spent, err = a.mesh.Home.Spent(); err != nil {
+	if g.spent, err = a.mesh.Home.Spent(); err != nil {
 		return nil, err
 	}
-	d.guests = a.mesh.Home.Guests()
-	return d, nil
+	g.guests = a.mesh.Home.Guests()
+	return g, nil
 }
 
 // restorePass issues this peer's pass with the ring's key. That is needed in a home that was restored from a backup under a new
 // identity.
-func (a *Access) restorePass(d *Gate) (passes.Chain, error) {
-	chain, err := bootstrap.NewPass(d.ring, d.ringKey, a.mesh.Key, a.mesh.Now())
+func (a *Access) restorePass(g *Gate) (passes.Chain, error) {
+	chain, err := bootstrap.NewPass(g.ring, g.ringKey, a.mesh.Key, a.mesh.Now())
 	if err != nil {
 		return passes.Chain{}, err
 	}
@@ -105,7 +105,7 @@ func (a *Access) restorePass(d *Gate) (passes.Chain, error) {
 func (a *Access) newGate(ring bootstrap.Ring) (*Gate, error) {
 	if a.Config.Host != nil {
 		return nil, &bootstrap.Error{
-			Code: bootstrap.CodeNotAvailable, Message: "a closed ring's gate stands in the transports, which a host that is given has made already",
+			Code: bootstrap.CodeNotAvailable, Message: "a closed ring needs its own transports, and the given host has made its transports already",
 			Fix: "leave Config.Host out, or use an open ring",
 		}
 	}
@@ -113,45 +113,45 @@ func (a *Access) newGate(ring bootstrap.Ring) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Gate{
+	g := &Gate{
 		ring: ring, home: a.mesh.Home, Key: key, Sign: a.mesh.Key.Sign, Now: a.mesh.Now, log: a.mesh.Log,
 		Authority: passes.NewAuthority(ring.ID, ring.Key), spent: &passes.Spent{},
 		guests: &bootstrap.Guests{}, guestsChanged: make(chan struct{}, 1),
 		saving: make(chan struct{}, 1), rotating: make(chan struct{}, 1), spending: make(chan struct{}, 1),
 	}
-	d.cacheDecrees()
-	return d, nil
+	g.cacheDecrees()
+	return g, nil
 }
 
 // Pass implements p2p.Gate: it returns what this peer shows to others.
-func (d *Gate) Pass() []byte {
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	return d.Chain.Append(nil)
+func (g *Gate) Pass() []byte {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	return g.Chain.Append(nil)
 }
 
 // Check implements p2p.Gate: it returns the role of a peer that shows a pass, or why it may not
 // connect. Two guests may not connect to each other.
-func (d *Gate) Check(id chord.PeerID, shown []byte) (rpc.Role, error) {
+func (g *Gate) Check(id chord.PeerID, shown []byte) (rpc.Role, error) {
 	if len(shown) == 0 {
 		return rpc.RoleNone, errNotInvited
 	}
-	right, err := d.verify(id, shown)
+	right, err := g.verify(id, shown)
 	if err != nil {
-		d.noteUnknownKey(err)
+		g.noteUnknownKey(err)
 		return rpc.RoleNone, bootstrap.PassError("its pass", err)
 	}
-	if right.Role < passes.Member && d.Role() < passes.Member {
+	if right.Role < passes.Member && g.Role() < passes.Member {
 		return rpc.RoleNone, errTwoGuests
 	}
 	return rpc.Role(right.Role), nil
 }
 
 // errTwoGuests keeps guests apart, since only a member can carry out their calls.
-var errTwoGuests = &bootstrap.Error{Code: bootstrap.CodeRefused, Message: "both are guests, who talk to members alone"}
+var errTwoGuests = &bootstrap.Error{Code: bootstrap.CodeRefused, Message: "both are guests, and guests talk only to members"}
 
 // verify returns the role of the peer with an ID that shows a pass, and whether it may invite.
-func (d *Gate) verify(id chord.PeerID, shown []byte) (passes.Right, error) {
+func (g *Gate) verify(id chord.PeerID, shown []byte) (passes.Right, error) {
 	chain, err := passes.ParseChain(shown)
 	if err != nil {
 		return passes.Right{}, err
@@ -160,48 +160,48 @@ func (d *Gate) verify(id chord.PeerID, shown []byte) (passes.Right, error) {
 	if err != nil {
 		return passes.Right{}, err
 	}
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	return d.Authority.Verify(chain, key, d.Now())
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	return g.Authority.Verify(chain, key, g.Now())
 }
 
 // CheckSelf returns what is wrong with this peer's own pass, if anything is.
-func (d *Gate) CheckSelf() error {
-	if _, err := d.verify(d.Key.PeerID(), d.Pass()); err != nil {
+func (g *Gate) CheckSelf() error {
+	if _, err := g.verify(g.Key.PeerID(), g.Pass()); err != nil {
 		return bootstrap.PassError("this peer's pass", err)
 	}
 	return nil
 }
 
 // Right returns what this peer's own pass allows, and when the pass expires; zero: never.
-func (d *Gate) Right() (right passes.Right, expires time.Time) {
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	return d.Chain.Right(), d.Chain.Expires()
+func (g *Gate) Right() (right passes.Right, expires time.Time) {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	return g.Chain.Right(), g.Chain.Expires()
 }
 
 // Role returns the role in this peer's own pass.
-func (d *Gate) Role() passes.Role {
-	right, _ := d.Right()
+func (g *Gate) Role() passes.Role {
+	right, _ := g.Right()
 	return right.Role
 }
 
 // CanInvite reports whether this peer can make tokens.
-func (d *Gate) CanInvite() bool {
-	right, _ := d.Right()
+func (g *Gate) CanInvite() bool {
+	right, _ := g.Right()
 	return right.Invite
 }
 
 // HasRingKey reports whether this peer has the ring's private key.
-func (d *Gate) HasRingKey() bool {
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	return d.ringKey != nil
+func (g *Gate) HasRingKey() bool {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	return g.ringKey != nil
 }
 
 // Renewed reports whether this peer's own pass is under the newest key of the ring, after a rotation.
-func (d *Gate) Renewed() bool {
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	return d.Chain.Root == d.Authority.Root() && len(d.Authority.Inviters()) > 0
+func (g *Gate) Renewed() bool {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	return g.Chain.Root == g.Authority.Root() && len(g.Authority.Inviters()) > 0
 }

@@ -53,13 +53,13 @@ func newKey(t *testing.T) passes.Key {
 }
 
 // redeem has a peer present a token, and returns the answer.
-func redeem(t *testing.T, d *Gate, key passes.Key, token string) bootstrap.Admission {
+func redeem(t *testing.T, g *Gate, key passes.Key, token string) bootstrap.Admission {
 	t.Helper()
 	request, err := bootstrap.AdmissionRequest{Token: token}.Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := bootstrap.ParseAdmission(d.Admit(key.PeerID(), request))
+	a, err := bootstrap.ParseAdmission(g.Admit(key.PeerID(), request))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,12 +68,12 @@ func redeem(t *testing.T, d *Gate, key passes.Key, token string) bootstrap.Admis
 
 // Handshakes go on while a token is redeemed, which writes to the disk.
 func TestChecksWhileRedeeming(t *testing.T) {
-	d := newRing(t).Gate
-	bob, token := newKey(t), newToken(t, d, client.InviteSpec{Once: true})
-	d.Mu.RLock() // as a check of a pass does
-	defer d.Mu.RUnlock()
+	g := newRing(t).Gate
+	bob, token := newKey(t), newToken(t, g, client.InviteSpec{Once: true})
+	g.Mu.RLock() // as a check of a pass does
+	defer g.Mu.RUnlock()
 	done := make(chan bootstrap.Admission, 1)
-	go func() { done <- redeem(t, d, bob, token) }()
+	go func() { done <- redeem(t, g, bob, token) }()
 	select {
 	case a := <-done:
 		if a.Refusal != nil {
@@ -85,15 +85,15 @@ func TestChecksWhileRedeeming(t *testing.T) {
 }
 
 // newToken returns a token of the inviter whose gate it is.
-func newToken(t *testing.T, d *Gate, spec client.InviteSpec) string {
+func newToken(t *testing.T, g *Gate, spec client.InviteSpec) string {
 	t.Helper()
 	spec.Expires = time.Hour
 	token, err := tokenOf(spec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	token.Expires = d.Now().Add(spec.Expires)
-	if token, err = d.invite(token); err != nil {
+	token.Expires = g.Now().Add(spec.Expires)
+	if token, err = g.invite(token); err != nil {
 		t.Fatal(err)
 	}
 	return token.String()
@@ -102,37 +102,37 @@ func newToken(t *testing.T, d *Gate, spec client.InviteSpec) string {
 // A token for one use gives one peer a pass, which is good until the peer is revoked. With it goes
 // every token that was made before.
 func TestPassOfToken(t *testing.T) {
-	d := newRing(t).Gate
+	g := newRing(t).Gate
 	bob, eve := newKey(t), newKey(t)
-	once, many := newToken(t, d, client.InviteSpec{Once: true}), newToken(t, d, client.InviteSpec{})
-	a := redeem(t, d, bob, once)
+	once, many := newToken(t, g, client.InviteSpec{Once: true}), newToken(t, g, client.InviteSpec{})
+	a := redeem(t, g, bob, once)
 	if a.Refusal != nil {
 		t.Fatal(a.Refusal)
 	}
-	if again := redeem(t, d, bob, once); again.Refusal != nil {
+	if again := redeem(t, g, bob, once); again.Refusal != nil {
 		t.Errorf("the same peer asks again, as after a lost answer: %v", again.Refusal)
 	}
-	if a := redeem(t, d, eve, once); a.Refusal == nil {
+	if a := redeem(t, g, eve, once); a.Refusal == nil {
 		t.Error("a token for one use let two peers in")
 	}
 	shown := a.Pass.Append(nil)
-	if role, err := d.Check(bob.PeerID(), shown); err != nil || role != rpc.RoleMember {
+	if role, err := g.Check(bob.PeerID(), shown); err != nil || role != rpc.RoleMember {
 		t.Errorf("role %v, %v; want member", role, err)
 	}
-	if role, err := d.Check(eve.PeerID(), shown); err == nil {
+	if role, err := g.Check(eve.PeerID(), shown); err == nil {
 		t.Errorf("another peer has role %v by the same pass", role)
 	}
-	decree, err := d.Revoke(bob, shown)
+	decree, err := g.Revoke(bob, shown)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Learn(t.Context(), []passes.Decree{decree}); err != nil {
+	if _, err := g.Learn(t.Context(), []passes.Decree{decree}); err != nil {
 		t.Fatal(err)
 	}
-	if role, err := d.Check(bob.PeerID(), shown); err == nil {
+	if role, err := g.Check(bob.PeerID(), shown); err == nil {
 		t.Errorf("a revoked peer has role %v", role)
 	}
-	if a := redeem(t, d, eve, many); a.Refusal == nil {
+	if a := redeem(t, g, eve, many); a.Refusal == nil {
 		t.Error("a token of before the revocation is good still")
 	}
 }
@@ -140,21 +140,21 @@ func TestPassOfToken(t *testing.T) {
 // A revocation that comes while a token is noted as spent voids the token.
 func TestVoidWhileRedeeming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newRing(t).Gate
-		bob, eve, token := newKey(t), newKey(t), newToken(t, d, client.InviteSpec{})
+		g := newRing(t).Gate
+		bob, eve, token := newKey(t), newKey(t), newToken(t, g, client.InviteSpec{})
 		time.Sleep(time.Second)
-		d.spending <- struct{}{} // as a slow disk does
+		g.spending <- struct{}{} // as a slow disk does
 		answer := make(chan bootstrap.Admission)
-		go func() { answer <- redeem(t, d, bob, token) }()
+		go func() { answer <- redeem(t, g, bob, token) }()
 		synctest.Wait()
-		decree, err := d.Revoke(eve, nil)
+		decree, err := g.Revoke(eve, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := d.Learn(t.Context(), []passes.Decree{decree}); err != nil {
+		if _, err := g.Learn(t.Context(), []passes.Decree{decree}); err != nil {
 			t.Fatal(err)
 		}
-		<-d.spending
+		<-g.spending
 		if a := <-answer; a.Refusal == nil || a.Refusal.Code != bootstrap.CodeTokenVoid {
 			t.Errorf("a void token let a peer in: %v", a.Refusal)
 		}
@@ -163,9 +163,9 @@ func TestVoidWhileRedeeming(t *testing.T) {
 
 // Two guests may not connect to each other: only a member carries out their calls.
 func TestGuestsStayApart(t *testing.T) {
-	d := newRing(t).Gate
+	g := newRing(t).Gate
 	passOf := func(key passes.Key) passes.Chain {
-		a := redeem(t, d, key, newToken(t, d, client.InviteSpec{Role: "read"}))
+		a := redeem(t, g, key, newToken(t, g, client.InviteSpec{Role: "read"}))
 		if a.Refusal != nil {
 			t.Fatal(a.Refusal)
 		}
@@ -173,14 +173,14 @@ func TestGuestsStayApart(t *testing.T) {
 	}
 	one, two := newKey(t), newKey(t)
 	first, second := passOf(one), passOf(two)
-	if role, err := d.Check(one.PeerID(), first.Append(nil)); err != nil || role != rpc.RoleRead {
+	if role, err := g.Check(one.PeerID(), first.Append(nil)); err != nil || role != rpc.RoleRead {
 		t.Errorf("at a member: role %v, %v; want read", role, err)
 	}
-	if list := d.Guests(); len(list) != 2 {
+	if list := g.Guests(); len(list) != 2 {
 		t.Errorf("%d guests are listed, want 2", len(list))
 	}
-	d.Key, d.Chain = two, second // the gate of a guest
-	if role, err := d.Check(one.PeerID(), first.Append(nil)); err == nil {
+	g.Key, g.Chain = two, second // the gate of a guest
+	if role, err := g.Check(one.PeerID(), first.Append(nil)); err == nil {
 		t.Errorf("at another guest: role %v", role)
 	}
 }
@@ -188,9 +188,9 @@ func TestGuestsStayApart(t *testing.T) {
 // A newcomer whose clock is off by an hour is told so with the difference, and one whose clock is
 // off by seconds gets in.
 func TestNewcomersClock(t *testing.T) {
-	d := newRing(t).Gate
+	g := newRing(t).Gate
 	for ahead, want := range map[time.Duration]string{time.Hour: "1h0m0s ahead of", -2 * time.Hour: "2h0m0s behind", 5 * time.Second: ""} {
-		answer := d.CheckClock("a stranger", ahead)
+		answer := g.CheckClock("a stranger", ahead)
 		if want == "" {
 			if answer != nil {
 				t.Errorf("%v ahead: %s", ahead, answer)
@@ -207,30 +207,30 @@ func TestNewcomersClock(t *testing.T) {
 // Whoever asks for decrees costs no more than the answer: the list and its digest are ready. A
 // handler that takes some in keeps its worker until they have to be saved.
 func TestDecreesAreReady(t *testing.T) {
-	d, waits := newRing(t).Gate, 0
+	g, waits := newRing(t).Gate, 0
 	learn := func(list ...passes.Decree) {
 		t.Helper()
-		if _, err := d.learnFor(t.Context(), list, func() { waits++ }); err != nil {
+		if _, err := g.learnFor(t.Context(), list, func() { waits++ }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for i := range 20 {
-		decree, err := d.Revoke(passes.Key{byte(i + 1)}, nil)
+		decree, err := g.Revoke(passes.Key{byte(i + 1)}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		learn(decree)
 		learn(decree) // known
 		learn()
-		list, sum := d.Decrees()
-		if len(list) != i+1 || sum != d.Authority.Digest() || sum != d.Digest() {
-			t.Fatalf("%d decrees of %d are ready, with another digest: %v", len(list), i+1, sum != d.Authority.Digest())
+		list, sum := g.Decrees()
+		if len(list) != i+1 || sum != g.Authority.Digest() || sum != g.Digest() {
+			t.Fatalf("%d decrees of %d are ready, with another digest: %v", len(list), i+1, sum != g.Authority.Digest())
 		}
 	}
 	if waits != 20 {
 		t.Errorf("20 new decrees waited %d times for the disk", waits)
 	}
-	if n := testing.AllocsPerRun(100, func() { d.Decrees(); d.Digest() }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { g.Decrees(); g.Digest() }); n > 0 {
 		t.Errorf("to ask for them takes %v allocations", n)
 	}
 }

@@ -94,24 +94,24 @@ func tokenOf(spec client.InviteSpec) (passes.Token, error) {
 }
 
 // invite adds the link of this inviter to a token, and signs it.
-func (d *Gate) invite(t passes.Token) (passes.Token, error) {
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	if !d.Chain.Right().Invite {
+func (g *Gate) invite(t passes.Token) (passes.Token, error) {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	if !g.Chain.Right().Invite {
 		return passes.Token{}, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "this peer may not invite: it was not made an inviter",
 			Fix: "peer invite (at the peer that made the ring); --inviter there makes a token for a further inviter",
 		}
 	}
-	if t.Right.Invite && d.ringKey == nil {
+	if t.Right.Invite && g.ringKey == nil {
 		return passes.Token{}, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "this peer does not have the ring's key, which makes inviters",
 			Fix: "peer invite --inviter (at the peer that made the ring)",
 		}
 	}
 	// A revocation voids the tokens that were made before it. Known says which one the maker of this token knew last.
-	t.Inviter, t.Known = d.Chain.Links[0], d.Authority.LastRevoked(d.Now())
-	return t.Sign(d.ring.ID, d.Sign)
+	t.Inviter, t.Known = g.Chain.Links[0], g.Authority.LastRevoked(g.Now())
+	return t.Sign(g.ring.ID, g.Sign)
 }
 
 // tokenAddrs returns the first of a host's addresses that are of use to other hosts, in their

@@ -45,31 +45,31 @@ func (a *Access) Revoke(ctx context.Context, peer string) (client.Revoked, error
 
 // Revoke signs the revocation of a key, which also voids earlier tokens, but does not apply it. shown is the last pass of the
 // peer with that key, if any. It matters because an inviter cannot revoke an inviter.
-func (d *Gate) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
+func (g *Gate) Revoke(key passes.Key, shown []byte) (passes.Decree, error) {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
 	// The authority picks the time, so that each revocation is later than those before.
-	now := d.Authority.NextRevocation(d.Now())
-	own := d.Authority.Renew(d.Chain)
+	now := g.Authority.NextRevocation(g.Now())
+	own := g.Authority.Renew(g.Chain)
 	switch {
-	case key == d.Key:
+	case key == g.Key:
 		return passes.Decree{}, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "a peer does not revoke itself", Fix: "peer leave (hands its keys over, and stops)",
 		}
-	case d.ringKey != nil:
-		return passes.RevokeByRing(d.ring.ID, d.Authority.Root(), key, now, d.ringKey.Sign)
+	case g.ringKey != nil:
+		return passes.RevokeByRing(g.ring.ID, g.Authority.Root(), key, now, g.ringKey.Sign)
 	case !own.Right().Invite:
 		return passes.Decree{}, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "this peer may not revoke: it was not made an inviter",
 			Fix: "peer revoke (at an inviter of the ring)",
 		}
-	case d.IsInviter(key, shown):
+	case g.IsInviter(key, shown):
 		return passes.Decree{}, &bootstrap.Error{
-			Code: bootstrap.CodeRefused, Message: "that peer is an inviter, whom the ring's key alone puts out",
+			Code: bootstrap.CodeRefused, Message: "that peer is an inviter, and only the ring's key can revoke an inviter",
 			Fix: "peer revoke (at the peer that made the ring)",
 		}
 	}
-	return passes.RevokeByInviter(d.ring.ID, own, key, now, d.Sign)
+	return passes.RevokeByInviter(g.ring.ID, own, key, now, g.Sign)
 }
 
 // enforce applies this peer's revocations: it closes the connections that they forbid, and tells other peers. It returns how
@@ -106,7 +106,7 @@ func (a *Access) stranded() (shards int) {
 // errOpenRing returns the error of a verb that only closed rings have.
 func (a *Access) errOpenRing(verb string) error {
 	return &client.Error{
-		Code: client.CodeUsage, Message: fmt.Sprintf("%s: ring %q is open: nobody rules it", verb, a.mesh.Ring.Name),
+		Code: client.CodeUsage, Message: fmt.Sprintf("%s: ring %q is open, so it has no key and no passes", verb, a.mesh.Ring.Name),
 		Fix: "peer init (makes a closed ring)",
 	}
 }

@@ -48,25 +48,25 @@ func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.R
 
 // rotate replaces the ring's key, and returns the key change for other peers. The new key is on disk first, so that no crash
 // can leave a ring whose key nobody has.
-func (d *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decree, error) {
+func (g *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decree, error) {
 	select {
-	case d.rotating <- struct{}{}:
-		defer func() { <-d.rotating }()
+	case g.rotating <- struct{}{}:
+		defer func() { <-g.rotating }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if _, err := d.Learn(ctx, nil); err != nil { // an earlier rotation may not be saved yet
+	if _, err := g.Learn(ctx, nil); err != nil { // an earlier rotation may not be saved yet
 		return nil, err
 	}
-	d.Mu.RLock()
-	old, root := d.ringKey, d.Authority.Root()
-	d.Mu.RUnlock()
+	g.Mu.RLock()
+	old, root := g.ringKey, g.Authority.Root()
+	g.Mu.RUnlock()
 	if old == nil {
 		return nil, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "this peer does not have the ring's key", Fix: "peer rotate (at the peer that made the ring)",
 		}
 	}
-	next, err := d.nextKey(root)
+	next, err := g.nextKey(root)
 	if err != nil {
 		return nil, err
 	}
@@ -74,93 +74,93 @@ func (d *Gate) rotate(ctx context.Context, overlap time.Duration) ([]passes.Decr
 	if err != nil {
 		return nil, err
 	}
-	now := d.Now()
+	now := g.Now()
 	// Both keys sign the rotation. The inviters' links are signed again, including this peer's own, which may never have been
 	// announced.
-	d.Mu.RLock()
-	inviters := d.Authority.Inviters()
-	if c := d.Chain.Links[0].Key; !d.Authority.IsInviter(c) {
+	g.Mu.RLock()
+	inviters := g.Authority.Inviters()
+	if c := g.Chain.Links[0].Key; !g.Authority.IsInviter(c) {
 		inviters = append(inviters, c)
 	}
-	list, err := d.Authority.Rotation(key, inviters, now, now.Add(overlap), old.Sign, next.Sign)
-	d.Mu.RUnlock()
+	list, err := g.Authority.Rotation(key, inviters, now, now.Add(overlap), old.Sign, next.Sign)
+	g.Mu.RUnlock()
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := d.Learn(ctx, list)
-	d.Mu.Lock()
-	if d.Authority.Root() == key { // no rotation of another peer came first
-		d.ringKey = next
+	fresh, err := g.Learn(ctx, list)
+	g.Mu.Lock()
+	if g.Authority.Root() == key { // no rotation of another peer came first
+		g.ringKey = next
 	}
-	d.Mu.Unlock()
+	g.Mu.Unlock()
 	return fresh, err
 }
 
 // nextKey returns the ring's next key, after saving it. If an earlier rotation failed halfway, it returns that rotation's key,
 // which other peers may have accepted.
-func (d *Gate) nextKey(root passes.Key) (crypto.PrivKey, error) {
-	if d.home != nil {
+func (g *Gate) nextKey(root passes.Key) (crypto.PrivKey, error) {
+	if g.home != nil {
 		// A rotation may have come into force through other peers, though it failed here.
-		if err := d.adoptRingKey(root); err != nil {
+		if err := g.adoptRingKey(root); err != nil {
 			return nil, err
 		}
-		if next, err := d.home.NextRingKey(); err != nil || next != nil {
+		if next, err := g.home.NextRingKey(); err != nil || next != nil {
 			return next, err
 		}
 	}
 	next, err := bootstrap.NewIdentity(nil)
-	if err != nil || d.home == nil {
+	if err != nil || g.home == nil {
 		return next, err
 	}
-	return next, d.home.SaveNextRingKey(next)
+	return next, g.home.SaveNextRingKey(next)
 }
 
 // adoptRingKey loads the private key of the ring's present public key root, if the home has it.
 // That matters after a rotation of this peer that failed halfway, and came into force through other
 // peers.
-func (d *Gate) adoptRingKey(root passes.Key) error {
-	key, err := d.home.RingKey(root)
+func (g *Gate) adoptRingKey(root passes.Key) error {
+	key, err := g.home.RingKey(root)
 	if err != nil || key == nil {
 		return err
 	}
 	if public, err := bootstrap.KeyOf(key); err != nil || public != root {
 		return err
 	}
-	d.Mu.Lock()
-	d.ringKey = key
-	d.Mu.Unlock()
+	g.Mu.Lock()
+	g.ringKey = key
+	g.Mu.Unlock()
 	return nil
 }
 
 // renewPass switches to a pass under the ring's newest key. It waits until halfway through the overlap, since a peer that does
 // not know the new key yet would refuse this pass, and those issued with it.
-func (d *Gate) renewPass() error {
-	now := d.Now()
-	d.Mu.Lock()
-	issued, until := d.Authority.Rotated()
-	c := d.Authority.Renew(d.Chain)
+func (g *Gate) renewPass() error {
+	now := g.Now()
+	g.Mu.Lock()
+	issued, until := g.Authority.Rotated()
+	c := g.Authority.Renew(g.Chain)
 	// The pass is under the newest key already, or it is too early.
-	if c.Root == d.Chain.Root || now.Before(issued.Add(until.Sub(issued)/2)) {
-		d.Mu.Unlock()
+	if c.Root == g.Chain.Root || now.Before(issued.Add(until.Sub(issued)/2)) {
+		g.Mu.Unlock()
 		return nil
 	}
-	d.Chain = c
-	d.Mu.Unlock()
-	if d.home == nil {
+	g.Chain = c
+	g.Mu.Unlock()
+	if g.home == nil {
 		return nil
 	}
-	return d.home.SavePass(c)
+	return g.home.SavePass(c)
 }
 
 // reissueRevocations signs this peer's revocations again under the ring's newest key, since the rotating peer may not have
 // known them. It returns none if this peer is not an inviter, or has done so already.
-func (d *Gate) reissueRevocations() ([]passes.Decree, error) {
-	now := d.Now()
-	d.Mu.RLock()
-	defer d.Mu.RUnlock()
-	c := d.Authority.Renew(d.Chain)
-	if c.Root != d.Authority.Root() || !c.Right().Invite {
+func (g *Gate) reissueRevocations() ([]passes.Decree, error) {
+	now := g.Now()
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	c := g.Authority.Renew(g.Chain)
+	if c.Root != g.Authority.Root() || !c.Right().Invite {
 		return nil, nil
 	}
-	return d.Authority.Repeat(c, now, d.Sign)
+	return g.Authority.Repeat(c, now, g.Sign)
 }

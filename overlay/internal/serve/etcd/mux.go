@@ -67,42 +67,42 @@ func (m *listenerMux) serve() error {
 			return err
 		}
 		pause = 5 * time.Millisecond
-		g := &clientConn{Conn: conn, known: m.strangers.Add(conn)}
-		m.deciding.Go(func() { m.admit(g) })
+		c := &clientConn{Conn: conn, known: m.strangers.Add(conn)}
+		m.deciding.Go(func() { m.admit(c) })
 	}
 }
 
 // admit finds out which protocol a client speaks, and closes a connection that does not show it in time.
-func (m *listenerMux) admit(g *clientConn) {
+func (m *listenerMux) admit(c *clientConn) {
 	ctx, cancel := context.WithTimeout(m.ctx, patience)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { g.Close() })()
-	var conn net.Conn = g
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	var conn net.Conn = c
 	if m.tls != nil {
-		conn = tls.Server(g, m.tls)
+		conn = tls.Server(c, m.tls)
 	}
 	var err error
-	if g.caller, err = m.guard.Admit(ctx, conn); err != nil {
-		g.Close()
+	if c.caller, err = m.guard.Admit(ctx, conn); err != nil {
+		c.Close()
 		return
 	}
 	to := m.http
 	if secure, ok := conn.(*tls.Conn); ok {
-		if secure.ConnectionState().NegotiatedProtocol == "h2" && !g.http {
+		if secure.ConnectionState().NegotiatedProtocol == "h2" && !c.http {
 			to = m.grpc
 		}
 	} else {
-		g.first = make([]byte, 3)
-		if _, err := io.ReadFull(g.Conn, g.first); err != nil {
-			g.Close()
+		c.first = make([]byte, 3)
+		if _, err := io.ReadFull(c.Conn, c.first); err != nil {
+			c.Close()
 			return
 		}
-		if string(g.first) == "PRI" {
+		if string(c.first) == "PRI" {
 			to = m.grpc
 		}
 	}
-	if g.caller.Trusted {
-		g.known()
+	if c.caller.Trusted {
+		c.known()
 	}
 	to.enter(ctx, conn)
 }
@@ -126,13 +126,13 @@ type clientConn struct {
 }
 
 // Close implements net.Conn.
-func (g *clientConn) Close() error {
-	g.known()
-	return g.Conn.Close()
+func (c *clientConn) Close() error {
+	c.known()
+	return c.Conn.Close()
 }
 
 // RemoteAddr implements net.Conn. The servers hand the address on to each call, which finds its connection by it.
-func (g *clientConn) RemoteAddr() net.Addr { return clientAddr{g.Conn.RemoteAddr(), g} }
+func (c *clientConn) RemoteAddr() net.Addr { return clientAddr{c.Conn.RemoteAddr(), c} }
 
 type clientAddr struct {
 	net.Addr
@@ -142,13 +142,13 @@ type clientAddr struct {
 // Unwrap returns the address as the listener gave it.
 func (a clientAddr) Unwrap() net.Addr { return a.Addr }
 
-func (g *clientConn) Read(b []byte) (int, error) {
-	if len(g.first) > 0 {
-		n := copy(b, g.first)
-		g.first = g.first[n:]
+func (c *clientConn) Read(b []byte) (int, error) {
+	if len(c.first) > 0 {
+		n := copy(b, c.first)
+		c.first = c.first[n:]
 		return n, nil
 	}
-	return g.Conn.Read(b)
+	return c.Conn.Read(b)
 }
 
 // subListener is the net.Listener of one server. Its Accept returns the connections that the mux has routed to it.
@@ -165,28 +165,28 @@ func newSubListener(addr net.Addr) *subListener {
 }
 
 // enter hands a connection to the server. It closes the connection if ctx ends first.
-func (d *subListener) enter(ctx context.Context, conn net.Conn) {
+func (l *subListener) enter(ctx context.Context, conn net.Conn) {
 	select {
-	case d.conns <- conn:
-	case <-d.closed:
+	case l.conns <- conn:
+	case <-l.closed:
 		conn.Close()
 	case <-ctx.Done():
 		conn.Close()
 	}
 }
 
-func (d *subListener) Accept() (net.Conn, error) {
+func (l *subListener) Accept() (net.Conn, error) {
 	select {
-	case conn := <-d.conns:
+	case conn := <-l.conns:
 		return conn, nil
-	case <-d.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-func (d *subListener) Addr() net.Addr { return d.addr }
+func (l *subListener) Addr() net.Addr { return l.addr }
 
-func (d *subListener) Close() error {
-	d.close()
+func (l *subListener) Close() error {
+	l.close()
 	return nil
 }
