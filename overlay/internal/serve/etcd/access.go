@@ -53,10 +53,10 @@ func (s *Server) caught(serve func() error) (err error) {
 	return serve()
 }
 
-// outcome returns the error of a call as etcd's clients have to see it.
+// outcome converts the error of a call for etcd's clients.
 func (s *Server) outcome(ctx context.Context, err error, method string) error {
 	if errors.Is(err, panics.ErrPanic) {
-		return status.Error(codes.Internal, err.Error()) // which etcd's clients do not repeat
+		return status.Error(codes.Internal, err.Error()) // etcd's clients do not retry this code
 	}
 	switch status.Code(err) {
 	case codes.Unimplemented:
@@ -64,8 +64,8 @@ func (s *Server) outcome(ctx context.Context, err error, method string) error {
 			return rpctypes.ErrGRPCNotCapable
 		}
 	case codes.DeadlineExceeded, codes.Canceled:
-		// A time limit of the ring has passed, and not that of the client. With these codes etcd's Go client would repeat
-		// the call, even a write that may have been carried out.
+		// The ring timed out, not the client. With these codes etcd's Go client would retry, even a write that may have taken
+		// effect.
 		if ctx.Err() == nil {
 			s.Log.Debug("call of an etcd client timed out", "method", method, "err", err)
 			return rpctypes.ErrGRPCTimeout
@@ -75,8 +75,7 @@ func (s *Server) outcome(ctx context.Context, err error, method string) error {
 	return err
 }
 
-// admit returns an error unless the connection of a call is trusted, or the call shows Config.Token, or the token that the
-// client got when it logged in.
+// admit returns an error unless the call's connection is trusted, or the call shows Config.Token or the session token.
 func (s *Server) admit(ctx context.Context, method string) error {
 	var from *clientConn // nil for calls that came by the HTTP server, which Server.guarded has checked
 	if p, ok := peer.FromContext(ctx); ok {
@@ -106,27 +105,26 @@ func (s *Server) admit(ctx context.Context, method string) error {
 	return nil
 }
 
-// knows reports whether a client has shown one of these tokens.
+// knows reports whether shown is Config.Token or the session token.
 func (s *Server) knows(shown string) bool {
 	token := strings.TrimPrefix(shown, "Bearer ")
 	return same(token, s.session()) || same(token, s.Token)
 }
 
-// session returns the token that clients get when they log in, and show from then on. All servers with the same Config.Token
-// have the same one, since a client may go on at another server.
+// session returns the token that clients get when they log in. It depends only on Config.Token, so a client can switch servers.
 func (s *Server) session() string {
 	h := hmac.New(sha256.New, []byte(s.Token))
 	h.Write([]byte("session of an etcd client"))
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// same compares in a time that tells nothing about either.
+// same compares two secrets in constant time.
 func same(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return hmac.Equal(x[:], y[:])
 }
 
-// authServer is etcd's service for users and roles. There are none but whoever knows the token.
+// authServer is etcd's Auth service. There are no users or roles: whoever knows the token may do everything.
 type authServer struct {
 	*Server
 	pb.UnimplementedAuthServer

@@ -11,14 +11,14 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// clusterServer is etcd's service for members. What it does not have is refused: peers join and leave by themselves.
+// clusterServer is etcd's Cluster service. It refuses changes of members, since peers join and leave by themselves.
 type clusterServer struct {
 	*Server
 	pb.UnimplementedClusterServer
 }
 
-// MemberList names this server alone, at the address that the client has used. Clients go on with the addresses in the list,
-// and this server does not know which other peers serve etcd's clients.
+// MemberList names only this server, at the address that the client used. Clients switch to the listed addresses, and this
+// server does not know which other peers serve etcd's API.
 func (s clusterServer) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	if r.Linearizable {
 		if _, err := s.current(ctx); err != nil {
@@ -57,7 +57,7 @@ func (s *Server) url(ctx context.Context) string {
 	return scheme + local
 }
 
-// maintenanceServer is etcd's service for its operators. What it does not have is refused: the ring does it by itself.
+// maintenanceServer is etcd's Maintenance service. It refuses the calls for what the ring does by itself.
 type maintenanceServer struct {
 	*Server
 	pb.UnimplementedMaintenanceServer
@@ -77,7 +77,7 @@ func (s maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	}, nil
 }
 
-// Alarm lists no alarms, and has none to lift: a full namespace writes again once there is room.
+// Alarm lists no alarms, and has none to clear: a full namespace takes writes again once there is room.
 func (s maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_ACTIVATE {
 		return nil, rpctypes.ErrGRPCNotCapable

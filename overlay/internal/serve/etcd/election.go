@@ -12,7 +12,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// electionServer is etcd's service for elections: a lock whose holder, the leader, has a value.
+// electionServer is etcd's Election service. An election is a lock whose holder, the leader, has a value.
 type electionServer struct {
 	*Server
 	v3electionpb.UnsafeElectionServer
@@ -42,7 +42,7 @@ func (s electionServer) Campaign(ctx context.Context, r *v3electionpb.CampaignRe
 	}, nil
 }
 
-// proclaim gives the key of a candidate another value, if it is still the key that was created at the revision created.
+// proclaim changes a candidate's value, if its key still has the create revision created.
 func (s *Server) proclaim(ctx context.Context, key []byte, created, lease int64, value []byte) (int64, error) {
 	res, err := s.do(ctx, mvcc.Command{Txn: &mvcc.Txn{
 		If:   []mvcc.Compare{{Key: key, Target: mvcc.TargetCreate, Number: created}},
@@ -93,7 +93,7 @@ func (s electionServer) Leader(ctx context.Context, r *v3electionpb.LeaderReques
 	return &v3electionpb.LeaderResponse{Header: s.header(revision), Kv: keyValue(leader)}, nil
 }
 
-// leader returns the key of the leader, or nil, as of a revision.
+// leader returns the leader's key, or nil, and the revision of the read.
 func (s *Server) leader(ctx context.Context, name []byte) (*mvcc.KV, int64, error) {
 	prefix := append(name[:len(name):len(name)], '/')
 	res, err := s.read(ctx, mvcc.Range{Key: prefix, End: endOf(prefix), Sort: mvcc.SortCreate, Limit: 1}, false)
@@ -119,7 +119,7 @@ func (s electionServer) Observe(r *v3electionpb.LeaderRequest, client grpc.Serve
 		if err != nil {
 			return err
 		}
-		// The next leader's value may be older than that of the one before, who may have changed it meanwhile.
+		// Compare for a difference: a new leader's mod revision may be lower than the previous leader's.
 		if leader != nil && (leader.Mod != told.Mod || !bytes.Equal(leader.Key, told.Key)) {
 			told = *leader
 			if err := client.Send(&v3electionpb.LeaderResponse{Header: s.header(revision), Kv: keyValue(leader)}); err != nil {
@@ -139,8 +139,8 @@ func (s electionServer) Observe(r *v3electionpb.LeaderRequest, client grpc.Serve
 	}
 }
 
-// awaitChange returns when the leader may be another, or have another value: waiters come and go meanwhile. It returns
-// false if changes were missed, and the watch has ended.
+// awaitChange blocks until the leader or its value may have changed, and ignores the waiters' changes. It returns false if the
+// watch has ended because events were missed.
 func (st *stream) awaitChange(leader *mvcc.KV) (bool, error) {
 	for {
 		m, err := st.take()

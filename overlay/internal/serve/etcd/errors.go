@@ -12,7 +12,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// known has etcd's errors for those of the namespace that etcd knows too. Its clients match errors by their text.
+// known maps our errors to etcd's. Its clients match errors by their text.
 var known = []struct{ ours, etcds error }{
 	{mvcc.ErrCompacted, rpctypes.ErrGRPCCompacted},
 	{mvcc.ErrFutureRevision, rpctypes.ErrGRPCFutureRev},
@@ -29,7 +29,7 @@ var known = []struct{ ours, etcds error }{
 	{mvcc.ErrBadTTL, rpctypes.ErrGRPCLeaseTTLTooLarge},
 	{mvcc.ErrCorrupt, rpctypes.ErrGRPCCorrupt},
 	{client.ErrClosed, rpctypes.ErrGRPCStopped},
-	// ErrGRPCNoLeader would end all watches of the client, which go on after ErrGRPCTimeout.
+	// Not ErrGRPCNoLeader, which would end all of the client's watches.
 	{client.ErrQuorum, rpctypes.ErrGRPCTimeout},
 	{&client.Error{Code: client.CodeNoAnswer}, rpctypes.ErrGRPCTimeout},
 	{&client.Error{Code: client.CodeUnknownOutcome}, rpctypes.ErrGRPCTimeout},
@@ -54,8 +54,8 @@ var own = []struct {
 	{&client.Error{Code: client.CodeBadKey}, codes.InvalidArgument},
 }
 
-// reply returns the gRPC status of an error. Unavailable is what clients repeat reads after, and not writes: whether
-// one was carried out may be unknown.
+// reply converts an error to a gRPC status. The default is Unavailable, after which clients retry reads but not writes, whose
+// outcome may be unknown.
 func reply(err error) error {
 	if err == nil {
 		return nil

@@ -14,37 +14,37 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
-// feed tells the changes of the namespace to all watches that are up to date. One goroutine reads them (read), as long as there
-// are watches and for a while longer. All other methods may be called from any goroutine.
+// feed delivers the namespace's events to all watches that are up to date. One goroutine runs read while there are watches, and
+// for a while longer. Any goroutine may call the other methods.
 //
-// The life of a watch: reserve gives it an ID and a place among all watches, then the client is told that it exists, and begin
-// has it told changes. So the client hears of the watch before it hears of a change.
+// A watch starts in three steps: reserve gives it an ID, the client is told of it, and begin starts its events. So the client
+// hears of the watch before any event.
 type feed struct {
 	server *Server
 	ctx    context.Context // of the server
-	run    sync.WaitGroup  // the goroutine that reads; for a short time there may be the next one, too
+	run    sync.WaitGroup  // the reader; an old and a new one may overlap briefly
 
 	mu      sync.Mutex
-	index   index // watches that are up to date; the others are with their streams
+	index   index // watches that are up to date; their streams serve the others
 	streams map[*stream]struct{}
 	watches int                // how many all streams have
-	told    int64              // the watches in the index have been told all up to this revision
+	told    int64              // the watches in the index have all events through this revision
 	id      uint32             // of the namespace, see mvcc.Status
 	reading bool               // a goroutine reads, and told is valid
-	rest    *time.Timer        // ends the reading once there has been no watch for a while
+	rest    *time.Timer        // stops the reader after idle without watches
 	stop    context.CancelFunc // ends the reading
 }
 
 const (
 	// maxWatches bounds the watches of a server, those of waiters for locks included.
 	maxWatches = 200_000
-	// idle is how long a feed without watches goes on, since the next one may come soon.
+	// idle is how long a feed keeps reading without watches, since the next one may come soon.
 	idle = 30 * time.Second
-	// leaderless is how long the namespace may be out of reach before streams end that require a leader.
+	// leaderless is how long the namespace may be unreachable before the streams that require a leader end.
 	leaderless = 5 * time.Second
 )
 
-// change is an event as clients are told it. All watches share it, so nobody may change it.
+// change is an event in etcd's form. All watches share it, so it must not be modified.
 type change struct {
 	plain, withPrev *mvccpb.Event // without and with the version before, which a watch may ask for
 	revision        int64
@@ -70,8 +70,7 @@ func newFeed(ctx context.Context, s *Server) *feed {
 	return &feed{server: s, ctx: ctx, streams: map[*stream]struct{}{}}
 }
 
-// present returns the ID of the namespace and the revision at which the feed is, or would begin. begin needs them if the feed
-// does not read by then. Most calls ask no other peer.
+// present returns the namespace's ID and the feed's revision, for begin. It asks another peer only if the feed is not reading.
 func (f *feed) present(ctx context.Context) (mvcc.Status, error) {
 	f.mu.Lock()
 	reading, status := f.reading, mvcc.Status{ID: f.id, Revision: f.told}
@@ -117,8 +116,7 @@ func (f *feed) reserve(w *watch) error {
 	return nil
 }
 
-// begin has a reserved watch told all from w.next on. A feed that does not run yet begins at now, as present or current
-// have returned it.
+// begin starts a reserved watch at w.next. If the feed is not reading, it starts at now, which comes from present or current.
 func (f *feed) begin(w *watch, now mvcc.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,7 +131,7 @@ func (f *feed) begin(w *watch, now mvcc.Status) {
 	f.place(w)
 }
 
-// place puts a watch where it belongs: into the index, or with its stream if it is behind. The lock is held.
+// place puts a watch into the index, or hands it to its stream if it is behind. The caller holds the lock.
 func (f *feed) place(w *watch) {
 	if w.behind = w.next <= f.told; w.behind {
 		w.stream.fallBehind(w)
@@ -185,10 +183,10 @@ func (f *feed) wait() {
 	f.run.Wait()
 }
 
-// read tells all changes until ctx ends. After an error it goes on where it was.
+// read delivers events until ctx ends. After an error it resumes where it was.
 func (f *feed) read(ctx context.Context) {
-	lost := time.Time{} // since when the namespace does not answer; zero: it does
-	// missed is set after changes were compacted that the feed has not told.
+	lost := time.Time{} // since when the namespace has not answered; zero: it answers
+	// missed is set when undelivered events were compacted.
 	for missed := false; ctx.Err() == nil; {
 		f.mu.Lock()
 		from := f.told + 1
@@ -212,16 +210,16 @@ func (f *feed) read(ctx context.Context) {
 	}
 }
 
-// follow reads from a revision on. If changes are missed, it only finds out where to go on.
+// follow reads from a revision on. If missed is set, it only finds out where to resume.
 func (f *feed) follow(ctx context.Context, from int64, missed bool, fn func(events []mvcc.Event, upTo int64) bool) error {
 	follower, err := f.server.Service.Follow(ctx, f.server.Namespace, from)
 	if err != nil {
 		return err
 	}
 	defer follower.Close()
-	// A follower notices if the namespace begins again while it follows. The status tells whether that happened before.
+	// A follower notices if the namespace is created again while it runs. The status shows whether that happened before.
 	moved, err := f.settle(ctx, missed)
-	if err != nil || moved || !fn(nil, from-1) { // the namespace answers, though it may not change for long
+	if err != nil || moved || !fn(nil, from-1) { // fn learns that the namespace answers, even if nothing changes
 		return err
 	}
 	return each(ctx, follower, fn)
@@ -258,8 +256,7 @@ func pause(ctx context.Context) {
 	}
 }
 
-// tell queues changes at the streams that watch them. A watch whose stream has no room is behind from the first of them on.
-// ctx is that of the reader.
+// tell queues events at the streams that watch them. A watch whose queue is full falls behind. ctx is the reader's.
 func (f *feed) tell(ctx context.Context, events []mvcc.Event, upTo int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -278,8 +275,8 @@ func (f *feed) tell(ctx context.Context, events []mvcc.Event, upTo int64) {
 	f.server.saw(upTo)
 }
 
-// settle reports whether the feed has to go on elsewhere than it was. Where it has missed changes, all watches are behind,
-// and their streams find out which of them have lost any. Where the namespace has begun again, all watches end.
+// settle reports whether the feed must resume at another revision. If it has missed events, all watches fall behind, and their
+// streams find out which have lost any. If the namespace was created again, all watches end.
 func (f *feed) settle(ctx context.Context, missed bool) (moved bool, err error) {
 	status, err := f.server.Service.Status(ctx, f.server.Namespace)
 	if err != nil {

@@ -27,7 +27,7 @@ import (
 // gateway serves the API as JSON over HTTP, by calls to the gRPC server in this process. They go over a connection in memory.
 type gateway struct {
 	http.Handler
-	calls *bufconn.Listener // the server's side, which Serve has it serve
+	calls *bufconn.Listener // the server's end of that connection
 	conn  *grpc.ClientConn
 }
 
@@ -68,8 +68,8 @@ func (s *Server) newGateway(ctx context.Context) (*gateway, error) {
 // remoteAddr is the key of a connection's address in the contexts of its requests.
 type remoteAddr struct{}
 
-// guarded turns away all requests of a refused connection, and notes whose requests show the token. The calls that the gateway
-// makes of requests have another connection, so it adds the token to those of a trusted one.
+// guarded rejects all requests of a refused connection, and notes the connections that show the token. The gateway's calls use
+// another connection, so guarded adds the token to the requests of a trusted one.
 func (s *Server) guarded(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		from := r.Context().Value(remoteAddr{}).(clientAddr).conn
@@ -114,7 +114,7 @@ func (g *gateway) Close() {
 	g.calls.Close()
 }
 
-// withGRPC serves gRPC to clients that have offered HTTP/1.1 too in the TLS handshake, which listenerMux takes for web clients.
+// withGRPC serves gRPC to clients that also offered HTTP/1.1 in the TLS handshake, which the mux routes to the HTTP server.
 func (s *Server) withGRPC(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isGRPC(r) {
@@ -125,8 +125,8 @@ func (s *Server) withGRPC(next http.Handler) http.Handler {
 	})
 }
 
-// named refuses requests to a name that is not this machine's own, where neither TLS nor a token protects the keys: a web
-// page can have its name resolve to 127.0.0.1, and a browser then takes this server for a part of it.
+// named guards against DNS rebinding. Without TLS or a token it refuses any host but localhost or an IP address. Otherwise a
+// web page could resolve its own name to 127.0.0.1, and call this server as its origin.
 func (s *Server) named(next http.Handler) http.Handler {
 	if s.TLS != nil || s.Token != "" {
 		return next
@@ -144,7 +144,7 @@ func (s *Server) named(next http.Handler) http.Handler {
 	})
 }
 
-// health answers as etcd does, for those who watch over servers. Probes send no token, so it needs none, but for the reason.
+// health answers probes as etcd does. It needs no token, but shows the reason for a failure only with one.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	if _, err := s.Service.Status(r.Context(), s.Namespace); err != nil {
 		reason := "the namespace does not answer; send the token to see why"

@@ -15,18 +15,18 @@ type index struct {
 	spans map[span]map[*watch]struct{}
 	size  int // how many watches there are
 
-	// The tree takes long to make, so it is not made for each new span. Those that came later are in fresh, and match looks at
-	// each of them. Spans whose last watch has gone stay in either, without watches.
+	// Building the tree is costly, so new spans wait in fresh, which match scans. A span whose last watch has gone stays until
+	// the next build.
 	tree  []node
 	fresh []node
 	empty int // how many of the nodes in both have no watches
 }
 
-// maxLoose returns how many nodes may be fresh or empty before the tree is made anew: a small part of it, so that neither match
-// nor the making takes long for each watch that comes or goes.
+// maxLoose returns how many nodes may be fresh or empty before the tree is rebuilt. It is a small share of the tree, which
+// keeps both match and the amortised rebuild cheap.
 func (x *index) maxLoose() int { return 64 + len(x.tree)/16 }
 
-// span is the range of keys from one up to another, which it does not have. If it is open, it has all keys from the first on.
+// span is the range of keys [from, to). If it is open, it has no upper end.
 type span struct {
 	from, to string
 	open     bool
@@ -41,9 +41,8 @@ func spanOf(key, end []byte) span {
 
 func (s *span) endsBefore(key string) bool { return !s.open && s.to <= key }
 
-// node is a span in a balanced tree that lies in a slice: the root in the middle, and the subtrees to both sides. The spans are
-// sorted by their first keys. last is the span of the subtree that goes furthest: if it ends before a key, no span of the
-// subtree has the key, and search need not look there.
+// node is a span in a balanced tree that is stored in a slice, sorted by first key, with each root in the middle of its
+// subtree. last is the subtree's span with the highest end. search skips a subtree whose last ends before the key.
 type node struct {
 	span
 	last    span
@@ -161,13 +160,13 @@ func search(tree []node, key string, fn func(*watch)) {
 	search(tree[len(tree)/2+1:], key, fn)
 }
 
-// matches collects what each watch of an index is to be told of some changes.
+// matches holds the events for each watch.
 type matches struct {
 	watches []*watch // in the order in which they were met
 	events  map[*watch][]*change
 }
 
-// matchAll returns the changes that each watch wants, but for those up to the revision above.
+// matchAll returns the events for each watch, skipping revisions up to above.
 func matchAll(x *index, events []mvcc.Event, above int64) matches {
 	m := matches{events: map[*watch][]*change{}}
 	for i := range events {

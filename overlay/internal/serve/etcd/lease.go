@@ -43,7 +43,7 @@ func (s leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) 
 	return &pb.LeaseRevokeResponse{Header: s.header(res.Revision)}, nil
 }
 
-// LeaseKeepAlive answers in turn. A lease that does not exist has 0 seconds, which is no error.
+// LeaseKeepAlive answers requests in order. A missing lease gets a TTL of 0, and no error.
 func (s leaseServer) LeaseKeepAlive(stream grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]) error {
 	ctx := stream.Context()
 	for {

@@ -26,7 +26,7 @@ type listenerMux struct {
 	deciding   sync.WaitGroup
 }
 
-// patience is how long a client may take until it is known which protocol it speaks.
+// patience is how long a client may take to show which protocol it speaks.
 const patience = 10 * time.Second
 
 // newListenerMux wraps a listener. If the guard has TLS, clients must use it.
@@ -37,7 +37,7 @@ func newListenerMux(l net.Listener, guard *port.Guard) *listenerMux {
 		m.tls = config.Clone()
 		m.tls.NextProtos = []string{"h2", "http/1.1"}
 		next := config.GetConfigForClient
-		// Only here it is known which protocols a client offers. Later there is but the one that was chosen.
+		// Only here are the offered protocols visible. Later there is only the chosen one.
 		m.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			hello.Conn.(*clientConn).http = slices.Contains(hello.SupportedProtos, "http/1.1")
 			if next == nil {
@@ -49,7 +49,7 @@ func newListenerMux(l net.Listener, guard *port.Guard) *listenerMux {
 	return m
 }
 
-// serve accepts connections until Close, and returns when all of them are decided.
+// serve accepts connections until Close, and returns when all of them are routed.
 func (m *listenerMux) serve() error {
 	defer m.deciding.Wait()
 	pause := 5 * time.Millisecond
@@ -107,7 +107,7 @@ func (m *listenerMux) admit(c *clientConn) {
 	to.enter(ctx, conn)
 }
 
-// Close closes the listener, and the connections that are not decided.
+// Close closes the listener, and the connections that are not routed yet.
 func (m *listenerMux) Close() error {
 	m.stop()
 	err := m.Listener.Close()
@@ -116,13 +116,13 @@ func (m *listenerMux) Close() error {
 	return err
 }
 
-// clientConn is a connection whose first bytes have been looked at.
+// clientConn is a connection whose first bytes the mux has read.
 type clientConn struct {
 	net.Conn
 	caller port.Caller // set before a server gets the connection
 	first  []byte
 	http   bool   // the client also offers HTTP/1.1 in the TLS handshake
-	known  func() // tells listenerMux.strangers that the client is none, or has gone
+	known  func() // removes the connection from listenerMux.strangers
 }
 
 // Close implements net.Conn.

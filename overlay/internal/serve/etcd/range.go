@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxResponse bounds the keys of one response, in bytes. Whoever wants more reads in pages, or a stream.
+	// maxResponse bounds the keys of one response, in bytes. A client that wants more uses a limit, or a stream.
 	maxResponse = 256 << 20
 	// keyOverhead is how many bytes a key adds to a response beside itself and its value, at most: its revisions, its lease, and
 	// the lengths.
@@ -63,7 +63,7 @@ func (s *Server) read(ctx context.Context, r mvcc.Range, serializable bool) (mvc
 		} else {
 			res, err = s.readOn(ctx, r, res, serializable)
 		}
-		// Without a revision in the request, a compaction between two pages is no fault of the client: begin again.
+		// The client named no revision, so a compaction between two pages is not its fault: start over.
 		if !errors.Is(err, mvcc.ErrCompacted) || r.Revision != 0 {
 			return res, reply(err)
 		}
@@ -101,8 +101,7 @@ func (s *Server) readOn(ctx context.Context, r mvcc.Range, res mvcc.RangeResult,
 	}
 }
 
-// page reads a page after the first one. Where a replica has not come as far as the one that served the first, it asks
-// for the newest state.
+// page reads a later page. If a serializable read hits a replica that lacks the revision, it retries linearizably.
 func (s *Server) page(ctx context.Context, r mvcc.Range, serializable bool) (mvcc.RangeResult, error) {
 	res, err := s.Service.Range(ctx, s.Namespace, r, serializable)
 	if serializable && errors.Is(err, mvcc.ErrFutureRevision) {
@@ -114,13 +113,13 @@ func (s *Server) page(ctx context.Context, r mvcc.Range, serializable bool) (mvc
 	return res, err
 }
 
-// after returns the first key behind a page.
+// after returns the first possible key after a page.
 func after(kvs []mvcc.KV) []byte {
 	last := kvs[len(kvs)-1].Key
 	return append(last[:len(last):len(last)], 0)
 }
 
-// readSorted reads all keys of a range and sorts them here: an order other than that of the keys has no pages.
+// readSorted reads a whole range and sorts it here, since only key order has pages.
 func (s *Server) readSorted(ctx context.Context, r mvcc.Range, serializable bool) (mvcc.RangeResult, error) {
 	byKey := r
 	byKey.Sort, byKey.Descend, byKey.Limit = mvcc.SortKey, false, 0

@@ -40,7 +40,7 @@ func checkDelete(r *pb.DeleteRangeRequest) error {
 	return nil
 }
 
-// checkTxn lets each nested transaction have as many operations as those above it leave. Nesting ends with them.
+// checkTxn validates a transaction. A nested one may have as many operations as its parents leave, which also bounds the depth.
 func checkTxn(r *pb.TxnRequest, operations int) error {
 	operations -= max(len(r.GetCompare()), len(r.GetSuccess()), len(r.GetFailure()))
 	if operations < 0 {

@@ -41,14 +41,14 @@ func eventOf(deleted bool, kv *mvcc.KV) *mvccpb.Event {
 	return &mvccpb.Event{Kv: keyValue(kv)}
 }
 
-// answers translates the responses of a transaction. In etcd each has a header with the revision at that point: the one before
-// the transaction, and from its first change on the next one.
+// answers translates the responses of a transaction. As in etcd, each header has the revision before the transaction, or the
+// next one from its first change on.
 type answers struct {
 	before int64 // the revision before the transaction
-	wrote  bool  // a response that was translated already has changed something
+	wrote  bool  // an earlier response has changed a key
 }
 
-// newAnswers takes the revision after the transaction, from which that before it follows.
+// newAnswers derives the revision before a transaction from the one after it.
 func newAnswers(revision int64, responses []mvcc.Response, requests []*pb.RequestOp) *answers {
 	if changes(responses, requests) {
 		revision--

@@ -47,7 +47,7 @@ type Config struct {
 	Log    *slog.Logger     // nil: none
 	Panics *panics.Reporter // nil: they are not caught
 
-	notices time.Duration // how often quiet watches are told their progress; 0: noticeEvery
+	notices time.Duration // the interval of progress notifications; 0: noticeEvery
 }
 
 // Server serves one namespace on one listener. Its methods may be called from any goroutine.
@@ -123,7 +123,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	return s, nil
 }
 
-// run has serve run until Close, and logs why it has ended if that was sooner.
+// run runs serve in the background, and logs an error if it ends before Close.
 func (s *Server) run(what string, serve func() error) {
 	s.running.Go(func() {
 		err := serve()
@@ -169,7 +169,7 @@ func (s *Server) Close() error {
 // Done returns a channel that is closed when the server begins to end.
 func (s *Server) Done() <-chan struct{} { return s.feed.ctx.Done() }
 
-// identify makes an ID of names. etcd takes 0 for none.
+// identify hashes names to an ID. It is never 0, which etcd takes for none.
 func identify(names ...string) uint64 {
 	h := sha256.New()
 	for _, name := range names {
@@ -183,7 +183,7 @@ func (s *Server) header(revision int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: s.cluster, MemberId: s.member, Revision: revision, RaftTerm: s.Term()}
 }
 
-// saw remembers a revision that a client has been told.
+// saw records a revision that a client has seen.
 func (s *Server) saw(revision int64) {
 	for {
 		old := s.revision.Load()
@@ -193,8 +193,8 @@ func (s *Server) saw(revision int64) {
 	}
 }
 
-// recent returns a revision that is no older than any that a client of this server was told, without asking other
-// peers but for the first time.
+// recent returns a revision at least as new as any that this server's clients have seen. It asks another peer only the first
+// time.
 func (s *Server) recent(ctx context.Context) (int64, error) {
 	if revision := s.revision.Load(); revision > 0 {
 		return revision, nil

@@ -11,40 +11,40 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// watch is a watch of a stream. At any time it is in one of these states:
+// watch is one watch of a stream. It is in one of these states:
 //
-//	reserved   has an ID, and is told nothing yet (behind is set)
-//	up to date in the index of the feed, which tells it changes
-//	behind     in the hands of its stream, which reads for it what it has missed
-//	gone       ended; what is still queued for it may be sent
+//	reserved    it has an ID, and gets no events yet (behind is set)
+//	up to date  it is in the feed's index
+//	behind      its stream reads the events that it has missed
+//	gone        it has ended; events that are queued may still be sent
 type watch struct {
 	stream   *stream
 	id       int64
 	key, end []byte // as in mvcc.Range
 
-	noPut, noDelete bool // it is not told puts, or deletes
-	prev            bool // it is told the version before each change
-	fragment        bool // its client puts together what comes in several messages
-	progress        bool // it is told its progress from time to time
+	noPut, noDelete bool // filters
+	prev            bool // events include the previous version
+	fragment        bool // large responses may be split
+	progress        bool // it gets progress notifications
 
-	// next is the first revision that it is to be told. The feed changes it under its lock, and while behind is set the
-	// goroutine in stream.catchUp alone. While the watch is in the index, it is told changes from next on, and next stays.
+	// next is the first revision that the watch needs. The feed changes it under its lock, and while behind is set only
+	// stream.catchUp does. It does not advance while the watch is in the index.
 	next   int64
 	behind bool // reserved or behind; guarded by feed.mu
 	gone   atomic.Bool
-	busy   atomic.Bool // changes were sent since the last notice of progress
+	busy   atomic.Bool // events were sent since the last progress notification
 }
 
-// message is what a stream sends: a response as it is, or changes for a watch.
+// message is what a stream sends: a finished response, or events for a watch.
 type message struct {
 	response *pb.WatchResponse
-	watch    *watch // for whom it is: once that has ended, the message is not queued; nil: it always is
+	watch    *watch // the message is dropped if this watch has ended; may be nil
 	changes  []*change
-	revision int64 // all up to here has been told with the changes
+	revision int64 // the watch has all events through this revision
 }
 
-// stream has the watches of one client, and a bounded queue of what it is to be sent. Callers that wait for a lock have one as
-// well, without a client. One goroutine takes messages from the queue (take). All other methods may be called from any.
+// stream holds one client's watches, and its bounded send queue. Waiters for locks have one too, without a client. One
+// goroutine calls take, and any may call the other methods.
 type stream struct {
 	feed        *feed
 	needsLeader bool            // it ends if the namespace has had no leader for a while
@@ -59,14 +59,14 @@ type stream struct {
 	mu      sync.Mutex
 	queue   []message
 	size    int                // of the changes in the queue, in bytes
-	late    []*watch           // have fallen behind, and catchUp has not taken them over yet
+	late    []*watch           // watches that have fallen behind, until catchUp takes them
 	stop    context.CancelFunc // ends the present round of catchUp
 	reading bool               // catchUp runs
 	filled  chan struct{}      // the queue has messages
 	taken   chan struct{}      // the queue has room again
 }
 
-// maxQueue is the size from which on a queue takes no more, in bytes. The last message may exceed it, by up to some MiB.
+// maxQueue is the size at which a queue is full, in bytes. The last message may exceed it by a few MiB.
 const maxQueue = 1 << 20
 
 func newStream(ctx context.Context, f *feed) *stream {
@@ -78,10 +78,10 @@ func newStream(ctx context.Context, f *feed) *stream {
 	return st
 }
 
-// close ends all watches, and returns when nobody reads for them.
+// close ends all watches, and waits for catchUp.
 func (st *stream) close() {
 	st.end(context.Canceled)
-	st.mu.Lock()   // from here on nobody begins to read for this stream
+	st.mu.Lock()   // after this no catchUp starts
 	st.mu.Unlock() //nolint:staticcheck // see above
 	st.feed.mu.Lock()
 	delete(st.feed.streams, st)
@@ -180,7 +180,7 @@ func (st *stream) take() (message, error) {
 	}
 }
 
-// fallBehind has the stream read for a watch. The lock of the feed is held.
+// fallBehind hands a watch to catchUp. The caller holds the feed's lock.
 func (st *stream) fallBehind(w *watch) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -191,8 +191,8 @@ func (st *stream) fallBehind(w *watch) {
 	}
 }
 
-// catchUp reads for all watches that are behind, until none is. Each round follows the namespace from the first revision that
-// one of them lacks, and ends when the reader has come as far as the feed, or when others have fallen behind.
+// catchUp serves the watches that are behind, until none is. Each round follows the namespace from the lowest revision that
+// they need. It ends at the feed's revision, or when more watches fall behind.
 func (st *stream) catchUp() {
 	var late []*watch
 	for {
@@ -235,8 +235,8 @@ func (st *stream) catchUp() {
 	}
 }
 
-// gather returns the watches that are still behind, with those that have fallen behind meanwhile. The others go back to
-// the feed. It returns nil, and ends the reading, if there is none.
+// gather returns the watches that are still behind, including new ones, and hands the others back to the feed. If there are
+// none it returns nil, and catchUp ends.
 func (st *stream) gather(late []*watch) []*watch {
 	f := st.feed
 	f.mu.Lock()
@@ -283,7 +283,7 @@ func (st *stream) interrupt() {
 	}
 }
 
-// dropCompacted ends the watches that have missed changes for good.
+// dropCompacted ends the watches whose next events were compacted.
 func (st *stream) dropCompacted(late []*watch) error {
 	status, err := st.feed.server.Service.Status(st.ctx, st.feed.server.Namespace)
 	if err != nil {
@@ -297,8 +297,8 @@ func (st *stream) dropCompacted(late []*watch) error {
 	return nil
 }
 
-// tellCompacted tells the client that a watch has ended, and from which revision on there are changes. It does not wait
-// for room: there are no more such messages than watches.
+// tellCompacted cancels a watch with the compacted revision. It does not wait for room, since there is at most one such message
+// for each watch.
 func (st *stream) tellCompacted(w *watch, status *mvcc.Status) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -307,7 +307,7 @@ func (st *stream) tellCompacted(w *watch, status *mvcc.Status) {
 	}})
 }
 
-// askProgress has the client told how far all its watches are, once none is behind. It waits for room in the queue.
+// askProgress answers a progress request, once no watch is behind. It waits for room in the queue.
 func (st *stream) askProgress() error {
 	return st.await(func() bool {
 		st.feed.mu.Lock()
@@ -325,8 +325,8 @@ func (st *stream) askProgress() error {
 // allWatches is the ID of a response that speaks of all watches of a stream.
 const allWatches = -1
 
-// tellProgress queues the revision of the feed for all watches of the client. Both locks are held: so the changes up to there
-// are in the queue already. If a watch is behind, gather does it later.
+// tellProgress queues the feed's revision for all of the client's watches. The caller holds both locks, so all events through
+// that revision are queued already. If a watch is behind, gather does it later.
 func (st *stream) tellProgress() {
 	st.wanted = false
 	for _, w := range st.watches {
@@ -335,7 +335,7 @@ func (st *stream) tellProgress() {
 			return
 		}
 		if w.next > st.feed.told+1 {
-			return // it begins in the future; a client would take the revision for its own
+			return // it starts in the future, and the client would resume it too early
 		}
 	}
 	if st.feed.told > 0 && len(st.watches) > 0 {
@@ -343,7 +343,7 @@ func (st *stream) tellProgress() {
 	}
 }
 
-// notice tells the client of a quiet watch how far it is.
+// notice sends a progress notification to an idle watch.
 func (st *stream) notice(w *watch) {
 	st.feed.mu.Lock()
 	defer st.feed.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// watchServer is etcd's service for watches. doc.go says how they are told changes.
+// watchServer is etcd's Watch service. See Watches in doc.go.
 type watchServer struct {
 	*Server
 	pb.UnsafeWatchServer
@@ -28,7 +28,7 @@ var _ pb.WatchServer = watchServer{}
 
 type watchStream = grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
 
-// noticeEvery is how often a watch that has asked for it is told its progress, if nothing else.
+// noticeEvery is how often an idle watch gets a progress notification, if it has asked for them.
 const noticeEvery = 10 * time.Minute
 
 // Watch serves a stream of watches. This goroutine sends what is in the queue of the stream, and another one reads the client's
@@ -40,7 +40,7 @@ func (s watchServer) Watch(client watchStream) (err error) {
 	leader := metadata.ValueFromIncomingContext(client.Context(), rpctypes.MetadataRequireLeaderKey)
 	st.needsLeader = len(leader) > 0 && leader[0] == rpctypes.MetadataHasLeader
 	s.running.Go(func() {
-		// A client that only closes its side, as the JSON gateway does, goes on being told.
+		// A client that only closes its sending side, as the JSON gateway does, still gets events.
 		if err := s.caught(func() error { return s.receive(st, client) }); !errors.Is(err, io.EOF) {
 			st.end(err)
 		}
@@ -88,8 +88,8 @@ func (s watchServer) receive(st *stream, client watchStream) error {
 	}
 }
 
-// create begins a watch, and tells the client so first. If the watch cannot begin, the client is told why. An error ends the
-// stream, and the client begins all its watches anew.
+// create starts a watch, after it has queued the confirmation or the refusal. An error ends the stream, and the client then
+// restarts all its watches.
 func (s watchServer) create(st *stream, r *pb.WatchCreateRequest) error {
 	w := &watch{
 		stream: st, id: r.WatchId, key: r.Key, end: r.RangeEnd, next: r.StartRevision,
@@ -139,7 +139,7 @@ func (s *Server) start(ctx context.Context, w *watch) (mvcc.Status, error) {
 	return now, err
 }
 
-// cancel ends a watch, and tells the client behind all that the watch was told.
+// cancel ends a watch, and queues the confirmation after the watch's events.
 func (s watchServer) cancel(st *stream, id int64) error {
 	s.feed.mu.Lock()
 	w := st.watches[id]
@@ -150,10 +150,10 @@ func (s watchServer) cancel(st *stream, id int64) error {
 	return st.wait(message{response: &pb.WatchResponse{Header: s.header(s.revision.Load()), WatchId: id, Canceled: true}})
 }
 
-// notices tells quiet watches their progress from time to time, until the stream ends.
+// notices sends progress notifications to idle watches, until the stream ends.
 func (st *stream) notices() {
 	every := st.feed.server.notices
-	timer := time.NewTicker(every + rand.N(every/10)) // streams that began together tell apart
+	timer := time.NewTicker(every + rand.N(every/10)) // jitter
 	defer timer.Stop()
 	for {
 		select {
