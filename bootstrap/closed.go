@@ -171,8 +171,8 @@ func (h *Home) SaveDecrees(list []pass.Decree) error {
 	return h.write(DecreesFile, pass.AppendDecrees(nil, list))
 }
 
-// DropDecrees removes what SaveDecrees has stored. If the home belongs to no ring yet, the decrees come
-// from a ring that the peer did not get to join. They must not apply to the next one.
+// DropDecrees removes what SaveDecrees has stored. In a home that belongs to no ring yet, that comes from a ring which the peer
+// failed to join. It must not apply to the next one.
 func (h *Home) DropDecrees() error { return h.remove(DecreesFile) }
 
 // Spent returns the tokens that could be used once and were used at this peer.

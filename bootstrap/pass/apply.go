@@ -8,9 +8,9 @@ import (
 	"slices"
 )
 
-// Learn applies a list of decrees, in whatever order makes most of them valid. It returns those that
-// changed something, in an order in which they can be passed on. The error is about the decrees that were
-// refused. The others are in force.
+// Learn applies a list of revocations and key changes, in whatever order makes most of them valid. It returns those that
+// changed something, in an order in which they can be passed on. The error is about those that were refused. The others are in
+// force.
 func (a *Authority) Learn(list []Decree) (fresh []Decree, err error) {
 	for {
 		var later []Decree // refused under a ring key that another decree may bring
@@ -35,8 +35,8 @@ func (a *Authority) Learn(list []Decree) (fresh []Decree, err error) {
 	}
 }
 
-// Apply takes in one decree, and reports whether it changed anything. It returns an error if the signatures
-// are not valid under the ring's keys, or if there are too many decrees (ErrFull).
+// Apply applies one revocation or key change, and reports whether it changed anything. It returns an error if the signatures
+// are not valid under the ring's keys, or if the set is full (ErrFull).
 func (a *Authority) Apply(d Decree) (changed bool, err error) {
 	if a.knows(d) {
 		return false, nil
@@ -140,8 +140,8 @@ func (a *Authority) check(d Decree) error {
 	return nil
 }
 
-// Decrees returns all decrees that are known: first the rotations in order, then the others. Whoever
-// applies them in this order knows each ring key before the decrees that it signed.
+// Decrees returns all known revocations and key changes, with the rotations first and in order. A peer that applies them in
+// this order knows each ring key before what it has signed.
 func (a *Authority) Decrees() []Decree {
 	var out []Decree
 	for _, r := range a.roots[:len(a.roots)-1] {
@@ -158,5 +158,5 @@ func (a *Authority) Decrees() []Decree {
 	return out
 }
 
-// Digest returns a hash over all decrees. Two peers with the same digest know the same decrees.
+// Digest returns a hash of Decrees. Two peers with the same digest have the same set.
 func (a *Authority) Digest() [32]byte { return sha256.Sum256(AppendDecrees(nil, a.Decrees())) }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Kind says what a decree does.
+// Kind says what a Decree does.
 type Kind uint8
 
 // The kinds.
@@ -16,13 +16,14 @@ const (
 	Inviter Kind = 3 // Key belongs to an inviter; the ring's key Signer.Root signed its link
 )
 
-// MaxDecrees is how many decrees a ring can have.
+// MaxDecrees is how many revocations and key changes a ring can have.
 const MaxDecrees = 4096
 
 // maxDecree is the size of the largest encoded decree, in bytes.
 const maxDecree = 1 + 1 + 32 + 8 + 34 + linkSize + 2*64
 
-// Decree is a revocation or a key change: a signed statement about who may be in the ring, which all peers obey.
+// Decree is a revocation, a key change, or the announcement of an inviter: a signed statement about who may be in the ring,
+// which all peers obey.
 type Decree struct {
 	Kind   Kind
 	Key    Key
@@ -37,18 +38,18 @@ type Decree struct {
 	Proof     Signature // by Key, to prove that somebody has it; only for a rotation
 }
 
-// RevokeByRing returns the decree by which the ring's key root revokes key. sign signs with root.
+// RevokeByRing returns the revocation of key by the ring's key root. sign signs with root.
 func RevokeByRing(ring [32]byte, root, key Key, now time.Time, sign Sign) (Decree, error) {
 	return Decree{Kind: Revoke, Key: key, Issued: whole(now), Signer: Chain{Root: root}}.sign(ring, sign)
 }
 
-// RevokeByInviter returns the decree by which an inviter revokes key. sign signs with the inviter's key.
+// RevokeByInviter returns the revocation of key by an inviter. sign signs with the inviter's key.
 func RevokeByInviter(ring [32]byte, inviter Chain, key Key, now time.Time, sign Sign) (Decree, error) {
 	return Decree{Kind: Revoke, Key: key, Issued: whole(now), Signer: inviter}.sign(ring, sign)
 }
 
-// RotateTo returns the decree by which the key next replaces the ring's key root. old signs with root, and
-// fresh with next. Passes under root stay valid until the given time.
+// RotateTo returns the key change by which next replaces the ring's key root. old signs with root, and fresh with next. Passes
+// under root stay valid until the given time.
 func RotateTo(ring [32]byte, root, next Key, now, until time.Time, old, fresh Sign) (Decree, error) {
 	d := Decree{Kind: Rotate, Key: next, Issued: whole(now), Until: whole(until), Signer: Chain{Root: root}}
 	d, err := d.sign(ring, old)
@@ -144,7 +145,7 @@ func ParseDecree(b []byte) (Decree, error) {
 // MaxDecreesBytes is how many bytes AppendDecrees appends at most.
 const MaxDecreesBytes = MaxDecrees * (2 + maxDecree)
 
-// AppendDecrees appends a list of decrees to b, each after its length in two bytes.
+// AppendDecrees appends the encoding of a list to b. Each item has its length in two bytes in front.
 func AppendDecrees(b []byte, list []Decree) []byte {
 	for _, d := range list {
 		at := len(b)

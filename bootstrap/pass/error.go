@@ -2,7 +2,7 @@ package pass
 
 import "errors"
 
-// These are the reasons why a chain, a token or a decree is refused. Errors of this package wrap them, and
+// These are the reasons why a chain, a token, a revocation or a key change is refused. Errors of this package wrap them, and
 // add details.
 var (
 	ErrMalformed = errors.New("malformed")

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// InviterOf returns the decree that tells all peers of an inviter. c is the inviter's pass. After a
-// rotation of the ring's key, such decrees make the passes valid that the inviter has signed.
+// InviterOf returns the announcement of an inviter, whose pass is c. After a key change, such announcements keep the passes
+// valid that the inviter has signed.
 func InviterOf(c Chain) (Decree, error) {
 	if len(c.Links) != 1 || !c.Links[0].Invite {
 		return Decree{}, fmt.Errorf("tell of an inviter: %w: the chain is not an inviter's", ErrRight)
@@ -48,7 +48,7 @@ func (a *Authority) Renew(c Chain) Chain {
 	return out
 }
 
-// Inviters returns the keys of all inviters that decrees tell of, in order.
+// Inviters returns the keys of all announced inviters, in order.
 func (a *Authority) Inviters() []Key {
 	return slices.SortedFunc(maps.Keys(a.inviters), Key.compare)
 }
@@ -122,9 +122,8 @@ const (
 	maxIntroducedInviters = 8
 )
 
-// Introduce returns the decrees that a peer has to know before it can connect to others: the last
-// rotations, and some links of inviters. The peer shows the pass c, and the link of its own inviter comes
-// first. It learns the rest from other peers.
+// Introduce returns what a peer must know before it can connect to others: the last key changes, and some links of inviters. c
+// is the peer's pass, and the link of its own inviter comes first. It learns the rest from other peers.
 func (a *Authority) Introduce(c Chain) []Decree {
 	var list []Decree
 	for _, r := range a.roots[max(0, len(a.roots)-1-maxIntroducedKeys) : len(a.roots)-1] {
@@ -149,7 +148,7 @@ func differ(x, y Key) int {
 	return 1
 }
 
-// IsInviter reports whether a decree tells that the key belongs to an inviter.
+// IsInviter reports whether the key was announced as an inviter's.
 func (a *Authority) IsInviter(key Key) bool {
 	_, ok := a.inviters[key]
 	return ok

@@ -6,24 +6,24 @@ import (
 	"github.com/chorus-net/chorus/internal/wire/pb"
 )
 
-// MaxDecreesPage bounds the decrees in one message, in bytes.
+// MaxDecreesPage bounds the revocations and key changes in one message, in bytes.
 const MaxDecreesPage = 256 << 10
 
-// maxDecreeCount bounds the index in a list of decrees.
+// maxDecreeCount bounds the index in a list of them.
 const maxDecreeCount = 1 << 16
 
-// Digest identifies a set of decrees.
+// Digest identifies a set of revocations and key changes.
 type Digest [32]byte
 
-// DecreesRequest tells a peer of decrees, encoded by package pass. If the peer's own set has another
-// digest, it answers with its decrees from the index From on.
+// DecreesRequest tells a peer of revocations and key changes, encoded by package pass. If the peer's own set has another
+// digest, it answers with that set from the index From on.
 type DecreesRequest struct {
 	Digest  Digest
 	From    int
 	Decrees []byte
 }
 
-// DecreesReply is a page of a list that has Total decrees. It is empty if both sets have the same digest.
+// DecreesReply is a page of a list of Total items. It is empty if both sets have the same digest.
 type DecreesReply struct {
 	Digest  Digest
 	Total   int

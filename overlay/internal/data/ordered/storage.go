@@ -15,16 +15,15 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// The plain values that a shard with a log keeps on disk, by the first byte of their keys:
+// The layout of a shard's plain values on disk, by the first byte of their keys:
 //
 //	h                       the head of the log, and the generation of the state
-//	l<slot, 2 bytes>        an entry, at its index modulo slots. So new entries take the place of old ones,
-//	                        and none has to be deleted
-//	s<generation, 1 byte>…  the state of the namespaces (package mvcc), and the ages of its leases. A copy of
-//	                        another replica's state is written as the next generation, beside this one
-//	r<number, 4 bytes>      parts of a batch that is too large to be written at once
-//	R                       says that all parts of it are there
-//	d                       says that the log is damaged, and begins anew behind a copy, see refill.go
+//	l<slot, 2 bytes>        an entry, at its index modulo slots. New entries overwrite old ones, which saves deletes
+//	s<generation, 1 byte>…  the state of the namespaces (package mvcc), and the ages of its leases. A snapshot
+//	                        from another replica is written as the next generation, beside this one
+//	r<number, 4 bytes>      parts of the redo log of a write that exceeds one batch
+//	R                       the commit mark of that redo log
+//	d                       the damage mark: the log must restart from a snapshot, see refill.go
 const (
 	headKey   = "h"
 	entryKey  = string(disk.Brief)

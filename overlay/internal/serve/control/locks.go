@@ -8,7 +8,7 @@ import (
 )
 
 // lockMethods returns the calls about locks. The program that takes a lock renews its lease. So when the
-// program dies, the lock passes on, whatever happens to this peer. A call that waits for a lock occupies no
+// program dies, the lock is released, whatever happens to this peer. A call that waits for a lock occupies no
 // worker.
 func (d *Handlers) lockMethods() []method {
 	locks := d.server.ordered

@@ -9,35 +9,35 @@ import (
 )
 
 const (
-	// maxBatch bounds how many writes that a client has sent without waiting become one transaction, and maxBatchBytes their size.
+	// maxBatch bounds the pipelined writes that become one transaction, and maxBatchBytes their size.
 	maxBatch      = 24
 	maxBatchBytes = 1 << 20
-	// maxUnderWay bounds the batches of a connection that wait for the namespace.
+	// maxUnderWay bounds a connection's batches in flight.
 	maxUnderWay = 4
-	// headStart is how long the next batch waits for the answer to the one before. Transactions that are sent at the same time may
-	// overtake each other, and then have to be sent again.
+	// headStart is how long the next batch waits for the answer to the previous one. Transactions that are sent together may be
+	// reordered, and must then be sent again.
 	headStart = time.Millisecond
 )
 
-// batch is writes that a client has sent without waiting for answers. They must count in turn. So they become one transaction
-// if they can, or else one after the other.
+// batch holds pipelined writes, which a client has sent without waiting for answers. They must take effect in order. They
+// become one transaction if possible, and otherwise run one by one.
 //
-// If more writes wait than a batch takes, the next batches are sent before the first is answered. They may overtake each other
-// on their way. So each transaction puts the number of its batch into a key of the session, and requires that the key has the
-// number of the batch before: none counts unless all before it did. One that came too early is sent again in its turn.
+// If more writes wait, further batches are sent before the first is answered, and may be reordered on their way. So each
+// transaction puts its batch's number into a key of the session, and requires that key to hold the previous number. A batch
+// that arrives too early fails, and is sent again.
 type batch struct {
 	requests []request
-	counted  bool   // it has sequential nodes, whose numbers follow from what was created before
-	number   []byte // what the transaction puts into the session's key; nil if no batch may follow before this one is answered
-	after    []byte // the number of the batch before, if that was not answered when this one was sent; else nil
+	counted  bool   // it has sequential nodes, whose numbers depend on earlier writes
+	number   []byte // the value for the session's key; nil if no batch may follow until this one is answered
+	after    []byte // the previous batch's number, if that was still in flight; else nil
 
-	done     chan struct{} // closed when there are results; nil if the batch was not sent as one
+	done     chan struct{} // closed when there are results; nil if the batch was not sent as one transaction
 	results  []done
 	revision int64
 	err      error
 }
 
-// link has the transaction t of a batch count only after that of the batch before, and lets the next one follow it.
+// link makes the batch's transaction t depend on the previous batch, and lets the next one depend on it.
 func (b *batch) link(t *mvcc.Txn, session int64) {
 	key := orderKey(session)
 	if b.after != nil {
@@ -48,8 +48,8 @@ func (b *batch) link(t *mvcc.Txn, session int64) {
 	}
 }
 
-// writes answers a write, together with those that wait behind it in the queue. next is a request that was taken from the
-// queue, and that the caller has to answer.
+// writes answers a write, and the writes that follow it in the queue. next is a request that was taken from the queue, and that
+// the caller must answer.
 func (c *conn) writes(frame []byte) (next []byte, err error) {
 	var sent []*batch // not answered yet, in order
 	for {
@@ -59,12 +59,12 @@ func (c *conn) writes(frame []byte) (next []byte, err error) {
 				return nil, err
 			}
 		}
-		if err := firstOf(c.flush(), c.renew()); err != nil { // whoever has an answer need not wait for other writes
+		if err := firstOf(c.flush(), c.renew()); err != nil { // finished answers need not wait for these writes
 			return nil, err
 		}
 		c.begin(b, sent)
 		sent = append(sent, b)
-		// The next batch is begun before this one is answered if it would be a full one.
+		// Start the next batch before this one is answered, if it would be full.
 		more := func() bool { return next == nil && b.number != nil && len(c.frames) >= c.batch }
 		if more() && b.done != nil {
 			select {
@@ -80,7 +80,7 @@ func (c *conn) writes(frame []byte) (next []byte, err error) {
 		if len(sent) == 0 {
 			return next, nil
 		}
-		frame = <-c.frames // there are some
+		frame = <-c.frames // does not block
 		c.took(frame)
 		if d := (decoder{b: frame}); !isWrite(d.header().op) {
 			return frame, c.finish(&sent, 0)
@@ -89,9 +89,8 @@ func (c *conn) writes(frame []byte) (next []byte, err error) {
 	}
 }
 
-// gather returns a batch of a write and of those that wait behind it. The batch ends before a request that is no write, that is
-// malformed, or that changes a path which the batch has already: next is that request. Sequential nodes may have the same
-// path, since the number makes another one of it.
+// gather makes a batch of a write and the queued writes after it. It stops at a request that is not a write, is malformed, or
+// repeats a path of the batch, and returns that as next. Sequential nodes may repeat a path, since their numbers differ.
 func (c *conn) gather(frame []byte) (b *batch, next []byte) {
 	r := parseWrite(frame)
 	b = &batch{requests: []request{r}, counted: r.write.sequential}
@@ -122,8 +121,7 @@ func (c *conn) gather(frame []byte) (b *batch, next []byte) {
 	return b, nil
 }
 
-// begin sends a batch as one transaction, which counts only after those before it. A single write is not sent here: answerBatch
-// carries it out.
+// begin sends a batch as one transaction, linked to the batches before. It leaves a single write to answerBatch.
 func (c *conn) begin(b *batch, before []*batch) {
 	if len(b.requests) == 1 {
 		return
@@ -157,7 +155,7 @@ func (b *batch) writes() []write {
 	return ws
 }
 
-// finish waits for the first batches and answers them, until so many are left.
+// finish answers the oldest batches, until only left remain.
 func (c *conn) finish(sent *[]*batch, left int) error {
 	for len(*sent) > left {
 		b := (*sent)[0]
@@ -169,12 +167,12 @@ func (c *conn) finish(sent *[]*batch, left int) error {
 	return nil
 }
 
-// answerBatch waits for a batch and answers its writes. If they could not be carried out as one transaction, it carries them out
-// one after the other, so that each has an answer of its own.
+// answerBatch waits for a batch, and answers its writes. If the transaction failed, it runs them one by one, so that each gets
+// its own result.
 func (c *conn) answerBatch(b *batch) error {
 	if b.done != nil {
 		<-b.done
-		if b.after != nil && errors.Is(b.err, errContended) { // perhaps only because the one before was
+		if b.after != nil && errors.Is(b.err, errContended) { // perhaps only because the previous batch failed
 			b.after, b.number = nil, nil
 			b.results, b.revision, b.err = c.try(c.ctx, b.writes(), true, b)
 		}
@@ -191,7 +189,7 @@ func (c *conn) answerBatch(b *batch) error {
 			return nil
 		}
 		var known code
-		if !errors.Is(b.err, errContended) && !errors.As(b.err, &known) { // it may have been carried out
+		if !errors.Is(b.err, errContended) && !errors.As(b.err, &known) { // the outcome is unknown
 			return b.err
 		}
 		c.batch = max(c.batch/2, 2)

@@ -10,16 +10,16 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// maxTries bounds how often a change is planned anew after others have come first.
+// maxTries bounds how often a change is planned again after a conflict.
 const maxTries = 100
 
-// done is what the answer to a write tells.
+// done is the result of a write.
 type done struct {
 	path string // of the node that was created
 	stat stat
 }
 
-// failure is the error of one of several writes, after which none was carried out.
+// failure is the error of one of several writes. None of them has taken effect.
 type failure struct {
 	at   int // which of them
 	code     // why
@@ -27,13 +27,12 @@ type failure struct {
 
 func (f failure) Unwrap() error { return f.code }
 
-// errContended says that the transaction did not hold, as after a wrong guess or if another change came first. It has changed
-// nothing, and the caller plans anew.
+// errContended means that the transaction's comparisons failed, after a wrong guess or a conflict. Nothing has changed, and the
+// caller plans again.
 var errContended = errors.New("nodes have changed meanwhile")
 
-// change carries out writes, all or none, as one transaction, and returns its revision. The error is a failure if one of the
-// writes is refused. After an error that is no code they may have been carried out, and the connection has to end: clients
-// then know that the outcome is unknown.
+// change runs writes as one transaction, and returns its revision. If a write is refused, the error is a failure. After an
+// error that is not a code the outcome is unknown. The connection must then end, which is how clients learn that.
 func (c *conn) change(ctx context.Context, ws []write) (results []done, revision int64, err error) {
 	for try := range maxTries {
 		if try > 2 && !sleep(ctx, rand.N(min(time.Millisecond<<min(try, 6), 50*time.Millisecond))) {
@@ -50,10 +49,10 @@ func (c *conn) change(ctx context.Context, ws []write) (results []done, revision
 	return nil, 0, codeTimeout
 }
 
-// try plans the writes and sends the transaction. It returns errContended if that did not hold. With guess the plan reads as
-// little as it can. chain is the batch of the writes, or nil: it links the transaction to the batch before.
+// try plans the writes and sends the transaction. It returns errContended if the comparisons failed. With guess set, the plan
+// reads as little as it can. chain is the batch of the writes, or nil.
 //
-// It may run beside the goroutine of the connection, so it uses only what does not change after connect.
+// try may run outside the connection's goroutine, so it uses only fields that are fixed after connect.
 func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([]done, int64, error) {
 	p := c.server.plan(ctx, c.session.id, guess)
 	if !guess {
@@ -117,7 +116,7 @@ func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([
 	return results, res.Revision, p.stats(ws, results, res.Revision, res.Responses[first:])
 }
 
-// settle sends the events up to the revision of the client's own change, before the answer to it.
+// settle sends the events through the revision of the client's own change. They must precede its answer.
 func (c *conn) settle(revision int64) error {
 	if !c.watches() {
 		return nil
@@ -128,8 +127,8 @@ func (c *conn) settle(revision int64) error {
 	return c.tell(revision)
 }
 
-// readCost is how many of the operations that a transaction may have the reads of one node take: a range, and a nested
-// transaction with up to two comparisons or ranges.
+// readCost is what the reads for one node count against mvcc.MaxOps: a range, and a nested transaction with up to two
+// comparisons or ranges.
 const readCost = 4
 
 // reads returns what a transaction reads for the stats of the nodes that it changes: two operations for each.
@@ -147,7 +146,7 @@ func (p *plan) reads(ws []write) (ops []mvcc.Op) {
 		}
 		t := &mvcc.Txn{Then: rest}
 		if ws[i].op == opSetData && p.parents[path] == nil {
-			// Most nodes have nothing that was counted, which two keys tell sooner than two ranges.
+			// Most nodes have no counters, and checking two keys is faster than two ranges.
 			t = &mvcc.Txn{Else: rest, If: []mvcc.Compare{
 				{Key: createdKey(path, 0), Target: mvcc.TargetVersion},
 				{Key: counterKey(path, countAccess), Target: mvcc.TargetVersion},
@@ -173,14 +172,14 @@ func (p *plan) stats(ws []write, results []done, revision int64, reads []mvcc.Re
 				switch {
 				case err == nil:
 					to.rewind(w, ws[i+1:])
-				case !errors.Is(err, codeNoNode): // which says that a later write has deleted it
+				case !errors.Is(err, codeNoNode): // codeNoNode means that a later write has deleted it
 					return err
 				}
 				continue
 			}
 			if kvs := reads[0].Range.KVs; len(kvs) == 1 { // or it was deleted by a later write
 				n := p.nodes[w.path].node
-				if w.op == opSetACL { // of which the plan may know all but the data
+				if w.op == opSetACL { // the plan may lack the node's data
 					var err error
 					if n, err = decodeNode(&kvs[0]); err != nil {
 						return err
@@ -212,7 +211,7 @@ func (p *plan) stats(ws []write, results []done, revision int64, reads []mvcc.Re
 	return nil
 }
 
-// rewind makes the stat of a node that which it had after the write by, before later writes of the same transaction.
+// rewind turns a node's stat into the one after the write by, by undoing the later writes of the same transaction.
 func (s *stat) rewind(by *write, later []write) {
 	path := by.path
 	if by.op == opSetData {
@@ -238,11 +237,11 @@ func (s *stat) rewind(by *write, later []write) {
 	}
 }
 
-// refusals has the codes of errors that change nothing. After any other error the connection ends, since the client then
-// knows that the outcome is unknown.
+// refusals maps the errors that change nothing to codes. After any other error the connection ends, which tells the client that
+// the outcome is unknown.
 //
-// ZooKeeper has codes for a used quota and for throttling, but sends them only where an operator has turned these on. Clients such
-// as kazoo 2.8 do not know them, and hang when they get one.
+// ZooKeeper has codes for quotas and throttling, but sends them only if an operator has enabled those. Clients such as kazoo
+// 2.8 do not know them, and hang.
 var refusals = []struct {
 	err  error
 	code code

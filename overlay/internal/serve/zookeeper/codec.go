@@ -5,11 +5,11 @@ import (
 	"errors"
 )
 
-// errMalformed is returned for a request that ends too early, or has lengths that cannot be.
+// errMalformed is returned for a request that is truncated, or has impossible lengths.
 var errMalformed = errors.New("malformed request")
 
-// decoder reads the values of a request, which are in jute's format: integers with the highest byte first, and a length
-// of four bytes before all that varies. After the first error all values are zero.
+// decoder reads a request in jute's format: big-endian integers, and a length of four bytes before anything of variable size.
+// After the first error all values are zero.
 type decoder struct {
 	b   []byte
 	err error
@@ -48,7 +48,7 @@ func (d *decoder) long() int64 {
 	return 0
 }
 
-// buffer returns bytes, which are nil if the client has sent none at all, and not nil if it has sent an empty buffer.
+// buffer returns nil for a null buffer, and an empty slice for an empty one.
 func (d *decoder) buffer() []byte {
 	n := d.int()
 	if n == -1 {
@@ -59,7 +59,7 @@ func (d *decoder) buffer() []byte {
 
 func (d *decoder) string() string { return string(d.buffer()) }
 
-// count returns the length of a list whose elements have at least so many bytes each.
+// count returns the length of a list whose elements have at least least bytes each.
 func (d *decoder) count(least int) int {
 	n := d.int()
 	if n == -1 {
@@ -123,7 +123,7 @@ type stat struct {
 	created, modified         int64 // zxids
 	ctime, mtime              int64 // in milliseconds since 1970
 	version, cversion, access int32 // how often data, children and access list have changed
-	owner                     int64 // the session that an ephemeral node goes with; 0: none
+	owner                     int64 // the session that owns an ephemeral node; 0: none
 	length, children          int32
 	childrenModified          int64 // zxid
 }

@@ -15,10 +15,9 @@ import (
 )
 
 const (
-	// maxFrame bounds a request, in bytes. ZooKeeper's own bound is 1 MiB, and some more for what is around the data.
+	// maxFrame bounds a request, in bytes: ZooKeeper's 1 MiB of data, plus its envelope.
 	maxFrame = 1<<20 + 1024
-	// maxQueued bounds how many requests of a connection are read ahead. Their bytes have a bound as well: as soon as they
-	// reach that of one request, no more are read.
+	// maxQueued bounds the requests of a connection that are read ahead. Reading also pauses while they exceed maxFrame bytes.
 	maxQueued = 256
 	// patience is how long a new client has for its first request.
 	patience = 10 * time.Second
@@ -26,8 +25,8 @@ const (
 	writeTimeout = 30 * time.Second
 )
 
-// conn is the connection of a client, with its session. One goroutine reads requests (receive), and another does all else in
-// turn (run): it answers them, and sends events in between. Fields without another note belong to the second one.
+// conn is a client's connection, with its session. One goroutine reads requests (receive). Another answers them in order, and
+// sends events in between (run). The second one owns all fields without another note.
 type conn struct {
 	server  *Server
 	net     net.Conn
@@ -36,24 +35,24 @@ type conn struct {
 	end     context.CancelFunc
 	session session       // does not change after connect
 	began   bool          // this connection has begun the session
-	batch   int           // how many writes that wait are tried as one transaction: fewer after a batch that failed
+	batch   int           // the current batch size, which shrinks after a failed batch
 	batches uint64        // how many batches have got a number
 	allowed bool          // the client has shown the token, or needs none
-	known   func()        // tells Server.strangers
+	known   func()        // removes the connection from Server.strangers
 	renewed time.Time     // when the session's lease was renewed last
-	seen    int64         // the highest revision that the client was told; it must never see an older state
+	seen    int64         // the highest revision that the client has seen; it must never see an older state
 	frames  chan []byte   // requests that were read; closed when receive has ended
 	queued  atomic.Int64  // the bytes of the requests in frames
-	room    chan struct{} // has a value after a request was taken from frames
-	news    chan struct{} // has a value when there may be notices
+	room    chan struct{} // signalled when a request is taken from frames
+	news    chan struct{} // signalled when there may be notices
 
 	// These are under the lock of the feed.
 	watched map[string]watchKind // by path
 	notices []notice             // events that were not sent yet, by rising zxid
 }
 
-// serve answers a client until it goes. It returns when both goroutines of the connection have ended. It calls known once
-// the client may do what it wants.
+// serve serves a client, and returns when both goroutines of the connection have ended. It calls known once the client is
+// authenticated.
 func (s *Server) serve(n net.Conn, known func()) (err error) {
 	defer n.Close()
 	defer s.Panics.Catch("zookeeper", &err)
@@ -123,8 +122,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 	return b, err
 }
 
-// receive reads requests until the connection ends, or the client is silent for the time-out of its session. Clients send a
-// ping if they have nothing else to ask.
+// receive reads requests until the connection ends, or the client is silent for its session timeout. Idle clients send pings.
 func (c *conn) receive(in *bufio.Reader) error {
 	for {
 		_ = c.net.SetReadDeadline(time.Now().Add(c.session.timeout))
@@ -161,7 +159,7 @@ func (c *conn) took(frame []byte) {
 type hello struct {
 	seen        int64 // the highest revision that the client has seen
 	timeout     time.Duration
-	id          int64 // of the session to go on with; 0 asks for a new one
+	id          int64 // of the session to resume; 0 asks for a new one
 	password    []byte
 	hasReadOnly bool // that field is absent before ZooKeeper 3.4
 }
@@ -174,7 +172,7 @@ func decodeHello(frame []byte) (hello, error) {
 	return h, d.err
 }
 
-// connect answers the first request, which begins a session or goes on with one. If that has expired, the answer has the ID 0,
+// connect answers the first request, which starts or resumes a session. If the session has expired, the answer has the ID 0,
 // and the connection ends.
 func (c *conn) connect(frame []byte) error {
 	h, err := decodeHello(frame)
@@ -236,7 +234,7 @@ func (c *conn) flush() error { return c.out.Flush() }
 // outcome is unknown.
 func (c *conn) run() (err error) {
 	defer c.server.Panics.Catch("zookeeper", &err)
-	var next []byte // a request that was taken while looking for others that go with the one before
+	var next []byte // a request that gather took from the queue, and left
 	for {
 		select {
 		case <-c.news:
@@ -289,7 +287,7 @@ func (c *conn) wait() ([]byte, error) {
 	return frame, nil
 }
 
-// renew has the time of the session's lease begin anew. Each request calls it, and most do not need to: see renewals.
+// renew renews the session's lease if that is due, see renewals. Each request calls it.
 func (c *conn) renew() error {
 	now := time.Now()
 	if now.Sub(c.renewed) < c.session.timeout/renewals {
@@ -305,8 +303,8 @@ func (c *conn) renew() error {
 	return nil
 }
 
-// tell sends the events that wait, up to a revision, or all if that is 0. An answer that shows a revision goes after the events
-// up to there, and before the later ones.
+// tell sends the queued events through revision upTo, or all if that is 0. An answer at a revision must follow the events
+// through it, and precede the later ones.
 func (c *conn) tell(upTo int64) error {
 	f := c.server.feed
 	f.mu.Lock()

@@ -1,7 +1,7 @@
 // Package zookeeper serves an ordered namespace to the clients of ZooKeeper, which connect to any peer
 // with the protocol of release 3.9.
 //
-// It stands on service.Service alone. It owns the protocol, the layout of nodes in the namespace,
+// It reaches the namespace only through service.Service. It owns the protocol, the layout of nodes in the namespace,
 // watches, and who may connect. It does not own keys and leases: those are of store/mvcc.
 //
 //	listener, err := net.Listen("tcp", "127.0.0.1:2181")
@@ -15,7 +15,7 @@
 // # A request
 //
 //	server.go, conn.go         accept a client, read its requests, answer them in turn
-//	refuse.go                  answer a client that has no way in
+//	refuse.go                  answer a client that cannot authenticate
 //	protocol.go, codec.go      the numbers and the encoding of requests and answers
 //	session.go                 sessions and their leases
 //	request.go, view.go        reads
@@ -26,7 +26,7 @@
 //	hints.go                   what a server remembers of nodes, so that the first plan need not read
 //	feed.go, watch.go          following the namespace, and who is told of a change
 //	watches.go                 beginning and ending watches, and those of a client that comes back
-//	sweep.go                   nodes that go by themselves
+//	sweep.go                   deleting empty containers and expired nodes
 //
 // A connection has two goroutines: one reads requests into a bounded queue, and the other does all else.
 // Take a create. The second goroutine decodes it and looks which of the requests behind it are writes too.
@@ -76,12 +76,12 @@
 // change before the event, nor an older state than before. A client that comes back says what it has seen
 // last, and is told what it has missed since from the history of the namespace.
 //
-// # What must always hold
+// # Invariants
 //
 //   - A transaction holds only if the nodes are as its plan took them to be. A wrong guess costs another
 //     try, and never makes a wrong change. So each comparison must name the node itself: one that was
 //     deleted and created again can have the same version.
 //   - Answers have the order of the requests, and the zxid in them never falls.
 //   - The event of a change is sent before any answer that shows the change.
-//   - Writes of a session count only while it is at the connection that they came by.
+//   - Writes of a session take effect only while it belongs to the connection that sent them.
 package zookeeper

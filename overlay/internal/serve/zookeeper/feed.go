@@ -9,28 +9,28 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// errSilent ends a connection whose answer would have to wait for the feed for too long. The client then tries another peer.
+// errSilent ends a connection that has waited too long for the feed. The client then tries another peer.
 var errSilent = errors.New("namespace does not tell its changes")
 
 const (
 	// maxWatches bounds the nodes that a connection watches, and maxAllWatches those of all connections.
 	maxWatches    = 1 << 20
 	maxAllWatches = 4 << 20
-	// maxNotices bounds the events that wait for a client. One that has more is disconnected: it connects again, says
-	// which watches it has, and is told once what it has missed.
+	// maxNotices bounds a client's queued events. With more it is disconnected. It then reconnects, restores its watches, and
+	// learns once what it has missed.
 	maxNotices = 100_000
 )
 
-// feed follows the namespace for all connections, and gives each the events that it watches for. One goroutine reads the changes
-// (run), as long as there is a connection. All other methods may be called from any goroutine.
+// feed follows the namespace for all connections, and queues each event at those that watch for it. One goroutine runs run
+// while there is a connection. Any goroutine may call the other methods.
 //
-// It gives out changes in order, and told says how far it is. A connection that watches anything reads the namespace as of
-// told, see conn.look. So what it reads never shows a change whose event is still on its way.
+// A connection with watches reads the namespace at revision told, see conn.look. So a read never shows a change whose event is
+// still on its way.
 type feed struct {
 	server *Server
 
 	mu    sync.Mutex
-	told  int64         // all changes up to this revision have been given out; 0: not known
+	told  int64         // all events through this revision are queued; 0: not known
 	moved chan struct{} // closed, and replaced, when told rises
 	conns map[*conn]struct{}
 	all   watches[*conn]     // each is in conn.watched, too
@@ -88,7 +88,7 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-// follow gives out all changes from where the feed was, or from now on if that is not known.
+// follow delivers all events after told, or from now on if told is not known.
 func (f *feed) follow(ctx context.Context) error {
 	s := f.server
 	f.mu.Lock()
@@ -116,8 +116,8 @@ func (f *feed) follow(ctx context.Context) error {
 	}
 }
 
-// lost disconnects all clients after changes were missed, or the namespace has begun again. When they come back, setWatches
-// finds out what they have missed.
+// lost disconnects all clients after events were missed, or the namespace was created again. When they return, setWatches finds
+// out what they have missed.
 func (f *feed) lost(ctx context.Context) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -131,7 +131,7 @@ func (f *feed) lost(ctx context.Context) {
 	}
 }
 
-// tell gives out the changes up to a revision, which were read under ctx.
+// tell queues the events through a revision. ctx is the reader's.
 func (f *feed) tell(ctx context.Context, events []mvcc.Event, upTo int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -151,8 +151,8 @@ func (f *feed) tell(ctx context.Context, events []mvcc.Event, upTo int64) {
 	}
 }
 
-// at waits until all changes up to a revision have been given out, calls fn, and returns the revision that has been
-// reached. Nothing is given out while fn runs. So watches that fn begins are told exactly what comes after that revision.
+// at waits until the feed has reached revision least, calls fn, and returns the feed's revision. The feed stands still while fn
+// runs, so watches that fn adds get exactly the later events.
 func (f *feed) at(ctx context.Context, least int64, fn func()) (int64, error) {
 	var over <-chan time.Time
 	for {
@@ -179,7 +179,7 @@ func (f *feed) at(ctx context.Context, least int64, fn func()) (int64, error) {
 	}
 }
 
-// watch adds a watch of a connection, and returns which of the kinds are new. The caller is in a function of feed.at.
+// watch adds watches, and returns which of the kinds are new. It must be called inside feed.at.
 func (c *conn) watch(path string, kinds watchKind) (watchKind, error) {
 	f := c.server.feed
 	if c.watched[path] == 0 {
@@ -192,7 +192,7 @@ func (c *conn) watch(path string, kinds watchKind) (watchKind, error) {
 	return f.all.add(c, path, kinds), nil
 }
 
-// unwatch removes watches. The caller is in a function of feed.at, or has its lock.
+// unwatch removes watches. It must be called inside feed.at, or under the feed's lock.
 func (c *conn) unwatch(path string, kinds watchKind) {
 	f := c.server.feed
 	if c.watched[path]&kinds == 0 {

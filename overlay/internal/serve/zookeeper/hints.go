@@ -6,9 +6,8 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// hints remember what the first plan of a write would have to read: what this server's own writes have left. They may be out
-// of date, since other servers write too. Then the transaction does not hold, and the next plan reads. So a plan may rely on
-// a hint only with a comparison that fails if it is wrong.
+// hints caches the results of this server's own writes, so that a first plan need not read. Hints may be stale, since other
+// servers write too. So a plan may use one only with a comparison that fails if it is wrong. The next plan then reads.
 type hints struct {
 	mu        sync.Mutex
 	sequences map[string]sequence // by the path of the parent

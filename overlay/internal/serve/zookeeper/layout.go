@@ -27,9 +27,9 @@ type kind byte
 
 const (
 	persistent kind = iota
-	container       // goes when its last child has gone
-	timed           // goes when it has no children and was not modified for a time
-	ephemeral       // goes with its session; the highest number, so that one comparison tells who can have children
+	container       // deleted after its last child
+	timed           // deleted when it has no children, and is unmodified for its time to live
+	ephemeral       // deleted with its session; the highest number, so that one comparison finds the kinds that can have children
 )
 
 const (
@@ -38,15 +38,14 @@ const (
 	nodeHead   = headerSize + 8 + 1
 )
 
-// node is the value of a node's key: a header, and what a change of the data writes anew.
+// node is the value of a node's key: a header, and the fields that setting the data rewrites.
 //
-// The header stays while the node exists, so that writers can tell the node from a later one with the same path. That is needed
-// where a transaction deletes a node and creates it again. It can change a key only once, so the key goes on, with its versions.
+// The header is fixed for the node's life, so that writers can tell the node from a later one with the same path. That matters
+// when a transaction deletes a node and creates it again. It can change a key only once, so the key and its versions continue.
 type node struct {
 	// The header.
 	kind kind
-	// base is how many versions of the key were before the node's first. It is -1 for the root, which exists before its
-	// key does.
+	// base is the key's version before the node's first. It is -1 for the root, which exists before its key does.
 	base    int64
 	created int64 // zxid, or one of the constants below
 	ctime   int64 // in milliseconds since 1970
@@ -126,7 +125,7 @@ func split(path string) (parent, name string) {
 	return path[:i], path[i+1:]
 }
 
-// inner returns what the paths below a node begin with, before the next slash.
+// inner returns the prefix of the paths below a node, without the trailing slash.
 func inner(path string) string {
 	if path == "/" {
 		return ""
@@ -179,8 +178,8 @@ func counterKey(path string, counter byte) []byte {
 	return append([]byte(atCount+path+"\x00"), counter)
 }
 
-// createdKey returns one of the keys that count the children that were created. A transaction puts a key once, so it
-// takes another key for each child that it creates in the same node.
+// createdKey returns one of the keys that count a node's created children. A transaction can put a key only once, so it uses
+// another stripe for each child of the same node.
 func createdKey(path string, stripe int) []byte {
 	key := counterKey(path, countCreated)
 	if stripe > 0 {
@@ -218,8 +217,7 @@ func countersIn(kvs []mvcc.KV, path string) (c counters) {
 	return c
 }
 
-// stat returns what clients see of a node: its key, whose value may be left out, its counters and how many children it
-// has now.
+// stat returns a node's stat from its key, its counters and its number of children. The key's value may be left out.
 func (n *node) stat(kv *mvcc.KV, c counters, children int64) stat {
 	created := n.zxid(kv)
 	s := stat{

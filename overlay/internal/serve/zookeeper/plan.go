@@ -10,24 +10,24 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// plan makes one transaction of the namespace of one or several writes. It goes through the writes in turn, each of
-// which sees what those before have done, and collects the comparisons that hold if the nodes are as it took them to be.
+// plan turns one or more writes into one transaction. It adds the writes in order, each seeing the effects of the earlier ones,
+// and collects comparisons for all that it assumes.
 //
-// The first plan of a write guesses: a node to be created does not exist, its parent does. So most writes need no read.
-// If the transaction does not hold, the next plan reads all that it relies on, as of one revision.
+// The first plan guesses: a new node does not exist, and its parent does. So most writes need no read. If the comparisons fail,
+// the next plan reads all that it relies on, at one revision.
 //
-// A plan belongs to one goroutine, and is for one transaction. After an error of add it is of no use.
+// A plan belongs to one goroutine, and makes one transaction. It is unusable after an error of add.
 type plan struct {
 	ctx    context.Context //nolint:containedctx // of one request
 	server *Server
-	owner  int64 // the session, with which ephemeral nodes go
+	owner  int64 // the session, which owns ephemeral nodes
 	view   view  // for what the plan has to read
 	guess  bool
 	now    int64 // the time of the changes, in milliseconds since 1970
 
 	nodes   map[string]*draft  // by path: all that the writes touch, parents included
-	order   []*draft           // the same in the order in which they were met, so that the transaction is always the same
-	parents map[string]*family // by path: the nodes in which children come or go
+	order   []*draft           // the same in order of first use, so that the transaction is deterministic
+	parents map[string]*family // by path: the nodes that gain or lose children
 	ifs     []mvcc.Compare     // what must hold when the transaction is applied
 	sets    []mvcc.Op          // the counters of access lists that are set
 }
@@ -71,9 +71,8 @@ func (p *plan) require(key []byte, target mvcc.Target, relation mvcc.Relation, n
 	p.ifs = append(p.ifs, mvcc.Compare{Key: key, Target: target, Relation: relation, Number: number})
 }
 
-// touch returns the draft of a node. A plan that guesses takes for granted that the node exists, or that it does not, as
-// exists says. With read it looks the node up too, in the hints or at any replica, which may be out of date. Other plans
-// always read.
+// touch returns the draft of a node. A plan that guesses assumes what exists says. If read is set, it also looks the node up in
+// the hints or at any replica, which may be stale. Other plans always read.
 func (p *plan) touch(path string, exists, read bool) (*draft, error) {
 	d := p.nodes[path]
 	if d == nil {
@@ -177,7 +176,7 @@ func (p *plan) create(w *write) (string, error) {
 		}
 	case !d.read:
 		return "", errGuess
-	default: // deleted by this plan. A transaction changes a key once, so the old key goes on as the new node
+	default: // deleted by this plan; a transaction changes a key once, so the old key continues as the new node
 		p.pin(d)
 		d.node.base, d.node.created = d.kv.Version, createdNow
 	}
@@ -198,8 +197,8 @@ func (p *plan) pin(d *draft) {
 	}
 }
 
-// existing returns the node of a write that needs it, in the version that the write names. read has a plan that guesses
-// read the node too. It is needed for a version, which does not follow from that of the key alone.
+// existing returns the node that a write needs, and checks the version that the write names. read makes a plan that guesses
+// read the node. That is needed for a version, which the key's version alone does not give.
 func (p *plan) existing(w *write, read bool) (*draft, error) {
 	d, err := p.touch(w.path, true, read)
 	if err != nil {
@@ -247,8 +246,7 @@ func (p *plan) set(w *write) error {
 	return nil
 }
 
-// same requires that a node which was read is still there. Another client may set its data meanwhile, but the header of
-// its value must not have changed.
+// same requires that a node which was read still exists, with the same header. Another client may set its data meanwhile.
 func (p *plan) same(d *draft) {
 	if d.put || d.exact || d.path == "/" {
 		return
@@ -259,7 +257,7 @@ func (p *plan) same(d *draft) {
 		mvcc.Compare{Key: key, Target: mvcc.TargetValue, Relation: mvcc.Less, Value: append(header, 0xff)})
 }
 
-// setAccess plans a change of the access list. There is but one list, so all that changes is how often it was set.
+// setAccess plans a change of the access list. There is only one list, so only its version changes.
 func (p *plan) setAccess(w *write) error {
 	version := w.version
 	d, err := p.existing(&write{path: w.path, version: -1}, true)
@@ -300,7 +298,7 @@ func (p *plan) delete(w *write) error {
 	return nil
 }
 
-// empty requires that a node has no children but those that the plan has deleted.
+// empty requires that a node has no children, except those that the plan deletes.
 func (p *plan) empty(d *draft) error {
 	gone := map[string]bool{}
 	for _, other := range p.order {
@@ -329,7 +327,7 @@ func (p *plan) empty(d *draft) error {
 			}
 		}
 	}
-	// The children that the plan deletes still exist when the comparisons are made. So these are about the gaps between them.
+	// The comparisons still see the children that the plan deletes, so they check the gaps between those.
 	for _, key := range sorted(gone) {
 		p.ifs = append(p.ifs, mvcc.Compare{Key: from, End: []byte(key), Target: mvcc.TargetCreate})
 		from = append([]byte(key), 0)
@@ -348,7 +346,7 @@ func (p *plan) ops() []mvcc.Op {
 			if d.node.kind == container || d.node.kind == timed {
 				ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: sweepKey(d.path)}})
 			}
-			if f := p.parents[d.path]; d.anew() && (f == nil || f.created == 0) { // else the counters go on
+			if f := p.parents[d.path]; d.anew() && (f == nil || f.created == 0) { // otherwise the counters continue
 				from, end := countersOf(d.path)
 				ops = append(ops, mvcc.Op{Delete: &mvcc.Delete{Key: from, End: end}})
 			}

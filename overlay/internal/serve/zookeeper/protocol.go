@@ -107,7 +107,7 @@ type write struct {
 	kind       kind
 	sequential bool
 	ttl        int64 // in milliseconds
-	refused    error // why it is refused whatever the nodes are; only parts of a multi have it, whose answer names the first that fails
+	refused    error // why it is refused regardless of the nodes; only set within a multi, whose answer names the first failure
 }
 
 // isWrite reports whether decoder.write knows op.

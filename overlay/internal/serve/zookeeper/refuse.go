@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// refuse answers a client that has no way in. ZooKeeper's handshake has no error, and a client whose connection is just closed
-// tries again for ever. So the client gets a session that is stored nowhere, and each of its requests fails with NoAuth.
+// refuse answers a client that cannot authenticate. ZooKeeper's handshake has no error, and a client whose connection is just
+// closed retries for ever. So it gets a session that is not stored, and its requests fail with NoAuth.
 func (c *conn) refuse(first []byte, in io.Reader) error {
 	h, err := decodeHello(first)
 	if err != nil || h.id != 0 {

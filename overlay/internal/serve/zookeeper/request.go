@@ -91,7 +91,7 @@ func (c *conn) answer(op opcode, d *decoder, e *encoder) (int64, error) {
 	}
 }
 
-// authenticate takes the token as the password of any user. Without a token all that clients say of themselves is taken.
+// authenticate accepts the token as the password of any user. If the server has no token, it accepts anything.
 func (c *conn) authenticate(d *decoder) error {
 	d.int()
 	scheme, shown := d.string(), d.string()
@@ -116,8 +116,8 @@ func (c *conn) close() (int64, error) {
 	return res.Revision, errors.Join(err, res.Err)
 }
 
-// abandon ends the session of a stranger, who leaves none behind. A session that goes on at another connection stays: its client
-// has shown the session's password there. Without its key no connection can resume the session, and the lease can go.
+// abandon ends the session of a client that never authenticated, unless the session has moved to another connection. It deletes
+// the session's key first, so that nobody can resume it, and then revokes the lease.
 func (c *conn) abandon() {
 	res, err := c.server.Service.Do(c.ctx, mvcc.Command{Namespace: c.server.Namespace, Txn: &mvcc.Txn{
 		If:   []mvcc.Compare{c.session.isHere()},
@@ -128,7 +128,7 @@ func (c *conn) abandon() {
 	}
 }
 
-// ephemerals answers with the nodes that go with the session.
+// ephemerals answers with the session's ephemeral nodes.
 func (c *conn) ephemerals(d *decoder, e *encoder) (int64, error) {
 	prefix := d.string()
 	if err := firstOf(d.err, checkPath(prefix, false)); err != nil {
@@ -148,15 +148,15 @@ func (c *conn) ephemerals(d *decoder, e *encoder) (int64, error) {
 	return 0, err
 }
 
-// look calls fn with a view that is no older than what the client has seen, and returns its revision. All events up to
-// there are sent first.
+// look calls fn with a view that is no older than what the client has seen, and returns its revision. It first sends all events
+// through that revision.
 //
-// If kinds is not 0, such watches of path begin at this revision. They end again if fn returns an error, unless that is kept:
-// exists watches a node that is not there yet.
+// If kinds is not 0, it adds those watches of path at that revision. It removes them if fn returns an error other than kept,
+// which lets exists watch a missing node.
 func (c *conn) look(path string, kinds watchKind, kept error, fn func(v *view) error) (int64, error) {
 	var added watchKind
 	for {
-		// Without watches any replica will do that has what the client has seen. With them the view is where the feed is.
+		// Without watches, any replica that is new enough will do. With them, the view is at the feed's revision.
 		v := view{server: c.server, least: c.seen}
 		if kinds != 0 || c.watches() {
 			var refused error
@@ -183,7 +183,7 @@ func (c *conn) look(path string, kinds watchKind, kept error, fn func(v *view) e
 	}
 }
 
-// watches reports whether the client may have to be told of events before it is answered.
+// watches reports whether the client has watches or queued events.
 func (c *conn) watches() bool {
 	c.server.feed.mu.Lock()
 	defer c.server.feed.mu.Unlock()

@@ -6,31 +6,30 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// sequence says how many nodes were created in a parent, which is the number of the next sequential one. Each creation puts
-// one of the parent's counters, see createdKey, and their versions add up to the count. A transaction with one creation
-// puts the first counter; those with several put others, too.
+// sequence counts the children created in a parent, which gives the number of the next sequential node. The count is the sum of
+// the versions of the parent's counter keys, see createdKey. One creation puts the first key, and a transaction with several
+// puts further ones.
 type sequence struct {
-	first    int64 // the version of the first of the keys that count them
+	first    int64 // version of the first counter key
 	born     int64 // the revision at which that key was created; 0: not known
 	others   int64 // the sum of the others' versions
 	revision int64 // none of the others has changed after it
-	width    int   // for how many numbers the next write is prepared: more where many clients create nodes at once
+	width    int   // how many numbers the next write is prepared for; it grows with contention
 }
 
-// name returns the number of the next node, as it stands in its name, after so many more creations. It wraps as ZooKeeper's
-// does, which has 32 bits.
+// name formats the next node's number, after more further creations. It wraps at 32 bits, as in ZooKeeper.
 func (n *sequence) name(more int) string {
 	return fmt.Sprintf("%010d", int32(n.first+n.others+int64(more)))
 }
 
-// maxWidth bounds for how many numbers a write is prepared, and maxWidthBytes their data.
+// maxWidth bounds the numbers that a write is prepared for, and maxWidthBytes the copies of its data.
 const (
 	maxWidth      = 32
 	maxWidthBytes = 64 << 10
 )
 
-// count finds out how many children were created in a node, and requires that there are no more when the transaction is
-// applied. The last comparison that it adds is about the version of the first counter, see contend.
+// count finds the number of children created in a node, and requires that it is the same when the transaction runs. Its last
+// comparison is on the first counter's version, which contend relies on.
 func (p *plan) count(f *family) error {
 	if f.counted {
 		return nil
@@ -53,7 +52,7 @@ func (p *plan) count(f *family) error {
 	}
 	f.counted, f.sequence = true, n
 	if n.others > 0 {
-		// The other keys may be gone, and the first have the same version again, if the parent was deleted and created anew.
+		// If the parent was deleted and created again, the other keys may be gone and the first have the same version.
 		p.require(createdKey(f.path, 0), mvcc.TargetCreate, mvcc.Equal, n.born)
 	}
 	_, end := within(string(createdKey(f.path, 0)))
@@ -63,8 +62,8 @@ func (p *plan) count(f *family) error {
 	return nil
 }
 
-// remember notes how many children were created, after a transaction that was carried out. late is by how many numbers
-// the sequential node was behind the first that the plan was prepared for.
+// remember updates the hints after a successful transaction. late is how many numbers others took before this plan's sequential
+// node.
 func (p *plan) remember(revision int64, late int) {
 	for path, f := range p.parents {
 		if f.counted && f.created > 0 {
@@ -81,12 +80,12 @@ func (p *plan) remember(revision int64, late int) {
 	}
 }
 
-// contend returns a transaction for one sequential node that many clients may create at once, as when they queue for a lock.
-// By the time that it is applied, others may have taken the next number. So it has the node prepared for several numbers:
+// contend returns a transaction for one sequential node that many clients may create at once, as in a lock's queue. Others may
+// take the next number before it runs, so it covers several numbers:
 //
 //	if the count is n, create name-n, else if it is n+1, create name-(n+1), else ...
 //
-// If others have taken all of them, taken says so, and the next try is prepared for more.
+// If all of them are gone, taken reports that, and the next try covers more.
 func (p *plan) contend(w *write) *mvcc.Txn {
 	parent, _ := split(w.path)
 	f := p.parents[parent]
@@ -103,7 +102,7 @@ func (p *plan) contend(w *write) *mvcc.Txn {
 		node := *ops[0].Put
 		node.Key = t.If[1].Key
 		t.Then[0].Put = &node
-		if ops[1].Put != nil && len(ops) == 3 { // a node that goes by itself has a second key, and the last is the counter
+		if ops[1].Put != nil && len(ops) == 3 { // a container or timed node has a second key, and the last is the counter
 			t.Then[1].Put = &mvcc.Put{Key: sweepKey(path)}
 		}
 		if next != nil {
@@ -114,7 +113,7 @@ func (p *plan) contend(w *write) *mvcc.Txn {
 	return &mvcc.Txn{If: common, Then: []mvcc.Op{{Txn: next}}}
 }
 
-// taken returns which of the numbers the node got, counted from the first that it was prepared for, or false if it got none.
+// taken returns the index of the number that the node got, or false if it got none.
 func taken(responses []mvcc.Response) (late int, ok bool) {
 	for ; len(responses) == 1 && responses[0].Txn != nil; late++ {
 		t := responses[0].Txn

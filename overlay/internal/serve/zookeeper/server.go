@@ -27,7 +27,7 @@ type Config struct {
 	Token     string
 	ClientCAs *x509.CertPool
 
-	sweepEvery time.Duration // how often nodes are looked for whose time is over; 0: sweepEvery
+	sweepEvery time.Duration // how often expired nodes are looked for; 0: sweepEvery
 }
 
 // maxConns bounds the connections of a server.
@@ -116,7 +116,7 @@ func (s *Server) accept() {
 	}
 }
 
-// sleep waits, and reports whether ctx is still going on.
+// sleep waits for d, and reports false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// minTimeout and maxTimeout bound the time after which a session ends whose client is silent. They are ZooKeeper's defaults.
+	// minTimeout and maxTimeout bound the session timeout. They are ZooKeeper's defaults.
 	minTimeout = 4 * time.Second
 	maxTimeout = 40 * time.Second
-	// renewals is into how many parts the time-out is divided. The lease of a client that sends requests all the time is renewed
-	// once in each part, as each renewal takes a question to the other replicas.
+	// renewals is how often in one timeout a busy client's lease is renewed. Each renewal costs a round trip to the other
+	// replicas.
 	renewals = 6
 )
 
@@ -27,12 +27,12 @@ const (
 	sessionSize   = 1 + passwordSize + 8 + 4
 )
 
-// session is the value of a session's key. The key goes with the session's lease, whose ID is that of the session, and so
-// do the ephemeral nodes.
+// session is the value of a session's key. The session's ID is that of its lease, to which the key and the ephemeral nodes are
+// attached.
 type session struct {
 	id       int64
 	password [passwordSize]byte
-	at       uint64 // the connection that has it, a random number: all changes of the session require that it is still this one
+	at       uint64 // a random number for the connection that owns it; every write of the session checks it
 	timeout  time.Duration
 }
 
@@ -53,8 +53,8 @@ func decodeSession(id int64, b []byte) (s session, err error) {
 	return s, nil
 }
 
-// ttl returns the time to live of the session's lease, in whole seconds. It is longer than the time-out by one of its parts:
-// the lease may have been renewed that long before the client was heard last.
+// ttl returns the time to live of the session's lease, in whole seconds. It exceeds the timeout by one renewal interval, since
+// the last renewal may be that much older than the client's last request.
 func (s *session) ttl() int64 {
 	return int64((s.timeout*(renewals+1)/renewals + time.Second - 1) / time.Second)
 }
@@ -87,7 +87,7 @@ func (s *Server) begin(ctx context.Context, timeout time.Duration) (session, int
 	}
 }
 
-// resume has a session go on at this connection. What an older connection still has under way for it does not count any more.
+// resume moves a session to this connection. Writes of the older connection that are still in flight then fail.
 func (s *Server) resume(ctx context.Context, id int64, password []byte) (session, int64, error) {
 	v := view{server: s, strict: true}
 	for {
@@ -124,7 +124,7 @@ func (s *Server) resume(ctx context.Context, id int64, password []byte) (session
 	}
 }
 
-// holds returns nil if a session goes on at the connection that it names, and codeSessionExpired or codeSessionMoved if not.
+// holds returns nil if a session still belongs to its connection, and otherwise codeSessionExpired or codeSessionMoved.
 func (v *view) holds(ctx context.Context, s *session) error {
 	kv, err := v.key(ctx, sessionKey(s.id))
 	switch {
@@ -139,8 +139,8 @@ func (v *view) holds(ctx context.Context, s *session) error {
 	}
 }
 
-// isHere is the comparison that holds while a session goes on at this connection. Every write has it: resume changes the value
-// of the session's key, so what the old connection still has under way does nothing.
+// isHere returns the comparison that a session still belongs to this connection. Every write has it, and resume makes it fail
+// for the old connection.
 func (s *session) isHere() mvcc.Compare {
 	return mvcc.Compare{Key: sessionKey(s.id), Target: mvcc.TargetValue, Value: s.encode()}
 }

@@ -9,17 +9,17 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// sweepEvery is how often each server looks for nodes that have to go by themselves. It is ZooKeeper's.
+// sweepEvery is how often each server looks for empty containers and expired nodes, as in ZooKeeper.
 const sweepEvery = time.Minute
 
 // unchanged is a timed node that this server has seen.
 type unchanged struct {
 	version mvcc.KV
-	since   time.Time // by the monotonic clock: no clock that jumps ends a node early
+	since   time.Time // by the monotonic clock, so that a clock jump expires no node early
 }
 
-// sweep deletes containers whose last child has gone, and nodes whose time is over, until the server closes. Each
-// server of the namespace does so, and the first counts.
+// sweep deletes empty containers and expired nodes, until the server closes. Every server of the namespace does so, and the
+// first one wins.
 func (s *Server) sweep() {
 	seen := map[string]unchanged{}
 	for sleep(s.ctx, s.sweepEvery*3/4+rand.N(s.sweepEvery/2)) {
@@ -59,8 +59,8 @@ func (s *Server) sweepOnce(seen map[string]unchanged) (map[string]unchanged, err
 	}
 }
 
-// sweepNode deletes a node if it is time, and returns since when a timed one has not changed. A node that changes or gets a child
-// meanwhile stays: the transaction requires that it is as v has it, and empty.
+// sweepNode deletes a node if it is due, and returns since when a timed one is unchanged. The transaction requires that the
+// node is unchanged and empty, so a concurrent change keeps it.
 func (s *Server) sweepNode(v *view, path string, before unchanged) (unchanged, error) {
 	n, kv, err := v.node(s.ctx, path)
 	if err != nil && !errors.Is(err, codeNoNode) {

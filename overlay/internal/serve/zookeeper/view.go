@@ -8,13 +8,13 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// view reads the namespace as of one revision, so that several reads fit together. Any replica may answer them. The revision may
-// be compacted in between, which is mvcc.ErrCompacted. A view belongs to one goroutine.
+// view reads the namespace at one revision, so that several reads are consistent. Any replica may answer. A read fails with
+// mvcc.ErrCompacted if the revision is compacted meanwhile. A view belongs to one goroutine.
 type view struct {
 	server   *Server
 	revision int64 // 0: that of the first read, which is then kept here
 	least    int64 // the first read must not be older
-	strict   bool  // the first read shows all that was confirmed before it, which takes a question to the leader
+	strict   bool  // the first read is linearizable
 }
 
 // read returns a page of a range.

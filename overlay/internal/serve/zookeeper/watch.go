@@ -4,14 +4,14 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// watchKind says what a watch looks at. They are bits, since a client can have several watches of a node.
+// watchKind is a set of watch types, since a client can have several watches on a node.
 type watchKind byte
 
 const (
-	watchData       watchKind = 1 << iota // once: the node begins, changes or ends
-	watchChildren                         // once: the node ends, or a child begins or ends
-	watchPersistent                       // each time, both
-	watchRecursive                        // each time: this node or any below it begins, changes or ends
+	watchData       watchKind = 1 << iota // once: the node is created, changed or deleted
+	watchChildren                         // once: the node is deleted, or a child is created or deleted
+	watchPersistent                       // every time, for both of these
+	watchRecursive                        // every time this node or one below it is created, changed or deleted
 )
 
 const once = watchData | watchChildren
@@ -75,8 +75,8 @@ func (w *watches[C]) remove(of C, path string, kinds watchKind) watchKind {
 	return removed
 }
 
-// match calls fn for each notice that a change of the namespace makes. spent are the watches of n.path that are told once:
-// the caller removes them.
+// match calls fn for each notice that an event causes. spent has the one-shot watches of n.path that have fired, which the
+// caller removes.
 func (w *watches[C]) match(e *mvcc.Event, fn func(of C, n notice, spent watchKind)) {
 	if len(w.paths) == 0 {
 		return

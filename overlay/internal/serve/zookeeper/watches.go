@@ -6,7 +6,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// addWatch begins a watch that stays.
+// addWatch adds a persistent watch.
 func (c *conn) addWatch(d *decoder, e *encoder) (int64, error) {
 	path, mode := d.string(), d.int()
 	if err := firstOf(d.err, checkPath(path, false)); err != nil {
@@ -19,7 +19,7 @@ func (c *conn) addWatch(d *decoder, e *encoder) (int64, error) {
 	return c.look(path, [...]watchKind{watchPersistent, watchRecursive}[mode], nil, func(*view) error { return nil })
 }
 
-// removeWatches ends watches, or only looks whether there are such.
+// removeWatches removes watches, or only checks that they exist.
 func (c *conn) removeWatches(d *decoder, remove bool) error {
 	path, typ := d.string(), d.int()
 	if err := firstOf(d.err, checkPath(path, false)); err != nil {
@@ -41,14 +41,14 @@ func (c *conn) removeWatches(d *decoder, remove bool) error {
 	return err
 }
 
-// setWatches has the watches go on that a client had at another connection, and tells what it has missed since.
+// setWatches restores the watches that a client had on another connection, and sends the events that it has missed.
 //
-// The request has the last zxid that the client has seen, and lists of paths, one for each kind of watch. New watches begin
-// at the revision that the feed has reached. What happened between the two comes from the history of the namespace.
+// The request has the client's last zxid, and a list of paths for each kind of watch. The watches start at the feed's revision.
+// The events in between come from the namespace's history.
 func (c *conn) setWatches(d *decoder, persistent bool) (int64, error) {
 	since := min(d.long(), c.seen) // what it has seen is part of c.seen since it connected
 	lists := [][]string{d.strings(), d.strings(), d.strings()}
-	// In this order: data; nodes that did not exist, see opExists; children; and the two kinds that stay.
+	// In this order: data, missing nodes (see opExists), children, and the two persistent kinds.
 	kinds := []watchKind{watchData, watchData, watchChildren, watchPersistent, watchRecursive}
 	if persistent {
 		lists = append(lists, d.strings(), d.strings())
@@ -97,10 +97,10 @@ func (c *conn) setWatches(d *decoder, persistent bool) (int64, error) {
 	return told, c.tell(told)
 }
 
-// errManyMissed says that a client has missed more changes than it is told one by one.
+// errManyMissed means that a client has missed more than maxNotices events.
 var errManyMissed = errors.New("more changes were missed than one answer tells")
 
-// missed returns what the watches would have told after one revision up to another. Watches that are told once end with that.
+// missed returns the notices that the watches would have got after since, through upTo. One-shot watches that fire are removed.
 func (c *conn) missed(mine *watches[*conn], since, upTo int64) (missed []notice, err error) {
 	if since >= upTo || len(mine.paths) == 0 {
 		return nil, nil
@@ -129,15 +129,15 @@ func (c *conn) missed(mine *watches[*conn], since, upTo int64) (missed []notice,
 		}
 	}
 	_, err = c.server.feed.at(c.ctx, 0, func() {
-		for _, n := range missed { // those that are told once have been
+		for _, n := range missed { // remove the one-shot watches that have fired
 			c.unwatch(n.path, c.watched[n.path]&once&^mine.paths[n.path][c])
 		}
 	})
 	return missed, err
 }
 
-// compare returns what a client may have missed if the changes themselves are gone, or too many: it is told that whatever it
-// watches has changed, since it then looks for itself.
+// compare replaces missed if the events are compacted, or too many. It reports every watched node as changed, so that the
+// client reads it again.
 func (c *conn) compare(lists [][]string, told int64) (missed []notice, err error) {
 	v := view{server: c.server, revision: told}
 	for i, paths := range lists {

@@ -10,14 +10,13 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// version is the release of ZooKeeper whose clients have all that they may ask for. Monitoring wants a date behind it.
+// version is the ZooKeeper release whose protocol this server speaks. Monitoring tools expect a date after it.
 const version = "3.9.0-chorus, built on 01/01/1970 00:00 GMT"
 
 // constantAnswers are those that tell nothing about the namespace.
 var constantAnswers = map[string]string{"ruok": "imok", "isro": "rw", "envi": "Environment:\nzookeeper.version=" + version + "\n"}
 
-// word answers the four letters that operators send instead of a request. They cannot come with the token, so figures go only
-// to callers that are trusted or on this machine.
+// word answers a four-letter command. Such a command cannot carry the token, so figures go only to trusted or local callers.
 func (s *Server) word(ctx context.Context, word string, caller port.Caller) (answer string, ok bool) {
 	answer, constant := constantAnswers[word]
 	switch {
@@ -54,7 +53,7 @@ func (s *Server) word(ctx context.Context, word string, caller port.Caller) (ans
 		version, clients, s.received.Load(), s.sent.Load(), s.conns.Load(), status.Revision, nodes.Count+1), true
 }
 
-// same compares in a time that tells nothing about either.
+// same compares two secrets in constant time.
 func same(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return hmac.Equal(x[:], y[:])

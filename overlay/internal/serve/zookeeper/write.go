@@ -6,7 +6,7 @@ import (
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
-// request is a write with the number by which the client knows the answer.
+// request is a write with its header.
 type request struct {
 	header
 	frame []byte // as it came
@@ -36,8 +36,8 @@ func (c *conn) writeAlone(r *request) error {
 	return c.answerWrite(r, &results[0], revision, err)
 }
 
-// answerWrite answers a write with its result, or with err if that is a code. An error ends the connection, which it also
-// does if the session has ended or moved.
+// answerWrite answers a write with its result, or with err if that is a code. It returns an error, which ends the connection,
+// for any other err, and if the session has expired or moved.
 func (c *conn) answerWrite(r *request, result *done, revision int64, err error) error {
 	var e encoder
 	e.result(r.op, result)
@@ -78,8 +78,8 @@ func (d *decoder) next() (opcode, bool) {
 	return op, !done && d.err == nil
 }
 
-// multi carries out several writes, all or none. The request has a header before each write and at the end. So has the answer,
-// with the result of each write, or for each why it was not carried out.
+// multi runs several writes atomically. In request and answer, a header precedes each item, and one more marks the end. The
+// answer has each write's result, or why it did not run.
 func (c *conn) multi(d *decoder, e *encoder) (int64, error) {
 	var ws []write
 	for {
@@ -139,7 +139,7 @@ func (c *conn) multi(d *decoder, e *encoder) (int64, error) {
 	return revision, nil
 }
 
-// opErrorCode is what the end of a multi has for an error.
+// opErrorCode is the error field of the header that ends a multi.
 const opErrorCode = code(-1)
 
 // multiRead answers several reads of one state.
