@@ -7,7 +7,7 @@
 #   make soak                 hours of tests with a new seed       make soak PIECES='ring disk' SCALE=10    a tenth of two pieces
 #   make kills                kill -9 a ring of processes, KILLS times, and JOBKILLS times one that has jobs
 #   make doctor               put FAULTS into rings of processes, and ask peer doctor for them; needs root for most
-#   make upgrade              replace the peers of a ring of each earlier release, RELEASES, one by one
+#   make upgrade              replace the peers of a ring of each earlier release, RELEASES, one by one, and open their stored homes
 #   make api                  compare the Go API and the JSON keys with those of RELEASES, by apidiff
 #   make bench-peers          beside etcd, NATS and kad-dht      make powerloss            cut the power under a store
 #   make etcd                 an ordered namespace beside etcd        make robustness           and under its own tests
@@ -197,7 +197,7 @@ bin/releases/%/peer:
 	cd "$$old" && $(GO) build -ldflags='-s -w' -o "$(CURDIR)/$@" ./cmd/peer
 
 upgrade: releases
-	CHORUS_RELEASES="$(CURDIR)/bin/releases" $(TEST) ./cmd/peer -run TestUpgrade -count=1 -timeout 0 -releases '$(RELEASES)'
+	CHORUS_RELEASES="$(CURDIR)/bin/releases" $(TEST) ./cmd/peer -run 'TestUpgrade|TestHomesOf' -count=1 -timeout 0 -releases '$(RELEASES)'
 
 # Needs git and the history.
 api:
