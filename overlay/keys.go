@@ -61,6 +61,12 @@ func (n *Node) Delete(ctx context.Context, key string, opts ...PutOption) (Recei
 	return n.calls.Delete(ctx, key, opts...)
 }
 
+// DeletePrefix deletes all plain keys that begin with a prefix, and returns how many it deleted, also after an error. It is
+// not atomic. See [client.Client.DeletePrefix] for what it refuses and what stays.
+func (n *Node) DeletePrefix(ctx context.Context, spec client.DeletePrefixSpec) (int64, error) {
+	return n.control.Client().DeletePrefix(ctx, spec)
+}
+
 // Get returns the newest version of key among as many voters as the level asks for. The error is ErrNotFound if there
 // is no such key, or if it was deleted or has expired. It is ErrTooLarge for a value of more than 512 KiB, which
 // GetStream reads.

@@ -8,16 +8,17 @@ import "github.com/chorus-net/chorus/internal/rpc"
 // Numbers begin at 100. They are part of the protocol, so a number must never be used for another call.
 var (
 	// Keys. A large value travels in chunks, and the peer keeps nothing between these calls.
-	MethodCtlPut      = row(100, "put", rpc.RoleMember, large, keyLimit, once, GuestForwards)
-	MethodCtlGet      = row(101, "get", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)
-	MethodCtlDel      = row(102, "del", rpc.RoleMember, small, keyLimit, once, GuestForwards)
-	MethodCtlList     = row(103, "list", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)
-	MethodCtlTxn      = row(171, "txn", rpc.RoleMember, large, keyLimit, once, GuestForwards)     // read and change keys of an ordered namespace at once
-	MethodCtlBegin    = row(120, "begin", rpc.RoleMember, small, plainLimit, once, GuestForwards) // begin a large value
-	MethodCtlPutChunk = row(121, "putchunk", rpc.RoleMember, oneChunk, plainLimit, once, GuestForwards)
-	MethodCtlCommit   = row(122, "commit", rpc.RoleMember, large, plainLimit, once, GuestForwards)
-	MethodCtlOpen     = row(123, "open", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards) // begin to read a value of any size
-	MethodCtlGetChunk = row(124, "getchunk", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards)
+	MethodCtlPut       = row(100, "put", rpc.RoleMember, large, keyLimit, once, GuestForwards)
+	MethodCtlGet       = row(101, "get", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)
+	MethodCtlDel       = row(102, "del", rpc.RoleMember, small, keyLimit, once, GuestForwards)
+	MethodCtlDelPrefix = row(204, "delprefix", rpc.RoleMember, small, slowLimit, once, GuestForwards) // delete a page of the keys with a prefix
+	MethodCtlList      = row(103, "list", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)
+	MethodCtlTxn       = row(171, "txn", rpc.RoleMember, large, keyLimit, once, GuestForwards)     // read and change keys of an ordered namespace at once
+	MethodCtlBegin     = row(120, "begin", rpc.RoleMember, small, plainLimit, once, GuestForwards) // begin a large value
+	MethodCtlPutChunk  = row(121, "putchunk", rpc.RoleMember, oneChunk, plainLimit, once, GuestForwards)
+	MethodCtlCommit    = row(122, "commit", rpc.RoleMember, large, plainLimit, once, GuestForwards)
+	MethodCtlOpen      = row(123, "open", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards) // begin to read a value of any size
+	MethodCtlGetChunk  = row(124, "getchunk", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards)
 
 	// Registers.
 	MethodCtlSwap        = row(131, "swap", rpc.RoleMember, large, keyLimit, once, GuestForwards)          // change a register

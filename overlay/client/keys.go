@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -30,6 +31,59 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...PutOption) (Rec
 	var r Receipt
 	_, err := c.call(ctx, wire.MethodCtlDel, putDoc(key, opts), nil, &r)
 	return r, err
+}
+
+// DeletePrefixSpec says which keys DeletePrefix deletes.
+type DeletePrefixSpec struct {
+	// Prefix is how the keys begin, such as "logs/" or "logs/2025-". It must not be empty.
+	Prefix string `json:"prefix"`
+	// AnyNamespace allows a prefix that does not name one namespace. Such a prefix matches keys of many: "log" matches
+	// "login", "logs/a" and "logos/b".
+	AnyNamespace bool `json:"any_namespace,omitempty"`
+	// After spares the keys up to and including this one; "" spares none.
+	After string `json:"after,omitempty"`
+	// W is how many replicas must have stored each delete; "" leaves that to the key's namespace.
+	W Level `json:"w,omitempty"`
+}
+
+// DeletePrefixPart is the peer's answer for one page of the keys of a DeletePrefix.
+type DeletePrefixPart struct {
+	Deleted int64  `json:"deleted"`
+	Next    string `json:"next,omitempty"` // After of the next page; "" if this was the last
+	// Failure says why the page is not complete. It is part of the answer so that Deleted is not lost.
+	Failure *Error `json:"failure,omitempty"`
+	Late    bool   `json:"late,omitempty"` // the failure is that time ran out
+}
+
+// DeletePrefix deletes all plain keys that begin with a prefix, and returns how many it deleted. It works page by page,
+// so there may be any number of keys. Registers, the system's keys and the grants of an owned namespace stay.
+//
+// It is not atomic. A key that is put meanwhile may stay or go. After an error the count says how many deletes were
+// confirmed; some more may have happened. Call it again to delete the rest.
+//
+// Nothing is deleted, and the error has the code CodeWrongClass, if the prefix covers an ordered namespace or keys of a
+// table or a stream. The code is CodeUsage for an empty prefix, and for one that needs AnyNamespace.
+func (c *Client) DeletePrefix(ctx context.Context, spec DeletePrefixSpec) (deleted int64, err error) {
+	if err := cmp.Or(checkKey(spec.Prefix), checkKey(spec.After)); err != nil {
+		return 0, err
+	}
+	for {
+		var part DeletePrefixPart
+		_, err := c.call(ctx, wire.MethodCtlDelPrefix, spec, nil, &part)
+		deleted += part.Deleted
+		if part.Failure != nil {
+			if err = part.Failure; part.Late {
+				part.Failure.Err = context.DeadlineExceeded
+			}
+		}
+		switch {
+		case err != nil && (deleted > 0 || part.Failure != nil || ctx.Err() != nil):
+			return deleted, AsError(fmt.Errorf("delete prefix %q: stopped after %d confirmed deletes; repeat it for the rest: %w", spec.Prefix, deleted, err))
+		case err != nil || part.Next == "":
+			return deleted, err
+		}
+		spec.After = part.Next
+	}
 }
 
 // Get reads key. ErrNotFound means that a quorum of replicas knows no value.

@@ -1,15 +1,22 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -24,6 +31,7 @@ func (d *Handlers) keyMethods() []method {
 		answers(d, wire.MethodCtlDel, inTime(forward(func(ctx context.Context, in wire.ControlPut) (any, error) {
 			return c.Delete(ctx, in.Key, putOptions(in)...)
 		}))),
+		answers(d, wire.MethodCtlDelPrefix, inTime(forward(d.deletePrefix))),
 		answers(d, wire.MethodCtlList, inTime(forward(func(ctx context.Context, in wire.ControlList) (any, error) {
 			return c.List(ctx, in.Prefix, in.After, in.Limit)
 		}))),
@@ -77,6 +85,101 @@ func (d *Handlers) get(ctx context.Context, in wire.ControlGet, _ []byte) (any, 
 	value := record.Value
 	record.Value = nil
 	return record, value, err
+}
+
+// deletePrefix deletes one page of the keys with a prefix.
+func (d *Handlers) deletePrefix(ctx context.Context, in client.DeletePrefixSpec) (part client.DeletePrefixPart, err error) {
+	s := d.server
+	// The caller's deadline is for all pages. Without it, each listing and each delete gets the usual time limit.
+	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	var keys []string
+	if err = checkPrefix(in); err == nil {
+		err = s.checkPlain(work, in.Prefix)
+	}
+	if err == nil {
+		keys, err = s.kv.List(work, in.Prefix, in.After, kv.DefaultPage)
+	}
+	if err != nil {
+		return part, cmp.Or(ctx.Err(), err)
+	}
+	if len(keys) == kv.DefaultPage {
+		part.Next = keys[len(keys)-1]
+	}
+	keys = slices.DeleteFunc(keys, isGrant)
+	var deleted atomic.Int64
+	// After a failure, the deletes that are under way finish, so that they are counted.
+	err = s.mesh.Each(work, len(keys), func(_ context.Context, i int) error {
+		_, err := s.kv.Delete(work, keys[i], client.WithW(in.W))
+		if err == nil {
+			deleted.Add(1)
+		}
+		return err
+	})
+	if part.Deleted = deleted.Load(); err != nil {
+		e := d.rpcError(cmp.Or(ctx.Err(), err))
+		part.Failure, part.Late = &client.Error{Code: client.ErrorCode(e.Code), Message: e.Message, Fix: string(e.Detail)}, e.Late
+	}
+	return part, nil
+}
+
+// isGrant reports whether a key is among those by which the owner of a namespace lets others write there.
+func isGrant(key string) bool {
+	ns, name := store.SplitKey(key)
+	return store.IsOwned(ns) && strings.HasPrefix(name, store.GrantsPrefix)
+}
+
+// checkPrefix refuses a prefix that may be a mistake, or that no key of a user can have.
+func checkPrefix(in client.DeletePrefixSpec) error {
+	refuse := func(why, fix string) error {
+		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("delete prefix %.80q: %s", in.Prefix, why), Fix: fix}
+	}
+	ns, name := store.SplitKey(in.Prefix)
+	switch {
+	case in.Prefix == "":
+		return refuse("it is empty, and would match every key", "name a namespace, such as logs/")
+	case ns == "" && !in.AnyNamespace:
+		return refuse("it does not name one namespace", "begin it with a namespace and a slash, such as logs/; or allow it with --any-namespace (HTTP: any-namespace=true, Go: AnyNamespace)")
+	case isGrant(in.Prefix):
+		return refuse("these keys hold the grants of the namespace", "peer grant PEER --revoke")
+	}
+	return mesh.CheckKey(ns, name)
+}
+
+// checkPlain refuses a prefix that covers an ordered namespace, or plain keys that a table or a stream needs.
+func (s *Server) checkPlain(ctx context.Context, prefix string) error {
+	refuse := func(what, fix string) error {
+		return &client.Error{Code: client.CodeWrongClass, Message: fmt.Sprintf("delete prefix %.80q: it covers %s, and only plain keys are deleted by prefix", prefix, what), Fix: fix}
+	}
+	banks, err := s.kv.BankMapOf(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	if names := banks.Ordered(); len(names) > 0 {
+		return refuse("the ordered namespace "+names[0], "peer del KEY or peer txn for its keys, peer table drop for a table, peer stream stop for a stream; or take a longer prefix")
+	}
+	overlaps := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+	// A table T is an ordered namespace, with plain keys in T.events and T.rows.
+	ns, _, _ := strings.Cut(prefix, "/")
+	if dot := strings.LastIndex(ns, "."); dot > 0 && (overlaps(prefix[dot:], tablefmt.MovedKey) || overlaps(prefix[dot:], tablefmt.RowsKey)) {
+		table := ns[:dot]
+		if banks, err = s.kv.BankMapOf(ctx, table+"/"); err != nil {
+			return err
+		}
+		if len(banks.Ordered()) > 0 {
+			return refuse("the events or rows of the table "+table, "peer table drop "+table)
+		}
+	}
+	const files = "stream-files/"
+	if !overlaps(prefix, files) {
+		return nil
+	}
+	held, err := s.kv.List(ctx, max(prefix, files), "", 1) // the longer of the two
+	if len(held) > 0 {
+		return refuse("files that streams join", "peer stream stop NAME (deletes the files of a stream), or take another prefix")
+	}
+	return err
 }
 
 // begin begins to store a large value. The client then sends the chunks with putChunk, and ends with

@@ -24,6 +24,7 @@ const (
 
 var keyRoutes = map[string]route{
 	"GET /v1/keys":          {roleRead, []string{"prefix", "after", "limit"}, listKeys},
+	"DELETE /v1/keys":       {roleMember, []string{"prefix", "any-namespace", "w"}, deletePrefix},
 	"GET /v1/keys/{key}":    {roleRead, []string{"r"}, getKey},
 	"HEAD /v1/keys/{key}":   {roleRead, []string{"r"}, getKey},
 	"PUT /v1/keys/{key}":    {roleMember, []string{"w", "ttl", "token"}, putKey},
@@ -127,6 +128,24 @@ func deleteKey(w http.ResponseWriter, r request) error {
 		return err
 	}
 	return writeJSON(w, http.StatusOK, receipt)
+}
+
+// deletePrefix deletes all plain keys with a prefix.
+func deletePrefix(w http.ResponseWriter, r request) error {
+	if _, err := r.writeOptions(); err != nil { // it refuses conditions
+		return err
+	}
+	text := cmp.Or(r.query.Get("any-namespace"), "false")
+	anywhere, err := strconv.ParseBool(text)
+	if err != nil {
+		return usage("take true or false", "any-namespace: %.40q", text)
+	}
+	spec := client.DeletePrefixSpec{Prefix: r.query.Get("prefix"), AnyNamespace: anywhere, W: client.Level(r.query.Get("w"))}
+	deleted, err := r.api.peer.DeletePrefix(r.Context(), spec)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, http.StatusOK, map[string]any{"prefix": spec.Prefix, "deleted": deleted})
 }
 
 // writeOptions returns the options of a write. It refuses conditions: the last write to a plain key wins.
