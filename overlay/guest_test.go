@@ -122,6 +122,7 @@ func checkRefusals(t *testing.T, g *Node, role string) {
 		"put":           func() error { _, err := g.Put(ctx, "k/x", nil); return err },
 		"delete":        func() error { _, err := g.Delete(ctx, "k/small"); return err },
 		"put of much":   func() error { _, err := g.PutStream(ctx, "k/x", bytes.NewReader(make([]byte, 1<<20))); return err },
+		"delete many":   func() error { _, err := g.DeletePrefix(ctx, client.DeletePrefixSpec{Prefix: "k/"}); return err },
 		"swap":          func() error { _, err := g.CompareAndSwap(ctx, "k/r", 0, nil); return err },
 		"delete of one": func() error { return g.DeleteRegister(ctx, "k/r", AnyVersion) },
 		"count":         func() error { _, err := g.Count(ctx, "k/r", 1); return err },

@@ -185,6 +185,8 @@ func testGuests(t *testing.T, ada *process) {
 		s.run("put", "greeting", "bye").fails(client.CodeRefused, "needs role member", "fix: peer invite --role member")
 		s.run("put", "k", "v", "--if-version", "0").fails(client.CodeRefused, "needs role member")
 		s.run("del", "greeting").fails(client.CodeRefused, "needs role member")
+		s.run("del", "--prefix", "bank/").fails(client.CodeRefused, "needs role member")
+		s.run("times").fails(client.CodeRefused, "is a guest")
 		if got := s.ok("get", "bank/a"); got != "1" {
 			t.Errorf("got %q from an ordered namespace", got)
 		}

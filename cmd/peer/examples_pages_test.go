@@ -93,6 +93,7 @@ var examplePages = map[string]examplePage{
 	"keys.md": {notes: map[string]exampleNote{
 		"stored greeting":    notCommands,
 		"peer get greeting":  {prints: `^hello`},
+		"peer del --prefix":  {before: "peer put songs/old la", prints: `deleted \d+ keys? with the prefix "songs/"`},
 		"peer put films/one": {before: "head -c 3000000 /dev/urandom > one.mkv"},
 		"peer watch":         {before: "peer put songs/aria la", runsOn: true, prints: `put songs/aria`},
 	}},

@@ -189,6 +189,25 @@ func TestKeys(t *testing.T) {
 	}
 }
 
+// Keys are deleted by a prefix, but not by a request that names none, nor by a caller that may only read.
+func TestDeletePrefix(t *testing.T) {
+	t.Parallel()
+	s := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Role: "member", Tokens: map[string]string{reader: "read"}})
+	for _, key := range []string{"logs/a", "logs/b", "login"} {
+		s.call("PUT", "/v1/keys/{key}", key, "v")
+	}
+	if got := s.call("DELETE", "/v1/keys?prefix=logs/", "", "Authorization: Bearer "+reader); got.code() != client.CodeRefused {
+		t.Errorf("a reader: %d %s", got.StatusCode, got.body)
+	}
+	for _, tt := range [][2]string{
+		{"", `"usage"`}, {"?prefix=log", `"usage"`}, {"?prefix=logs/&w=all", `"deleted":2`}, {"?prefix=log&any-namespace=true", `"deleted":1`},
+	} {
+		if got := s.call("DELETE", "/v1/keys"+tt[0], ""); !strings.Contains(string(got.body), tt[1]) {
+			t.Errorf("%q: %d %s, want %s", tt[0], got.StatusCode, got.body, tt[1])
+		}
+	}
+}
+
 // Whatever is wrong with a request has a status, a code and advice, and changes nothing.
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
