@@ -28,6 +28,23 @@ func ExampleNode_Delete() {
 	// Output: true
 }
 
+// DeletePrefix returns how many keys it has deleted.
+func ExampleNode_DeletePrefix() {
+	ctx := context.Background()
+	node := startPeer(ctx, nil)
+	defer node.Close()
+	for _, key := range []string{"cache/a", "cache/b", "photos/7"} {
+		if _, err := node.Put(ctx, key, nil); err != nil {
+			log.Fatal(err)
+		}
+	}
+	fmt.Println(node.DeletePrefix(ctx, client.DeletePrefixSpec{Prefix: "cache/"}))
+	fmt.Println(node.List(ctx, "", "", 10))
+	// Output:
+	// 2 <nil>
+	// [photos/7] <nil>
+}
+
 // A large value is written and read in chunks, and is never in memory as a whole.
 func ExampleNode_PutStream() {
 	ctx := context.Background()
