@@ -388,6 +388,10 @@ func TestGuestSpeaksOfItself(t *testing.T) {
 	}
 	_, err = cl.PutStream(t.Context(), "k", bytes.NewReader(make([]byte, 1<<20)))
 	wantRefusal(t, "put of much by the socket", err, "submit")
+	// A client first tries to send so many inputs ahead of their job. A guest has it send them with the job instead.
+	if _, err := cl.Submit(t.Context(), JobSpec{Code: Code{Func: "echo"}, Inputs: slices.Repeat([][]byte{make([]byte, 500<<10)}, 9)}); err != nil {
+		t.Errorf("a job with large inputs: %v", err)
+	}
 	wantRefusal(t, "leave by the socket", cl.Leave(t.Context()), "submit")
 
 	if _, err := nodes[0].Revoke(t.Context(), g.ID()); err != nil {

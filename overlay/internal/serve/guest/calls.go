@@ -125,7 +125,7 @@ var advice = map[rpc.Method]string{
 
 // refuse returns the refusal of a call that needs a member, in the form in which a member's errors arrive.
 func (g *Guest) refuse(call wire.Call) error {
-	e := client.AsError(g.Refusal(call.Name, cmp.Or(advice[call.Method], "the same command at a peer that is a member (peer status says so)")))
+	e := client.AsError(g.Refusal(call.Name, cmp.Or(advice[call.Method], "run the same command at a member of the ring")))
 	return &rpc.Error{Code: string(e.Code), Message: e.Message, Detail: []byte(e.Fix)}
 }
 
