@@ -15,7 +15,7 @@ var rewrite = flag.Bool("rewrite", false, "add new calls to the golden file")
 // TestRegistry pins what other peers may call: numbers, names, roles and limits
 // are part of the protocol.
 func TestRegistry(t *testing.T) {
-	n := newParts(Config{PlainChord: true})
+	n := newParts(Config{PlainChord: true}, nil)
 	n.access.Gate = new(access.Gate)
 	checkRegistry(t, n.registry().List())
 }

@@ -94,8 +94,14 @@ func Join(ctx context.Context, cfg Config) (*Node, error) {
 	return n, err
 }
 
-func start(ctx context.Context, cfg Config) (*Node, error) {
-	n := newParts(cfg)
+func start(ctx context.Context, cfg Config) (_ *Node, err error) {
+	var meter *report.Meter
+	if cfg.Metrics {
+		if meter, err = report.NewMeter(); err != nil {
+			return nil, err
+		}
+	}
+	n := newParts(cfg, meter)
 	n.mesh.Ctx, n.mesh.Cancel = context.WithCancel(context.WithoutCancel(ctx))
 	n.mesh.Loop(n.stopIfStuck)
 	if err := n.join(ctx); err != nil {
@@ -156,7 +162,7 @@ func (n *Node) join(ctx context.Context) error {
 	if err := n.openControl(); err != nil {
 		return err
 	}
-	close(n.job.Ready)
+	n.job.Admit()
 	n.mesh.Seen.Kick() // the scheduler learns of the others
 	return nil
 }
@@ -188,12 +194,6 @@ func (n *Node) openHome() (err error) {
 }
 
 func (n *Node) openHost(ctx context.Context) (err error) {
-	if n.cfg.Metrics {
-		if n.report.Meter, err = report.NewMeter(); err != nil {
-			return err
-		}
-	}
-	n.kv.Metrics = n.report.Meter
 	cfg := p2p.Config{
 		Key: n.mesh.Key, Listen: n.cfg.Listen, Ring: n.mesh.Ring.ID[:], Registry: n.registry(), Host: n.cfg.Host, Network: n.cfg.Network, DisableKad: n.mesh.AsGuest,
 		Profile: p2p.Profile(n.cfg.Profile), Given: n.mesh.Given, Metrics: n.report.Meter.Registerer(), MaxMemory: n.cfg.MaxMemory, MaxFiles: n.cfg.MaxFiles,
@@ -246,12 +246,8 @@ func (n *Node) enter(ctx context.Context, contacts []bootstrap.Contact, first bo
 	if err := n.rollback.Check(ctx, ids); err != nil {
 		return err
 	}
-	if n.mesh.Returning && !slices.ContainsFunc(ids, n.mesh.Host.Connected) {
-		n.ring.LookForMoved(mesh.ContactsExcept(contacts, n.mesh.Self.Peer))
-	}
-	n.ring.Healer.Missing.Set(mesh.ContactsExcept(contacts, n.mesh.Self.Peer))
-	n.mesh.Up.Store(true)
-	n.mesh.Host.Serving()
+	n.ring.Remember(contacts, ids)
+	n.mesh.StartServing()
 	if first {
 		if err := n.replica.Found(ctx); err != nil {
 			return err
@@ -327,11 +323,9 @@ func (n *Node) peersChanged(v *chord.View) {
 	n.replica.Tenure.Update(v)
 	lost, found, back := n.mesh.Seen.Update(v)
 	n.ring.Healer.Update(lost, found, back)
-	if n.job.IsReady() { // until then it takes no tasks from others
-		n.job.Scheduler.SetPeers(n.mesh.Ctx, n.job.Neighbours(v))
-	}
+	n.job.SetPeers(v)
 	for _, id := range lost {
-		n.job.Scheduler.PeerDown(id)
+		n.job.PeerDown(id)
 		n.ordered.PeerDown(id)
 	}
 	n.mesh.SyncKademlia(v, found)

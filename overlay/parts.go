@@ -34,7 +34,7 @@ import (
 )
 
 // newParts makes the parts of a peer. Each gets those that it builds on, which come before it. Nothing is opened or started.
-func newParts(cfg Config) *Node {
+func newParts(cfg Config, meter *report.Meter) *Node {
 	n := &Node{cfg: cfg, calls: new(calls.Switch)}
 	n.mesh = mesh.New(cfg.Name, cfg.now, cfg.Logger)
 	n.replica = replica.New(n.mesh, cfg.policy(), cfg.data())
@@ -50,11 +50,11 @@ func newParts(cfg Config) *Node {
 	n.tables = table.New(n.mesh, keys, n.ordered)
 	n.streams = stream.NewCatalog(keys, n.tables)
 	n.blocks = blocks.New(n.mesh)
-	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.job.Durable, n.blocks)
+	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.blocks)
 	n.access = access.New(n.mesh, n.replica, cfg.access())
 	n.clone = clone.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
-	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.clone)
+	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.clone, meter)
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
@@ -65,16 +65,24 @@ func newParts(cfg Config) *Node {
 		Ordered: n.ordered, Store: n.kv, Blobs: n.blob, Driver: n.job, Placement: n.placement, Reporter: n.report, Watches: n.watch, Steps: n.steps,
 		Tables: n.tables,
 	}
-
-	// What a part tells those above it.
-	n.replica.Changes.System = n.systemChanged
-	n.replica.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
-	n.ordered.Marked = n.placement.Touch
-	n.repair.BeforeRound, n.repair.HasLog = n.placement.GossipForgotten, n.ordered.IsMarked
-	n.tables.InUse = n.streams.InUse
-	n.tables.BackedUp, n.tables.Dropped = n.control.BackedUp, n.streams.Dropped
-	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
-	n.report.Leaving, n.placement.Away = n.leave.Waiting, n.report.Away
-	n.mesh.Halt = n.halt
+	n.connectUpward(meter)
 	return n
+}
+
+// connectUpward sets the calls from a part to one that is built on it, and so could not be given to its New.
+func (n *Node) connectUpward(meter *report.Meter) {
+	n.mesh.Halt = n.halt                       // a part may stop the whole peer
+	n.replica.Changes.System = n.systemChanged // some records that arrive are about jobs or namespaces
+
+	// A shard moves only when its log has, and repair carries placement's gossip.
+	n.repair.HasLog, n.ordered.Marked = n.ordered.IsMarked, n.placement.Touch
+	n.repair.BeforeRound = n.placement.GossipForgotten
+
+	// The reporter counts operations, knows which peers are away and what they hold, and shows how far a leave is.
+	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting
+	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
+
+	// A table keeps what streams and backups need, and the owner of a durable MapReduce job drives its steps.
+	n.tables.InUse, n.tables.Dropped, n.tables.BackedUp = n.streams.InUse, n.streams.Dropped, n.control.BackedUp
+	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
 }

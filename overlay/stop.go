@@ -16,79 +16,43 @@ const goneTimeout = 8 * time.Second
 // back to them. It takes 10 s at most, and may be called repeatedly.
 func (n *Node) Close() error {
 	n.end.Do(func() { n.endErr = n.shut() })
-	if n.replica.Disk != nil {
-		select {
-		case <-n.replica.Disk.Gone():
-		case <-time.After(goneTimeout):
-		}
-	}
+	n.replica.WaitClosed(goneTimeout)
 	return n.endErr
 }
 
+// shut closes the parts from the top down. Each of these calls is safe for a part that was never opened.
 func (n *Node) shut() error {
-	var errs []error
-	n.stream.Stop()
-	if n.job.Scheduler != nil {
-		n.job.Drain()
-	}
+	// These hand work over to other peers, so the peer still answers.
+	n.stream.Close()
+	n.job.Drain()
 	n.ordered.Resign()
-	n.mesh.Up.Store(false)
+
+	n.mesh.StopServing()
 	n.mesh.Cancel()
-	errs = append(errs, n.control.Close())
-	if n.mesh.Host != nil {
-		errs = append(errs, n.mesh.Host.Close())
-	}
-	errs = append(errs, n.stopParts())
-	if n.replica.Disk != nil {
-		errs = append(errs, n.replica.Disk.Close())
-	}
-	if n.mesh.Home != nil {
-		errs = append(errs, n.mesh.Home.Close())
-	}
-	if err := errors.Join(errs...); err != nil {
+	if err := errors.Join(n.control.Close(), n.mesh.CloseHost(), n.stopParts(), n.replica.Close(), n.mesh.Close()); err != nil {
 		return fmt.Errorf("stop peer: %w", err)
 	}
 	return nil
 }
 
-// stopParts ends the loops, the workers and all goroutines of the node.
+// stopParts ends the loops, the workers and all goroutines of the node, and then removes the files that those have used.
 func (n *Node) stopParts() error {
-	var errs []error
-	if n.ring.Driver != nil {
-		errs = append(errs, n.ring.Driver.Loop.Close())
-	}
-	if n.ring.Plain != nil {
-		errs = append(errs, n.ring.Plain.Loop.Close())
-	}
-	if n.job.Scheduler != nil {
-		errs = append(errs, n.job.Scheduler.Loop.Close())
-	}
-	if n.job.Workers != nil {
-		errs = append(errs, n.job.Workers.Close())
-	}
-	n.mesh.Group.Close()
-	if n.job.Inputs != nil {
-		n.job.Inputs.Close()
-	}
-	errs = append(errs, n.blocks.Close())
-	return errors.Join(errs...)
+	ringErr, jobErr := n.ring.Close(), n.job.Stop()
+	n.mesh.Wait()
+	n.job.Close()
+	return errors.Join(ringErr, jobErr, n.blocks.Close())
 }
 
 // Kill ends the peer as the death of its process would, for simulations: sockets are closed, goroutines end, and
 // nothing is flushed or announced. The home can be used again afterwards.
 func (n *Node) Kill() {
 	n.end.Do(func() {
-		n.mesh.Up.Store(false)
-		if n.replica.Disk != nil {
-			n.replica.Disk.Crash()
-		}
+		n.mesh.StopServing()
+		n.replica.Kill()
 		n.mesh.Cancel()
-		n.mesh.Host.Kill()
+		n.mesh.KillHost()
 		n.control.Kill()
-		n.endErr = n.stopParts()
-		if n.mesh.Home != nil {
-			n.endErr = errors.Join(n.endErr, n.mesh.Home.Close())
-		}
+		n.endErr = errors.Join(n.stopParts(), n.mesh.Close())
 	})
 }
 
@@ -123,7 +87,7 @@ func (n *Node) stopIfStuck(ctx context.Context) {
 	}
 	n.stuck.Store(true)
 	// Close may wait for that lock too, so Done must not depend on it.
-	n.mesh.Up.Store(false)
+	n.mesh.StopServing()
 	n.mesh.Cancel()
 	n.halt()
 }

@@ -58,7 +58,7 @@ func runStreams(t *testing.T, n *Node) *observed {
 	o := &observed{Ring: keysOf(n)}
 	d := stream.New(n.mesh, n.replica, o, n.tables, counter{})
 	d.Start()
-	t.Cleanup(d.Stop)
+	t.Cleanup(d.Close)
 	return o
 }
 

@@ -62,7 +62,7 @@ func newDailyRing(t *testing.T) *dailyRing {
 	d := stream.New(r.mesh, r.replica, keysOf(r.Node), r.tables, fussy{broken: &r.broken, slow: &r.slow})
 	d.Room = 80 << 10
 	d.Start()
-	t.Cleanup(d.Stop)
+	t.Cleanup(d.Close)
 	return r
 }
 

@@ -79,6 +79,41 @@ func (m *Peer) Loop(loops ...func(context.Context)) {
 // Start begins to save the book of peers, and to count goroutines that start late.
 func (m *Peer) Start() { m.Loop(m.keepBook, m.lookAtTimes) }
 
+// StartServing lets the peer answer the calls of other peers.
+func (m *Peer) StartServing() {
+	m.Up.Store(true)
+	m.Host.Serving()
+}
+
+// StopServing makes the peer refuse the calls of other peers.
+func (m *Peer) StopServing() { m.Up.Store(false) }
+
+// CloseHost closes the connections to other peers, if there is a host.
+func (m *Peer) CloseHost() error {
+	if m.Host == nil {
+		return nil
+	}
+	return m.Host.Close()
+}
+
+// KillHost drops the connections as a crash would: other peers are not told.
+func (m *Peer) KillHost() {
+	if m.Host != nil {
+		m.Host.Kill()
+	}
+}
+
+// Wait refuses new goroutines, and returns when those that run have ended. Call Cancel first.
+func (m *Peer) Wait() { m.Group.Close() }
+
+// Close releases the home, if there is one. It comes last, since another process may then open the files in it.
+func (m *Peer) Close() error {
+	if m.Home == nil {
+		return nil
+	}
+	return m.Home.Close()
+}
+
 // WakeEvery is how often a peer measures whether its timers are late.
 const WakeEvery = 500 * time.Millisecond
 

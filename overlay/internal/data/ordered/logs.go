@@ -24,7 +24,7 @@ type Logs struct {
 	kv      *kv.Store
 
 	// Marked is told that the log of a shard has an entry of the shard's joint configuration, so that the
-	// shard may settle. Package overlay sets it.
+	// shard may settle.
 	Marked func(store.ShardID)
 
 	// Synced, if set, is called after each write of a log, before the write counts. Tests block in it to act as a slow disk.

@@ -104,7 +104,7 @@ func (pl *Placement) deadPeerNamed(name string, seats map[chord.PeerID]*deadPeer
 
 // PlanForget does the work of Node.PlanForget, where it is documented.
 func (pl *Placement) PlanForget(ctx context.Context, peers ...string) (client.ForgetPlan, error) {
-	held := pl.replica.Survey(ctx)
+	held := pl.Survey(ctx)
 	named, err := pl.deadPeers(peers)
 	if err != nil {
 		return client.ForgetPlan{}, err
@@ -178,7 +178,7 @@ func (pl *Placement) lostMajority(c store.Config) (lost time.Time) {
 
 // refuseForget is the error for an operator who did not say force: it tells what may be lost.
 func (pl *Placement) refuseForget(ctx context.Context, named []deadPeer, short []store.ShardID) error {
-	plan := pl.planForget(pl.replica.Survey(ctx), named)
+	plan := pl.planForget(pl.Survey(ctx), named)
 	names := make([]string, 0, len(plan.Peers))
 	for _, p := range plan.Peers {
 		names = append(names, p.ID)

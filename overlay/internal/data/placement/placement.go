@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/repair"
@@ -30,6 +31,8 @@ type Placement struct {
 
 	handbackPauses *backoffs // of shards whose members did not take this peer's records
 
+	// Survey asks all peers which shards they hold, and how many keys of each.
+	Survey func(context.Context) map[store.ShardID]wire.ShardReport
 	// Away returns the peers that are missing from the ring, whether or not they still have seats.
 	Away func() []mesh.SeenPeer
 

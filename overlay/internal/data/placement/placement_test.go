@@ -77,7 +77,7 @@ func TestForgetByForce(t *testing.T) {
 	if _, err := pl.replica.Shards.Learn(ctx, id, store.Config{Epoch: 9, Voters: voters}); err != nil {
 		t.Fatal(err)
 	}
-	pl.replica.Survey = func(context.Context) map[store.ShardID]wire.ShardReport { return nil }
+	pl.Survey = func(context.Context) map[store.ShardID]wire.ShardReport { return nil }
 	both := []string{pl.mesh.FormatID("a"), pl.mesh.FormatID("b")}
 	if plan, err := pl.PlanForget(ctx, both[0]); err != nil || !plan.Force || len(plan.Waits) != 1 || plan.Waits[0].ID != both[1] {
 		t.Errorf("plan for one of two: %+v, %v", plan, err)

@@ -47,7 +47,7 @@ type Repairer struct {
 	// BeforeRound is called before each round of comparisons, with the peers that share shards with this one.
 	BeforeRound func(context.Context, []chord.PeerID)
 	// HasLog reports whether this peer has the log of a shard, if the shard has one, up to a configuration that was
-	// decided. Only then it has caught up. Package overlay sets it.
+	// decided. Only then it has caught up.
 	HasLog func(store.ShardID, store.Config) bool
 
 	SafeTimes SafeTimes // up to when this peer holds all that others held

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -39,9 +38,6 @@ type Local struct {
 	// ConfigSaved, if set, is called with each configuration of a shard, in order, when it is on disk. It must
 	// not wait.
 	ConfigSaved func(store.ShardID, store.Config)
-	// Survey asks all peers which shards they hold, and how many keys of each. Package overlay sets
-	// it, since the part that knows is built on this one.
-	Survey func(context.Context) map[store.ShardID]wire.ShardReport
 }
 
 // Policy says when replicas are repaired, moved and dropped. Each field is the one of overlay.Config

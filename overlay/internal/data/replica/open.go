@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -42,6 +43,32 @@ func (l *Local) OpenDisk(ctx context.Context, others bool) error {
 	}
 	l.mesh.Self.Incarnation = l.Disk.Incarnation()
 	return nil
+}
+
+// Close closes the disk, if it is open.
+func (l *Local) Close() error {
+	if l.Disk == nil {
+		return nil
+	}
+	return l.Disk.Close()
+}
+
+// Kill ends the disk as the death of the process would. It returns at once.
+func (l *Local) Kill() {
+	if l.Disk != nil {
+		l.Disk.Crash()
+	}
+}
+
+// WaitClosed waits, after Close or Kill, until the disk has let go of its files, but no longer than timeout.
+func (l *Local) WaitClosed(timeout time.Duration) {
+	if l.Disk == nil {
+		return
+	}
+	select {
+	case <-l.Disk.Gone():
+	case <-time.After(timeout):
+	}
 }
 
 // openData opens a data folder and reads what a peer starts from. Damage there counts as damage of

@@ -41,13 +41,13 @@ type Reporter struct {
 	idle   idleStreams
 }
 
-// New returns the reporter. It reads from all the parts that it is given.
+// New returns the reporter. It reads from all the parts that it is given. The meter may be nil.
 func New(
 	mesh *mesh.Peer, replica *replica.Local, ring *ring.Membership, repair *repair.Repairer, kv *kv.Store, logs *ordered.Logs,
-	tables *table.Tables, placement *placement.Placement, job *job.Driver, access *access.Access, clone *clone.Guard,
+	tables *table.Tables, placement *placement.Placement, job *job.Driver, access *access.Access, clone *clone.Guard, meter *Meter,
 ) *Reporter {
 	return &Reporter{
 		mesh: mesh, replica: replica, ring: ring, repair: repair, kv: kv, logs: logs, tables: tables, placement: placement, job: job, access: access, clone: clone,
-		lastIndex: logs.LastIndex,
+		lastIndex: logs.LastIndex, Meter: meter,
 	}
 }

@@ -52,7 +52,7 @@ func openReporter(t *testing.T) (*Reporter, *kv.Store) {
 	if err := places.Open(); err != nil {
 		t.Fatal(err)
 	}
-	return New(local.Mesh, local.Replica, new(ring.Membership), local.Repair, keys, logs, nil, places, nil, nil, nil), keys
+	return New(local.Mesh, local.Replica, new(ring.Membership), local.Repair, keys, logs, nil, places, nil, nil, nil, nil), keys
 }
 
 // putKeys stores a few keys, and deletes one more.

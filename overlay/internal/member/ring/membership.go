@@ -2,6 +2,7 @@ package ring
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -76,6 +77,17 @@ func (m *Membership) Register(add rpc.Add) {
 // Start begins the work in the background: to announce new addresses, and to look for peers that
 // are out of sight.
 func (m *Membership) Start() { m.mesh.Loop(m.announceAddrs, m.Healer.retryFormer, m.Healer.run) }
+
+// Close ends the loops of the cores that Open has started.
+func (m *Membership) Close() error {
+	var errs []error
+	for _, d := range []*Driver{m.Driver, m.Plain} {
+		if d != nil {
+			errs = append(errs, d.Loop.Close())
+		}
+	}
+	return errors.Join(errs...)
+}
 
 // Self returns the newest record of this peer.
 func (m *Membership) Self() chord.Peer { return m.Record.Get() }

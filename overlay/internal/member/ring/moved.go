@@ -45,6 +45,15 @@ func (m *Missing) some(n int, found func(chord.PeerID) bool) []bootstrap.Contact
 	return slices.Clone(m.contacts[:min(len(m.contacts), n)])
 }
 
+// Remember notes the peers that this one knew of at its start as missing, until they are seen. If this peer has come back
+// and is connected to none of the contacts in ids, it also guesses where they may have moved.
+func (m *Membership) Remember(contacts []bootstrap.Contact, ids []chord.PeerID) {
+	if m.mesh.Returning && !slices.ContainsFunc(ids, m.mesh.Host.Connected) {
+		m.LookForMoved(mesh.ContactsExcept(contacts, m.mesh.Self.Peer))
+	}
+	m.Healer.Missing.Set(mesh.ContactsExcept(contacts, m.mesh.Self.Peer))
+}
+
 // LookForMoved adds guessed addresses of some peers to the address book, so that the next calls try
 // them, too. The guesses come first: the book has room for 16 addresses, which some peers have already. It returns
 // the IDs of the peers.

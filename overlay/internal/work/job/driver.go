@@ -2,8 +2,10 @@ package job
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/compute/worker"
@@ -25,8 +27,8 @@ type Driver struct {
 
 	// Durable has the jobs that go on when their owner is gone.
 	Durable *durable.Jobs
-	// Ready is closed when tasks may run here. Before that the store is not open yet.
-	Ready chan struct{}
+	// ready is closed when tasks may run here. Before that the store is not open yet.
+	ready chan struct{}
 
 	// OpenTasks sets these fields. They are nil in a guest, which runs no tasks.
 	Scheduler *Scheduler
@@ -40,7 +42,7 @@ const maxMessage = 1<<20 - 4<<10
 
 // New returns a driver, for which OpenTasks and Start have yet to be called.
 func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store) *Driver {
-	return &Driver{mesh: mesh, replica: replica, kv: kv, Durable: durable.New(mesh, replica, kv), Ready: make(chan struct{})}
+	return &Driver{mesh: mesh, replica: replica, kv: kv, Durable: durable.New(mesh, replica, kv), ready: make(chan struct{})}
 }
 
 // Register adds the calls of other peers that this part serves. The scheduler does not exist yet when the calls are registered.
@@ -54,11 +56,46 @@ func (d *Driver) Register(add rpc.Add) {
 // Start takes care of durable jobs in the background.
 func (d *Driver) Start() { d.Durable.Start() }
 
+// Admit lets tasks run here. It is called once, when all that they may use is open.
+func (d *Driver) Admit() { close(d.ready) }
+
+// SetPeers tells the scheduler who is in the ring. It does nothing before Admit, so that no tasks are taken from others.
+func (d *Driver) SetPeers(v *chord.View) {
+	if d.IsReady() {
+		d.Scheduler.SetPeers(d.mesh.Ctx, d.Neighbours(v))
+	}
+}
+
+// PeerDown tells the scheduler that a peer is gone.
+func (d *Driver) PeerDown(id chord.PeerID) { d.Scheduler.PeerDown(id) }
+
+// Stop ends the scheduler and the workers, as far as OpenTasks has started them.
+func (d *Driver) Stop() error {
+	var errs []error
+	if d.Scheduler != nil {
+		errs = append(errs, d.Scheduler.Loop.Close())
+	}
+	if d.Workers != nil {
+		errs = append(errs, d.Workers.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// Close closes the files with the inputs of jobs. Call it after Stop, once the peer's goroutines, which use them, have ended.
+func (d *Driver) Close() {
+	if d.Inputs != nil {
+		d.Inputs.Close()
+	}
+}
+
 // drainTimeout bounds Drain. What is not back by then runs again at its submitter, once that misses this peer.
 const drainTimeout = 1500 * time.Millisecond
 
 // Drain gives tasks of other peers back to them, as far as that is quick. Afterwards this peer takes no more.
 func (d *Driver) Drain() {
+	if d.Scheduler == nil {
+		return
+	}
 	ctx, cancel := context.WithTimeout(d.mesh.Ctx, drainTimeout)
 	defer cancel()
 	d.Scheduler.Drain(ctx)
@@ -67,7 +104,7 @@ func (d *Driver) Drain() {
 // IsReady reports whether tasks may run here.
 func (d *Driver) IsReady() bool {
 	select {
-	case <-d.Ready:
+	case <-d.ready:
 		return true
 	default:
 		return false

@@ -33,14 +33,14 @@ func alone(t *testing.T) *Driver {
 	if err := d.OpenTasks(WorkerConfig{Slots: 3, Base: t.Context()}); err != nil {
 		t.Fatal(err)
 	}
-	close(d.Ready)
+	d.Admit()
 	t.Cleanup(func() {
 		m.Cancel()
-		if err := errors.Join(d.Scheduler.Loop.Close(), d.Workers.Close()); err != nil {
+		if err := d.Stop(); err != nil {
 			t.Error(err)
 		}
-		m.Group.Close()
-		d.Inputs.Close()
+		m.Wait()
+		d.Close()
 	})
 	return d
 }

@@ -52,7 +52,7 @@ type WorkerConfig struct {
 	Base        context.Context //nolint:containedctx // functions are called with contexts made of it
 }
 
-// OpenTasks starts the scheduler and its workers. They run no task before Ready is closed.
+// OpenTasks starts the scheduler and its workers. They run no task before Admit.
 func (d *Driver) OpenTasks(c WorkerConfig) error {
 	w := &Workers{Slots: c.Slots}
 	d.Workers = w
@@ -74,7 +74,7 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 	// The pool needs at least one slot. A peer that runs no tasks announces no functions either, so none
 	// are sent to it.
 	cfg := worker.Config{
-		Registry: registry, Slots: max(c.Slots, 1), Ready: d.Ready, Input: d.Inputs.read, Code: errorCodes,
+		Registry: registry, Slots: max(c.Slots, 1), Ready: d.ready, Input: d.Inputs.read, Code: errorCodes,
 		Base: c.Base,
 	}
 	if c.Slots > 0 {

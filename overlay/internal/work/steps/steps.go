@@ -54,10 +54,10 @@ const memoryOfTask = 128 << 20
 func peerMemory() int64 { return min(machine.Memory(), debug.SetMemoryLimit(-1)) }
 
 // New returns what runs jobs of steps at a peer.
-func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, durable *durable.Jobs, blocks *blocks.Blocks) *Steps {
+func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
 	tasks := min(max(peerMemory()/4/memoryOfTask, 1), 1024)
 	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
-	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: durable, blocks: blocks}
+	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: job.Durable, blocks: blocks}
 }
 
 // Functions are what a run does with records.

@@ -91,8 +91,8 @@ func (d *Driver) Start() {
 	}
 }
 
-// Stop gives the streams of this peer back, so that others go on at once. It may be called before Start, and again.
-func (d *Driver) Stop() {
+// Close gives the streams of this peer back, so that others go on at once. It may be called before Start, and again.
+func (d *Driver) Close() {
 	if d.stop == nil {
 		return
 	}
