@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/times"
 )
 
 // Settings say how to load an operation.
@@ -43,22 +45,23 @@ func Run(ctx context.Context, s Settings, op func(ctx context.Context, i uint64)
 	end := start.Add(s.Duration)
 	var wg sync.WaitGroup
 	for i := range tallies {
+		tallies[i].times.Fine = true
 		wg.Go(func() { tallies[i].run(ctx, end, next, op) })
 	}
 	wg.Wait()
 
-	var all tally
+	all := tally{times: times.Summary{Fine: true}}
 	for i := range tallies {
 		all.add(&tallies[i])
 	}
 	r := Result{
-		Ops:     all.times.total,
+		Ops:     all.times.Count,
 		Failed:  all.failed,
 		Next:    next.Load(),
 		Elapsed: time.Since(start),
-		P50:     all.times.quantile(0.50),
-		P99:     all.times.quantile(0.99),
-		Most:    all.times.quantile(1),
+		P50:     all.times.Quantile(0.50),
+		P99:     all.times.Quantile(0.99),
+		Most:    all.times.Most,
 	}
 	if err := ctx.Err(); err != nil {
 		return r, err
@@ -87,7 +90,7 @@ func RunWarm(ctx context.Context, s Settings, begin func() error, op func(ctx co
 
 // tally is what one caller saw.
 type tally struct {
-	times  histogram
+	times  times.Summary
 	failed uint64
 	err    error // the first
 }
@@ -97,7 +100,7 @@ func (t *tally) run(ctx context.Context, end time.Time, next *atomic.Uint64, op 
 		err := op(ctx, next.Add(1)-1)
 		done := time.Now()
 		if err == nil {
-			t.times.record(done.Sub(now))
+			t.times.Add(done.Sub(now))
 		} else {
 			t.failed++
 			if t.err == nil {
@@ -109,7 +112,7 @@ func (t *tally) run(ctx context.Context, end time.Time, next *atomic.Uint64, op 
 }
 
 func (t *tally) add(other *tally) {
-	t.times.add(&other.times)
+	t.times.Merge(&other.times)
 	t.failed += other.failed
 	if t.err == nil {
 		t.err = other.err

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/times"
 )
 
 func TestRunMeasures(t *testing.T) {
@@ -97,36 +99,22 @@ func TestRunWarm(t *testing.T) {
 // TestQuantiles compares the histogram with sorting.
 func TestQuantiles(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	var h histogram
+	h := times.Summary{Fine: true}
 	var all []time.Duration
 	for range 10_000 {
 		d := time.Duration(1) << rng.IntN(38)
 		d += time.Duration(rng.Int64N(int64(d)))
-		h.record(d)
+		h.Add(d)
 		all = append(all, d)
 	}
 	sorted := slices.Sorted(slices.Values(all))
 	for _, q := range []float64{0.0001, 0.01, 0.5, 0.9, 0.99, 1} {
-		exact, got := Quantile(all, q), h.quantile(q)
+		exact, got := Quantile(all, q), h.Quantile(q)
 		if exact != sorted[int(q*10_000)-1] {
 			t.Errorf("quantile %v of the values: %v, want %v", q, exact, sorted[int(q*10_000)-1])
 		}
-		if got < exact || got > exact+exact/steps+1 {
+		if got < exact || got > exact+exact/64+1 {
 			t.Errorf("quantile %v: %v, want %v", q, got, exact)
 		}
-	}
-}
-
-func TestBucketBounds(t *testing.T) {
-	for i := range buckets - 1 {
-		if bucket(upper(i)) != i || bucket(upper(i)+1) != i+1 {
-			t.Fatalf("bucket %d ends at %d, which lies in %d; the next in %d", i, upper(i), bucket(upper(i)), bucket(upper(i)+1))
-		}
-	}
-	if b := bucket(1 << 62); b != buckets-1 {
-		t.Errorf("the longest time lies in bucket %d", b)
-	}
-	if b := bucket(-1); b != 0 {
-		t.Errorf("a negative time lies in bucket %d", b)
 	}
 }

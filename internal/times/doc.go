@@ -7,4 +7,6 @@
 //
 // Replicas have histograms of their own, up to [MaxPeers] of them. So the memory is bounded: about 20 KiB for each stage and for
 // each replica, 1.5 MiB in all.
+//
+// Benchmarks count with the same histogram on a finer scale: see [Summary].
 package times

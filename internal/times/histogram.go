@@ -6,76 +6,108 @@ import (
 	"time"
 )
 
-const (
-	stepBits = 3 // eight steps between a power of two and the next
-	steps    = 1 << stepBits
-	// unitBits is the resolution: 2^10 ns, about a microsecond.
-	unitBits = 10
-	// buckets covers times up to 2^41 ns, 36 minutes. Longer ones count as that.
-	buckets = (41 - unitBits - stepBits + 1) * steps
+// scale divides the times up to 2^41 ns, 36 minutes, into buckets. Longer ones count as that.
+type scale struct {
+	stepBits uint // there are 2^stepBits buckets between a power of two and the next
+	unitBits uint // the smallest bucket is 2^unitBits ns wide
+}
+
+var (
+	coarse = scale{stepBits: 3, unitBits: 10} // for a peer, which keeps a thousand histograms
+	fine   = scale{stepBits: 6}               // for benchmarks
 )
 
-// histogram counts times. Any number of goroutines may add to it at once.
+// coarseBuckets is coarse.buckets().
+const coarseBuckets = 232
+
+func (s scale) buckets() int { return int(42-s.unitBits-s.stepBits) << s.stepBits }
+
+// bucket returns the number of the bucket of a time.
+func (s scale) bucket(d time.Duration) int {
+	n := uint64(min(max(d, 0), 1<<41-1)) >> s.unitBits
+	exponent := max(bits.Len64(n)-1-int(s.stepBits), 0)
+	return exponent<<s.stepBits + int(n>>exponent)
+}
+
+// upper returns the time at which a bucket ends.
+func (s scale) upper(i int) time.Duration {
+	exponent := max(i>>s.stepBits-1, 0)
+	return time.Duration(i-exponent<<s.stepBits+1) << exponent << s.unitBits
+}
+
+// histogram counts times on the coarse scale. Any number of goroutines may add to it at once.
 type histogram struct {
-	counts [buckets]atomic.Uint32
+	counts [coarseBuckets]atomic.Uint32
 	sum    atomic.Int64 // nanoseconds
 	most   atomic.Int64
 }
 
 // add counts n times that took d each.
 func (h *histogram) add(d time.Duration, n uint32) {
-	h.counts[bucket(d)].Add(n)
+	h.counts[coarse.bucket(d)].Add(n)
 	h.sum.Add(int64(d) * int64(n))
 	for most := h.most.Load(); int64(d) > most && !h.most.CompareAndSwap(most, int64(d)); {
 		most = h.most.Load()
 	}
 }
 
-// bucket returns the number of the bucket of a time.
-func bucket(d time.Duration) int {
-	n := uint64(max(d, 0)) >> unitBits
-	if n < steps {
-		return int(n)
-	}
-	exponent := bits.Len64(n) - 1 - stepBits
-	return min(exponent<<stepBits+int(n>>exponent), buckets-1)
-}
-
-// upper returns the time at which a bucket ends.
-func upper(i int) time.Duration {
-	if i < 2*steps {
-		return time.Duration(i+1) << unitBits
-	}
-	exponent := i>>stepBits - 1
-	return time.Duration(i-exponent<<stepBits+1) << (exponent + unitBits)
-}
-
-// Summary says how often something happened, and how long it took.
+// Summary says how often something happened, and how long it took. It is for one goroutine, and copies share their counts.
 type Summary struct {
-	counts [buckets]uint64
+	// Fine, if set before the first time is added, makes quantiles exact to 1 part in 64 instead of 1 in 8. It takes 18 KiB.
+	Fine bool
+
+	counts []uint64 // by bucket; nil until something is counted
 	Count  uint64
 	Sum    time.Duration
 	Most   time.Duration
 }
 
-// merge adds what a histogram has.
-func (s *Summary) merge(h *histogram) {
-	for i := range h.counts {
-		n := uint64(h.counts[i].Load())
-		s.counts[i] += n
-		s.Count += n
+func (s *Summary) scale() scale {
+	if s.Fine {
+		return fine
 	}
-	s.Sum += time.Duration(h.sum.Load())
-	s.Most = max(s.Most, time.Duration(h.most.Load()))
+	return coarse
 }
 
-// Quantile returns the time within which the share q of all was done. It may be up to an eighth too long.
+// count adds n to a bucket.
+func (s *Summary) count(bucket int, n uint64) {
+	if s.counts == nil {
+		s.counts = make([]uint64, s.scale().buckets())
+	}
+	s.counts[bucket] += n
+	s.Count += n
+}
+
+// Add counts one time.
+func (s *Summary) Add(d time.Duration) {
+	s.count(s.scale().bucket(d), 1)
+	s.Sum, s.Most = s.Sum+d, max(s.Most, d)
+}
+
+// Merge adds what another Summary has, whose Fine must be the same.
+func (s *Summary) Merge(other *Summary) {
+	for i, n := range other.counts {
+		s.count(i, n)
+	}
+	s.Sum, s.Most = s.Sum+other.Sum, max(s.Most, other.Most)
+}
+
+// addHistogram adds what a histogram has.
+func (s *Summary) addHistogram(h *histogram) {
+	for i := range h.counts {
+		s.count(i, uint64(h.counts[i].Load()))
+	}
+	s.Sum, s.Most = s.Sum+time.Duration(h.sum.Load()), max(s.Most, time.Duration(h.most.Load()))
+}
+
+// Quantile returns the time within which the share q of all was done, or 0 if there are none. It may be too long by the width of
+// a bucket.
 func (s *Summary) Quantile(q float64) time.Duration {
 	wanted := max(uint64(q*float64(s.Count)+0.999999), 1)
 	var seen uint64
 	for i, n := range s.counts {
 		if seen += n; seen >= wanted {
-			return min(upper(i), s.Most)
+			return min(s.scale().upper(i), s.Most)
 		}
 	}
 	return 0
@@ -83,11 +115,11 @@ func (s *Summary) Quantile(q float64) time.Duration {
 
 // Below returns how many took at most d, to the precision of the buckets.
 func (s *Summary) Below(d time.Duration) (n uint64) {
-	for i := range s.counts {
-		if upper(i) > d {
+	for i, count := range s.counts {
+		if s.scale().upper(i) > d {
 			break
 		}
-		n += s.counts[i]
+		n += count
 	}
 	return n
 }

@@ -68,7 +68,7 @@ func (s *series) at(minute int64) *window {
 	place.Store(w)
 	s.last.Store(minute)
 	if old != nil { // whoever adds to it just then is missing from the sums, which is one in millions
-		s.past.merge(&old.histogram)
+		s.past.addHistogram(&old.histogram)
 	}
 	return w
 }
@@ -78,11 +78,11 @@ func (s *series) since(minute int64) (all Summary) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if minute == 0 {
-		all = s.past
+		all.Merge(&s.past)
 	}
 	for i := range s.recent {
 		if w := s.recent[i].Load(); w != nil && w.minute >= minute {
-			all.merge(&w.histogram)
+			all.addHistogram(&w.histogram)
 		}
 	}
 	return all

@@ -34,7 +34,7 @@ func TestQuantile(t *testing.T) {
 		}
 		for _, q := range []float64{0.5, 0.99, 1} {
 			exact := all[max(int(q*float64(n)+0.999999), 1)-1]
-			if got := s.Quantile(q); got < exact || got > exact+exact/8+2<<unitBits {
+			if got := s.Quantile(q); got < exact || got > exact+exact/8+2<<coarse.unitBits {
 				t.Errorf("%d times: quantile %v is %v, of the sorted ones %v", n, q, got, exact)
 			}
 		}
@@ -44,14 +44,18 @@ func TestQuantile(t *testing.T) {
 // Each time falls into the bucket that ends at or after it, and no earlier one does.
 func TestBuckets(t *testing.T) {
 	t.Parallel()
-	for i := range buckets - 1 {
-		end := upper(i)
-		if bucket(end-1) != i || bucket(end) != i+1 {
-			t.Fatalf("bucket %d ends at %v, which falls into %d", i, end, bucket(end))
-		}
+	if coarse.buckets() != coarseBuckets {
+		t.Errorf("the coarse scale has %d buckets", coarse.buckets())
 	}
-	if bucket(-time.Second) != 0 || bucket(1<<62) != buckets-1 {
-		t.Error("times beyond the ends have no bucket")
+	for _, s := range []scale{coarse, fine} {
+		for i := range s.buckets() - 1 {
+			if end := s.upper(i); s.bucket(end-1) != i || s.bucket(end) != i+1 {
+				t.Fatalf("%+v: bucket %d ends at %v, which falls into %d", s, i, end, s.bucket(end))
+			}
+		}
+		if s.bucket(-time.Second) != 0 || s.bucket(1<<62) != s.buckets()-1 {
+			t.Errorf("%+v: times beyond the ends have no bucket", s)
+		}
 	}
 }
 
