@@ -56,3 +56,16 @@ func TestLeaveHeldUp(t *testing.T) {
 		t.Errorf("leave without %s: %v", gone, err)
 	}
 }
+
+// Every part may be closed without having been opened, as after a failed Join, and a second time.
+func TestPartsCloseAtAnyTime(t *testing.T) {
+	t.Parallel()
+	unopened := newParts(Config{}.withDefaults(), nil)
+	unopened.mesh.Ctx, unopened.mesh.Cancel = context.WithCancel(t.Context())
+	for name, n := range map[string]*Node{"unopened": unopened, "running": closedRing(t, 1, gossiping)[0]} {
+		// Close runs shut only once.
+		if err := errors.Join(n.Close(), n.shut()); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
