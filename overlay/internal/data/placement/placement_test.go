@@ -2,14 +2,10 @@ package placement
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/bootstrap"
-	"github.com/chorus-net/chorus/internal/p2p"
-	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -22,20 +18,7 @@ import (
 func openPlacement(t *testing.T) (*Placement, *kv.Store) {
 	t.Helper()
 	local := repairtest.Open(t)
-	key, err := bootstrap.NewIdentity(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: local.Mesh.Ring.ID[:], Registry: rpc.NewRegistry(), DisableKad: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := host.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	local.Mesh.Host = host // it reaches nobody
+	local.OpenHost(t)
 	keys := kv.New(local.Mesh, local.Replica, local.Repair)
 	if err := keys.Open(); err != nil {
 		t.Fatal(err)

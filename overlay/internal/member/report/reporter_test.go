@@ -1,7 +1,6 @@
 package report
 
 import (
-	"crypto/rand"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,9 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -29,20 +26,7 @@ import (
 func openReporter(t *testing.T) (*Reporter, *kv.Store) {
 	t.Helper()
 	local := repairtest.Open(t)
-	key, err := bootstrap.NewIdentity(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: local.Mesh.Ring.ID[:], Registry: rpc.NewRegistry(), DisableKad: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := host.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	local.Mesh.Host = host // it listens nowhere, and knows no address
+	local.OpenHost(t)
 	keys := kv.New(local.Mesh, local.Replica, local.Repair)
 	if err := keys.Open(); err != nil {
 		t.Fatal(err)

@@ -68,10 +68,3 @@ func (js *Jobs) ReadFile(ctx context.Context, id compute.ID, name string, p []by
 		return err
 	})
 }
-
-// RemoveFile deletes a file. One that is not there is no error.
-func (js *Jobs) RemoveFile(ctx context.Context, id compute.ID, name string, size int64) error {
-	return js.mesh.EachAbreast(ctx, int((size+PieceBytes-1)/PieceBytes), piecesAbreast, func(ctx context.Context, i int) error {
-		return js.Remove(ctx, id, pieceName(name, int64(i)))
-	})
-}

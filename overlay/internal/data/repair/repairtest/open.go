@@ -2,6 +2,7 @@ package repairtest
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -52,4 +54,23 @@ func Open(t testing.TB) Peer {
 		t.Fatal(err)
 	}
 	return Peer{m, local, repairer}
+}
+
+// OpenHost gives the peer a real host, for parts that try to call others. It listens nowhere, and knows no address.
+func (p Peer) OpenHost(t testing.TB) {
+	t.Helper()
+	key, err := bootstrap.NewIdentity(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: p.Mesh.Ring.ID[:], Registry: rpc.NewRegistry(), DisableKad: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := host.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	p.Mesh.Host = host
 }
