@@ -31,6 +31,16 @@
 // Close stops the peer and keeps its data for the next start. Leave hands the data over to other
 // peers, and ends the peer's membership.
 //
+// # What a program links
+//
+// Join links a whole peer, because other peers may give it any kind of work. examples/quickstart, which uses a key and a task, has
+// 85 MB on linux/amd64. Of its 25 MB of machine code (go tool nm -size), libp2p has 4, Parquet with its codecs 1.6, wazero 1.2,
+// and Badger 0.8. DuckDB is not linked: it is in the program peer-sql.
+//
+// [Node.StartStream] forces Parquet's reader on programs that never call it. Any peer that finds peer-sql runs the streams that
+// others have started, and it prepares their input in its own process, with the code that also reads Parquet. [Query] needs the
+// reader too. A program that only talks to a running peer can import overlay/client, which links none of these.
+//
 // # The parts of a peer
 //
 // This package is the public API, the configuration, and the order in which the parts start and stop. Each part is a package under
