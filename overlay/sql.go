@@ -9,7 +9,7 @@ import (
 )
 
 // Query answers an SQL query about files of this process and tables of the ring, and yields its rows as [sql.Query] does. All peers that have the
-// engine take part if the files are large, and the query can be divided among them.
+// engine take part if the files are large, and the query can be distributed.
 //
 //	type total struct{ Region string; Total float64 }
 //	q := sql.Question{SQL: "select region, sum(amount) as total from 'sales/*.csv' group by region"}

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// The lists in this file say what a query may have that is divided. What is not in them has no plan: a form that nobody
-// thought of costs time, and never another answer.
+// The lists in this file say what a distributed query may contain. A query with anything else gets no plan, so an overlooked construct costs
+// time but never changes a result.
 
-// fields are those of each kind of node that may have a value. All others have to be empty. What follows = has no nodes.
+// fields lists the fields that each kind of node may set. All others must be empty. A field marked with = holds no nodes.
 var fields = map[string]string{
 	"CONSTANT":    "=value",
 	"COLUMN_REF":  "column_names",
@@ -42,7 +42,7 @@ var fields = map[string]string{
 	"EXPRESSION_LIST": "values",
 	"TABLE_FUNCTION":  "function column_name_alias with_ordinality",
 
-	// Those without a type: common table expressions, and the branches of `case`.
+	// Nodes without a type: common table expressions, and the branches of `case`.
 	"": "map key value aliases query node materialized when_expr then_expr",
 }
 
@@ -50,7 +50,7 @@ var fields = map[string]string{
 var operators = strings.Fields(`OPERATOR_NOT OPERATOR_IS_NULL OPERATOR_IS_NOT_NULL OPERATOR_COALESCE OPERATOR_NULLIF
 	COMPARE_IN COMPARE_NOT_IN GROUPING_FUNCTION ARRAY_EXTRACT ARRAY_SLICE STRUCT_EXTRACT`)
 
-// scalars are functions that give the same for the same arguments, whenever and wherever they run.
+// scalars are the deterministic scalar functions.
 var scalars = strings.Fields(`
 	+ - * / // % ** ^ & | << >> ~ || ~~ !~~ ~~* !~~* ~~~ ^@ @ ->>
 	abs acos add asin atan atan2 bit_count cbrt ceil ceiling cos cot degrees divide even exp factorial fdiv floor fmod gamma gcd greatest
@@ -75,10 +75,10 @@ var scalars = strings.Fields(`
 	struct_extract struct_pack to_json
 	nullif typeof`)
 
-// generators are the functions that may stand where a table does.
+// generators are the table functions that a distributed query may call.
 var generators = []string{"range", "generate_series", "unnest"}
 
-// check returns an error if something in a tree is not in the lists. Functions of peer are as those in scalars.
+// check returns an error if a tree has something that the lists do not allow. Functions that peer runs count as scalars.
 func (e *engine) check(v any) error {
 	switch v := v.(type) {
 	case []any:
@@ -126,7 +126,7 @@ func (e *engine) check(v any) error {
 	return nil
 }
 
-// empty reports whether a field says nothing.
+// empty reports whether a field is unset.
 func empty(v any) bool {
 	switch v := v.(type) {
 	case nil:
@@ -149,7 +149,7 @@ func empty(v any) bool {
 // plain writes a name of the tree as words.
 func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", " ")) }
 
-// checkNames looks at the functions, operators and joins of a node.
+// checkNames returns an error if a node's function, operator, join type or limit is not allowed.
 func (e *engine) checkNames(node tree) error {
 	kind := text(node, "type")
 	switch {

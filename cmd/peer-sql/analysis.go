@@ -8,22 +8,22 @@ import (
 	"strings"
 )
 
-// analysis is what the syntax tree of a statement tells.
+// analysis is what the syntax tree of a statement says about its tables and columns.
 type analysis struct {
 	sql     string
 	show    bool // it is `describe` or `summarize`
 	files   map[string]bool
-	tables  []string // names without quotes, which are no files and are known not to be there
+	tables  []string // unquoted names that cannot be tables of the ring
 	bare    []place  // other names without quotes
 	with    map[string]bool
 	columns map[string]bool
-	aliases map[string]bool // names of whole rows
+	aliases map[string]bool // table names and aliases, which can stand for a whole row
 	all     bool
 	err     error
 }
 
-// examine reads the syntax tree as DuckDB writes it. The tree is no stable interface, so what is not known in it must do no
-// harm: a name that is found too much costs a refusal with a remedy, and never another answer.
+// examine analyses DuckDB's syntax tree of a statement. The tree is not a stable interface, so the analysis is conservative. A column that it
+// reports needlessly can cause a refusal with a remedy, but never a different result.
 func examine(sql, tree string) (*analysis, error) {
 	var doc struct {
 		Error      bool   `json:"error"`
@@ -55,7 +55,7 @@ func examine(sql, tree string) (*analysis, error) {
 	from, _ := top["from_table"].(map[string]any)
 	q.show = from["type"] == "SHOW_REF"
 	if !byPlace(top["modifiers"]) && top["type"] == "SELECT_NODE" {
-		// `select *` shows cells as they are, unless something further is done with them.
+		// A plain `select *` only displays cells, so it does not count as using them.
 		top["select_list"] = slices.DeleteFunc(slices.Clone(items(top["select_list"])), isPlainStar)
 	}
 	q.walk(top)
@@ -92,7 +92,7 @@ func isPlainStar(v any) bool {
 	return e["class"] == "STAR" && e["columns"] == false && len(items(e["replace_list"])) == 0
 }
 
-// byPlace reports whether rows are sorted by columns that are named by their place, or by all.
+// byPlace reports whether rows are sorted by column positions, or by all columns.
 func byPlace(modifiers any) bool {
 	for _, m := range items(modifiers) {
 		m, _ := m.(map[string]any)
@@ -106,7 +106,7 @@ func byPlace(modifiers any) bool {
 	return false
 }
 
-// safeTableFunctions are the functions that may stand where a table does. All others read files, change settings, or run a text as SQL.
+// safeTableFunctions are the table functions that a query may call. Others can read files, change settings or run a string as SQL.
 var safeTableFunctions = []string{"range", "generate_series", "unnest", "repeat", "repeat_row", "json_each", "json_tree", "icu_calendar_names", "pg_timezone_names", "duckdb_functions", "duckdb_types", "duckdb_keywords"}
 
 // walk visits a part of the tree.
@@ -125,7 +125,7 @@ func (q *analysis) walk(v any) {
 	}
 }
 
-// visit notes what a node tells by itself.
+// visit records the tables, columns and aliases of one node.
 func (q *analysis) visit(node map[string]any) {
 	text := func(key string) string {
 		s, _ := node[key].(string)
@@ -186,7 +186,7 @@ func (q *analysis) visit(node map[string]any) {
 	}
 }
 
-// placeOf reads where something stands in the text, in bytes.
+// placeOf reads a node's byte offset in the query.
 func placeOf(v any) (at int, ok bool) {
 	if n, isNumber := v.(json.Number); isNumber {
 		at, err := n.Int64()
@@ -195,7 +195,7 @@ func placeOf(v any) (at int, ok bool) {
 	return 0, false
 }
 
-// isQuoted reports whether the name of a table stands in single quotes at this place, so that it means a file.
+// isQuoted reports whether the table name at this offset is in single quotes, and so names a file.
 func (q *analysis) isQuoted(place any, name string) bool {
 	if at, ok := placeOf(place); ok && at < len(q.sql) {
 		return q.sql[at] == '\''

@@ -13,13 +13,13 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// averageName is the function that gives avg(x) from sum(x) as text, count(x), and whether avg adds x up in 16 bits each.
+// averageName is the function that computes avg(x) from three arguments: sum(x) as text, count(x), and whether DuckDB stores x in 16 bits.
 //
-// DuckDB divides sums by counts as long double, which SQL has not, and rounds the quotient to a double. A division of doubles
-// would differ in the last digit once in some thousand times.
+// DuckDB divides the sum by the count as long double, which SQL lacks, and rounds the quotient to a double. Dividing doubles would differ in
+// the last digit about once in a few thousand times.
 const averageName = "peer_average"
 
-// longDouble is the precision of the C type in bits. The test compares it with the engine.
+// longDouble is the precision of C's long double in bits. TestAverage checks it against DuckDB.
 var longDouble = func() uint {
 	switch {
 	case runtime.GOARCH == "arm64" && runtime.GOOS == "linux":
@@ -37,7 +37,7 @@ func (averageFunc) Config() duckdb.ScalarFuncConfig {
 	kind := func(t duckdb.Type) duckdb.TypeInfo {
 		info, err := duckdb.NewTypeInfo(t)
 		if err != nil {
-			panic(err) // a type that has no parameters
+			panic(err) // cannot happen for a type without parameters
 		}
 		return info
 	}
@@ -78,7 +78,7 @@ func average(sum string, count int64, short bool) (any, error) {
 	return mean, nil
 }
 
-// addAverage makes the function known to an engine.
+// addAverage registers the function averageName with DuckDB.
 func addAverage(db *sql.DB) error {
 	c, err := db.Conn(context.Background())
 	if err != nil {

@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// clockFunctions are the functions that depend on when they are asked, with what they stand for.
+// clockFunctions maps each function that reads the clock to its canonical form.
 var clockFunctions = map[string]string{
 	"now": "now()", "current_timestamp": "now()", "get_current_timestamp": "now()", "transaction_timestamp": "now()",
 	"current_date": "current_date", "today": "current_date", "localtimestamp": "localtimestamp", "current_localtimestamp": "localtimestamp",
 }
 
-// bare are those of them that need no brackets, so that they look like columns.
+// bare are the clock functions that need no parentheses, and so parse as column names.
 var bare = []string{"current_date", "current_timestamp", "localtimestamp"}
 
 func isBare(name string) bool { return slices.Contains(bare, strings.ToLower(name)) }
 
-// freezeClock puts one moment in the place of the time and the date, which are else others for each part.
+// freezeClock replaces the clock functions by constants, so that all tasks see the same time.
 func (p *planner) freezeClock(query tree, given inputs) (tree, error) {
 	found := func(e tree) string {
 		if e["class"] == "FUNCTION" && len(items(e["children"])) == 0 {

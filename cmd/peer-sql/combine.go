@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// combine returns what the join has in the place of an aggregate. It adds to the parts what that needs.
+// combine returns the expression that computes an aggregate in the final query. It adds the partial aggregates that this needs to the partial
+// query.
 func (g *grouping) combine(f tree) (any, error) {
 	name := strings.ToLower(text(f, "function_name"))
 	children := items(f["children"])
@@ -50,7 +51,7 @@ func (g *grouping) combine(f tree) (any, error) {
 		e["child"] = f
 		return g.expression(g.ctx, "sum(%s)::hugeint", g.column(e))
 	case "any_value", "first", "last":
-		// A part without rows has null, which only any_value passes over.
+		// A task without rows yields null, which only any_value skips.
 		if !g.streams(g.query) || name != "any_value" && (len(g.keys) == 0 || f["filter"] != nil) {
 			return nil, noPlanf("%s takes rows in an order that may be another one in parts", name)
 		}
@@ -79,7 +80,7 @@ func (g *grouping) combine(f tree) (any, error) {
 	return e, nil
 }
 
-// inexact says why an aggregate is not divided.
+// inexact returns the reason why an aggregate of this type cannot be distributed.
 func inexact(name, kind string) error {
 	if kind == "DOUBLE" || kind == "FLOAT" {
 		return noPlanf("%s of %s depends on the order of the rows", name, kind)
@@ -97,7 +98,7 @@ func renamed(f tree, name string) tree {
 // integers are the types whose sums are a HUGEINT that has at most 38 digits, however many rows there are.
 var integers = []string{"BOOLEAN", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT"}
 
-// sum adds up sums. Parquet has no HUGEINT, and would have a DOUBLE in its place.
+// sum returns the sum of partial sums. Integer sums travel as DECIMAL, because Parquet would store a HUGEINT as DOUBLE.
 func (g *grouping) sum(f tree, kind string) (any, error) {
 	switch {
 	case strings.HasPrefix(kind, "DECIMAL"):
@@ -113,7 +114,7 @@ func (g *grouping) sum(f tree, kind string) (any, error) {
 	return nil, inexact("sum", kind)
 }
 
-// averaged reports whether the average of a type follows from sum and count, and whether DuckDB adds it up in 16 bits each.
+// averaged reports whether the average of a type can be computed from sum and count, and whether DuckDB stores the type in 16 bits.
 func averaged(kind string) (short, ok bool) {
 	width, isDecimal := strings.CutPrefix(kind, "DECIMAL(")
 	width, _, _ = strings.Cut(width, ",")
@@ -126,7 +127,7 @@ func averaged(kind string) (short, ok bool) {
 	return false, kind == "INTEGER" || kind == "BIGINT"
 }
 
-// distinct has the parts group by the values too, so that the join sees each of them.
+// distinct plans a `distinct` aggregate. The partial query also groups by its argument, so the final query sees each value.
 func (g *grouping) distinct(f tree, name, kind string) (any, error) {
 	if _, ok := averaged(kind); name != "count" && !ok {
 		return nil, inexact(name, kind)

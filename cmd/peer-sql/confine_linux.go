@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// overhead is how much memory the process may take beyond what DuckDB counts.
+// overhead is how many bytes the process may use beyond DuckDB's memory limit.
 const overhead = 1 << 30
 
-// confine takes away what no query needs: sockets, and more memory than was asked for.
+// confine limits the memory of the process, and forbids sockets and core dumps.
 func confine(memory int64) error {
 	limit := uint64(memory + overhead)
 	if err := unix.Setrlimit(unix.RLIMIT_DATA, &unix.Rlimit{Cur: limit, Max: limit}); err != nil {
@@ -27,11 +27,11 @@ func confine(memory int64) error {
 // architectures are those whose calls the filter knows, by their numbers in linux/audit.h.
 var architectures = map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}
 
-// forbidSockets has the kernel refuse the call socket to all threads of the process.
+// forbidSockets installs a seccomp filter that refuses socket(2) in all threads.
 func forbidSockets() error {
 	arch, known := architectures[runtime.GOARCH]
 	if !known {
-		return nil // DuckDB's settings have to do
+		return nil // only DuckDB's settings keep it off the network
 	}
 	load := func(offset uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
@@ -60,7 +60,7 @@ func forbidSockets() error {
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	_, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&program)))
 	runtime.KeepAlive(filter)
-	if errno != 0 && errno != unix.ENOSYS && errno != unix.EINVAL { // a kernel without it, as in some containers
+	if errno != 0 && errno != unix.ENOSYS && errno != unix.EINVAL { // the last two mean no seccomp, as in some containers
 		return fmt.Errorf("forbid sockets: %w", errno)
 	}
 	return nil

@@ -2,5 +2,5 @@
 
 package main
 
-// confine does nothing here: DuckDB's settings have to do.
+// confine does nothing on this system. Only DuckDB's settings restrict the query.
 func confine(int64) error { return nil }

@@ -18,14 +18,14 @@ type engine struct {
 	show       bool // the query is `describe` or `summarize`
 	tree       string
 	zone       string // the time zone that checkZone has accepted
-	restricted bool   // it can reach the files of a query, and no others
+	restricted bool   // restrict has run
 	link       *link
 
-	signatures map[string][][]string // the types of each function's arguments, once takes has read them
+	signatures map[string][][]string // argument types of each function; takes loads them
 }
 
-// open starts DuckDB. Without the first two settings it would look for unknown functions on the network, and without the last one
-// keep what it read of the files for a next query, which never comes.
+// open starts DuckDB. The first two settings keep it from downloading extensions for unknown functions. The last one turns off a file cache
+// that only a second query could use.
 func open(ask request) (*engine, error) {
 	c, err := duckdb.NewConnector("?autoinstall_known_extensions=false&autoload_known_extensions=false&threads=1&enable_external_file_cache=false", nil)
 	if err != nil {
@@ -42,10 +42,10 @@ func open(ask request) (*engine, error) {
 
 func (e *engine) close() { _ = e.db.Close() }
 
-// literal writes a text in SQL.
+// literal quotes a string for SQL.
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// name writes the name of a table or a column in SQL.
+// name quotes an identifier for SQL.
 func name(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
 
 // list writes a list of texts in SQL.
@@ -57,7 +57,7 @@ func list(all []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// parse says what the query needs. It refuses what is no query, before anything of it runs.
+// parse returns what the query needs. It refuses any other kind of statement before anything runs.
 func (e *engine) parse() (needs, error) {
 	if err := e.checkZone(); err != nil {
 		return needs{}, err
@@ -81,10 +81,10 @@ func (e *engine) parse() (needs, error) {
 	return n, nil
 }
 
-// lock is the last setting: that none can be changed any more.
+// lock is the statement that forbids further changes of settings.
 const lock = "set lock_configuration = true"
 
-// setUp makes the tables of the query, and takes away all that it does not need.
+// setUp creates a view for each table, restricts DuckDB to their files, and locks the settings.
 func (e *engine) setUp(ctx context.Context, given inputs) error {
 	if err := e.setUpUnlocked(ctx, given); err != nil {
 		return err
@@ -92,8 +92,7 @@ func (e *engine) setUp(ctx context.Context, given inputs) error {
 	return e.do(ctx, lock)
 }
 
-// setUpUnlocked is lay, but settings can still be changed. It may be called again, for tables whose files were there the first time, or are in the
-// folder.
+// setUpUnlocked is setUp without the lock. It may be called again, with files that the first call named or that are in the folder.
 func (e *engine) setUpUnlocked(ctx context.Context, given inputs) error {
 	if !e.restricted {
 		if err := e.restrict(ctx, given); err != nil {
@@ -112,7 +111,7 @@ func (e *engine) setUpUnlocked(ctx context.Context, given inputs) error {
 	return e.do(ctx, views...)
 }
 
-// restrict takes away all files that are neither in the folder nor those of the tables, and the network.
+// restrict denies DuckDB the network, and all files but those of the tables and the folder.
 func (e *engine) restrict(ctx context.Context, given inputs) error {
 	var files []string
 	for _, t := range given.Tables {
@@ -127,7 +126,7 @@ func (e *engine) restrict(ctx context.Context, given inputs) error {
 		"set parquet_metadata_cache = true", // a query is bound several times before it is answered
 		fmt.Sprintf("set memory_limit = '%dB'", e.ask.Memory),
 	}
-	if given.Threads == 0 && !given.Distribute { // only parts report what they have spilled
+	if given.Threads == 0 && !given.Distribute { // only partial queries report spilled bytes
 		settings = append(settings, "set enable_profiling = 'no_output'", `set custom_profiling_settings = '{"`+spilled+`": "true"}'`)
 	}
 	return e.do(ctx, settings...)
@@ -143,7 +142,7 @@ func (e *engine) do(ctx context.Context, statements ...string) error {
 	return nil
 }
 
-// queryText returns the statement without what may follow it.
+// queryText returns the statement without trailing semicolons, in a form that can be a subquery.
 func (e *engine) queryText() string {
 	query := strings.TrimRight(e.ask.SQL, "; \t\r\n")
 	if e.show {
@@ -169,7 +168,7 @@ func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
 	if err == nil || threads == 1 || ctx.Err() != nil {
 		return a, err
 	}
-	// Several threads take more memory than one, and may come to a row that fails before a limit is reached.
+	// Retry on one thread. Several need more memory, and may hit a failing row that a limit would have cut off.
 	e.close()
 	one, err := open(e.ask)
 	if err != nil {
@@ -185,7 +184,7 @@ func (e *engine) run(ctx context.Context, given inputs) (*answer, error) {
 	return a, e.saveExact(ctx, query, given, a)
 }
 
-// columns returns the names and types that the rows will have.
+// columns returns the schema of a query's result.
 func (e *engine) columns(ctx context.Context, query string) (*answer, error) {
 	rows, err := e.db.QueryContext(ctx, "select column_name, column_type from (describe "+query+"\n)")
 	if err != nil {
@@ -203,7 +202,7 @@ func (e *engine) columns(ctx context.Context, query string) (*answer, error) {
 	return a, rows.Err()
 }
 
-// explain makes an error of DuckDB shorter, and finds its kind.
+// explain shortens an error of DuckDB, and classifies it.
 func explain(err error) error {
 	text := err.Error()
 	if i := strings.Index(text, "\n\nLINE "); i >= 0 {

@@ -50,7 +50,7 @@ func prune(query tree) {
 	query["cte_map"] = tree{"map": left}
 }
 
-// define checks that each common table expression has a name of its own, and notes them.
+// define records the common table expressions in p.with. It returns an error if a name is not unique.
 func (p *planner) define(query tree) error {
 	p.with = map[string]tree{}
 	var err error
@@ -65,7 +65,7 @@ func (p *planner) define(query tree) error {
 	return err
 }
 
-// reads returns how often a tree reads a table that is cut, for each time that its common table expressions are used.
+// reads counts the scans of split or partitioned tables in a tree. A common table expression counts once for each use.
 func (p *planner) reads(v any) int { return p.readsTo(v, 0) }
 
 func (p *planner) readsTo(v any, depth int) int {
@@ -95,7 +95,7 @@ func (p *planner) readsTo(v any, depth int) int {
 	return n
 }
 
-// linear reports whether a table has the rows that it has for each piece of the cut table, together.
+// linear reports whether a `from` clause is linear in the split table: its rows are the union of its rows for each piece of that table.
 func (p *planner) linear(from any) bool {
 	switch text(from, "type") {
 	case "BASE_TABLE":
@@ -121,7 +121,7 @@ func (p *planner) linearQuery(query tree) bool {
 	return query["type"] == "SELECT_NODE" && !aggregates(query) && windows(query["select_list"]) == 0 && query["qualify"] == nil && len(items(query["modifiers"])) == 0 && p.linear(query["from_table"])
 }
 
-// streams reports whether the rows of a query come in the order of the cut table. A join may begin with either side.
+// streams reports whether a query keeps the row order of the split table. A join does not, because DuckDB may start from either side.
 func (p *planner) streams(query tree) bool {
 	joins := p.partitionKeys != nil // then they come in the order of the partitions
 	for _, key := range []string{"select_list", "where_clause"} {
@@ -140,7 +140,7 @@ func (p *planner) streams(query tree) bool {
 	return false
 }
 
-// outer divides a query over another one that is divided itself. The join then does what both do after their parts.
+// outer plans a query whose `from` is a subquery that can be distributed. The final query wraps the subquery's final query.
 func (p *planner) outer(query tree, want []column, free bool) (partial, join tree, err error) {
 	from := part(query, "from_table")
 	source, alias, columns := inner(from), text(from, "alias"), items(from["column_name_alias"])
@@ -198,8 +198,8 @@ func (p *planner) outer(query tree, want []column, free bool) (partial, join tre
 	return partial, join, err
 }
 
-// checkAggregateScope checks that the aggregates of each subquery are its own. If all columns of one are those of the query around it, then it
-// counts the rows of that one, which has groups thereby.
+// checkAggregateScope checks that each aggregate in a subquery belongs to that subquery. In SQL, an aggregate that uses only columns of the
+// enclosing query aggregates the rows of the enclosing query.
 func (p *planner) checkAggregateScope(root tree) (err error) {
 	with := []any{}
 	each(root, func(node tree) { with = append(with, items(part(node, "cte_map")["map"])...) })

@@ -12,13 +12,13 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// A function that peer runs is called with rows in the form of package compute/wasm/batch. These are its roles there.
+// The roles of package compute/wasm/batch in which peer runs a function.
 const (
 	mapRows    = 'M' // each row is a text
 	reduceRows = 'R' // each row is a key and a list of values
 )
 
-// callBytes is how much peer gets in one call, unless a single row is longer.
+// callBytes is the input size at which a call is sent to peer. The last row may exceed it.
 const callBytes = 1 << 20
 
 // peerFunction is a function that peer runs, in one of its roles.
@@ -30,8 +30,8 @@ type peerFunction struct {
 
 var _ duckdb.ScalarFunc = (*peerFunction)(nil)
 
-// addFunctions makes the functions of peer known to DuckDB. Each may be called with a text, and gives a list of keyed values then, or
-// with a key and a list of values, and gives one.
+// addFunctions registers peer's functions with DuckDB, each with two signatures. One maps a text to a list of key-value pairs. The other
+// reduces a key and a list of values to one value.
 func (e *engine) addFunctions() error {
 	if len(e.ask.Functions) == 0 {
 		return nil
@@ -58,7 +58,7 @@ func (e *engine) addFunctions() error {
 	return nil
 }
 
-// runs reports whether peer runs a function. Names have no case in SQL.
+// runs reports whether peer runs a function. SQL names are case-insensitive.
 func (e *engine) runs(function string) bool {
 	return slices.ContainsFunc(e.ask.Functions, func(f string) bool { return strings.EqualFold(f, function) })
 }
@@ -91,7 +91,7 @@ func (f *peerFunction) Executor() duckdb.ScalarFuncExecutor {
 	}}
 }
 
-// run answers a chunk. Rows with a missing argument have no result.
+// run computes the function for a chunk of rows. A row with a null argument has a null result.
 func (f *peerFunction) run(chunk *duckdb.ChunkIteratorState) error {
 	out, err := f.ask(chunk)
 	if err != nil {
@@ -126,7 +126,7 @@ func (f *peerFunction) run(chunk *duckdb.ChunkIteratorState) error {
 	return nil
 }
 
-// ask has peer run the function for a chunk.
+// ask sends a chunk of rows to peer, and returns the function's output.
 func (f *peerFunction) ask(chunk *duckdb.ChunkIteratorState) (*output, error) {
 	out, input := &output{}, []byte{f.role}
 	flush := func() error {
@@ -167,7 +167,7 @@ type output struct {
 	wrong error
 }
 
-// end reports whether the output of a row ends here, and passes over its end.
+// end reports whether the current row's output ends here. If so, it skips the end marker.
 func (o *output) end() bool {
 	if len(o.rest) < 2 || o.rest[0] != 0x80 || o.rest[1] != 0 {
 		return false

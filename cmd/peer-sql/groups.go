@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// decomposable are the aggregates that can be combined from those of parts.
+// decomposable are the aggregates that can be computed from partial aggregates.
 var decomposable = []string{"count_star", "count", "count_if", "countif", "sum", "min", "max", "avg", "mean", "bool_and", "bool_or", "any_value", "first", "last"}
 
-// orderSensitive are those of them that depend on the order of the rows.
+// orderSensitive are the decomposable aggregates that depend on the order of rows.
 var orderSensitive = []string{"any_value", "first", "last"}
 
-// holistic are aggregates that need all rows of a group at one place, and do not depend on their order.
+// holistic are the aggregates that need all rows of a group in one place, in any order.
 var holistic = []string{"median", "quantile_cont", "quantile_disc"}
 
-// isAggregate reports whether an expression is one of both.
+// isAggregate reports whether an expression is a decomposable or holistic aggregate.
 func isAggregate(e tree) bool {
 	name := strings.ToLower(text(e, "function_name"))
 	return e["class"] == "FUNCTION" && (slices.Contains(decomposable, name) || slices.Contains(holistic, name))
@@ -35,32 +35,32 @@ func hasAggregate(v any) bool {
 	return found
 }
 
-// aggregates reports whether a query makes one row of several.
+// aggregates reports whether a query groups or aggregates its rows.
 func aggregates(query tree) bool {
 	return len(items(query["group_expressions"])) > 0 || query["having"] != nil || query["aggregate_handling"] != "STANDARD_HANDLING" ||
 		hasAggregate(query["select_list"]) || hasAggregate(query["modifiers"])
 }
 
-// grouping divides a query with aggregates: each part has one row for each of its groups, and the join combines them.
+// grouping plans a two-phase aggregation: the partial query yields one row for each group, and the final query merges these rows.
 type grouping struct {
 	*planner
 	query          tree
-	prefix         string            // of the names that the columns of a part have
-	scope          map[string]int    // how many columns of the tables have a name
-	loose          map[string]bool   // names that mean something else without their table
+	prefix         string            // prefix of the partial query's column names
+	scope          map[string]int    // number of input columns with each name
+	loose          map[string]bool   // columns of `using` and natural joins, where the qualifier matters
 	aliases        map[string]tree   // names of the select list
-	keys           map[string]string // the column of a part that has an expression by which the query groups
-	cells          []any             // the select list of a part
-	known          map[string]string // the column of a part that has an expression
+	keys           map[string]string // the partial query's column for each group key
+	cells          []any             // the select list of the partial query
+	known          map[string]string // the partial query's column for each expression
 	types          map[string]string
-	single         string // what `distinct` aggregates work with, which parts group by too
-	by             []any  // numbers of the columns by which a part groups
-	orderSensitive bool   // it needs the first or last row of a group
+	single         string // the argument of the `distinct` aggregates, an extra group key
+	by             []any  // positions of the partial query's group keys
+	orderSensitive bool   // the query has an order-sensitive aggregate
 	sets           bool   // the query has several sets of groups
-	carries        bool   // a part has the value of a subquery
+	carries        bool   // the partial query computes a scalar subquery
 }
 
-// groups divides a query with aggregates.
+// groups returns the partial and the final query for a query with aggregates.
 func (p *planner) groups(query tree, want []column) (partial, join tree, err error) {
 	g := &grouping{planner: p, query: query, prefix: unused("c", want), keys: map[string]string{}, known: map[string]string{}, types: map[string]string{}}
 	if err := g.look(); err != nil {
@@ -100,7 +100,7 @@ func (p *planner) groups(query tree, want []column) (partial, join tree, err err
 	if partial["where_clause"], err = g.resolve(query["where_clause"]); err != nil {
 		return nil, nil, err
 	}
-	if len(g.cells) == 0 { // the rows themselves do not matter, but whether there are any
+	if len(g.cells) == 0 { // it only matters whether there are rows
 		all, err := g.expression(g.ctx, "count(*)")
 		if err != nil {
 			return nil, nil, err
@@ -113,7 +113,7 @@ func (p *planner) groups(query tree, want []column) (partial, join tree, err err
 	return partial, join, nil
 }
 
-// unused returns a beginning of names that no column has.
+// unused extends a prefix until no column's name starts with it.
 func unused(prefix string, taken []column) string {
 	for slices.ContainsFunc(taken, func(c column) bool { return strings.HasPrefix(strings.ToLower(c.Name), prefix) }) {
 		prefix += "_"
@@ -121,7 +121,7 @@ func unused(prefix string, taken []column) string {
 	return prefix
 }
 
-// look finds out which names the query knows.
+// look collects the input columns and the aliases that the query can refer to.
 func (g *grouping) look() error {
 	all, err := g.read(g.ctx, "from "+parts)
 	if err != nil {
@@ -153,7 +153,7 @@ func (g *grouping) look() error {
 		}
 		if name := strings.ToLower(text(e, "alias")); name != "" {
 			if g.aliases[name] != nil {
-				e = tree{} // it means nothing certain
+				e = tree{} // the alias is ambiguous
 			}
 			g.aliases[name] = e
 		}
@@ -161,7 +161,7 @@ func (g *grouping) look() error {
 	return nil
 }
 
-// resolve replaces the names of the select list by what they stand for. Columns of tables come first.
+// resolve replaces aliases of the select list by their expressions. Columns of tables take precedence.
 func (g *grouping) resolve(v any) (any, error) {
 	return g.resolveTo(v, 0)
 }
@@ -207,7 +207,7 @@ func (g *grouping) canonical(v any) string {
 	return string(text)
 }
 
-// column returns the column of a part that has an expression.
+// column returns the partial query's column for an expression, and adds it if it is new.
 func (g *grouping) column(e tree) string {
 	id := g.canonical(e)
 	if name, ok := g.known[id]; ok {
@@ -219,7 +219,7 @@ func (g *grouping) column(e tree) string {
 	return name
 }
 
-// group finds the expressions by which the query groups.
+// group adds the query's group keys to the partial query, and makes the final query group by them.
 func (g *grouping) group(join tree) error {
 	list := items(g.query["select_list"])
 	groups := items(g.query["group_expressions"])
@@ -232,7 +232,7 @@ func (g *grouping) group(join tree) error {
 	}
 	sets := items(g.query["group_sets"])
 	g.sets = len(sets) > 1 || len(sets) == 1 && len(items(sets[0])) != len(groups)
-	at := map[string]any{} // the place of a group in the query, and then in the join
+	at := map[string]any{} // position of a group key in the final query, by its original position
 	for i, v := range groups {
 		e, _ := v.(tree)
 		if n, ok := part(e, "value")["value"].(json.Number); ok {
@@ -277,7 +277,7 @@ func (g *grouping) group(join tree) error {
 	return nil
 }
 
-// groupBy has a part group by some of its columns.
+// groupBy makes the partial query group by the columns at the given positions.
 func (g *grouping) groupBy(partial tree, by []any) {
 	groups := make([]any, len(by))
 	for i, n := range by {
@@ -297,7 +297,7 @@ func setGroups(query tree, groups []any) {
 	}
 }
 
-// lift returns an expression for the join.
+// lift rewrites an expression for the final query.
 func (g *grouping) lift(v any) (any, error) {
 	v, err := g.resolve(v)
 	if err != nil {
@@ -323,7 +323,7 @@ func (g *grouping) lift(v any) (any, error) {
 	})
 }
 
-// place checks that a window function has one order of the groups.
+// place checks that a window orders the groups totally.
 func (g *grouping) place(w tree) error {
 	by := map[string]bool{}
 	for _, o := range items(w["orders"]) {
@@ -341,7 +341,7 @@ func (g *grouping) place(w tree) error {
 	return nil
 }
 
-// carry has the parts answer a subquery, which is the same in each.
+// carry moves a scalar subquery into the partial query. Its value is the same in each task.
 func (g *grouping) carry(e tree) (any, error) {
 	if e["subquery_type"] != "SCALAR" {
 		return nil, noPlanf("a subquery with %s stands beside aggregates", plain(text(e, "subquery_type")))
@@ -368,7 +368,7 @@ func (g *grouping) carry(e tree) (any, error) {
 	return g.expression(g.ctx, "any_value(%s)", name)
 }
 
-// modifiers returns what follows the rows of the join.
+// modifiers returns `distinct`, `order by` and `limit` for the final query.
 func (g *grouping) modifiers(want []column) ([]any, error) {
 	m, err := modifiersOf(g.query)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"os"
 )
 
-// jsonMark begins a string that holds a JSON value, until repairJSON puts that value in its place. It is random, so no cell has it.
+// jsonMark prefixes a string that holds a JSON value, until repairJSON unwraps it. It is random, so no cell contains it.
 var jsonMark = rand.Text()
 
 // hasNonFinite reports whether a file has the words that DuckDB writes for NaN and infinity. Most have not, and need no rewriting.
@@ -59,8 +59,8 @@ func repairJSON(path string) error {
 	return os.Rename(to.Name(), path)
 }
 
-// appendRepaired appends what DuckDB takes for JSON as true JSON. NaN, Infinity and -Infinity become strings, .5 becomes 0.5, and a string that
-// begins with jsonMark becomes the value that it holds.
+// appendRepaired appends DuckDB's JSON as valid JSON. NaN, Infinity and -Infinity become strings, and .5 becomes 0.5. A string that starts
+// with jsonMark becomes the value that it holds.
 func appendRepaired(to, text []byte) []byte {
 	for len(text) > 0 {
 		n := 1

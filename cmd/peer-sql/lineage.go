@@ -14,14 +14,14 @@ type origin struct {
 	Table  string   `json:"table"`
 	Column string   `json:"column,omitempty"` // in lower case
 	At     int      `json:"at,omitempty"`     // position of the column, from 1
-	Skip   int      `json:"skip,omitempty"`   // how many columns at the start are not meant
+	Skip   int      `json:"skip,omitempty"`   // number of leading columns that are excluded
 	Except []string `json:"except,omitempty"` // in lower case
-	// Via is the table whose names the columns have, since a union matches the two tables by position.
+	// Via is the table that supplies the columns' names, when a union matches two tables by position.
 	Via string `json:"via,omitempty"`
 	// Member says that the query has taken a member out of the cells, as in u.amount.
 	Member bool `json:"member,omitempty"`
-	// Group is the same for columns that a union has made one, or that are compared for equality. If it ends with a slash, the name or the
-	// position of each column belongs to it. Side is 0 in a union, and 1 or 2 in a comparison.
+	// Group is equal for columns that a union merges or that are compared for equality. A group that ends with a slash is completed by each
+	// column's name or position. Side is 0 in a union, and 1 or 2 in a comparison.
 	Group string `json:"group,omitempty"`
 	Side  int    `json:"side,omitempty"`
 
@@ -47,7 +47,7 @@ type relation []slot
 // unknown returns a relation whose columns may have any name, and any of the origins.
 func unknown(from []origin) relation { return relation{{Many: true, From: guessed(from)}} }
 
-// guessed returns origins that the query may or may not mean.
+// guessed returns a copy of origins that are marked as uncertain.
 func guessed(from []origin) []origin {
 	from = slices.Clone(from)
 	for i := range from {
@@ -85,7 +85,7 @@ func (r relation) of(table string) relation {
 	return slices.DeleteFunc(slices.Clone(r), func(s slot) bool { return s.table != table })
 }
 
-// repeatedName matches the ending that DuckDB adds to a name that a query has twice.
+// repeatedName matches the suffix that DuckDB adds to a duplicate column name.
 var repeatedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[_:]\d+$`) })
 
 // named returns the origins of the column with a name. It reports whether the relation surely has that column.

@@ -10,9 +10,9 @@ import (
 	"sync"
 )
 
-// link exchanges documents with peer, and has it run functions meanwhile.
+// link is the connection to peer. It carries the documents of the protocol, and the calls of peer's functions.
 type link struct {
-	docs chan []byte   // what peer sends that answers no call
+	docs chan []byte   // documents from peer, other than replies to calls
 	gone chan struct{} // closed when it sends nothing more
 
 	mu    sync.Mutex
@@ -22,14 +22,14 @@ type link struct {
 	fault error // why a function has failed
 }
 
-// call has peer run a function. So many bytes of input follow the line.
+// call asks peer to run a function. Bytes bytes of input follow the line.
 type call struct {
 	Call     int    `json:"call"` // its number, from 1
 	Function string `json:"function"`
 	Bytes    int    `json:"bytes"`
 }
 
-// reply is the answer to a call. So many bytes of output follow the line.
+// reply answers a call. Bytes bytes of output follow the line.
 type reply struct {
 	Call  int    `json:"call"`
 	Bytes int    `json:"bytes"`
@@ -115,14 +115,14 @@ func (l *link) call(function string, input []byte) ([]byte, error) {
 	}
 }
 
-// blame notes that a function has failed. DuckDB's error would say less.
+// blame records why a function failed, in more detail than DuckDB's error has.
 func (l *link) blame(function string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = &failure{fmt.Sprintf("the function %s: %v", function, err), "function"}
 }
 
-// reason returns why a query has failed. That a function did matters only if the query could not go on without it.
+// reason returns the error to report for a failed query. A function's error replaces err only if it can be the cause.
 func (l *link) reason(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,21 +11,21 @@ import (
 // request is what peer sends first.
 type request struct {
 	SQL    string `json:"sql"`
-	Folder string `json:"folder"` // for the rows, and for what does not fit into memory
+	Folder string `json:"folder"` // for the result, and for spilled data
 	Memory int64  `json:"memory"` // bytes
 
-	Functions []string `json:"functions"` // names of those that peer runs
+	Functions []string `json:"functions"` // functions that peer runs
 	TimeZone  string   `json:"time_zone"` // an IANA name; "" is UTC
 }
 
-// needs is what a query needs before it can be answered.
+// needs is the reply to a request: what the query needs in order to run, and what this engine supports.
 type needs struct {
 	Engine  string   `json:"engine"`
 	Files   []string `json:"files"`
 	Tables  []place  `json:"tables,omitempty"` // names without quotes: peer puts quotes around them, and asks again
 	Columns []string `json:"columns"`          // in lower case
 	All     bool     `json:"all"`              // it may work with any column
-	Again   bool     `json:"again"`            // it takes another text of the query; earlier releases do not
+	Again   bool     `json:"again"`            // the engine accepts a rewritten query; earlier releases do not
 	Calls   bool     `json:"calls"`            // it calls functions of peer; earlier releases do not
 	Zones   bool     `json:"zones"`            // it follows request.TimeZone; earlier releases do not
 	Runs    bool     `json:"runs"`             // it takes table.Runs; earlier releases do not
@@ -35,35 +35,35 @@ type needs struct {
 	Usage *usage `json:"usage"` // how it uses each column; earlier releases do not tell
 }
 
-// place is a name and where it stands in the text, in bytes.
+// place is a name and its byte offset in the query.
 type place struct {
 	Name string `json:"name"`
 	At   int    `json:"at"`
 }
 
-// inputs is what peer sends then.
+// inputs is what peer sends after it has read needs.
 type inputs struct {
 	Tables      []table `json:"tables"`
 	Out         string  `json:"out"`    // name of a file in the folder
-	Distribute  bool    `json:"divide"` // the answer shall be a division, and not rows
-	Bind        bool    `json:"bind"`   // the answer shall say which columns from paths the query gets: see paths.go
-	ShuffleFrom int64   `json:"move"`   // with Divide: a table of so many bytes is too large to go to all tasks; 0: none is
-	Whole       bool    `json:"whole"`  // with Divide: a query that cannot be divided has a plan with one part
-	Split       int     `json:"split"`  // the rows go to so many partitions by their first column: see engine.split
-	Key         string  `json:"key"`    // with Split: the column whose heaviest value is found
-	By          string  `json:"by"`     // with Split: the column by which the rows are divided, if the first one is no hash: see partitioned.go
+	Distribute  bool    `json:"divide"` // reply with plans instead of rows
+	Bind        bool    `json:"bind"`   // reply with the path columns that the query gets: see paths.go
+	ShuffleFrom int64   `json:"move"`   // with Distribute: bytes from which a table is too large to broadcast; 0: no shuffle
+	Whole       bool    `json:"whole"`  // with Distribute: fall back to a plan of one task
+	Split       int     `json:"split"`  // number of partitions to write, by the hash in the first column: see engine.split
+	Key         string  `json:"key"`    // with Split: the column whose most frequent value is reported
+	By          string  `json:"by"`     // with Split: the partition key, if the first column is no hash: see partitioned.go
 
-	Threads int `json:"threads"` // as many may answer the query, if the rows are the same each time; 0: one, with the groups in any order
+	Threads int `json:"threads"` // most threads, with deterministic rows; 0: one thread, and groups in any order
 }
 
-// table is a name of the query, and the Parquet files that have its rows.
+// table is a table that the query names, with its Parquet files.
 type table struct {
 	Name  string   `json:"name"`
 	Files []string `json:"files"`
 	// Columns are those of a table without files, which has no rows.
 	Columns []column `json:"columns,omitempty"`
 	Runs    []run    `json:"runs,omitempty"` // if any, the files differ, and are cast to Columns
-	Key     string   `json:"key,omitempty"`  // the column by which its rows are divided into parts: see partitioned.go
+	Key     string   `json:"key,omitempty"`  // the partition key: see partitioned.go
 	Paths   *paths   `json:"paths,omitempty"`
 }
 
@@ -71,7 +71,7 @@ type table struct {
 type answer struct {
 	Columns []column `json:"columns"`
 	Rows    int64    `json:"rows"`
-	Spilled int64    `json:"spilled,omitempty"` // most bytes that were on disk at a time, since they did not fit into memory
+	Spilled int64    `json:"spilled,omitempty"` // peak bytes spilled to disk
 	Keys    *keys    `json:"keys,omitempty"`    // with inputs.Key
 }
 
@@ -98,7 +98,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "peer-sql is started by: peer sql \"select ...\"")
 		os.Exit(2)
 	}
-	debug.SetGCPercent(400) // Go has a few MiB here, and DuckDB the rest
+	debug.SetGCPercent(400) // Go's heap is a few MiB; DuckDB allocates the rest
 	l := newLink(os.Stdin, os.Stdout)
 	if err := serve(l); err != nil {
 		var f *failure
@@ -112,7 +112,7 @@ func main() {
 
 // serve answers one query.
 func serve(l *link) error {
-	e, err := open(request{}) // peer may be far from asking
+	e, err := open(request{}) // start DuckDB now: the request may come much later
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func serve(l *link) error {
 		return err
 	}
 	var given struct {
-		request // another text of the query, to look at in the place of the first one
+		request // a rewritten query, which replaces the previous one
 		inputs
 	}
 	for {
@@ -178,7 +178,7 @@ func serve(l *link) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
-		_ = l.next(new(request)) // peer sends nothing more: it has ended, or does not want the answer
+		_ = l.next(new(request)) // returns only when peer has exited or given up
 		os.Exit(1)
 	}()
 	run := e.run

@@ -22,7 +22,7 @@ func (e *engine) saveExact(ctx context.Context, query string, given inputs, a *a
 	if widened, wrong := e.widen(ctx, given.Tables); wrong != nil || !widened {
 		return err
 	}
-	if given.Threads == 0 { // a part, which must have the same types as the parts without an overflow
+	if given.Threads == 0 { // a partial query must keep the types that the other tasks have
 		query = withTypes(query, a.Columns)
 	}
 	wide, err := e.columns(ctx, query)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// equals are classes of columns that have equal values, or one that is missing.
+// equals holds equivalence classes of columns: in each row, their values are equal or null.
 type equals struct{ of map[field]field }
 
 func (q *equals) class(f field) field {
@@ -28,7 +28,7 @@ func (q *equals) join(a, b field) {
 	}
 }
 
-// links reports whether a column of one list has the value of one of another.
+// links reports whether a column of a is equivalent to a column of b.
 func (q *equals) links(a, b []field) bool {
 	for _, x := range a {
 		if slices.ContainsFunc(b, func(y field) bool { return q.class(x) == q.class(y) }) {
@@ -38,7 +38,7 @@ func (q *equals) links(a, b []field) bool {
 	return false
 }
 
-// add notes the equalities that a condition demands.
+// add records the equalities that a predicate implies.
 func (q *equals) add(condition any, scopes ...[]field) {
 	t, _ := condition.(tree)
 	switch t["type"] {
@@ -55,7 +55,7 @@ func (q *equals) add(condition any, scopes ...[]field) {
 	}
 }
 
-// addJoins notes what the joins demand of all rows that they give.
+// addJoins records the equalities that hold for all rows of the joins in a `from` clause.
 func (p *planner) addJoins(q *equals, from any, outer [][]field) {
 	if text(from, "type") != "JOIN" {
 		return
@@ -72,7 +72,7 @@ func (p *planner) addJoins(q *equals, from any, outer [][]field) {
 	}
 }
 
-// addCondition notes what a join demands of the rows that it brings together.
+// addCondition records the equalities that hold for the rows that a join matches.
 func (p *planner) addCondition(q *equals, join any, outer [][]field) {
 	left, right := p.scope(part(join, "left")), p.scope(part(join, "right"))
 	q.add(part(join, "condition"), append([][]field{append(slices.Clone(left), right...)}, outer...)...)
@@ -86,15 +86,14 @@ func (p *planner) addCondition(q *equals, join any, outer [][]field) {
 	}
 }
 
-// partitionLocal reports whether the rows of a query, before they are grouped, are those that it has for each partition, if rows with
-// equal keys are in the same one. Tables that do not move are whole in each.
+// partitionLocal reports whether a query's rows, before grouping, are the union of its rows for each partition. Tables without a partition key
+// are whole in each partition.
 func (p *planner) partitionLocal(query tree) bool {
 	_, ok := p.keys(query, nil)
 	return ok
 }
 
-// keys returns the columns whose values say in which partition a row of the tables of a query is. ok is false if its rows are not
-// those of all partitions together.
+// keys returns the columns that determine the partition of a query's input row. ok is false if the query is not partitionLocal.
 func (p *planner) keys(query tree, outer [][]field) (keys []field, ok bool) {
 	if query["type"] != "SELECT_NODE" || p.reads(query["from_table"]) == 0 {
 		return nil, false
@@ -119,7 +118,7 @@ func (p *planner) equalitiesOf(query tree, scopes [][]field) *equals {
 	return q
 }
 
-// grouped is keys for the answer of a query. Groups are whole in a partition if the key is among what they are made by.
+// grouped is keys for the result of a query. A group lies within one partition if the partition key is among the group keys.
 func (p *planner) grouped(query tree, outer [][]field) (keys []field, ok bool) {
 	keys, ok = p.keys(query, outer)
 	if !ok || windows(query["select_list"]) > 0 || query["qualify"] != nil || len(items(query["modifiers"])) > 0 {
@@ -149,7 +148,7 @@ func (p *planner) grouped(query tree, outer [][]field) (keys []field, ok bool) {
 	return nil, false
 }
 
-// joined is keys for a table or a join. same has what holds for all rows that count.
+// joined is keys for a table or a join. same holds the equalities of the rows that the query keeps.
 func (p *planner) joined(from any, same *equals, outer [][]field) (keys []field, ok bool) {
 	query := inner(from)
 	switch text(from, "type") {
@@ -199,7 +198,7 @@ func (p *planner) joinedBoth(join tree, same *equals, outer [][]field) (keys []f
 		}
 		cut++
 		of := same
-		if !keep[i] { // what the query demands of its rows says nothing about those that this side has
+		if !keep[i] { // the query's predicates do not filter this side before the join
 			of = new(equals)
 			p.addJoins(of, side, outer)
 		}
@@ -220,8 +219,8 @@ func (p *planner) joinedBoth(join tree, same *equals, outer [][]field) (keys []f
 	return keys, kept
 }
 
-// within reports whether the subqueries of a condition have the same answer for each row, if they see only the partition of that
-// row. must says that rows for which the condition is not true do not count.
+// within reports whether each subquery of a predicate has the same result if it sees only the current row's partition. must means that rows
+// are dropped unless the predicate is true.
 func (p *planner) within(v any, keys []field, scopes [][]field, must bool) bool {
 	switch v := v.(type) {
 	case []any:
@@ -250,7 +249,7 @@ func (p *planner) correlated(query tree, keys []field, scopes [][]field) bool {
 	return ok && p.equalitiesOf(query, append([][]field{p.known(query)}, scopes...)).links(own, around)
 }
 
-// isIn reports whether an expression is `key in (select key ...)`. Where it is not true it may be false in place of null.
+// isIn reports whether an expression is `key in (select key ...)`. Within one partition, that may be false where it should be null.
 func (p *planner) isIn(e tree, keys []field, scopes [][]field) bool {
 	if e["subquery_type"] != "ANY" || e["comparison_type"] != "COMPARE_EQUAL" {
 		return false

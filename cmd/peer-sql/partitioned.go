@@ -11,16 +11,16 @@ import (
 	"strings"
 )
 
-// A table of the ring can be divided by a key: then all rows with equal keys are in one part, and that has the same number in all tables which
-// are divided alike. So a plan for them is one whose rows move, without the first step: each task gets the same parts of all.
+// A table of the ring can be hash-partitioned by a key. Equal keys then have the same partition number in all co-partitioned tables. A plan
+// for such tables is a shuffle plan without the shuffle: each task gets the same partitions of all of them.
 //
-// The part of a row is the same whatever release has written it: the last four bytes of the MD5 of the key's text, least first, modulo the
-// number of parts. Numbers that are equal have the same text, whatever their types. Rows without a key are in part 0.
+// The partition of a row must be the same in every release. It is the last four bytes of the MD5 of the key's text, least first, modulo the
+// number of partitions. Equal numbers have the same text, whatever their types. Rows with a null key are in partition 0.
 
-// keyKinds are the types of which a key can be, beside DECIMAL.
+// keyKinds are the types that a partition key may have, beside DECIMAL.
 var keyKinds = append([]string{"VARCHAR", "DATE", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE", "UUID"}, integers...)
 
-// hashed returns a query for the same rows, before which the hash of a column stands that says in which part a row is.
+// hashed returns the query with an added first column: the hash of the column by, which selects each row's partition.
 func (e *engine) hashed(ctx context.Context, query, by string) (string, error) {
 	a, err := e.columns(ctx, query)
 	if err != nil {
@@ -40,8 +40,7 @@ func (e *engine) hashed(ctx context.Context, query, by string) (string, error) {
 	return fmt.Sprintf("select coalesce(md5_number_lower(%s), 0) as %s, * from (%s\n)", key, name(unused("part", a.Columns)), query), nil
 }
 
-// planCopartitioned returns a plan for tables that are divided by the columns that join them, or by which their groups are made. It returns nil
-// if there is none.
+// planCopartitioned returns a plan for tables that are partitioned by their join keys or by a group key, or nil if there is none.
 func (p *planner) planCopartitioned(query tree, want *answer, given inputs) (*plan, error) {
 	keys := map[string]string{}
 	for _, t := range given.Tables {
@@ -64,7 +63,7 @@ func (p *planner) planCopartitioned(query tree, want *answer, given inputs) (*pl
 			others -= p.sizes[t]
 		}
 		if others > all-p.sizes[tables[0]] {
-			continue // it would be less to cut the largest table alone
+			continue // splitting the largest table alone would broadcast less
 		}
 		made, err := p.try(clone(query), want)
 		if f, why := (*failure)(nil), noPlan(""); errors.As(err, &why) || errors.As(err, &f) {
@@ -74,7 +73,7 @@ func (p *planner) planCopartitioned(query tree, want *answer, given inputs) (*pl
 			return nil, err
 		}
 		if len(p.partitionKeys) == 1 && p.reads(query) == 1 && !p.wholeGroups {
-			continue // any cut of the table does
+			continue // any split of the table works as well
 		}
 		if others > 0 {
 			made.Most = int(1 + (all-others)/others)
@@ -86,7 +85,8 @@ func (p *planner) planCopartitioned(query tree, want *answer, given inputs) (*pl
 	return nil, nil
 }
 
-// partitionedSets returns sets of tables with the columns by which they are divided. Those come first that leave the fewest bytes to go to all tasks.
+// partitionedSets returns sets of co-partitioned tables, each table with its key. The sets that leave the fewest bytes to broadcast come
+// first.
 func (p *planner) partitionedSets(query tree, keys map[string]string) []map[string]string {
 	var sets []map[string]string
 	for _, class := range p.related(query) {
@@ -116,8 +116,8 @@ func (p *planner) partitionedSets(query tree, keys map[string]string) []map[stri
 	return sets[:min(len(sets), maxCandidates)]
 }
 
-// kindOf is kindOf for the plan that is looked for. Whole numbers and decimals that are equal are in the same part of tables that are divided
-// alike. DuckDB compares them exactly if they have at most 38 digits together; it would round others.
+// kindOf is the function kindOf for the current plan. In co-partitioned tables, equal integers and decimals share a partition. That suffices
+// only if DuckDB compares them exactly, which it does up to 38 digits for both together.
 func (p *planner) kindOf(t string) string {
 	digits, isDecimal := strings.CutPrefix(t, "DECIMAL(")
 	width, _, _ := strings.Cut(digits, ",")
@@ -127,8 +127,8 @@ func (p *planner) kindOf(t string) string {
 	return kindOf(t)
 }
 
-// gather divides a query with aggregates over tables whose equal keys are together. If it groups by such a key, its groups are whole in the
-// parts, and nothing is left to combine.
+// gather plans a query with aggregates. If it groups by the partition key, each group is complete in one partition and needs no final
+// aggregation.
 func (p *planner) gather(query tree, want []column) (part, join tree, err error) {
 	if p.copartitioned && p.complete(query) {
 		if part, join, err = p.rows(query, want, true); err == nil {
@@ -143,7 +143,7 @@ func (p *planner) gather(query tree, want []column) (part, join tree, err error)
 	return part, join, err
 }
 
-// complete reports whether the groups of a query are whole in a partition.
+// complete reports whether each group of a query lies within one partition.
 func (p *planner) complete(query tree) bool {
 	bare := maps.Clone(query)
 	bare["modifiers"] = []any{}

@@ -25,7 +25,7 @@ type bound struct {
 	SQL      string `json:"sql,omitempty"` // a text of the query in which * leaves out fileColumn
 }
 
-// pathColumns returns what a table's view selects beside the columns of its files: for each column, a list of values by the number of the file.
+// pathColumns returns the expressions that add the path columns to a table's view. Each indexes a list of values by the file's number.
 func (e *engine) pathColumns(ctx context.Context, p *paths) (string, error) {
 	if p == nil {
 		return "", nil
@@ -46,8 +46,8 @@ func (e *engine) pathColumns(ctx context.Context, p *paths) (string, error) {
 	return b.String(), nil
 }
 
-// bind finds the fewest columns from paths with which the query has a meaning. So they never change a query that has one without them, except
-// that * includes the folders.
+// bind finds the fewest path columns that make the query valid. So they never change a query that is valid without them, except that *
+// includes the folder columns.
 func (e *engine) bind(ctx context.Context, given inputs) (bound, error) {
 	query, err := top(e.tree)
 	if err != nil {

@@ -12,30 +12,30 @@ import (
 	"strings"
 )
 
-// planSet is the answer to a query that shall be divided: either a plan, or why there is none.
+// planSet is the reply to inputs.Distribute: the plans for a query, or the reason why there is none.
 type planSet struct {
 	Plan          *plan  `json:"plan"`
 	Why           string `json:"why"`
-	Shuffled      *plan  `json:"moved,omitempty"` // a plan whose rows move by key, if that pays
-	Copartitioned *plan  `json:"alike,omitempty"` // a plan for tables whose rows are divided by such keys already
-	Next          bool   `json:"next"`            // it answers the query, or another one, afterwards; earlier releases do not
+	Shuffled      *plan  `json:"moved,omitempty"` // a plan that shuffles rows by key, if that pays off
+	Copartitioned *plan  `json:"alike,omitempty"` // a plan for tables that are already partitioned by those keys
+	Next          bool   `json:"next"`            // the engine accepts a query afterwards; earlier releases do not
 }
 
-// plan says how a query is divided.
+// plan says how a query is distributed among tasks.
 type plan struct {
-	Table string `json:"table"` // each task gets some of its files
-	Part  string `json:"part"`  // the query of each task
-	Join  string `json:"join"`  // the query to the table parts, which has the answers of the tasks in their order
-	Most  int    `json:"most"`  // how many tasks pay, or 0 for any number
+	Table string `json:"table"` // the split table: each task gets some of its files
+	Part  string `json:"part"`  // the partial query, which each task runs
+	Join  string `json:"join"`  // the final query; its table parts has the tasks' results in order
+	Most  int    `json:"most"`  // the most tasks that pay off; 0: no limit
 
-	Shuffles      []shuffle `json:"moves,omitempty"` // the tables that are cut by key; then Table is the largest of them
-	Copartitioned []string  `json:"alike,omitempty"` // the tables of which each task gets the same parts; Table is the largest of them
+	Shuffles      []shuffle `json:"moves,omitempty"` // the shuffled tables; Table is the largest
+	Copartitioned []string  `json:"alike,omitempty"` // the co-partitioned tables; Table is the largest
 }
 
 // parts is the name of the table that has the answers of the tasks.
 const parts = "parts"
 
-// noPlan is why a query has no plan.
+// noPlan is the reason why a query cannot be distributed.
 type noPlan string
 
 // Error implements error.
@@ -49,17 +49,17 @@ type planner struct {
 	ctx   context.Context
 	files []string        // the names of all tables that are files, and parts
 	with  map[string]tree // common table expressions by their names, in lower case
-	sure  map[string]bool // places of functions that have the same order of rows in the parts
-	cut   string          // the table that is to be cut
+	sure  map[string]bool // source positions of order-sensitive functions whose order the plan keeps
+	cut   string          // the split table of the current attempt
 
 	sizes         map[string]int64    // bytes of each file's table
-	has           map[string][]column // its columns
-	partitionKeys map[string]string   // the tables that are cut by a column each, in place of cut; nil for other plans
-	copartitioned bool                // moved has tables whose rows are divided already
-	wholeGroups   bool                // the last try took the groups of the parts as they are
+	has           map[string][]column // columns of each table
+	partitionKeys map[string]string   // the key of each shuffled or partitioned table; nil if the plan splits cut instead
+	copartitioned bool                // the tables of partitionKeys are already partitioned
+	wholeGroups   bool                // the last attempt needed no final aggregation
 }
 
-// distribute plans how the query is divided among several tasks.
+// distribute returns the plans for the query. With given.Whole it falls back to a plan of one task.
 func (e *engine) distribute(ctx context.Context, given inputs) (*planSet, error) {
 	if err := e.setUpUnlocked(ctx, given); err != nil {
 		return nil, err
@@ -106,19 +106,18 @@ func (e *engine) plans(ctx context.Context, given inputs, want *answer) (*planSe
 	return d, nil
 }
 
-// refusal returns the division of a query that has no plan, or the error if that says something else.
+// refusal turns an error of planning into a reply without a plan. It returns other errors unchanged.
 func refusal(err error) (*planSet, error) {
 	if why := noPlan(""); errors.As(err, &why) {
 		return &planSet{Why: string(why)}, nil
 	}
-	if f := (*failure)(nil); errors.As(err, &f) { // the query itself is right, and may have an answer
+	if f := (*failure)(nil); errors.As(err, &f) { // the original query is valid, and may still succeed
 		return &planSet{Why: "DuckDB refuses its parts: " + f.Text}, nil
 	}
 	return nil, err
 }
 
-// prepare returns a planner, and the query with one moment in the place of the time and without ties. The error says why it cannot
-// be divided.
+// prepare returns a planner and the query's tree, with the clock frozen and ties broken. The error says why the query cannot be distributed.
 func (e *engine) prepare(ctx context.Context, given inputs, want []column) (*planner, tree, error) {
 	if e.show {
 		return nil, nil, noPlanf("it asks for what its columns are")
@@ -168,8 +167,8 @@ func (p *planner) bySize() (tables []string, all int64) {
 	return slices.SortedStableFunc(slices.Values(p.files[1:]), func(a, b string) int { return cmp.Compare(p.sizes[b], p.sizes[a]) }), all
 }
 
-// plan tries the tables, the largest first. If the plan shall pay, it tries only tables that have half of all bytes, since
-// each task reads the others.
+// plan tries each table as the split table, the largest first. If pay is set, it tries only tables with at least half of all bytes, because
+// each task reads the others whole.
 func (p *planner) plan(query tree, want *answer, pay bool) (*plan, error) {
 	tables, all := p.bySize()
 	var first error
@@ -192,7 +191,7 @@ func (p *planner) plan(query tree, want *answer, pay bool) (*plan, error) {
 	return nil, first
 }
 
-// try returns the plan that cuts the table p.cut.
+// try returns the plan that splits p.cut, or that partitions the tables of p.partitionKeys.
 func (p *planner) try(query tree, want *answer) (*plan, error) {
 	p.sure, p.wholeGroups = map[string]bool{}, false
 	if p.partitionKeys == nil && p.reads(query) > 1 {
@@ -211,7 +210,7 @@ func (p *planner) try(query tree, want *answer) (*plan, error) {
 		return nil, err
 	}
 	each(join, func(node tree) {
-		if f := text(node, "function_name"); p.runs(f) { // what joins the parts may be another peer, without the functions
+		if f := text(node, "function_name"); p.runs(f) { // the final query may run at a peer that lacks the function
 			err = noPlanf("the function %s would run after the parts are joined", f)
 		}
 	})
@@ -229,7 +228,7 @@ func (p *planner) try(query tree, want *answer) (*plan, error) {
 	return made, p.verifySchema(made, want)
 }
 
-// bound returns the query as DuckDB has bound it, with the type of each expression.
+// bound returns DuckDB's logical plan of the query, which has the type of each expression.
 func (e *engine) bound(ctx context.Context) ([]any, error) {
 	var doc string
 	if err := e.db.QueryRowContext(ctx, "select json_serialize_plan("+literal(e.queryText())+", skip_default := true)::varchar").Scan(&doc); err != nil {
@@ -244,8 +243,8 @@ func (e *engine) bound(ctx context.Context) ([]any, error) {
 	return bound.Plans, nil
 }
 
-// checkExactAggregates returns an error if an aggregate anywhere in the query depends on the order of its rows. Only a plan of the engine
-// tells the types in subqueries.
+// checkExactAggregates returns an error if the query has a floating-point aggregate, whose result depends on the order of rows. It reads
+// DuckDB's plan, because only that has the types inside subqueries.
 func (p *planner) checkExactAggregates() error {
 	plans, err := p.bound(p.ctx)
 	if err != nil {
@@ -265,7 +264,7 @@ func (p *planner) checkExactAggregates() error {
 	return err
 }
 
-// split returns the trees of both queries of a plan. The order of the rows does not matter if it is free.
+// split returns the trees of the partial and the final query. free means that the order of the rows does not matter.
 func (p *planner) split(query tree, want []column, free bool) (part, join tree, err error) {
 	switch {
 	case p.partitionKeys == nil && !p.linear(query["from_table"]), p.partitionKeys != nil && !p.partitionLocal(query):
@@ -289,8 +288,8 @@ func (p *planner) describe(query tree) ([]column, error) {
 	return a.Columns, nil
 }
 
-// onePart returns the plan by which one task answers all of the query; nil if it reads no files, or asks what its columns are. Values
-// that Parquet would change travel as text, which DuckDB reads back as they were.
+// onePart returns a plan in which one task runs the whole query. It returns nil for describe, summarize and queries without tables. Values
+// that Parquet would change travel as text, and are cast back.
 func (e *engine) onePart(ctx context.Context, given inputs, want []column) *plan {
 	if e.show || len(given.Tables) == 0 {
 		return nil
@@ -322,18 +321,18 @@ func textForParquet(t valueType, value string, _ int) string {
 	return value + "::varchar"
 }
 
-// inParquet reports whether values of a type are the same after they were written as Parquet.
+// inParquet reports whether values of a type survive a round trip through Parquet.
 func inParquet(kind string) bool {
 	return slices.Contains(parquet, kind) || strings.HasPrefix(kind, "DECIMAL(")
 }
 
-// parquet are the types whose values are the same after they were written as Parquet, beside DECIMAL.
+// parquet lists the types, beside DECIMAL, that survive a round trip through Parquet.
 var parquet = []string{
 	"BOOLEAN", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT",
 	"FLOAT", "DOUBLE", "VARCHAR", "DATE", "TIME", "TIMESTAMP", "TIMESTAMP WITH TIME ZONE", "BLOB", "UUID", "JSON",
 }
 
-// verifySchema checks that the answer of the plan has the columns of the query. For that it writes an answer without rows.
+// verifySchema checks that the plan's result has the columns of the original query. To do so it writes an empty partial result.
 func (p *planner) verifySchema(made *plan, want *answer) error {
 	written, err := p.columns(p.ctx, made.Part)
 	if err != nil {
@@ -346,7 +345,7 @@ func (p *planner) verifySchema(made *plan, want *answer) error {
 	}
 	file := filepath.Join(p.ask.Folder, "parts.parquet")
 	defer os.Remove(file)
-	// A view of the session comes before a table of the query that has the same name.
+	// A temporary view hides a table of the query that has the same name.
 	for _, s := range []string{
 		fmt.Sprintf("copy (from (%s) limit 0) to %s (format parquet)", made.Part, literal(file)),
 		fmt.Sprintf("create or replace temp view %s as from read_parquet(%s, hive_partitioning = false)", parts, literal(file)),

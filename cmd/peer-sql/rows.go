@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// modifiers are what follows the rows of a query.
+// modifiers are the `distinct`, `order by` and `limit` of a query.
 type modifiers struct {
 	distinct bool
 	orders   []tree
@@ -45,8 +45,8 @@ func modifiersOf(query tree) (m modifiers, err error) {
 	return m, nil
 }
 
-// position returns the column of the answer that an item of `order by` means, from 0. It returns -1 and an expression if it
-// is none, or if * stands before it.
+// position returns the index, from 0, of the result column that an `order by` item refers to. It returns -1 and an expression if the item is
+// no result column, or if a * hides its index.
 func position(order tree, query tree, want []column) (int, tree, error) {
 	e := part(order, "expression")
 	if n, ok := part(e, "value")["value"].(json.Number); ok {
@@ -62,7 +62,7 @@ func position(order tree, query tree, want []column) (int, tree, error) {
 	if len(ref) != 1 {
 		return same(e, list, want), e, nil
 	}
-	// The names of the answer come before those of the tables.
+	// Aliases of the result take precedence over columns of the tables.
 	found := -1
 	for i, item := range list {
 		if strings.EqualFold(text(item, "alias"), ref[0]) {
@@ -95,7 +95,7 @@ func called(want []column, name string) (at, n int) {
 	return at, n
 }
 
-// same returns the column of the answer that is this expression without another name, or -1.
+// same returns the index of the result column that equals an expression, ignoring aliases, or -1.
 func same(e tree, list []any, want []column) int {
 	if ref := names(e["column_names"]); len(list) == 1 && isPlainStar(list[0]) && len(ref) == 1 {
 		if at, n := called(want, ref[0]); n == 1 {
@@ -109,7 +109,7 @@ func same(e tree, list []any, want []column) int {
 	return slices.IndexFunc(list, func(item any) bool { return reflect.DeepEqual(without(item, "query_location", "alias"), bare) })
 }
 
-// within returns an error if distinct rows are ordered by something else than their columns. Of equal rows any one decides then.
+// within returns an error if distinct rows are sorted by anything but their own columns. An arbitrary duplicate would then decide the order.
 func (m modifiers) within(query tree, want []column) error {
 	for _, o := range m.orders {
 		if !m.distinct || part(o, "expression")["class"] == "STAR" {
@@ -126,7 +126,7 @@ func (m modifiers) within(query tree, want []column) error {
 	return nil
 }
 
-// rows divides a query that has a row for each of the cut table, or for some.
+// rows returns the partial and the final query for a query that needs no final aggregation.
 func (p *planner) rows(query tree, want []column, free bool) (partial, join tree, err error) {
 	m, err := modifiersOf(query)
 	if err != nil {
@@ -156,7 +156,7 @@ func (p *planner) rows(query tree, want []column, free bool) (partial, join tree
 	for i := range want {
 		columns[i] = fmt.Sprint(prefix, i)
 	}
-	// In each part the rows get further columns by which they are ordered. The answer does not have these.
+	// The partial query also returns the sort keys. The final query drops them.
 	var orders []any
 	for _, o := range m.orders {
 		var by []int

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// run is some files of a table that follow each other, and have the same columns.
+// run is a sequence of consecutive files of a table that have the same schema.
 type run struct {
 	Files  int             `json:"files"`
 	Filled map[string]bool `json:"filled"` // the columns that have values; the files may lack the others

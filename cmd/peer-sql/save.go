@@ -29,7 +29,7 @@ func (e *engine) save(ctx context.Context, query, file string, a *answer) error 
 		renameDoubles(a.Columns)
 	}
 	path := filepath.Join(e.ask.Folder, file)
-	// The line end is there for queries that end with a comment.
+	// The newline ends a trailing comment of the query.
 	result, err := e.db.ExecContext(ctx, fmt.Sprintf("copy (%s\n) to %s (%s)", w.query(query, a.Columns), literal(path), options))
 	if err != nil {
 		return explain(err)
@@ -63,8 +63,8 @@ func renameDoubles(columns []column) {
 type writer struct {
 	format string // a key of formats
 	zoned  bool   // the time zone is not UTC
-	repair bool   // query has met a type for which the file needs repairJSON
-	floats bool   // it has met one that needs it only for NaN and infinity
+	repair bool   // a column's type always needs repairJSON
+	floats bool   // a column's type needs it for NaN and infinity
 }
 
 // query returns the query whose rows are written.
@@ -110,7 +110,7 @@ func forParquet(t valueType, value, column string) string {
 	return value
 }
 
-// forText takes the sign from NaN, since 0/0 has one on some processors.
+// forText drops the sign of NaN, which 0/0 has on some processors.
 func (w *writer) forText(t valueType, value string, _ int) string {
 	if t.name == "DOUBLE" || t.name == "FLOAT" {
 		return fmt.Sprintf("case when isnan(%[1]s) then 'nan'::%s else %[1]s end", value, t.name)
@@ -118,8 +118,8 @@ func (w *writer) forText(t valueType, value string, _ int) string {
 	return w.exactOffset(t, value)
 }
 
-// exactOffset converts a time whose offset has seconds, as local times had before there were zones. DuckDB would leave them out of the offset,
-// and so name another instant. Such a time is written in UTC.
+// exactOffset writes a time in UTC if its zone offset has seconds, as historical local times do. DuckDB would drop these seconds, and so write
+// a different instant.
 func (w *writer) exactOffset(t valueType, value string) string {
 	if t.name != "TIMESTAMP WITH TIME ZONE" || !w.zoned {
 		return value

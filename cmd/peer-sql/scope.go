@@ -11,14 +11,14 @@ type field struct {
 	// table and column say where its values are from. They are "" for a value that is computed, and for one of an unknown type.
 	table, column string
 	kind          string // see kindOf
-	outer         int    // how many queries further out it is
+	outer         int    // nesting distance to the query that defines it
 }
 
 // unseen stands for columns whose names are not known.
 var unseen = field{name: "*"}
 
-// kindOf returns the type as which keys of a type are hashed, or "" if they are not. DuckDB compares two values of one kind as this
-// type, so that equal ones have equal hashes. It does not hold across kinds: 1 = 1.0, but their hashes differ.
+// kindOf returns the type that keys of type t are cast to before hashing, or "" if they cannot be keys. Within one kind, equal values have
+// equal hashes. Across kinds they may not: 1 = 1.0, but their hashes differ.
 func kindOf(t string) string {
 	digits, isDecimal := strings.CutPrefix(t, "DECIMAL(")
 	switch {
@@ -35,7 +35,7 @@ func kindOf(t string) string {
 	return ""
 }
 
-// scope returns the columns of what follows `from`.
+// scope returns the columns of a `from` clause.
 func (p *planner) scope(from any) []field {
 	var all []field
 	alias := strings.ToLower(text(from, "alias"))
@@ -76,7 +76,7 @@ func (p *planner) scope(from any) []field {
 	return all
 }
 
-// known returns what the conditions of a query can name. Names of its answer come after those of its tables.
+// known returns the columns that a query's predicates can refer to. Columns of tables take precedence over aliases.
 func (p *planner) known(query tree) []field {
 	all := p.scope(query["from_table"])
 	for _, item := range items(query["select_list"]) {
@@ -102,7 +102,7 @@ func renamedTo(all []field, to []any) []field {
 	return all
 }
 
-// output returns the columns of the answer of a query, and those of its tables that have the same values.
+// output returns the result columns of a query, and for each the input column that it passes on.
 func (p *planner) output(query tree) (all, sources []field) {
 	if query["type"] != "SELECT_NODE" {
 		return []field{unseen}, []field{unseen}
@@ -137,7 +137,7 @@ func (p *planner) output(query tree) (all, sources []field) {
 	return all, sources
 }
 
-// find returns the column that an expression names, if it is nothing else. The scopes begin with that of its own query.
+// find resolves an expression that is a plain column reference. The scopes go from the innermost query outwards.
 func find(e any, scopes ...[]field) (field, bool) {
 	t, _ := e.(tree)
 	ref := names(t["column_names"])
@@ -155,7 +155,7 @@ func find(e any, scopes ...[]field) (field, bool) {
 			if f.name == name && (alias == "" || f.alias == alias) {
 				found = append(found, f)
 			}
-			// A table that has other columns, or a column with fields, may be meant.
+			// The name may refer to an unknown column, or to a member of a struct.
 			hidden = hidden || f.name == unseen.name || alias != "" && (f.name == alias || f.alias == alias)
 		}
 		if len(found) == 1 {

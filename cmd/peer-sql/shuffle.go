@@ -9,21 +9,20 @@ import (
 	"strings"
 )
 
-// shuffle says how the rows of a table move: each goes to the partition of its key.
+// shuffle says how the rows of a table are repartitioned by key.
 type shuffle struct {
 	Table string `json:"table"`
-	// Rows is the query that the tasks answer which read the table. Its first column is a hash of the key, and the others are
-	// those that the query needs.
+	// Rows is the query that the map tasks run. Its first column is the hash of the key. The others are the columns that the query needs.
 	Rows string `json:"rows"`
 	Key  string `json:"key"` // the column that has the key
-	// Spread says that several tasks may get some of its rows of a partition each, and all those of the other tables.
+	// Spread allows this table's rows of one partition to go to several tasks, each with all rows of the other tables in that partition.
 	Spread bool `json:"spread,omitempty"`
-	// Columns are those of the rows without the hash, for partitions that have none.
+	// Columns is the schema of Rows without the hash. Empty partitions need it.
 	Columns []column `json:"columns"`
 }
 
-// planShuffle returns a plan that cuts several tables by the hash of a column, by which the query joins them. It returns nil if the second
-// largest table has fewer than so many bytes, which can go to all tasks, and if there is no such plan.
+// planShuffle returns a plan that hash-partitions several tables by their join key, or nil if there is none. It also returns nil if the second
+// largest table has fewer than least bytes, and so can be broadcast.
 func (p *planner) planShuffle(query tree, want *answer, least int64) (*plan, error) {
 	tables, all := p.bySize()
 	if len(tables) < 2 || p.sizes[tables[1]] < least {
@@ -39,7 +38,7 @@ func (p *planner) planShuffle(query tree, want *answer, least int64) (*plan, err
 			others -= p.sizes[t]
 		}
 		if others >= all-p.sizes[tables[0]] {
-			break // it would be less to move the largest table alone
+			break // splitting the largest table alone would broadcast no more
 		}
 		made, err := p.try(clone(query), want)
 		if f, why := (*failure)(nil), noPlan(""); errors.As(err, &why) || errors.As(err, &f) {
@@ -78,8 +77,8 @@ func (p *planner) describeTables() error {
 	return nil
 }
 
-// spread finds the tables whose rows of a partition can be spread over several tasks. That is so if the query could be answered by
-// the same two texts, had that table alone been cut, at any place.
+// spread sets Spread for each table that may be split within a partition. That holds if a plan that splits only this table has the same
+// partial and final query.
 func (p *planner) spread(query tree, want *answer, made *plan) error {
 	moved := p.partitionKeys
 	defer func() { p.partitionKeys, p.cut = moved, "" }()
@@ -101,7 +100,7 @@ func (p *planner) spread(query tree, want *answer, made *plan) error {
 // maxCandidates bounds how many sets of tables are tried.
 const maxCandidates = 6
 
-// related returns classes of columns that the query compares with each other somewhere.
+// related returns the equivalence classes of the columns that the query equates anywhere.
 func (p *planner) related(query tree) map[field][]field {
 	q := new(equals)
 	seen := map[field]bool{}
@@ -117,8 +116,8 @@ func (p *planner) related(query tree) map[field][]field {
 	return classes
 }
 
-// candidates returns sets of tables with a column each, by which the query joins them somewhere. Those come first that leave the
-// fewest bytes to go to all tasks.
+// candidates returns sets of tables that the query joins, each table with its join key. The sets that leave the fewest bytes to broadcast come
+// first.
 func (p *planner) candidates(query tree, least int64) []map[string]string {
 	type candidate struct {
 		keys map[string]string
@@ -144,7 +143,7 @@ func (p *planner) candidates(query tree, least int64) []map[string]string {
 			all = append(all, any)
 		}
 	}
-	// Small tables cost less where they go to all tasks, so that sets without them come first.
+	// Small tables are cheaper to broadcast, so sets without them come first.
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.size/max(least, 1), a.size/max(least, 1)), cmp.Compare(len(a.keys), len(b.keys)), cmp.Compare(a.name, b.name))
 	})
@@ -155,7 +154,7 @@ func (p *planner) candidates(query tree, least int64) []map[string]string {
 	return sets
 }
 
-// relate calls a function for columns of files that a query compares with each other, whatever that means for its rows.
+// relate calls found for each pair of columns that a query equates, even if the equality does not hold for all its rows.
 func (p *planner) relate(v any, scopes [][]field, found func(a, b field)) {
 	pair := func(a, b any) {
 		x, okX := find(a, scopes...)
@@ -206,7 +205,7 @@ func usedBy(tree tree) needs {
 	return q.needs()
 }
 
-// shuffle returns how the rows of a table move, of which a query needs some columns.
+// shuffle returns the shuffle of a table, projected to the columns that the query needs.
 func (p *planner) shuffle(table string, need needs) shuffle {
 	m := shuffle{Table: table}
 	key := ""

@@ -11,7 +11,7 @@ import (
 	"github.com/duckdb/duckdb-go/v2"
 )
 
-// rows returns the query that a table stands for. added follows the columns of its files.
+// rows returns the query that defines a table's view. added is appended to its select list.
 func (t *table) rows(added string) string {
 	if len(t.Runs) > 0 {
 		return t.castRuns()
@@ -26,9 +26,8 @@ func (t *table) rows(added string) string {
 	return "select " + strings.Join(all, ", ") + " where false"
 }
 
-// split answers a query whose first column is a hash, and puts each row without it into the partition that follows from the
-// hash. The rows of partition 3 are in the files OUT/NAME=3/*.parquet in the folder, where NAME is that of the hash. They keep
-// their order.
+// split runs a query whose first column is a hash, and writes each row to the partition that the hash selects. The rows keep their order and
+// lose the hash. Partition 3 is in OUT/NAME=3/*.parquet in the folder, where NAME is the name of the hash column.
 func (e *engine) split(ctx context.Context, given inputs) (*answer, error) {
 	if err := e.setUp(ctx, given); err != nil {
 		return nil, err
@@ -55,7 +54,7 @@ func (e *engine) splitTo(ctx context.Context, query string, partitions int, fold
 		return nil, fmt.Errorf("rows that begin with no hash cannot be split")
 	}
 	key := name(a.Columns[0].Name)
-	// DuckDB puts the rows of a join into places by the lower half of the same hash, and would find these crowded.
+	// Use the upper half of the hash. DuckDB's hash join picks buckets by the lower half, and would get many collisions.
 	written, err := e.db.QueryContext(ctx, fmt.Sprintf("copy (select * replace (((%s >> 32) %% %d)::integer as %s) from (%s\n)) to %s (format parquet, compression zstd, partition_by (%s), return_stats)",
 		key, partitions, key, query, literal(folder), key))
 	if err != nil {
@@ -89,10 +88,10 @@ func (e *engine) splitTo(ctx context.Context, query string, partitions int, fold
 	return a, err
 }
 
-// keys say how many rows there are of one key.
+// keys describes the skew of a key column.
 type keys struct {
 	Heaviest string `json:"heaviest"`
-	Rows     int64  `json:"rows"` // that have it
+	Rows     int64  `json:"rows"` // rows that have the heaviest key
 	// Sample has the hashes of some keys, and how many rows there are of each. They are those with the least hashes in partition 0, so that
 	// all tasks count the same keys.
 	Sample [][2]uint64 `json:"sample"`
@@ -101,7 +100,7 @@ type keys struct {
 // sampled is how many keys are in a sample.
 const sampled = 64
 
-// heaviestKey finds the heaviest key. A key that matters is in the largest partition, and costs a look at that alone.
+// heaviestKey finds the most frequent key, and takes a sample. It searches only the largest file, where a key that causes skew must be.
 func (e *engine) heaviestKey(ctx context.Context, column, largest, first string) (*keys, error) {
 	column = name(column)
 	k := &keys{}
@@ -128,7 +127,7 @@ func (e *engine) heaviestKey(ctx context.Context, column, largest, first string)
 	return k, rows.Err()
 }
 
-// spilled is the name of a figure that DuckDB keeps for each statement.
+// spilled is DuckDB's profiling metric for the peak size of its temporary files.
 const spilled = "SYSTEM_PEAK_TEMP_DIR_SIZE"
 
 // spilled returns the most bytes that the last statement had on disk at a time, or 0 if DuckDB does not say.

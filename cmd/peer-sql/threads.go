@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// A query has several threads if it reads threadsFrom bytes of Parquet or more. Below that, finding out whether it may takes
-// as long as they save. Each of them needs about threadMemory bytes.
+// A query uses several threads only if it reads at least threadsFrom bytes of Parquet. Below that, the check for determinism costs as much as
+// they save. Each thread needs about threadMemory bytes.
 const (
 	threadsFrom  = 4 << 20
 	threadMemory = 128 << 20
 )
 
-// canonicalTypes are the types whose equal values look the same. Others have two zeros, or a month that equals 30 days, and then a group,
-// min and max have the value that came first.
+// canonicalTypes are the types whose equal values print the same. Other types have two zeros, or a month that equals 30 days. With those, a
+// group key, min or max takes whichever value came first.
 var canonicalTypes = append([]string{
 	"HUGEINT", "DECIMAL", "VARCHAR", "JSON", "BLOB", "UUID", "DATE", "TIME",
 	"TIMESTAMP", "TIMESTAMP_S", "TIMESTAMP_MS", "TIMESTAMP_NS", "TIMESTAMP WITH TIME ZONE",
@@ -24,8 +24,8 @@ var canonicalTypes = append([]string{
 // truths are the classes of bound expressions that are true or false, for which DuckDB writes no type.
 var truths = []string{"BOUND_COMPARISON", "BOUND_CONJUNCTION", "BOUND_BETWEEN"}
 
-// threads returns how many threads may answer the query, and its text for them. That text is the same for any number of
-// processors, since it decides the order of groups.
+// threads returns how many threads may run the query, and the text to run. The text decides the order of groups, so it must not depend on the
+// number of processors.
 func (e *engine) threads(ctx context.Context, given inputs, want []column) (int, string) {
 	size := int64(0)
 	for _, t := range given.Tables {
@@ -46,11 +46,10 @@ func (e *engine) threads(ctx context.Context, given inputs, want []column) (int,
 	return 1, e.tieBroken(ctx, given, want)
 }
 
-// deterministic returns a text of the query that has the same rows in the same order, however many threads answer it. The error says
-// why there is none.
+// deterministic rewrites the query so that it has the same rows in the same order on any number of threads. The error says why that is
+// impossible.
 //
-// DuckDB keeps the order of one table's rows with any number of threads, but not that of groups, and of rows that `order by` leaves
-// equal. These get an order by all columns of the answer.
+// DuckDB always keeps the order of one table's rows, but not that of groups or of ties in `order by`. These are sorted by all result columns.
 func (e *engine) deterministic(ctx context.Context, given inputs, want []column) (string, error) {
 	if e.show {
 		return "", noPlanf("it asks for what its columns are")
@@ -98,7 +97,7 @@ func (e *engine) deterministic(ctx context.Context, given inputs, want []column)
 	return e.queryText(), nil
 }
 
-// checkCanonical returns an error if a group or an aggregate may have one or the other of values that are equal and look different.
+// checkCanonical returns an error if a group key or an aggregate has a type whose equal values may print differently.
 func (p *planner) checkCanonical() error {
 	plans, err := p.bound(p.ctx)
 	if err != nil {
@@ -118,7 +117,7 @@ func (p *planner) checkCanonical() error {
 		for _, key := range []string{"groups", "distinct_targets", "duplicate_eliminated_columns"} {
 			look(node[key])
 		}
-		// DuckDB takes the value of a subquery by first, which has one row then.
+		// DuckDB evaluates a scalar subquery with first(), over a single row.
 		c, name := text(node, "expression_class"), text(node, "name")
 		if (c == "BOUND_AGGREGATE" || c == "BOUND_WINDOW") && name != "count" && name != "first" {
 			look(node["children"])
@@ -127,7 +126,7 @@ func (p *planner) checkCanonical() error {
 	return err
 }
 
-// ordered returns a text of the query whose `order by` leaves no rows equal, unless they look the same.
+// ordered rewrites the query so that only rows that print the same are tied in its `order by`.
 func (p *planner) ordered(query tree, want []column) (string, error) {
 	untied, err := orderAll(query, want)
 	if err != nil {
@@ -144,8 +143,8 @@ func (p *planner) ordered(query tree, want []column) (string, error) {
 	return text, err
 }
 
-// orderSpellings has a query that is ordered by all its columns tell apart equal values that look different, such as 0.0 and -0.0. It reports
-// whether a column can have such values.
+// orderSpellings adds sort keys that separate equal values which print differently, such as 0.0 and -0.0. It reports whether any column needs
+// one.
 func (p *planner) orderSpellings(query tree, want []column) (bool, error) {
 	m, err := modifiersOf(query)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// SQL leaves open the order of groups, of distinct rows and of rows that are equal under `order by`. DuckDB's choice depends on how the
-// rows reach it, so it differs between threads, parts and the whole query. All three therefore order such rows by all their columns.
+// SQL does not define the order of groups, of distinct rows or of ties in `order by`. DuckDB's order depends on how the rows arrive, so it
+// would differ between one thread, several threads and a distributed plan. All three therefore sort such rows by all their columns.
 
-// tieBroken returns the text that the whole query runs as on one thread. Its rows come in the same order as those of a plan. A query that
-// has forms which no plan has stays as it is.
+// tieBroken returns the text of the query for one thread, with the same row order as a plan has. It leaves a query unchanged that uses
+// something outside of allowed.go.
 func (e *engine) tieBroken(ctx context.Context, given inputs, want []column) string {
 	if e.show || len(given.Tables) == 0 {
 		return e.queryText()
@@ -86,7 +86,7 @@ func (p *planner) breakTies(query tree, want []column) (changed bool, err error)
 	return changed || added, err
 }
 
-// reorders reports whether the rows of a query have another order than those of its tables.
+// reorders reports whether a query groups, deduplicates or sorts its rows.
 func reorders(query tree) bool {
 	m, _ := modifiersOf(query)
 	return query != nil && (aggregates(query) || m.distinct || len(m.orders) > 0)
@@ -112,7 +112,7 @@ func (p *planner) orderInner(query tree, with []any) (bool, error) {
 	return orderAll(query, columns)
 }
 
-// orderAll has a query order its rows by all columns of its result, after what it is ordered by. It reports whether that changed the query.
+// orderAll appends all result columns to a query's sort keys. It reports whether that changed the query.
 func orderAll(query tree, want []column) (changed bool, err error) {
 	m, err := modifiersOf(query)
 	if err != nil {
@@ -150,8 +150,7 @@ func orderAll(query tree, want []column) (changed bool, err error) {
 	return changed, nil
 }
 
-// ordersByGroups reports whether all that a query groups by is among some items of its select list. If it is ordered by these, no two rows
-// are equal.
+// ordersByGroups reports whether the result columns in by include all group keys. Sorting by them then leaves no ties.
 func ordersByGroups(query tree, by map[int]bool) bool {
 	groups, sets, list := items(query["group_expressions"]), items(query["group_sets"]), items(query["select_list"])
 	return len(sets) == 1 && len(groups) > 0 && !slices.ContainsFunc(groups, func(g any) bool {

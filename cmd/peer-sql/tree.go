@@ -13,14 +13,14 @@ import (
 // tree is a node of a syntax tree, as json_serialize_sql writes it.
 type tree = map[string]any
 
-// text returns a field that is a text, and "" for any other.
+// text returns a node's string field, or "".
 func text(node any, key string) string {
 	t, _ := node.(tree)
 	s, _ := t[key].(string)
 	return s
 }
 
-// part returns a field that is a node, and nil for any other.
+// part returns a node's child node, or nil.
 func part(node any, key string) tree {
 	t, _ := node.(tree)
 	p, _ := t[key].(tree)
@@ -38,7 +38,7 @@ func names(v any) []string {
 	return all
 }
 
-// clone copies a tree as deep as it goes.
+// clone returns a deep copy of a tree.
 func clone[T any](v T) T {
 	c, _ := copied(v).(T)
 	return c
@@ -77,7 +77,7 @@ func each(v any, visit func(tree)) {
 	}
 }
 
-// change replaces expressions from the top down. Where the function returns nil, it goes on below.
+// change returns a copy of a tree with expressions replaced, top-down. It descends where with returns nil.
 func change(v any, with func(tree) (any, error)) (any, error) {
 	switch v := v.(type) {
 	case []any:
@@ -123,7 +123,7 @@ func reference(name string) tree {
 	return tree{"class": "COLUMN_REF", "type": "COLUMN_REF", "alias": "", "query_location": nowhere, "column_names": []any{name}}
 }
 
-// nowhere is the place of a node that no text has.
+// nowhere is the source offset of a generated node.
 const nowhere = json.Number("18446744073709551615")
 
 // named returns a copy of an expression under another name.
@@ -175,8 +175,8 @@ func (e *engine) expression(ctx context.Context, format string, args ...any) (tr
 	return nil, fmt.Errorf("%s is no expression", format)
 }
 
-// write returns the statement of a tree. DuckDB does not write all trees so that they read as the same one, for example
-// some joins within joins. Such a tree is an error. files are the names that stand for files.
+// write returns the SQL text of a tree. It returns an error if the text parses to a different tree, as with some nested joins. files are the
+// table names to put in single quotes.
 func (e *engine) write(ctx context.Context, t tree, files []string) (string, error) {
 	doc, err := json.Marshal(tree{"error": false, "statements": []any{tree{"node": t, "named_param_map": []any{}}}})
 	if err != nil {

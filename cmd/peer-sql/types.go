@@ -79,8 +79,8 @@ func (t valueType) digits() (width, scale int) {
 	return width, scale
 }
 
-// castsBack reports whether a cast to the type restores a value whose parts were written as text. Text does not tell which member of
-// a union it was, and a struct without names has no type that SQL can write.
+// castsBack reports whether a cast to the type restores a value whose scalars were written as text. It does not for a union, whose tag is
+// lost, nor for a struct without names, whose type SQL cannot spell.
 func (t valueType) castsBack() bool {
 	return t.name != "UNION" && t.name != "VARIANT" &&
 		!slices.ContainsFunc(t.members, func(m member) bool { return !m.castsBack() || t.name == "STRUCT" && m.name == "" })

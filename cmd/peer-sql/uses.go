@@ -40,10 +40,10 @@ type usage struct {
 	Result relation `json:"result"` // the columns of the result
 }
 
-// tracer follows the columns of files through a syntax tree.
+// tracer computes column lineage: it follows the columns of files through a syntax tree.
 //
-// The tree is no stable interface. What the tracer does not know, or only guesses, counts as byOrder. That refuses a column in doubt
-// with a remedy, and never changes the type of a column, so it cannot lead to another answer.
+// The tree is not a stable interface, so an unknown or guessed use counts as byOrder. That can refuse a column in doubt, with a remedy. It
+// never changes a column's type, and so never a result.
 type tracer struct {
 	uses map[string]use
 	// groups counts the unions and comparisons: see origin.Group.
@@ -80,7 +80,7 @@ func (t *tracer) noteBound(from []origin, w way, bound string) {
 			continue
 		case o.guessed && w == asNumber, w == asList && (o.guessed || o.wrapped):
 			continue
-		case o.guessed && w == byValue: // the alphabet must not serve instead
+		case o.guessed && w == byValue: // alphabetical order must not replace the comparison
 			t.note([]origin{o}, mixed)
 			u.Way, u.Bound = byOrder, ""
 		}
@@ -139,7 +139,7 @@ func (t *tracer) query(node tree, outer *visible) relation {
 	return out
 }
 
-// opaque returns the columns of a query or a table of an unknown form, which may do anything with what it can reach.
+// opaque returns the columns of an unknown kind of query or table. It assumes any use of the columns that the node can reach.
 func (t *tracer) opaque(node tree, v *visible) relation {
 	var from []origin
 	each(node, func(below tree) {
@@ -215,7 +215,7 @@ func expands(item tree) bool {
 	return found
 }
 
-// positionOf returns the whole number that an expression is.
+// positionOf returns the value of an integer constant.
 func positionOf(e any) (int, bool) {
 	n, _ := part(e, "value")["value"].(json.Number)
 	at, err := n.Int64()

@@ -151,8 +151,8 @@ func (t *tracer) either(all []any, v *visible) []origin {
 	return from
 }
 
-// unify follows expressions that must have one type, and returns the columns that they pass on. A constant among them shows what the query
-// takes these columns for.
+// unify follows expressions that must have a common type, and returns the columns that they pass on. A constant among them shows which type
+// the query expects.
 func (t *tracer) unify(all []any, v *visible) []origin {
 	from := t.below(all, v)
 	for _, e := range all {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// This file marks origins with what happens to their cells on the way through a query: members are taken out of them, or they meet the cells
-// of other columns. compute/sql knows the types, and judges whether that is right.
+// This file marks origins with what a query does to their cells: it extracts members, or unites or compares them with other columns.
+// compute/sql knows the types, and checks that these uses are valid.
 
 var (
 	// listReaders take a list.

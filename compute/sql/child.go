@@ -15,7 +15,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// What the processes send each other; cmd/peer-sql has the same types.
+// The messages of the protocol. cmd/peer-sql has the same types, and documents them.
 type (
 	request struct {
 		SQL    string `json:"sql"`
@@ -60,10 +60,10 @@ type (
 		Name    string   `json:"name"`
 		Files   []string `json:"files"`
 		Columns []Column `json:"columns,omitempty"` // of a table without files
-		Key     string   `json:"key,omitempty"`     // the column by which its rows are divided: see partitioned.go
+		Key     string   `json:"key,omitempty"`     // the partition key: see partitioned.go
 		Paths   *paths   `json:"paths,omitempty"`
 
-		// Runs, if any, say which files have other columns than Columns. uniform writes them anew with these.
+		// Runs is set if some files have another schema than Columns. uniform is then the table, which can rewrite them.
 		Runs    []tabular.Run `json:"runs,omitempty"`
 		uniform *tabular.Table
 
@@ -77,16 +77,16 @@ type (
 	}
 )
 
-// maxAnswer bounds what the engine may say about a query; its rows are in files.
+// maxAnswer is the most bytes of one reply of the engine. Rows travel in files.
 const maxAnswer = 16 << 20
 
 // child is a process of peer-sql.
 type child struct {
 	*process.Process
 	out   *bufio.Reader
-	limit *io.LimitedReader // below out
-	fault []byte            // the beginning of what it wrote as its error, when said is closed
-	said  chan struct{}     // it has closed its error
+	limit *io.LimitedReader // the reader that out buffers
+	fault []byte            // the first 16 KiB of its standard error; valid once said is closed
+	said  chan struct{}     // closed at the end of its standard error
 	stop  func() bool       // ends the watch over the context
 
 	functions map[string]Function
@@ -139,7 +139,7 @@ func (c *child) call(ctx context.Context, send, receive any) error {
 	return json.Unmarshal(line, receive)
 }
 
-// answer reads a document. Before it comes, the engine may have functions run.
+// answer reads the next reply. Until it arrives, answer serves the engine's calls of functions.
 func (c *child) answer(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer c.calls.Wait()

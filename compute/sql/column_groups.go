@@ -10,7 +10,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// member is a column of a group, whose cells meet in a union or a comparison: see origin.Group in cmd/peer-sql.
+// member is a column in a group of columns that a union merges or a predicate compares: see origin.Group in cmd/peer-sql.
 type member struct {
 	table       string
 	index, side int
@@ -43,7 +43,7 @@ func (n needs) groups(open openTables) map[string]map[member]bool {
 	return all
 }
 
-// checkGroups returns an error if a union or a join brings columns together that do not go together. It passes lesser doubts to Options.Note.
+// checkGroups returns an error if a union or a join combines incompatible columns. It passes warnings to Options.Note.
 func (q Question) checkGroups(need needs, open openTables) error {
 	if need.Usage == nil || len(open) < 2 {
 		return nil

@@ -46,7 +46,7 @@ func holdsAny(t reflect.Type, seen map[reflect.Type]bool) bool {
 	return t.Kind() == reflect.Interface
 }
 
-// unusual matches what a value of the type any may not get as encoding/json reads it: 16 digits or more, and doubles that are no numbers.
+// unusual matches what encoding/json would decode wrongly into an any: numbers of 16 digits or more, NaN and infinity.
 var unusual = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[\d.]{16}|"NaN"|Infinity"`) })
 
 // decode reads JSON into a variable. kind is the type of the column, or "" for a whole row.

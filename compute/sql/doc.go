@@ -1,8 +1,8 @@
-// Package sql asks queries of files in SQL.
+// Package sql runs SQL queries over files.
 //
-// [Ask] reads the files that a query names by package tabular, and has the program peer-sql answer it, which contains
-// DuckDB. That runs as a child process: it may read what the query names, write to one folder, has no network, and
-// a bound on its memory. It ends with the context, and with the process that started it. [Find] says where the program is.
+// [Ask] reads the files that a query names with package tabular, and passes the query to the engine: the program peer-sql, which contains
+// DuckDB. The engine is a child process with a memory limit and no network. It can read only the query's files, and write only to one folder.
+// It exits when the context ends, or with the process that started it. [Find] locates the program.
 //
-// cmd/peer-sql/doc.go has the documents that the two processes exchange.
+// cmd/peer-sql/doc.go describes the protocol between the two processes, and how a query is distributed among peers.
 package sql

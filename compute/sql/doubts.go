@@ -13,10 +13,11 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// carried is a column in doubt whose cells pass into a column of the result. A durable query stores it as JSON: add fields, never rename one.
+// carried is a column in doubt (one whose type its cells do not prove) that passes into a result column. A durable query stores it as JSON:
+// add fields, never rename one.
 type carried struct {
-	// At is the position of the result's column, from 1, or from -1 at the end. If it is 0, Name is the column's name in lower case. Without
-	// both, any column of text may have the cells.
+	// At is the position of the result column: 1 is the first, and -1 the last. If At is 0, Name is the column's name in lower case. If both
+	// are unset, any text column may hold the cells.
 	At   int    `json:"at,omitempty"`
 	Name string `json:"name,omitempty"`
 	// Numbered says that the name may have a number behind it, which a subquery adds to a name that it has twice.
@@ -33,7 +34,7 @@ type carried struct {
 func (n needs) carry(open openTables) []carried {
 	var all []carried
 	for _, table := range slices.Sorted(maps.Keys(open)) {
-		result := []slot{{Star: true, From: []origin{{Table: table}}}} // all that an engine of an earlier release allows
+		result := []slot{{Star: true, From: []origin{{Table: table}}}} // an engine of an earlier release reports no lineage
 		if n.Usage != nil {
 			result = n.Usage.Result
 		}
@@ -114,7 +115,7 @@ func (a *Answer) keepDoubts(all []carried, out string) error {
 	return tabular.WriteDoubts(a.File, kept)
 }
 
-// doubtsMark begins a comment at the end of Parts.Join. So the doubts of a durable query reach Resume through peers of any release.
+// doubtsMark starts a comment at the end of Parts.Join. The comment carries a durable query's doubts to Resume, through peers of any release.
 const doubtsMark = "\n-- doubts: "
 
 // sendDoubts returns a function for Question.Peers that adds such a comment to the parts of a durable query.
@@ -134,7 +135,7 @@ func sendDoubts(peers func(context.Context, Parts) ([]string, error), all []carr
 // cutDoubts returns the text of a join without that comment, and the doubts in it.
 func cutDoubts(text string) (join string, all []carried, err error) {
 	at := strings.LastIndex(text, doubtsMark)
-	if at < 0 || len(Bare(text)) > at { // a text in quotes has the mark
+	if at < 0 || len(Bare(text)) > at { // no mark, or one inside a string literal
 		return text, nil, nil
 	}
 	list, err := base64.StdEncoding.DecodeString(text[at+len(doubtsMark):])

@@ -9,12 +9,12 @@ import (
 	"slices"
 )
 
-// Function is a function of the caller's, which a query calls by the name that Question.Functions gives it. Here words gives a list of
-// keyed values for a text, each with the fields key and value. Called as total(key, list(value)) a function gives one text, or null.
+// Function is a user-defined function. A query calls it by its name in Question.Functions. Called with a text, like words below, it returns a
+// list of structs with the fields key and value. Called as total(key, list(value)), it returns one text or null.
 //
 //	select w.key, count(*) from 'books/*.txt', unnest(words(line)) as t(w) group by w.key
 //
-// All keys and values are text. The same arguments have to give the same result.
+// All keys and values are text. The function must be deterministic.
 type Function struct {
 	// Call runs it for many rows at a time. Input and output have the form of package compute/wasm/batch, with the roles MapRows and
 	// ReduceRows. It may be called from several goroutines.
@@ -23,7 +23,7 @@ type Function struct {
 	Module []byte
 }
 
-// modules returns the modules of functions. The name is that of one which is none.
+// modules returns the module of each function. If a function is no module, it returns that function's name instead.
 func modules(functions map[string]Function) (all map[string][]byte, other string) {
 	if len(functions) == 0 {
 		return nil, ""
@@ -37,7 +37,7 @@ func modules(functions map[string]Function) (all map[string][]byte, other string
 	return all, ""
 }
 
-// What the engine sends to have a function run, and what it gets. So many bytes follow each.
+// The engine's call of a function, and the reply. Bytes bytes follow each.
 type (
 	call struct {
 		Call     int    `json:"call"`
@@ -81,7 +81,7 @@ func (c *child) serve(ctx context.Context, line []byte) error {
 		}
 		line, err := json.Marshal(r)
 		if err != nil {
-			return // a number and a text always have a form
+			return // cannot happen for numbers and a string
 		}
 		c.sending.Lock()
 		defer c.sending.Unlock()

@@ -34,7 +34,7 @@ func GoFunc(mapper func(ctx context.Context, text string, emit func(key, value s
 			case role == batch.ReduceRows && reduce != nil:
 				values := in.Values()
 				err = reduce(ctx, first, texts(values), func(value string) { emit(first, value) })
-				for range values { // those that it has left
+				for range values { // skip the values that reduce did not read
 				}
 			case role == batch.MapRows:
 				return nil, errors.New("it takes a key and a list of values")

@@ -9,17 +9,17 @@ import (
 	"github.com/chorus-net/chorus/compute/sql/internal/process"
 )
 
-// Part is a query about Parquet files that are there already, as peers answer it for each other.
+// Part is a query over local Parquet files. A peer runs one for each task of a distributed query.
 type Part struct {
 	SQL       string
 	Engine    string              // path of peer-sql
 	Folder    string              // where it works, and leaves the rows
 	Memory    int64               // see Question
 	Tables    map[string][]string // the files of each name in SQL
-	Moves     []Move              // tables of which there may be no files, if they have no rows in the partition
+	Moves     []Move              // shuffled tables, which have no files if the partition is empty
 	Functions map[string]Function // see Question
 	Key       string              // for Split: the column that has the key, if Figures.Keys is wanted
-	By        string              // for Split: the column by which the rows are divided, if the first one is no hash
+	By        string              // for Split: the partition key, if the first column is no hash
 	// Figures, if not nil, is filled in by the methods.
 	Figures *Figures
 }
@@ -39,7 +39,7 @@ func (p Part) run(ctx context.Context, given inputs) (a answer, err error) {
 	}
 	defer func() {
 		c.end()
-		_ = process.Prepare(p.Engine) // the next part mostly comes soon, and would else wait for its engine
+		_ = process.Prepare(p.Engine) // the next task usually follows soon, so start its engine now
 	}()
 	var need needs
 	zone, text := cutZone(p.SQL)

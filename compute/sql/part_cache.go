@@ -13,7 +13,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// Known remembers what parts of a query have answered, so that the next time only those are asked whose files have changed.
+// Known caches the results of a distributed query's tasks, so that the next run repeats only the tasks whose files have changed.
 type Known interface {
 	// Recall writes the answer that was kept under a name to a file. ok is false if there is none.
 	Recall(ctx context.Context, name, file string) (ok bool, err error)
@@ -21,15 +21,15 @@ type Known interface {
 	Keep(ctx context.Context, name, file string) error
 }
 
-// Parts whose answers are remembered have minCachedPart bytes at least. One ends behind a file whose hash says so, and not after a
-// fixed number of files. So a file that is added or changed changes its own part, and at most the next one.
+// A cached part has at least minCachedPart bytes. Its end is chosen by the hash of a file, as in content-defined chunking. So adding or
+// changing a file changes its own part, and at most the next one.
 const (
 	minCachedPart  = 2 << 20
 	boundaryEvery  = 8   // one in so many files may end a part
 	maxCachedFiles = 500 // files of one part
 )
 
-// piece is one of Parts.Cut, with a name that tells its rows.
+// piece is an element of Parts.Cut, with an ID of its content.
 type piece struct {
 	*io.SectionReader
 	id string
@@ -43,7 +43,7 @@ func (q Question) slices(t input, file int, size int64) ([]*io.SectionReader, er
 	return t.Paths.of(file).Slices(t.Files[file], size, q.inCache(t.Files[file]))
 }
 
-// identify returns a name for the rows of a Parquet file of a table. Files in the cache have such names.
+// identify returns an ID of the content of a table's Parquet file. The name of a file in the cache already is such an ID.
 func (q Question) identify(ctx context.Context, t input, file int) (id string, err error) {
 	if id = filepath.Base(t.Files[file]); !q.inCache(t.Files[file]) {
 		id, err = tabular.Hash(ctx, t.Files[file])
@@ -51,7 +51,7 @@ func (q Question) identify(ctx context.Context, t input, file int) (id string, e
 	return id + t.Paths.of(file).String(), err
 }
 
-// askCached returns the answers of all parts. It asks peers for those that are not remembered.
+// askCached groups pieces into parts, and returns the result of each. Peers run only the parts whose results are not cached.
 func (q Question) askCached(ctx context.Context, parts Parts, pieces []piece, others []string) ([]string, error) {
 	var groups [][]piece
 	for size, from, i := int64(0), 0, 0; i < len(pieces); i++ {
@@ -85,7 +85,7 @@ func (q Question) askCached(ctx context.Context, parts Parts, pieces []piece, ot
 	})
 }
 
-// askMissing returns the answers of parts that have these names. A function asks those that are not remembered, of which it gets the numbers.
+// askMissing returns the result files of the named parts. It calls ask with the indexes of those that are not cached, and caches the results.
 func (q Question) askMissing(ctx context.Context, folder string, names []string, ask func(missing []int) ([]string, error)) ([]string, error) {
 	files := make([]string, len(names))
 	var missing []int

@@ -15,17 +15,17 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// maxTablePartitions is the largest number of parts: see maxShufflePartitions. By default it is a power of two, so that two tables always have a number
-// of parts in common.
+// maxTablePartitions is the most partitions of a stored table: see maxShufflePartitions. The default number is a power of two, so that two
+// tables always have a common divisor.
 const maxTablePartitions = 64
 
-// partition divides the rows of an answer by the column that the query wants.
+// partition rewrites the file of an answer, partitioned by q.PartitionBy.
 func (q Question) partition(ctx context.Context, a *Answer) error {
 	if q.PartitionBy == "" {
 		return nil
 	}
 	info, err := os.Stat(a.File)
-	if err != nil || a.Rows == 0 { // without rows there is nothing to divide
+	if err != nil || a.Rows == 0 { // an empty result is not partitioned
 		return err
 	}
 	n := q.Partitions
@@ -52,13 +52,13 @@ func (q Question) partition(ctx context.Context, a *Answer) error {
 	return nil
 }
 
-// copartitionedPlan is a Plan for tables that are divided by the columns of which the query demands that they are equal, or by which it groups.
+// copartitionedPlan is a Plan for tables that are partitioned by the query's join keys, or by a group key.
 type copartitionedPlan struct {
 	Plan
-	Alike []string `json:"alike"` // these tables; Table is the largest of them
+	Alike []string `json:"alike"` // the co-partitioned tables; Table is the largest
 }
 
-// findPartitioned notes by which columns tables are divided, and returns the files of these.
+// findPartitioned sets the Key of each partitioned table, and returns the files of these tables by name.
 func (in *inputs) findPartitioned() map[string]*tabular.Divided {
 	in.Tables = slices.Clone(in.Tables)
 	all := make(map[string]*tabular.Divided)
@@ -74,7 +74,8 @@ func (in *inputs) findPartitioned() map[string]*tabular.Divided {
 	return all
 }
 
-// shareCopartitioned has peers answer a query by a plan for divided tables. Shared.Parts is 0 if these have no number of parts in common.
+// shareCopartitioned runs a co-partitioned plan on peers. It leaves Shared.Parts at 0 if the tables' partition counts have no common divisor
+// above 1.
 func (q Question) shareCopartitioned(ctx context.Context, engine, folder string, s *Shared, given inputs, plan *copartitionedPlan, partitioned map[string]*tabular.Divided) ([]string, error) {
 	var files []*tabular.Divided
 	var size int64
@@ -84,7 +85,7 @@ func (q Question) shareCopartitioned(ctx context.Context, engine, folder string,
 	}
 	common := tabular.Common(files...)
 	tasks := min(common, partitions(size, plan.Most))
-	if q.Known != nil { // which rows a task gets must not change because others do
+	if q.Known != nil { // a task's rows must not depend on changes to other partitions
 		for common%2 == 0 && size/int64(common) < minCachedPart {
 			common /= 2
 		}
@@ -99,7 +100,7 @@ func (q Question) shareCopartitioned(ctx context.Context, engine, folder string,
 	}
 	parts.Functions, _ = modules(q.Functions)
 	cut := make(map[string][][]*io.SectionReader)
-	var others []string // names that tell their contents, and the functions
+	var others []string // content IDs of the functions and the broadcast tables
 	for _, name := range slices.Sorted(maps.Keys(parts.Functions)) {
 		others = append(others, fmt.Sprintf("%s %x", name, sha256.Sum256(parts.Functions[name])))
 	}
@@ -150,7 +151,7 @@ func (q Question) shareCopartitioned(ctx context.Context, engine, folder string,
 	return rows, err
 }
 
-// askCopartitioned has peers answer the parts of divided tables that are not remembered.
+// askCopartitioned returns the result of each task of a co-partitioned plan. Peers run only the tasks whose results are not cached.
 func (q Question) askCopartitioned(ctx context.Context, parts Parts, others []string) ([]string, error) {
 	if q.Known == nil {
 		return q.Peers(ctx, parts)

@@ -79,7 +79,7 @@ func pathRows(names []string, t *tabular.Table) [][]string {
 // readPaths finds the columns that follow from the paths of a table's files, and adds those of folders to Table.Columns. It returns nil if
 // there are none. Their values are read as a CSV file, so they get their types by the same rules and options as all cells.
 func (q Question) readPaths(ctx context.Context, name string, t *tabular.Table, withName bool) (*paths, error) {
-	if q.tables[name] || q.Files != nil { // these paths are none that the query has named
+	if q.tables[name] || q.Files != nil { // the query did not name these paths
 		return nil, nil
 	}
 	names := make([]string, len(t.Files))
@@ -227,7 +227,7 @@ func (q Question) bindPaths(ctx context.Context, c *child, need needs, tables []
 		switch t.Paths.Filename = t.Paths.Filename && b.Filename; {
 		case !t.Paths.Filename && (!b.Folders || len(t.Paths.Folders) == 0):
 			t.Paths = nil
-		case t.hasIndex: // the engine finds the values of a row by its own column of that name
+		case t.hasIndex: // the table hides DuckDB's column file_index, which selects the values
 			err = q.attach(t)
 		default:
 			err = t.Paths.load()

@@ -10,62 +10,61 @@ import (
 	"os"
 )
 
-// defaultShareFrom is how many bytes of Parquet a query reads at least before peers share it. Below that one process is faster
-// than bringing the files to others.
+// defaultShareFrom is the default of Question.ShareFrom. Below that size, one process is faster than sending the files to peers.
 const defaultShareFrom = 1 << 30
 
-// A part has minPartBytes to maxPartBytes bytes of Parquet, so that there are targetParts if the files are not larger than that
-// allows. Parts follow from the files, and never from the number of peers.
+// The split table is cut into pieces of minPartBytes to maxPartBytes of Parquet, aiming at targetParts pieces. The pieces depend on the files,
+// never on the number of peers.
 const (
 	targetParts  = 16
 	minPartBytes = 32 << 20
 	maxPartBytes = 128 << 20
 )
 
-// Parts is a part of a query, which tasks answer for some of the files of one table each.
+// Parts describes the tasks of a distributed query: the partial query, and the files that they read.
 type Parts struct {
 	Engine string                         // version of the engine: others may have other rows
-	SQL    string                         // what is asked of each part
-	Table  string                         // the name whose rows are divided among the tasks
+	SQL    string                         // the partial query
+	Table  string                         // the split table
 	Cut    []*io.SectionReader            // its rows, as Parquet files in their order
-	Whole  map[string][]*io.SectionReader // the Parquet files of the other names, which all tasks read
+	Whole  map[string][]*io.SectionReader // the Parquet files of the broadcast tables, which all tasks read
 	Groups []int                          // how many of Cut each task gets; nil: by their size
 	Folder string                         // where the rows go
 
-	// If rows move by key, Cut is empty, and these are set.
-	Moves      []byte                         // how they move: a list of Move as JSON
-	Moved      map[string][]*io.SectionReader // the Parquet files of these tables
-	Partitions int                            // to which their rows go
+	// For a shuffle, Cut is empty and these fields are set.
+	Moves      []byte                         // a list of Move, as JSON
+	Moved      map[string][]*io.SectionReader // the Parquet files of the shuffled tables
+	Partitions int                            // number of partitions
 	Heavy      int64                          // a partition of more bytes may go to several tasks
 
-	// If tables are divided alike, Cut is empty, and this has the Parquet files of their parts that each task reads.
+	// For co-partitioned tables, Cut is empty and Alike has the Parquet files of each task, by table.
 	Alike []map[string][]*io.SectionReader
 
 	Durable bool   // see Question
-	Join    string // what is asked of the rows of all parts: see Resume
+	Join    string // the final query: see Resume
 
 	Functions map[string][]byte // WebAssembly modules that SQL calls: see Function
 }
 
-// Shared says how a query was answered.
+// Shared says whether and how a query was distributed.
 type Shared struct {
 	Bytes int64      // of the files as Parquet
 	Parts int        // tasks that took part; 0: it was answered in one piece
-	Table string     // whose files were divided
-	Moved *MovedPlan // how the rows of several tables moved by their keys; nil: those of Table were divided
-	Alike []string   // tables that are divided by the keys of the query, so that each task read the same parts of them
-	Part  string     // what each task was asked
-	Join  string     // what was asked of their rows
+	Table string     // the split table
+	Moved *MovedPlan // the shuffle plan; nil if there was no shuffle
+	Alike []string   // the co-partitioned tables, of which each task read the same partitions
+	Part  string     // the partial query
+	Join  string     // the final query
 	Alone string     // why it was answered in one piece
 
-	Unmoved string // why the rows of large tables did not move, though there was a plan for it
+	Unmoved string // why the shuffle plan failed, if there was one
 
-	planned bool // the engine was asked how to divide the query
+	planned bool // the engine was asked for plans
 	used    bool // it takes no further query
 }
 
-// share has peers answer parts of a query, and returns the tables that are left to be asked: their rows, or what
-// was given if the query has to be answered in one piece. Then Shared.Parts is 0.
+// share runs the tasks of a query on peers, and returns their results as the inputs of the final query. If the query has to run in one
+// process, it returns given, and Shared.Parts is 0.
 func (q Question) share(ctx context.Context, c *child, engine, folder string, given inputs) (s Shared, _ inputs, err error) {
 	of, size, err := sizes(given.Tables)
 	if err != nil {
@@ -92,7 +91,7 @@ func (q Question) share(ctx context.Context, c *child, engine, folder string, gi
 	}
 	ask := given
 	ask.Divide, ask.Whole = true, q.Durable
-	if q.Known == nil && len(functions) == 0 { // what is remembered of a part follows from its files alone
+	if q.Known == nil && len(functions) == 0 { // no shuffle with a cache: a cached result must depend only on its own files
 		ask.Move = cmp.Or(q.MoveFrom, defaultMoveFrom)
 	}
 	partitioned := ask.findPartitioned()
@@ -167,7 +166,7 @@ func sizes(tables []input) (of map[string]int64, all int64, err error) {
 	return of, all, nil
 }
 
-// shareCut is share by a plan that cuts one table.
+// shareCut is share for a plan that splits one table.
 func (q Question) shareCut(ctx context.Context, engine, folder string, s Shared, given inputs, plan *Plan) (Shared, inputs, error) {
 	s.Table, s.Part, s.Join = plan.Table, plan.Part, plan.Join
 	parts, known, others, err := q.cut(ctx, engine, folder, &s, given)
@@ -208,7 +207,7 @@ func (q Question) shareCut(ctx context.Context, engine, folder string, s Shared,
 	return s, inputs{Tables: []input{{Name: "parts", Files: rows}}, Out: given.Out}, nil
 }
 
-// pieceBytes returns how large the pieces are into which the tables of a query are cut that have so many bytes.
+// pieceBytes returns the size of a piece for a query that reads all bytes.
 func pieceBytes(all int64) int64 { return min(max(all/targetParts, minPartBytes), maxPartBytes) }
 
 // A task gets taskBytes at least, unless there would be only one. It starts an engine, and reads the other tables anew.
@@ -233,7 +232,7 @@ func gather(pieces []*io.SectionReader, all int64) (groups []int) {
 	return groups
 }
 
-// groups returns how many of so many pieces each of some tasks gets.
+// groups spreads pieces evenly over tasks, and returns how many each gets.
 func groups(pieces, tasks int) []int {
 	sizes := make([]int, tasks)
 	for i := range sizes {
@@ -242,7 +241,7 @@ func groups(pieces, tasks int) []int {
 	return sizes
 }
 
-// cut cuts the table that a plan divides. For Known it also returns names that tell the content of each piece, and of the other tables.
+// cut slices the split table into pieces. With q.Known it also returns content IDs of each piece, and of the broadcast tables.
 func (q Question) cut(ctx context.Context, engine, folder string, s *Shared, given inputs) (parts Parts, known []piece, others []string, err error) {
 	parts = Parts{Engine: engine, SQL: s.Part, Table: s.Table, Whole: make(map[string][]*io.SectionReader), Folder: folder, Durable: q.Durable, Join: s.Join}
 	parts.Functions, _ = modules(q.Functions)

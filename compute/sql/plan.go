@@ -2,26 +2,24 @@ package sql
 
 import "context"
 
-// Plan is how a query is divided among several tasks. Its texts are queries of their own. It serves once, since it has the
-// date and time at which it was made in the place of now() and its kin.
+// Plan says how a query is distributed among tasks. Use a plan only once: it has the time at which it was made in place of now() and the like.
 type Plan struct {
-	// Table is the name in the query whose Parquet files are shared out. Each task gets some of them, in their order,
-	// and all files of the other tables. It has at least half of the bytes that the query reads.
+	// Table is the split table. Each task gets some of its Parquet files, in order, and all files of the other tables. It holds at least half
+	// of the bytes that the query reads.
 	Table string `json:"table"`
-	// Part is what each task answers, as Parquet.
+	// Part is the partial query. Each task runs it, and writes Parquet.
 	Part string `json:"part"`
-	// Join has the answer to the query. It reads one table, 'parts', whose files are the answers of the tasks in the order of
-	// the files that these got. There has to be at least one.
+	// Join is the final query. It reads one table, 'parts', whose files are the tasks' results in the order of their inputs. There must be at
+	// least one file.
 	Join string `json:"join"`
 	// Most is how many tasks pay, since each reads the other tables whole. 0 means any number.
 	Most int `json:"most"`
 }
 
-// Divide returns how a query is divided, or why it cannot be, so that Ask has to answer it. Question.Out and
-// Question.Peers have no meaning here.
+// Divide returns the distributed plan of a query. If there is none it returns the reason, and Ask has to run the query. It ignores
+// Question.Out and Question.Peers.
 //
-// A part may fail where the query would not, for example at a cell that the query does not come to because of its
-// `limit`. Then Ask knows the answer.
+// A task may fail where the whole query would not, for example on a cell that a `limit` would have skipped. Then use Ask.
 func Divide(ctx context.Context, q Question) (_ *Plan, why string, err error) {
 	var d planSet
 	q.planSet = &d
@@ -36,13 +34,13 @@ func Divide(ctx context.Context, q Question) (_ *Plan, why string, err error) {
 	return d.Plan, d.Why, a.Close()
 }
 
-// planSet is the engine's answer to a query that shall be divided.
+// planSet is the engine's reply to inputs.Divide.
 type planSet struct {
 	Plan *Plan  `json:"plan"`
 	Why  string `json:"why"`
-	// Moved is a plan for two large tables or more.
+	// Moved is a shuffle plan, for two or more large tables.
 	Moved *MovedPlan `json:"moved"`
-	// Alike is a plan for tables whose rows are divided already.
+	// Alike is a plan for co-partitioned tables.
 	Alike *copartitionedPlan `json:"alike"`
 	// Next says that the engine takes a query afterwards.
 	Next bool `json:"next"`

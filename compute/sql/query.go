@@ -113,7 +113,7 @@ func plainFields(t reflect.Type) map[string]reflect.Kind {
 	return kinds
 }
 
-// useInGo is useOf for a query whose rows fill the fields of a struct. The field that a column passes into tells what its cells are taken for.
+// useInGo is useOf for a query whose rows fill a struct. The type of the field that receives a column counts as a use of that column.
 func (n needs) useInGo(table string, open openTables, fields map[string]reflect.Kind) func(string, int) tabular.Use {
 	useOf := n.useOf(table, open)
 	if len(fields) == 0 || n.Usage == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// These names are those of columns beside the ones that are read again.
+// The names of the helper columns that reread adds.
 const (
 	rowNumber = "chorus row"
 	wholeRow  = "chorus cells" // makes a row complete in the file of Options.Bad
@@ -72,8 +72,8 @@ func (q Question) reread(ctx context.Context, t *tabular.Table, in input, indexe
 	return input{Name: in.Name, Files: []string{file}}, err
 }
 
-// rejudged returns a column of a table with the verdict of reading it again. If its cells are plain text by themselves, it keeps the doubt of
-// its origin, since a copy may have only some of the rows.
+// rejudged returns a column with its newly inferred type. If the cells now look like plain text, the column keeps its old doubt, because a
+// copy may hold only some of the original's rows.
 func rejudged(old, c tabular.Column, o tabular.Options, table string) tabular.Column {
 	if kind, _, _ := o.TypeOf(c.Name); kind == "" && c.Type.Name == "VARCHAR" && c.Doubt == nil && c.Unread == nil && !c.Numeric && !old.Numeric {
 		return old

@@ -7,8 +7,8 @@ import (
 	"runtime"
 )
 
-// Resume answers a query whose parts peers have answered before: see Question.Durable. fetch writes their rows into files in a folder, and
-// returns these with Parts.Join. Of the query only Engine, Cache, Memory and Out count: the time zone is that in which the parts were asked.
+// Resume finishes a durable query whose tasks peers have run: see Question.Durable. fetch writes the tasks' results into folder, and returns
+// Parts.Join and the files. Resume uses only Engine, Cache, Memory and Out of q. The time zone is that of the original query.
 func Resume(ctx context.Context, q Question, fetch func(ctx context.Context, folder string) (join string, files []string, err error)) (_ *Answer, err error) {
 	if q, err = q.withDefaults(); err != nil {
 		return nil, err

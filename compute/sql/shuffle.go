@@ -13,33 +13,34 @@ import (
 	"strings"
 )
 
-// defaultMoveFrom is Question.MoveFrom. A table of fewer bytes costs less where each task reads it whole than where its rows move.
+// defaultMoveFrom is the default of Question.MoveFrom. A smaller table is cheaper to broadcast than to shuffle.
 const defaultMoveFrom = 256 << 20
 
-// There is a partition for partitionBytes of the tables whose rows move, but at least minPartitions. A hash table of so many bytes fits
-// into the memory that a task has, and each further partition costs a start of the engine.
+// A shuffle has one partition for each partitionBytes of its tables, and at least minPartitions. A hash table of that size fits into a task's
+// memory. Each further partition costs a start of the engine.
 const (
 	partitionBytes       = 32 << 20
 	minPartitions        = 8
 	maxShufflePartitions = 96 // the engine keeps so many files open at once, and would begin new ones else
 )
 
-// Move says how the rows of a table move to the tasks: by the hash of a key. A first task reads some of its files, and writes a file
-// for each partition. A second one gets the partition of all tables that move, and answers the part of the query.
+// Move says how a table is shuffled by the hash of a key. A map task reads some of the table's files, and writes a file for each partition. A
+// reduce task runs the partial query on one partition of all shuffled tables.
 type Move struct {
 	Table string `json:"table"`
-	// Rows is what first tasks answer. The first column is the hash, and the others are those that the query needs.
+	// Rows is the query of the map tasks. Its first column is the hash. The others are the columns that the query needs.
 	Rows    string   `json:"rows"`
 	Key     string   `json:"key"`     // the column that has the key
-	Columns []Column `json:"columns"` // the others
-	// Spread says that several second tasks may get some of its rows of a partition each, and all those of the other tables.
+	Columns []Column `json:"columns"` // the columns of Rows without the hash
+	// Spread allows this table's rows of one partition to go to several reduce tasks, each with all rows of the other tables in that
+	// partition.
 	Spread bool `json:"spread,omitempty"`
 }
 
-// Keys say how many rows of a table there are of one key.
+// Keys describes the skew of a table's key column.
 type Keys struct {
 	Heaviest string `json:"heaviest"` // the key that has most rows, as text
-	Rows     int64  `json:"rows"`     // that it has
+	Rows     int64  `json:"rows"`     // rows that have this key
 	// Sample has the hashes of some keys, with the rows of each. They are the same keys for all files of a table.
 	Sample [][2]uint64 `json:"sample"`
 }
@@ -47,17 +48,17 @@ type Keys struct {
 // Figures say what the engine did for a part of a query.
 type Figures struct {
 	Rows    int64 // of the answer
-	Spilled int64 // bytes that were on disk at a time, since they did not fit into memory
+	Spilled int64 // peak bytes spilled to disk
 	Keys    *Keys // of Split
 }
 
-// MovedPlan is a Plan that cuts several tables by the key that joins them. Table is the largest of them.
+// MovedPlan is a Plan that shuffles several tables by their join key. Table is the largest of them.
 type MovedPlan struct {
 	Plan
 	Moves []Move `json:"moves"`
 }
 
-// partitions returns into how many partitions tables of so many bytes are divided. most is that of the plan.
+// partitions returns the number of partitions for tables of the given size. most is Plan.Most.
 func partitions(bytes int64, most int) int {
 	n := int(min(max(bytes/partitionBytes, minPartitions), maxShufflePartitions))
 	if most > 0 {
@@ -66,7 +67,7 @@ func partitions(bytes int64, most int) int {
 	return n
 }
 
-// shareShuffled has peers answer a query by a plan whose rows move. It returns no files if q.explain is set.
+// shareShuffled runs a shuffle plan on peers, and returns their result files. It returns none if q.explain is set.
 func (q Question) shareShuffled(ctx context.Context, engine, folder string, s *Shared, given inputs, plan *MovedPlan) ([]string, error) {
 	parts := Parts{
 		Engine: engine, SQL: plan.Part, Table: plan.Table, Folder: folder,
@@ -106,8 +107,8 @@ func (q Question) shareShuffled(ctx context.Context, engine, folder string, s *S
 	return q.Peers(ctx, parts)
 }
 
-// Split answers a query whose first column is a hash, and returns the Parquet files that have its rows without the hash, for each of
-// so many partitions that has any. rows is how many there are.
+// Split runs a query whose first column is a hash, and partitions its rows by that hash. It returns the Parquet files of each non-empty
+// partition, without the hash column, and the number of rows.
 func (p Part) Split(ctx context.Context, partitions int) (files map[int][]string, rows int64, err error) {
 	given := inputs{Out: "split", Split: partitions, Key: p.Key, By: p.By}
 	a, err := p.run(ctx, given)

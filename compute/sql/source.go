@@ -220,7 +220,8 @@ func (q Question) plainPath(path string) (string, error) {
 	return link, nil
 }
 
-// only returns the names of all columns that a query may read, or nil if it may read any, or finds some by their places.
+// only returns the query's projection: the names of all columns that it may read. It returns nil if the query may read any column, or refers
+// to some by position.
 func (n needs) only() map[string]bool {
 	if n.All || n.Star || !n.Binds {
 		return nil

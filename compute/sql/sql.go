@@ -18,7 +18,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// Question is what Ask answers.
+// Question is an SQL query with its settings.
 type Question struct {
 	SQL string
 	// Files returns the files that a name in single quotes stands for. By default Match finds them, pipes are read to their
@@ -36,7 +36,7 @@ type Question struct {
 	// Events, if not nil, is asked before Tables. It keeps a table of events in the folder cache, and returns the position of the first
 	// event and the pieces for [tabular.OpenPieces]. For any other table it returns no pieces.
 	Events func(ctx context.Context, name, cache string) (first int64, pieces []string, err error)
-	// Options settle what the files leave open. They count for all of them.
+	// Options say how to read what is ambiguous in the files. They apply to all files.
 	Options tabular.Options
 	// TimeZone is the IANA name of the zone in which days and months begin and times are written, such as "Europe/Berlin". The default is
 	// UTC, whatever zone the machine has. An unknown name is an *Error of KindZone.
@@ -45,29 +45,28 @@ type Question struct {
 	Functions map[string]Function
 	// Engine is the path of peer-sql. By default Find looks for it.
 	Engine string
-	// Cache is a folder for what is remembered of files, and for what a query needs while it runs. The default is
-	// chorus/tables in the folder that the user has for such.
+	// Cache is the folder for Parquet copies of files, and for a query's temporary files. The default is chorus/tables in [os.UserCacheDir].
 	Cache string
-	// Memory is how many bytes the engine may take before it goes on with files in Cache. The default is 1 GiB.
+	// Memory is how many bytes the engine may use before it spills to Cache. The default is 1 GiB.
 	Memory int64
 	// Out is how the rows are written: "csv", "jsonl", "parquet", or "cells", which is CSV without a header
 	// in which each value stands in quotes and a missing one is the word NULL without them.
 	Out string
-	// Peers, if not nil, has tasks of a ring answer parts of the query, if its files have at least ShareFrom bytes as
-	// Parquet and it can be divided so that the rows are the same. It returns their rows as Parquet files, in the order of
-	// the files that they were asked of. overlay.Query and the client of a peer have such a function.
+	// Peers, if not nil, runs the tasks of a distributed query on a ring. It is called if the files have at least ShareFrom bytes as Parquet,
+	// and a plan gives the same rows. It returns the tasks' results as Parquet files, in the order of their inputs. overlay.Query and the
+	// client of a peer supply such a function.
 	Peers     func(context.Context, Parts) ([]string, error)
 	ShareFrom int64 // the default is 1 GiB
-	// MoveFrom is how many bytes of Parquet a table has at least that is too large to go to all tasks whole. If there are two of
-	// them, their rows move to the tasks by the key that joins them. The default is 256 MiB.
+	// MoveFrom is the size in bytes of Parquet from which a table is too large to broadcast to all tasks. Two such tables are shuffled by
+	// their join key. The default is 256 MiB.
 	MoveFrom int64
-	// Durable has Peers answer all that takes long, whatever the size of the files, and keep it. A query that cannot be divided
-	// is one part. An error of Peers is then that of the query. [Resume] answers what is left.
+	// Durable makes Peers run the tasks and keep their results, whatever the size of the files. A query that cannot be distributed runs as one
+	// task. An error of Peers then fails the query. [Resume] runs the final query later.
 	Durable bool
-	// Known, if not nil, remembers what the parts have answered. It goes with Peers.
+	// Known, if not nil, caches the results of tasks. It needs Peers.
 	Known Known
-	// PartitionBy, if not "", is a column of the answer by which its rows are divided, with "parquet" as Out. Two tables that are divided by
-	// the columns that join them are joined part by part. Partitions is the number of parts. By default it follows from the bytes.
+	// PartitionBy, if not "", is the result column by which the rows are hash-partitioned. Out must be "parquet". Two tables that are
+	// partitioned by their join keys are joined without a shuffle. Partitions is their number, 2 to 64. By default it depends on the size.
 	PartitionBy string
 	Partitions  int
 
@@ -89,13 +88,13 @@ type Column struct {
 	Type string `json:"type"`
 }
 
-// Answer are the rows that a query has. The caller has to close it.
+// Answer is the result of a query. The caller must close it.
 type Answer struct {
 	Columns []Column
 	Rows    int64
 	File    string // where they are, until Close
 	Shared  Shared // how peers took part
-	// Partitions is into how many parts the rows are divided: see Question.PartitionBy.
+	// Partitions is the number of partitions of the file: see Question.PartitionBy.
 	Partitions int
 	// Doubts are about the columns of the result whose cells come unchanged from a column in doubt. Parquet keeps them in its metadata, so
 	// that a query over the copy is refused like one over the original. The other formats lose them.
@@ -239,7 +238,7 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 	return done, done.keepDoubts(doubts, q.Out)
 }
 
-// afterPeers returns an engine that has the text which is left to answer. It ends c if it returns another one, and returns c with an error.
+// afterPeers returns an engine that has parsed the query that is left to run. If it starts a new engine, it ends c. On an error it returns c.
 func (q Question) afterPeers(ctx context.Context, c *child, s Shared) (*child, error) {
 	text := q.SQL
 	if s.Parts > 0 {
@@ -300,7 +299,7 @@ func (q Question) begin(ctx context.Context, text, folder string) (*child, needs
 }
 
 func (q Question) request(text, folder string) request {
-	zone, text := cutZone(text) // that of a plan
+	zone, text := cutZone(text) // the queries of a plan carry their zone
 	return request{SQL: text, Folder: folder, Memory: cmp.Or(q.Memory, defaultMemory), Functions: names(q.Functions), TimeZone: cmp.Or(zone, q.TimeZone)}
 }
 
@@ -360,7 +359,7 @@ func (q Question) read(ctx context.Context, name string, need needs, open openTa
 	return t, in, err
 }
 
-// newFolder makes a folder for one query. It removes those that processes left behind which were killed.
+// newFolder makes the temporary folder of one query. It also removes those older than a week, which killed processes left behind.
 func newFolder(cache string) (string, error) {
 	if err := os.MkdirAll(cache, 0o700); err != nil {
 		return "", err

@@ -9,7 +9,7 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// What the engine tells of the columns that a query uses; cmd/peer-sql has the same types, and describes them.
+// The column lineage that the engine reports. cmd/peer-sql has the same types, and documents them.
 type (
 	usage struct {
 		Uses   []use  `json:"uses"`

@@ -18,8 +18,8 @@ import (
 type QuestionPart struct {
 	Engine string `json:"engine"` // version of DuckDB: only peers that have it take part
 	SQL    string `json:"sql"`
-	// Moves, if not empty, has a first step bring rows with equal keys together, in so many partitions. Each task of the second
-	// step answers the query for one of them.
+	// Moves, if not empty, makes a map step shuffle the rows by key into Partitions partitions. Each reduce task runs the query on one of
+	// them.
 	Moves      []byte `json:"moves,omitempty"`
 	Partitions int    `json:"partitions,omitempty"`
 	// Heavy, if not 0, has several tasks answer it for a partition that has many more bytes than others, and more than so many.
@@ -30,33 +30,32 @@ type QuestionPart struct {
 	Functions map[string]Code `json:"functions,omitempty"`
 }
 
-// QuestionParts is what AnswerParts has peers do. Package compute/sql divides a query so that the rows of the parts
-// are all that it needs.
+// QuestionParts describes the tasks of a distributed query, as package compute/sql plans them.
 type QuestionParts struct {
 	Engine string                         // version of DuckDB
-	SQL    string                         // what is asked of each part
-	Table  string                         // the name in SQL whose rows are divided among the tasks
+	SQL    string                         // the partial query
+	Table  string                         // the split table
 	Cut    []*io.SectionReader            // its rows, as Parquet files in their order
 	Whole  map[string][]*io.SectionReader // the Parquet files of the other names in SQL, which all tasks read
 	Groups []int                          // how many of Cut each task gets; nil: by their size
 	Folder string                         // where the rows go
 
-	// If rows move by key, Cut is empty, and these are set.
-	Moves      []byte                         // how they move: a list of sql.Move as JSON
-	Moved      map[string][]*io.SectionReader // the Parquet files of these tables
-	Partitions int                            // to which their rows go
+	// For a shuffle, Cut is empty and these fields are set.
+	Moves      []byte                         // a list of sql.Move, as JSON
+	Moved      map[string][]*io.SectionReader // the Parquet files of the shuffled tables
+	Partitions int                            // number of partitions
 	Heavy      int64                          // a partition of more bytes may go to several tasks; 0: none does
 
-	// If tables are divided alike, Cut is empty, and this has the Parquet files of their parts that each task reads.
+	// For co-partitioned tables, Cut is empty and Alike has the Parquet files of each task, by table.
 	Alike []map[string][]*io.SectionReader
 
 	Durable bool   // see MapReduceSpec
-	Join    string // what is asked of the rows of all parts
+	Join    string // the final query
 
 	Functions map[string][]byte // WebAssembly modules that SQL calls by these names
 }
 
-// movedPiece is how many bytes of files a task gets at least whose rows it moves, if there are so many.
+// movedPiece is the input size in bytes that a map task of a shuffle should reach.
 const movedPiece = 32 << 20
 
 // PartsRun is a MapReduce that answers the parts of a query.
@@ -113,7 +112,7 @@ func (c *Client) KeptParts(ctx context.Context, job, folder string, progress fun
 	return join, files, err
 }
 
-// partTime is how long a task of a durable query may take. One that cannot be divided is a single task, which may have much to read.
+// partTime is how long a task of a durable query may take. A query that cannot be distributed is a single task, which may have much to read.
 const partTime = 24 * time.Hour
 
 // spec returns the MapReduce that answers the parts.

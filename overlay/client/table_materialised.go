@@ -15,7 +15,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// MadeTable is a table that a query has made.
+// MadeTable describes a materialised table: the stored result of a query.
 type MadeTable struct {
 	Name     string          `json:"name"`
 	Question string          `json:"question"`
@@ -29,18 +29,18 @@ type MadeTable struct {
 	Bytes    int64           `json:"bytes,omitempty"` // of that file; 0: an earlier release has made the table
 }
 
-// MadeTable returns what is known of a table that a query has made. The error is [ErrNotFound] if there is none.
+// MadeTable describes a materialised table. The error is [ErrNotFound] if there is none.
 func (c *Client) MadeTable(ctx context.Context, name string) (t MadeTable, err error) {
 	err = c.callNamed(ctx, wire.MethodCtlMadeTable, name, &t)
 	return t, err
 }
 
-// DropMadeTable deletes a table that a query has made.
+// DropMadeTable deletes a materialised table.
 func (c *Client) DropMadeTable(ctx context.Context, name string) error {
 	return c.callNamed(ctx, wire.MethodCtlDropMadeTable, name, nil)
 }
 
-// TableMaker makes a version of a table. It remembers what parts of the query have answered.
+// TableMaker writes a version of a materialised table. It caches the results of the query's tasks.
 type TableMaker struct {
 	c     *Client
 	name  string
@@ -49,7 +49,7 @@ type TableMaker struct {
 	fresh int
 }
 
-// MakeRows begins a new version of a table that a query makes. anew says that there must be none yet.
+// MakeRows begins a new version of a materialised table. With anew, the table must not exist yet.
 func (c *Client) MakeRows(ctx context.Context, name string, anew bool) (*TableMaker, error) {
 	m := &TableMaker{c: c, name: name}
 	err := checkTable(name)

@@ -50,7 +50,7 @@ func Start(path, folder string) (*Process, error) {
 }
 
 const (
-	// maxReady is how many processes wait to be taken, and patience how long one waits.
+	// maxReady is the most processes that wait to be taken. Each waits for at most readyTimeout.
 	maxReady     = 8
 	readyTimeout = 10 * time.Second
 )

@@ -25,29 +25,29 @@ import (
 )
 
 const (
-	// DurableFunc is the function of the durable jobs that do the work of durable runs. The owner of such a job leads it.
+	// DurableFunc is the function of a durable run's job. The owner of that job leads the run.
 	DurableFunc = "mapreduce-durable/v1"
-	// maxLed bounds the durable runs at which a peer works at once. Further ones wait.
+	// maxLed is the most durable runs that a peer leads at once. Further ones wait.
 	maxLed = 64
 	// parallelCopies is how many files are copied into the ring at once.
 	parallelCopies = 4
-	// specName is the file that has a durable run.
+	// specName is the file that holds a durable run's spec.
 	specName = "run"
-	// maxSpec bounds its bytes. It has some hundred thousand inputs then.
+	// maxSpec is the most bytes of that file, enough for a few hundred thousand inputs.
 	maxSpec = 64 << 20
 )
 
 // durableInput is the input of the job of a durable run, as JSON: add fields, never rename one.
 type durableInput struct {
 	Size int64 `json:"size"` // of the file specName
-	// Join is that of client.QuestionPart. Follow reads it, so that owners need not know of it.
+	// Join is the final query of a durable query. Only Follow reads it, so owners need not know the field.
 	Join string `json:"join,omitempty"`
 }
 
-// durableSpec is what the file specName has, as JSON: add fields, never rename one.
+// durableSpec is the content of the file specName, as JSON: add fields, never rename one.
 type durableSpec struct {
 	Spec  *Spec `json:"spec"`
-	Sizes Sizes `json:"sizes"` // all owners must divide the inputs alike
+	Sizes Sizes `json:"sizes"` // all owners must split the inputs the same way
 }
 
 // durableOutput is the output of the job of a durable run, as JSON: add fields, never rename one.
@@ -62,10 +62,10 @@ func rowsName(epoch uint64) string { return fmt.Sprintf("rows/%d", epoch) }
 
 func copyName(input int) string { return fmt.Sprintf("file/%d", input) }
 
-// Leader works at durable runs, as the owner of their jobs.
+// Leader leads the durable runs whose jobs this peer owns.
 type Leader struct {
 	steps *Steps
-	room  chan struct{} // has a token for each run at which this peer works
+	room  chan struct{} // holds a token for each run that this peer leads
 
 	mu   sync.Mutex
 	runs map[compute.ID]*ledRun
@@ -74,18 +74,18 @@ type Leader struct {
 // ledRun is a durable run that this peer owns.
 type ledRun struct {
 	*Run
-	ready bool               // it has begun, or has taken over what an earlier owner left
-	stop  context.CancelFunc // ends its journal, once it is ready
+	ready bool               // the run has begun, or was taken over from an earlier owner
+	stop  context.CancelFunc // stops the saving of its journal; set once it is ready
 }
 
 var _ durable.Leader = (*Leader)(nil)
 
-// NewLeader returns what works at the durable runs of a peer.
+// NewLeader returns the Leader of a peer.
 func NewLeader(s *Steps) *Leader {
 	return &Leader{steps: s, room: make(chan struct{}, maxLed), runs: make(map[compute.ID]*ledRun)}
 }
 
-// Submit starts a durable run, and returns the ID of its job. It first copies the files into the ring. From when it returns, the run
+// Submit copies a run's files into the ring, starts it as a durable run, and returns the ID of its job. Once Submit has returned, the run
 // outlives this peer.
 func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compute.ID, err error) {
 	run, err := s.describe(ctx, &spec)
@@ -162,7 +162,7 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires
 			files, copied = append(files, i), copied+max(run.Inputs[i].Size, 0)
 		}
 	}
-	if run.By != "" && copied > wire.MaxDurableInputs { // a guest fills no disks
+	if run.By != "" && copied > wire.MaxDurableInputs { // a guest must not fill the members' disks
 		return client.DurableTooLarge(copied)
 	}
 	var mu sync.Mutex
@@ -190,7 +190,7 @@ type copied struct {
 	name string
 }
 
-// ReadRange implements blocks.Source. If too few replicas answer, that is no fault of the input: the task is tried again.
+// ReadRange implements blocks.Source. If too few replicas answer, the input is not at fault, and the task is retried.
 func (c *copied) ReadRange(ctx context.Context, p []byte, at int64) error {
 	err := c.jobs.ReadFile(ctx, c.id, c.name, p, at)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
@@ -220,7 +220,7 @@ func (l *Leader) Lead(ctx context.Context, j durable.Led) ([]byte, error) {
 		l.runs[j.ID] = r
 		l.mu.Unlock()
 	}
-	// If the ring failed for a while, this peer goes on with what it has.
+	// After a temporary failure of the ring, this peer continues from its state in memory.
 	if err := l.prepare(ctx, r); err != nil {
 		return nil, err
 	}
@@ -239,7 +239,7 @@ func (l *Leader) Lead(ctx context.Context, j durable.Led) ([]byte, error) {
 	return json.Marshal(&out)
 }
 
-// readRun reads what a durable run is to do.
+// readRun loads a durable run from its spec in the ring.
 func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
 	var in durableInput
 	if err := json.Unmarshal(j.Input, &in); err != nil || in.Size < 1 || in.Size > maxSpec {
@@ -267,7 +267,7 @@ func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
 	return r, nil
 }
 
-// prepare makes this peer the owner of the blocks of a durable run, unless it was done. After an error it can be called again.
+// prepare makes this peer the owner of a durable run's blocks, once. It can be called again after an error.
 func (l *Leader) prepare(ctx context.Context, r *ledRun) error {
 	if r.ready {
 		return nil
@@ -291,7 +291,7 @@ func (l *Leader) prepare(ctx context.Context, r *ledRun) error {
 		return err
 	}
 	log.head.Run, log.dirty = r.id[:], true
-	// The next owner can take over only blocks that it knows of, so their run is told before there are any.
+	// Save the run's ID before any block exists, so that the next owner can take all blocks over.
 	if err := log.save(ctx); err != nil {
 		return err
 	}
@@ -311,7 +311,7 @@ func (l *Leader) Ended(ctx context.Context, j durable.Led, done bool) {
 		r.Close()
 	}
 	l.steps.clean(ctx, j.ID, rows)
-	// A write that was under way may have arrived after that.
+	// A write in flight may land after that cleanup, so clean again later.
 	l.steps.mesh.Group.Start(func() {
 		if mesh.Sleep(l.steps.mesh.Ctx, mesh.OpTimeout+time.Second) {
 			l.steps.clean(l.steps.mesh.Ctx, j.ID, rows)
@@ -326,7 +326,7 @@ func (l *Leader) Replaced(j durable.Led, next chord.PeerID) {
 	}
 }
 
-// take removes a run at which this peer works no more.
+// take removes a run that this peer no longer leads, and returns it.
 func (l *Leader) take(id compute.ID) *ledRun {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -337,7 +337,7 @@ func (l *Leader) take(id compute.ID) *ledRun {
 	return r
 }
 
-// clean removes what a durable run has in the ring, beside the records of its job. The file that is named stays.
+// clean removes a durable run's files from the ring, but for the file except. The records of its job stay.
 func (s *Steps) clean(ctx context.Context, id compute.ID, except string) {
 	err := s.cleanAll(ctx, id, except)
 	if err != nil && ctx.Err() == nil {
@@ -348,7 +348,7 @@ func (s *Steps) clean(ctx context.Context, id compute.ID, except string) {
 func (s *Steps) cleanAll(ctx context.Context, id compute.ID, except string) error {
 	const page = 128
 	prefix := durable.RegisterKey(id) + "/"
-	keys := s.kv.NewKeyIterator(prefix, "", page).InBank(0) // which has the records of the system
+	keys := s.kv.NewKeyIterator(prefix, "", page).InBank(0) // bank 0 holds the system's records
 	for more := true; more; {
 		var names []string
 		for len(names) < page && more {

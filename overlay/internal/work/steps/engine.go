@@ -10,10 +10,11 @@ import (
 	"github.com/chorus-net/chorus/compute/worker"
 )
 
-// versionTime bounds how long the engine may take to say its version.
+// versionTime is how long the engine may take to report its version.
 const versionTime = 10 * time.Second
 
-// RegisterSQL has this peer answer parts of queries by the program peer-sql. If that does not start, the peer joins all the same.
+// RegisterSQL registers the functions that run the tasks of SQL queries with the program peer-sql. If that program does not start, it only
+// logs a warning.
 func (s *Steps) RegisterSQL(program string, r *worker.Registry) error {
 	folder, err := os.MkdirTemp("", "chorus-sql-")
 	if err != nil {
@@ -39,7 +40,7 @@ func (s *Steps) RegisterSQL(program string, r *worker.Registry) error {
 	return err
 }
 
-// RegisterModules has this peer run WebAssembly modules as functions, in a MapReduce and, after RegisterSQL, in queries. It needs a sandbox.
+// RegisterModules registers the functions that run WebAssembly modules: for MapReduce and, after RegisterSQL, for queries. It needs a sandbox.
 func (s *Steps) RegisterModules(r *worker.Registry) error {
 	err := r.Register(ModulesFunc, s.RunModules)
 	if s.answerFunctions != nil {

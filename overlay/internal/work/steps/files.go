@@ -59,7 +59,7 @@ func (s *Steps) sharedFiles(ctx context.Context, t *task) ([]LocalFile, error) {
 	return files, nil
 }
 
-// inPlace returns where a whole input is, if this peer can read it without a copy, or else "".
+// inPlace returns the local path of an input that this peer can read without a copy, or "".
 func inPlace(p *piece) string {
 	if file, ok := tabular.Offered(p.Offer, p.Size); ok {
 		return file.Whole()
@@ -96,7 +96,7 @@ func (s *Steps) fetchFile(ctx context.Context, t *task, p *piece) (*blocks.File,
 	return file, nil
 }
 
-// copies are the shared inputs that tasks of this peer fetch at the moment: one at a time does it for all.
+// copies tracks the shared inputs that are being fetched, so that only one task fetches each.
 type copies struct {
 	mu    sync.Mutex
 	under map[wire.BlockName]chan struct{} // closed when the copy is there, or failed

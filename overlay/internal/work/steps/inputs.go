@@ -22,7 +22,7 @@ func (s *Steps) Begin(ctx context.Context, spec client.MapReduceSpec) (*Run, err
 	return s.Start(ctx, run)
 }
 
-// describe finds the functions and the inputs of a run.
+// describe validates a request, and resolves its functions and inputs.
 func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec, error) {
 	run := &Spec{
 		Func: spec.Func, By: mesh.CallerOf(ctx).ID, Time: spec.Time, Priority: spec.Priority, Retries: spec.Retries, Verify: spec.Verify, Progress: spec.Progress,
@@ -82,7 +82,7 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 	return run, nil
 }
 
-// findValues fixes the versions of the values of some keys.
+// findValues returns the values of keys as inputs, each pinned to its current version.
 func (s *Steps) findValues(ctx context.Context, keys []string, whole bool) ([]Input, error) {
 	inputs := make([]Input, len(keys))
 	err := s.mesh.Each(ctx, len(keys), func(ctx context.Context, i int) error {

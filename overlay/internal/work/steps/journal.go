@@ -20,36 +20,36 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 )
 
-// saveEvery is how often the owner of a durable run saves which blocks count, if there are new ones.
+// saveEvery is how often the owner of a durable run saves its journal, if that has changed.
 const saveEvery = time.Second
 
-// journal saves which blocks of a durable run count, so that another owner can go on with them. The entries are saved in their
-// order: what is in the ring is how the run stood at some time. The names of all records have the epoch of the owner. So one
-// that was replaced cannot change what the next one has saved.
+// journal records the valid blocks of a durable run, so that another owner can continue with them. Entries are saved in order, so the ring
+// always holds a past state of the run. Each record's name includes the owner's epoch, so a replaced owner cannot overwrite what its successor
+// saved.
 //
-// A nil journal does nothing: a run that is not durable has none.
+// A run that is not durable has a nil journal, whose methods do nothing.
 type journal struct {
 	steps *Steps
 	job   durable.Led
 
 	mu    sync.Mutex
-	new   []entry // that are not saved yet
+	new   []entry // not saved yet
 	head  journalHead
 	dirty bool // the head has changed
 
-	files int // how many this owner began to write; each has a name of its own
+	files int // files that this owner began to write; numbers the next one
 }
 
-// entry says which block of a task counts from now on. It is JSON: add fields, never rename one.
+// entry names the valid block of a task. It is stored as JSON: add fields, never rename one.
 type entry struct {
 	Reduce bool   `json:"reduce,omitempty"` // it is a reduce task
 	Task   int    `json:"task"`
-	Peer   []byte `json:"peer,omitempty"` // without it no block counts any more
+	Peer   []byte `json:"peer,omitempty"` // empty: the task's block is no longer valid
 	Block  []byte `json:"block,omitempty"`
 	Index  []byte `json:"index,omitempty"`
 }
 
-// journalHead is the record that says what is saved, as JSON.
+// journalHead lists the saved files of entries. It is stored as JSON.
 type journalHead struct {
 	Run   []byte                `json:"run"`             // wire.RunID
 	Saved []savedEntries        `json:"saved,omitempty"` // in their order
@@ -64,7 +64,7 @@ type savedEntries struct {
 
 func headName(epoch uint64) string { return fmt.Sprintf("head/%d", epoch) }
 
-// done notes that a block counts; if it is nil, that the one before does not.
+// done records the valid block of a task. A nil w invalidates the previous one.
 func (j *journal) done(reduce bool, task int, w *written) {
 	if j == nil {
 		return
@@ -78,7 +78,7 @@ func (j *journal) done(reduce bool, task int, w *written) {
 	j.new = append(j.new, e)
 }
 
-// progress notes what the run has done.
+// progress records the run's statistics.
 func (j *journal) progress(s client.MapReduceStats) {
 	if j == nil {
 		return
@@ -89,7 +89,7 @@ func (j *journal) progress(s client.MapReduceStats) {
 	j.head.Stats, j.dirty = s, true
 }
 
-// step notes that a job is a step of the run, until the function that it returns is called.
+// step registers a job as a step of the run, until ended is called.
 func (j *journal) step(id compute.ID) (ended func()) {
 	if j == nil {
 		return func() {}
@@ -98,7 +98,7 @@ func (j *journal) step(id compute.ID) (ended func()) {
 	return func() { j.steps.durable.RemoveStep(id) }
 }
 
-// holds notes that a peer has a block for the first time. It may have earlier ones, and take another peer for the owner.
+// holds is called when a peer first reports a block. It tells the peer who owns the run, since the peer may still know an earlier owner.
 func (j *journal) holds(id wire.RunID, peer chord.PeerID) {
 	if j == nil || j.job.Epoch == 1 {
 		return
@@ -108,7 +108,7 @@ func (j *journal) holds(id wire.RunID, peer chord.PeerID) {
 	}
 }
 
-// keep saves what is new until the context ends.
+// keep saves the journal periodically, until ctx ends.
 func (j *journal) keep(ctx context.Context) {
 	for mesh.Sleep(ctx, saveEvery) {
 		if err := j.save(ctx); err != nil && ctx.Err() == nil {
@@ -117,7 +117,7 @@ func (j *journal) keep(ctx context.Context) {
 	}
 }
 
-// save saves what is new. One goroutine calls it.
+// save writes the unsaved entries and the head. Only one goroutine may call it.
 func (j *journal) save(ctx context.Context) error {
 	j.mu.Lock()
 	entries, head, dirty := j.new, j.head, j.dirty
@@ -159,7 +159,7 @@ func (j *journal) write(ctx context.Context, entries []entry, head *journalHead)
 	return jobs.Put(ctx, j.job.ID, headName(j.job.Epoch), b, j.job.Expires)
 }
 
-// readHead returns the latest head that an owner up to an epoch has saved. Its Run is nil if there is none.
+// readHead returns the latest head that was saved in the given epoch or before. Its Run is nil if there is none.
 func (s *Steps) readHead(ctx context.Context, id compute.ID, epoch uint64) (head journalHead, err error) {
 	for ; epoch > 0; epoch-- {
 		b, err := s.durable.Get(ctx, id, headName(epoch))
@@ -174,13 +174,13 @@ func (s *Steps) readHead(ctx context.Context, id compute.ID, epoch uint64) (head
 	return head, nil
 }
 
-// resume goes on where an earlier owner stopped: it takes its blocks over, as far as they are there.
+// resume replays an earlier owner's journal, and takes over the blocks that still exist.
 func (r *Run) resume(ctx context.Context, head *journalHead) error {
 	saved := make([][]entry, len(head.Saved))
 	err := r.steps.mesh.Each(ctx, len(saved), func(ctx context.Context, i int) error {
 		file := r.steps.openFile(ctx, r.journal.job.ID, head.Saved[i].Name, head.Saved[i].Size)
 		defer file.Close()
-		b, err := io.ReadAll(io.NewSectionReader(file, 0, head.Saved[i].Size)) // it takes memory only for what is there
+		b, err := io.ReadAll(io.NewSectionReader(file, 0, head.Saved[i].Size)) // allocates only for bytes that exist
 		if err != nil {
 			return err
 		}
@@ -230,7 +230,7 @@ func (r *Run) takeBlocks(ctx context.Context, holders map[chord.PeerID]bool) {
 		if has[i], err = r.steps.blocks.TakeFrom(ctx, r.id, peers[i]); err != nil {
 			r.steps.mesh.Log.Debug("take blocks over", "peer", r.steps.mesh.FormatID(peers[i]), "err", err)
 		}
-		return nil // what it had runs again
+		return nil // the tasks of its blocks run again
 	})
 	for i, peer := range peers {
 		holders[peer] = has[i]
@@ -240,7 +240,7 @@ func (r *Run) takeBlocks(ctx context.Context, holders map[chord.PeerID]bool) {
 	}
 }
 
-// replay takes in an entry of the journal.
+// replay applies an entry of the journal.
 func (r *Run) replay(e *entry) error {
 	all, parts := r.maps, r.parts
 	if e.Reduce {

@@ -41,7 +41,7 @@ func (s *Steps) runMap(ctx context.Context, t *task, f *Functions) (result, erro
 			}
 		}
 		next = nil
-		if i+1 < len(t.Map.Pieces) && !t.Map.Pieces[i+1].Key { // small files come from their owner while others are mapped
+		if i+1 < len(t.Map.Pieces) && !t.Map.Pieces[i+1].Key { // prefetch the next input from the owner while this one is mapped
 			source := s.openSource(ctx, t, &t.Map.Pieces[i+1])
 			source.readAhead(t.Map.Pieces[i+1].Offset)
 			next = source
@@ -61,7 +61,7 @@ func (s *Steps) runMap(ctx context.Context, t *task, f *Functions) (result, erro
 	return s.finish(t, "map", t.Map.Number, sorter)
 }
 
-// watchDisk returns what adds to a sorter, and ends the task before the sorter has filled the disk.
+// watchDisk wraps add so that it fails before the disk is full. It checks after each 16 MiB.
 func (s *Steps) watchDisk(add shuffle.Emit) shuffle.Emit {
 	const every = 16 << 20 // bytes
 	since := 0
@@ -76,7 +76,7 @@ func (s *Steps) watchDisk(add shuffle.Emit) shuffle.Emit {
 	}
 }
 
-// finish writes what a sorter has as the block of a task.
+// finish writes the records of a sorter as a task's block.
 func (s *Steps) finish(t *task, step string, number int, sorter *shuffle.Sorter) (result, error) {
 	file, err := s.blocks.Create(t.run(), t.owner())
 	if err != nil {
@@ -104,8 +104,7 @@ type input interface {
 	Close() error
 }
 
-// openInput opens an input for a map task: a file of this machine, the value of a key, which this peer reads from its replicas, or one
-// that only the owner has.
+// openInput opens an input of a map task. That is a file on this machine, a key's value from its replicas, or a file that the owner serves.
 func (s *Steps) openInput(ctx context.Context, t *task, p *piece) (input, error) {
 	if file, ok := tabular.Offered(p.Offer, p.Size); ok {
 		return file, nil
@@ -131,7 +130,7 @@ func (s *Steps) openSource(ctx context.Context, t *task, p *piece) *remote {
 	})
 }
 
-// changed returns the error for an input that is not what it was when the run began.
+// changed returns the error for an input that has changed since the run began.
 func changed(name string) error {
 	return fmt.Errorf("%s has changed since the run began; start it again", name)
 }

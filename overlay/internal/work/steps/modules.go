@@ -54,7 +54,7 @@ func (s *Steps) storeModule(ctx context.Context, code client.Code) (module, erro
 	return module{Hash: stored.Module[:], Size: stored.Size}, err
 }
 
-// rowsOf returns a module as a function of an SQL query.
+// rowsOf returns a module as a user-defined function of SQL.
 func (s *Steps) rowsOf(m module) (f sql.Function, err error) {
 	if len(m.Hash) != 32 {
 		return f, mesh.Usage("a part of a query calls a module without a hash")

@@ -9,10 +9,10 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 )
 
-// Sizes say into how much work the inputs of a run are divided. All peers that are asked for the same should use the same.
+// Sizes say how the inputs of a run are split into tasks. All peers should use the same.
 type Sizes struct {
-	// Piece is how many bytes of inputs a map task reads, unless there would be more than maxTasks. If the inputs have
-	// less than fewTasks times as much, it is less, down to Least.
+	// Piece is how many bytes a map task reads. It grows if there would be more than maxTasks tasks. It shrinks, down to Least, if there would
+	// be fewer than fewTasks.
 	Piece, Least int64
 	Part         int64 // there is a part for so many bytes of inputs, up to maxParts
 }
@@ -42,10 +42,10 @@ type Spec struct {
 	Inputs []Input `json:"inputs"`
 	// Direct leaves the second step out: the rows are what the map tasks emit.
 	Direct bool `json:"direct,omitempty"`
-	// Parts, if not 0, is how many parts the second step has. Its tasks then get the shared inputs, in place of those of the first.
+	// Parts, if not 0, fixes the number of parts. The shared inputs then go to the reduce tasks instead of the map tasks.
 	Parts int `json:"parts,omitempty"`
-	// Spread has the tables whose records of a part may go to several of its tasks, if the part has more bytes than Heavy. It has no
-	// meaning in a durable run.
+	// Spread marks the tables whose records may be spread over several reduce tasks, in a part of more than Heavy bytes. A durable run ignores
+	// it.
 	Spread map[string]bool `json:"-"`
 	Heavy  int64           `json:"-"`
 
@@ -67,7 +67,7 @@ type Input struct {
 	Format  shuffle.Format `json:"format"`
 	Table   string         `json:"table,omitempty"`  // of a query, whose rows the input has
 	Shared  bool           `json:"shared,omitempty"` // all map tasks read it, instead of one
-	Task    int            `json:"task,omitempty"`   // not 0: the task that reads it, with the inputs beside it that have the same number
+	Task    int            `json:"task,omitempty"`   // if not 0, adjacent inputs with the same number go to one task
 	Offer   string         `json:"-"`                // see client.InputFile
 }
 

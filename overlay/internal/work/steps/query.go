@@ -15,8 +15,8 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// QueryFunc returns the name of the function that answers parts of SQL queries by an engine of a version. The
-// rows of different versions may differ, so only peers that have the same one share a query.
+// QueryFunc returns the name of the function that runs partial queries on a version of the engine. Versions may give different rows, so only
+// peers with the same version share a query.
 func QueryFunc(engine string) string { return "sql/" + engine }
 
 // FunctionsFunc returns the name of the function that does the same for queries which call WebAssembly modules. Peers of earlier releases
@@ -33,8 +33,8 @@ type part struct {
 	Functions map[string]module `json:"functions,omitempty"` // those of FunctionsFunc
 }
 
-// queryFunction turns a part of a query into a run without a second step. Its rows are the bytes of one Parquet file for each map
-// task: the key has the number of the task and that of the record, with 8 bytes each.
+// queryFunction returns the function and the parameters that run a partial query. The run's rows are the chunks of one Parquet file for each
+// task. A row's key is the number of the task and that of the chunk, 8 bytes each.
 func (s *Steps) queryFunction(ctx context.Context, q *client.QuestionPart) (function string, params []byte, err error) {
 	if q.Engine == "" || q.SQL == "" {
 		return "", nil, mesh.Usage("a part of a query needs the version of an engine, and a text in SQL")
@@ -60,7 +60,7 @@ func (s *Steps) queryFunction(ctx context.Context, q *client.QuestionPart) (func
 	return FunctionsFunc(q.Engine), params, err
 }
 
-// AnswerBy returns the function that answers parts of queries by the program peer-sql, whose path is engine.
+// AnswerBy returns the implementation of QueryFunc and FunctionsFunc. engine is the path of peer-sql.
 func (s *Steps) AnswerBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {
 		return s.Task(ctx, input, func(ctx context.Context, params []byte) (f Functions, err error) {

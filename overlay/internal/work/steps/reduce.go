@@ -196,7 +196,8 @@ func closeAll(files []*blocks.File) {
 	}
 }
 
-// sumFrom returns the sum by which records of a peer are checked. Those of this peer need none: each block has a hash that tells of damage.
+// sumFrom returns the checksum to verify a peer's records against. It is zero for this peer's own records, whose blocks have a hash that
+// detects damage.
 func (s *Steps) sumFrom(peer chord.PeerID, sum []byte) (check [32]byte) {
 	if peer != s.mesh.Self.Peer {
 		copy(check[:], sum)
@@ -204,7 +205,7 @@ func (s *Steps) sumFrom(peer chord.PeerID, sum []byte) (check [32]byte) {
 	return check
 }
 
-// compact returns the ranges of a part as sources. If there are many, it first makes one source of several.
+// compact returns the ranges of a part as sources. If there are more than Bounds.Sources, it first merges them in groups of that size.
 func (s *Steps) compact(t *task, part *fetched, f *Functions) (all sources, err error) {
 	var at int64
 	for i := range t.Reduce.Blocks {
@@ -220,7 +221,7 @@ func (s *Steps) compact(t *task, part *fetched, f *Functions) (all sources, err 
 	}
 	combine := f.Combine
 	if f.FlushCombine != nil {
-		combine = nil // it would hold values back
+		combine = nil // such a combiner buffers values
 	}
 	many := all.list
 	all.list = nil

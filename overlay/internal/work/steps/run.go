@@ -65,7 +65,7 @@ func (s *Steps) Start(ctx context.Context, spec *Spec) (*Run, error) {
 
 // newRun divides the inputs of a run among its tasks. The run has no ID yet.
 func (s *Steps) newRun(spec *Spec, sizes Sizes) (*Run, error) {
-	if spec.Direct { // whoever cut the inputs has thought of how long a task takes
+	if spec.Direct { // the caller has already sized the inputs for tasks
 		sizes.Piece, sizes.Least = 4*sizes.Piece, 1
 	}
 	pieces, parts := sizes.plan(spec.Inputs)
@@ -93,7 +93,7 @@ func (s *Steps) newRun(spec *Spec, sizes Sizes) (*Run, error) {
 	return r, nil
 }
 
-// begun takes in the ID under which peers keep the blocks of the run, and lets tasks read its inputs.
+// begun sets the ID under which peers keep the run's blocks, and starts serving its inputs to tasks.
 func (r *Run) begun(id wire.RunID) {
 	r.id = id
 	for i := range r.spec.Inputs {
@@ -231,7 +231,7 @@ func (r *Run) checkAgain(part int, w written) error {
 
 // findHeaviest finds the key with most bytes of values, among the heaviest ones of each block.
 func (r *Run) findHeaviest() {
-	if r.spec.Parts > 0 { // the keys of a query's blocks are not those of its tables
+	if r.spec.Parts > 0 { // a shuffled query's blocks are keyed by chunk, not by join key
 		r.findHeaviestJoinKey()
 		return
 	}
@@ -271,7 +271,8 @@ func (r *Run) reduceTask(number int) *reduceTask {
 	return t
 }
 
-// runTasks runs a job with the tasks that are listed, and hands on what each has written, or which blocks it misses.
+// runTasks runs the listed tasks as one job. For each it calls take with the block that it wrote, or with the map tasks whose blocks it could
+// not read.
 func (r *Run) runTasks(ctx context.Context, step string, list []int, make func(int) *task, take func(i int, w written, lost []int) error) (err error) {
 	if len(list) == 0 {
 		return nil
@@ -279,7 +280,7 @@ func (r *Run) runTasks(ctx context.Context, step string, list []int, make func(i
 	r.begin(step)
 	spec := client.JobSpec{
 		Code: client.Code{Func: r.spec.Func}, Time: r.spec.Time, Priority: r.spec.Priority, Verify: r.spec.Verify, Retries: r.spec.Retries,
-		Require: r.journal == nil, // a durable run was refused before it began, and waits for the function later on
+		Require: r.journal == nil, // a durable run was checked at Submit; later it waits for the function
 		Run:     hex.EncodeToString(r.id[:]), Step: step,
 	}
 	for _, i := range list {

@@ -16,18 +16,18 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
-// ShuffleFunc returns the name of the function that answers SQL queries whose rows move by their keys. It is another one than
-// QueryFunc, so that a peer which knows only the latter refuses its tasks.
+// ShuffleFunc returns the name of the function that runs the tasks of a shuffled query. The name differs from QueryFunc's, so a peer that
+// cannot shuffle refuses these tasks.
 func ShuffleFunc(engine string) string { return "sql-moved/" + engine }
 
 // shuffleParams are the parameters of ShuffleFunc, as JSON: add fields, never rename one.
 type shuffleParams struct {
-	SQL        string     `json:"sql"`   // of the second step
-	Moves      []sql.Move `json:"moves"` // of the first
+	SQL        string     `json:"sql"`   // the partial query, for the reduce step
+	Moves      []sql.Move `json:"moves"` // for the map step
 	Partitions int        `json:"partitions"`
 }
 
-// check refuses parameters that no query has.
+// check refuses invalid parameters.
 func (m *shuffleParams) check() error {
 	if m.SQL == "" || len(m.Moves) == 0 || len(m.Moves) > 255 || m.Partitions < 1 || m.Partitions > shuffle.MaxParts {
 		return mesh.Usage("a shuffled query needs an SQL text, 1 to 255 tables to shuffle, and 1 to %d partitions", shuffle.MaxParts)
@@ -35,7 +35,7 @@ func (m *shuffleParams) check() error {
 	return nil
 }
 
-// shuffledQuery returns the function of a query whose rows move. Its rows are those of query, with a file for each partition.
+// shuffledQuery is queryFunction for a shuffled query. The run yields one file for each reduce task.
 func shuffledQuery(q *client.QuestionPart) (function string, params []byte, err error) {
 	m := shuffleParams{SQL: q.SQL, Partitions: q.Partitions}
 	if err := json.Unmarshal(q.Moves, &m.Moves); err != nil {
@@ -60,7 +60,7 @@ func takeShared(tasks [][]piece) (shared []piece) {
 	return shared
 }
 
-// ShuffleBy returns the function that runs the tasks of ShuffleFunc by the program peer-sql, whose path is engine.
+// ShuffleBy returns the implementation of ShuffleFunc. engine is the path of peer-sql.
 func (s *Steps) ShuffleBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {
 		p := partition{steps: s, ctx: ctx, engine: engine}
@@ -69,8 +69,7 @@ func (s *Steps) ShuffleBy(engine string) func(context.Context, []byte) ([]byte, 
 	}
 }
 
-// partition is a task of a query whose rows move. One of the first step splits files, and one of the second answers the query for
-// what these tasks have for its partition.
+// partition is a task of a shuffled query. A map task partitions files by key. A reduce task runs the partial query on one partition.
 type partition struct {
 	steps  *Steps
 	ctx    context.Context //nolint:containedctx // that of the task
@@ -126,14 +125,13 @@ func (p *partition) close() {
 	}
 }
 
-// A chunk of a file has a key with the numbers of the table, the task that wrote it, the file and the chunk. So the rows of a
-// partition come in the order of the files of the query.
+// The key of a file's chunk holds four numbers: table, map task, file and chunk. So a partition's rows arrive in the order of the input files.
 const (
 	fileKey  = 1 + 4 + 2       // bytes that all chunks of a file have in common
-	chunkKey = fileKey + 4 + 4 // the last 4 choose the part
+	chunkKey = fileKey + 4 + 4 // the last 4 bytes are a nonce that selects the part
 )
 
-// keyFor returns a key that the sorter puts into a part. It chooses by the hash, so that some number has to be found which gives that.
+// keyFor returns the key of a chunk. The sorter assigns parts by hash, so keyFor tries nonces until the key hashes to part.
 func keyFor(part, parts int, table, task, file int, chunk uint64) []byte {
 	key := make([]byte, chunkKey)
 	key[0] = byte(table)
@@ -187,7 +185,7 @@ func (p *partition) split(number int, files []LocalFile, emit shuffle.Emit) erro
 	return nil
 }
 
-// write puts the files together again that split has emitted.
+// write reassembles the files that split emitted.
 func (p *partition) write(key, chunk []byte) error {
 	if len(key) != chunkKey || int(key[0]) >= len(p.params.Moves) {
 		return fmt.Errorf("a chunk of a partition has the key %x", key)

@@ -8,8 +8,8 @@ import (
 	"github.com/chorus-net/chorus/compute/sql"
 )
 
-// share is a reduce task that gets some of the blocks of one table for its part, and all blocks of the other tables. Other shares of the
-// part get the rest of that table.
+// share is the input of one reduce task of a skewed part: some blocks of one table, and all blocks of the other tables. The part's other
+// shares get the rest of that table.
 type share struct {
 	part  int
 	other map[int]bool // map tasks whose blocks other shares get; nil: none
@@ -18,7 +18,7 @@ type share struct {
 // maxShares bounds how many tasks a part is divided among, since each of them reads the other tables.
 const maxShares = 16
 
-// spread returns the tables of a query of which several tasks may get some rows of a partition.
+// spread returns Spec.Spread for the shuffles of a query.
 func spread(moves []byte) map[string]bool {
 	var all []sql.Move
 	if json.Unmarshal(moves, &all) != nil {
@@ -31,10 +31,10 @@ func spread(moves []byte) map[string]bool {
 	return tables
 }
 
-// shareHeavy divides parts that have many more bytes than others among several reduce tasks. Most often one key has these records, which no
-// number of parts would divide. It is called when all map tasks are done. The first call decides, so that all others find the same tasks.
+// shareHeavy splits each skewed part among several reduce tasks. The cause is usually one hot key, which more parts would not help. It is
+// called when all map tasks are done. Only the first call decides, so that later rounds have the same tasks.
 func (r *Run) shareHeavy() {
-	if r.spec.Heavy <= 0 || r.shares != nil || r.journal != nil { // who takes a durable run over expects a task for each part
+	if r.spec.Heavy <= 0 || r.shares != nil || r.journal != nil { // the next owner of a durable run expects one task for each part
 		return
 	}
 	sizes := make([]int64, r.parts)
@@ -121,7 +121,7 @@ func (r *Run) partOf(task int) int {
 	return task
 }
 
-// leavesOut reports whether other tasks read what a map task has for the part of a reduce task.
+// leavesOut reports whether a reduce task skips the block of the map task from, because another share reads it.
 func (r *Run) leavesOut(task, from int) bool {
 	return task < len(r.shares) && r.shares[task].other[from]
 }

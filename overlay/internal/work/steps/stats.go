@@ -14,16 +14,16 @@ import (
 type figures struct {
 	Rows    int64 `json:"rows,omitempty"`
 	Spilled int64 `json:"spilled,omitempty"`
-	// Median is how many values half of the keys of a reduce task have at most.
+	// Median is the median number of values per key in a reduce task.
 	Median int64 `json:"median,omitempty"`
-	// Keys has the keys of the tables that move, by "table: column".
+	// Keys has the key statistics of the shuffled tables, by "table: column".
 	Keys map[string]sql.Keys `json:"keys,omitempty"`
 }
 
 // count returns what adds a result to the figures of a step, which runs as a job. It is called after each task with how many ran again.
 func (r *Run) count(step, job string) func(w *written, again int) {
 	began := time.Now()
-	all := slices.Clone(r.stats.Steps) // who was told of progress has the old ones
+	all := slices.Clone(r.stats.Steps) // receivers of earlier progress still hold the old slice
 	at := slices.IndexFunc(all, func(s client.StepStats) bool { return s.Step == step })
 	if at < 0 {
 		at, all = len(all), append(all, client.StepStats{Step: step})
@@ -55,7 +55,7 @@ func (r *Run) count(step, job string) func(w *written, again int) {
 // sampledKeys is how many keys the median of a table is taken of.
 const sampledKeys = 64
 
-// findHeaviestJoinKey finds the heaviest key of all tables that move, and the median of its table.
+// findHeaviestJoinKey finds the most frequent key of all shuffled tables, and the median number of rows per key in its table.
 func (r *Run) findHeaviestJoinKey() {
 	type key struct{ of, text string }
 	rows, samples := make(map[key]int64), make(map[string]map[uint64]int64)
@@ -77,7 +77,7 @@ func (r *Run) findHeaviestJoinKey() {
 		return cmp.Or(cmp.Compare(rows[a], rows[b]), cmp.Compare(a.of, b.of), cmp.Compare(a.text, b.text))
 	})
 	r.stats.Heaviest, r.stats.HeaviestRecords = heaviest.of+" = "+heaviest.text, rows[heaviest]
-	// Each task has those keys of its own that have the least hashes, so that only the least of all were counted by all tasks.
+	// Each task samples its keys with the smallest hashes. So only the smallest hashes overall were counted by every task.
 	sample := samples[heaviest.of]
 	hashes := slices.Sorted(maps.Keys(sample))
 	counts := make([]int64, min(len(hashes), sampledKeys))

@@ -46,8 +46,8 @@ type Bounds struct {
 	Sources int   // so many blocks are merged at once, each of which takes 128 KiB; more are made fewer first
 }
 
-// memoryOfTask is about how many bytes a task takes: those of its Sorter and its part, and some for the functions. Tasks that have
-// no room within a quarter of the memory of the machine, or of what Go's runtime is limited to, wait for others, which wait for nobody.
+// memoryOfTask estimates the bytes that a task needs for its Sorter, its part and its functions. Running tasks may use a quarter of
+// peerMemory, and further ones wait. That cannot deadlock, because a running task waits for no other.
 const memoryOfTask = 128 << 20
 
 // peerMemory returns how many bytes this peer may use: what the machine has, unless the program has set a lower limit for Go's runtime.
@@ -71,7 +71,7 @@ type Functions struct {
 	// Combine may be nil.
 	Combine shuffle.Reducer
 	Reduce  shuffle.Reducer
-	// Those that emit later than they are called emit the rest by these. They may be nil.
+	// A function that buffers its output emits the rest through its Flush function. These may be nil.
 	FlushMap, FlushCombine, FlushReduce func(emit shuffle.Emit) error
 	// Figures, if not nil, says what the functions did, once they have returned.
 	Figures *figures

@@ -95,7 +95,7 @@ func (s *Steps) Follow(ctx context.Context, id compute.ID, progress func(client.
 		if progress == nil {
 			continue
 		}
-		// What the owner saved last is told; if it cannot be read, the next round tells it.
+		// Report what the owner saved last. If it cannot be read, the next round tries again.
 		if head, err := s.readHead(ctx, id, part.Epoch); err == nil && head.Stats.Job != "" {
 			progress(head.Stats)
 		}
@@ -117,7 +117,7 @@ func (s *Steps) waitBriefly(ctx context.Context, id compute.ID) (part client.Job
 	switch {
 	case errors.Is(err, client.ErrQuorum) || errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
 		return part, false, nil // the run goes on all the same
-	case err == nil && summary.Ledger.State != compute.LedgerRunning: // it only takes longer to read how
+	case err == nil && summary.Ledger.State != compute.LedgerRunning: // the job has ended, but reading its result takes longer
 		part, err = s.job.WaitPart(ctx, query)
 		return part, err == nil, err
 	}

@@ -66,7 +66,7 @@ type result struct {
 	Index []byte `json:"index,omitempty"` // of the block
 	// Lost has the numbers of map tasks whose blocks could not be read. There is no block then.
 	Lost []int `json:"lost,omitempty"`
-	// Figures are left out if several peers run the task, since their answers have to be alike.
+	// Figures are omitted if several peers run the task, because their results must be identical.
 	Figures figures `json:"figures,omitzero"`
 }
 
