@@ -180,7 +180,7 @@ func (e *engine) checkNames(node tree) error {
 	return nil
 }
 
-// ranks are window functions that are the same for rows that their order leaves equal. positionalWindows are the others.
+// rankWindows are the window functions that give tied rows the same value. positionalWindows depend on the order among ties.
 var (
 	rankWindows       = []string{"WINDOW_RANK", "WINDOW_RANK_DENSE", "WINDOW_PERCENT_RANK", "WINDOW_CUME_DIST", "WINDOW_AGGREGATE"}
 	positionalWindows = []string{"WINDOW_ROW_NUMBER", "WINDOW_NTILE", "WINDOW_LAG", "WINDOW_LEAD", "WINDOW_FIRST_VALUE", "WINDOW_LAST_VALUE"}

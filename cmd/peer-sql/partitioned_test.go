@@ -11,7 +11,7 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
-// partitionBy divides the rows of a table into parts by a column, as peer does for a table of the ring.
+// partitionBy partitions the rows of a table by a column, as peer does for a table of the ring.
 func (d *database) partitionBy(t testing.TB, of, by string, partitions int) {
 	t.Helper()
 	d.tables[slices.IndexFunc(d.tables, func(t table) bool { return t.Name == of })].Key = by
@@ -29,7 +29,7 @@ func (d *database) partsOf(table string) string {
 	return filepath.Join(d.ask.Folder, "divided-"+strings.ReplaceAll(table, "/", "-"))
 }
 
-// plannedCopartitioned returns the plan of a query to tables that are divided alike, or nil.
+// plannedCopartitioned returns the plan of a query over co-partitioned tables, or nil.
 func (d *database) plannedCopartitioned(t testing.TB, query string) *plan {
 	t.Helper()
 	p, tree, want, err := d.prepared(t, query)
@@ -81,7 +81,7 @@ func (d *database) compareCopartitioned(t testing.TB, query string, p *plan, ord
 	}
 }
 
-// Random queries to tables that are divided by random keys have the same answers whole and part by part.
+// Random queries over tables with random partition keys have the same result with and without a plan.
 func TestRandomCopartitioned(t *testing.T) {
 	const partitions = 4
 	keys := [][2]string{{"i", "i"}, {"i", "d"}, {"k", "i"}, {"s", "s"}, {"d", "e"}, {"j", "j"}, {"t", "t"}, {"d", "d"}, {"b", "s"}}
@@ -160,7 +160,7 @@ func TestEqualKeysAreTogether(t *testing.T) {
 	}
 }
 
-// How queries to divided tables are answered.
+// How queries over partitioned tables are planned.
 func TestCopartitioned(t *testing.T) {
 	d := small(t)
 	d.partitionBy(t, "sales/*.csv", "person", 8)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Parquet files with different types, and the columns from their paths, give the same rows whole, divided, moved, durable and stored.
+// Parquet files with different types, and the columns from their paths, give the same rows whole, distributed, shuffled, durable and stored.
 func TestDifferentFilesAtPeers(t *testing.T) {
 	t.Parallel()
 	home, _ := ring(t, 1)

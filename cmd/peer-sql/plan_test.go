@@ -259,7 +259,7 @@ func TestDistribute(t *testing.T) {
 	}
 }
 
-// A query that cannot be divided has a plan with one part. Its values are the same after they travelled as Parquet.
+// A query that cannot be distributed has a plan with one part. Its values are the same after they travelled as Parquet.
 func TestOnePart(t *testing.T) {
 	d := small(t)
 	for _, query := range []string{

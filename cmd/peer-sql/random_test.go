@@ -20,7 +20,7 @@ type grammar struct {
 	tables []string  // aliases in the scope
 	total  bool      // the query has one order
 	joined bool      // it joins tables by columns of one or of several types
-	keys   [2]string // the columns by which 'many' and 'other' are divided; "": none
+	keys   [2]string // the columns by which 'many' and 'other' are partitioned; "": none
 }
 
 func (g *grammar) pick(all ...string) string { return all[g.IntN(len(all))] }
@@ -255,7 +255,7 @@ func odd(t testing.TB, r *rand.Rand) *database {
 	return d
 }
 
-// Random queries have the same answers whole and divided, in so many parts.
+// Random queries have the same answers whole and distributed, in so many parts.
 func TestRandomQueries(t *testing.T) {
 	asked, plans, why := askRandom(t, *randomMost, func(t *testing.T, d *database, g *grammar, i int) error {
 		query := g.queryText()
@@ -274,7 +274,7 @@ func TestRandomQueries(t *testing.T) {
 	}
 }
 
-// Random queries have the same answers whole and with rows that move by their keys.
+// Random queries have the same answers whole and shuffled.
 func TestRandomShuffles(t *testing.T) {
 	asked, plans, _ := askRandom(t, *randomMost, func(t *testing.T, d *database, g *grammar, i int) error {
 		g.joined = true

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Peers that move rows by their keys give the rows that one of them gives, also when one is killed meanwhile.
+// Peers that shuffle rows give the rows that one of them gives, also when one is killed meanwhile.
 func TestSharedQueryShuffles(t *testing.T) {
 	t.Parallel()
 	home, kill := ring(t, 3)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// moved returns the plan of a query by which rows move, or nil. Tables of so many bytes are too large to go to all tasks.
+// moved returns the shuffle plan of a query, or nil. Tables of the given size are too large to broadcast.
 func (d *database) moved(t testing.TB, query string, least int64) *plan {
 	t.Helper()
 	p, tree, want, err := d.prepared(t, query)
@@ -87,7 +87,7 @@ func (d *database) compareMoved(t testing.TB, query string, p *plan, ordered boo
 	}
 }
 
-// The queries of TPC-H that join two tables have the same answers if the rows of these move by their keys.
+// The queries of TPC-H that join two tables have the same result if these are shuffled.
 func TestShuffledTPCH(t *testing.T) {
 	text, err := os.ReadFile("testdata/tpch.sql")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// wholeRows returns the answer of the undivided query, as peer-sql gives it. It also compares that with DuckDB's answer to the query as it was
+// wholeRows returns the answer of the whole query, as peer-sql gives it. It also compares that with DuckDB's answer to the query as it was
 // written: in order if the query leaves none open, and else as a set, unless a limit chooses among equal rows.
 func (d *database) wholeRows(t testing.TB, query string, ordered bool) string {
 	t.Helper()
@@ -31,7 +31,7 @@ func (d *database) wholeRows(t testing.TB, query string, ordered bool) string {
 	return rows
 }
 
-// Rows that a query leaves in any order come in the same one whole, divided, in one part and on several threads.
+// Rows that a query leaves in any order come in the same one whole, distributed, in one part and on several threads.
 func TestTies(t *testing.T) {
 	d := newDatabase(t)
 	var files []string

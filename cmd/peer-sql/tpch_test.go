@@ -49,7 +49,7 @@ func tpch(t testing.TB, size int) *database {
 	return d
 }
 
-// Each query of TPC-H that can be divided has the same answer as whole. There are 20.
+// Each query of TPC-H that can be distributed has the same answer as whole. There are 20.
 func TestTPCH(t *testing.T) {
 	text, err := os.ReadFile("testdata/tpch.sql")
 	if err != nil {

@@ -34,12 +34,12 @@ type Engine struct {
 const (
 	eventsName = "chorus events"  // what the rows of the windows are called in SQL
 	mark       = "chorus_window"  // column with the number of a window, in the rows and in the answer
-	maxApart   = 64               // windows that one run of the engine answers, if each is asked by itself
+	maxApart   = 64               // most windows in one run of the engine, if each needs its own subquery
 	maxAnswer  = int64(256 << 20) // bytes of the answers for some windows
 )
 
-// Answer asks the query of each window. The rows of a window are JSON objects that begin with its window_start and
-// window_end. The Row of an event is Row.Cells, by the same columns.
+// Answer runs the query on each window. The result rows are JSON objects that begin with window_start and window_end. The Row of each event
+// must be a Row.Cells from the same columns.
 func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windows []window.Window) ([][][]byte, error) {
 	if q.use == nil {
 		studied := *q
@@ -80,7 +80,7 @@ func (q *Question) Answer(ctx context.Context, e Engine, columns *Columns, windo
 	}
 	a, err := sql.Ask(ctx, ask)
 	if cell := new(tabular.Error); errors.As(err, &cell) && cell.File == file {
-		// Nobody knows this file or its lines.
+		// The user never sees this file, so drop its name and line numbers.
 		return nil, withoutBadFlag(tabular.Error{Column: cell.Column, Problem: lineNumber.ReplaceAllString(cell.Problem, `"`), Fix: cell.Fix})
 	}
 	if err != nil {
@@ -141,7 +141,7 @@ func (q *Question) writeEvents(name string, columns *Columns, windows []window.W
 	return errors.Join(out.Flush(), f.Close())
 }
 
-// sql returns the query for some windows: each is asked by itself, and the answers come together.
+// sql returns the SQL text for some windows: one pass if possible, and else a union of one subquery for each.
 func (q *Question) sql(columns *Columns, windows []window.Window) string {
 	var list strings.Builder
 	for _, c := range columns.List {

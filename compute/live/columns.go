@@ -14,7 +14,7 @@ type Column struct {
 	// Kind is "number", "boolean", "date", "time", "instant" or "clock" if the column takes only such values. With any other kind
 	// it takes all values.
 	Kind string `json:"kind"`
-	// Digits before and behind the point that numbers without quotes have at most. Float means that some have an exponent.
+	// Whole and Scale are the most digits seen before and after the point, in unquoted numbers. Float means that some have an exponent.
 	Whole int  `json:"whole,omitempty"`
 	Scale int  `json:"scale,omitempty"`
 	Float bool `json:"float,omitempty"`
@@ -22,8 +22,8 @@ type Column struct {
 	Examples string `json:"examples,omitempty"`
 }
 
-// Columns are the columns that a query works with. They are part of what a stream saves. The first values of a column
-// decide its kind, and whatever fits once fits for ever: so whoever reads the events again comes to the same.
+// Columns is the inferred schema of a stream, and part of its saved state. The first values of a column decide its kind, and a value that fits
+// once always fits. So replaying the events gives the same result.
 type Columns struct {
 	Time string `json:"time"` // the column with the event's time
 	// Dates is "dmy" or "mdy" if the first events have shown in which order that column has the day and the month.
@@ -50,7 +50,7 @@ type Row struct {
 	Cells []byte
 }
 
-// Take reads an event. The error is a *Misfit if it cannot be used, and the columns are then as they were.
+// Take converts an event to a Row, and updates the schema. If the event cannot be used, the error is a *Misfit and the schema is unchanged.
 func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 	list, err := members(event)
 	if err != nil {
@@ -70,8 +70,8 @@ func (c *Columns) Take(q *Question, event []byte) (r Row, err error) {
 		return Row{Time: r.Time}, &Misfit{Problem: fmt.Sprintf(format, args...), Timed: true}
 	}
 	var changed []Column // copies, until all values have been seen
-	var places []int     // of them
-	added := 0           // of which so many are new
+	var places []int     // their indexes
+	added := 0           // how many of them are new
 	for _, m := range list {
 		if !q.Uses(m.name) || q.isNull(m.value) {
 			continue
@@ -159,8 +159,8 @@ func (q *Question) sample(events [][]byte) sample {
 	return s
 }
 
-// Learn returns the columns of a query after some events of its table. It finds the column that has the time, if that is not given: the only one
-// that is a time in all events. The columns in texts are text, whatever their values look like.
+// Learn infers the schema from the first events of a table. If timeColumn is "", it picks the only column that is a time in all events. The
+// columns in texts are text, whatever their values look like.
 func Learn(q *Question, events [][]byte, timeColumn string, texts []string) (c *Columns, err error) {
 	s := q.sample(events)
 	if timeColumn == "" {

@@ -1,4 +1,4 @@
-// Package live asks an SQL query of each window of a table that grows.
+// Package live runs an SQL query on each window of a table that grows.
 //
 // [Parse] reads a query such as
 //

@@ -34,8 +34,8 @@ func Failure(err error) *Error {
 // isError reports whether an error of the engine is of one of DuckDB's classes.
 func isError(e *sql.Error, class string) bool { return strings.HasPrefix(e.Text, class+" Error") }
 
-// Prove runs the query on sample events, so that what is wrong with it shows before it begins. The error is a *live.Error for what
-// the engine refuses. It wraps a *Misfit if only some values of the events are the cause, so that other windows may succeed.
+// Prove runs the query on sample events, so that its errors show before the stream starts. What the engine refuses is a *live.Error. That
+// wraps a *Misfit if only some values are the cause, so that other windows may succeed.
 func (q *Question) Prove(ctx context.Context, e Engine, columns *Columns, events [][]byte) error {
 	w := window.Window{Start: 0, End: q.Spec.Size.Microseconds()}
 	trial := Columns{Time: columns.Time, Dates: columns.Dates, List: slices.Clone(columns.List)}

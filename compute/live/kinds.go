@@ -57,7 +57,7 @@ func kindOf(t tabular.Type) string {
 	return kindText
 }
 
-// judge returns what package tabular makes of a column with these values. With aside, values that do not fit the others are left out.
+// judge returns the column that package tabular infers from these values. With aside, values that do not fit the others are ignored.
 func (q *Question) judge(name string, use tabular.Use, aside bool, values ...[]byte) tabular.Column {
 	o := tabular.Options{Dates: q.options.Dates, Decimal: q.options.Decimal, Use: func(string, int) tabular.Use { return use }}
 	if aside {
@@ -89,7 +89,7 @@ func refuses(c tabular.Column, u tabular.Use) bool {
 	return c.Doubt != nil || c.Unread != nil && byValue(u)
 }
 
-// learn returns a column by its first values. It takes only values of their kind if a single word among them would fail the query.
+// learn infers a column from its first values. The column accepts only values of their kind if a single word among them would fail the query.
 func (q *Question) learn(name string, values [][]byte) Column {
 	if q.types[strings.ToLower(name)] != "" {
 		return Column{Name: name, Kind: kindOpen}
@@ -184,9 +184,9 @@ func (q *Question) kindAlone(name string, value []byte) (kind string, sure bool)
 	return kindOf(c.Type), sure
 }
 
-// staysText reports whether a column is text in each window, also in one whose values look like numbers. A column that began as text stays
-// so where the query needs no value. Where it does, a few values prove too little: "n/a" may be the first of a column of amounts. So they
-// count only with proven, and once the column has all its examples.
+// staysText reports whether a column is text in every window, even one whose values look like numbers. A column that began as text stays text
+// if the query does not need its value. Otherwise a few values prove too little: "n/a" may be the first in a column of amounts. Then it is
+// text only if proven is set and the column has all its examples.
 func (q *Question) staysText(c Column, proven bool) bool {
 	if c.Kind != kindText {
 		return c.Kind == kindGivenText
@@ -210,7 +210,7 @@ var standIns = map[string]string{
 	kindBool: "true", kindInstant: `"2000-01-01T00:00:00Z"`, kindTime: `"2000-01-01 00:00:00"`, kindDate: `"2000-01-01"`, kindJSON: "{}",
 }
 
-// examples returns values that stand for those which the column has had. They are read with the events of each window, and are in none.
+// examples returns values that represent the column's past values. They take part in each window's type inference, but belong to no window.
 func (c Column) examples() (list [][]byte) {
 	for line := range strings.Lines(cmp.Or(c.Examples, standIns[c.Kind])) {
 		list = append(list, []byte(strings.TrimSuffix(line, "\n")))

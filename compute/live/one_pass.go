@@ -5,19 +5,18 @@ import (
 	"strings"
 )
 
-// Many windows are complete at once when a stream reads what came while nobody ran it. Asking each by itself repeats the query
-// in SQL, and costs the engine some milliseconds for each. Most queries group the rows by their window anyway. Then one pass
-// over the rows of all windows gives the same, and only the number of the window has to be selected too.
+// A stream that catches up on a backlog completes many windows at once. A subquery for each costs the engine a few milliseconds. Most queries
+// group by the window anyway. One pass over all windows then gives the same rows, if it also selects the window's number.
 
-// apartWords are words of queries that are asked of each window by itself: with them an answer may depend on other rows than those of its group,
-// or rows may come without any event.
+// apartWords are the keywords that rule out one pass. With them a result row may depend on rows outside its group, or appear without any
+// event.
 var apartWords = []string{
 	"limit", "offset", "fetch", "over", "qualify", "union", "intersect", "except", "with", "sample", "tablesample", "rollup", "cube", "grouping", "sets",
 	"pivot", "unpivot", "lateral", "right", "full", "semi", "anti", "asof", "positional", "natural", "values",
 }
 
-// findTogether notes where the number of the window can be selected too, if the query allows to ask several windows in one pass. What is not known to allow it costs
-// time, and never truth.
+// findTogether sets q.place if the query can run on several windows in one pass. It is conservative: a missed query costs time, but never
+// changes a result.
 func (q *Question) findTogether(list []token, r *references) {
 	selects, froms, depth, from, group := 0, 0, 0, -1, -1
 	for i, t := range list {

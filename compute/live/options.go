@@ -45,7 +45,7 @@ func (q *Question) Configure(zone string, o tabular.Options) (err error) {
 	return nil
 }
 
-// Study asks the engine how the query uses its columns, which has a say in their types. It is called before the query gets events.
+// Study asks the engine how the query uses its columns, which affects their types. Call it before the query gets events.
 func (q *Question) Study(ctx context.Context, e Engine) (err error) {
 	q.use, err = q.usesOf(ctx, e, eventsName)
 	return err

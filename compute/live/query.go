@@ -9,16 +9,16 @@ import (
 	"github.com/chorus-net/chorus/compute/window"
 )
 
-// Question is a query that each window of a table answers.
+// Question is a parsed query over the windows of a table.
 type Question struct {
-	Table string      // that it follows
+	Table string      // the table of events that it reads
 	Files []string    // names in single quotes that stand for tables, each once
 	Spec  window.Spec // Delay is for the caller to set
 
-	before, after string // of the place where the rows of a window get the table's name
+	before, after string // the query's text around the definition of that table
 	all           bool   // it may work with any column
-	place         int    // of `from`, if several windows can be asked in one pass; else 0
-	onePass       string // what follows the rows then
+	place         int    // offset of `from`, if several windows can run in one pass; else 0
+	onePass       string // replaces after in one pass
 	names         map[string]bool
 	tokens        []token
 

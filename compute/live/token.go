@@ -24,8 +24,8 @@ type token struct {
 // is reports whether the token is this keyword or sign.
 func (t token) is(s string) bool { return (t.kind == word || t.kind == sign) && t.text == s }
 
-// tokens cuts a query. What is damaged, such as a quote that does not end, becomes one token up to the end: the engine says
-// what is wrong with it.
+// tokens splits a query into tokens. Malformed input, such as an unterminated quote, becomes one token up to the end. The engine reports it
+// later.
 func tokens(sql string) (list []token) {
 	for at := 0; at < len(sql); {
 		c := sql[at]

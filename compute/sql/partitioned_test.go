@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// When the rows of one part of a divided table change, peers are asked for that part alone.
+// When the rows of one partition of a table change, peers are asked for that partition alone.
 func TestKnownCopartitioned(t *testing.T) {
 	t.Parallel()
 	known, asked := make(memory), 0

@@ -15,7 +15,7 @@ import (
 
 // The engine takes the columns of a table from its first file, and rounds the values of other files to these types. So it never gets files
 // that differ in a column that the query uses: such a file is replaced by a copy that has the columns of the table. That also holds for
-// each task of a divided query, whichever files it gets.
+// each task of a distributed query, whichever files it gets.
 
 // parquetTable has the columns of the Parquet files of a table.
 type parquetTable struct {

@@ -15,11 +15,11 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// Divided is a Parquet file whose rows are divided into parts by the values of a column. Each part has row groups of its own, one after the
-// other. Programs that do not know of parts read the file like any other.
+// Divided is a Parquet file that is partitioned by a column. Each partition has its own consecutive row groups. Other programs read it like
+// any Parquet file.
 type Divided struct {
 	Column string
-	Groups []int // how many row groups each part has
+	Groups []int // row groups of each partition
 	Size   int64 // of the file, in bytes
 
 	path    string
@@ -27,18 +27,18 @@ type Divided struct {
 	meta    *format.FileMetaData
 }
 
-// divisionKey names what the description of a file says about its parts: a division in JSON.
+// divisionKey is the key of the file's metadata that holds a division, as JSON.
 const divisionKey = "chorus.division"
 
 type division struct {
 	Format int    `json:"format"` // 1
 	Column string `json:"column"`
 	Groups []int  `json:"groups"`
-	// Seal is that of the row groups. A program that writes the rows in another order may copy all else of the description.
+	// Seal detects a rewritten file: a program that reorders the rows may copy the rest of the metadata.
 	Seal string `json:"seal"`
 }
 
-// seal returns a text that follows from where the row groups of a file lie.
+// seal returns a fingerprint of the layout of a file's row groups.
 func seal(m *format.FileMetaData) string {
 	h := sha256.New()
 	for i := range m.RowGroups {
@@ -52,8 +52,8 @@ func seal(m *format.FileMetaData) string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// WriteDivided writes the rows of Parquet files to one that is divided into parts by a column. files has those of each part. All of them
-// have the same columns, and there has to be one at least.
+// WriteDivided merges Parquet files into one that is partitioned by a column. files has those of each partition. There must be at least one
+// file, and all must have the same schema.
 func WriteDivided(path, column string, files [][]string) error {
 	out, err := os.Create(path)
 	if err != nil {
@@ -130,7 +130,7 @@ func copyGroups(out io.Writer, end int64, name string, from, to *format.FileMeta
 	return end, nil
 }
 
-// OpenDivided returns how a Parquet file is divided, or nil if it is not.
+// OpenDivided returns how a Parquet file is partitioned, or nil if it is not.
 func OpenDivided(path string) *Divided {
 	m, info, err := describe(path)
 	if err != nil {
@@ -157,8 +157,8 @@ func OpenDivided(path string) *Divided {
 	return nil
 }
 
-// Cut returns the rows of each part as Parquet files, of which there is one at least. n is the number of parts, or one by which that can be
-// divided. A part then has those of all parts whose number modulo n is its own.
+// Cut returns the rows of each partition as one or more Parquet files. n is the number of partitions, or a divisor of it. Result i then has
+// all partitions whose number modulo n is i.
 func (d *Divided) Cut(n int) (_ [][]*io.SectionReader, err error) {
 	defer damaged(d.path, &err)
 	if n < 1 || len(d.Groups)%n != 0 {
@@ -194,7 +194,7 @@ func (d *Divided) Cut(n int) (_ [][]*io.SectionReader, err error) {
 	return all, nil
 }
 
-// Common returns the largest number of parts that all of some files can be cut into: see Cut. It is 0 without files.
+// Common returns the largest number of partitions that all files can be cut into: see Cut. It is 0 without files.
 func Common(files ...*Divided) (n int) {
 	for _, f := range files {
 		a, b := cmp.Or(n, len(f.Groups)), len(f.Groups)

@@ -11,7 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 )
 
-// A divided file has the rows of its parts one after the other. It can be cut into these, and into fewer.
+// A partitioned file has the rows of its partitions one after the other. It can be cut into these, and into fewer.
 func TestDivided(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()

@@ -12,15 +12,15 @@
 //
 // # When a window is complete
 //
-// The mark is the time up to which windows are complete. It only rises, by two rules:
+// The watermark is the time up to which windows are complete. It only rises, by two rules:
 //
-//   - If the events reach the end of the table as it was at some time T, the mark is T less the allowed delay. Whatever
-//     is appended later than that and belongs before the mark had its delay. So a quiet table closes its windows.
-//   - Unless [Stream.Whole] is set, the mark also follows the times of the events, less the delay, while there is more to read. What
+//   - If the events reach the end of the table as it was at some time T, the watermark is T less the allowed delay. Whatever
+//     is appended later than that and belongs before the watermark had its delay. So a quiet table closes its windows.
+//   - Unless [Stream.Whole] is set, the watermark also follows the times of the events, less the delay, while there is more to read. What
 //     counts is the median of the last 63, and not the greatest: as long as fewer than half of them are wrong, they close
 //     nothing early. This rule needs a backlog that is in the order of its times.
 //
-// Neither rule lets the mark come nearer to the clock than the delay.
+// Neither rule lets the watermark come nearer to the clock than the delay.
 //
 // # A backlog in any order
 //

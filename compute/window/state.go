@@ -7,17 +7,18 @@ import (
 	"slices"
 )
 
-// NoMark is State.Mark before the first window can be complete.
+// NoMark is the watermark before the first window can be complete.
 const NoMark = math.MinInt64
 
 // State is what a stream has to keep to go on elsewhere. The zero value has read nothing.
 type State struct {
 	Next int64 `json:"next"` // position of the next event
 	From int64 `json:"from"` // position of the first event that an open window may need
-	// Begun is set once there is a mark. Windows that end at Mark or before are complete. It is in microseconds since 1970.
+	// Begun is set once there is a watermark. Mark is the watermark, in microseconds since 1970: windows that end at or before it are
+	// complete.
 	Begun bool  `json:"begun,omitempty"`
 	Mark  int64 `json:"mark,omitempty"`
-	// Want is where the mark would be if steps returned any number of windows.
+	// Want is what the watermark would be if a step could return any number of windows.
 	Want int64 `json:"want,omitempty"`
 	// Times are those of the last events, the oldest first.
 	Times []int64 `json:"times,omitempty"`
@@ -25,8 +26,8 @@ type State struct {
 	Limits []Limit `json:"limits,omitempty"`
 	// Horizon is the time from which on rows were left out for lack of room. It is nil if none were.
 	Horizon *int64 `json:"horizon,omitempty"`
-	// Given is set in a stream that continues an earlier one. Windows that end at this time or before are not given, except for those
-	// that start at a time in Again.
+	// Given is set in a stream that continues an earlier one. Windows that end at or before this time are not emitted, unless their start is
+	// in Again.
 	Given *int64  `json:"given,omitempty"`
 	Again []int64 `json:"again,omitempty"`
 }
@@ -89,7 +90,7 @@ func Resume(spec Spec, st State) (*Stream, error) {
 	return s, nil
 }
 
-// Refill sorts in events that were read before the state was saved. They come in order, from State.From up to State.Next.
+// Refill replays the events that were read before the state was saved. They must come in order, from State.From up to State.Next.
 func (s *Stream) Refill(events []Event) error {
 	for _, e := range events {
 		if e.Position < s.refill || e.Position >= s.next {
@@ -103,7 +104,7 @@ func (s *Stream) Refill(events []Event) error {
 	return nil
 }
 
-// insertAgain sorts in an event as it was when it was read first. The mark only rises, so a window that is open now was open then.
+// insertAgain replays an event. The watermark only rises, so a window that is open now was open when the event was first read.
 func (s *Stream) insertAgain(e Event) (err error) {
 	if e.Time <= s.limitAt(e.Position) {
 		_, _, err = s.insert(e)

@@ -51,7 +51,7 @@ var ErrFull = errors.New("the open windows have too many rows")
 const (
 	recent = 63               // events whose median time counts
 	ahead  = int64(60e6)      // microseconds: clocks of senders may be wrong by that much beside the delay
-	steps  = 64               // how many limits there are in the life of a window
+	steps  = 64               // how often the limit rises during the life of a window
 	cost   = int64(64)        // bytes that an event takes beside its row
 	never  = math.MaxInt64    // end of the next window, if there is none
 	room   = int64(256 << 20) // default of Stream.Room
@@ -66,15 +66,15 @@ type Stream struct {
 	Room int64
 	// Most is how many windows a step returns at most. The others are returned by the next steps. The default is 256.
 	Most int
-	// Whole makes a backlog count whole, in whatever order it is: windows are complete only after a step that reaches the end of the
-	// table. Rows for which there is no room are then left out instead of being an error, and [Stream.Reload] reads them again.
+	// Whole makes all of a backlog count, in any order: windows are complete only after a step that reaches the end of the table. Rows that
+	// exceed Room are then evicted instead of causing an error, and [Stream.Reload] reads them again.
 	Whole bool
 
 	grid   grid
 	next   int64 // position of the next event
 	refill int64 // position from which Refill goes on
 	mark   int64
-	want   int64   // where the mark would be if outputs had no bound
+	want   int64   // what the watermark would be if outputs had no bound
 	times  []int64 // of the last events, the oldest first
 	sorted []int64 // the same by size
 	limits []Limit
@@ -144,7 +144,7 @@ func (s *Stream) Step(now time.Time, events []Event, end bool) (Output, error) {
 	return out, nil
 }
 
-// Pass takes in that the events before a position have been read, and that those which Step did not get are in no window.
+// Pass records that all events before a position were read. Those that Step did not get belong to no window.
 func (s *Stream) Pass(position int64) { s.next = max(s.next, position) }
 
 // More reports whether windows are complete that the last step had no room for. Another step returns them, also without events.
@@ -166,8 +166,7 @@ func (s *Stream) Due() time.Time {
 	return time.UnixMicro(s.due + s.grid.delay)
 }
 
-// limit returns the greatest time that events can have which are read now. It rises in steps, of which the state keeps those that
-// open windows need.
+// limit returns the latest event time that is accepted now. It rises in steps, and the state keeps the steps that open windows need.
 func (s *Stream) limit(clock int64) int64 {
 	step := (s.grid.length() + s.grid.delay + ahead) / steps
 	limit := floorDiv(clock+s.grid.delay+ahead, step)*step + step
@@ -255,7 +254,7 @@ func (s *Stream) drop(pane int64) {
 	delete(s.panes, pane)
 }
 
-// advance moves the mark, and returns the windows that are complete with that. Once the output has enough, the mark stays behind.
+// advance raises the watermark, and adds the completed windows to out. Once out is full, the watermark lags behind.
 func (s *Stream) advance(mark int64, out *Output) {
 	s.want = max(s.want, mark)
 	mark = s.want

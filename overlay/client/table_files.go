@@ -63,7 +63,7 @@ func SaveTable(ctx context.Context, from TableSource, name, folder string) ([]st
 	return []string{file}, nil
 }
 
-// saveMade writes the rows of a made table to a file.
+// saveMade writes the rows of a materialised table to a file.
 func saveMade(ctx context.Context, from TableSource, t MadeTable, folder string) ([]string, error) {
 	file := filepath.Join(folder, t.Name+".parquet")
 	for {
@@ -125,7 +125,7 @@ func saveValues(ctx context.Context, from TableSource, prefix, folder string) (f
 	}
 }
 
-// saveRows writes the rows of a made table, or the answer of a part, to a file. The error is [ErrDamaged] if the key has another value
+// saveRows writes the rows of a materialised table, or the answer of a part, to a file. The error is [ErrDamaged] if the key has another value
 // than the one that was stored.
 func saveRows(ctx context.Context, from TableSource, key, file string) error {
 	var sum tablefmt.RowsSum

@@ -19,12 +19,12 @@ const (
 	clockSoon  = 10 * time.Second // the same after one that too few have answered
 )
 
-// clock is this machine's clock, set right by those of other peers. A clock that is ahead would close windows early.
+// clock is this machine's clock, corrected by those of other peers. A clock that is ahead would close windows early.
 type clock struct {
 	mesh *mesh.Peer
 
 	mu    sync.Mutex
-	asked time.Time     // when the clocks were compared last, and
+	asked time.Time     // when the clocks were last compared
 	wall  time.Time     // what this clock said then
 	sure  bool          // enough others have answered
 	ahead time.Duration // of this clock

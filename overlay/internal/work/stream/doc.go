@@ -1,4 +1,4 @@
-// Package stream runs the streams of a ring: queries that are asked of each window of a table that grows, for ever.
+// Package stream runs the streams of a ring: continuous queries over the windows of a table that grows.
 //
 //	catalog.go  the list of streams: starting and listing
 //	stop.go     stopping, and what remains for a stream that continues

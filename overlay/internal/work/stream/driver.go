@@ -18,13 +18,13 @@ import (
 const (
 	// existEvery is how often a peer looks into its own fences whether the ring has streams.
 	existEvery = time.Second
-	// lockTime is the time to live of a stream's lock: so long after its peer died another one goes on.
+	// lockTime is the time to live of a stream's lock. Another peer takes over this long after its holder died.
 	lockTime = 3 * time.Second
 	// tryEvery is how often a peer looks whether a lock is free although nothing says so.
 	tryEvery = 30 * time.Second
-	// stopTime is how long a peer that stops waits for that.
+	// stopTime is how long a stopping peer waits for its streams to end.
 	stopTime = 1500 * time.Millisecond
-	// A peer lets others go first by yieldTime for each stream that it runs, and by maxYield at most.
+	// Before it tries a lock, a peer waits yieldTime for each stream that it runs, and at most maxYield.
 	yieldTime = 50 * time.Millisecond
 	maxYield  = 500 * time.Millisecond
 	// maxPause bounds the pause after a failure. It begins with a second.
@@ -280,8 +280,8 @@ func (d *Driver) keep(ctx context.Context, name string, c *candidate) {
 	}
 }
 
-// hold runs a stream while this peer has its lock. What is wrong is noted for those who list the streams. If it would go wrong at
-// any peer, this one keeps the lock for a while, so that they do not try one after the other.
+// hold runs a stream while this peer has its lock, and records any error in the stream's note. If any peer would hit the same error, it keeps
+// the lock for a pause, so that they do not all try in turn.
 func (d *Driver) hold(ctx context.Context, name string, c *candidate, l *client.Lock, pause time.Duration) error {
 	ctx = l.Context(ctx)
 	spec, version, err := d.catalog.spec(ctx, name)

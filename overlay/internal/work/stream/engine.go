@@ -163,7 +163,7 @@ func (d *DuckDB) Forget(s client.StreamSpec) {
 	}
 }
 
-// lasting reports whether an error is that of the query or its events, so that any other peer would meet it too.
+// lasting reports whether an error comes from the query or its events, so that any other peer would hit it too.
 func lasting(err error) bool {
 	var of *live.Error
 	var engine *sql.Error

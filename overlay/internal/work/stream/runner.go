@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// lookEvery is how often a runner looks at the end of its table at least, and so how far behind the clock the mark may be.
+	// lookEvery is the longest time between two polls of the table's end. It bounds how far the watermark lags.
 	lookEvery = time.Second
 	// lookPause is the shortest time between two looks.
 	lookPause = 10 * time.Millisecond
 	// saveEvery is how often a runner saves its state although it has nothing to append, so that a successor has less to read again.
 	saveEvery = 5 * time.Second
-	// saveIdleEvery is how often it saves a state in which only the mark has moved, so that an idle stream does not look stuck.
+	// saveIdleEvery is how often it saves a state in which only the watermark has moved, so that an idle stream does not look stuck.
 	saveIdleEvery = 30 * time.Second
 	// maxStep bounds the events of a step.
 	maxStep = 16384
@@ -166,7 +166,7 @@ func (r *runner) repeat(ctx context.Context, s step) error {
 func (r *runner) follow(ctx context.Context) error {
 	r.dirty = true // the note may tell of a problem that is over, and the first save replaces it
 	for {
-		// Whatever is appended later than this is not in the table yet, or is below the end that the table has next.
+		// Read the clock first: all events appended before now are below the end that Info returns.
 		now := r.clock()
 		var info client.TableInfo
 		err := r.patiently(ctx, func(ctx context.Context) (err error) {
@@ -237,7 +237,7 @@ func (r *runner) drain(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// step takes in events, and appends what they give. again says that the state before it is saved.
+// step processes events, and appends the results. again means that the step is a replay, whose state is already saved.
 func (r *runner) step(ctx context.Context, list []client.TableEvent, s step, again bool) (err error) {
 	before := r.snapshot()
 	before.Step = &s

@@ -19,7 +19,7 @@ const (
 	stateFormat = 2
 )
 
-// state is where a stream is. It is the value of the key "streams/NAME/state", in JSON.
+// state is the checkpoint of a stream. It is the value of the key "streams/NAME/state", in JSON.
 type state struct {
 	Format  int          `json:"format"`
 	Batch   uint64       `json:"batch"` // number of the step that comes next, counted from 1 over those that gave something; 0: not begun
@@ -135,7 +135,7 @@ func (r *runner) put(ctx context.Context, note client.StreamNote, changes ...cli
 	})
 }
 
-// patiently makes a call again while the ring does not answer. The call must do no harm when it is made twice.
+// patiently retries a call with backoff while the ring does not answer. The call must be idempotent.
 func (r *runner) patiently(ctx context.Context, call func(context.Context) error) error {
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		bounded, cancel := context.WithTimeout(ctx, callTimeout)
@@ -155,7 +155,7 @@ func (r *runner) patiently(ctx context.Context, call func(context.Context) error
 // callTimeout bounds one attempt.
 const callTimeout = 10 * time.Second
 
-// passes reports whether a call may succeed later that failed with err.
+// passes reports whether an error is transient.
 func passes(err error) bool {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return true
