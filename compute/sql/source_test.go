@@ -71,7 +71,7 @@ func taskEach(engine string) func(context.Context, Parts) ([]string, error) {
 	}
 }
 
-// wantRows checks the rows of a query, with blanks for line ends, or a part of its error. If divided is set, tasks must have the same rows.
+// wantRows checks the rows of a query, with blanks for line ends, or a part of its error. If partitioned is set, tasks must have the same rows.
 func wantRows(t *testing.T, q Question, text, want string, partitioned bool) {
 	t.Helper()
 	q.SQL = text
