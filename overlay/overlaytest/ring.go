@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -15,7 +16,7 @@ import (
 // Ring is a ring of nodes within a test.
 type Ring struct {
 	t         testing.TB
-	network   *network
+	network   *memnet.Network
 	configure []func(i int, c *overlay.Config)
 	cuts      int
 	members   []*member
@@ -23,7 +24,7 @@ type Ring struct {
 
 // member is a peer of the ring, over all its starts.
 type member struct {
-	host   *host
+	host   *memnet.Host
 	config overlay.Config
 	node   *overlay.Node // the last one; nil if the test's program starts it
 }
@@ -43,7 +44,7 @@ func Start(t testing.TB, n int, configure ...func(i int, c *overlay.Config)) *Ri
 	if n < 1 {
 		t.Fatalf("overlaytest: a ring of %d nodes", n)
 	}
-	r := &Ring{t: t, network: newNetwork(), configure: configure}
+	r := &Ring{t: t, network: memnet.New(), configure: configure}
 	t.Cleanup(r.close)
 	r.join(r.add())
 	newcomers := make([]*member, n-1)
@@ -59,12 +60,12 @@ func Start(t testing.TB, n int, configure ...func(i int, c *overlay.Config)) *Ri
 func (r *Ring) add() *member {
 	r.t.Helper()
 	i := len(r.members)
-	m := &member{host: r.network.host(i)}
+	m := &member{host: r.network.Host(i)}
 	m.config = overlay.Config{
 		Name:         fmt.Sprint("node", i),
 		Memory:       overlay.NewMemory(),
 		Network:      m.host,
-		Listen:       []string{"/ip4/" + m.host.ip.String() + "/tcp/4747"},
+		Listen:       []string{"/ip4/" + m.host.IP().String() + "/tcp/4747"},
 		Create:       i == 0,
 		Open:         true,
 		Shards:       16,
@@ -171,7 +172,7 @@ func (r *Ring) Restart(n *overlay.Node) *overlay.Node {
 func (r *Ring) Cut(nodes ...*overlay.Node) {
 	r.t.Helper()
 	r.cuts++
-	var hosts []*host
+	var hosts []*memnet.Host
 	for _, n := range nodes {
 		i := slices.IndexFunc(r.members, func(m *member) bool { return m.node == n })
 		if n == nil || i < 0 {
@@ -179,16 +180,16 @@ func (r *Ring) Cut(nodes ...*overlay.Node) {
 		}
 		hosts = append(hosts, r.members[i].host)
 	}
-	r.network.cut(r.cuts, hosts...)
+	r.network.Cut(r.cuts, hosts...)
 }
 
 // Heal ends all cuts. What was sent meanwhile arrives, where the connection lasts.
-func (r *Ring) Heal() { r.network.heal() }
+func (r *Ring) Heal() { r.network.Heal() }
 
 // close stops all nodes. The context of the test has ended.
 func (r *Ring) close() {
 	r.t.Helper()
-	r.network.heal()
+	r.network.Heal()
 	errs := make([]error, len(r.members))
 	var wg sync.WaitGroup
 	for i, m := range r.members {

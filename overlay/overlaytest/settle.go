@@ -38,7 +38,7 @@ func (r *Ring) unsettled(ctx context.Context) string {
 	parts := make(map[int][]*overlay.Node)
 	for _, m := range r.members {
 		if m.node != nil && m.node.Alive() {
-			group := r.network.group(m.host)
+			group := r.network.Group(m.host)
 			parts[group] = append(parts[group], m.node)
 		}
 	}

@@ -1,4 +1,4 @@
-package overlaytest
+package memnet
 
 import (
 	"net"
@@ -10,8 +10,8 @@ import (
 // Connections within the process behave as those of package net do.
 func TestConn(t *testing.T) {
 	nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {
-		n := newNetwork()
-		a, b := n.host(0), n.host(1)
+		n := New()
+		a, b := n.Host(0), n.Host(1)
 		l, err := a.Listen("tcp", a.ip.String()+":4747")
 		if err != nil {
 			return nil, nil, nil, err

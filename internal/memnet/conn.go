@@ -1,4 +1,4 @@
-package overlaytest
+package memnet
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ const window = 1 << 20
 
 // conn is one end of a connection between two hosts.
 type conn struct {
-	network  *network
+	network  *Network
 	from, to netip.AddrPort
 	in, out  *pipe
 }

@@ -1,4 +1,4 @@
-package overlaytest
+package memnet
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// network connects hosts within the process. Each has an address of its own.
-type network struct {
+// Network connects hosts within the process. Each has an address of its own.
+type Network struct {
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*listener
 	conns     map[*conn]struct{} // both ends of each
@@ -20,29 +20,33 @@ type network struct {
 	rewired   chan struct{}      // closed and replaced when groups change
 }
 
-func newNetwork() *network {
-	return &network{listeners: make(map[netip.AddrPort]*listener), conns: make(map[*conn]struct{}), groups: make(map[netip.Addr]int), rewired: make(chan struct{})}
+// New returns a network without hosts.
+func New() *Network {
+	return &Network{listeners: make(map[netip.AddrPort]*listener), conns: make(map[*conn]struct{}), groups: make(map[netip.Addr]int), rewired: make(chan struct{})}
 }
 
 // backlog is how many connections wait to be accepted.
 const backlog = 128
 
-// host is the network as one host has it.
-type host struct {
-	network *network
+// Host is the network as one host has it.
+type Host struct {
+	network *Network
 	ip      netip.Addr
 
 	mu   sync.Mutex
 	port uint16 // of the last connection that went out
 }
 
-// host returns that of number i, from 0.
-func (n *network) host(i int) *host {
-	return &host{network: n, ip: netip.AddrFrom4([4]byte{10, byte(i >> 14), byte(i >> 7 & 127), byte(i&127 + 1)}), port: 1 << 15}
+// Host returns the host of number i, from 0. Call it once for each number.
+func (n *Network) Host(i int) *Host {
+	return &Host{network: n, ip: netip.AddrFrom4([4]byte{10, byte(i >> 14), byte(i >> 7 & 127), byte(i&127 + 1)}), port: 1 << 15}
 }
 
+// IP returns the address of the host.
+func (h *Host) IP() netip.Addr { return h.ip }
+
 // Listen implements overlay.Network.
-func (h *host) Listen(_, address string) (net.Listener, error) {
+func (h *Host) Listen(_, address string) (net.Listener, error) {
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -67,7 +71,7 @@ func (h *host) Listen(_, address string) (net.Listener, error) {
 }
 
 // nextPort returns one that nobody was given for long.
-func (h *host) nextPort() uint16 {
+func (h *Host) nextPort() uint16 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.port = max(h.port+1, 1<<15)
@@ -75,7 +79,7 @@ func (h *host) nextPort() uint16 {
 }
 
 // Dial implements overlay.Network. Beyond a cut it waits, as for a host that does not answer.
-func (h *host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
@@ -95,7 +99,7 @@ func (h *host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 }
 
 // connect connects two hosts, or returns what is closed when the cut between them may have ended.
-func (n *network) connect(from, to netip.AddrPort) (net.Conn, <-chan struct{}, error) {
+func (n *Network) connect(from, to netip.AddrPort) (net.Conn, <-chan struct{}, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.groups[from.Addr()] != n.groups[to.Addr()] {
@@ -118,14 +122,14 @@ func (n *network) connect(from, to netip.AddrPort) (net.Conn, <-chan struct{}, e
 	return near, nil, nil
 }
 
-func (n *network) forget(c *conn) {
+func (n *Network) forget(c *conn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.conns, c)
 }
 
-// cut puts hosts into a group of their own.
-func (n *network) cut(group int, hosts ...*host) {
+// Cut puts hosts into a group, whose members reach only each other. All hosts begin in group 0.
+func (n *Network) Cut(group int, hosts ...*Host) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, h := range hosts {
@@ -134,8 +138,8 @@ func (n *network) cut(group int, hosts ...*host) {
 	n.rewire()
 }
 
-// heal ends all cuts.
-func (n *network) heal() {
+// Heal ends all cuts.
+func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.groups)
@@ -143,7 +147,7 @@ func (n *network) heal() {
 }
 
 // rewire has connections and dials follow the groups, under the lock.
-func (n *network) rewire() {
+func (n *Network) rewire() {
 	for c := range n.conns {
 		apart := n.groups[c.from.Addr()] != n.groups[c.to.Addr()]
 		c.in.setCut(apart)
@@ -153,7 +157,8 @@ func (n *network) rewire() {
 	n.rewired = make(chan struct{})
 }
 
-func (n *network) group(h *host) int {
+// Group returns the group that a host is in.
+func (n *Network) Group(h *Host) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.groups[h.ip]
@@ -161,7 +166,7 @@ func (n *network) group(h *host) int {
 
 // listener is where a host is reached.
 type listener struct {
-	network *network
+	network *Network
 	at      netip.AddrPort
 	arrived chan *conn
 	closed  chan struct{}
