@@ -23,11 +23,12 @@ const (
 type clock struct {
 	mesh *mesh.Peer
 
-	mu    sync.Mutex
-	asked time.Time     // when the clocks were last compared
-	wall  time.Time     // what this clock said then
-	sure  bool          // enough others have answered
-	ahead time.Duration // of this clock
+	mu        sync.Mutex
+	comparing chan struct{} // closed when the comparison that is under way ends; nil if there is none
+	asked     time.Time     // when the clocks were last compared
+	wall      time.Time     // what this clock said then
+	sure      bool          // enough others have answered
+	ahead     time.Duration // of this clock
 }
 
 // now returns the time. From time to time it compares the clocks first, and at once if this clock was set meanwhile.
@@ -38,18 +39,36 @@ func (c *clock) at(clock func() time.Time, compare func() (ahead time.Duration, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
+		if done := c.comparing; done != nil {
+			c.mu.Unlock()
+			<-done
+			c.mu.Lock()
+			continue
+		}
 		first, since := c.asked.IsZero(), time.Since(c.asked)
 		wasSet := !first && (clock().Round(0).Sub(c.wall)-since).Abs() >= clockOff
 		if !first && !wasSet && since <= clockEvery && (c.sure || since <= clockSoon) {
 			return clock().Add(-c.ahead)
 		}
 		c.asked, c.wall = time.Now(), clock().Round(0) // so that the next round sees if the clock is set meanwhile
-		ahead, sure := compare()
+		ahead, sure := c.unlocked(compare)
 		if first || wasSet || sure {
 			c.ahead = ahead
 		}
 		c.sure = sure
 	}
+}
+
+// unlocked calls compare without the lock, which the caller holds. Other callers of at wait for the result meanwhile.
+func (c *clock) unlocked(compare func() (time.Duration, bool)) (ahead time.Duration, sure bool) {
+	c.comparing = make(chan struct{})
+	c.mu.Unlock()
+	defer func() {
+		c.mu.Lock()
+		close(c.comparing)
+		c.comparing = nil
+	}()
+	return compare()
 }
 
 // compare returns how far this clock is ahead of most others, and whether enough have answered to tell. This one counts as well.

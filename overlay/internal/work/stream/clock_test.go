@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,5 +42,30 @@ func TestClockIsSet(t *testing.T) {
 		peers = 5
 		time.Sleep(clockSoon + time.Second)
 		want("others are back", 0, 6)
+	})
+}
+
+// Callers share one comparison. It holds no lock while it waits for other peers: that would stop the virtual clock here.
+func TestClockIsComparedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c clock
+		var callers sync.WaitGroup
+		asked := 0
+		for range 3 {
+			callers.Go(func() {
+				got := c.at(time.Now, func() (time.Duration, bool) {
+					asked++
+					time.Sleep(clockTime)
+					return time.Hour, true
+				})
+				if behind := time.Since(got); behind != time.Hour {
+					t.Errorf("the clock was corrected by %v, want an hour", behind)
+				}
+			})
+		}
+		callers.Wait()
+		if asked != 1 {
+			t.Errorf("%d comparisons", asked)
+		}
 	})
 }
