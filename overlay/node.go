@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,7 +68,7 @@ type Node struct {
 	stream    *stream.Driver
 
 	cfg    Config
-	end    sync.Once
+	end    once
 	endErr error
 	stuck  atomic.Bool // the peer has stopped since a panic left a lock held
 }
