@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
@@ -33,7 +32,7 @@ func TestBackupsUnderLoad(t *testing.T) {
 		seed := seeded.First(1) + uint64(i/backupsPerRing)
 		t.Run(fmt.Sprint("CHORUS_SEED=", seed), func(t *testing.T) {
 			var made []madeBackup
-			synctest.Test(t, func(t *testing.T) {
+			overlay.Bubble(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))
 				l := startLoad(t, overlaytest.Start(t, 3, overlay.CountPages, noWorkers).Nodes())
 				time.Sleep(logsAge + upTo(rng, 10*time.Second))
@@ -47,7 +46,7 @@ func TestBackupsUnderLoad(t *testing.T) {
 				}
 			})
 			for j, b := range made {
-				synctest.Test(t, func(t *testing.T) {
+				overlay.Bubble(t, func(t *testing.T) {
 					time.Sleep(time.Until(b.sum.Time)) // each bubble begins at the same time
 					restore := []func(*testing.T, []byte, string) *overlay.Node{intoRing, intoHome}[(j+int(seed))%2]
 					b.check(t, restore(t, b.file, ""))

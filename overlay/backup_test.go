@@ -61,7 +61,9 @@ func wantValues(t *testing.T, n *Node, want map[string]string) {
 }
 
 // TestExportAndGather has both ways of reading a shard yield the same, also where a replica lacks records.
-func TestExportAndGather(t *testing.T) {
+func TestExportAndGather(t *testing.T) { virtual(t, testExportAndGather) }
+
+func testExportAndGather(t *testing.T) {
 	first := joinTest(t, nil, Config{Shards: 4})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
 	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
@@ -127,8 +129,9 @@ func TestExportAndGather(t *testing.T) {
 }
 
 // TestRestoreMerge brings a backup back into the ring that it is from, which has gone on.
-func TestRestoreMerge(t *testing.T) {
-	t.Parallel()
+func TestRestoreMerge(t *testing.T) { virtual(t, testRestoreMerge) }
+
+func testRestoreMerge(t *testing.T) {
 	n := joinTest(t, nil, Config{ReclaimAfter: 300 * time.Millisecond})
 	ctx := t.Context()
 	own := "@" + n.ID() + "/mine"
@@ -180,7 +183,9 @@ func TestRestoreMerge(t *testing.T) {
 }
 
 // TestRestoreHalfWritten has one replica hold a record already, as after a call that broke off: a quorum gets it.
-func TestRestoreHalfWritten(t *testing.T) {
+func TestRestoreHalfWritten(t *testing.T) { virtual(t, testRestoreHalfWritten) }
+
+func testRestoreHalfWritten(t *testing.T) {
 	first := joinTest(t, nil, Config{Shards: 4})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
 	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
@@ -208,7 +213,9 @@ func TestRestoreHalfWritten(t *testing.T) {
 }
 
 // TestRestoreExpired hands in a record that has expired since it was copied.
-func TestRestoreExpired(t *testing.T) {
+func TestRestoreExpired(t *testing.T) { virtual(t, testRestoreExpired) }
+
+func testRestoreExpired(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	rec := store.Record{
 		Key: "k", Position: store.Route("", "k"), Expires: time.Now().Add(-time.Second).UnixMilli(),
@@ -222,7 +229,9 @@ func TestRestoreExpired(t *testing.T) {
 }
 
 // TestBackupTakesAMember has a guest try.
-func TestBackupTakesAMember(t *testing.T) {
+func TestBackupTakesAMember(t *testing.T) { virtual(t, testBackupTakesAMember) }
+
+func testBackupTakesAMember(t *testing.T) {
 	g := asGuest(t, closedRing(t, 1, nil)[0], "read", nil)
 	_, err := g.Backup(t.Context(), new(bytes.Buffer), client.BackupOptions{})
 	wantCode(t, err, client.CodeRefused)

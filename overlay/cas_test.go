@@ -15,11 +15,11 @@ import (
 
 // A register changes by one version at a time, at any peer; a conflict tells what is
 // there; it moves with its shard, and nothing else shows it.
-func TestCompareAndSwap(t *testing.T) {
-	t.Parallel()
+func TestCompareAndSwap(t *testing.T) { virtual(t, testCompareAndSwap) }
+
+func testCompareAndSwap(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Second}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	nodes = append(nodes, joinTest(t, nodes[0], cfg))
+	nodes := ringOf(t, 2, cfg)
 	ctx := t.Context()
 	is := func(reg Register, version uint64, value string) bool {
 		return reg.Key == "ns/leader" && reg.Version == version && string(reg.Value) == value
@@ -56,10 +56,7 @@ func TestCompareAndSwap(t *testing.T) {
 // Of many peers that swap at once each gets through, and every version was made once.
 func TestCompareAndSwapContended(t *testing.T) {
 	t.Parallel()
-	nodes := []*Node{joinTest(t, nil, Config{})}
-	for range 2 {
-		nodes = append(nodes, joinTest(t, nodes[0], Config{}))
-	}
+	nodes := ringOf(t, 3, Config{})
 	const each = 10
 	var wg sync.WaitGroup
 	for _, n := range nodes {
@@ -89,7 +86,9 @@ func TestCompareAndSwapContended(t *testing.T) {
 	}
 }
 
-func TestCompareAndSwapRefuses(t *testing.T) {
+func TestCompareAndSwapRefuses(t *testing.T) { virtual(t, testCompareAndSwapRefuses) }
+
+func testCompareAndSwapRefuses(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	if _, err := n.CompareAndSwap(t.Context(), "k", 0, make([]byte, store.MaxRegister+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a value too large: %v", err)
@@ -113,7 +112,9 @@ func TestCompareAndSwapRefuses(t *testing.T) {
 
 // Replicas refuse what no correct peer sends: a register that is written, or a record
 // in its place that is none.
-func TestRegistersAreNotWritten(t *testing.T) {
+func TestRegistersAreNotWritten(t *testing.T) { virtual(t, testRegistersAreNotWritten) }
+
+func testRegistersAreNotWritten(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	if _, err := n.CompareAndSwap(t.Context(), "k", 0, []byte("v")); err != nil {
 		t.Fatal(err)

@@ -14,8 +14,9 @@ import (
 )
 
 // A catch-up that was cut off goes on where it was, and sends nothing again.
-func TestCatchUpResumes(t *testing.T) {
-	t.Parallel()
+func TestCatchUpResumes(t *testing.T) { virtual(t, testCatchUpResumes) }
+
+func testCatchUpResumes(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
@@ -74,8 +75,9 @@ func TestCatchUpResumes(t *testing.T) {
 
 // A peer that has its seat back drops what a horizon has settled meanwhile. What it is about
 // to drop does not count as held when it catches up.
-func TestCatchUpAfterClean(t *testing.T) {
-	t.Parallel()
+func TestCatchUpAfterClean(t *testing.T) { virtual(t, testCatchUpAfterClean) }
+
+func testCatchUpAfterClean(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Minute}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)

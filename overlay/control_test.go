@@ -22,17 +22,12 @@ import (
 // startAt starts a ring of one in home and returns its peer and a client of it.
 func startAt(t *testing.T, home string) (*Node, *client.Client) {
 	t.Helper()
-	n, err := Join(t.Context(), Config{
+	n, err := tryJoin(t, Config{
 		Home: home, Name: "solo", Create: true, Open: true, Engine: "memory", Listen: []string{"/ip4/127.0.0.1/tcp/0"},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error(err)
-		}
-	})
 	cl, err := client.Dial(t.Context(), home)
 	if err != nil {
 		t.Fatal(err)

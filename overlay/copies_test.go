@@ -27,7 +27,7 @@ func five(t *testing.T, cfg Config) (nodes []*Node, again func() *Node) {
 	for range 3 {
 		nodes = append(nodes, joinTest(t, first, cfg))
 	}
-	cfg.Home, cfg.Weight = t.TempDir(), 4*chord.DefaultWeight
+	cfg.Memory, cfg.Weight = NewMemory(), 4*chord.DefaultWeight
 	again = func() *Node { return joinTest(t, first, cfg) }
 	nodes = append(nodes, again())
 	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
@@ -36,8 +36,9 @@ func five(t *testing.T, cfg Config) (nodes []*Node, again func() *Node) {
 
 // Namespaces have the N that they were given, whatever is done with their keys,
 // while peers die, return, join and leave.
-func TestCopies(t *testing.T) {
-	t.Parallel()
+func TestCopies(t *testing.T) { virtual(t, testCopies) }
+
+func testCopies(t *testing.T) {
 	nodes, again := five(t, Config{ReplaceAfter: 5 * time.Second, RepairEvery: 500 * time.Millisecond})
 	ctx := t.Context()
 	want := map[string]int{"one": 1, "two": 2, "three": 3, "five": 5}
@@ -83,6 +84,9 @@ func TestCopies(t *testing.T) {
 	}
 	gather(t, follow, shows)
 	whole := func(nodes []*Node) error {
+		if err := alike(nodes, 3); err != nil { // first, since it costs far less than the rest
+			return err
+		}
 		for _, n := range nodes {
 			got, err := n.List(ctx, "", "", 0)
 			if err != nil || !slices.Equal(got, keys) {
@@ -191,16 +195,20 @@ func insist(t *testing.T, try func() error) {
 			t.Error(err)
 			return
 		}
+		time.Sleep(time.Millisecond)
 	}
 }
 
 // However writers and those who give a namespace its N meet, the namespace has one
 // N, and what was acknowledged is there.
 func TestCopiesDecidedOnce(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testCopiesDecidedOnce)
+}
+
+func testCopiesDecidedOnce(t *testing.T) {
 	nodes, _ := five(t, Config{})
 	ctx := t.Context()
 	decided, refused := 0, 0
@@ -294,8 +302,9 @@ func TestCopiesDecidedOnce(t *testing.T) {
 
 // What has keys keeps its N, and so does what was given one. What was given up is
 // finished, or undone, by whoever comes next.
-func TestCopiesRefused(t *testing.T) {
-	t.Parallel()
+func TestCopiesRefused(t *testing.T) { virtual(t, testCopiesRefused) }
+
+func testCopiesRefused(t *testing.T) {
 	nodes := trio(t, Config{})
 	n, ctx := nodes[0], t.Context()
 	set := func(name string, copies int) error {

@@ -16,8 +16,9 @@ import (
 
 // What is done with keys does not depend on the N of their namespace: watches that go on,
 // sloppy writes, jobs over a prefix, a datastore, and the end of what is deleted.
-func TestCopiesInUse(t *testing.T) {
-	t.Parallel()
+func TestCopiesInUse(t *testing.T) { virtual(t, testCopiesInUse) }
+
+func testCopiesInUse(t *testing.T) {
 	echo := Func("repeat/v1", func(_ context.Context, in []byte) ([]byte, error) { return in, nil })
 	nodes, _ := five(t, Config{RepairEvery: 500 * time.Millisecond, ReclaimAfter: 300 * time.Millisecond, Funcs: []AnyFunc{echo}})
 	ctx := t.Context()

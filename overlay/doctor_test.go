@@ -83,8 +83,9 @@ func TestDoctor(t *testing.T) {
 }
 
 // What slows a peer is found by the doctor of another.
-func TestDoctorOfOthers(t *testing.T) {
-	t.Parallel()
+func TestDoctorOfOthers(t *testing.T) { virtual(t, testDoctorOfOthers) }
+
+func testDoctorOfOthers(t *testing.T) {
 	nodes := []*Node{joinTest(t, nil, Config{Name: "ada"})}
 	for _, name := range []string{"bert", "cora"} {
 		nodes = append(nodes, joinTest(t, nodes[0], Config{Name: name}))

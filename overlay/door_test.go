@@ -1,37 +1,12 @@
 package overlay
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
 )
-
-// inClosed starts a peer in memory: the first of a closed ring, or one that
-// joins with a token of inviter's.
-func inClosed(t *testing.T, inviter *Node, edit func(*Config)) (*Node, error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
-	defer cancel()
-	cfg := Config{Listen: []string{"/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"}, Shards: 16, Create: inviter == nil, SeatAfter: time.Nanosecond}
-	if inviter != nil {
-		cfg.Peers = []string{invite(t, inviter, client.InviteSpec{}).Token}
-	}
-	if edit != nil {
-		edit(&cfg)
-	}
-	n, err := Join(ctx, cfg)
-	if err == nil {
-		t.Cleanup(func() {
-			if err := n.Close(); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	return n, err
-}
 
 func invite(t *testing.T, n *Node, spec client.InviteSpec) client.Invitation {
 	t.Helper()
@@ -50,8 +25,9 @@ func wantCode(t *testing.T, err error, code client.ErrorCode) {
 }
 
 // Closed rings need no home, and inviters make inviters only with the ring's key.
-func TestClosedInMemory(t *testing.T) {
-	t.Parallel()
+func TestClosedInMemory(t *testing.T) { virtual(t, testClosedInMemory) }
+
+func testClosedInMemory(t *testing.T) {
 	first, err := inClosed(t, nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -79,8 +55,9 @@ func TestClosedInMemory(t *testing.T) {
 }
 
 // A machine whose clock says 1970 is told so, and not something about a token.
-func TestClosedClockOf1970(t *testing.T) {
-	t.Parallel()
+func TestClosedClockOf1970(t *testing.T) { virtual(t, testClosedClockOf1970) }
+
+func testClosedClockOf1970(t *testing.T) {
 	first, err := inClosed(t, nil, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,9 @@ func TestSetNamespaceClass(t *testing.T) {
 }
 
 // Fields of a spec that would do nothing are refused, or named in the log where programs may rely on their being accepted.
-func TestIdleFieldsAreNamed(t *testing.T) {
+func TestIdleFieldsAreNamed(t *testing.T) { virtual(t, testIdleFieldsAreNamed) }
+
+func testIdleFieldsAreNamed(t *testing.T) {
 	var log lockedBuffer
 	n := joinTest(t, nil, Config{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	if _, err := n.Submit(t.Context(), JobSpec{Code: Code{Func: "echo"}, Inputs: [][]byte{nil}, Memory: 1 << 30}); err != nil || !strings.Contains(log.String(), "memory limit does nothing") {

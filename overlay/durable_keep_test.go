@@ -15,15 +15,12 @@ import (
 
 // An owner that is no keeper of its job hears that it is another peer's, or cancelled, though nobody
 // tells it, and stops the tasks that run.
-func TestDurableOwnerIsTold(t *testing.T) {
-	t.Parallel()
+func TestDurableOwnerIsTold(t *testing.T) { virtual(t, testDurableOwnerIsTold) }
+
+func testDurableOwnerIsTold(t *testing.T) {
 	var bound, runs atomic.Int64
 	cfg := Config{Workers: 8, Funcs: []AnyFunc{answering(&bound, &runs)}}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
+	nodes := settledRing(t, 5, cfg)
 	a, b := nodes[4], nodes[0] // the first of a ring may have a seat in all shards
 	claimed, cancelled := submitAway(t, a, b), submitAway(t, a, b)
 
@@ -55,8 +52,9 @@ func TestDurableOwnerIsTold(t *testing.T) {
 }
 
 // What a job's tasks are taken back for, the scheduler is told though it has too many calls to answer.
-func TestDurableStopsWhenThereIsRoom(t *testing.T) {
-	t.Parallel()
+func TestDurableStopsWhenThereIsRoom(t *testing.T) { virtual(t, testDurableStopsWhenThereIsRoom) }
+
+func testDurableStopsWhenThereIsRoom(t *testing.T) {
 	var bound, runs atomic.Int64
 	n := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}})
 	ctx := t.Context()

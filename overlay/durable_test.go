@@ -63,16 +63,13 @@ func complete(j Job, n int) error {
 
 // A durable job outlives the peer that it was submitted at, and the one that continued
 // it; any peer shows its results, each of them once.
-func TestDurableOutlives(t *testing.T) {
-	t.Parallel()
+func TestDurableOutlives(t *testing.T) { virtual(t, testDurableOutlives) }
+
+func testDurableOutlives(t *testing.T) {
 	const tasks = 40
 	var bound, runs atomic.Int64
 	cfg := Config{Workers: tasks, Funcs: []AnyFunc{answering(&bound, &runs)}, ReplaceAfter: time.Second}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
+	nodes := settledRing(t, 5, cfg)
 	ctx := t.Context()
 	id, err := nodes[0].Submit(ctx, JobSpec{Code: Code{Func: "answer"}, Inputs: numbered(tasks), Durable: true})
 	if err != nil {
@@ -111,8 +108,9 @@ func TestDurableOutlives(t *testing.T) {
 }
 
 // Who is deposed, in the belief that it owns the job, commits nothing and stops.
-func TestDurableDeposed(t *testing.T) {
-	t.Parallel()
+func TestDurableDeposed(t *testing.T) { virtual(t, testDurableDeposed) }
+
+func testDurableDeposed(t *testing.T) {
 	var bound, runs atomic.Int64
 	cfg := Config{Workers: 8, Funcs: []AnyFunc{answering(&bound, &runs)}}
 	a := joinTest(t, nil, cfg)
@@ -152,8 +150,9 @@ func TestDurableDeposed(t *testing.T) {
 	})
 }
 
-func TestDurableEnds(t *testing.T) {
-	t.Parallel()
+func TestDurableEnds(t *testing.T) { virtual(t, testDurableEnds) }
+
+func testDurableEnds(t *testing.T) {
 	var bound, runs atomic.Int64
 	cfg := Config{Workers: 8, Funcs: []AnyFunc{answering(&bound, &runs)}}
 	a := joinTest(t, nil, cfg)
@@ -204,7 +203,10 @@ func TestDurableWaitOutlastsSilence(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for longer than a read does")
 	}
-	t.Parallel()
+	virtual(t, testDurableWaitOutlastsSilence)
+}
+
+func testDurableWaitOutlastsSilence(t *testing.T) {
 	var bound, runs atomic.Int64
 	cfg := Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}}
 	a := joinTest(t, nil, cfg)
@@ -261,8 +263,9 @@ func crowd(t *testing.T, n *Node) (release func()) {
 }
 
 // An owner that could not look at its results, as the scheduler had too many calls to answer, looks again.
-func TestDurableLooksAgain(t *testing.T) {
-	t.Parallel()
+func TestDurableLooksAgain(t *testing.T) { virtual(t, testDurableLooksAgain) }
+
+func testDurableLooksAgain(t *testing.T) {
 	var bound, runs atomic.Int64
 	bound.Store(2)
 	n := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}})
@@ -325,15 +328,12 @@ func submitAway(t *testing.T, a, b *Node) (id compute.ID) {
 
 // A durable job stays listed where it was submitted, also if others keep its register and if it
 // is another's in the end.
-func TestDurableStaysListed(t *testing.T) {
-	t.Parallel()
+func TestDurableStaysListed(t *testing.T) { virtual(t, testDurableStaysListed) }
+
+func testDurableStaysListed(t *testing.T) {
 	var bound, runs atomic.Int64
 	cfg := Config{Workers: 8, Funcs: []AnyFunc{answering(&bound, &runs)}}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
+	nodes := settledRing(t, 5, cfg)
 	a, b := nodes[4], nodes[0] // the first of a ring may have a seat in all shards
 	own, taken := submitAway(t, a, b), submitAway(t, a, b)
 	b.job.Durable.TakeOver(taken)
@@ -365,8 +365,9 @@ func TestDurableStaysListed(t *testing.T) {
 }
 
 // Any peer tells what a durable job waits for, and where its tasks are, as its owner does.
-func TestDurableStateElsewhere(t *testing.T) {
-	t.Parallel()
+func TestDurableStateElsewhere(t *testing.T) { virtual(t, testDurableStateElsewhere) }
+
+func testDurableStateElsewhere(t *testing.T) {
 	var running atomic.Int64
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{holding(&running)}}
 	a := joinTest(t, nil, cfg)
@@ -403,17 +404,14 @@ func TestDurableStateElsewhere(t *testing.T) {
 
 // A submitter that did not hear that its job is open has submitted it all the same, also if the
 // job is another peer's by the time it looks.
-func TestDurableOpenUnheard(t *testing.T) {
-	t.Parallel()
+func TestDurableOpenUnheard(t *testing.T) { virtual(t, testDurableOpenUnheard) }
+
+func testDurableOpenUnheard(t *testing.T) {
 	const tasks = 5
 	var bound, runs atomic.Int64
 	bound.Store(tasks)
 	cfg := Config{Funcs: []AnyFunc{answering(&bound, &runs)}}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 2 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "three peers", func() error { return alike(nodes, 3) })
+	nodes := trio(t, cfg)
 	ctx := t.Context()
 	for _, claimed := range []bool{false, true} {
 		spec := compute.Spec{Code: compute.Code{Func: "answer/v1"}, Inputs: numbered(tasks), MaxErrors: 1}

@@ -11,18 +11,21 @@ import (
 
 // A pass that comes to its end ends the connections that it opened, at the next recheck.
 func TestPassExpires(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testPassExpires)
+}
+
+func testPassExpires(t *testing.T) {
 	var ahead atomic.Int64
 	clocked := func(c *Config) {
 		gossiping(c)
 		c.now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	}
 	nodes := closedRing(t, 2, clocked)
-	home := t.TempDir()
-	at := func(c *Config) { clocked(c); c.Home, c.Engine = home, "memory" }
+	home := NewMemory()
+	at := func(c *Config) { clocked(c); c.Memory = home }
 	brief, err := inClosed(t, nodes[0], at)
 	if err != nil {
 		t.Fatal(err)

@@ -14,13 +14,14 @@ import (
 // Where a majority is gone for good the operator forces the shards: they wait until
 // all who are missing are named, go on with what is left, and take those who come
 // back after all for new ones.
-func TestForgetByForce(t *testing.T) {
-	t.Parallel()
+func TestForgetByForce(t *testing.T) { virtual(t, testForgetByForce) }
+
+func testForgetByForce(t *testing.T) {
 	const keys = 40
 	cfg := Config{ReplaceAfter: time.Minute, RepairEvery: time.Second}
 	home := func() Config {
 		c := cfg
-		c.Home = t.TempDir()
+		c.Memory = NewMemory()
 		return c
 	}
 	homes := []Config{home(), home(), home()}

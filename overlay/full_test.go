@@ -124,8 +124,9 @@ func TestOneFullDisk(t *testing.T) {
 }
 
 // With all disks full, writes fail with a named error. Reads, deletes and locks go on, and so do writes when there is room.
-func TestAllDisksFull(t *testing.T) {
-	t.Parallel()
+func TestAllDisksFull(t *testing.T) { virtual(t, testAllDisksFull) }
+
+func testAllDisksFull(t *testing.T) {
 	nodes := ringWithQuotas(t, 0, 0, 0)
 	n, ctx := nodes[1], t.Context()
 	writes := func(name string) map[string]error {
@@ -187,8 +188,9 @@ func TestAllDisksFull(t *testing.T) {
 }
 
 // A quota counts ordered keys. A write needs a majority with room, and a replica over its quota has all keys nevertheless.
-func TestQuotaOfOrderedKeys(t *testing.T) {
-	t.Parallel()
+func TestQuotaOfOrderedKeys(t *testing.T) { virtual(t, testQuotaOfOrderedKeys) }
+
+func testQuotaOfOrderedKeys(t *testing.T) {
 	const size, quota = 100 << 10, 2 << 20
 	nodes := ringWithQuotas(t, quota/4, quota, 0)
 	n, ctx, value := nodes[2], t.Context(), bytes.Repeat([]byte("x"), size)
@@ -224,8 +226,9 @@ func TestQuotaOfOrderedKeys(t *testing.T) {
 }
 
 // After a restart a peer counts the keys of logs that nobody has used yet.
-func TestKeptAfterRestart(t *testing.T) {
-	t.Parallel()
+func TestKeptAfterRestart(t *testing.T) { virtual(t, testKeptAfterRestart) }
+
+func testKeptAfterRestart(t *testing.T) {
 	cfg := Config{Memory: NewMemory(), Shards: 4}
 	n := joinTest(t, nil, cfg)
 	makeOrdered(t, n, "app")

@@ -12,8 +12,9 @@ import (
 
 // A module reads and writes the namespace that its task was granted, whatever it
 // calls the keys of others, and nobody can grant the system's.
-func TestGrant(t *testing.T) {
-	t.Parallel()
+func TestGrant(t *testing.T) { virtual(t, testGrant) }
+
+func testGrant(t *testing.T) {
 	nodes := trio(t, Config{})
 	ctx := t.Context()
 	books := nodes[0].job.Granted("books")

@@ -18,8 +18,9 @@ import (
 
 // The tasks of a guest are bounded over all its jobs, durable ones and those that it submits at the same
 // time among them.
-func TestGuestTasks(t *testing.T) {
-	t.Parallel()
+func TestGuestTasks(t *testing.T) { virtual(t, testGuestTasks) }
+
+func testGuestTasks(t *testing.T) {
 	nodes := closedRing(t, 1, gossiping)
 	g := asGuest(t, nodes[0], "submit", nil)
 	inputs := make([][]byte, 4096)
@@ -56,8 +57,9 @@ func TestGuestTasks(t *testing.T) {
 
 // What a guest has cancelled does not count against what it submits next; a durable job of its that goes on
 // does, however many jobs of guests have ended since.
-func TestGuestTasksLeft(t *testing.T) {
-	t.Parallel()
+func TestGuestTasksLeft(t *testing.T) { virtual(t, testGuestTasksLeft) }
+
+func testGuestTasksLeft(t *testing.T) {
 	member := closedRing(t, 1, gossiping)[0]
 	g := asGuest(t, member, "submit", nil)
 	most := JobSpec{Code: Code{Func: "nowhere"}, Inputs: make([][]byte, control.MaxGuestTasks)}
@@ -92,8 +94,9 @@ func TestGuestTasksLeft(t *testing.T) {
 }
 
 // A guest whose members are all gone is told so, and not that it has no jobs.
-func TestGuestJobsOfNobody(t *testing.T) {
-	t.Parallel()
+func TestGuestJobsOfNobody(t *testing.T) { virtual(t, testGuestJobsOfNobody) }
+
+func testGuestJobsOfNobody(t *testing.T) {
 	member := closedRing(t, 1, gossiping)[0]
 	g := asGuest(t, member, "submit", nil)
 	member.Kill()
@@ -106,8 +109,9 @@ func TestGuestJobsOfNobody(t *testing.T) {
 
 // Durable jobs of a guest count however many jobs a member has had of guests since, and no guest
 // has all the room for jobs.
-func TestGuestJobs(t *testing.T) {
-	t.Parallel()
+func TestGuestJobs(t *testing.T) { virtual(t, testGuestJobs) }
+
+func testGuestJobs(t *testing.T) {
 	member := closedRing(t, 1, gossiping)[0]
 	g := control.NewGuestServer(member.control)
 	submit := func(by chord.PeerID, tasks int, durable bool) error {
@@ -143,10 +147,13 @@ func TestGuestJobs(t *testing.T) {
 
 // A member takes jobs of guests however many have ended there.
 func TestGuestsSubmitForLong(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testGuestsSubmitForLong)
+}
+
+func testGuestsSubmitForLong(t *testing.T) {
 	member := closedRing(t, 1, nil)[0]
 	g := asGuest(t, member, "submit", nil)
 	const callers, jobs = 8, control.MaxGuestJobs + 100
@@ -174,7 +181,10 @@ func TestGuestDurable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a dead owner is noticed after some seconds")
 	}
-	t.Parallel()
+	virtual(t, testGuestDurable)
+}
+
+func testGuestDurable(t *testing.T) {
 	nodes := closedRing(t, 4, gossiping)
 	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	ctx := t.Context()

@@ -49,8 +49,9 @@ func wantRefusal(t *testing.T, what string, err error, role string) {
 }
 
 // A guest reads what it may, is told what it may not, and is nobody's peer.
-func TestGuestRead(t *testing.T) {
-	t.Parallel()
+func TestGuestRead(t *testing.T) { virtual(t, testGuestRead) }
+
+func testGuestRead(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	ctx := t.Context()
 	big := bytes.Repeat([]byte("large "), 200<<10)
@@ -188,8 +189,9 @@ func checkApart(t *testing.T, nodes []*Node, g *Node) {
 }
 
 // A guest that may submit has jobs of its own, and sees no others.
-func TestGuestSubmit(t *testing.T) {
-	t.Parallel()
+func TestGuestSubmit(t *testing.T) { virtual(t, testGuestSubmit) }
+
+func testGuestSubmit(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
 	ctx := t.Context()
 	g, other := asGuest(t, nodes[0], "submit", nil), asGuest(t, nodes[0], "submit", nil)
@@ -258,8 +260,9 @@ func TestGuestSubmit(t *testing.T) {
 }
 
 // A watch of a guest that no member can take up says so, each time that it is asked.
-func TestGuestWatchWithoutQuorum(t *testing.T) {
-	t.Parallel()
+func TestGuestWatchWithoutQuorum(t *testing.T) { virtual(t, testGuestWatchWithoutQuorum) }
+
+func testGuestWatchWithoutQuorum(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	g := asGuest(t, nodes[0], "read", nil)

@@ -37,8 +37,9 @@ func holdLogs(t *testing.T, n *Node) (resume func()) {
 
 // While a replica of an ordered namespace is behind, the ring is not well and no other peer may be stopped. With two behind, writes
 // wait, and that is a failure.
-func TestHealthKnowsOrderedReplicas(t *testing.T) {
-	t.Parallel()
+func TestHealthKnowsOrderedReplicas(t *testing.T) { virtual(t, testHealthKnowsOrderedReplicas) }
+
+func testHealthKnowsOrderedReplicas(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	wait.Until(t, "three voters", func() error { return alike(nodes, 3) })
@@ -72,8 +73,9 @@ func TestHealthKnowsOrderedReplicas(t *testing.T) {
 }
 
 // A peer whose quota is used up keeps the ring from being well. Its remedy names that peer, wherever the doctor is asked.
-func TestHealthKnowsFullPeers(t *testing.T) {
-	t.Parallel()
+func TestHealthKnowsFullPeers(t *testing.T) { virtual(t, testHealthKnowsFullPeers) }
+
+func testHealthKnowsFullPeers(t *testing.T) {
 	a := joinTest(t, nil, Config{Name: "anna", Quota: 64 << 10})
 	b := joinTest(t, a, Config{Name: "bert"})
 	wait.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
@@ -95,8 +97,9 @@ func TestHealthKnowsFullPeers(t *testing.T) {
 }
 
 // A stream that is stuck is a failure until it goes on or is stopped.
-func TestHealthKnowsStreams(t *testing.T) {
-	t.Parallel()
+func TestHealthKnowsStreams(t *testing.T) { virtual(t, testHealthKnowsStreams) }
+
+func testHealthKnowsStreams(t *testing.T) {
 	n := joinTest(t, nil, Config{engine: counter{}})
 	if _, err := n.StartStream(t.Context(), pageCounts); err != nil { // the table that it reads does not exist
 		t.Fatal(err)
@@ -112,8 +115,9 @@ func TestHealthKnowsStreams(t *testing.T) {
 }
 
 // A damaged table is a failure at once, until it is dropped. A program's own key with the name of a table's is none.
-func TestHealthKnowsTables(t *testing.T) {
-	t.Parallel()
+func TestHealthKnowsTables(t *testing.T) { virtual(t, testHealthKnowsTables) }
+
+func testHealthKnowsTables(t *testing.T) {
 	n := orderedRing(t, 1)[0]
 	mustPut(t, n, "bank/head", "ada")
 	for _, name := range []string{"good", "bad"} {
@@ -141,8 +145,9 @@ func TestHealthKnowsTables(t *testing.T) {
 }
 
 // A quota that refuses the writes of an ordered namespace is a failure, although its last bytes are free.
-func TestHealthKnowsOrderedQuota(t *testing.T) {
-	t.Parallel()
+func TestHealthKnowsOrderedQuota(t *testing.T) { virtual(t, testHealthKnowsOrderedQuota) }
+
+func testHealthKnowsOrderedQuota(t *testing.T) {
 	n := joinTest(t, nil, Config{Quota: 1 << 20})
 	err := setOrdered(t.Context(), n, "app")
 	for i := 0; err == nil && i < 100; i++ {

@@ -36,10 +36,10 @@ func mayStop(t *testing.T, nodes ...*Node) {
 // A ring of three says when all is well, when a peer may be stopped, and who has to be started where keys have lost
 // their majority; then the operator gives two up by their names, and hears before what that costs.
 func TestHealth(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	t.Parallel()
 	const keys = 20
 	cfg := func(name string) Config {
 		return Config{Home: t.TempDir(), Name: name, ReplaceAfter: time.Minute, RepairEvery: time.Second}
@@ -128,8 +128,9 @@ func TestHealth(t *testing.T) {
 }
 
 // Words that fit several peers, or none, are refused with those that are meant.
-func TestForgetNames(t *testing.T) {
-	t.Parallel()
+func TestForgetNames(t *testing.T) { virtual(t, testForgetNames) }
+
+func testForgetNames(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada", ReplaceAfter: time.Minute})
 	second, third := joinTest(t, first, Config{Name: "bob", ReplaceAfter: time.Minute}), joinTest(t, first, Config{Name: "bob", ReplaceAfter: time.Minute})
 	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })

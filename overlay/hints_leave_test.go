@@ -14,12 +14,15 @@ import (
 )
 
 // leaverWithHint makes a ring, has its last peer give up all seats, kills two replicas of
-// the key "k", and has the last peer keep a write of it.
-func leaverWithHint(t *testing.T, peers int) (leaver *Node, dead []Config, voters, others []*Node) {
+// the key "k", and has the last peer keep a write of it. That peer keeps its files in home, unless home is empty.
+func leaverWithHint(t *testing.T, peers int, home string) (leaver *Node, dead []Config, voters, others []*Node) {
 	t.Helper()
 	nodes, homes := make([]*Node, peers), make(map[*Node]Config)
 	for i := range nodes {
-		cfg := Config{ReplaceAfter: time.Hour, RepairEvery: time.Hour, Home: t.TempDir()}
+		cfg := Config{ReplaceAfter: time.Hour, RepairEvery: time.Hour, Memory: NewMemory()}
+		if i == peers-1 && home != "" {
+			cfg.Home, cfg.Memory = home, nil
+		}
 		nodes[i] = joinTest(t, nodes[0], cfg)
 		homes[nodes[i]] = cfg
 	}
@@ -59,9 +62,10 @@ func leaverWithHint(t *testing.T, peers int) (leaver *Node, dead []Config, voter
 
 // A peer that leaves while the replicas that it keeps writes for are away has another
 // peer keep them.
-func TestLeavePassesHintsOn(t *testing.T) {
-	t.Parallel()
-	leaver, dead, voters, others := leaverWithHint(t, 5)
+func TestLeavePassesHintsOn(t *testing.T) { virtual(t, testLeavePassesHintsOn) }
+
+func testLeavePassesHintsOn(t *testing.T) {
+	leaver, dead, voters, others := leaverWithHint(t, 5, "")
 	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
 	defer cancel()
 	if err := leaver.Leave(ctx); err != nil {
@@ -86,7 +90,7 @@ func TestLeavePassesHintsOn(t *testing.T) {
 // By force it does.
 func TestLeaveWithHintsThatNobodyTakes(t *testing.T) {
 	t.Parallel()
-	leaver, _, voters, _ := leaverWithHint(t, 4)
+	leaver, _, voters, _ := leaverWithHint(t, 4, t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	err := leaver.Leave(ctx)
@@ -119,9 +123,10 @@ func TestLeaveWithHintsThatNobodyTakes(t *testing.T) {
 }
 
 // Passing a hint on to a peer that has it already would make one of two.
-func TestPassedHintsAreNotMerged(t *testing.T) {
-	t.Parallel()
-	leaver, _, voters, others := leaverWithHint(t, 5)
+func TestPassedHintsAreNotMerged(t *testing.T) { virtual(t, testPassedHintsAreNotMerged) }
+
+func testPassedHintsAreNotMerged(t *testing.T) {
+	leaver, _, voters, others := leaverWithHint(t, 5, "")
 	record, err := leaver.kv.Hints.Open(t.Context(), leaver.kv.Hints.Names()[0])
 	if err != nil {
 		t.Fatal(err)

@@ -21,11 +21,7 @@ import (
 func TestInventedPeers(t *testing.T) {
 	t.Parallel()
 	cfg := Config{core: chord.Config{VerifyPeers: 2, SmallRing: -1}}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "all are in place", func() error { return alike(nodes, 3) })
+	nodes := settledRing(t, 5, cfg)
 	liar := nodes[4]
 	lies := chord.Message{Kind: chord.KindAsk, Req: 1 << 20, Member: true}
 	for i := range 30 {
@@ -74,14 +70,11 @@ func TestInventedPeers(t *testing.T) {
 }
 
 // What voters have accepted is finished, though somebody in it is silent: nothing else can be decided.
-func TestAcceptedMoveOfSilentPeer(t *testing.T) {
-	t.Parallel()
+func TestAcceptedMoveOfSilentPeer(t *testing.T) { virtual(t, testAcceptedMoveOfSilentPeer) }
+
+func testAcceptedMoveOfSilentPeer(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Second}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 2 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "all are in place", func() error { return alike(nodes, 3) })
+	nodes := trio(t, cfg)
 	_, silent, err := newPeerKey()
 	if err != nil {
 		t.Fatal(err)

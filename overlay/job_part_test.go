@@ -16,8 +16,9 @@ import (
 )
 
 // The results of a job are the same in parts of any size.
-func TestJobParts(t *testing.T) {
-	t.Parallel()
+func TestJobParts(t *testing.T) { virtual(t, testJobParts) }
+
+func testJobParts(t *testing.T) {
 	const tasks = 30
 	var bound, runs atomic.Int64
 	bound.Store(tasks)
@@ -71,8 +72,9 @@ func TestJobParts(t *testing.T) {
 }
 
 // Results that are not kept any more are not taken for none: who reads on is told.
-func TestJobPartsGone(t *testing.T) {
-	t.Parallel()
+func TestJobPartsGone(t *testing.T) { virtual(t, testJobPartsGone) }
+
+func testJobPartsGone(t *testing.T) {
 	var bound, runs atomic.Int64
 	bound.Store(2)
 	n := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}})
@@ -97,7 +99,9 @@ func TestJobPartsGone(t *testing.T) {
 }
 
 // Whoever asks again and again how a durable job stands has the results that it put out read once.
-func TestDurableBriefly(t *testing.T) {
+func TestDurableBriefly(t *testing.T) { virtual(t, testDurableBriefly) }
+
+func testDurableBriefly(t *testing.T) {
 	var bound, runs atomic.Int64
 	bound.Store(2)
 	n := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}})

@@ -32,8 +32,9 @@ func holding(running *atomic.Int64) AnyFunc {
 
 // A job that is not done by its deadline ends as expired, whether durable or not, and
 // nothing of it runs on anywhere.
-func TestDeadlineStopsTasksEverywhere(t *testing.T) {
-	t.Parallel()
+func TestDeadlineStopsTasksEverywhere(t *testing.T) { virtual(t, testDeadlineStopsTasksEverywhere) }
+
+func testDeadlineStopsTasksEverywhere(t *testing.T) {
 	var running atomic.Int64
 	cfg := Config{Workers: 2, Funcs: []AnyFunc{holding(&running)}}
 	a := joinTest(t, nil, cfg)
@@ -70,8 +71,9 @@ func TestDeadlineStopsTasksEverywhere(t *testing.T) {
 }
 
 // Who waits for the outputs of a cancelled job gets an error, beside the outputs of the tasks that are done.
-func TestWaitForCancelledJob(t *testing.T) {
-	t.Parallel()
+func TestWaitForCancelledJob(t *testing.T) { virtual(t, testWaitForCancelledJob) }
+
+func testWaitForCancelledJob(t *testing.T) {
 	var running atomic.Int64
 	hold := holding(&running).(*Function[[]byte, []byte])
 	a := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{hold}})
@@ -97,8 +99,9 @@ func TestWaitForCancelledJob(t *testing.T) {
 }
 
 // A job that waits for busy workers says so, and how many tasks go before its own.
-func TestWaitingJobTellsQueue(t *testing.T) {
-	t.Parallel()
+func TestWaitingJobTellsQueue(t *testing.T) { virtual(t, testWaitingJobTellsQueue) }
+
+func testWaitingJobTellsQueue(t *testing.T) {
 	var running atomic.Int64
 	a := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{holding(&running)}})
 	submit := func(n, priority int) string {
@@ -124,8 +127,9 @@ func TestWaitingJobTellsQueue(t *testing.T) {
 }
 
 // A job tells when and where the parts ran into which its tasks divided themselves.
-func TestJobTellsRunsOfParts(t *testing.T) {
-	t.Parallel()
+func TestJobTellsRunsOfParts(t *testing.T) { virtual(t, testJobTellsRunsOfParts) }
+
+func testJobTellsRunsOfParts(t *testing.T) {
 	count := Divide("count/v1", func(_ context.Context, n int) (int, []int, error) {
 		if n == 1 {
 			return 1, nil, nil
@@ -161,8 +165,9 @@ func TestJobTellsRunsOfParts(t *testing.T) {
 
 // A task that several peers run has the answer of most of them, and the job says who
 // answered otherwise.
-func TestVerifiedJobNamesLiars(t *testing.T) {
-	t.Parallel()
+func TestVerifiedJobNamesLiars(t *testing.T) { virtual(t, testVerifiedJobNamesLiars) }
+
+func testVerifiedJobNamesLiars(t *testing.T) {
 	answer := func(prefix string) AnyFunc {
 		return Func("say/v1", func(_ context.Context, in []byte) ([]byte, error) { return append([]byte(prefix), in...), nil })
 	}
@@ -206,8 +211,9 @@ func TestVerifiedJobNamesLiars(t *testing.T) {
 }
 
 // A job tells when its tasks were stolen, durable or not.
-func TestJobTellsSteals(t *testing.T) {
-	t.Parallel()
+func TestJobTellsSteals(t *testing.T) { virtual(t, testJobTellsSteals) }
+
+func testJobTellsSteals(t *testing.T) {
 	var bound, runs atomic.Int64
 	bound.Store(4)
 	a := joinTest(t, nil, Config{})
@@ -235,7 +241,7 @@ func TestJobTellsSteals(t *testing.T) {
 func TestStragglerIsOvertaken(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []bool{false, true} {
-		t.Run(fmt.Sprintf("durable=%t", durable), func(t *testing.T) { stragglerIsOvertaken(t, durable) })
+		runVirtual(t, fmt.Sprintf("durable=%t", durable), func(t *testing.T) { stragglerIsOvertaken(t, durable) })
 	}
 }
 
@@ -279,8 +285,9 @@ func stragglerIsOvertaken(t *testing.T, durable bool) {
 }
 
 // A job of a prefix has a task for each key under it, and most run where their key is.
-func TestEachKeyAtItsReplicas(t *testing.T) {
-	t.Parallel()
+func TestEachKeyAtItsReplicas(t *testing.T) { virtual(t, testEachKeyAtItsReplicas) }
+
+func testEachKeyAtItsReplicas(t *testing.T) {
 	say := Func("say/v1", func(ctx context.Context, in []byte) ([]byte, error) {
 		mesh.Sleep(ctx, time.Millisecond)
 		return append([]byte("got "), in...), nil
@@ -358,8 +365,9 @@ func TestEachKeyAtItsReplicas(t *testing.T) {
 
 // A task that panics wherever it runs is tried at another peer, and then given up with the
 // peer and the reason of each attempt; the others of its job go on.
-func TestPoisonIsGivenUp(t *testing.T) {
-	t.Parallel()
+func TestPoisonIsGivenUp(t *testing.T) { virtual(t, testPoisonIsGivenUp) }
+
+func testPoisonIsGivenUp(t *testing.T) {
 	poison := Func("poison/v1", func(_ context.Context, in []byte) ([]byte, error) {
 		if len(in) == 0 {
 			panic("it is poison")
@@ -401,7 +409,7 @@ func TestPoisonIsGivenUp(t *testing.T) {
 func TestRetries(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []bool{false, true} {
-		t.Run(fmt.Sprintf("durable=%t", durable), func(t *testing.T) { retries(t, durable) })
+		runVirtual(t, fmt.Sprintf("durable=%t", durable), func(t *testing.T) { retries(t, durable) })
 	}
 }
 
@@ -468,8 +476,9 @@ func retries(t *testing.T, durable bool) {
 }
 
 // Whoever submits thousands of jobs and then waits for one after the other finds them all.
-func TestManyJobsAreKept(t *testing.T) {
-	t.Parallel()
+func TestManyJobsAreKept(t *testing.T) { virtual(t, testManyJobsAreKept) }
+
+func testManyJobsAreKept(t *testing.T) {
 	double := Func("double/v1", func(_ context.Context, n int) (int, error) { return 2 * n, nil })
 	n := joinTest(t, nil, Config{Workers: 2, Funcs: []AnyFunc{double}})
 	jobs := make([]*Handle[int], 3000)
@@ -487,8 +496,9 @@ func TestManyJobsAreKept(t *testing.T) {
 }
 
 // More callers than the scheduler's inbox has room for wait for their turn.
-func TestJobsOfThousands(t *testing.T) {
-	t.Parallel()
+func TestJobsOfThousands(t *testing.T) { virtual(t, testJobsOfThousands) }
+
+func testJobsOfThousands(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	held, release := make(chan struct{}), make(chan struct{})
 	go n.job.Scheduler.Look(t.Context(), func(*compute.Scheduler) { close(held); <-release })

@@ -11,8 +11,9 @@ import (
 
 // A voter that is in the ring and behind is no copy of what it lacks, and of nothing while
 // nobody knows what it lacks.
-func TestLags(t *testing.T) {
-	t.Parallel()
+func TestLags(t *testing.T) { virtual(t, testLags) }
+
+func testLags(t *testing.T) {
 	const keys, missed = 500, 40
 	nodes := trio(t, Config{RepairEvery: time.Hour, ReplaceAfter: time.Hour})
 	n, late := nodes[0], nodes[2]

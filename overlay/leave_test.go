@@ -35,19 +35,20 @@ func onlyVoters(nodes ...*Node) error {
 }
 
 // A peer loses its seats while it is stopped. When it is back it finds that out, also for idle logs, and so its leave ends.
-func TestLeaveAfterSeatsWereLost(t *testing.T) {
-	t.Parallel()
+func TestLeaveAfterSeatsWereLost(t *testing.T) { virtual(t, testLeaveAfterSeatsWereLost) }
+
+func testLeaveAfterSeatsWereLost(t *testing.T) {
 	// In a ring that is this young for its SeatAfter, a peer that returns does not get its seats back.
-	cfg := func(home string) Config {
-		return Config{Home: home, Shards: 32, SeatAfter: 24 * time.Hour, ReplaceAfter: time.Second}
+	cfg := func(home *Memory) Config {
+		return Config{Memory: home, Shards: 32, SeatAfter: 24 * time.Hour, ReplaceAfter: time.Second}
 	}
-	home := t.TempDir()
-	a := joinTest(t, nil, cfg(t.TempDir()))
-	b, away := joinTest(t, a, cfg(t.TempDir())), joinTest(t, a, cfg(home))
+	home := NewMemory()
+	a := joinTest(t, nil, cfg(NewMemory()))
+	b, away := joinTest(t, a, cfg(NewMemory())), joinTest(t, a, cfg(home))
 	wait.Until(t, "three voters", func() error { return onlyVoters(a, b, away) })
 	makeOrdered(t, a, "bank")
 	wait.Until(t, "three voters of the logs", func() error { return onlyVoters(a, b, away) })
-	heir := joinTest(t, a, cfg(t.TempDir()))
+	heir := joinTest(t, a, cfg(NewMemory()))
 	if err := away.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -60,8 +61,9 @@ func TestLeaveAfterSeatsWereLost(t *testing.T) {
 }
 
 // A peer does not leave its shards to a full one. It can leave when that one has room again.
-func TestLeaveBesideFullDisk(t *testing.T) {
-	t.Parallel()
+func TestLeaveBesideFullDisk(t *testing.T) { virtual(t, testLeaveBesideFullDisk) }
+
+func testLeaveBesideFullDisk(t *testing.T) {
 	nodes := ringWithQuotas(t, 0, 0, 0)
 	a, b, c := nodes[0], nodes[1], nodes[2]
 	setFree(t, nearlyFull, b, c)
@@ -79,11 +81,11 @@ func TestLeaveBesideFullDisk(t *testing.T) {
 }
 
 // When a leave ends, the peer that takes over has the whole of an ordered namespace.
-func TestLeaveHandsOverLogs(t *testing.T) {
-	t.Parallel()
+func TestLeaveHandsOverLogs(t *testing.T) { virtual(t, testLeaveHandsOverLogs) }
+
+func testLeaveHandsOverLogs(t *testing.T) {
 	cfg := Config{Shards: 4, Replicas: 1}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	nodes = append(nodes, joinTest(t, nodes[0], cfg))
+	nodes := ringOf(t, 2, cfg)
 	makeOrdered(t, nodes[0], "bank")
 	const keys = 30
 	for i := range keys {
@@ -137,8 +139,9 @@ func TestForgetAfterReplacement(t *testing.T) {
 }
 
 // The plan for forgetting a majority names the ordered namespaces that may lose changes.
-func TestForgetPlanNamesOrdered(t *testing.T) {
-	t.Parallel()
+func TestForgetPlanNamesOrdered(t *testing.T) { virtual(t, testForgetPlanNamesOrdered) }
+
+func testForgetPlanNamesOrdered(t *testing.T) {
 	nodes := leaderFirst(t, ringWithQuotas(t, 0, 0, 0))
 	nodes[1].Kill()
 	nodes[2].Kill()

@@ -24,8 +24,9 @@ func listAll(ctx context.Context, n *Node, prefix string, page int) (keys []stri
 	}
 }
 
-func TestList(t *testing.T) {
-	t.Parallel()
+func TestList(t *testing.T) { virtual(t, testList) }
+
+func testList(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	var want []string

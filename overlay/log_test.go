@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -63,7 +62,7 @@ func TestLogTellsWhatHappened(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)
 		a, b, c := ring.Nodes()[0], ring.Nodes()[1], ring.Nodes()[2]
 		for i := range 20 {
@@ -103,7 +102,7 @@ func TestPeerThatNeverReturnsIsNamed(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)
 		nodes := ring.Nodes()
 		time.Sleep(10 * time.Second) // the peers save each other's names

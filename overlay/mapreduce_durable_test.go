@@ -71,10 +71,7 @@ func linesOf(t *testing.T, pattern string) (lines int) {
 // durableRing starts nodes that divide small inputs.
 func durableRing(t *testing.T, size int, f AnyFunc) []*Node {
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{f}, ReplaceAfter: time.Second}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range size - 1 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
+	nodes := ringOf(t, size, cfg)
 	for _, n := range nodes {
 		makeSmall(n)
 	}
@@ -119,10 +116,13 @@ func killOwner(t *testing.T, nodes []*Node, job string) []*Node {
 // The owner dies while others map, and the next one while they reduce. The rows are those of one machine, and each time only a part of
 // the work is done again.
 func TestDurableMapReduceOutlivesOwners(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testDurableMapReduceOutlivesOwners)
+}
+
+func testDurableMapReduceOutlivesOwners(t *testing.T) {
 	pattern, want := books(t, 5, 60<<10)
 	lines := int64(linesOf(t, pattern))
 	var maps, reduces gate
@@ -188,10 +188,13 @@ func TestDurableMapReduceOwnerDies(t *testing.T) {
 
 // An owner is taken for dead and goes on. The next one has its blocks, and only the rows of the next one count.
 func TestDurableMapReduceDeposed(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testDurableMapReduceDeposed)
+}
+
+func testDurableMapReduceDeposed(t *testing.T) {
 	pattern, want := books(t, 3, 30<<10)
 	var maps, reduces gate
 	words := countGated(&maps, &reduces)
@@ -246,8 +249,9 @@ func onlyLeft(t *testing.T, nodes []*Node, job string, allowed ...string) error 
 }
 
 // Who cancels a durable run leaves nothing of it, neither in the ring nor at its peers. Of one that has ended only the rows are left.
-func TestDurableMapReduceLeavesNothing(t *testing.T) {
-	t.Parallel()
+func TestDurableMapReduceLeavesNothing(t *testing.T) { virtual(t, testDurableMapReduceLeavesNothing) }
+
+func testDurableMapReduceLeavesNothing(t *testing.T) {
 	pattern, want := books(t, 3, 30<<10)
 	var maps, reduces gate
 	words := countGated(&maps, &reduces)
@@ -281,8 +285,9 @@ func TestDurableMapReduceLeavesNothing(t *testing.T) {
 }
 
 // What cannot be a durable run is refused with its reason, and a function that fails ends it.
-func TestDurableMapReduceErrors(t *testing.T) {
-	t.Parallel()
+func TestDurableMapReduceErrors(t *testing.T) { virtual(t, testDurableMapReduceErrors) }
+
+func testDurableMapReduceErrors(t *testing.T) {
 	failing := MapReduce("failing/v1", func(context.Context, Line, func(string, int)) error { return errors.New("it is bad") },
 		func(context.Context, string, iter.Seq[int], func(int)) error { return nil })
 	n := joinTest(t, nil, Config{Workers: 1, Funcs: []AnyFunc{failing, Func("echo2/v1", func(_ context.Context, in string) (string, error) { return in, nil })}})

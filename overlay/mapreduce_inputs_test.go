@@ -127,8 +127,9 @@ func TestMapReduceInputs(t *testing.T) {
 }
 
 // A function that fails or panics ends the run, and the error says at which record or key.
-func TestMapReduceNamesRecord(t *testing.T) {
-	t.Parallel()
+func TestMapReduceNamesRecord(t *testing.T) { virtual(t, testMapReduceNamesRecord) }
+
+func testMapReduceNamesRecord(t *testing.T) {
 	failing := func(name string, mapper func(string) error, reduce func(string) error) *MapReducer[string, int, int] {
 		return MapReduce(name, func(_ context.Context, line Line, emit func(string, int)) error {
 			emit(line.Text(), 1)
@@ -171,10 +172,13 @@ func TestMapReduceNamesRecord(t *testing.T) {
 
 // Peers without room give their tasks back, and others run them. If nobody has room, the error says so.
 func TestMapReduceWithoutRoom(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testMapReduceWithoutRoom)
+}
+
+func testMapReduceWithoutRoom(t *testing.T) {
 	words := countWords("words/v1")
 	pattern, want := books(t, 3, 50<<10)
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{words}, Scratch: 1}
@@ -192,8 +196,9 @@ func TestMapReduceWithoutRoom(t *testing.T) {
 
 // One key has nine of ten values, and its part is several times as large as what tasks have in memory. Its values come in the order of the
 // inputs, and all rows are right.
-func TestMapReduceHeavyKey(t *testing.T) {
-	t.Parallel()
+func TestMapReduceHeavyKey(t *testing.T) { virtual(t, testMapReduceHeavyKey) }
+
+func testMapReduceHeavyKey(t *testing.T) {
 	long := strings.Repeat("x", 1000)
 	const lines, each = 1500, 9
 	order := MapReduce("order/v1", func(_ context.Context, line Line, emit func(string, string)) error {
@@ -233,8 +238,9 @@ func TestMapReduceHeavyKey(t *testing.T) {
 }
 
 // When a run has ended, nothing of it is left at any peer.
-func TestMapReduceLeavesNothing(t *testing.T) {
-	t.Parallel()
+func TestMapReduceLeavesNothing(t *testing.T) { virtual(t, testMapReduceLeavesNothing) }
+
+func testMapReduceLeavesNothing(t *testing.T) {
 	words := countWords("words/v1")
 	pattern, _ := books(t, 3, 50<<10)
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{words}}

@@ -114,8 +114,9 @@ func TestMapReduceSurvivesPeers(t *testing.T) {
 }
 
 // A damaged block is noticed before its rows are, and the task that wrote it runs again.
-func TestMapReduceDamagedBlocks(t *testing.T) {
-	t.Parallel()
+func TestMapReduceDamagedBlocks(t *testing.T) { virtual(t, testMapReduceDamagedBlocks) }
+
+func testMapReduceDamagedBlocks(t *testing.T) {
 	pattern, want := books(t, 5, 60<<10)
 	words := countWords("words/v1")
 	a := joinTest(t, nil, Config{Workers: 1, Funcs: []AnyFunc{words}})
@@ -160,10 +161,13 @@ func TestMapReduceDamagedBlocks(t *testing.T) {
 
 // With Verify three peers run each task, and what a single one answers falsely is outvoted.
 func TestMapReduceVerified(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testMapReduceVerified)
+}
+
+func testMapReduceVerified(t *testing.T) {
 	pattern, want := books(t, 3, 20<<10)
 	var liar *Node
 	honest := countWords("words/v1")

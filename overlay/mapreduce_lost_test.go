@@ -39,10 +39,13 @@ func (w *work) done(n *Node) {
 
 // One of five peers dies at any moment. The rows are those of one machine, and little more than what the peer had done is done again.
 func TestMapReduceLostWork(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts many rings")
 	}
+	virtual(t, testMapReduceLostWork)
+}
+
+func testMapReduceLostWork(t *testing.T) {
 	pattern, want := books(t, 5, 60<<10)
 	random := rand.New(rand.NewPCG(1, 2))
 	// run returns what was done, with a peer that dies after so many calls.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -34,7 +33,7 @@ func TestMapReduceOfSlowClient(t *testing.T) {
 			emit(n)
 			return nil
 		})
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 2, func(i int, c *overlay.Config) {
 			c.Funcs, c.Workers = []overlay.AnyFunc{lines}, 9*i-1 // the owner has none
 		})

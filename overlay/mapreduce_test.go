@@ -86,8 +86,9 @@ func rowsOf[K, V any](t testing.TB, rows iter.Seq2[Pair[K, V], error]) (list []P
 }
 
 // One peer and three give the rows of one machine, in the same order.
-func TestMapReduce(t *testing.T) {
-	t.Parallel()
+func TestMapReduce(t *testing.T) { virtual(t, testMapReduce) }
+
+func testMapReduce(t *testing.T) {
 	words := countWords("words/v1")
 	pattern, want := books(t, 7, 50<<10)
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{words}}
@@ -122,8 +123,9 @@ func (f *forgetful) register(r *worker.Registry) error {
 }
 
 // Blocks of attempts that did not count are never read, though they lie beside those that did.
-func TestMapReduceReadsWhatCounted(t *testing.T) {
-	t.Parallel()
+func TestMapReduceReadsWhatCounted(t *testing.T) { virtual(t, testMapReduceReadsWhatCounted) }
+
+func testMapReduceReadsWhatCounted(t *testing.T) {
 	var calls atomic.Int32
 	tags := &forgetful{MapReducer: MapReduce("tags/v1", func(_ context.Context, _ Line, emit func(string, int)) error {
 		emit(fmt.Sprintf("call %d", calls.Add(1)), 1)
@@ -141,8 +143,9 @@ func TestMapReduceReadsWhatCounted(t *testing.T) {
 }
 
 // A guest has a member run its MapReduce, and reads the files itself.
-func TestMapReduceOfGuest(t *testing.T) {
-	t.Parallel()
+func TestMapReduceOfGuest(t *testing.T) { virtual(t, testMapReduceOfGuest) }
+
+func testMapReduceOfGuest(t *testing.T) {
 	words := countWords("words/v1")
 	nodes := closedRing(t, 2, func(c *Config) {
 		gossiping(c)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -22,7 +21,7 @@ func TestRefusalsNameWhoIsMissing(t *testing.T) {
 		"silent": func(r *overlaytest.Ring, n *overlay.Node) { r.Cut(n) },
 	} {
 		t.Run(how, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			overlay.Bubble(t, func(t *testing.T) {
 				ring := overlaytest.Start(t, 2)
 				a, b := ring.Nodes()[0], ring.Nodes()[1]
 				if _, err := a.Put(t.Context(), "k", []byte("v")); err != nil {
@@ -59,7 +58,7 @@ func refused(t *testing.T, what string, missing *overlay.Node, call func() error
 // have theirs, as does one that runs on.
 func TestKeysWithoutTheirSettings(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 5, func(_ int, c *overlay.Config) { c.ReplaceAfter = time.Hour })
 		nodes := ring.Nodes()
 		const spaces, keys = 16, 8

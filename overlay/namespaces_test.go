@@ -18,8 +18,9 @@ import (
 
 // What a namespace says holds for calls that do not, at every peer, and a
 // change reaches those that use it.
-func TestNamespaces(t *testing.T) {
-	t.Parallel()
+func TestNamespaces(t *testing.T) { virtual(t, testNamespaces) }
+
+func testNamespaces(t *testing.T) {
 	nodes := trio(t, Config{})
 	ctx := t.Context()
 	if _, err := nodes[0].SetNamespace(ctx, Namespace{Name: "ledger", W: All, R: One, TTL: time.Hour}); err != nil {
@@ -57,6 +58,7 @@ func TestNamespaces(t *testing.T) {
 	if _, err := nodes[2].SetNamespace(ctx, Namespace{Name: "ledger", W: One}); err != nil {
 		t.Fatal(err)
 	}
+	time.Sleep(time.Millisecond) // longer than MaxAge
 	if r, err := nodes[1].Put(ctx, "ledger/1", nil); err != nil || r.W != 1 {
 		t.Errorf("the first put after a change: needed %d, %v", r.W, err)
 	}
@@ -93,7 +95,9 @@ func TestNamespaces(t *testing.T) {
 	}
 }
 
-func TestNamespacesRefuse(t *testing.T) {
+func TestNamespacesRefuse(t *testing.T) { virtual(t, testNamespacesRefuse) }
+
+func testNamespacesRefuse(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	for _, name := range []string{"", "a/b", "_ns", "\xff"} {
@@ -116,6 +120,7 @@ func TestNamespacesRefuse(t *testing.T) {
 	if _, err := n.kv.Write(ctx, "", rec, store.LevelQuorum); err != nil {
 		t.Fatal(err)
 	}
+	time.Sleep(time.Millisecond) // longer than MaxAge
 	if _, err := n.Put(ctx, "new/1", nil); err == nil {
 		t.Error("a put goes by settings of a later release")
 	}
@@ -132,7 +137,9 @@ func TestNamespacesRefuse(t *testing.T) {
 
 // What a newer release wrote beside what this one knows survives changes by this one, in the record of
 // settings and in the register that decides the number of replicas.
-func TestSettingsOfNewerReleasesStay(t *testing.T) {
+func TestSettingsOfNewerReleasesStay(t *testing.T) { virtual(t, testSettingsOfNewerReleasesStay) }
+
+func testSettingsOfNewerReleasesStay(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	const name = "songs"
@@ -179,7 +186,9 @@ func TestSettingsOfNewerReleasesStay(t *testing.T) {
 }
 
 // A setting that limits values does so for all kinds of puts.
-func TestSettingsAreAskedBeforePuts(t *testing.T) {
+func TestSettingsAreAskedBeforePuts(t *testing.T) { virtual(t, testSettingsAreAskedBeforePuts) }
+
+func testSettingsAreAskedBeforePuts(t *testing.T) {
 	table := namespace.Settings
 	t.Cleanup(func() { namespace.Settings = table }) // when the node is closed, which reads the table
 	refused := errors.New("too large for its namespace")

@@ -15,8 +15,7 @@ func TestFullNewcomer(t *testing.T) {
 	t.Parallel()
 	const size, quota = 4 << 10, 64 << 10
 	for _, before := range []int{0, 40} {
-		t.Run(fmt.Sprintf("%d keys before", before), func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, fmt.Sprintf("%d keys before", before), func(t *testing.T) {
 			put := func(n *Node, key string) {
 				t.Helper()
 				ctx, cancel := context.WithTimeout(t.Context(), giveUp)

@@ -16,10 +16,7 @@ import (
 func joinOld(t *testing.T, founders int, cfg Config) []*Node {
 	t.Helper()
 	cfg.SeatAfter = 10 * time.Minute
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range founders - 1 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
+	nodes := ringOf(t, founders, cfg)
 	for _, n := range nodes {
 		remember(n, nodes)
 	}
@@ -50,8 +47,7 @@ func TestNewcomersAreWell(t *testing.T) {
 		founders, newcomers int
 		mayStop             bool // a founder may be stopped
 	}{{1, 1, false}, {1, 2, false}, {2, 1, true}, {2, 2, true}, {3, 1, true}} {
-		t.Run(fmt.Sprintf("%d and %d", ring.founders, ring.newcomers), func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, fmt.Sprintf("%d and %d", ring.founders, ring.newcomers), func(t *testing.T) {
 			cfg := Config{SeatAfter: 10 * time.Minute}
 			nodes := joinOld(t, ring.founders, cfg)
 			for i := range 20 {
@@ -91,8 +87,7 @@ func TestBankAmongNewcomers(t *testing.T) {
 	t.Parallel()
 	for _, by := range []string{"founder", "newcomer"} {
 		for _, founders := range []int{1, 3} {
-			t.Run(fmt.Sprintf("%d founders, by a %s", founders, by), func(t *testing.T) {
-				t.Parallel()
+			runVirtual(t, fmt.Sprintf("%d founders, by a %s", founders, by), func(t *testing.T) {
 				nodes := joinOld(t, founders, Config{})
 				for range 4 {
 					n := joinTest(t, nodes[0], Config{SeatAfter: 10 * time.Minute})

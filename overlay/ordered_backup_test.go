@@ -277,8 +277,9 @@ func TestOrderedBackupOfLargeValues(t *testing.T) {
 }
 
 // A namespace that is ordered in the backup, and has plain keys in the ring, is refused by name. All others come back with --prefix.
-func TestOrderedBackupMeetsPlainKeys(t *testing.T) {
-	t.Parallel()
+func TestOrderedBackupMeetsPlainKeys(t *testing.T) { virtual(t, testOrderedBackupMeetsPlainKeys) }
+
+func testOrderedBackupMeetsPlainKeys(t *testing.T) {
 	ctx := t.Context()
 	from, to := joinTest(t, nil, Config{}), joinTest(t, nil, Config{})
 	for _, name := range []string{"bank", "shop"} {

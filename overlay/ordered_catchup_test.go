@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -18,7 +17,7 @@ func TestOrderedCopyCatchesUp(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		const size, keys, every, rate = 400_000, 40, 400 * time.Millisecond, 1_500_000
 		ring, links := bankRing(t, 3, 3)
 		leader, others := bankLeader(t, ring)

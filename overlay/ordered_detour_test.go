@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -28,7 +27,7 @@ func TestOrderedCallsPassCutLink(t *testing.T) {
 		{"one replica", 1, true, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			overlay.Bubble(t, func(t *testing.T) {
 				ring, links := bankRing(t, 3, tt.replicas)
 				leader, others := bankLeader(t, ring)
 				far := others[0]
@@ -93,7 +92,7 @@ func TestOrderedLeaderWithMinority(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		ring, links := bankRing(t, 5, 5)
 		leader, others := bankLeader(t, ring)
 		for _, n := range others[1:] {

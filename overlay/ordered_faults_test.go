@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
@@ -29,7 +28,7 @@ func TestLocksUnderFaults(t *testing.T) {
 		t.Skip("minutes of virtual time take long with the race detector, which fails in the timers of some bubbles")
 	}
 	for i := range uint64(*lockRings) {
-		synctest.Test(t, func(t *testing.T) {
+		overlay.Bubble(t, func(t *testing.T) {
 			x := &lockRing{T: t, rng: rand.New(rand.NewPCG(seeded.First(1)+i, 0)), spans: make(map[string][]heldSpan)}
 			x.run()
 			t.Logf("CHORUS_SEED=%d: %d locks, %d calls given up", seeded.First(1)+i, x.held.Load(), x.failed.Load())

@@ -24,8 +24,9 @@ func (leftCaller) Done() <-chan struct{} {
 }
 
 // A lease ends also if the peer that asked for it died before it had the answer. When leases have ended, the log rests.
-func TestLeaseWithoutCaller(t *testing.T) {
-	t.Parallel()
+func TestLeaseWithoutCaller(t *testing.T) { virtual(t, testLeaseWithoutCaller) }
+
+func testLeaseWithoutCaller(t *testing.T) {
 	n := orderedRing(t, 1)[0]
 	ctx := t.Context()
 	do := func(c mvcc.Command) mvcc.Result {
@@ -69,8 +70,9 @@ func TestLeaseWithoutCaller(t *testing.T) {
 }
 
 // A lease ends although the peer that led its log died, and nobody asks for anything but changes.
-func TestLeaseWithoutLeader(t *testing.T) {
-	t.Parallel()
+func TestLeaseWithoutLeader(t *testing.T) { virtual(t, testLeaseWithoutLeader) }
+
+func testLeaseWithoutLeader(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
 	defer cancel()
@@ -99,8 +101,9 @@ func TestLeaseWithoutLeader(t *testing.T) {
 }
 
 // Leases go on after all peers were started again, although nobody asks for anything.
-func TestLeaseAfterRestart(t *testing.T) {
-	t.Parallel()
+func TestLeaseAfterRestart(t *testing.T) { virtual(t, testLeaseAfterRestart) }
+
+func testLeaseAfterRestart(t *testing.T) {
 	n := orderedRing(t, 1)[0]
 	ctx := t.Context()
 	if _, err := n.Put(ctx, "bank/door", nil, WithTTL(time.Second)); err != nil {

@@ -18,19 +18,20 @@ import (
 // orderedRing returns so many peers of a ring with the ordered namespace "bank".
 func orderedRing(t *testing.T, size int) []*Node {
 	t.Helper()
-	nodes := []*Node{joinTest(t, nil, Config{Home: t.TempDir()})}
+	nodes := []*Node{joinTest(t, nil, Config{Memory: NewMemory()})}
 	if _, err := nodes[0].ChangeNamespace(t.Context(), Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {
 		t.Fatal(err)
 	}
 	for len(nodes) < size {
-		nodes = append(nodes, joinTest(t, nodes[0], Config{Home: t.TempDir()}))
+		nodes = append(nodes, joinTest(t, nodes[0], Config{Memory: NewMemory()}))
 	}
 	return nodes
 }
 
 // All keys of an ordered namespace are at the same peers, and a trace names them.
-func TestTraceOrdered(t *testing.T) {
-	t.Parallel()
+func TestTraceOrdered(t *testing.T) { virtual(t, testTraceOrdered) }
+
+func testTraceOrdered(t *testing.T) {
 	nodes := orderedRing(t, 1)
 	if _, err := nodes[0].Put(t.Context(), "bank/ada", nil); err != nil {
 		t.Fatal(err)
@@ -48,8 +49,9 @@ func TestTraceOrdered(t *testing.T) {
 }
 
 // Those who wait for a lock get it in turn, at whichever peer they are, and their tokens rise.
-func TestLockInTurn(t *testing.T) {
-	t.Parallel()
+func TestLockInTurn(t *testing.T) { virtual(t, testLockInTurn) }
+
+func testLockInTurn(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	ctx := t.Context()
 	first, err := nodes[0].Lock(ctx, "bank/door")
@@ -107,10 +109,13 @@ func queued(ctx context.Context, n *Node, want int) error {
 
 // A lock whose peer was killed passes on when its time to live is over, and not before.
 func TestLockOfDeadPeer(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testLockOfDeadPeer)
+}
+
+func testLockOfDeadPeer(t *testing.T) {
 	nodes := orderedRing(t, 4)
 	ctx := t.Context()
 	const ttl = 10 * time.Second // a busy machine, whose disk stalls for seconds, renews it in time
@@ -162,8 +167,9 @@ func (f frozen) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte,
 
 // A holder that stands still for longer than its time to live cannot change what the lock protects: its writes
 // are refused if they bear its token, or if the lock guards the key. Without both they are taken.
-func TestStaleHolder(t *testing.T) {
-	t.Parallel()
+func TestStaleHolder(t *testing.T) { virtual(t, testStaleHolder) }
+
+func testStaleHolder(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	ctx := t.Context()
 	if _, err := nodes[0].Put(ctx, "bank/safe/gold", []byte("old")); err != nil {
@@ -230,8 +236,9 @@ func TestStaleHolder(t *testing.T) {
 }
 
 // Candidates lead in turn, and others follow who does.
-func TestElection(t *testing.T) {
-	t.Parallel()
+func TestElection(t *testing.T) { virtual(t, testElection) }
+
+func testElection(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -295,8 +302,9 @@ func TestElection(t *testing.T) {
 }
 
 // Whoever gives up waiting makes room at once.
-func TestLockGivenUp(t *testing.T) {
-	t.Parallel()
+func TestLockGivenUp(t *testing.T) { virtual(t, testLockGivenUp) }
+
+func testLockGivenUp(t *testing.T) {
 	n := orderedRing(t, 1)[0]
 	ctx := t.Context()
 	l, err := n.Lock(ctx, "bank/door")
@@ -331,8 +339,9 @@ func TestLockGivenUp(t *testing.T) {
 }
 
 // A call that takes a place in the queue of a lock may come twice, as when its answer was lost. The place stays the same.
-func TestLockEnteredTwice(t *testing.T) {
-	t.Parallel()
+func TestLockEnteredTwice(t *testing.T) { virtual(t, testLockEnteredTwice) }
+
+func testLockEnteredTwice(t *testing.T) {
 	n := orderedRing(t, 1)[0]
 	for _, do := range []string{wire.LockEnter, wire.LockTry} {
 		in := wire.ControlLock{Do: do, Lock: "bank/" + do, Lease: 5, TTL: 15}

@@ -12,8 +12,9 @@ import (
 )
 
 // Reports count the keys of ordered namespaces, and name those that have lost their majority.
-func TestOrderedReports(t *testing.T) {
-	t.Parallel()
+func TestOrderedReports(t *testing.T) { virtual(t, testOrderedReports) }
+
+func testOrderedReports(t *testing.T) {
 	ctx := t.Context()
 	cfg := Config{ReplaceAfter: time.Minute, RepairEvery: time.Second}
 	first := joinTest(t, nil, cfg)

@@ -33,8 +33,7 @@ func TestOrderedLeaderResigns(t *testing.T) {
 		"stops":  func(n *Node, _ context.Context) error { return n.Close() },
 		"leaves": (*Node).Leave,
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			ctx := t.Context()
 			logs := make([]handOvers, 4)
 			nodes := []*Node{joinTest(t, nil, Config{Logger: slog.New(&logs[0])})}

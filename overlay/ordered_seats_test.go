@@ -11,10 +11,11 @@ import (
 
 // A newcomer takes the places of others in some logs, and leaves. Those others get their places back, and copy what
 // they lack before that.
-func TestOrderedPlacesComeBack(t *testing.T) {
-	t.Parallel()
+func TestOrderedPlacesComeBack(t *testing.T) { virtual(t, testOrderedPlacesComeBack) }
+
+func testOrderedPlacesComeBack(t *testing.T) {
 	cfg := func() Config {
-		return Config{Home: t.TempDir(), Shards: 8, ReplaceAfter: time.Second, RepairEvery: time.Second}
+		return Config{Memory: NewMemory(), Shards: 8, ReplaceAfter: time.Second, RepairEvery: time.Second}
 	}
 	first := joinTest(t, nil, cfg())
 	ctx := t.Context()

@@ -24,7 +24,10 @@ func TestOrderedSlowDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	t.Parallel()
+	virtual(t, testOrderedSlowDisk)
+}
+
+func testOrderedSlowDisk(t *testing.T) {
 	ctx := t.Context()
 	var nodes []*Node
 	disks := make([]slowDisk, 3)
@@ -33,7 +36,7 @@ func TestOrderedSlowDisk(t *testing.T) {
 		if i > 0 {
 			first = nodes[0]
 		}
-		n, synced := joinTest(t, first, Config{Home: t.TempDir()}), disks[i].synced
+		n, synced := joinTest(t, first, Config{Memory: NewMemory()}), disks[i].synced
 		n.ordered.Synced.Store(&synced)
 		nodes = append(nodes, n)
 	}

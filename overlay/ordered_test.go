@@ -16,9 +16,10 @@ import (
 
 // A ring of one has all of an ordered namespace, and so has one of three at each of its peers. What the class cannot
 // do is refused, and names the class that can.
-func TestOrderedNamespace(t *testing.T) {
-	t.Parallel()
-	first := joinTest(t, nil, Config{Home: t.TempDir()})
+func TestOrderedNamespace(t *testing.T) { virtual(t, testOrderedNamespace) }
+
+func testOrderedNamespace(t *testing.T) {
+	first := joinTest(t, nil, Config{Memory: NewMemory()})
 	ctx := t.Context()
 	if _, err := first.ChangeNamespace(ctx, Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {
 		t.Fatal(err)
@@ -37,7 +38,7 @@ func TestOrderedNamespace(t *testing.T) {
 	if rec, err := first.Get(ctx, "bank/ada"); err != nil || string(rec.Value) != "2" || rec.Version != last {
 		t.Fatalf("%+v, %v", rec, err)
 	}
-	nodes := []*Node{first, joinTest(t, first, Config{Home: t.TempDir()}), joinTest(t, first, Config{Home: t.TempDir()})}
+	nodes := []*Node{first, joinTest(t, first, Config{Memory: NewMemory()}), joinTest(t, first, Config{Memory: NewMemory()})}
 	for i, n := range nodes {
 		if rec, err := n.Get(ctx, "bank/ada"); err != nil || string(rec.Value) != fmt.Sprint(2+i) {
 			t.Fatalf("peer %d: %+v, %v", i, rec, err)
@@ -71,10 +72,10 @@ func TestOrderedNamespace(t *testing.T) {
 // Writers count up together by compare and change, while peers join, are killed, restarted and leave. Each change that
 // was confirmed counts, none counts twice, and a watch shows each revision once, in order.
 func TestOrderedThroughMoves(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	t.Parallel()
 	cfg := func() Config {
 		return Config{Home: t.TempDir(), ReplaceAfter: time.Second, RepairEvery: time.Second, SeatAfter: time.Second}
 	}
@@ -221,12 +222,15 @@ func TestOrderedRoom(t *testing.T) {
 // When most voters are gone for good, the operator has the namespace go on with what the survivor has. Revisions jump
 // forward, and what was before counts as compacted. A peer that returns after all takes over what counts now.
 func TestOrderedForce(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testOrderedForce)
+}
+
+func testOrderedForce(t *testing.T) {
 	cfg := func(name string) Config {
-		return Config{Home: t.TempDir(), Name: name, ReplaceAfter: time.Minute, RepairEvery: time.Second}
+		return Config{Memory: NewMemory(), Name: name, ReplaceAfter: time.Minute, RepairEvery: time.Second}
 	}
 	first := joinTest(t, nil, cfg("ada"))
 	ctx := t.Context()
@@ -324,8 +328,9 @@ func TestOrderedNewcomersCopyFirst(t *testing.T) {
 }
 
 // Values of the largest size come through, alone and many in one answer. What is larger is refused at once.
-func TestOrderedLargeValues(t *testing.T) {
-	t.Parallel()
+func TestOrderedLargeValues(t *testing.T) { virtual(t, testOrderedLargeValues) }
+
+func testOrderedLargeValues(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	if _, err := first.ChangeNamespace(ctx, Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {

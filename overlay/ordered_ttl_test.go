@@ -3,7 +3,6 @@ package overlay_test
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -15,7 +14,7 @@ func TestOrderedTTLOutlastsLeaders(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	overlay.Bubble(t, func(t *testing.T) {
 		const ttl, late = 30 * time.Second, 10 * time.Second
 		ring, _ := bankRing(t, 3, 3)
 		leader, _ := bankLeader(t, ring)

@@ -12,9 +12,10 @@ import (
 
 // Many watches of one peer share what it reads. Each sees the changes below its prefix once and in order, those of a
 // transaction together, also if it begins in the midst of the writing, does not read for long, or goes on from a cursor.
-func TestOrderedWatches(t *testing.T) {
-	t.Parallel()
-	node := joinTest(t, nil, Config{Home: t.TempDir()})
+func TestOrderedWatches(t *testing.T) { virtual(t, testOrderedWatches) }
+
+func testOrderedWatches(t *testing.T) {
+	node := joinTest(t, nil, Config{Memory: NewMemory()})
 	if _, err := node.ChangeNamespace(t.Context(), Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {
 		t.Fatal(err)
 	}

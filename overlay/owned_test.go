@@ -23,8 +23,9 @@ import (
 )
 
 // The owner of a namespace writes there, and whom it lets; nobody else does.
-func TestOwned(t *testing.T) {
-	t.Parallel()
+func TestOwned(t *testing.T) { virtual(t, testOwned) }
+
+func testOwned(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	ctx := t.Context()
 	ada, bob := nodes[1], nodes[2]
@@ -214,8 +215,9 @@ func heldBy(t *testing.T, n *Node, ns, key string) (rec store.Record) {
 }
 
 // No honest voter stores what a member forges, by whichever call it comes.
-func TestForgedIsRefused(t *testing.T) {
-	t.Parallel()
+func TestForgedIsRefused(t *testing.T) { virtual(t, testForgedIsRefused) }
+
+func testForgedIsRefused(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	ctx := t.Context()
 	ada, mallory, voter := nodes[0], nodes[1], nodes[2]
@@ -265,8 +267,9 @@ func TestForgedIsRefused(t *testing.T) {
 }
 
 // Where all voters of a key lie, nobody reads what they forged.
-func TestForgedByAllVoters(t *testing.T) {
-	t.Parallel()
+func TestForgedByAllVoters(t *testing.T) { virtual(t, testForgedByAllVoters) }
+
+func testForgedByAllVoters(t *testing.T) {
 	nodes := closedRing(t, 4, gossiping)
 	ctx := t.Context()
 	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })

@@ -58,8 +58,9 @@ func (e fakeEngine) register(r *worker.Registry) error {
 
 // Each part of a query gets its files of the table that is divided, and those of the others whole. The rows come in the order of
 // the files, also where a peer dies while it answers.
-func TestAnswerParts(t *testing.T) {
-	t.Parallel()
+func TestAnswerParts(t *testing.T) { virtual(t, testAnswerParts) }
+
+func testAnswerParts(t *testing.T) {
 	v := &victim{at: "map", dead: make(chan struct{})}
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{fakeEngine{name: "sql/fake", meet: func(ctx context.Context) { v.meet(ctx, "map") }}}}
 	a := joinTest(t, nil, cfg)
@@ -104,8 +105,9 @@ func TestAnswerParts(t *testing.T) {
 }
 
 // A peer of the same user on the same machine reads files in place. A part of a file is copied, but not over the network.
-func TestAnswerPartsInPlace(t *testing.T) {
-	t.Parallel()
+func TestAnswerPartsInPlace(t *testing.T) { virtual(t, testAnswerPartsInPlace) }
+
+func testAnswerPartsInPlace(t *testing.T) {
 	var mu sync.Mutex
 	read := make(map[string]bool)
 	a := joinTest(t, nil, Config{Workers: 1, Funcs: []AnyFunc{fakeEngine{name: "sql/fake", meet: func(context.Context) {}, read: func(path string) {

@@ -42,7 +42,9 @@ func TestPaced(t *testing.T) {
 }
 
 // A peer's lifelines are few, and by way of them everybody wakes everybody.
-func TestLifelines(t *testing.T) {
+func TestLifelines(t *testing.T) { virtual(t, testLifelines) }
+
+func testLifelines(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	peers := []chord.Peer{{ID: n.mesh.Self.Peer, Incarnation: 1, Seq: 1, Indexes: []uint32{0}}}
 	for i := range 19 {

@@ -17,6 +17,10 @@ func TestIdlePeersSendNoSteals(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testIdlePeersSendNoSteals)
+}
+
+func testIdlePeersSendNoSteals(t *testing.T) {
 	var began atomic.Int64
 	meet := Func("meet/v1", func(ctx context.Context, in []byte) ([]byte, error) {
 		for began.Add(1); began.Load() < 3; { // more than one peer has workers
@@ -29,10 +33,7 @@ func TestIdlePeersSendNoSteals(t *testing.T) {
 		return in, nil
 	})
 	cfg := Config{Workers: 2, Funcs: []AnyFunc{meet}}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
+	nodes := ringOf(t, 5, cfg)
 	id, err := nodes[2].Submit(t.Context(), JobSpec{Code: Code{Func: "meet"}, Inputs: make([][]byte, 40)})
 	if err != nil {
 		t.Fatal(err)

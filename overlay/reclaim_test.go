@@ -98,15 +98,17 @@ func TestReclaim(t *testing.T) {
 
 // The status names the peer that deletes wait for. Once it is forgotten they do
 // not, the shards go on without it, and it may come back like a new peer.
-func TestForget(t *testing.T) {
-	t.Parallel()
+func TestForget(t *testing.T) { virtual(t, testForget) }
+
+func testForget(t *testing.T) {
 	const keys = 40
 	cfg := Config{ReplaceAfter: time.Minute, RepairEvery: time.Second, ReclaimAfter: 300 * time.Millisecond}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
 	away := cfg
-	away.Home = t.TempDir()
+	away.Memory = NewMemory()
 	third := joinTest(t, first, away)
+	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
 	for i := range keys {
 		if _, err := first.Put(t.Context(), fmt.Sprintf("k/%d", i), []byte("v")); err != nil {
 			t.Fatal(err)
@@ -151,8 +153,9 @@ func TestForget(t *testing.T) {
 
 // A voter that answers, and refuses to settle what was deleted and what has expired, is
 // named with the reason by those who lead the shards, until it refuses no more.
-func TestStatusNamesWhoRefuses(t *testing.T) {
-	t.Parallel()
+func TestStatusNamesWhoRefuses(t *testing.T) { virtual(t, testStatusNamesWhoRefuses) }
+
+func testStatusNamesWhoRefuses(t *testing.T) {
 	const deleted, expired = 20, 10
 	cfg := Config{ReplaceAfter: time.Minute, RepairEvery: time.Second, ReclaimAfter: 300 * time.Millisecond}
 	first := joinTest(t, nil, cfg)
@@ -214,8 +217,9 @@ func TestStatusNamesWhoRefuses(t *testing.T) {
 }
 
 // A peer without which its shards lack a majority cannot be forgotten.
-func TestForgetNotAMajority(t *testing.T) {
-	t.Parallel()
+func TestForgetNotAMajority(t *testing.T) { virtual(t, testForgetNotAMajority) }
+
+func testForgetNotAMajority(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Minute}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
@@ -233,8 +237,9 @@ func TestForgetNotAMajority(t *testing.T) {
 
 // Where another decision comes before that of a horizon, nothing is settled, and the records
 // of deletes stay: a peer that gets its seat back would bring back what was deleted.
-func TestReclaimOvertaken(t *testing.T) {
-	t.Parallel()
+func TestReclaimOvertaken(t *testing.T) { virtual(t, testReclaimOvertaken) }
+
+func testReclaimOvertaken(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Minute, ReclaimAfter: time.Hour}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)

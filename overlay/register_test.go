@@ -19,20 +19,11 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-func ringOfThree(t *testing.T) []*Node {
-	t.Helper()
-	nodes := []*Node{joinTest(t, nil, Config{})}
-	for range 2 {
-		nodes = append(nodes, joinTest(t, nodes[0], Config{}))
-	}
-	return nodes
-}
-
 // Sixteen callers at three peers add to one register: each gets through, nothing is added
 // twice, and one counter could have told them all that they were told.
 func TestUpdateContended(t *testing.T) {
 	t.Parallel()
-	nodes := ringOfThree(t)
+	nodes := ringOf(t, 3, Config{})
 	const callers, each = 16, 12
 	var (
 		mu  sync.Mutex
@@ -90,10 +81,7 @@ func seated(nodes []*Node, n int) error {
 func TestCountWhilePeersDie(t *testing.T) {
 	t.Parallel()
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Second}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 3 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
+	nodes := ringOf(t, 4, cfg)
 	var (
 		mu      sync.Mutex
 		told    = make(map[int64]bool)
@@ -159,9 +147,10 @@ func TestCountWhilePeersDie(t *testing.T) {
 }
 
 // A register that is deleted, or has expired, has no value, and its versions go on.
-func TestRegisterDeletedAndExpired(t *testing.T) {
-	t.Parallel()
-	nodes := ringOfThree(t)
+func TestRegisterDeletedAndExpired(t *testing.T) { virtual(t, testRegisterDeletedAndExpired) }
+
+func testRegisterDeletedAndExpired(t *testing.T) {
+	nodes := ringOf(t, 3, Config{})
 	ctx := t.Context()
 	set := func(version uint64, value string, opts ...PutOption) Register {
 		t.Helper()
@@ -216,11 +205,11 @@ func TestRegisterDeletedAndExpired(t *testing.T) {
 }
 
 // The room of a register that has expired comes back, although nobody asks for it.
-func TestExpiredRegistersMakeRoom(t *testing.T) {
-	t.Parallel()
+func TestExpiredRegistersMakeRoom(t *testing.T) { virtual(t, testExpiredRegistersMakeRoom) }
+
+func testExpiredRegistersMakeRoom(t *testing.T) {
 	cfg := Config{ReclaimAfter: 200 * time.Millisecond}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	nodes = append(nodes, joinTest(t, nodes[0], cfg))
+	nodes := ringOf(t, 2, cfg)
 	if _, err := nodes[0].SetRegister(t.Context(), "k", 0, make([]byte, 1<<16), WithTTL(time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
@@ -235,7 +224,9 @@ func TestExpiredRegistersMakeRoom(t *testing.T) {
 }
 
 // An update writes what its function made of the newest value, or nothing.
-func TestUpdate(t *testing.T) {
+func TestUpdate(t *testing.T) { virtual(t, testUpdate) }
+
+func testUpdate(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	calls := 0
@@ -281,7 +272,9 @@ func TestUpdate(t *testing.T) {
 	}
 }
 
-func TestRegisterLimitSaysWhatItIs(t *testing.T) {
+func TestRegisterLimitSaysWhatItIs(t *testing.T) { virtual(t, testRegisterLimitSaysWhatItIs) }
+
+func testRegisterLimitSaysWhatItIs(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	_, err := n.SetRegister(t.Context(), "k", 0, make([]byte, store.MaxRegister+1))
 	if e := client.AsError(err); !errors.Is(err, ErrTooLarge) || !strings.Contains(e.Message, strconv.Itoa(store.MaxRegister)) {

@@ -13,9 +13,10 @@ import (
 )
 
 // Listing shows the registers that have a value, page by page, and nothing else.
-func TestRegistersAreListed(t *testing.T) {
-	t.Parallel()
-	nodes := ringOfThree(t)
+func TestRegistersAreListed(t *testing.T) { virtual(t, testRegistersAreListed) }
+
+func testRegistersAreListed(t *testing.T) {
+	nodes := ringOf(t, 3, Config{})
 	ctx := t.Context()
 	var want []string
 	for i := range 70 {
@@ -75,13 +76,15 @@ func TestRegistersAreListed(t *testing.T) {
 // A watch of registers tells the newest state of each, deletions and expiry included, while
 // voters come and go; one of keys tells nothing of them.
 func TestWatchRegisters(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testWatchRegisters)
+}
+
+func testWatchRegisters(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Second}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	nodes = append(nodes, joinTest(t, nodes[0], cfg), joinTest(t, nodes[0], cfg))
+	nodes := ringOf(t, 3, cfg)
 	ctx := t.Context()
 	set := func(key, value string, opts ...PutOption) {
 		t.Helper()

@@ -15,11 +15,12 @@ import (
 // Keys of one replica whose peer is gone for good stay closed until the operator says that it
 // is: then their shards begin anew, he is told which, and a peer that comes back all the same
 // brings what was not written since.
-func TestReopenLost(t *testing.T) {
-	t.Parallel()
+func TestReopenLost(t *testing.T) { virtual(t, testReopenLost) }
+
+func testReopenLost(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Minute, RepairEvery: time.Second}
 	home := cfg
-	home.Home, home.Weight = t.TempDir(), 2*chord.DefaultWeight // so that some of the keys are there in any ring
+	home.Memory, home.Weight = NewMemory(), 2*chord.DefaultWeight // so that some of the keys are there in any ring
 	first := joinTest(t, nil, cfg)
 	second, lost := joinTest(t, first, cfg), joinTest(t, first, home)
 	nodes := []*Node{first, second, lost}

@@ -51,7 +51,9 @@ func holdPulls(nodes ...*Node) (release func()) {
 
 // A replica finds out in which of its keys it is behind without hearing of the
 // others: 100 of any number of keys cost about 1 KB each, at the most.
-func TestRepairCost(t *testing.T) {
+func TestRepairCost(t *testing.T) { virtual(t, testRepairCost) }
+
+func testRepairCost(t *testing.T) {
 	const differ, budget = 100, 256 << 10
 	cfg := Config{RepairEvery: time.Hour}
 	first := joinTest(t, nil, cfg)

@@ -1,8 +1,6 @@
 package overlay
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -11,26 +9,6 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
-
-// joinTest starts a peer in a home, at a contact if there is one.
-func joinTest(t testing.TB, contact *Node, cfg Config) *Node {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
-	defer cancel()
-	cfg.SeatAfter = cmp.Or(cfg.SeatAfter, time.Nanosecond)
-	cfg.Listen, cfg.Shards, cfg.Create, cfg.Open = []string{"/ip4/127.0.0.1/tcp/0"}, cmp.Or(cfg.Shards, 16), contact == nil, true
-	if contact != nil {
-		cfg.Peers = contact.Addrs()
-	}
-	n, err := Join(ctx, cfg)
-	wait.NoError(t, err)
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
-}
 
 // giveUp is how long tests wait for what has to happen. It is far more than that takes, as machines may be slow and busy.
 const giveUp = 5 * time.Minute
@@ -96,15 +74,16 @@ func alike(nodes []*Node, voters int) error {
 // Replicas become alike without anybody reading: those of a peer that was down
 // during writes and deletes, and those of peers that take over from others,
 // who drop their copies.
-func TestReplicasBecomeAlike(t *testing.T) {
-	t.Parallel()
+func TestReplicasBecomeAlike(t *testing.T) { virtual(t, testReplicasBecomeAlike) }
+
+func testReplicasBecomeAlike(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Second, RepairEvery: time.Hour}
-	home := t.TempDir()
+	home := NewMemory()
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	cfg.Home = home
+	cfg.Memory = home
 	third := joinTest(t, first, cfg)
-	cfg.Home = ""
+	cfg.Memory = nil
 	// Where all are there all are to have it: what a busy one missed would wait for a repair.
 	write := func(from, to int, w Level) {
 		t.Helper()
@@ -128,7 +107,7 @@ func TestReplicasBecomeAlike(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	third = joinTest(t, second, Config{Home: home, ReplaceAfter: cfg.ReplaceAfter, RepairEvery: cfg.RepairEvery})
+	third = joinTest(t, second, Config{Memory: home, ReplaceAfter: cfg.ReplaceAfter, RepairEvery: cfg.RepairEvery})
 	wait.Strict.Until(t, "caught up after a restart", func() error { return alike([]*Node{first, second, third}, 3) })
 
 	nodes := []*Node{first, second, third}
@@ -148,14 +127,11 @@ func TestReplicasBecomeAlike(t *testing.T) {
 }
 
 // A record that a read finds missing at a replica is written there.
-func TestReadRepairs(t *testing.T) {
-	t.Parallel()
+func TestReadRepairs(t *testing.T) { virtual(t, testReadRepairs) }
+
+func testReadRepairs(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Hour}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 2 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
+	nodes := trio(t, cfg)
 	rec := store.Record{Namespace: "", Key: "lonely", Position: store.Route("", "lonely"), Value: []byte("v")}
 	if err := nodes[0].kv.Stamp(t.Context(), &rec); err != nil {
 		t.Fatal(err)
@@ -171,8 +147,9 @@ func TestReadRepairs(t *testing.T) {
 }
 
 // A program that does not lend itself gets advice instead of a WebAssembly job.
-func TestSubmitModuleWithoutInit(t *testing.T) {
-	t.Parallel()
+func TestSubmitModuleWithoutInit(t *testing.T) { virtual(t, testSubmitModuleWithoutInit) }
+
+func testSubmitModuleWithoutInit(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	_, err := n.Submit(t.Context(), JobSpec{Code: Code{Module: []byte("\x00asm\x01\x00\x00\x00")}, Inputs: [][]byte{nil}})
 	if codeOf(err) != "not-available" {

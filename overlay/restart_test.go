@@ -4,7 +4,6 @@ import (
 	"errors"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -21,7 +20,7 @@ func TestWritesSoonAfterPowerCut(t *testing.T) {
 	t.Parallel()
 	for _, apart := range []time.Duration{0, 300 * time.Millisecond} {
 		t.Run(apart.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			overlay.Bubble(t, func(t *testing.T) {
 				configs := make([]overlay.Config, 3)
 				ring := overlaytest.Start(t, len(configs), func(i int, c *overlay.Config) {
 					c.Open, c.ReplaceAfter = false, time.Hour

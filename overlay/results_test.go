@@ -18,8 +18,9 @@ import (
 
 // A function gets its node from its context, whichever peer runs it, and none runs before that
 // node is ready.
-func TestFromContext(t *testing.T) {
-	t.Parallel()
+func TestFromContext(t *testing.T) { virtual(t, testFromContext) }
+
+func testFromContext(t *testing.T) {
 	var early atomic.Int32
 	size := Func("size/v1", func(ctx context.Context, key string) (string, error) {
 		n := FromContext(ctx)
@@ -52,8 +53,9 @@ func TestFromContext(t *testing.T) {
 
 // Results come one by one while the job goes on, failed ones beside good ones, and WaitAll has the good
 // ones too.
-func TestResults(t *testing.T) {
-	t.Parallel()
+func TestResults(t *testing.T) { virtual(t, testResults) }
+
+func testResults(t *testing.T) {
 	hold := make(chan struct{})
 	release := sync.OnceFunc(func() { close(hold) })
 	defer release()
@@ -107,8 +109,9 @@ func TestResults(t *testing.T) {
 }
 
 // What ends the results early is told once, and is the error of the context.
-func TestResultsEnd(t *testing.T) {
-	t.Parallel()
+func TestResultsEnd(t *testing.T) { virtual(t, testResultsEnd) }
+
+func testResultsEnd(t *testing.T) {
 	n := joinTest(t, nil, Config{Workers: 1})
 	id, err := n.Submit(t.Context(), JobSpec{Code: Code{Func: "sleep"}, Inputs: [][]byte{[]byte("0s"), []byte("1h")}})
 	if err != nil {
@@ -139,8 +142,9 @@ func TestResultsEnd(t *testing.T) {
 
 // A job whose function nobody has is refused if it says so, and else waits: whoever gives
 // up the wait is told why, and so is the log.
-func TestNobodyHasFunction(t *testing.T) {
-	t.Parallel()
+func TestNobodyHasFunction(t *testing.T) { virtual(t, testNobodyHasFunction) }
+
+func testNobodyHasFunction(t *testing.T) {
 	var log lockedBuffer
 	n := joinTest(t, nil, Config{Workers: 1, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	spec := JobSpec{Code: Code{Func: "sha255"}, Inputs: [][]byte{nil}, Require: true}
@@ -178,8 +182,9 @@ func TestFuncsAreThere(t *testing.T) {
 }
 
 // A large job keeps its inputs out of memory, and equal ones once.
-func TestLargeInputs(t *testing.T) {
-	t.Parallel()
+func TestLargeInputs(t *testing.T) { virtual(t, testLargeInputs) }
+
+func testLargeInputs(t *testing.T) {
 	a := joinTest(t, nil, Config{Workers: 1})
 	joinTest(t, a, Config{Workers: 1})
 	large := make([]byte, 400<<10)

@@ -1,7 +1,6 @@
 package overlay
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -16,31 +15,6 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 )
-
-// joinHome starts a peer in a home. Without a contact it makes a ring, unless
-// the home belongs to one.
-func joinHome(t *testing.T, home string, contact *Node) *Node {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
-	defer cancel()
-	cfg := Config{
-		Home: home, Engine: "memory", Create: contact == nil, Open: true, Shards: 16, SeatAfter: time.Nanosecond,
-		Listen: []string{"/ip4/127.0.0.1/tcp/0"},
-	}
-	if contact != nil {
-		cfg.Peers = contact.Addrs()
-	}
-	n, err := Join(ctx, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return n
-}
 
 // connect lets the libp2p hosts of two nodes meet, as some other protocol of
 // theirs might. The nodes themselves are told nothing.
@@ -70,7 +44,7 @@ func sees(want int, nodes ...*Node) error {
 func TestReunionByKademlia(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	left := joinHome(t, filepath.Join(dir, "left"), nil)
+	left := joinTest(t, nil, Config{Home: filepath.Join(dir, "left"), Engine: "memory"})
 	about, err := os.ReadFile(filepath.Join(dir, "left", "ring.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +55,7 @@ func TestReunionByKademlia(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "right", "ring.json"), about, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	right := joinHome(t, filepath.Join(dir, "right"), nil)
+	right := joinTest(t, nil, Config{Home: filepath.Join(dir, "right"), Engine: "memory"})
 	left2, right2 := joinTest(t, left, Config{}), joinTest(t, right, Config{})
 	wait.Until(t, "two parts of two", func() error { return sees(2, left, left2, right, right2) })
 
@@ -104,8 +78,9 @@ func TestReunionByKademlia(t *testing.T) {
 
 // Rings of another identity never merge, though they have one name, their
 // hosts are connected, and each has heard of the other.
-func TestRingsStayApart(t *testing.T) {
-	t.Parallel()
+func TestRingsStayApart(t *testing.T) { virtual(t, testRingsStayApart) }
+
+func testRingsStayApart(t *testing.T) {
 	a, b := joinTest(t, nil, Config{}), joinTest(t, nil, Config{})
 	connect(t, a, b)
 	a.mesh.Host.AddPeer(b.mesh.Self.Peer, b.mesh.Host.Addrs())

@@ -23,23 +23,6 @@ func gossiping(c *Config) { c.gossipEvery = gossip }
 
 const gossip = 200 * time.Millisecond
 
-func closedRing(t *testing.T, peers int, edit func(*Config)) []*Node {
-	t.Helper()
-	var nodes []*Node
-	for i := range peers {
-		var first *Node
-		if i > 0 {
-			first = nodes[0]
-		}
-		n, err := inClosed(t, first, edit)
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes = append(nodes, n)
-	}
-	return nodes
-}
-
 // reaches reports whether a peer answers another one.
 func reaches(t *testing.T, from, to *Node) bool {
 	t.Helper()
@@ -55,8 +38,9 @@ func inView(n *Node, id chord.PeerID) bool {
 }
 
 // Who is revoked loses what it has, at all peers, and the ring goes on without it.
-func TestRevoke(t *testing.T) {
-	t.Parallel()
+func TestRevoke(t *testing.T) { virtual(t, testRevoke) }
+
+func testRevoke(t *testing.T) {
 	nodes := closedRing(t, 4, gossiping)
 	out := nodes[3]
 	if _, err := out.Put(t.Context(), "k", []byte("v")); err != nil {
@@ -90,8 +74,9 @@ func TestRevoke(t *testing.T) {
 }
 
 // An inviter that nobody told of a revocation hears of it before it redeems a token that this voids.
-func TestRedeemHearsNews(t *testing.T) {
-	t.Parallel()
+func TestRedeemHearsNews(t *testing.T) { virtual(t, testRedeemHearsNews) }
+
+func testRedeemHearsNews(t *testing.T) {
 	quiet := func(c *Config) { c.gossipEvery = time.Hour }
 	nodes := closedRing(t, 3, quiet)
 	inviter, err := inClosed(t, nodes[0], func(c *Config) {
@@ -135,8 +120,9 @@ func TestRedeemHearsNews(t *testing.T) {
 	}
 }
 
-func TestRevokeRefuses(t *testing.T) {
-	t.Parallel()
+func TestRevokeRefuses(t *testing.T) { virtual(t, testRevokeRefuses) }
+
+func testRevokeRefuses(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
 	inviter, err := inClosed(t, nodes[0], func(c *Config) {
 		gossiping(c)
@@ -165,7 +151,9 @@ func TestRevokeRefuses(t *testing.T) {
 		{"of nobody", nodes[0], "zzzzzzzz", client.CodeNotFound},
 	} {
 		_, err := tt.at.Revoke(t.Context(), tt.peer)
-		t.Run(tt.name, func(t *testing.T) { wantCode(t, err, tt.code) })
+		if codeOf(err) != string(tt.code) {
+			t.Errorf("%s: %v, want the code %s", tt.name, err, tt.code)
+		}
 	}
 	_, err = nodes[1].RotateKey(t.Context(), 0)
 	wantCode(t, err, client.CodeRefused)
@@ -177,8 +165,9 @@ func TestRevokeRefuses(t *testing.T) {
 }
 
 // A peer is named by what peer ring shows of it, if that names one.
-func TestPeerNamed(t *testing.T) {
-	t.Parallel()
+func TestPeerNamed(t *testing.T) { virtual(t, testPeerNamed) }
+
+func testPeerNamed(t *testing.T) {
 	nodes := closedRing(t, 3, func(c *Config) { gossiping(c); c.Name = "twin" })
 	other, err := inClosed(t, nodes[0], func(c *Config) { gossiping(c); c.Name = "other" })
 	if err != nil {
@@ -192,8 +181,9 @@ func TestPeerNamed(t *testing.T) {
 		}
 	}
 	for name, code := range map[string]client.ErrorCode{"twin": client.CodeUsage, id[:8]: client.CodeUsage, "oth": client.CodeNotFound, "": client.CodeNotFound} {
-		_, err := nodes[0].mesh.FindPeer(name)
-		t.Run(name, func(t *testing.T) { wantCode(t, err, code) })
+		if _, err := nodes[0].mesh.FindPeer(name); codeOf(err) != string(code) {
+			t.Errorf("%q: %v, want the code %s", name, err, code)
+		}
 	}
 }
 
@@ -201,7 +191,7 @@ func TestPeerNamed(t *testing.T) {
 func TestRevokeStrands(t *testing.T) {
 	t.Parallel()
 	for peers, want := range map[int][]int{2: {16}, 3: {0, 16}} {
-		t.Run(fmt.Sprint(peers), func(t *testing.T) {
+		runVirtual(t, fmt.Sprint(peers), func(t *testing.T) {
 			nodes := closedRing(t, peers, gossiping)
 			wait.For(t, "all peers vote in all shards", func() bool {
 				for id := range nodes[0].replica.Shards.All() {
@@ -223,8 +213,9 @@ func TestRevokeStrands(t *testing.T) {
 
 // The ring's key is replaced, and its time runs out, and no call fails: neither on connections
 // that there are nor on new ones.
-func TestRotateLosesNoCall(t *testing.T) {
-	t.Parallel()
+func TestRotateLosesNoCall(t *testing.T) { virtual(t, testRotateLosesNoCall) }
+
+func testRotateLosesNoCall(t *testing.T) {
 	var ahead atomic.Int64
 	clocked := func(c *Config) {
 		gossiping(c)
@@ -295,16 +286,17 @@ func TestRotateLosesNoCall(t *testing.T) {
 
 // A peer that was away while the ring's key was replaced, and for longer than both were good,
 // comes back by itself.
-func TestRotateWhileAway(t *testing.T) {
-	t.Parallel()
+func TestRotateWhileAway(t *testing.T) { virtual(t, testRotateWhileAway) }
+
+func testRotateWhileAway(t *testing.T) {
 	var ahead atomic.Int64
 	clocked := func(c *Config) {
 		gossiping(c)
 		c.now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	}
 	nodes := closedRing(t, 2, clocked)
-	home := t.TempDir()
-	away, err := inClosed(t, nodes[0], func(c *Config) { clocked(c); c.Home, c.Engine = home, "memory" })
+	home := NewMemory()
+	away, err := inClosed(t, nodes[0], func(c *Config) { clocked(c); c.Memory = home })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -319,7 +311,7 @@ func TestRotateWhileAway(t *testing.T) {
 	wait.For(t, "the others are under the new key", func() bool {
 		return nodes[0].access.Gate.Renewed() && nodes[1].access.Gate.Renewed()
 	})
-	back, err := inClosed(t, nodes[0], func(c *Config) { clocked(c); c.Home, c.Engine, c.Peers = home, "memory", nil })
+	back, err := inClosed(t, nodes[0], func(c *Config) { clocked(c); c.Memory, c.Peers = home, nil })
 	if err != nil {
 		t.Fatal(err)
 	}

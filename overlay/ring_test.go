@@ -34,8 +34,9 @@ func (b *lockedBuffer) String() string {
 
 // TestUnreadableRingMessages has a member send what is no ring message, or holds a record that
 // its peer has not signed: each is counted, and logged once.
-func TestUnreadableRingMessages(t *testing.T) {
-	t.Parallel()
+func TestUnreadableRingMessages(t *testing.T) { virtual(t, testUnreadableRingMessages) }
+
+func testUnreadableRingMessages(t *testing.T) {
 	var out lockedBuffer
 	warnings := &slog.HandlerOptions{Level: slog.LevelWarn} // an answer that is late is refused, too, and no fault
 	a := joinTest(t, nil, Config{Logger: slog.New(slog.NewTextHandler(&out, warnings))})
@@ -72,8 +73,9 @@ func TestUnreadableRingMessages(t *testing.T) {
 }
 
 // TestSuccessors has peers keep successor lists of the length that they are told to.
-func TestSuccessors(t *testing.T) {
-	t.Parallel()
+func TestSuccessors(t *testing.T) { virtual(t, testSuccessors) }
+
+func testSuccessors(t *testing.T) {
 	first := joinTest(t, nil, Config{Successors: 2})
 	nodes := []*Node{first}
 	for range 3 {
@@ -101,8 +103,9 @@ func TestSuccessors(t *testing.T) {
 
 // TestLostIsNotUnreachable has a message lost on this side, since it is too large: that says nothing of the peer that it
 // was for.
-func TestLostIsNotUnreachable(t *testing.T) {
-	t.Parallel()
+func TestLostIsNotUnreachable(t *testing.T) { virtual(t, testLostIsNotUnreachable) }
+
+func testLostIsNotUnreachable(t *testing.T) {
 	a := joinTest(t, nil, Config{})
 	b := joinTest(t, a, Config{})
 	wait.Strict.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })

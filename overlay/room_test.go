@@ -15,8 +15,9 @@ import (
 
 // A value that does not fit is refused before its first chunk where its size is told, and one
 // that goes on where an earlier upload was needs room for the rest only.
-func TestRoomForUploads(t *testing.T) {
-	t.Parallel()
+func TestRoomForUploads(t *testing.T) { virtual(t, testRoomForUploads) }
+
+func testRoomForUploads(t *testing.T) {
 	n := joinTest(t, nil, Config{Quota: 4 << 20})
 	value := noise(5, 15*chunk.Size)
 	large := append(bytes.Clone(value), value...)

@@ -13,8 +13,9 @@ import (
 
 // In a small ring Kademlia's table comes to hold every other peer, also those
 // that nobody asked anything by way of Kademlia, and loses those that leave.
-func TestKadTableFills(t *testing.T) {
-	t.Parallel()
+func TestKadTableFills(t *testing.T) { virtual(t, testKadTableFills) }
+
+func testKadTableFills(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	nodes := []*Node{first}
 	for range 4 {
@@ -43,8 +44,9 @@ func TestKadTableFills(t *testing.T) {
 }
 
 // A ring of one has nobody to ask, which is no failure.
-func TestRoutingAlone(t *testing.T) {
-	t.Parallel()
+func TestRoutingAlone(t *testing.T) { virtual(t, testRoutingAlone) }
+
+func testRoutingAlone(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	r, ctx := n.Routing(), t.Context()
 	key := cid.MustParse("bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku")

@@ -37,8 +37,9 @@ func followedUntil(t *testing.T, w *Watch) (oldest time.Time) {
 
 // A voter that is cut off tells its own changes only: a watch that follows it is as
 // far as the voter was when it last held all that others do.
-func TestWatchIsNoFurtherThanItsVoter(t *testing.T) {
-	t.Parallel()
+func TestWatchIsNoFurtherThanItsVoter(t *testing.T) { virtual(t, testWatchIsNoFurtherThanItsVoter) }
+
+func testWatchIsNoFurtherThanItsVoter(t *testing.T) {
 	nodes := trio(t, Config{RepairEvery: 200 * time.Millisecond, ReplaceAfter: time.Hour})
 	n := nodes[2]
 	w := watching(t, n, client.WatchSpec{Prefix: "w/"}) // at the voter that it runs on

@@ -10,14 +10,11 @@ import (
 
 // A peer that joins while another is away has what seats it can have: it does not wait
 // for those that are kept for the one that is away.
-func TestSeatedWhileOneIsAway(t *testing.T) {
-	t.Parallel()
+func TestSeatedWhileOneIsAway(t *testing.T) { virtual(t, testSeatedWhileOneIsAway) }
+
+func testSeatedWhileOneIsAway(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Hour}
-	nodes := []*Node{joinTest(t, nil, cfg)}
-	for range 3 {
-		nodes = append(nodes, joinTest(t, nodes[0], cfg))
-	}
-	wait.Strict.Until(t, "four peers", func() error { return alike(nodes, 3) })
+	nodes := settledRing(t, 4, cfg)
 	nodes[3].Kill()
 	wait.Until(t, "three peers", func() error {
 		if n := nodes[0].mesh.View().Len(); n != 3 {

@@ -16,8 +16,9 @@ import (
 
 // A peer whose clock was ten years ahead when it wrote is alone with that, whichever
 // way it goes: others neither take its records nor give way to them.
-func TestClockFarAhead(t *testing.T) {
-	t.Parallel()
+func TestClockFarAhead(t *testing.T) { virtual(t, testClockFarAhead) }
+
+func testClockFarAhead(t *testing.T) {
 	nodes := trio(t, Config{RepairEvery: time.Hour})
 	bad, good, third := nodes[0], nodes[1], nodes[2]
 	future := store.Version{Clock: store.ClockAt(time.Now().AddDate(10, 0, 0)), Writer: bad.mesh.Self.Incarnation}

@@ -30,14 +30,15 @@ func seatsOfKey(nodes []*Node, key string) (voters, others []*Node) {
 
 // While most replicas of a key are away it can be written sloppily: other peers keep
 // the record, no read finds it, and the replicas have it once they are back.
-func TestSloppy(t *testing.T) {
-	t.Parallel()
+func TestSloppy(t *testing.T) { virtual(t, testSloppy) }
+
+func testSloppy(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Hour, RepairEvery: time.Hour}
 	var nodes []*Node
 	homes := make(map[chord.PeerID]Config)
 	for range 5 {
 		c := cfg
-		c.Home = t.TempDir()
+		c.Memory = NewMemory()
 		var contact *Node
 		if len(nodes) > 0 {
 			contact = nodes[0]
@@ -119,9 +120,10 @@ func TestSloppy(t *testing.T) {
 
 // A hint of what was deleted, and the delete forgotten, is refused by those it is
 // handed to, and dropped; so is one that nobody took in time.
-func TestHintsEnd(t *testing.T) {
-	t.Parallel()
-	cfg := Config{RepairEvery: time.Second, ReclaimAfter: 300 * time.Millisecond, Home: t.TempDir()}
+func TestHintsEnd(t *testing.T) { virtual(t, testHintsEnd) }
+
+func testHintsEnd(t *testing.T) {
+	cfg := Config{RepairEvery: time.Second, ReclaimAfter: 300 * time.Millisecond, Memory: NewMemory()}
 	n := joinTest(t, nil, cfg)
 	put := func(key string) (store.ShardID, []byte) {
 		t.Helper()
@@ -178,8 +180,9 @@ func mustOpen(t *testing.T, record []byte) store.View {
 }
 
 // The level sloppy is one of puts and deletes alone.
-func TestSloppyIsOfWrites(t *testing.T) {
-	t.Parallel()
+func TestSloppyIsOfWrites(t *testing.T) { virtual(t, testSloppyIsOfWrites) }
+
+func testSloppyIsOfWrites(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	if _, err := n.Get(t.Context(), "k", WithR(Sloppy)); !isUsage(err) {
 		t.Errorf("a sloppy get: %v", err)

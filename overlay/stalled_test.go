@@ -31,8 +31,9 @@ func stall(t *testing.T, n *Node) (resume func()) {
 }
 
 // Thousands of callers write one key at all peers. Each write succeeds or is refused by name, and the newest one stays.
-func TestOneKeyByThousands(t *testing.T) {
-	t.Parallel()
+func TestOneKeyByThousands(t *testing.T) { virtual(t, testOneKeyByThousands) }
+
+func testOneKeyByThousands(t *testing.T) {
 	nodes := trio(t, Config{})
 	receipts := make([]Receipt, 3000)
 	var callers sync.WaitGroup
@@ -72,8 +73,9 @@ func TestOneKeyByThousands(t *testing.T) {
 
 // One disk that stands still holds up no write of a quorum. With two of three nothing is acknowledged, and the error names
 // them. When they go on, all replicas get everything.
-func TestDisksThatStall(t *testing.T) {
-	t.Parallel()
+func TestDisksThatStall(t *testing.T) { virtual(t, testDisksThatStall) }
+
+func testDisksThatStall(t *testing.T) {
 	nodes := trio(t, Config{})
 	resumeOne := stall(t, nodes[1])
 	for i := range 50 {
@@ -100,8 +102,9 @@ func TestDisksThatStall(t *testing.T) {
 }
 
 // A peer that takes chunks and never syncs them holds up no upload, and gets the value when its disk goes on.
-func TestPeerThatNeverSyncs(t *testing.T) {
-	t.Parallel()
+func TestPeerThatNeverSyncs(t *testing.T) { virtual(t, testPeerThatNeverSyncs) }
+
+func testPeerThatNeverSyncs(t *testing.T) {
 	nodes := trio(t, Config{})
 	resume := stall(t, nodes[2])
 	value := func() io.Reader { return io.LimitReader(rand.NewChaCha8([32]byte{1}), 32*chunk.Size) }
@@ -122,7 +125,9 @@ func TestPeerThatNeverSyncs(t *testing.T) {
 }
 
 // To find out which chunks of a value are there already takes a few calls, however many chunks it has.
-func TestOneQuestionForManyChunks(t *testing.T) {
+func TestOneQuestionForManyChunks(t *testing.T) { virtual(t, testOneQuestionForManyChunks) }
+
+func testOneQuestionForManyChunks(t *testing.T) {
 	nodes := trio(t, Config{})
 	const chunks = 120
 	value := noise(1, chunks*chunk.Size)

@@ -16,7 +16,10 @@ func TestLeaveLeftAlone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a dead peer is noticed after some seconds")
 	}
-	t.Parallel()
+	virtual(t, testLeaveLeftAlone)
+}
+
+func testLeaveLeftAlone(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
 	wait.Strict.Until(t, "two voters each", func() error { return alike(nodes, 2) })
 	if _, err := nodes[0].Put(t.Context(), "k", []byte("v")); err != nil {
@@ -37,7 +40,10 @@ func TestLeaveHeldUp(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a dead peer is noticed after some seconds")
 	}
-	t.Parallel()
+	virtual(t, testLeaveHeldUp)
+}
+
+func testLeaveHeldUp(t *testing.T) {
 	nodes := closedRing(t, 3, func(c *Config) {
 		gossiping(c)
 		c.ReplaceAfter = time.Second // the leave waits for ten seconds more

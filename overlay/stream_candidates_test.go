@@ -63,8 +63,9 @@ func runStreams(t *testing.T, n *Node) *observed {
 }
 
 // Peers that do not run a stream write nothing into the log, however often they look.
-func TestStreamCandidates(t *testing.T) {
-	t.Parallel()
+func TestStreamCandidates(t *testing.T) { virtual(t, testStreamCandidates) }
+
+func testStreamCandidates(t *testing.T) {
 	ctx := t.Context()
 	n := joinTest(t, nil, Config{engine: bystander{}})
 	if _, err := n.MakeTable(ctx, "clicks"); err != nil {
@@ -95,8 +96,9 @@ func TestStreamCandidates(t *testing.T) {
 }
 
 // A stream is stopped, and another one gets its name, while the peer that ran the first cannot watch. It runs the second.
-func TestStreamReplacedUnseen(t *testing.T) {
-	t.Parallel()
+func TestStreamReplacedUnseen(t *testing.T) { virtual(t, testStreamReplacedUnseen) }
+
+func testStreamReplacedUnseen(t *testing.T) {
 	ctx := t.Context()
 	n := joinTest(t, nil, Config{engine: bystander{}})
 	look := func(table string) {

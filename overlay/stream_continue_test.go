@@ -129,8 +129,9 @@ func (r *dailyRing) expect(want map[string]int, late, failed int64) {
 }
 
 // A backlog counts whole, although it is out of order and larger than the memory of the stream. A window that alone is larger is set aside.
-func TestStreamBacklog(t *testing.T) {
-	t.Parallel()
+func TestStreamBacklog(t *testing.T) { virtual(t, testStreamBacklog) }
+
+func testStreamBacklog(t *testing.T) {
 	r := newDailyRing(t)
 	r.click("a", 300, 1, 2, 4, 5)
 	r.click("many", 1500, 3)
@@ -141,8 +142,9 @@ func TestStreamBacklog(t *testing.T) {
 }
 
 // A window that fails is set aside, and appears once after the stream was stopped and mended. A machine that fails sets nothing aside.
-func TestStreamMended(t *testing.T) {
-	t.Parallel()
+func TestStreamMended(t *testing.T) { virtual(t, testStreamMended) }
+
+func testStreamMended(t *testing.T) {
 	r, ctx := newDailyRing(t), t.Context()
 	r.click("a", 1, 1, 2, 3)
 	r.click("bad", 1, 2, 4)
@@ -213,8 +215,9 @@ func TestStreamMended(t *testing.T) {
 
 // The step in which a stream was stopped may have appended rows, so it is finished first. The step of a stuck stream has not, and is left to
 // the mended query.
-func TestStreamStoppedInStep(t *testing.T) {
-	t.Parallel()
+func TestStreamStoppedInStep(t *testing.T) { virtual(t, testStreamStoppedInStep) }
+
+func testStreamStoppedInStep(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		r := newDailyRing(t)
 		r.click("a", 1, 1, 2)

@@ -46,17 +46,9 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-// trio starts three peers in memory.
-func trio(t *testing.T, cfg Config) []*Node {
-	t.Helper()
-	first := joinTest(t, nil, cfg)
-	nodes := []*Node{first, joinTest(t, first, cfg), joinTest(t, first, cfg)}
-	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
-	return nodes
-}
+func TestStreams(t *testing.T) { virtual(t, testStreams) }
 
-func TestStreams(t *testing.T) {
-	t.Parallel()
+func testStreams(t *testing.T) {
 	nodes := trio(t, Config{})
 	for _, size := range []int{0, 5, store.MaxValue, store.MaxValue + 1, 5*chunk.Size + 3} {
 		key, value := fmt.Sprintf("s/%d", size), noise(1, size)
@@ -101,8 +93,9 @@ func TestStreams(t *testing.T) {
 
 // A put that was cut short goes on where it was, and shows nothing before its
 // end.
-func TestPutStreamResumes(t *testing.T) {
-	t.Parallel()
+func TestPutStreamResumes(t *testing.T) { virtual(t, testPutStreamResumes) }
+
+func testPutStreamResumes(t *testing.T) {
 	nodes := trio(t, Config{})
 	value := noise(2, 12*chunk.Size)
 	broken := errors.New("broken")
@@ -141,8 +134,9 @@ func TestPutStreamResumes(t *testing.T) {
 }
 
 // A voter that dies in the middle stops neither a put nor a get.
-func TestStreamsOutliveAVoter(t *testing.T) {
-	t.Parallel()
+func TestStreamsOutliveAVoter(t *testing.T) { virtual(t, testStreamsOutliveAVoter) }
+
+func testStreamsOutliveAVoter(t *testing.T) {
 	nodes := trio(t, Config{ReplaceAfter: time.Hour})
 	value := noise(3, 24*chunk.Size)
 	kill := func(n *Node, at int64) io.Reader {
@@ -196,8 +190,9 @@ func plant(t *testing.T, n *Node, key string, h chunk.Hash, data []byte) {
 
 // A chunk that does not match its hash is passed over for another replica's; if
 // none is right, that has a name.
-func TestWrongChunksArePassedOver(t *testing.T) {
-	t.Parallel()
+func TestWrongChunksArePassedOver(t *testing.T) { virtual(t, testWrongChunksArePassedOver) }
+
+func testWrongChunksArePassedOver(t *testing.T) {
 	nodes := trio(t, Config{RepairEvery: time.Hour})
 	value := noise(4, 4*chunk.Size)
 	if _, err := nodes[0].PutStream(t.Context(), "w", bytes.NewReader(value), WithW(All)); err != nil {
@@ -293,8 +288,9 @@ func chunks(n *Node) (live int) {
 // Chunks go when nothing refers to them any more: after a delete, after another
 // value took the key, and after a put that did not end. Those of a value that
 // is there stay, and so do young ones.
-func TestChunksAreCollected(t *testing.T) {
-	t.Parallel()
+func TestChunksAreCollected(t *testing.T) { virtual(t, testChunksAreCollected) }
+
+func testChunksAreCollected(t *testing.T) {
 	nodes := trio(t, Config{chunkTimes: quickChunks})
 	ctx := t.Context()
 	kept, old := noise(7, 6*chunk.Size), noise(8, 5*chunk.Size)
@@ -333,10 +329,13 @@ func TestChunksAreCollected(t *testing.T) {
 
 // Chunks go also where a horizon has long passed them.
 func TestChunksAreCollectedBelowAHorizon(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testChunksAreCollectedBelowAHorizon)
+}
+
+func testChunksAreCollectedBelowAHorizon(t *testing.T) {
 	nodes := trio(t, Config{chunkTimes: quickChunks, ReclaimAfter: 200 * time.Millisecond})
 	ctx := t.Context()
 	r := upload(t, nodes[0], "large", noise(7, 6*chunk.Size))

@@ -212,15 +212,18 @@ func checkCounts(t *testing.T, n *Node) {
 
 // Whoever dies, each window shows once.
 func TestStreamThroughDeaths(t *testing.T) {
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
+	virtual(t, testStreamThroughDeaths)
+}
+
+func testStreamThroughDeaths(t *testing.T) {
 	ctx := t.Context()
 	configs := map[string]Config{}
 	var nodes []*Node
 	for _, name := range []string{"looks", "b", "c", "d"} {
-		cfg := Config{Home: t.TempDir(), Name: name, engine: counter{}}
+		cfg := Config{Memory: NewMemory(), Name: name, engine: counter{}}
 		if name == "looks" {
 			cfg.engine = bystander{}
 		}
@@ -278,7 +281,10 @@ func TestStreamDeposed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
-	t.Parallel()
+	virtual(t, testStreamDeposed)
+}
+
+func testStreamDeposed(t *testing.T) {
 	ctx := t.Context()
 	nodes := []*Node{joinTest(t, nil, Config{engine: bystander{}})}
 	for range 2 {
@@ -324,10 +330,10 @@ func TestStreamDeposed(t *testing.T) {
 }
 
 // A peer whose clock is ahead goes by those of the others: else all events would be late.
-func TestStreamWrongClock(t *testing.T) {
-	t.Parallel()
-	nodes := []*Node{joinTest(t, nil, Config{engine: bystander{}})}
-	nodes = append(nodes, joinTest(t, nodes[0], Config{engine: bystander{}}))
+func TestStreamWrongClock(t *testing.T) { virtual(t, testStreamWrongClock) }
+
+func testStreamWrongClock(t *testing.T) {
+	nodes := ringOf(t, 2, Config{engine: bystander{}})
 	nodes = append(nodes, joinTest(t, nodes[0], Config{engine: counter{}, now: func() time.Time { return time.Now().Add(20 * time.Second) }}))
 	stop := startCounts(t, nodes)
 	wait.Until(t, "windows are complete", func() error { return completeSince(t.Context(), nodes[0], time.Now().Add(-2*time.Second)) })
@@ -349,8 +355,9 @@ func TestStreamWrongClock(t *testing.T) {
 }
 
 // What is wrong with a stream shows, and it goes on when that has ended.
-func TestStreamProblem(t *testing.T) {
-	t.Parallel()
+func TestStreamProblem(t *testing.T) { virtual(t, testStreamProblem) }
+
+func testStreamProblem(t *testing.T) {
 	ctx := t.Context()
 	n := joinTest(t, nil, Config{engine: counter{}})
 	for _, c := range []struct{ query, want string }{

@@ -15,7 +15,10 @@ func TestStuckShardsHoldUpNoOthers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
-	t.Parallel()
+	virtual(t, testStuckShardsHoldUpNoOthers)
+}
+
+func testStuckShardsHoldUpNoOthers(t *testing.T) {
 	const shards, stuck = 512, 504
 	var nodes []*Node
 	for range 3 {

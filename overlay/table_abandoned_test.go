@@ -11,8 +11,9 @@ import (
 )
 
 // A peer dies while it makes the namespace of a new table ordered. The next append finishes that, without a person's help.
-func TestAppendFinishesAbandonedTable(t *testing.T) {
-	t.Parallel()
+func TestAppendFinishesAbandonedTable(t *testing.T) { virtual(t, testAppendFinishesAbandonedTable) }
+
+func testAppendFinishesAbandonedTable(t *testing.T) {
 	n, ctx := joinTest(t, nil, Config{Memory: NewMemory(), Shards: 4}), t.Context()
 	at, err := n.replica.Clock.Next(ctx)
 	wait.NoError(t, err)
@@ -30,7 +31,10 @@ func TestAppendFinishesAbandonedTable(t *testing.T) {
 // A peer begins to watch the list of streams between the fence of their namespace and the decision that it is ordered.
 // That watch would never show a change, so it ends. The same holds for the watches of users.
 func TestWatchEndsWhenItsNamespaceBecomesOrdered(t *testing.T) {
-	t.Parallel()
+	virtual(t, testWatchEndsWhenItsNamespaceBecomesOrdered)
+}
+
+func testWatchEndsWhenItsNamespaceBecomesOrdered(t *testing.T) {
 	first, ctx := joinTest(t, nil, Config{Memory: NewMemory(), Shards: 4}), t.Context()
 	second := joinTest(t, first, Config{Memory: NewMemory()})
 	w, err := second.Watch(ctx, client.WatchSpec{Prefix: "jobs/"})

@@ -21,8 +21,9 @@ func overwrite(t *testing.T, n *Node, key, value string) {
 }
 
 // Exactly one peer looks after a table to which nobody appends, and another one does when that peer has died.
-func TestTableIdle(t *testing.T) {
-	t.Parallel()
+func TestTableIdle(t *testing.T) { virtual(t, testTableIdle) }
+
+func testTableIdle(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
 	ctx := t.Context()
@@ -50,8 +51,9 @@ func TestTableIdle(t *testing.T) {
 }
 
 // Appends at several peers go by the leader. Each caller is told where its own events are.
-func TestTableForwards(t *testing.T) {
-	t.Parallel()
+func TestTableForwards(t *testing.T) { virtual(t, testTableForwards) }
+
+func testTableForwards(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
 	_, err := first.MakeTable(t.Context(), "clicks")
@@ -145,8 +147,9 @@ func TestTableOverSocket(t *testing.T) {
 }
 
 // Puts and deletes of the keys of tables and streams are refused, but for the deletes that earlier clients make.
-func TestTableKeysAreGuarded(t *testing.T) {
-	t.Parallel()
+func TestTableKeysAreGuarded(t *testing.T) { virtual(t, testTableKeysAreGuarded) }
+
+func testTableKeysAreGuarded(t *testing.T) {
 	n := joinTest(t, nil, Config{engine: bystander{}})
 	ctx := t.Context()
 	_, err := n.Append(ctx, AppendSpec{Table: "clicks", Events: events("a", 0, 1)})
@@ -175,8 +178,9 @@ func TestTableKeysAreGuarded(t *testing.T) {
 }
 
 // A damaged stream is listed and can be stopped. Another one runs meanwhile, and tables can be dropped.
-func TestStreamDamaged(t *testing.T) {
-	t.Parallel()
+func TestStreamDamaged(t *testing.T) { virtual(t, testStreamDamaged) }
+
+func testStreamDamaged(t *testing.T) {
 	n := joinTest(t, nil, Config{engine: bystander{}})
 	ctx := t.Context()
 	for _, name := range []string{"clicks", "other"} {
@@ -209,8 +213,9 @@ func TestStreamDamaged(t *testing.T) {
 }
 
 // A guest that may read lists streams, and sees how far behind they are. It changes nothing.
-func TestStreamsAtGuest(t *testing.T) {
-	t.Parallel()
+func TestStreamsAtGuest(t *testing.T) { virtual(t, testStreamsAtGuest) }
+
+func testStreamsAtGuest(t *testing.T) {
 	member := closedRing(t, 1, func(c *Config) {
 		gossiping(c)
 		c.engine = bystander{}

@@ -44,8 +44,9 @@ func readAll(t *testing.T, n *Node, table string, from int64) []string {
 
 // The first append makes a table. All peers see the same events at the same positions, and what a sender repeats counts
 // once, however it is divided.
-func TestTable(t *testing.T) {
-	t.Parallel()
+func TestTable(t *testing.T) { virtual(t, testTable) }
+
+func testTable(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
 	ctx := t.Context()
@@ -236,8 +237,9 @@ func (u *unsteady) Txn(ctx context.Context, t client.Txn) (client.TxnResult, err
 func keysOf(n *Node) calls.Ring { return calls.Ring{Switch: n.calls, Locks: n.locker} }
 
 // Events count once although answers get lost, while others append to the same table.
-func TestTableLostAnswers(t *testing.T) {
-	t.Parallel()
+func TestTableLostAnswers(t *testing.T) { virtual(t, testTableLostAnswers) }
+
+func testTableLostAnswers(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	const appends = 30
@@ -304,8 +306,9 @@ func TestTableTurns(t *testing.T) {
 }
 
 // A table keeps what it is told to. Readers that come too late learn where to go on.
-func TestTableKeeps(t *testing.T) {
-	t.Parallel()
+func TestTableKeeps(t *testing.T) { virtual(t, testTableKeeps) }
+
+func testTableKeeps(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	noise := func(i int) [][]byte { // does not compress to nothing
@@ -419,8 +422,9 @@ func TestTableManySenders(t *testing.T) {
 }
 
 // A guest appends and reads as its role allows.
-func TestTableGuest(t *testing.T) {
-	t.Parallel()
+func TestTableGuest(t *testing.T) { virtual(t, testTableGuest) }
+
+func testTableGuest(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
 	defer cancel()
@@ -445,8 +449,9 @@ func TestTableGuest(t *testing.T) {
 }
 
 // What is no event or no table is refused, and changes nothing.
-func TestTableBadInput(t *testing.T) {
-	t.Parallel()
+func TestTableBadInput(t *testing.T) { virtual(t, testTableBadInput) }
+
+func testTableBadInput(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	one := [][]byte{[]byte("{}")}

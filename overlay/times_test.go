@@ -11,8 +11,9 @@ import (
 )
 
 // Each stage of puts, gets and tasks is counted at the peer that passes it, and any peer tells of all.
-func TestTimes(t *testing.T) {
-	t.Parallel()
+func TestTimes(t *testing.T) { virtual(t, testTimes) }
+
+func testTimes(t *testing.T) {
 	ctx := t.Context()
 	nodes := trio(t, Config{})
 	const each = 50

@@ -17,8 +17,9 @@ import (
 
 // Nobody of thousands gets in with a token that has expired, was used, was changed, is somebody
 // else's or another ring's, or is none, nor with such a pass.
-func TestUninvited(t *testing.T) {
-	t.Parallel()
+func TestUninvited(t *testing.T) { virtual(t, testUninvited) }
+
+func testUninvited(t *testing.T) {
 	attempts := 10_000
 	if testing.Short() {
 		attempts = 1000

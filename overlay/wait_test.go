@@ -114,8 +114,9 @@ func TestWaitNamesReplicas(t *testing.T) {
 }
 
 // An operation that one dead replica ends names that one, once, and none that was not waited for.
-func TestDeadReplicaIsNamedAlone(t *testing.T) {
-	t.Parallel()
+func TestDeadReplicaIsNamedAlone(t *testing.T) { virtual(t, testDeadReplicaIsNamedAlone) }
+
+func testDeadReplicaIsNamedAlone(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada"})
 	second := joinTest(t, first, Config{Name: "bob"})
 	third := joinTest(t, first, Config{Name: "cyd"})
@@ -134,8 +135,9 @@ func TestDeadReplicaIsNamedAlone(t *testing.T) {
 }
 
 // A ping of a peer that died a moment ago says so, and does not speak of time.
-func TestPingOfDeadPeer(t *testing.T) {
-	t.Parallel()
+func TestPingOfDeadPeer(t *testing.T) { virtual(t, testPingOfDeadPeer) }
+
+func testPingOfDeadPeer(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada"})
 	second := joinTest(t, first, Config{Name: "bob"})
 	wait.Strict.Until(t, "two peers", func() error { return alike([]*Node{first, second}, 2) })

@@ -12,8 +12,9 @@ import (
 )
 
 // A watch whose peer has stopped goes on at another one with what has changed, not with all keys.
-func TestWatchGoesOnElsewhere(t *testing.T) {
-	t.Parallel()
+func TestWatchGoesOnElsewhere(t *testing.T) { virtual(t, testWatchGoesOnElsewhere) }
+
+func testWatchGoesOnElsewhere(t *testing.T) {
 	a := joinTest(t, nil, Config{})
 	b := joinTest(t, a, Config{})
 	c := joinTest(t, a, Config{})
@@ -58,8 +59,9 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 }
 
 // Shards that a watch begins to follow later get their checksums into the cursor, too, although no key changes.
-func TestWatchSumsLaterShards(t *testing.T) {
-	t.Parallel()
+func TestWatchSumsLaterShards(t *testing.T) { virtual(t, testWatchSumsLaterShards) }
+
+func testWatchSumsLaterShards(t *testing.T) {
 	a := joinTest(t, nil, Config{})
 	w, err := a.Watch(t.Context(), client.WatchSpec{})
 	if err != nil {

@@ -72,8 +72,9 @@ func putAll(t *testing.T, n *Node, from, to int, want map[string]string, opts ..
 
 // What is acknowledged after a watch began shows, what was there before does
 // not, nor do other keys.
-func TestWatch(t *testing.T) {
-	t.Parallel()
+func TestWatch(t *testing.T) { virtual(t, testWatch) }
+
+func testWatch(t *testing.T) {
 	nodes := trio(t, Config{})
 	before, want := map[string]string{}, map[string]string{}
 	putAll(t, nodes[0], 900, 950, before, WithW(All)) // or the one that is followed may get some late
@@ -102,8 +103,9 @@ func TestWatch(t *testing.T) {
 
 // A watch goes on at its cursor, here and elsewhere, with nothing left out and
 // nothing told that was told before it.
-func TestWatchResumes(t *testing.T) {
-	t.Parallel()
+func TestWatchResumes(t *testing.T) { virtual(t, testWatchResumes) }
+
+func testWatchResumes(t *testing.T) {
 	nodes := trio(t, Config{})
 	want := map[string]string{}
 	w := watching(t, nodes[0], client.WatchSpec{Prefix: "w/"})
@@ -148,8 +150,9 @@ func quiet(w *Watch) {
 }
 
 // Shards move while they are watched: nothing is left out.
-func TestWatchWhileTheRingMoves(t *testing.T) {
-	t.Parallel()
+func TestWatchWhileTheRingMoves(t *testing.T) { virtual(t, testWatchWhileTheRingMoves) }
+
+func testWatchWhileTheRingMoves(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Second}
 	nodes := trio(t, cfg)
 	want := map[string]string{}
@@ -168,8 +171,9 @@ func TestWatchWhileTheRingMoves(t *testing.T) {
 
 // A watch that is not read ends by name, and holds no more than its buffer
 // meanwhile; another one goes on where it ended.
-func TestWatchThatIsNotRead(t *testing.T) {
-	t.Parallel()
+func TestWatchThatIsNotRead(t *testing.T) { virtual(t, testWatchThatIsNotRead) }
+
+func testWatchThatIsNotRead(t *testing.T) {
 	n := joinTest(t, nil, Config{watchStall: 50 * time.Millisecond})
 	w := watching(t, n, client.WatchSpec{Prefix: "w/"})
 	want := map[string]string{}
@@ -207,8 +211,9 @@ func TestWatchThatIsNotRead(t *testing.T) {
 }
 
 // A log that does not reach back says so.
-func TestChangesThatAreForgotten(t *testing.T) {
-	t.Parallel()
+func TestChangesThatAreForgotten(t *testing.T) { virtual(t, testChangesThatAreForgotten) }
+
+func testChangesThatAreForgotten(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	want := map[string]string{}
 	w := watching(t, n, client.WatchSpec{Prefix: "w/"})
@@ -228,8 +233,9 @@ func TestChangesThatAreForgotten(t *testing.T) {
 
 // Where a delete may be forgotten that came behind a cursor, the log tells of it, or
 // the watch ends: it does not go on without the delete.
-func TestWatchLapses(t *testing.T) {
-	t.Parallel()
+func TestWatchLapses(t *testing.T) { virtual(t, testWatchLapses) }
+
+func testWatchLapses(t *testing.T) {
 	n := joinTest(t, nil, Config{ReclaimAfter: 300 * time.Millisecond})
 	want := map[string]string{}
 	w := watching(t, n, client.WatchSpec{Prefix: "w/"})
@@ -258,8 +264,9 @@ func TestWatchLapses(t *testing.T) {
 
 // The cursor of a watch that has read nothing yet tells of all deletes since it began,
 // or that some may be forgotten.
-func TestWatchLapsesFromItsBeginning(t *testing.T) {
-	t.Parallel()
+func TestWatchLapsesFromItsBeginning(t *testing.T) { virtual(t, testWatchLapsesFromItsBeginning) }
+
+func testWatchLapsesFromItsBeginning(t *testing.T) {
 	n := joinTest(t, nil, Config{ReclaimAfter: 300 * time.Millisecond})
 	want := map[string]string{}
 	putAll(t, n, 0, 10, want)
@@ -346,8 +353,9 @@ func TestWatchOverTheSocket(t *testing.T) {
 }
 
 // A watch of more shards than there is room for items begins, and loses nothing that changes meanwhile.
-func TestWatchOfManyShards(t *testing.T) {
-	t.Parallel()
+func TestWatchOfManyShards(t *testing.T) { virtual(t, testWatchOfManyShards) }
+
+func testWatchOfManyShards(t *testing.T) {
 	n := joinTest(t, nil, Config{Shards: 2 * watch.Buffer})
 	w, err := n.Watch(t.Context(), client.WatchSpec{})
 	if err != nil {
