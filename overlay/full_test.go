@@ -138,7 +138,7 @@ func testAllDisksFull(t *testing.T) {
 		}
 	}
 	noErrors(t, writes("old"))
-	lock, err := n.Lock(ctx, "app/door", WithTTL(2*time.Second))
+	lock, err := n.Lock(ctx, "app/door", WithTTL(15*time.Second))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,6 +179,9 @@ func testAllDisksFull(t *testing.T) {
 
 	setFree(t, roomy, nodes...)
 	wait.Until(t, "ordered puts go on", func() error { return errorOf(n.Put(ctx, "app/probe", []byte("v"))) })
+	wait.Until(t, "appends go on", func() error { // the log of the table may have another leader, which learns of the room later
+		return errorOf(n.Append(ctx, AppendSpec{Table: "clicks", Events: events("probe", 0, 1)}))
+	})
 	noErrors(t, writes("again"))
 	for _, key := range []string{"plain/old", "app/old", "app/new"} {
 		if _, err := n.Get(ctx, key); !errors.Is(err, ErrNotFound) {
