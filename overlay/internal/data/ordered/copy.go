@@ -319,7 +319,10 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 	var rest []byte
 	for offset := int64(0); offset < size; {
 		part, err := call(number, offset)
-		if err != nil || len(part) == 0 {
+		if err == nil && len(part) == 0 {
+			err = errors.New("it is empty")
+		}
+		if err != nil {
 			return 0, 0, fmt.Errorf("part at %d of %d: %w", offset, size, err)
 		}
 		offset += int64(len(part))

@@ -211,8 +211,11 @@ func (s *storage) redo(ctx context.Context) error {
 	if found && len(b) == 4 {
 		for i := uint32(1); i <= binary.BigEndian.Uint32(b); i++ {
 			part, found, err := s.disk.Value(s.shard, binary.BigEndian.AppendUint32([]byte(partKey), i))
-			if err != nil || !found {
-				return fmt.Errorf("part %d of a large change of shard %d is missing: %w", i, s.shard, err)
+			if err == nil && !found {
+				err = disk.ErrCorrupt
+			}
+			if err != nil {
+				return fmt.Errorf("read part %d of a large change of shard %d: %w", i, s.shard, err)
 			}
 			writes, err := parsePart(part)
 			if err == nil {

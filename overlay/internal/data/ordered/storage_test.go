@@ -72,6 +72,17 @@ func TestLoad(t *testing.T) {
 	}
 }
 
+// A large change that has lost a part counts as damage, so that the replica is filled again from the others.
+func TestLargeChangeLacksPart(t *testing.T) {
+	s := newStorage(t)
+	if err := s.put(t.Context(), []disk.Write{{Key: []byte(intentKey), Value: []byte{0, 0, 0, 1}}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.load(t.Context()); !isDamage(err) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 // A change that one batch does not take is carried out whole, also after a crash between its parts.
 func TestLargeChange(t *testing.T) {
 	s := newStorage(t)
