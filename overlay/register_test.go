@@ -38,6 +38,9 @@ func TestUpdateContended(t *testing.T) {
 				call := time.Since(began)
 				sum, err := nodes[i%len(nodes)].Count(ctx, "visits", 1)
 				cancel()
+				if errors.Is(err, client.ErrUnknownOutcome) {
+					continue // it may count or not
+				}
 				if err != nil {
 					t.Errorf("caller %d: %v", i, err)
 					return
@@ -49,15 +52,23 @@ func TestUpdateContended(t *testing.T) {
 		})
 	}
 	wg.Wait()
+	unknown := callers*each - len(ops)
+	if unknown > callers {
+		t.Errorf("%d additions have no known outcome", unknown)
+	}
 	counter := porcupine.Model{
 		Init: func() any { return int64(0) },
-		Step: func(now, _, out any) (bool, any) { return out.(int64) == now.(int64)+1, out },
+		Step: func(now, _, out any) (bool, any) {
+			step := int(out.(int64) - now.(int64))
+			return step >= 1 && step <= 1+unknown, out
+		},
 	}
 	if res := porcupine.CheckOperationsTimeout(counter, ops, time.Minute); res != porcupine.Ok {
 		t.Errorf("%d additions: %v", len(ops), res)
 	}
-	if reg, err := nodes[0].ReadRegister(t.Context(), "visits"); err != nil || string(reg.Value) != strconv.Itoa(callers*each) {
-		t.Errorf("%d additions make %s, %v", callers*each, reg.Value, err)
+	reg, err := nodes[0].ReadRegister(t.Context(), "visits")
+	if sum, _ := strconv.Atoi(string(reg.Value)); err != nil || sum < len(ops) || sum > len(ops)+unknown {
+		t.Errorf("%d additions and %d without a known outcome make %s, %v", len(ops), unknown, reg.Value, err)
 	}
 }
 

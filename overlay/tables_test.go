@@ -382,7 +382,8 @@ func TestTableManySenders(t *testing.T) {
 	cfg := func() Config { return Config{Home: t.TempDir(), ReplaceAfter: time.Minute} }
 	first := joinTest(t, nil, cfg())
 	second, third := joinTest(t, first, cfg()), joinTest(t, first, cfg())
-	ctx := t.Context()
+	ctx, stop := context.WithTimeout(t.Context(), giveUp) // on a busy machine the appends take longer than the default allows
+	defer stop()
 	if _, err := first.MakeTable(ctx, "clicks"); err != nil {
 		t.Fatal(err)
 	}
@@ -413,7 +414,7 @@ func TestTableManySenders(t *testing.T) {
 	home.Create = false
 	joinTest(t, nil, home)
 	wait.Until(t, "there is a majority again", func() error {
-		_, err := first.Append(ctx, spec(senders))
+		_, err := first.Append(t.Context(), spec(senders))
 		return err
 	})
 	if got := readAll(t, first, "clicks", 0); len(got) != senders+1 {
