@@ -79,7 +79,7 @@ var mutants = []struct{ name, file, old, new string }{
 	{"keep the session after giving up an owner", "client.go", `s.bumps++
 `, ``},
 	{"poll instead of sleeping", "thief.go", `t.asleep, t.fails, t.unanswered = true, 0, false`, `t.asleep, t.fails, t.unanswered = false, 0, false`},
-	{"wake nobody", "victim.go", `		s.wake(p)
+	{"wake nobody", "wake.go", `		s.wake(p)
 	}
 }`, `		_ = p
 	}
