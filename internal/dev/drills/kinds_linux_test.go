@@ -168,11 +168,19 @@ type deletedKeys struct {
 // putAndDelete puts a key and deletes it. A put that was given up may still be carried out after the delete, and rightly bring the key
 // back. So each call has a key of its own.
 func (d *deletedKeys) putAndDelete(ctx context.Context, at caller, n int) error {
-	key := fmt.Sprint("gone/", d.calls.Add(1))
+	call := d.calls.Add(1)
+	key := fmt.Sprint("gone/", call, "/key")
 	if _, err := at.Put(ctx, key, []byte(name(n))); err != nil {
 		return err
 	}
-	_, err := at.Delete(ctx, key)
+	var err error
+	byPrefix := call%4 == 0
+	if byPrefix {
+		_, err = at.DeletePrefix(ctx, client.DeletePrefixSpec{Prefix: strings.TrimSuffix(key, "key")})
+	}
+	if !byPrefix || errors.Is(err, &client.Error{Code: client.CodeNotAvailable}) { // as at a peer of an earlier release
+		_, err = at.Delete(ctx, key)
+	}
 	if err == nil {
 		d.items.Store(key, n)
 	}
