@@ -64,7 +64,7 @@ type Jobs interface {
 	Drain()
 }
 
-// Guest, in a higher layer, words the error for what a guest cannot do.
+// Guest words the error for what a guest cannot do. It is in a higher layer.
 type Guest interface {
 	Refusal(verb, fix string) error
 }
