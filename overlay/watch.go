@@ -12,7 +12,8 @@ type Watch struct{ events control.Watch }
 
 // Watch begins to follow puts and deletes of keys that begin with a prefix. Each change that is acknowledged after
 // Watch returned is seen at least once, also while shards move. Of several changes of one key in a short time, only the
-// last may be seen. That a key expires is no change. The context bounds the beginning only, and Close ends the watch.
+// last may be seen. Keys of an ordered namespace are seen only if the prefix names it, as "jobs/" does.
+// That a key expires is no change. The context bounds the beginning only, and Close ends the watch.
 func (n *Node) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error) {
 	w, err := n.calls.Watch(ctx, spec)
 	if err != nil {

@@ -32,7 +32,8 @@ func watchCommand(c *cli.Console) *cobra.Command {
 put KEY or delete KEY, with keys written as by peer ls. Each change is printed
 at least once; of several quick changes to one key, at least the last one is.
 The line resync means that some changes were missed, and that all keys that may
-have changed follow.
+have changed follow. Keys of an ordered namespace are printed only if PREFIX
+names that namespace, as jobs/ does.
 
 The command runs until it is interrupted. With --timeout it ends after that
 time, successfully unless --count asked for more lines.
@@ -69,6 +70,9 @@ With --registers the command prints changes of registers, which peer put
 				if err != nil {
 					return err
 				}
+				if !spec.Registers && !strings.Contains(spec.Prefix, "/") {
+					warnOfOrdered(ctx, c, cl, spec.Prefix)
+				}
 				shown, err := showEvents(ctx, c, w, file, count)
 				if errors.Is(err, context.DeadlineExceeded) {
 					err = watchEnd(c, spec.Prefix, shown, count)
@@ -85,6 +89,28 @@ With --registers the command prints changes of registers, which peer put
 	cmd.Flags().BoolVar(&spec.Registers, "registers", false, "watch registers instead of keys")
 	cmd.Flags().IntVar(&count, "count", 0, "end after this number of lines; 0 is never")
 	return cmd
+}
+
+// warnOfOrdered says which ordered namespaces a watch of several namespaces leaves out.
+func warnOfOrdered(ctx context.Context, c *cli.Console, cl *client.Client, prefix string) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	const page = 1000
+	var names []string
+	for after := ""; ; {
+		list, _ := cl.Namespaces(ctx, after, page) // the watch works without the list
+		for _, ns := range list {
+			if after = ns.Name; ns.Class == client.ClassOrdered && strings.HasPrefix(ns.Name, prefix) {
+				names = append(names, ns.Name)
+			}
+		}
+		if len(list) < page {
+			break
+		}
+	}
+	if len(names) > 0 {
+		c.Warn("this watch leaves out %s; each needs a watch of its own, such as of %q", cli.Count(len(names), "ordered namespace"), names[0]+"/")
+	}
 }
 
 // showEvents prints the events of a watch. It ends after count events, or never if count is 0, and returns

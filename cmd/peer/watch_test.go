@@ -83,3 +83,17 @@ func TestWatchGoesOn(t *testing.T) {
 	meet(client.CodeLagging) // by a watch that nobody reads, in package overlay
 	meet(client.CodeLapsed)  // by one with an old cursor, there too
 }
+
+// A watch of several namespaces cannot show ordered ones, and says so.
+func TestWatchWarnsOfOrdered(t *testing.T) {
+	t.Parallel()
+	p := startPeers(t, "ada")[0]
+	p.ok("ns", "set", "jobs", "--class", "ordered")
+	p.ok("put", "jam", "v")
+	for prefix, warns := range map[string]bool{"": true, "j": true, "ja": false} {
+		r := p.run("watch", prefix, "--existing", "--count", "1")
+		if r.code != 0 || r.out != "put jam\n" || strings.Contains(r.err, `1 ordered namespace; each needs a watch of its own, such as of "jobs/"`) != warns {
+			t.Errorf("%q: %+v", prefix, r)
+		}
+	}
+}

@@ -48,7 +48,10 @@ func (lg *Logs) Watch(ctx context.Context, spec client.WatchSpec) (*Watch, error
 		rest, ok := strings.CutPrefix(spec.Cursor, cursorMark)
 		at, err := strconv.ParseInt(rest, 10, 64)
 		if !ok || err != nil || at < 1 {
-			return nil, mesh.Usage("watch %q: %.40q is not a cursor of an ordered namespace", spec.Prefix, spec.Cursor)
+			return nil, &client.Error{
+				Code: client.CodeUsage, Message: fmt.Sprintf("watch %q: %.40q is not a cursor of an ordered namespace", spec.Prefix, spec.Cursor),
+				Fix: "if it is from before the namespace became ordered, remove the cursor or its file, and start with --existing",
+			}
 		}
 		from = at
 	} else {

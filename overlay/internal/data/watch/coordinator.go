@@ -150,7 +150,7 @@ func (w *Watcher) widen() {
 		w.cancel(&client.Error{
 			Code:    client.CodeLapsed,
 			Message: fmt.Sprintf("watch %q: the namespace has become ordered since the watch began", prefix),
-			Fix:     "peer watch --existing, without the cursor",
+			Fix:     "peer watch --existing, without the cursor (remove its file)",
 		})
 		return
 	}
