@@ -102,6 +102,8 @@ func TestDeletePrefixRefuses(t *testing.T) {
 			t.Errorf("%q: %d keys, %v; want code %s", tt.prefix, deleted, err, tt.want)
 		}
 	}
+	_, err = n.DeletePrefix(ctx, client.DeletePrefixSpec{Prefix: "none/", W: "some"})
+	wantCode(t, err, client.CodeUsage)
 	for _, key := range plain {
 		if _, err := n.Get(ctx, key); err != nil {
 			t.Errorf("%s: %v", key, err)

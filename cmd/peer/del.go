@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -76,6 +77,9 @@ its versions continue from there.`,
 func delPrefix(ctx context.Context, c *cli.Console, spec client.DeletePrefixSpec) error {
 	return c.WithPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
 		deleted, err := cl.DeletePrefix(ctx, spec)
+		if errors.Is(ctx.Err(), context.Canceled) && err != nil && !c.JSON { // the error will only say "interrupted"
+			c.Warn("stopped after %d confirmed deletes, and more keys may be gone", deleted)
+		}
 		if err != nil {
 			return err
 		}

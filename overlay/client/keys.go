@@ -78,7 +78,7 @@ func (c *Client) DeletePrefix(ctx context.Context, spec DeletePrefixSpec) (delet
 		}
 		switch {
 		case err != nil && (deleted > 0 || part.Failure != nil || ctx.Err() != nil):
-			return deleted, AsError(fmt.Errorf("delete prefix %q: stopped after %d confirmed deletes; repeat it for the rest: %w", spec.Prefix, deleted, err))
+			return deleted, AsError(fmt.Errorf("delete prefix %q: stopped after %d confirmed deletes, and more keys may be gone: %w", spec.Prefix, deleted, err))
 		case err != nil || part.Next == "":
 			return deleted, err
 		}

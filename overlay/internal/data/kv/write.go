@@ -47,7 +47,7 @@ func (kv *Store) PutRecord(ctx context.Context, key string, rec store.Record, op
 	}
 	level, expires, err := kv.WriteOptions(ctx, ns, o)
 	if err != nil {
-		return client.Receipt{}, fmt.Errorf("put %q: %w", key, err)
+		return client.Receipt{}, fmt.Errorf("%s %q: %w", verbOf(rec), key, err)
 	}
 	rec.Namespace, rec.Key, rec.Position = ns, name, store.Route(ns, name)
 	if !rec.Tombstone {
@@ -81,13 +81,18 @@ func (kv *Store) Write(ctx context.Context, placedBy string, rec store.Record, l
 	})
 }
 
+// verbOf names the write of a record, for errors and metrics.
+func verbOf(rec store.Record) string {
+	if rec.Tombstone {
+		return "delete"
+	}
+	return "put"
+}
+
 // writing locates a record and runs a write of it. It bounds the write if the caller has not, and
 // measures it.
 func (kv *Store) writing(ctx context.Context, placedBy string, rec store.Record, run func(context.Context, *Location, *store.Record) (client.Receipt, error)) (_ client.Receipt, err error) {
-	op := "put"
-	if rec.Tombstone {
-		op = "delete"
-	}
+	op := verbOf(rec)
 	defer kv.ended(op, times.Put, time.Now(), &err)
 	kv.mesh.Times.Touched(func() string { return store.JoinKey(rec.Namespace, rec.Key) })
 	ctx, cancel := mesh.Bounded(ctx)

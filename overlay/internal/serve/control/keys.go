@@ -136,11 +136,14 @@ func checkPrefix(in client.DeletePrefixSpec) error {
 		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("delete prefix %.80q: %s", in.Prefix, why), Fix: fix}
 	}
 	ns, name := store.SplitKey(in.Prefix)
+	_, badLevel := store.ParseLevel(string(in.W))
 	switch {
 	case in.Prefix == "":
 		return refuse("it is empty, and would match every key", "name a namespace, such as logs/")
 	case ns == "" && !in.AnyNamespace:
 		return refuse("it does not name one namespace", "begin it with a namespace and a slash, such as logs/; or allow it with --any-namespace (HTTP: any-namespace=true, Go: AnyNamespace)")
+	case badLevel != nil && in.W != "" && in.W != client.LevelSloppy:
+		return refuse(fmt.Sprintf("there is no level %.40q", in.W), "take one, quorum, all or sloppy")
 	case isGrant(in.Prefix):
 		return refuse("these keys hold the grants of the namespace", "peer grant PEER --revoke")
 	}
@@ -157,7 +160,7 @@ func (s *Server) checkPlain(ctx context.Context, prefix string) error {
 		return err
 	}
 	if names := banks.Ordered(); len(names) > 0 {
-		return refuse("the ordered namespace "+names[0], "peer del KEY or peer txn for its keys, peer table drop for a table, peer stream stop for a stream; or take a longer prefix")
+		return refuse("the ordered namespace "+names[0], "peer del KEY or peer txn for its keys, peer table drop for a table, peer stream stop for a stream; a prefix such as logs/ covers one namespace only")
 	}
 	overlaps := func(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 	// A table T is an ordered namespace, with plain keys in T.events and T.rows.
