@@ -17,10 +17,8 @@ var (
 	fine   = scale{stepBits: 6}               // for benchmarks
 )
 
-// coarseBuckets is coarse.buckets().
-const coarseBuckets = 232
-
-func (s scale) buckets() int { return int(42-s.unitBits-s.stepBits) << s.stepBits }
+// A scale has (42 - unitBits - stepBits) << stepBits buckets.
+const coarseBuckets, fineBuckets = 232, 2304
 
 // bucket returns the number of the bucket of a time.
 func (s scale) bucket(d time.Duration) int {
@@ -51,12 +49,14 @@ func (h *histogram) add(d time.Duration, n uint32) {
 	}
 }
 
-// Summary says how often something happened, and how long it took. It is for one goroutine, and copies share their counts.
+// Summary says how often something happened, and how long it took. It is for one goroutine. It must stay comparable, since programs
+// can reach it through exported types.
 type Summary struct {
 	// Fine, if set before the first time is added, makes quantiles exact to 1 part in 64 instead of 1 in 8. It takes 18 KiB.
 	Fine bool
 
-	counts []uint64 // by bucket; nil until something is counted
+	coarse [coarseBuckets]uint64
+	fine   *[fineBuckets]uint64 // copies share it
 	Count  uint64
 	Sum    time.Duration
 	Most   time.Duration
@@ -69,12 +69,20 @@ func (s *Summary) scale() scale {
 	return coarse
 }
 
+// counts returns the counts by bucket.
+func (s *Summary) counts() []uint64 {
+	if !s.Fine {
+		return s.coarse[:]
+	}
+	if s.fine == nil {
+		s.fine = new([fineBuckets]uint64)
+	}
+	return s.fine[:]
+}
+
 // count adds n to a bucket.
 func (s *Summary) count(bucket int, n uint64) {
-	if s.counts == nil {
-		s.counts = make([]uint64, s.scale().buckets())
-	}
-	s.counts[bucket] += n
+	s.counts()[bucket] += n
 	s.Count += n
 }
 
@@ -86,7 +94,7 @@ func (s *Summary) Add(d time.Duration) {
 
 // Merge adds what another Summary has, whose Fine must be the same.
 func (s *Summary) Merge(other *Summary) {
-	for i, n := range other.counts {
+	for i, n := range other.counts() {
 		s.count(i, n)
 	}
 	s.Sum, s.Most = s.Sum+other.Sum, max(s.Most, other.Most)
@@ -105,7 +113,7 @@ func (s *Summary) addHistogram(h *histogram) {
 func (s *Summary) Quantile(q float64) time.Duration {
 	wanted := max(uint64(q*float64(s.Count)+0.999999), 1)
 	var seen uint64
-	for i, n := range s.counts {
+	for i, n := range s.counts() {
 		if seen += n; seen >= wanted {
 			return min(s.scale().upper(i), s.Most)
 		}
@@ -115,7 +123,7 @@ func (s *Summary) Quantile(q float64) time.Duration {
 
 // Below returns how many took at most d, to the precision of the buckets.
 func (s *Summary) Below(d time.Duration) (n uint64) {
-	for i, count := range s.counts {
+	for i, count := range s.counts() {
 		if s.scale().upper(i) > d {
 			break
 		}

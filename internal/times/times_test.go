@@ -44,16 +44,13 @@ func TestQuantile(t *testing.T) {
 // Each time falls into the bucket that ends at or after it, and no earlier one does.
 func TestBuckets(t *testing.T) {
 	t.Parallel()
-	if coarse.buckets() != coarseBuckets {
-		t.Errorf("the coarse scale has %d buckets", coarse.buckets())
-	}
-	for _, s := range []scale{coarse, fine} {
-		for i := range s.buckets() - 1 {
+	for s, buckets := range map[scale]int{coarse: coarseBuckets, fine: fineBuckets} {
+		for i := range buckets - 1 {
 			if end := s.upper(i); s.bucket(end-1) != i || s.bucket(end) != i+1 {
 				t.Fatalf("%+v: bucket %d ends at %v, which falls into %d", s, i, end, s.bucket(end))
 			}
 		}
-		if s.bucket(-time.Second) != 0 || s.bucket(1<<62) != s.buckets()-1 {
+		if s.bucket(-time.Second) != 0 || s.bucket(1<<62) != buckets-1 {
 			t.Errorf("%+v: times beyond the ends have no bucket", s)
 		}
 	}
