@@ -62,12 +62,20 @@ func TestMapReduceSurvivesPeers(t *testing.T) {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
 			v := &victim{at: at, dead: make(chan struct{})}
-			var mapped sync.Map // nodes that have mapped something
+			mapped := make(chan struct{}) // closed when the victim has mapped something
+			noteMapped := sync.OnceFunc(func() { close(mapped) })
 			words := MapReduce("words/v1", func(ctx context.Context, line Line, emit func(string, int)) error {
-				if line.Offset == 0 || at == "between" {
+				if line.Offset == 0 {
 					v.meet(ctx, "map")
 				}
-				mapped.Store(FromContext(ctx), true)
+				if FromContext(ctx) == v.node {
+					noteMapped()
+				} else if at == "between" { // the others must not finish the step without it
+					select {
+					case <-mapped:
+					case <-ctx.Done():
+					}
+				}
 				for word := range strings.FieldsSeq(line.Text()) {
 					emit(word, 1)
 				}
@@ -85,7 +93,7 @@ func TestMapReduceSurvivesPeers(t *testing.T) {
 			var stats MapReduceStats
 			in := Inputs{Files: []string{pattern}, Progress: func(s MapReduceStats) {
 				stats = s
-				if _, took := mapped.Load(v.node); took && at == "between" && s.Step == "reduce" {
+				if at == "between" && s.Step == "reduce" {
 					v.die()
 					<-v.dead
 				}
