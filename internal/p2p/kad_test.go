@@ -112,6 +112,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		h := start(t, func(c *p2p.Config) { c.MaxCalls, c.Listen = 32*rate, []string{listen} })
 		served := make(chan struct{}, many)
 		h.Libp2p().SetStreamHandler("/test", func(s network.Stream) {
+			_, _ = s.Read(make([]byte, 1)) // an earlier reset could fail the caller's negotiation of the protocol
 			served <- struct{}{}
 			_ = s.Reset()
 		})
