@@ -436,11 +436,13 @@ func testTableGuest(t *testing.T) {
 	one := AppendSpec{Table: "clicks", Events: events("guest", 0, 1)}
 	_, err := reader.Append(ctx, one)
 	wantRefusal(t, "an append", err, "read")
-	go func() {
+	var appending sync.WaitGroup
+	defer appending.Wait() // the reader may see the event before the writer has its answer
+	appending.Go(func() {
 		if _, err := writer.Append(ctx, one); err != nil {
 			t.Errorf("append: %v", err)
 		}
-	}()
+	})
 	for e, err := range reader.ReadTable(ctx, ReadTableSpec{Table: "clicks", Follow: true}) {
 		if err != nil || string(e.Data) != string(one.Events[0]) {
 			t.Errorf("%s, %v", e.Data, err)
