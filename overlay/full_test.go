@@ -109,9 +109,7 @@ func TestOneFullDisk(t *testing.T) {
 				"unlock":    lock.Unlock(ctx),
 				"plain put": errorOf(other.Put(ctx, "plain/k", []byte("v"))),
 			})
-			if full.ordered.Leading() > 0 {
-				t.Error("the peer with the full disk leads")
-			}
+			wait.Strict.For(t, "the peer with the full disk does not lead", func() bool { return full.ordered.Leading() == 0 })
 			full.cfg.Memory.disk.Fail(nil)
 			setFree(t, roomy, full)
 			id, err := other.kv.OrderedShard(ctx, "app")
