@@ -60,14 +60,17 @@ type pipe struct {
 	readBy, writeBy deadline
 
 	mu         sync.Mutex
-	buf        bytes.Buffer
+	buf        bytes.Buffer // has arrived
+	transit                 // is on its way
 	cut        bool // nothing arrives, neither bytes nor the word that an end is closed
 	readerGone bool
 	writerGone bool
 	changed    chan struct{} // closed with the next change of these; nil while nobody waits
 }
 
-func newPipe() *pipe { return &pipe{readBy: newDeadline(), writeBy: newDeadline()} }
+func newPipe(by path) *pipe {
+	return &pipe{readBy: newDeadline(), writeBy: newDeadline(), transit: transit{path: by}}
+}
 
 func (p *pipe) read(b []byte) (int, error) {
 	return p.wait(&p.readBy, func() (int, bool, error) {
@@ -78,8 +81,9 @@ func (p *pipe) read(b []byte) (int, error) {
 			return 0, false, nil
 		case p.buf.Len() > 0:
 			n, err := p.buf.Read(b)
+			p.send()
 			return n, true, err
-		case p.writerGone:
+		case p.writerGone && p.underWay() == 0:
 			return 0, true, io.EOF
 		}
 		return 0, len(b) == 0, nil
@@ -95,8 +99,7 @@ func (p *pipe) write(b []byte) (int, error) {
 		case p.readerGone && !p.cut:
 			return 0, true, syscall.ECONNRESET
 		}
-		room := min(window-p.buf.Len(), len(b)-sent)
-		p.buf.Write(b[sent : sent+room])
+		room := p.take(b[sent:])
 		sent += room
 		return room, sent == len(b), nil
 	})
@@ -150,10 +153,11 @@ func (p *pipe) close(gone *bool) {
 	p.change()
 }
 
-func (p *pipe) setCut(cut bool) {
+func (p *pipe) reroute(by path, cut bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cut = cut
+	p.path, p.cut = by, cut
+	p.send()
 	p.change()
 }
 

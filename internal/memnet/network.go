@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+	"time"
 )
 
 // Network connects hosts within the process. Each has an address of its own.
@@ -18,11 +19,17 @@ type Network struct {
 	conns     map[*conn]struct{} // both ends of each
 	groups    map[netip.Addr]int // who reaches whom; absent: 0
 	rewired   chan struct{}      // closed and replaced when groups change
+	sites     map[netip.Addr]int // absent: 0
+	between   map[[2]int]*line   // from one site to another; absent: no delay and no bound
+	uplinks   map[netip.Addr]*line
 }
 
 // New returns a network without hosts.
 func New() *Network {
-	return &Network{listeners: make(map[netip.AddrPort]*listener), conns: make(map[*conn]struct{}), groups: make(map[netip.Addr]int), rewired: make(chan struct{})}
+	return &Network{
+		listeners: make(map[netip.AddrPort]*listener), conns: make(map[*conn]struct{}), groups: make(map[netip.Addr]int), rewired: make(chan struct{}),
+		sites: make(map[netip.Addr]int), between: make(map[[2]int]*line), uplinks: make(map[netip.Addr]*line),
+	}
 }
 
 // backlog is how many connections wait to be accepted.
@@ -85,6 +92,13 @@ func (h *Host) Dial(ctx context.Context, _, address string) (net.Conn, error) {
 		return nil, err
 	}
 	from := netip.AddrPortFrom(h.ip, h.nextPort())
+	if trip := h.network.roundTrip(h.ip, to.Addr()); trip > 0 { // the handshake
+		select {
+		case <-time.After(trip):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	for {
 		c, healed, err := h.network.connect(from, to)
 		if healed == nil {
@@ -110,7 +124,7 @@ func (n *Network) connect(from, to netip.AddrPort) (net.Conn, <-chan struct{}, e
 	if l == nil {
 		return nil, nil, refused
 	}
-	there, back := newPipe(), newPipe()
+	there, back := newPipe(n.path(from.Addr(), to.Addr())), newPipe(n.path(to.Addr(), from.Addr()))
 	near := &conn{network: n, from: from, to: to, in: back, out: there}
 	far := &conn{network: n, from: to, to: from, in: there, out: back}
 	select {
@@ -146,12 +160,12 @@ func (n *Network) Heal() {
 	n.rewire()
 }
 
-// rewire has connections and dials follow the groups, under the lock.
+// rewire has connections and dials follow the groups and the lines, under the lock.
 func (n *Network) rewire() {
 	for c := range n.conns {
 		apart := n.groups[c.from.Addr()] != n.groups[c.to.Addr()]
-		c.in.setCut(apart)
-		c.out.setCut(apart)
+		c.in.reroute(n.path(c.to.Addr(), c.from.Addr()), apart)
+		c.out.reroute(n.path(c.from.Addr(), c.to.Addr()), apart)
 	}
 	close(n.rewired)
 	n.rewired = make(chan struct{})
