@@ -46,6 +46,14 @@ type Peer struct {
 	Weight uint32
 	// Name is what people call the peer. The core does not interpret it, and it need not be unique.
 	Name string
+	// Zone names what the peer may fail together with: a host, a rack or a site. A peer without one shares
+	// a zone with nobody. The core does not interpret it.
+	Zone string
+	// Level says which additions to the protocol the peer's release knows; 0 for the first releases. The core does
+	// not interpret it.
+	Level uint32
+	// Short says that the peer is short of room, and asks others to take shards from it. The core does not interpret it.
+	Short bool
 	// Addrs are the peer's addresses as multiaddr strings. The core does not interpret them.
 	Addrs []string
 	// Record is the signed record from which this Peer was read, so that it can be passed on. It is

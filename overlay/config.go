@@ -33,6 +33,9 @@ type Config struct {
 	Memory *Memory
 	// Name is what people call the peer, up to 64 bytes; default: the end of its peer ID.
 	Name string
+	// Zone names what the peer may fail together with, up to 64 bytes: a host, a rack or a site. Default: the peer
+	// shares a zone with nobody.
+	Zone string
 
 	// Peers says how to reach a ring: a token of Node.Invite; or for an open ring, multiaddrs that end in /p2p/PEER-ID,
 	// or @FILE for a file with one of these in each line. A home that belongs to a ring remembers its peers and needs
@@ -239,6 +242,8 @@ func (c Config) validate() error {
 		return fmt.Errorf("config Profile: %q is none of auto, lan and wan", c.Profile)
 	case wire.CheckName(c.Name) != nil:
 		return fmt.Errorf("config Name: %w", wire.CheckName(c.Name))
+	case wire.CheckName(c.Zone) != nil:
+		return fmt.Errorf("config Zone: %w", wire.CheckName(c.Zone))
 	case c.ReplaceAfter < 0:
 		return fmt.Errorf("config ReplaceAfter: %v is negative", c.ReplaceAfter)
 	case c.SeatAfter < 0 || c.SeatAfter > maxSeatAfter:

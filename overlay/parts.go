@@ -37,6 +37,7 @@ import (
 func newParts(cfg Config, meter *report.Meter) *Node {
 	n := &Node{cfg: cfg, calls: new(calls.Switch)}
 	n.mesh = mesh.New(cfg.Name, cfg.now, cfg.Logger)
+	n.mesh.Zone = cfg.Zone
 	n.replica = replica.New(n.mesh, cfg.policy(), cfg.data())
 	n.ring = ring.New(n.mesh, n.replica, cfg.share(), cfg.PlainChord)
 	n.repair = repair.New(n.mesh, n.replica)

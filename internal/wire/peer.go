@@ -16,6 +16,15 @@ import (
 // PeerDomain is the domain of the signature of a peer record: what the signature is for.
 const PeerDomain = "chorus/peer-record/1"
 
+// The levels of the protocol, for chord.Peer.Level. A peer knows all that belongs to its level and to lower ones. Use a level
+// where all peers of a shard or ring must act alike. A single call needs none: an older peer answers that it has no such method.
+const (
+	// LevelSites: the peer heeds zones, servers and peers that are short of room when it chooses voters.
+	LevelSites = 1
+	// Level is that of this release.
+	Level = LevelSites
+)
+
 // Bounds of a peer record. Lengths are in bytes. Package chord checks the positions.
 const (
 	peerFormat    = 2
@@ -43,7 +52,7 @@ func SignPeer(p chord.Peer, credential []byte, sign func(domain string, data []b
 	}
 	m := pb.PeerRecord{
 		Format: peerFormat, Incarnation: p.Incarnation, Seq: p.Seq, Gaps: gaps(p.Indexes),
-		Weight: p.Weight, Credential: credential, Name: p.Name,
+		Weight: p.Weight, Credential: credential, Name: p.Name, Zone: p.Zone, Level: p.Level, Short: p.Short,
 	}
 	m.Endpoints, m.Addrs = splitEndpoints(addrs)
 	// The ID of an Ed25519 key follows from the key, which is shorter.
@@ -104,14 +113,17 @@ func openPeer(b []byte) (chord.Peer, *pb.SignedPeer, error) {
 	if CheckName(m.Name) != nil {
 		m.Name = "" // without a name people see the peer's ID
 	}
+	if CheckName(m.Zone) != nil {
+		m.Zone = ""
+	}
 	p := chord.Peer{
 		ID: chord.PeerID(id), Incarnation: m.Incarnation, Seq: m.Seq, Indexes: sums(m.Gaps),
-		Weight: m.Weight, Addrs: addrs, Name: m.Name, Record: b,
+		Weight: m.Weight, Addrs: addrs, Name: m.Name, Zone: m.Zone, Level: m.Level, Short: m.Short, Record: b,
 	}
 	return p, &signed, nil
 }
 
-// CheckName refuses a peer's name that is too long, or has characters that could disturb a terminal or a
+// CheckName refuses a name of a peer or a zone that is too long, or has characters that could disturb a terminal or a
 // log.
 func CheckName(name string) error {
 	switch {

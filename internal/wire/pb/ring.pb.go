@@ -104,7 +104,13 @@ type PeerRecord struct {
 	Key []byte `protobuf:"bytes,11,opt,name=key,proto3" json:"key,omitempty"`
 	// Endpoints are IP addresses of 4 or 16 bytes, each with a port of two, where the
 	// peer listens by QUIC and by TCP.
-	Endpoints     [][]byte `protobuf:"bytes,12,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
+	Endpoints [][]byte `protobuf:"bytes,12,rep,name=endpoints,proto3" json:"endpoints,omitempty"`
+	// Zone names what the peer may fail together with; empty: with nobody.
+	Zone string `protobuf:"bytes,13,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Level says which additions to the protocol the peer knows.
+	Level uint32 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`
+	// Short says that the peer is short of room.
+	Short         bool `protobuf:"varint,15,opt,name=short,proto3" json:"short,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -214,6 +220,27 @@ func (x *PeerRecord) GetEndpoints() [][]byte {
 		return x.Endpoints
 	}
 	return nil
+}
+
+func (x *PeerRecord) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *PeerRecord) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
+func (x *PeerRecord) GetShort() bool {
+	if x != nil {
+		return x.Short
+	}
+	return false
 }
 
 // SignedPeer is a peer record with its signature.
@@ -981,7 +1008,7 @@ var File_chorus_v1_ring_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_ring_proto_rawDesc = "" +
 	"\n" +
-	"\x14chorus/v1/ring.proto\x12\tchorus.v1\"\x94\x02\n" +
+	"\x14chorus/v1/ring.proto\x12\tchorus.v1\"\xd4\x02\n" +
 	"\n" +
 	"PeerRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x0e\n" +
@@ -997,7 +1024,10 @@ const file_chorus_v1_ring_proto_rawDesc = "" +
 	"\x05addrs\x18\n" +
 	" \x03(\fR\x05addrs\x12\x10\n" +
 	"\x03key\x18\v \x01(\fR\x03key\x12\x1c\n" +
-	"\tendpoints\x18\f \x03(\fR\tendpointsJ\x04\b\a\x10\b\"B\n" +
+	"\tendpoints\x18\f \x03(\fR\tendpoints\x12\x12\n" +
+	"\x04zone\x18\r \x01(\tR\x04zone\x12\x14\n" +
+	"\x05level\x18\x0e \x01(\rR\x05level\x12\x14\n" +
+	"\x05short\x18\x0f \x01(\bR\x05shortJ\x04\b\a\x10\b\"B\n" +
 	"\n" +
 	"SignedPeer\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x1c\n" +

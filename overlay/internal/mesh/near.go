@@ -5,6 +5,7 @@ import (
 
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -40,6 +41,28 @@ func (m *Peer) RankByRTT(v store.Voter) int {
 	return int(rank.Microseconds())
 }
 
+// ZoneOf returns the zone of a peer in the view, or "" if it has none. In an open ring no peer has one, since anybody
+// could claim a zone of their own there, and with it more seats.
+func (m *Peer) ZoneOf(id chord.PeerID) string {
+	if m.Ring.Open {
+		return ""
+	}
+	p, _ := m.View().Peer(id)
+	return p.Zone
+}
+
+// maxTrip bounds the round trip that waits are based on, so that a peer that answers slowly cannot stretch them for ever.
+const maxTrip = time.Second
+
+// Trip returns the longest measured round trip to the voters, at most a second. It is 0 if none was measured.
+func (m *Peer) Trip(voters ...store.Voter) time.Duration {
+	var longest time.Duration
+	for _, v := range voters {
+		longest = max(longest, m.Host.RTT(v.Peer))
+	}
+	return min(longest, maxTrip)
+}
+
 // Bounds of the wait before a hedged request.
 const (
 	// minHedge is the least time that a read waits before it asks a spare replica.
@@ -51,10 +74,7 @@ const (
 // HedgeAfter returns how long a read waits before it asks a spare replica too (a hedged request): four
 // times the slowest measured round trip to the voters, between 5 and 250 ms.
 func (m *Peer) HedgeAfter(c store.Config) time.Duration {
-	var slowest time.Duration
-	for _, v := range c.Voters {
-		slowest = max(slowest, m.Host.RTT(v.Peer))
-	}
+	slowest := m.Trip(c.Voters...)
 	if slowest == 0 {
 		return maxHedge
 	}

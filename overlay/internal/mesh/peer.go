@@ -24,6 +24,7 @@ import (
 type Peer struct {
 	Now       func() time.Time
 	GivenName string // the name in the configuration; may be empty
+	Zone      string // what this peer may fail together with; may be empty
 	Log       *slog.Logger
 	Panics    *panics.Reporter // catches the panics of requests
 	Started   time.Time

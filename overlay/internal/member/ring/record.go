@@ -51,7 +51,7 @@ func (m *Membership) makeRecord(ctx context.Context, contacts []bootstrap.Contac
 	m.Record.Weight = weight
 	m.Record.p, err = m.sign(chord.Peer{
 		ID: m.mesh.Self.Peer, Incarnation: m.mesh.Self.Incarnation, Seq: m.sequence(ctx), Indexes: indexes, Weight: weight,
-		Name: m.mesh.Name(), Addrs: m.recordAddrs(),
+		Name: m.mesh.Name(), Zone: m.mesh.Zone, Level: wire.Level, Addrs: m.recordAddrs(),
 	})
 	return m.Record.p, err
 }
