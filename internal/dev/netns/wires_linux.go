@@ -17,10 +17,14 @@ import (
 type Wires struct {
 	network *Network
 	hosts   []*os.File // the TUN device of host i
+	ways    map[[2]int]chan packet
 
-	mu    sync.Mutex
-	rules map[[2]int]Wire // by source and destination
-	ways  map[[2]int]chan packet
+	mu      sync.Mutex
+	rules   map[[2]int]*line // by source and destination host
+	between map[[2]int]*line // by source and destination site
+	uplinks []*line          // by host
+	sites   []int            // by host
+	cut     []bool           // by host
 }
 
 // Wire says what becomes of the packets on one way. The zero value lets them pass at once.
@@ -28,6 +32,15 @@ type Wire struct {
 	Delay time.Duration
 	Loss  float64 // share of the packets that are dropped; 1 cuts the way
 	Rate  int     // bytes a second; 0: no limit
+}
+
+// Mbit is a Rate of one megabit a second.
+const Mbit = 1_000_000 / 8
+
+// line is a Wire with its queue.
+type line struct {
+	Wire
+	free time.Time // when it has sent all its packets
 }
 
 // maxQueue is how long a packet may wait for a way with a Rate. A packet that would wait longer is dropped.
@@ -41,7 +54,10 @@ type packet struct {
 // NewWires makes n hosts in one subnet. It skips the test where this machine does not allow it.
 func NewWires(t *testing.T, n int) *Wires {
 	t.Helper()
-	w := &Wires{network: NewNetwork(t), rules: make(map[[2]int]Wire), ways: make(map[[2]int]chan packet)}
+	w := &Wires{
+		network: NewNetwork(t), ways: make(map[[2]int]chan packet), rules: make(map[[2]int]*line), between: make(map[[2]int]*line),
+		uplinks: make([]*line, n), sites: make([]int, n), cut: make([]bool, n),
+	}
 	var carriers sync.WaitGroup
 	done := make(chan struct{})
 	for i := range n {
@@ -56,7 +72,7 @@ func NewWires(t *testing.T, n int) *Wires {
 		}
 		w.hosts = append(w.hosts, tun)
 		w.network.IP("-n", ns, "addr", "add", w.Addr(i)+"/24", "dev", "wire0")
-		w.network.IP("-n", ns, "link", "set", "wire0", "up", "mtu", "1500")
+		w.network.IP("-n", ns, "link", "set", "wire0", "up", "mtu", "1500", "txqueuelen", "4096")
 	}
 	for from := range n {
 		for to := range n {
@@ -64,6 +80,8 @@ func NewWires(t *testing.T, n int) *Wires {
 			w.ways[[2]int{from, to}] = way
 			carriers.Go(func() { w.carry(way, w.hosts[to], done) })
 		}
+	}
+	for from := range n {
 		carriers.Go(func() { w.sort(from) })
 	}
 	t.Cleanup(func() {
@@ -102,7 +120,6 @@ func openTUN(name string) (*os.File, error) {
 // sort puts what a host sends on the way to its destination.
 func (w *Wires) sort(from int) {
 	random := rand.New(rand.NewPCG(uint64(from), 0))
-	free := make(map[[2]int]time.Time) // when a way with a Rate has sent all its packets
 	buf := make([]byte, 1<<16)
 	for {
 		n, err := w.hosts[from].Read(buf)
@@ -112,27 +129,45 @@ func (w *Wires) sort(from int) {
 		if n < 20 || buf[0]>>4 != 4 || encoding.BigEndian.Uint32(buf[16:])>>8 != 10<<16|77<<8 {
 			continue // not IPv4, or for nobody here
 		}
-		way := [2]int{from, int(buf[19]) - 1}
-		w.mu.Lock()
-		rule := w.rules[way]
-		w.mu.Unlock()
-		if rule.Loss > 0 && random.Float64() < rule.Loss {
+		to := int(buf[19]) - 1
+		if to < 0 || to >= len(w.hosts) {
 			continue
 		}
-		sent := time.Now()
-		if rule.Rate > 0 {
-			queue := max(free[way].Sub(sent), 0)
-			if queue > maxQueue {
-				continue
+		if due, ok := w.send(from, to, n, random); ok {
+			select {
+			case w.ways[[2]int{from, to}] <- packet{due, append([]byte(nil), buf[:n]...)}:
+			default: // full, as a router's queue may be
 			}
-			sent = sent.Add(queue + time.Duration(n)*time.Second/time.Duration(rule.Rate))
-			free[way] = sent
-		}
-		select {
-		case w.ways[way] <- packet{sent.Add(rule.Delay), append([]byte(nil), buf[:n]...)}:
-		default: // full, as a router's queue may be; or there is no such host
 		}
 	}
+}
+
+// send puts a packet on all lines between two hosts. It returns when the packet arrives, or false if it is dropped.
+func (w *Wires) send(from, to, size int, random *rand.Rand) (due time.Time, ok bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cut[from] != w.cut[to] {
+		return due, false
+	}
+	now := time.Now()
+	path := [...]*line{w.uplinks[from], w.between[[2]int{w.sites[from], w.sites[to]}], w.rules[[2]int{from, to}]}
+	for _, l := range path {
+		if l != nil && (l.free.Sub(now) > maxQueue || l.Loss > 0 && random.Float64() < l.Loss) {
+			return due, false
+		}
+	}
+	var queue, delay time.Duration
+	for _, l := range path {
+		if l == nil {
+			continue
+		}
+		delay += l.Delay
+		if l.Rate > 0 {
+			wait := max(l.free.Sub(now), 0) + time.Duration(size)*time.Second/time.Duration(l.Rate)
+			l.free, queue = now.Add(wait), max(queue, wait)
+		}
+	}
+	return now.Add(queue + delay), true
 }
 
 // carry delivers the packets of one way in their order.
@@ -160,7 +195,7 @@ func (w *Wires) carry(way chan packet, to *os.File, done chan struct{}) {
 func (w *Wires) Set(from, to int, rule Wire) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.rules[[2]int{from, to}] = rule
+	w.rules[[2]int{from, to}] = &line{Wire: rule}
 }
 
 // Around makes a rule for all packets from and to a host.
@@ -169,4 +204,44 @@ func (w *Wires) Around(host int, rule Wire) {
 		w.Set(i, host, rule)
 		w.Set(host, i, rule)
 	}
+}
+
+// Place puts hosts on a site. All hosts begin on site 0.
+func (w *Wires) Place(site int, hosts ...int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, h := range hosts {
+		w.sites[h] = site
+	}
+}
+
+// Link sets the line between two sites. Each direction has the whole Rate, which all their hosts share. The Delay is half of the
+// round trip.
+func (w *Wires) Link(a, b int, rule Wire) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.between[[2]int{a, b}], w.between[[2]int{b, a}] = &line{Wire: rule}, &line{Wire: rule}
+}
+
+// Uplink bounds all that a host sends, in bytes a second. A rate of 0 ends the bound.
+func (w *Wires) Uplink(host, rate int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.uplinks[host] = &line{Wire: Wire{Rate: rate}}
+}
+
+// Cut parts hosts from all others. They still reach each other.
+func (w *Wires) Cut(hosts ...int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, h := range hosts {
+		w.cut[h] = true
+	}
+}
+
+// Heal ends what Cut began. The rules of Set, Link and Uplink stay.
+func (w *Wires) Heal() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	clear(w.cut)
 }
