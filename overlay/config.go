@@ -33,8 +33,9 @@ type Config struct {
 	Memory *Memory
 	// Name is what people call the peer, up to 64 bytes; default: the end of its peer ID.
 	Name string
-	// Zone names what the peer may fail together with, up to 64 bytes: a host, a rack or a site. Default: the peer
-	// shares a zone with nobody.
+	// Zone names what the peer may fail together with, up to 64 bytes: a host, a rack or a site. The replicas of each key
+	// go to different zones, as far as there are any. Zones count in closed rings only. Default: the zone of the peer's
+	// last start. A new peer, or one with the Zone "none", shares a zone with nobody.
 	Zone string
 
 	// Peers says how to reach a ring: a token of Node.Invite; or for an open ring, multiaddrs that end in /p2p/PEER-ID,

@@ -32,6 +32,10 @@ type Situation struct {
 	// majority of its voters is left.
 	Forced VoterSet
 	Stays  Stays // who may get a seat, and a vote
+	// Zone names what a peer may fail together with. If it is nil or returns "", the peer shares a zone with nobody.
+	Zone func(Voter) string
+	// Older has the peers whose release knows no zones. While one of them is in Proposal, no seat moves for the sake of zones.
+	Older VoterSet
 
 	// Unmarked says that the shard has a log (package raftlog), in which no entry of State.Config's epoch is known
 	// to be committed. Next may then lack entries that the voters have committed, so the shard cannot settle on it.

@@ -10,7 +10,7 @@ const (
 	// longTrials is how many trial periods (Stays.Trial) a peer has to stay to become an
 	// elder. With trials of 10 minutes that is a day.
 	longTrials = 144
-	// newborn: a ring that is younger than a tenth of a trial leaves all seats as they are.
+	// newborn: a ring that is younger than a tenth of a trial moves seats only for the sake of zones.
 	newborn = 10
 )
 
@@ -68,7 +68,7 @@ func (s Stays) newborn() bool { return s.Of != nil && s.Ring < s.Trial/newborn }
 // between them: so many peers are looked at for each voter.
 const crowd = 16
 
-// Nearby returns the Proposal of a Situation: the first peers from a shard's position onward and,
+// Nearby returns the Proposal of a Situation without zones: the first peers from a shard's position onward and,
 // if fewer than n of them are elders, further elders behind them. first is how many peers are
 // taken in any case. The function ring returns the first count peers from the position onward.
 func (s Stays) Nearby(n, first int, ring func(count int) []Voter) []Voter {
@@ -108,11 +108,16 @@ func (s *Situation) First() []Voter {
 func (s *Situation) able() []Voter {
 	var able []Voter
 	for _, v := range s.Proposal {
-		if s.live(v) && !s.Leaving.Has(v) && !s.Forgotten.Has(v) {
+		if s.canSit(v) {
 			able = append(able, v)
 		}
 	}
 	return able
+}
+
+// canSit reports whether v can take a seat.
+func (s *Situation) canSit(v Voter) bool {
+	return s.live(v) && !s.Leaving.Has(v) && !s.Forgotten.Has(v)
 }
 
 // aim returns the voters to which c would move if it were stable. Some of them may only get
@@ -151,9 +156,6 @@ func (s *Situation) target(c Config) []Voter {
 // follow returns the ring's choice for a shard whose voters are all live. A majority of it
 // are elders. Where the proposal has too few, the voters who have served longest stand in.
 func (s *Situation) follow(c Config) []Voter {
-	if s.Stays.newborn() && len(c.Voters) == s.N {
-		return c.Voters
-	}
 	able := s.able()
 	elders := slices.DeleteFunc(slices.Clone(able), func(v Voter) bool { return !s.Stays.Elder(v) })
 	for _, v := range c.Voters {
@@ -163,26 +165,23 @@ func (s *Situation) follow(c Config) []Voter {
 	}
 	proven := func(v Voter) bool { return c.IsVoter(v) || s.Stays.Proven(v) }
 	able = slices.DeleteFunc(able, func(v Voter) bool { return !slices.Contains(elders, v) && !proven(v) })
-	return s.mixed(able, s.N, func(v Voter) bool { return slices.Contains(elders, v) }, c.Voters)
+	next := s.mixed(able, s.N, func(v Voter) bool { return slices.Contains(elders, v) }, c.Voters)
+	if len(c.Voters) == s.N {
+		// A newborn ring moves a shard only to more zones. An older peer in the proposal takes it from none.
+		gain := zones(s.Zone).pairs(c.Voters) - zones(s.Zone).pairs(next)
+		if gain <= 0 && s.Stays.newborn() || gain < 0 && s.heeded(s.Proposal) == nil {
+			return c.Voters
+		}
+	}
+	return next
 }
 
-// mixed returns the first n of some peers, of whom only a minority may be juniors, which are all
+// mixed returns the first n of some peers, spread over their zones. Only a minority may be juniors, which are all
 // that are no elders. If that gives fewer than n, it adds peers of others, elders first.
 func (s *Situation) mixed(from []Voter, n int, elder VoterSet, others []Voter) []Voter {
-	var next []Voter
-	juniors := n - Majority(n)
-	for _, v := range from {
-		if len(next) == n {
-			break
-		}
-		if !elder(v) {
-			if juniors == 0 {
-				continue
-			}
-			juniors--
-		}
-		next = append(next, v)
-	}
+	z := s.heeded(s.Proposal)
+	next := z.spread(nil, from, Majority(n), elder)
+	next = z.spread(next, from, len(next)+n-Majority(n), anybody)
 	for _, old := range [2]bool{true, false} {
 		for _, v := range others {
 			if len(next) < n && elder(v) == old && !slices.Contains(next, v) {
@@ -194,20 +193,18 @@ func (s *Situation) mixed(from []Voter, n int, elder VoterSet, others []Voter) [
 }
 
 // fill returns the voters that stay, and others for the free seats: elders first, then peers that
-// are past their trial, then any. Of equal ones, those that have copies already (c.Next) come
-// first. gone are voters whose seats others may take; they keep them if there is nobody else.
+// are past their trial, then any. Of equal ones, those of the zones with the fewest seats come
+// first, and of these those that have copies already (c.Next).
+// gone are voters whose seats others may take; they keep them if there is nobody else.
 func (s *Situation) fill(c Config, stay, gone []Voter) []Voter {
 	next := s.inOrder(c.Voters, stay)
 	slices.SortStableFunc(next, func(v, w Voter) int { return rank(!s.live(v), !s.live(w)) })
 	next = next[:min(len(next), s.N)]
 	able := slices.DeleteFunc(slices.Clone(c.Next), func(v Voter) bool { return s.lost(v) || s.Leaving.Has(v) || c.IsVoter(v) })
 	able = append(able, s.able()...)
-	for _, fits := range [3]VoterSet{s.Stays.Elder, s.Stays.Proven, func(Voter) bool { return true }} {
-		for _, v := range able {
-			if len(next) < s.N && fits(v) && !slices.Contains(next, v) {
-				next = append(next, v)
-			}
-		}
+	z := s.heeded(s.Proposal)
+	for _, fits := range [3]VoterSet{s.Stays.Elder, s.Stays.Proven, anybody} {
+		next = z.spread(next, able, s.N, fits)
 	}
 	for _, v := range gone { // nobody goes without a replacement
 		if len(next) < min(s.N, len(stay)+len(gone)) {

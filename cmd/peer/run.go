@@ -62,6 +62,7 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 		"`multiaddr` to listen on; may be repeated")
 	flags.Var(f.profile, "profile", "addresses to announce and dial: lan for all, wan for public ones; auto is wan if this peer has a public address")
 	flags.StringVar(&f.config.Name, "name", "", "name of the peer; by default the end of its ID")
+	flags.StringVar(&f.config.Zone, "zone", "", "`name` of the host, rack or site that the peer may fail with; the replicas of a key go to different zones. It stays for later starts; none clears it")
 	flags.StringVar(&f.config.Ring, "ring", "", "join only a ring of this `name`")
 	flags.IntVar(&f.config.Workers, "workers", 0, "number of tasks that run at once; 0 is one for each core, -1 runs none")
 	flags.IntVar(&f.config.Weight, "weight", 0, "a new peer's share of the keys, in `percent` of an ordinary peer's, up to 800. It stays as set at the first start; 0 is 100, or the earlier value")

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -179,14 +178,14 @@ func (kv *Store) proposeBank(view *chord.View, bank int, silent map[chord.PeerID
 		var set []int
 		s := &store.Situation{
 			Self: kv.mesh.Self, N: copies, Stays: stays,
-			State:    store.State{Config: kv.replica.Shards.Config(id.In(0, kv.mesh.Ring.Shards))},
-			Proposal: replica.Candidates(view, store.ShardStart(id, kv.mesh.Ring.Shards), copies, 2*copies+1+len(silent), stays),
+			State: store.State{Config: kv.replica.Shards.Config(id.In(0, kv.mesh.Ring.Shards))},
 			Live: func(v store.Voter) bool {
 				p, ok := view.Peer(v.Peer)
 				return ok && p.Incarnation == v.Incarnation && p.Weight > 0 && !view.Suspect(v.Peer) && !silent[v.Peer]
 			},
 			Leaving: func(v store.Voter) bool { p, _ := view.Peer(v.Peer); return p.Weight == 0 || kv.replica.Full.Has(v) },
 		}
+		kv.replica.Propose(s, view, id, 2*copies+1+len(silent))
 		for _, v := range s.First() {
 			if _, known := at[v.Peer]; !known {
 				at[v.Peer] = len(doc.Voters)

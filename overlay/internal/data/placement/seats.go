@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -41,9 +40,6 @@ func (pl *Placement) Unseated() bool {
 	view := pl.mesh.View()
 	prompt := replica.KeepTrials*pl.replica.Policy.SeatAfter < seatTimeout
 	for id := range pl.replica.Shards.All() {
-		mine := slices.ContainsFunc(view.Successors(store.ShardStart(id, pl.mesh.Ring.Shards), pl.kv.Replicas(id)), func(p chord.Peer) bool {
-			return p.ID == pl.mesh.Self.Peer
-		})
 		c := pl.replica.Shards.Config(id)
 		missed := slices.ContainsFunc(c.Voters, func(v store.Voter) bool {
 			_, ok := view.Peer(v.Peer)
@@ -53,7 +49,7 @@ func (pl *Placement) Unseated() bool {
 		// the number odd. Otherwise it has to wait for a second newcomer.
 		members := len(c.Members())
 		free := members < pl.kv.Replicas(id) && (members == 1 || members%2 == 0) && !c.IsMember(pl.mesh.Self)
-		if mine && !missed && (free || prompt && !c.IsVoter(pl.mesh.Self)) {
+		if !missed && (free || prompt && !c.IsVoter(pl.mesh.Self)) && slices.Contains(pl.replica.Destined(view, id, pl.kv.Replicas(id)), pl.mesh.Self) {
 			return true
 		}
 	}

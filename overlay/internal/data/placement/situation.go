@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -41,7 +40,7 @@ func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.S
 	}
 	s.Unmarked = !state.Config.Stable() && !pl.logs.IsMarked(id, state.Config)
 	// The proposal names more peers than get a seat, so that some of them can be passed over.
-	s.Proposal = replica.Candidates(view, store.ShardStart(id, pl.mesh.Ring.Shards), copies, 2*copies+len(state.Config.Voters), tenure)
+	pl.replica.Propose(s, view, id, 2*copies+len(state.Config.Voters))
 	return s
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/store"
@@ -18,6 +19,7 @@ const (
 	MetaFounder = "ring/founder"  // this peer founded the ring: "begun", then "done"
 	MetaWeight  = "ring/weight"   // by which the positions were chosen, 4 bytes; without it chord.DefaultWeight
 	metaIndexes = "ring/indexes"  // of the peer's positions, 4 bytes each
+	metaZone    = "ring/zone"     // of this peer: the format, 1, and the name
 	metaCeiling = "clock/ceiling" // no version above it was issued, 8 bytes
 )
 
@@ -91,4 +93,25 @@ func SavePositions(ctx context.Context, d *disk.Store, indexes []uint32, weight 
 		b = binary.BigEndian.AppendUint32(b, i)
 	}
 	return d.PutMeta(ctx, metaIndexes, b)
+}
+
+// zoneFormat is the first byte of the saved zone.
+const zoneFormat = "\x01"
+
+// LoadZone returns the zone that this peer had at its last start, or "".
+func LoadZone(d *disk.Store) (string, error) {
+	b, found, err := d.GetMeta(metaZone)
+	if err != nil || !found {
+		return "", err
+	}
+	zone, ok := strings.CutPrefix(string(b), zoneFormat)
+	if !ok {
+		return "", fmt.Errorf("zone in an unknown format: %w", disk.ErrCorrupt)
+	}
+	return zone, nil
+}
+
+// SaveZone returns when the zone is synced.
+func SaveZone(ctx context.Context, d *disk.Store, zone string) error {
+	return d.PutMeta(ctx, metaZone, []byte(zoneFormat+zone))
 }

@@ -1,21 +1,37 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
 )
 
-// Candidates returns the peers that may keep a shard: the first ones from the shard's position
-// onward and, behind them, as many elders as lack for n voters (store.Stays.Nearby).
-func Candidates(view *chord.View, at chord.ID, n, first int, tenure store.Stays) []store.Voter {
-	return tenure.Nearby(n, first, func(count int) []store.Voter {
-		peers := view.Successors(at, count)
+// Propose completes a situation by what the view says of a shard: the zones of peers, and the peers that may keep it. These are
+// the first ones from the shard's position onward and, behind them, those that bring the elders and zones that are
+// lacking (store.Situation.Nearby).
+func (l *Local) Propose(s *store.Situation, view *chord.View, id store.ShardID, first int) {
+	s.Zone = func(v store.Voter) string { return l.mesh.ZoneOf(v.Peer) }
+	s.Older = func(v store.Voter) bool { p, _ := view.Peer(v.Peer); return p.Level < wire.LevelSites }
+	s.Proposal = s.Nearby(first, func(count int) []store.Voter {
+		peers := view.Successors(store.ShardStart(id, l.mesh.Ring.Shards), count)
 		list := make([]store.Voter, len(peers))
 		for i, p := range peers {
 			list[i] = store.Voter{Peer: p.ID, Incarnation: p.Incarnation}
 		}
 		return list
 	})
+}
+
+// Destined returns the n peers of a view that keep a shard once all of them are elders.
+func (l *Local) Destined(view *chord.View, id store.ShardID, n int) []store.Voter {
+	s := &store.Situation{N: n, Live: func(store.Voter) bool { return true }}
+	l.Propose(s, view, id, 3*n)
+	if slices.ContainsFunc(s.Proposal, s.Older) {
+		s.Zone = nil
+	}
+	return store.Spread(s.Proposal, n, s.Zone)
 }
 
 // IsGrowing reports whether a shard is getting more voters than it has. That may take a day, since

@@ -44,6 +44,9 @@ func (r *OwnRecord) Get() chord.Peer {
 // which addresses this peer can be reached.
 func (m *Membership) makeRecord(ctx context.Context, contacts []bootstrap.Contact) (chord.Peer, error) {
 	m.mesh.Host.Settle(ctx, m.mesh.IntroduceContacts(contacts))
+	if err := m.settleZone(ctx); err != nil {
+		return chord.Peer{}, err
+	}
 	indexes, weight, err := m.positions(ctx, contacts)
 	if err != nil {
 		return chord.Peer{}, err
