@@ -248,6 +248,8 @@
 //     Whoever founded a ring is an elder at any time.
 //   - A peer is past its trial after ten minutes, or after three quarters of the ring's life if
 //     that is less.
+//   - A server is an elder from the start, since the operator has said that it will stay. Only for
+//     Pairs it needs a day like any other peer: two voters are worse than one, whoever they are.
 //
 // The leader of a shard goes by these rules ([Situation.Next]):
 //
@@ -263,9 +265,9 @@
 //     each other, where one goes on alone. So the last new peer has a copy and no vote, until most
 //     have stayed for a day. Then it gets one, because no deletes are settled while a configuration
 //     is open.
-//   - Order. Config.Voters names elders first, then peers by how long they have served, then new
-//     ones. The first live voter leads. So a newcomer, which has not seen anybody for long, does
-//     not lead while an elder is there.
+//   - Order. Config.Voters names elders by tenure first, then other servers, then peers by how long
+//     they have served, then new ones. The first live voter leads. So a newcomer or a new server,
+//     which has not seen anybody for long, does not lead while an elder by tenure is there.
 //
 // The invariant: once a majority of a shard's Voters are elders who stay up and in reach, the same
 // is true of every later configuration, whatever all other peers do, as long as those do not become

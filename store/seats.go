@@ -23,6 +23,8 @@ type Stays struct {
 	Ring time.Duration
 	// Trial is how long a peer has to stay before it may take the seat of a live voter.
 	Trial time.Duration
+	// Server has the peers of which the operator has said that they will stay. They are elders, whatever their tenure.
+	Server VoterSet
 }
 
 // has reports whether v has stayed for a time, or for three quarters of the ring's life if
@@ -32,10 +34,13 @@ func (s Stays) has(v Voter, tenure time.Duration) bool {
 }
 
 // Proven reports whether v is past its trial.
-func (s Stays) Proven(v Voter) bool { return s.has(v, s.Trial) }
+func (s Stays) Proven(v Voter) bool { return s.Server.Has(v) || s.has(v, s.Trial) }
 
 // Elder reports whether v is an elder, which counts towards the majority of a shard.
-func (s Stays) Elder(v Voter) bool { return s.has(v, longTrials*s.Trial) }
+func (s Stays) Elder(v Voter) bool { return s.Server.Has(v) || s.senior(v) }
+
+// senior reports whether v is an elder by its tenure. Such a peer has seen for itself who the other elders are.
+func (s Stays) senior(v Voter) bool { return s.has(v, longTrials*s.Trial) }
 
 // steady reports whether v has stayed as long as an elder of an old ring, also if this ring is
 // young.
@@ -55,6 +60,9 @@ func (s Stays) VotesIn(next []Voter, n int) time.Duration {
 		if len(next)%2 == 1 || len(next) >= n {
 			// Three quarters of the ring's life are enough, while both grow: tenure+x = 3/4*(Ring+x).
 			in[i] = min(in[i], 3*s.Ring-4*tenure)
+			if s.Server.Has(v) {
+				in[i] = min(in[i], 0)
+			}
 		}
 	}
 	slices.Sort(in)
@@ -215,13 +223,16 @@ func (s *Situation) fill(c Config, stay, gone []Voter) []Voter {
 }
 
 // inOrder returns next in the order in which its members lead the shard. Elders come first, in
-// the order of the ring from the shard's position, so that each of them leads some shards. Then
-// come those that are among voters, in their order, and then new peers.
+// the order of the ring from the shard's position, so that each of them leads some shards. New
+// servers stand behind the other elders, whom they would take for newcomers. Then come those that
+// are among voters, in their order, and then new peers.
 func (s *Situation) inOrder(voters, next []Voter) []Voter {
 	place := func(v Voter) int {
-		order, group := voters, 1
-		if s.Stays.Elder(v) {
+		order, group := voters, 2
+		if s.Stays.senior(v) {
 			order, group = s.Proposal, 0
+		} else if s.Stays.Elder(v) {
+			order, group = s.Proposal, 1
 		}
 		at := slices.Index(order, v)
 		if at < 0 {
