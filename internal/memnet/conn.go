@@ -62,7 +62,7 @@ type pipe struct {
 	mu         sync.Mutex
 	buf        bytes.Buffer // has arrived
 	transit                 // is on its way
-	cut        bool // nothing arrives, neither bytes nor the word that an end is closed
+	cut        bool         // nothing arrives, neither bytes nor the word that an end is closed
 	readerGone bool
 	writerGone bool
 	changed    chan struct{} // closed with the next change of these; nil while nobody waits
