@@ -102,6 +102,11 @@
 //     in turn. In a busy ring most sleepers have found work elsewhere by then. One that says so
 //     makes room for the next at once.
 //
+// With zones (Neighbor.SameZone) a thief draws from the peers of its own zone if one of them seems to
+// have work, and a victim wakes those of its zone first. So tasks cross to another zone in few large
+// steals, and spread there. A steal in vain within the zone does not send the thief to sleep while
+// another peer seems to have work: it tries up to three more.
+//
 // A victim keeps what stealing would not speed up: the tasks that it will start itself within a
 // round trip to the thief, or within a millisecond, judged by how long tasks of that function took.
 // Of parts it keeps the smaller ones that come to as much. It keeps a join too, if that is over

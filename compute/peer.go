@@ -20,6 +20,7 @@ type peer struct {
 	// From the driver.
 	known    bool          // the driver can reach it
 	lifeline bool          // this peer asks it to be woken, see Neighbor.Lifeline
+	sameZone bool          // see Neighbor.SameZone
 	rtt      time.Duration // round trip, 0 if unknown
 
 	// As a possible victim.
@@ -169,7 +170,7 @@ func (s *Scheduler) oldestStranger() *peer {
 // setNeighbors replaces the set of peers that the driver can reach.
 func (s *Scheduler) setNeighbors(neighbors []Neighbor) {
 	for _, p := range s.peers.all {
-		p.known, p.lifeline = false, false
+		p.known, p.lifeline, p.sameZone = false, false, false
 	}
 	fresh := false
 	for _, n := range neighbors {
@@ -182,7 +183,7 @@ func (s *Scheduler) setNeighbors(neighbors []Neighbor) {
 			break
 		}
 		fresh = fresh || !had
-		p.known, p.lifeline, p.rtt = true, n.Lifeline, n.RTT
+		p.known, p.lifeline, p.sameZone, p.rtt = true, n.Lifeline, n.SameZone, n.RTT
 		if !n.Lifeline {
 			p.reg = registration{}
 		}

@@ -267,6 +267,8 @@ type Neighbor struct {
 	RTT time.Duration // measured round trip, 0 if unknown
 	// Lifeline marks the peers by which this one asks to be woken: its Chord fingers and successors.
 	Lifeline bool
+	// SameZone marks the peers of this peer's zone, such as its site. A thief tries them first, and a victim wakes them first.
+	SameZone bool
 }
 
 // SetPeers replaces the set of peers that are gossiped with and stolen from.

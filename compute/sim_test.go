@@ -33,6 +33,8 @@ type sim struct {
 	dup     float64
 	cut     map[[2]chord.PeerID]bool
 
+	zone func(chord.PeerID) int // nil: no peer has one
+
 	cost   func(t *Task) time.Duration
 	drag   map[chord.PeerID]time.Duration   // what runs take longer at a peer
 	result func(p *simPeer, t *Task) Result // nil: succeeds with peer and index
@@ -152,7 +154,7 @@ func (m *sim) neighbors(self chord.PeerID) []Neighbor {
 	if len(live) <= 16 {
 		for _, id := range live {
 			if id != self {
-				ns = append(ns, Neighbor{ID: id, RTT: 2 * m.latency, Lifeline: true})
+				ns = append(ns, Neighbor{ID: id, RTT: 2 * m.latency, Lifeline: true, SameZone: m.zone != nil && m.zone(id) == m.zone(self)})
 			}
 		}
 		return ns

@@ -51,6 +51,8 @@ const (
 	// vainPause is how long a peer does not come back to a queue in which it has found nothing for it, when
 	// told of tasks there that wait for others.
 	vainPause = 2 * time.Second
+	// zoneTries is how many steals a thief may add to Config.Tries while it finds nothing within its zone.
+	zoneTries = 3
 )
 
 // newThief returns the state of a peer that has stolen nothing yet.
@@ -89,6 +91,10 @@ func (s *Scheduler) seek() {
 			return
 		}
 	}
+	if p := s.pickAfterZone(); p != nil {
+		s.steal(p)
+		return
+	}
 	// Nothing was found: sleep.
 	t.asleep, t.fails, t.unanswered = true, 0, false
 	t.refreshAt = s.now + s.jitter(s.cfg.Refresh)
@@ -98,7 +104,8 @@ func (s *Scheduler) seek() {
 // pick chooses a peer to steal from. It draws two at random from those that seem to have work for this
 // peer, and takes the more loaded one. If both have about the same load, it takes the nearer one. If no
 // peer seems to have work, it takes a random one whose load is unknown. Of two random choices the better
-// one is nearly as good as the best of all, and thieves do not all run to the same victim.
+// one is nearly as good as the best of all, and thieves do not all run to the same victim. In each
+// of the two groups, peers of this peer's zone come first.
 func (s *Scheduler) pick() *peer {
 	var loaded, unknown []*peer
 	for _, p := range s.peers.all {
@@ -113,8 +120,36 @@ func (s *Scheduler) pick() *peer {
 		if len(unknown) == 0 {
 			return nil
 		}
+		unknown = zoneFirst(unknown)
 		return unknown[s.rng.IntN(len(unknown))]
 	}
+	return s.betterOfTwo(zoneFirst(loaded))
+}
+
+// pickAfterZone chooses another victim if the last steal has found nothing at a peer of this zone. Old news of its own zone
+// must not send a thief to sleep while it knows of work elsewhere. The result is nil if no other peer seems to have work.
+func (s *Scheduler) pickAfterZone() *peer {
+	last := s.peers.get(s.thief.victim)
+	if last == nil || !last.sameZone || s.now >= last.vainUntil || s.thief.fails >= s.cfg.Tries+zoneTries {
+		return nil
+	}
+	loaded := slices.DeleteFunc(slices.Clone(s.peers.all), func(p *peer) bool { return s.score(p) == 0 || s.now < p.vainUntil })
+	if len(loaded) == 0 {
+		return nil
+	}
+	return s.betterOfTwo(zoneFirst(loaded))
+}
+
+// zoneFirst returns those of some peers that are in this peer's zone, or all of them if none is. It overwrites the list.
+func zoneFirst(peers []*peer) []*peer {
+	if !slices.ContainsFunc(peers, func(p *peer) bool { return p.sameZone }) {
+		return peers
+	}
+	return slices.DeleteFunc(peers, func(p *peer) bool { return !p.sameZone })
+}
+
+// betterOfTwo draws two of the peers that seem to have work, and returns the better victim. There must be at least one.
+func (s *Scheduler) betterOfTwo(loaded []*peer) *peer {
 	i := s.rng.IntN(len(loaded))
 	if len(loaded) == 1 {
 		return loaded[0]

@@ -103,8 +103,8 @@ func (s *Scheduler) wake(p *peer) {
 }
 
 // wakeSleepers wakes registered peers if there is more work here than this peer can do soon. It wakes a few
-// at a time, the nearest first: each takes half of the queue, and wakes others in turn. With a queue of n
-// tasks about log2 n thieves are enough.
+// at a time, first those of its zone, and the nearest first: each takes half of the queue, and wakes others
+// in turn. With a queue of n tasks about log2 n thieves are enough.
 func (s *Scheduler) wakeSleepers() {
 	v := &s.victim
 	if len(v.sleepers) == 0 || !v.surplus && s.now < v.wakeTimer() {
@@ -136,6 +136,12 @@ func (s *Scheduler) wakeSleepers() {
 		}
 	}
 	slices.SortFunc(ready, func(a, b *peer) int {
+		switch {
+		case a.sameZone && !b.sameZone:
+			return -1
+		case b.sameZone && !a.sameZone:
+			return 1
+		}
 		return cmp.Or(cmp.Compare(a.rtt, b.rtt), cmp.Compare(a.id, b.id))
 	})
 	for _, p := range ready[:min(len(ready), few)] {

@@ -23,8 +23,8 @@ func (m *Peer) Present(v store.Voter) bool {
 }
 
 // RankByRTT returns a number by which voters are asked in order, lowest first: this peer, then the others
-// by their measured round trips, then those not measured yet, and last those that are missing from the
-// ring or suspected.
+// of its zone, then the rest, and last those that are missing from the ring or suspected. Within each of these groups
+// the measured round trip decides, and peers that were not measured yet come last.
 func (m *Peer) RankByRTT(v store.Voter) int {
 	if v.Peer == m.Self.Peer {
 		return -1
@@ -35,10 +35,18 @@ func (m *Peer) RankByRTT(v store.Voter) int {
 		rank = time.Hour
 	}
 	view := m.View()
-	if _, ok := view.Peer(v.Peer); !ok || view.Suspect(v.Peer) {
+	switch p, ok := view.Peer(v.Peer); {
+	case !ok || view.Suspect(v.Peer):
+		rank += 4 * time.Hour
+	case !m.SharesZone(p):
 		rank += 2 * time.Hour
 	}
 	return int(rank.Microseconds())
+}
+
+// SharesZone reports whether a peer is in this peer's zone. That is never so in an open ring: see ZoneOf.
+func (m *Peer) SharesZone(p chord.Peer) bool {
+	return p.Zone != "" && p.Zone == m.Zone && !m.Ring.Open
 }
 
 // ZoneOf returns the zone of a peer in the view, or "" if it has none. In an open ring no peer has one, since anybody

@@ -332,18 +332,25 @@ func (s *Scheduler) Receive(_ context.Context, req *rpc.Request) ([]byte, error)
 
 // Neighbours returns the peers of a view from which the scheduler may steal. Its lifelines are the
 // peers at distances of powers of two in the order of peer IDs: a graph of the shape of Chord's
-// fingers, which connects all peers by few steps.
+// fingers, which connects all peers by few steps. The peers of a zone have such a graph among
+// themselves too, so that work which has reached a zone spreads within it.
 func (d *Driver) Neighbours(v *chord.View) []compute.Neighbor {
 	peers := v.Peers()
 	self := slices.IndexFunc(peers, func(p chord.Peer) bool { return p.ID == v.Self() })
 	ns := make([]compute.Neighbor, 0, len(peers))
-	for i, p := range peers {
-		if i == self {
+	var inZone uint // the distance among the peers of this zone
+	for step := range peers {
+		// Distances are counted around the ring of peers. A power of two has a single bit set.
+		distance, p := uint(step+1), peers[(self+step+1)%len(peers)]
+		if p.ID == v.Self() {
 			continue
 		}
-		// Distances are counted around the ring of peers. A power of two has a single bit set.
-		distance := uint((i - self + len(peers)) % len(peers))
-		ns = append(ns, compute.Neighbor{ID: p.ID, RTT: d.mesh.Host.RTT(p.ID), Lifeline: bits.OnesCount(distance) == 1})
+		n := compute.Neighbor{ID: p.ID, RTT: d.mesh.Host.RTT(p.ID), Lifeline: bits.OnesCount(distance) == 1, SameZone: d.mesh.SharesZone(p)}
+		if n.SameZone {
+			inZone++
+			n.Lifeline = n.Lifeline || bits.OnesCount(inZone) == 1
+		}
+		ns = append(ns, n)
 	}
 	return ns
 }
