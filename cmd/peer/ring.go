@@ -50,15 +50,16 @@ that ends there.`,
 // printRing prints a table of the peers, and how many of them see the same ring.
 func printRing(c *cli.Console, out io.Writer, ring client.Ring) {
 	names := make(cli.PeerNames)
-	t := cli.NewTable("PEER", "ID", "OWNS\t", "POSITIONS\t", "STATE", "ADDRESS")
+	t := cli.NewTable("PEER", "ID", "ZONE", "OWNS\t", "POSITIONS\t", "STATE", "ADDRESS")
 	for _, p := range slices.Concat(ring.Peers, ring.Gone) {
 		names[p.ID] = p.Name
 		address := ""
 		if len(p.Addrs) > 0 {
 			address = p.Addrs[0]
 		}
-		t.Row(names.Name(p.ID), cli.ShortID(p.ID), fmt.Sprintf("%.1f%%", 100*p.Owns), len(p.Positions), stateOf(p), address)
+		t.Row(names.Name(p.ID), cli.ShortID(p.ID), p.Zone, fmt.Sprintf("%.1f%%", 100*p.Owns), len(p.Positions), stateOf(p), address)
 	}
+	t.OmitEmpty("ZONE")
 	t.Write(c, out)
 	verdict := c.Style(out, cli.Green, fmt.Sprintf("%d of %d agree", ring.Agree, ring.Of))
 	if ring.Agree < ring.Of {

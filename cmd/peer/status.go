@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -112,6 +113,7 @@ func printStatus(c *cli.Console, out io.Writer, s client.Status, h client.Health
 	cli.Fields(out,
 		"peer", nameOf(s)+"  "+s.ID,
 		"ring", fmt.Sprintf("%s, %s, %d of %d agree", s.Ring, cli.Count(s.Peers, "peer"), s.Agree, s.Of),
+		"zone", zoneLine(s),
 		"trouble", strings.Join(why, "\n"+strings.Repeat(" ", len("functions  "))),
 		"keys", keysLine(s, h.Lacking),
 		"keeps", keepsLine(s),
@@ -142,6 +144,30 @@ func printGuest(c *cli.Console, out io.Writer, s client.Status) {
 		"up", time.Duration(s.UptimeS*float64(time.Second)).Round(time.Second),
 		"version", s.Version,
 	)
+}
+
+// zoneLine returns the zone of the peer, and the zones of the ring with their peers. It is "" in a ring without zones.
+func zoneLine(s client.Status) string {
+	const shown = 10
+	if len(s.Zones) == 0 {
+		return ""
+	}
+	var all []string
+	for _, z := range s.Zones[:min(len(s.Zones), shown)] {
+		peers := cli.Count(z.Peers, "peer")
+		if z.Away > 0 {
+			peers += fmt.Sprintf(", %d away", z.Away)
+		}
+		all = append(all, fmt.Sprintf("%s (%s)", z.Name, peers))
+	}
+	line := fmt.Sprintf("%s; the ring has %s", cmp.Or(s.Zone, "none"), strings.Join(all, ", "))
+	if more := len(s.Zones) - shown; more > 0 {
+		line += fmt.Sprintf(" and %d more (-o json has all)", more)
+	}
+	if s.Open {
+		line += "; an open ring ignores zones"
+	}
+	return line
 }
 
 // guestsLine lists the guests that the peer let in last.

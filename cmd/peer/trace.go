@@ -58,14 +58,15 @@ func printTrace(c *cli.Console, out io.Writer, t client.Trace, names cli.PeerNam
 		"one hop", known,
 	)
 	fmt.Fprintln(out)
-	voters := cli.NewTable("KEPT BY", "ID", "INCARNATION", "STATE", "ROUND TRIP\t")
+	voters := cli.NewTable("KEPT BY", "ID", "ZONE", "INCARNATION", "STATE", "ROUND TRIP\t")
 	for _, v := range t.Voters {
 		state := v.State
 		if v.Next {
 			state += ", joining"
 		}
-		voters.Row(names.Name(v.ID), cli.ShortID(v.ID), fmt.Sprintf("%016x", v.Incarnation), state, roundTrip(v.RTTus))
+		voters.Row(names.Name(v.ID), cli.ShortID(v.ID), v.Zone, fmt.Sprintf("%016x", v.Incarnation), state, roundTrip(v.RTTus))
 	}
+	voters.OmitEmpty("ZONE")
 	voters.Write(c, out)
 	fmt.Fprintln(out)
 	printWalks(c, out, t.Walks, names)

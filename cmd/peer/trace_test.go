@@ -114,3 +114,22 @@ func TestTraceOfUnreachable(t *testing.T) {
 		}
 	}
 }
+
+// The tables have a column for zones only if a peer has one.
+func TestZonesInTables(t *testing.T) {
+	for _, zone := range []string{"", "eu"} {
+		var out strings.Builder
+		c := cli.New()
+		printPeers(c, &out, []client.PeerHealth{{ID: "ada", Zone: zone, PeerReport: &client.PeerReport{}}, {ID: "bob"}})
+		printRing(c, &out, client.Ring{Peers: []client.PeerInfo{{ID: "ada"}}, Gone: []client.PeerInfo{{ID: "bob", Zone: zone}}})
+		printTrace(c, &out, client.Trace{Voters: []client.Voter{{ID: "ada", Zone: zone}}}, nil)
+		want := 3 * min(len(zone), 1)
+		if text := out.String(); strings.Count(text, " ZONE ") != want || strings.Count(text, " eu ") != want {
+			t.Errorf("with the zone %q:\n%s", zone, text)
+		}
+	}
+	s := client.Status{Zone: "eu", Zones: []client.Zone{{Name: "eu", Peers: 1}, {Name: "us", Away: 2}}}
+	if got := zoneLine(s) + zoneLine(client.Status{}); got != "eu; the ring has eu (1 peer), us (0 peers, 2 away)" {
+		t.Errorf("status: %s", got)
+	}
+}

@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $value }} shards of {{ $labels.instance }} can be neither read nor written"
           fix: "peer doctor names the peers to start"
+      - alert: ChorusZoneAway
+        expr: chorus_ring_zone_peers == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no peer of zone {{ $labels.zone }}"
+          fix: "peer doctor; stop no peer in other zones meanwhile"
       - alert: ChorusNoLeader
         expr: chorus_ordered_replicas{state="leaderless"} > 0
         for: 1m

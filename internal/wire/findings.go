@@ -30,10 +30,11 @@ type Link struct {
 	Sent, Lost uint64        // packets in the last one to two minutes, and those of them that had to be sent again
 }
 
-// PeerFindings is what a peer finds wrong with itself, and its links.
+// PeerFindings is what a peer finds wrong with itself, its links, and its place in the ring.
 type PeerFindings struct {
 	Findings []Finding
 	Links    []Link
+	Layout   *Layout // nil from earlier releases
 }
 
 const (
@@ -46,7 +47,7 @@ const (
 
 // AppendFindings appends the encoding of what a peer found.
 func AppendFindings(b []byte, p PeerFindings) []byte {
-	m := &pb.Findings{Findings: encodeFindings(p.Findings)}
+	m := &pb.Findings{Findings: encodeFindings(p.Findings), Layout: encodeLayout(p.Layout)}
 	for _, l := range p.Links[:min(len(p.Links), MaxLinks)] {
 		m.Links = append(m.Links, &pb.Link{
 			Peer: []byte(l.Peer), Silent: uint64(l.Silent.Microseconds()), Rtt: uint64(l.RTT.Microseconds()), Call: uint64(l.Call.Microseconds()),
@@ -71,6 +72,9 @@ func ParseFindings(b []byte) (p PeerFindings, err error) {
 		return p, malformed("findings", fmt.Errorf("%d links", len(m.Links)))
 	}
 	if p.Findings, err = decodeFindings(m.Findings); err != nil {
+		return p, err
+	}
+	if p.Layout, err = decodeLayout(m.Layout); err != nil {
 		return p, err
 	}
 	for _, l := range m.Links {

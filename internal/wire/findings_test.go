@@ -16,6 +16,9 @@ func someFindings() PeerFindings {
 	return PeerFindings{
 		Findings: []Finding{{Check: "disk", Fails: true, Detail: "full", Fix: "peer leave"}, {Check: "hotkey", About: "é", Gain: "a", Cost: "b", Undo: "c"}},
 		Links:    []Link{{Peer: "p", Silent: time.Second, RTT: time.Millisecond, Call: time.Minute, Best: time.Microsecond, Sent: 3, Lost: 2}},
+		Layout: &Layout{ElderIn: time.Hour, ProvenIn: time.Millisecond, Runs: []ShardRun{{
+			First: 3, Count: 2, Config: store.Config{Epoch: 4, Voters: []store.Voter{{Peer: "p", Incarnation: 1}}}, Namespaces: []string{"app"}, Tables: []string{"clicks"},
+		}}},
 	}
 }
 
@@ -36,6 +39,10 @@ func TestFindings(t *testing.T) {
 		{Findings: make([]*pb.Finding, MaxFindings+1)},
 		{Links: make([]*pb.Link, MaxLinks+1)},
 		{Links: []*pb.Link{{Rtt: 1 << 62}}},
+		{Layout: &pb.Layout{ElderIn: 1 << 62}},
+		{Layout: &pb.Layout{Runs: make([]*pb.ShardRun, MaxShardReports+1)}},
+		{Layout: &pb.Layout{Runs: []*pb.ShardRun{{Count: 1}}}}, // it has no configuration
+		{Layout: &pb.Layout{Runs: []*pb.ShardRun{{First: 1<<32 - 1, Count: 2, Config: encodeConfig(want.Layout.Runs[0].Config)}}}},
 		{Links: []*pb.Link{{Peer: make([]byte, store.MaxPeerID+1)}}},
 		{Findings: []*pb.Finding{{Undo: strings.Repeat("u", maxFindingText+1)}}},
 	} {

@@ -3,7 +3,6 @@ package wire
 import (
 	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/wire/pb"
@@ -144,13 +143,10 @@ func ParsePeerReport(b []byte) (PeerReport, error) {
 		if err != nil || s.Shard >= store.MaxShards || max(s.Keys, s.Lacking) > math.MaxInt64 || len(s.Ordered) > MaxReportedNames {
 			return PeerReport{}, malformed("peer report", fmt.Errorf("shard %d with %d keys: %w", s.Shard, s.Keys, err))
 		}
-		report := ShardReport{
+		r.Shards = append(r.Shards, ShardReport{
 			Shard: store.ShardID(s.Shard), Config: config, Keys: int(s.Keys), Lacking: int(s.Lacking), Moving: s.Moving, Behind: s.Behind,
-		}
-		for _, name := range s.Ordered {
-			report.Ordered = append(report.Ordered, strings.Clone(name))
-		}
-		r.Shards = append(r.Shards, report)
+			Ordered: cloneNames(s.Ordered),
+		})
 	}
 	var err error
 	if r.Logs, err = decodeLogReports(m.Logs); err != nil {
@@ -172,12 +168,9 @@ func decodeLogReports(list []*pb.LogReport) (logs []LogReport, err error) {
 		if l.Shard >= store.MaxShards || len(l.Namespaces) > MaxReportedNames {
 			return nil, malformed("peer report", fmt.Errorf("log %d with %d namespaces", l.Shard, len(l.Namespaces)))
 		}
-		report := LogReport{Shard: store.ShardID(l.Shard), State: ReplicaState(l.State), Index: l.Index}
+		report := LogReport{Shard: store.ShardID(l.Shard), State: ReplicaState(l.State), Index: l.Index, Namespaces: cloneNames(l.Namespaces)}
 		if report.State > ReplicaLeaderless {
 			report.State = ReplicaBehind
-		}
-		for _, name := range l.Namespaces {
-			report.Namespaces = append(report.Namespaces, strings.Clone(name))
 		}
 		logs = append(logs, report)
 	}

@@ -12,6 +12,7 @@ import (
 type PeerHealth struct {
 	ID   string `json:"id"`
 	Name string `json:"name,omitempty"`
+	Zone string `json:"zone,omitempty"` // see Zone
 	// State is "alive", "leaving", "suspect" (it does not answer the ring just now), "silent" (it did not
 	// answer in time) or "gone": it is not in the ring any more, and keys still count on it.
 	State string    `json:"state"`
@@ -30,6 +31,14 @@ type PeerReport struct {
 	Bytes   int64   `json:"bytes"`           // of keys and values, as the quota counts them
 	Quota   int64   `json:"quota,omitempty"` // 0: none
 	Free    int64   `json:"free"`            // bytes left on its disk; -1: keys are in memory, or the system does not tell
+}
+
+// Zone is a group of peers that may fail together: a host, a rack or a site. Each peer names its own (peer run --zone). An open
+// ring shows these names, and does not place replicas by them.
+type Zone struct {
+	Name  string `json:"name"`
+	Peers int    `json:"peers"` // that are in the ring
+	Away  int    `json:"away"`  // peers that have dropped out within the last day, and have neither left nor been forgotten
 }
 
 // Health tells whether all is well in a ring, and what is not.
@@ -52,6 +61,7 @@ type Health struct {
 	Older  []string `json:"older,omitempty"`  // peers of releases that cannot tell how their keys are
 	Agree  int      `json:"agree"`            // of Of peers see the same ring
 	Of     int      `json:"of"`
+	Zones  []Zone   `json:"zones,omitempty"` // in the order of their names
 
 	Unavailable *Unavailable `json:"unavailable,omitempty"`
 	Lacking     int          `json:"lacking"`  // keys that lack a copy, or have one that is behind

@@ -50,7 +50,8 @@ type Walk struct {
 type Voter struct {
 	ID          string `json:"id"`
 	Name        string `json:"name,omitempty"`
-	Incarnation uint64 `json:"incarnation"` // see PeerInfo
+	Zone        string `json:"zone,omitempty"` // see Zone
+	Incarnation uint64 `json:"incarnation"`    // see PeerInfo
 	// IncarnationHex is Incarnation in 16 digits, as a text.
 	IncarnationHex string  `json:"incarnation_hex,omitempty"`
 	State          string  `json:"state"`  // "alive", "suspect", "gone", or "replaced": it lost its disk

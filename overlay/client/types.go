@@ -71,6 +71,7 @@ const LevelSloppy Level = "sloppy"
 type PeerInfo struct {
 	ID        string   `json:"id"`
 	Name      string   `json:"name,omitempty"`
+	Zone      string   `json:"zone,omitempty"` // see Zone
 	Positions []string `json:"positions"`
 	Owns      float64  `json:"owns"` // fraction of the key space, 0 to 1
 	Addrs     []string `json:"addrs"`
@@ -127,6 +128,9 @@ type Status struct {
 	Name string `json:"name,omitempty"`
 	Ring string `json:"ring"`
 	Open bool   `json:"open"` // whoever reaches a peer of the ring may join it
+	// Zone is that of this peer, and Zones are all of the ring. Both are empty without zones, and at a guest.
+	Zone  string `json:"zone,omitempty"`
+	Zones []Zone `json:"zones,omitempty"`
 	// Role is "member", or that of a guest, "submit" or "read". A guest has members carry
 	// out its calls, those of Via if they answer; it keeps and runs nothing.
 	Role string `json:"role"`

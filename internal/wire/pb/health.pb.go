@@ -600,7 +600,8 @@ func (x *StageTimes) GetMinutes() uint32 {
 type Findings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Findings      []*Finding             `protobuf:"bytes,1,rep,name=findings,proto3" json:"findings,omitempty"`
-	Links         []*Link                `protobuf:"bytes,2,rep,name=links,proto3" json:"links,omitempty"` // its connections to other peers
+	Links         []*Link                `protobuf:"bytes,2,rep,name=links,proto3" json:"links,omitempty"`   // its connections to other peers
+	Layout        *Layout                `protobuf:"bytes,3,opt,name=layout,proto3" json:"layout,omitempty"` // earlier releases have none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -649,6 +650,151 @@ func (x *Findings) GetLinks() []*Link {
 	return nil
 }
 
+func (x *Findings) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
+// Layout is what a peer tells of its place in the ring.
+type Layout struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Runs          []*ShardRun            `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`                          // the shards that it is a member of
+	ElderIn       uint64                 `protobuf:"varint,2,opt,name=elder_in,json=elderIn,proto3" json:"elder_in,omitempty"`    // milliseconds until it is an elder; 0: it is one
+	ProvenIn      uint64                 `protobuf:"varint,3,opt,name=proven_in,json=provenIn,proto3" json:"proven_in,omitempty"` // milliseconds until it is past its trial
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Layout) Reset() {
+	*x = Layout{}
+	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Layout) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Layout) ProtoMessage() {}
+
+func (x *Layout) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Layout.ProtoReflect.Descriptor instead.
+func (*Layout) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Layout) GetRuns() []*ShardRun {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *Layout) GetElderIn() uint64 {
+	if x != nil {
+		return x.ElderIn
+	}
+	return 0
+}
+
+func (x *Layout) GetProvenIn() uint64 {
+	if x != nil {
+		return x.ProvenIn
+	}
+	return 0
+}
+
+// ShardRun is a range of shards of one bank that have the same members.
+type ShardRun struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         uint32                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	Config        []byte                 `protobuf:"bytes,3,opt,name=config,proto3" json:"config,omitempty"`         // the one with the highest epoch
+	Namespaces    []string               `protobuf:"bytes,4,rep,name=namespaces,proto3" json:"namespaces,omitempty"` // some of the ordered namespaces in it that are no tables
+	Tables        []string               `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`         // some of the tables in it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardRun) Reset() {
+	*x = ShardRun{}
+	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardRun) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardRun) ProtoMessage() {}
+
+func (x *ShardRun) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardRun.ProtoReflect.Descriptor instead.
+func (*ShardRun) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ShardRun) GetFirst() uint32 {
+	if x != nil {
+		return x.First
+	}
+	return 0
+}
+
+func (x *ShardRun) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *ShardRun) GetConfig() []byte {
+	if x != nil {
+		return x.Config
+	}
+	return nil
+}
+
+func (x *ShardRun) GetNamespaces() []string {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
+func (x *ShardRun) GetTables() []string {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
 // Link is what a peer knows of the network between it and another one. Times are in microseconds.
 type Link struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -665,7 +811,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	mi := &file_chorus_v1_health_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +823,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	mi := &file_chorus_v1_health_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +836,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{8}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Link) GetPeer() []byte {
@@ -760,7 +906,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	mi := &file_chorus_v1_health_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +918,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	mi := &file_chorus_v1_health_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +931,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{9}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Finding) GetCheck() string {
@@ -862,7 +1008,7 @@ type SampleRequest struct {
 
 func (x *SampleRequest) Reset() {
 	*x = SampleRequest{}
-	mi := &file_chorus_v1_health_proto_msgTypes[10]
+	mi := &file_chorus_v1_health_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -874,7 +1020,7 @@ func (x *SampleRequest) String() string {
 func (*SampleRequest) ProtoMessage() {}
 
 func (x *SampleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[10]
+	mi := &file_chorus_v1_health_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -887,7 +1033,7 @@ func (x *SampleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleRequest.ProtoReflect.Descriptor instead.
 func (*SampleRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{10}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SampleRequest) GetKeys() uint32 {
@@ -914,7 +1060,7 @@ type Samples struct {
 
 func (x *Samples) Reset() {
 	*x = Samples{}
-	mi := &file_chorus_v1_health_proto_msgTypes[11]
+	mi := &file_chorus_v1_health_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1072,7 @@ func (x *Samples) String() string {
 func (*Samples) ProtoMessage() {}
 
 func (x *Samples) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[11]
+	mi := &file_chorus_v1_health_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1085,7 @@ func (x *Samples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Samples.ProtoReflect.Descriptor instead.
 func (*Samples) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{11}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Samples) GetSamples() []*Sample {
@@ -958,7 +1104,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chorus_v1_health_proto_msgTypes[12]
+	mi := &file_chorus_v1_health_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1116,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[12]
+	mi := &file_chorus_v1_health_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1129,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{12}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Sample) GetAnswers() []*SampleAnswer {
@@ -1006,7 +1152,7 @@ type SampleAnswer struct {
 
 func (x *SampleAnswer) Reset() {
 	*x = SampleAnswer{}
-	mi := &file_chorus_v1_health_proto_msgTypes[13]
+	mi := &file_chorus_v1_health_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1164,7 @@ func (x *SampleAnswer) String() string {
 func (*SampleAnswer) ProtoMessage() {}
 
 func (x *SampleAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[13]
+	mi := &file_chorus_v1_health_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1177,7 @@ func (x *SampleAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleAnswer.ProtoReflect.Descriptor instead.
 func (*SampleAnswer) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{13}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SampleAnswer) GetPeer() []byte {
@@ -1118,10 +1264,23 @@ const file_chorus_v1_health_proto_rawDesc = "" +
 	"\x04most\x18\x06 \x01(\x04R\x04most\x12\x10\n" +
 	"\x03sum\x18\a \x01(\x04R\x03sum\x12\x0e\n" +
 	"\x02p1\x18\b \x01(\x04R\x02p1\x12\x18\n" +
-	"\aminutes\x18\t \x01(\rR\aminutes\"a\n" +
+	"\aminutes\x18\t \x01(\rR\aminutes\"\x8c\x01\n" +
 	"\bFindings\x12.\n" +
 	"\bfindings\x18\x01 \x03(\v2\x12.chorus.v1.FindingR\bfindings\x12%\n" +
-	"\x05links\x18\x02 \x03(\v2\x0f.chorus.v1.LinkR\x05links\"\x94\x01\n" +
+	"\x05links\x18\x02 \x03(\v2\x0f.chorus.v1.LinkR\x05links\x12)\n" +
+	"\x06layout\x18\x03 \x01(\v2\x11.chorus.v1.LayoutR\x06layout\"i\n" +
+	"\x06Layout\x12'\n" +
+	"\x04runs\x18\x01 \x03(\v2\x13.chorus.v1.ShardRunR\x04runs\x12\x19\n" +
+	"\belder_in\x18\x02 \x01(\x04R\aelderIn\x12\x1b\n" +
+	"\tproven_in\x18\x03 \x01(\x04R\bprovenIn\"\x86\x01\n" +
+	"\bShardRun\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\rR\x05first\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\x12\x16\n" +
+	"\x06config\x18\x03 \x01(\fR\x06config\x12\x1e\n" +
+	"\n" +
+	"namespaces\x18\x04 \x03(\tR\n" +
+	"namespaces\x12\x16\n" +
+	"\x06tables\x18\x05 \x03(\tR\x06tables\"\x94\x01\n" +
 	"\x04Link\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\fR\x04peer\x12\x16\n" +
 	"\x06silent\x18\x02 \x01(\x04R\x06silent\x12\x10\n" +
@@ -1166,7 +1325,7 @@ func file_chorus_v1_health_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_health_proto_rawDescData
 }
 
-var file_chorus_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_chorus_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_chorus_v1_health_proto_goTypes = []any{
 	(*PeerReport)(nil),    // 0: chorus.v1.PeerReport
 	(*LogReport)(nil),     // 1: chorus.v1.LogReport
@@ -1176,28 +1335,32 @@ var file_chorus_v1_health_proto_goTypes = []any{
 	(*PeerTimes)(nil),     // 5: chorus.v1.PeerTimes
 	(*StageTimes)(nil),    // 6: chorus.v1.StageTimes
 	(*Findings)(nil),      // 7: chorus.v1.Findings
-	(*Link)(nil),          // 8: chorus.v1.Link
-	(*Finding)(nil),       // 9: chorus.v1.Finding
-	(*SampleRequest)(nil), // 10: chorus.v1.SampleRequest
-	(*Samples)(nil),       // 11: chorus.v1.Samples
-	(*Sample)(nil),        // 12: chorus.v1.Sample
-	(*SampleAnswer)(nil),  // 13: chorus.v1.SampleAnswer
+	(*Layout)(nil),        // 8: chorus.v1.Layout
+	(*ShardRun)(nil),      // 9: chorus.v1.ShardRun
+	(*Link)(nil),          // 10: chorus.v1.Link
+	(*Finding)(nil),       // 11: chorus.v1.Finding
+	(*SampleRequest)(nil), // 12: chorus.v1.SampleRequest
+	(*Samples)(nil),       // 13: chorus.v1.Samples
+	(*Sample)(nil),        // 14: chorus.v1.Sample
+	(*SampleAnswer)(nil),  // 15: chorus.v1.SampleAnswer
 }
 var file_chorus_v1_health_proto_depIdxs = []int32{
 	2,  // 0: chorus.v1.PeerReport.seats:type_name -> chorus.v1.Seats
 	3,  // 1: chorus.v1.PeerReport.shards:type_name -> chorus.v1.ShardReport
 	1,  // 2: chorus.v1.PeerReport.logs:type_name -> chorus.v1.LogReport
-	9,  // 3: chorus.v1.PeerReport.problems:type_name -> chorus.v1.Finding
+	11, // 3: chorus.v1.PeerReport.problems:type_name -> chorus.v1.Finding
 	6,  // 4: chorus.v1.PeerTimes.stages:type_name -> chorus.v1.StageTimes
-	9,  // 5: chorus.v1.Findings.findings:type_name -> chorus.v1.Finding
-	8,  // 6: chorus.v1.Findings.links:type_name -> chorus.v1.Link
-	12, // 7: chorus.v1.Samples.samples:type_name -> chorus.v1.Sample
-	13, // 8: chorus.v1.Sample.answers:type_name -> chorus.v1.SampleAnswer
-	9,  // [9:9] is the sub-list for method output_type
-	9,  // [9:9] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	11, // 5: chorus.v1.Findings.findings:type_name -> chorus.v1.Finding
+	10, // 6: chorus.v1.Findings.links:type_name -> chorus.v1.Link
+	8,  // 7: chorus.v1.Findings.layout:type_name -> chorus.v1.Layout
+	9,  // 8: chorus.v1.Layout.runs:type_name -> chorus.v1.ShardRun
+	14, // 9: chorus.v1.Samples.samples:type_name -> chorus.v1.Sample
+	15, // 10: chorus.v1.Sample.answers:type_name -> chorus.v1.SampleAnswer
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_health_proto_init() }
@@ -1211,7 +1374,7 @@ func file_chorus_v1_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_health_proto_rawDesc), len(file_chorus_v1_health_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

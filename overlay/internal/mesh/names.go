@@ -24,6 +24,7 @@ type nameBook struct {
 type KnownPeer struct {
 	ID    string    `json:"id"`
 	Name  string    `json:"name,omitempty"`
+	Zone  string    `json:"zone,omitempty"` // as its record had it, also in an open ring
 	Since time.Time `json:"since,omitzero"` // since when it is away; zero if it is there, or nobody noticed
 }
 
@@ -37,6 +38,9 @@ func (m *Peer) LastKnown(id chord.PeerID) KnownPeer {
 	known.ID = m.FormatID(id)
 	if p.Name != "" {
 		known.Name = p.Name
+	}
+	if p.Incarnation != 0 { // of a mere contact only the addresses are known
+		known.Zone = p.Zone
 	}
 	if !p.Gone.IsZero() {
 		known.Since = p.Gone

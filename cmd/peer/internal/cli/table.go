@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -34,6 +36,23 @@ func (t *Table) Row(cells ...any) {
 		row[i] = Visible(fmt.Sprint(cells[i]))
 	}
 	t.Rows = append(t.Rows, row)
+}
+
+// OmitEmpty removes the column with a title if no row has a value in it. Otherwise it puts "-" into the empty cells.
+// Call it after the last Row.
+func (t *Table) OmitEmpty(title string) {
+	at := slices.Index(t.titles, title)
+	used := slices.ContainsFunc(t.Rows, func(row []string) bool { return row[at] != "" })
+	for i, row := range t.Rows {
+		if used {
+			row[at] = cmp.Or(row[at], "-")
+		} else {
+			t.Rows[i] = slices.Delete(row, at, at+1)
+		}
+	}
+	if !used {
+		t.titles, t.right = slices.Delete(t.titles, at, at+1), slices.Delete(t.right, at, at+1)
+	}
 }
 
 // Write prints the table to w, with the titles in bold if that is a terminal.

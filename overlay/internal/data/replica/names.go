@@ -79,7 +79,7 @@ func (l *Local) noteNames() []mesh.KnownPeer {
 	view := l.mesh.View()
 	for _, p := range view.Peers() {
 		if p.ID != l.mesh.Self.Peer && len(now) < mesh.MaxNames {
-			now[p.ID] = mesh.KnownPeer{ID: l.mesh.FormatID(p.ID), Name: p.Name}
+			now[p.ID] = mesh.KnownPeer{ID: l.mesh.FormatID(p.ID), Name: p.Name, Zone: p.Zone}
 		}
 	}
 	for id := range l.Shards.All() {

@@ -29,6 +29,8 @@
 //     configuration that is known here.
 //   - An ordered namespace is well only if a leader has just served a read to each replica, and each
 //     has the leader's entries. That read may cause an election in a log that was idle.
+//   - The doctor judges the loss of a zone or a host by the voters that shards have now, not by those that the ring
+//     wants. Each peer tells them in one call, in runs of shards with the same members. These findings are warnings.
 //   - Each finding of the doctor has a fix, as a command where there is one. Its remedy names the peer
 //     at which to carry it out.
 //

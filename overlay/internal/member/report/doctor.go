@@ -37,6 +37,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		health  client.Health
 		survey  Survey
 		lines   []wire.Link
+		own     *wire.Layout
 		failed  [2]error
 		wg      sync.WaitGroup
 		silence = time.Second // a peer that stands still must not delay the status for longer
@@ -56,6 +57,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		}
 	})
 	wg.Go(func() { lines = rp.lines(ctx) })
+	wg.Go(func() { own = rp.ownLayout(ctx) })
 	visits := rp.visitPeers(ctx)
 	if wg.Wait(); errors.Join(failed[:]...) != nil {
 		return client.Diagnosis{}, errors.Join(failed[:]...)
@@ -72,6 +74,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	)
 	checks = append(checks, rp.checkOthers(checks, visits)...)
 	checks = append(checks, checkKinds(health, survey)...)
+	checks = append(checks, rp.layoutOf(own, visits, survey).checks(health.Moving > 0)...)
 	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
 	speed := rp.compareSpeed(lines, visits)
 	if len(speed) == 0 {
@@ -93,7 +96,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
-	"ring", "reach", "pass",
+	"ring", "zones", "hosts", "shards", "reach", "pass",
 }
 
 // sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.

@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	process "runtime/metrics"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/multiformats/go-multiaddr"
@@ -52,6 +53,7 @@ func (rp *Reporter) examineSpeed() []client.Check {
 }
 
 // ServeFindings tells the doctor of another peer what is wrong with this one, and with the network to others.
+// It adds which shards this peer keeps.
 func (rp *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	// The network is measured for half of the time that the caller has left. The answer needs the rest where packets take long.
 	ctx, cancel := context.WithTimeout(ctx, time.Until(req.Deadline)/2)
@@ -66,7 +68,12 @@ func (rp *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte
 			all = append(all, findingOf(c))
 		}
 	}
-	return wire.AppendFindings(nil, wire.PeerFindings{Findings: all, Links: rp.lines(ctx)}), nil
+	told := wire.PeerFindings{Findings: all}
+	var wg sync.WaitGroup
+	wg.Go(func() { told.Layout = rp.ownLayout(ctx) })
+	told.Links = rp.lines(ctx)
+	wg.Wait()
+	return wire.AppendFindings(nil, told), nil
 }
 
 // findingOf turns a check into what another peer is told.

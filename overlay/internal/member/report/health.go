@@ -189,7 +189,7 @@ func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
 	view := rp.mesh.View()
 	list := make([]client.PeerHealth, 0, len(s.peers))
 	for _, p := range s.peers {
-		row := client.PeerHealth{ID: rp.mesh.FormatID(p.ID), Name: p.Name, State: "alive", RTTus: micros(p.rtt)}
+		row := client.PeerHealth{ID: rp.mesh.FormatID(p.ID), Name: p.Name, Zone: p.Zone, State: "alive", RTTus: micros(p.rtt)}
 		switch {
 		case p.err != nil:
 			row.State, row.Error = "silent", mesh.Reason(p.err)
@@ -210,7 +210,7 @@ func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
 		if slices.ContainsFunc(list, func(row client.PeerHealth) bool { return row.ID == p.ID }) {
 			continue // it has left the view since it was asked
 		}
-		list = append(list, client.PeerHealth{ID: p.ID, Name: p.Name, State: "gone", Since: p.Since})
+		list = append(list, client.PeerHealth{ID: p.ID, Name: p.Name, Zone: p.Zone, State: "gone", Since: p.Since})
 	}
 	return list
 }
@@ -246,7 +246,7 @@ func (rp *Reporter) survey(ctx context.Context) (client.Health, Survey, error) {
 
 // judge lists the problems that a survey shows.
 func (rp *Reporter) judge(s Survey) client.Health {
-	h := client.Health{Peers: rp.mesh.View().Len(), Why: []string{}}
+	h := client.Health{Peers: rp.mesh.View().Len(), Zones: rp.zones(), Why: []string{}}
 	var silent []string
 	for _, p := range s.peers {
 		switch {

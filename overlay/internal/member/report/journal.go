@@ -35,13 +35,15 @@ type journal struct {
 	blocked  bool            // whether some shard of this peer has no majority
 	troubled map[string]bool // the tables and streams that fail, each with its kind in front
 
-	peers, leaders, copies, room, majority, problems topic
+	lostZones map[string]bool // zones of which no peer is in the ring
+
+	peers, zones, leaders, copies, room, majority, problems topic
 }
 
 // Start begins to log the changes of peers, leaders, copies, the disk, tables and streams.
 func (rp *Reporter) Start() {
 	j := &journal{reporter: rp, missed: make(map[chord.PeerID]bool), gone: make(map[chord.PeerID]bool)}
-	j.peers.key, j.problems.key = "peer", "name"
+	j.peers.key, j.zones.key, j.problems.key = "peer", "zone", "name"
 	j.leaders.key, j.leaders.describe = "namespaces", j.namespacesIn
 	j.copies.key, j.copies.describe = "namespaces", j.namespacesIn
 	rp.mesh.Loop(j.run)
@@ -51,6 +53,7 @@ func (j *journal) run(ctx context.Context) {
 	for round := 0; ; round++ {
 		now, slow := time.Now(), round%journalSlow == 1 && round > 1
 		if changed := j.lookAtPeers(now); changed && round > journalSlow || slow {
+			j.lookAtZones(now)
 			j.lookAtMajorities(now)
 		}
 		if slow {
@@ -59,7 +62,7 @@ func (j *journal) run(ctx context.Context) {
 		}
 		j.lookAtLogs(now)
 		j.lookAtRoom(now)
-		for _, t := range []*topic{&j.peers, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
+		for _, t := range []*topic{&j.peers, &j.zones, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
 			t.flush(ctx, now, j.reporter.mesh.Log)
 		}
 		if !mesh.Sleep(ctx, journalEvery) {
@@ -79,10 +82,15 @@ func (j *journal) lookAtPeers(now time.Time) (changed bool) {
 		was = chord.NewView(view.Self(), nil)
 	}
 	note := func(id chord.PeerID, level slog.Level, message string) {
-		if id != view.Self() {
-			changed = true
-			j.peers.note(now, j.subject(id), news{level: level, message: message})
+		if id == view.Self() {
+			return
 		}
+		n := news{level: level, message: message}
+		if zone := j.reporter.zoneOf(id); zone != "" {
+			n.key, n.value = "zone", zone
+		}
+		changed = true
+		j.peers.note(now, j.subject(id), n)
 	}
 	for _, p := range view.Peers() {
 		switch old, known := was.Peer(p.ID); {
@@ -92,6 +100,8 @@ func (j *journal) lookAtPeers(now time.Time) (changed bool) {
 			note(p.ID, slog.LevelWarn, "peer is back with an empty disk")
 		case known && old.Weight > 0 && p.Weight == 0:
 			note(p.ID, slog.LevelInfo, "peer is leaving the ring")
+		case known && old.Zone != p.Zone:
+			note(p.ID, slog.LevelInfo, "peer has changed its zone")
 		case known:
 		case j.gone[p.ID] || j.missed[p.ID]:
 			note(p.ID, slog.LevelInfo, "peer is back")
@@ -136,6 +146,21 @@ func (j *journal) lookAtMissed(now time.Time) {
 			j.peers.note(now, j.subject(p.ID), news{level: slog.LevelWarn, message: "peer has not come back since this one was started"})
 		}
 	}
+}
+
+// lookAtZones notes when the last peer of a zone has dropped out, and when one is back.
+func (j *journal) lookAtZones(now time.Time) {
+	lost := make(map[string]bool)
+	for _, z := range j.reporter.zones() {
+		switch {
+		case z.Peers == 0 && !j.lostZones[z.Name]:
+			j.zones.note(now, z.Name, news{slog.LevelWarn, "all peers of a zone are gone", "fix", "peer doctor"})
+		case z.Peers > 0 && j.lostZones[z.Name]:
+			j.zones.note(now, z.Name, news{level: slog.LevelInfo, message: "a zone is back"})
+		}
+		lost[z.Name] = z.Peers == 0
+	}
+	j.lostZones = lost
 }
 
 // lookAtMajorities notes when shards of this peer lose the majority of their voters, and when all have one again.

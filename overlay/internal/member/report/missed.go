@@ -36,7 +36,7 @@ func (rp *Reporter) neverSeen() []mesh.SeenPeer {
 		for _, v := range c.Voters {
 			if _, noted := all[v.Peer]; !noted && !seen(v.Peer) {
 				known := rp.mesh.LastKnown(v.Peer)
-				all[v.Peer] = mesh.SeenPeer{Peer: chord.Peer{ID: v.Peer, Name: known.Name, Weight: 1}, Gone: rp.mesh.Started}
+				all[v.Peer] = mesh.SeenPeer{Peer: chord.Peer{ID: v.Peer, Name: known.Name, Zone: known.Zone, Weight: 1}, Gone: rp.mesh.Started}
 			}
 		}
 	}

@@ -32,6 +32,7 @@ func describedMetrics(t *testing.T) map[string][]string {
 		figureCollector{}.Describe(described)
 		timeCollector{}.Describe(described)
 		stateCollector{}.Describe(described)
+		zoneCollector{}.Describe(described)
 		meter.registry.Describe(described)
 	}()
 	parts := regexp.MustCompile(`fqName: "(\w+)".* constLabels: {(.*)}, variableLabels: {(.*)}}`)

@@ -72,6 +72,15 @@ func TestCountKeys(t *testing.T) {
 	}
 }
 
+// Neighbouring shards with the same voters are told as one run.
+func TestOwnLayout(t *testing.T) {
+	rp, _ := openReporter(t)
+	l := rp.ownLayout(t.Context())
+	if l == nil || len(l.Runs) != 1 || l.Runs[0].Count != 16 || !l.Runs[0].Config.IsVoter(rp.mesh.Self) {
+		t.Errorf("%+v, want one run of all 16 shards", l)
+	}
+}
+
 // A peer reports all shards that it keeps, and only those with a problem one by one.
 func TestReport(t *testing.T) {
 	rp, keys := openReporter(t)

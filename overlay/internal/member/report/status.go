@@ -44,6 +44,7 @@ func (rp *Reporter) Status(ctx context.Context) (client.Status, error) {
 		Functions: rp.job.Functions(), Calls: rp.mesh.Host.Stats().Calls,
 	}
 	s.Inviter, s.Guests = rp.access.CanInvite(), rp.access.Guests()
+	s.Zone, s.Zones = rp.mesh.Zone, rp.zones()
 	s.Keys, s.UnderReplicated = rp.CountKeys()
 	s.Deleted, s.Blockers = rp.placement.GCBlockers()
 	s.Hints = rp.kv.Hints.Count()
@@ -113,7 +114,8 @@ func (rp *Reporter) Ring(ctx context.Context) (client.Ring, error) {
 // infoOf returns what a view has of a peer.
 func (rp *Reporter) infoOf(v *chord.View, p chord.Peer) client.PeerInfo {
 	info := client.PeerInfo{
-		ID: rp.mesh.FormatID(p.ID), Name: p.Name, Owns: v.Owns(p.ID), Addrs: slices.Clone(p.Addrs), Incarnation: p.Incarnation, IncarnationHex: mesh.Hex64(p.Incarnation), State: "alive",
+		ID: rp.mesh.FormatID(p.ID), Name: p.Name, Zone: p.Zone, Owns: v.Owns(p.ID), Addrs: slices.Clone(p.Addrs),
+		Incarnation: p.Incarnation, IncarnationHex: mesh.Hex64(p.Incarnation), State: "alive",
 	}
 	if v.Suspect(p.ID) {
 		info.State = "suspect"
@@ -142,7 +144,7 @@ func (rp *Reporter) gone(v *chord.View) (gone []client.PeerInfo) {
 			known[voter.Peer] = true
 			p := rp.mesh.LastKnown(voter.Peer)
 			gone = append(gone, client.PeerInfo{
-				ID: p.ID, Name: p.Name, Positions: []string{}, Addrs: append([]string{}, rp.mesh.Host.PeerAddrs(voter.Peer)...),
+				ID: p.ID, Name: p.Name, Zone: p.Zone, Positions: []string{}, Addrs: append([]string{}, rp.mesh.Host.PeerAddrs(voter.Peer)...),
 				Incarnation: voter.Incarnation, IncarnationHex: mesh.Hex64(voter.Incarnation), State: "gone", Since: p.Since,
 			})
 		}

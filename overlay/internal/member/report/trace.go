@@ -62,7 +62,8 @@ func (rp *Reporter) traceVoters(ctx context.Context, c store.Config) []client.Vo
 	for i, v := range members {
 		_, ok := view.Peer(v.Peer)
 		voters[i] = client.Voter{
-			ID: rp.mesh.FormatID(v.Peer), Name: rp.mesh.NameOf(v.Peer), Incarnation: v.Incarnation, IncarnationHex: mesh.Hex64(v.Incarnation), State: stateOf(view, v), Next: !c.IsVoter(v),
+			ID: rp.mesh.FormatID(v.Peer), Name: rp.mesh.NameOf(v.Peer), Zone: rp.zoneOf(v.Peer),
+			Incarnation: v.Incarnation, IncarnationHex: mesh.Hex64(v.Incarnation), State: stateOf(view, v), Next: !c.IsVoter(v),
 		}
 		if ok && v.Peer != rp.mesh.Self.Peer {
 			wg.Go(func() {

@@ -31,13 +31,13 @@ function showRing(peers, chosen, trace) {
     const dot = make('span', { class: 'dot' });
     dot.style.background = colour(i);
     return make('li', {}, make('button', { type: 'button', 'aria-pressed': String(chosen === p.id), 'data-focus': p.id, class: dim(p) ? 'faint' : undefined },
-      dot, make('span', {}, nameOf(p)), make('span', { class: 'number' }, `${(100 * p.owns).toFixed(1)}%`), keeps.includes(p.id) ? make('span', {}, 'keeps it') : ''));
+      dot, make('span', {}, nameOf(p), p.zone ? make('small', {}, p.zone) : ''), make('span', { class: 'number' }, `${(100 * p.owns).toFixed(1)}%`), keeps.includes(p.id) ? make('span', {}, 'keeps it') : ''));
   }));
 }
 
 // showTrace tells who keeps a key, and what it took to find them.
 function showTrace(trace, nameOfID) {
-  const voters = trace.voters.map(v => make('li', {}, `${v.name || nameOfID(v.id)}: ${v.state}${v.rtt_us ? ', ' + millis(v.rtt_us / 1000) + ' away' : ''}${v.next ? ', gets a vote soon' : ''}`));
+  const voters = trace.voters.map(v => make('li', {}, `${v.name || nameOfID(v.id)}${v.zone ? ' in zone ' + v.zone : ''}: ${v.state}${v.rtt_us ? ', ' + millis(v.rtt_us / 1000) + ' away' : ''}${v.next ? ', gets a vote soon' : ''}`));
   const ways = trace.walks.map(w => {
     const path = w.path.map(h => (h.name || nameOfID(h.peer)) + (h.error ? ' (no answer)' : '')).join(', ');
     return make('tr', {}, make('th', { scope: 'row' }, w.way), make('td', { class: 'number' }, w.error ? '' : String(w.hops)), make('td', { class: 'number' }, String(w.messages)),
