@@ -62,7 +62,10 @@ type WriteReply struct {
 type ReadRequest struct {
 	Target
 	// Brief asks to leave out a value of more than BriefValue bytes.
-	Brief     bool
+	Brief bool
+	// Head asks for a record that tells the size of the value, and leaves the value out. A replica may ignore it.
+	// Such a record must not be stored.
+	Head      bool
 	Namespace string
 	Key       string
 }

@@ -63,6 +63,17 @@ func (m *Manifest) AppendTo(b []byte) []byte {
 	return b
 }
 
+// Header returns what a manifest of a value of that size has before its hashes.
+func Header(size int64) []byte { return (&Manifest{Size: size, Chunk: Size}).AppendTo(nil) }
+
+// SizeOf returns the size of the value from an encoded manifest, or from its Header alone.
+func SizeOf(b []byte) (int64, error) {
+	if len(b) < manifestHeader || b[0] != manifestFormat || binary.BigEndian.Uint64(b[5:]) > MaxValue {
+		return 0, fmt.Errorf("manifest header: %w", ErrMalformed)
+	}
+	return int64(binary.BigEndian.Uint64(b[5:])), nil
+}
+
 // ParseManifest decodes a manifest. It is an error if anything follows, or if the number of chunks does not
 // fit the size.
 func ParseManifest(b []byte) (Manifest, error) {

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"errors"
+
 	"github.com/chorus-net/chorus/internal/wire/pb"
 	"github.com/chorus-net/chorus/store"
 )
@@ -43,21 +45,87 @@ func ParseExportRequest(b []byte) (r ExportRequest, err error) {
 }
 
 // AppendExportReply appends the encoding of r.
-func AppendExportReply(b []byte, r *ExportReply) []byte {
-	return appendMessage(b, &pb.ExportReply{
-		Status: uint32(r.Status), Config: encodeConfig(r.Config), Records: r.Records, After: []byte(r.After), More: r.More,
-	})
+func AppendExportReply(b []byte, r *ExportReply) []byte { return appendMessage(b, encodeExport(r)) }
+
+// encodeExport returns the message of a page.
+func encodeExport(r *ExportReply) *pb.ExportReply {
+	return &pb.ExportReply{Status: uint32(r.Status), Config: encodeConfig(r.Config), Records: r.Records, After: []byte(r.After), More: r.More}
 }
 
 // ParseExportReply reads an ExportReply. Its records refer to b.
-func ParseExportReply(b []byte) (r ExportReply, err error) {
+func ParseExportReply(b []byte) (ExportReply, error) {
 	var m pb.ExportReply
 	if err := parseMessage(b, &m, "export reply"); err != nil {
-		return r, err
+		return ExportReply{}, err
 	}
+	return decodeExport(&m)
+}
+
+// decodeExport undoes encodeExport.
+func decodeExport(m *pb.ExportReply) (r ExportReply, err error) {
 	r = ExportReply{Records: m.Records, After: string(m.After), More: m.More}
 	r.Status, r.Config, err = parseStatus(m.Status, m.Config)
 	return r, err
+}
+
+// MaxExports bounds the shards of an ExportsRequest.
+const MaxExports = 512
+
+// ExportsRequest asks a voter for the first page of each of several shards. The answer has pages for the first of them,
+// as many as fit, in their order. A page without a configuration stands for a shard that needs an ExportRequest of its own.
+type ExportsRequest struct {
+	Shards []store.ShardID
+	Prefix string // as in an ExportRequest
+}
+
+// AppendExportsRequest appends the encoding of r.
+func AppendExportsRequest(b []byte, r *ExportsRequest) []byte {
+	m := &pb.ExportsRequest{Prefix: []byte(r.Prefix)}
+	for _, id := range r.Shards {
+		m.Shards = append(m.Shards, uint32(id))
+	}
+	return appendMessage(b, m)
+}
+
+// ParseExportsRequest reads an ExportsRequest.
+func ParseExportsRequest(b []byte) (ExportsRequest, error) {
+	var m pb.ExportsRequest
+	if err := parseMessage(b, &m, "exports request"); err != nil {
+		return ExportsRequest{}, err
+	}
+	r := ExportsRequest{Prefix: string(m.Prefix)}
+	for i, id := range m.Shards {
+		if i == MaxExports || id >= store.MaxShards {
+			return ExportsRequest{}, malformed("exports request", errors.New("a bound is exceeded"))
+		}
+		r.Shards = append(r.Shards, store.ShardID(id))
+	}
+	return r, nil
+}
+
+// AppendExports appends the encoding of the answer to an ExportsRequest.
+func AppendExports(b []byte, pages *[]ExportReply) []byte {
+	var m pb.ExportsReply
+	for i := range *pages {
+		m.Pages = append(m.Pages, encodeExport(&(*pages)[i]))
+	}
+	return appendMessage(b, &m)
+}
+
+// ParseExports reads the answer to an ExportsRequest. Its records refer to b.
+func ParseExports(b []byte) (pages []ExportReply, err error) {
+	var m pb.ExportsReply
+	if err := parseMessage(b, &m, "exports"); err != nil {
+		return nil, err
+	}
+	for _, page := range m.Pages {
+		r, err := decodeExport(page)
+		if err != nil {
+			return nil, err
+		}
+		pages = append(pages, r)
+	}
+	return pages, nil
 }
 
 // Requests of the control socket about backups. Keys are byte slices here, since JSON would change keys
@@ -72,6 +140,8 @@ type (
 		Ordered []string       `json:"ordered,omitempty"`
 		Logs    map[int][]byte `json:"logs,omitempty"`
 		Runs    bool           `json:"runs,omitempty"` // the peer knows MethodCtlRun
+		// Groups has the same shards as Shards, by their nearest voters. An older peer sends none, and knows no ControlBackupPage.Shards.
+		Groups [][]int `json:"groups,omitempty"`
 	}
 	// ControlRun begins, renews or ends a backup or a restore. The answer has the ID.
 	ControlRun struct {
@@ -114,6 +184,13 @@ type (
 		Prefix []byte            `json:"prefix,omitempty"`
 		Key    []byte            `json:"key,omitempty"`
 		Part   ControlBackupPart `json:"part"` // the answer to the page before
+		// Shards asks instead for the first pages of up to MaxExports shards of one group. The answer is a ControlBackupPages.
+		Shards []int `json:"shards,omitempty"`
+	}
+	// ControlBackupPages answers for the first shards of a request, at least one. The body has their blocks, one after the other.
+	ControlBackupPages struct {
+		Parts []ControlBackupPart `json:"parts"` // one without a Config: the shard has to be asked for alone
+		Sizes []int               `json:"sizes"` // of the block of each part, in bytes
 	}
 	// ControlBackupPart answers a ControlBackupPage.
 	ControlBackupPart struct {

@@ -28,6 +28,8 @@ type (
 	ControlGet struct {
 		Key string `json:"key"`
 		R   string `json:"r,omitempty"` // how many replicas must agree, a client.Level
+		// NoValue asks MethodCtlOpen to leave out the body. An older peer sends it all the same.
+		NoValue bool `json:"no_value,omitempty"`
 	}
 	// ControlSwap sets a register to the body, on condition that the register is at Version.
 	ControlSwap struct {

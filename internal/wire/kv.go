@@ -112,7 +112,7 @@ func readWriteReply(m *pb.WriteReply) (store.WriteReply, error) {
 // AppendReadRequest appends the encoding of r.
 func AppendReadRequest(b []byte, r *store.ReadRequest) []byte {
 	return appendMessage(b, &pb.ReadRequest{
-		Incarnation: r.Incarnation, Push: encodeConfig(r.Push), Brief: r.Brief, Namespace: r.Namespace, Key: r.Key,
+		Incarnation: r.Incarnation, Push: encodeConfig(r.Push), Brief: r.Brief, Head: r.Head, Namespace: r.Namespace, Key: r.Key,
 	})
 }
 
@@ -131,7 +131,7 @@ func readReadRequest(m *pb.ReadRequest) (store.ReadRequest, error) {
 		return store.ReadRequest{}, malformed("read request", err)
 	}
 	t, err := parseTarget(m.Incarnation, m.Push)
-	return store.ReadRequest{Target: t, Brief: m.Brief, Namespace: m.Namespace, Key: m.Key}, err
+	return store.ReadRequest{Target: t, Brief: m.Brief, Head: m.Head, Namespace: m.Namespace, Key: m.Key}, err
 }
 
 // AppendReadReply appends the encoding of r.

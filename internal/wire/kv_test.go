@@ -130,6 +130,17 @@ func kvCodecs() []kvCodec {
 			"120d080310041905000000000000001a0d08031004190500000000000000222608061107000000000000001808220576616c75652a103031323334353637383961626364656630013809", AppendCASReply, ParseCASReply),
 		kvMessage("shard infos", infos, "0a4f08ffff03121f"+kvConfigHex+"1a0c0a0161110100000000000000221800000000000000010000000000000002000000000000000328090a020801",
 			func(b []byte, m *[]store.ShardInfo) []byte { return AppendShardInfos(b, *m) }, ParseShardInfos),
+		kvMessage("read of a head", store.ReadRequest{Head: true, Key: "k"}, "2a016b3001", AppendReadRequest, ParseReadRequest),
+		kvMessage("scan of shards", ShardsScan{KeyRange: KeyRange{Prefix: "p", After: "q", Hide: "_", Page: 5, Want: 6}, Shards: ShardSet{3}, Epochs: []uint64{4, 0}, From: 1},
+			"0a01031202040018012201702a017132015f38054006", AppendShardsScan, ParseShardsScan),
+		kvMessage("page of shards", ShardsPage{
+			Incarnation: 7, Shards: ShardSet{2}, Keys: []Change{{Shard: 1, Entry: entries[0]}}, More: true, Next: 2,
+			Newer: []store.ShardInfo{{Shard: 1, Config: store.Config{Epoch: 3, Voters: kvConfig.Voters, Next: kvConfig.Next, Horizon: 8, Raised: 2}}},
+		}, "0907000000000000001201021a1e0a046e732f6b121209050000000000000011060000000000000018082001220101280130023a1f"+
+			"010000000000000001"+kvConfigHex[18:]+"420f080118032108000000000000002802", AppendShardsPage, ParseShardsPage),
+		kvMessage("exports request", ExportsRequest{Shards: []store.ShardID{65535}, Prefix: "p"}, "0a03ffff03120170", AppendExportsRequest, ParseExportsRequest),
+		kvMessage("exports", []ExportReply{{Config: kvConfig, Records: []byte("r"), After: "k", More: true}, {}},
+			"0a29121f"+kvConfigHex+"1a017222016b2801"+"0a00", AppendExports, ParseExports),
 	}
 }
 
@@ -154,7 +165,7 @@ func TestKVZero(t *testing.T) {
 	for _, m := range kvCodecs() {
 		empty, err := m.parse(nil)
 		switch m.name {
-		case "read request", "scan request", "nodes request", "watch request":
+		case "read request", "scan request", "nodes request", "watch request", "read of a head", "scan of shards":
 			if !errors.Is(err, ErrMalformed) {
 				t.Errorf("an empty %s: %v", m.name, err)
 			}
@@ -208,6 +219,13 @@ func TestKVBounds(t *testing.T) {
 		{"scan request", &pb.ScanRequest{Limit: store.MaxPage + 1}},
 		{"scan request", &pb.ScanRequest{Limit: 1, Prefix: long}},
 		{"scan request", &pb.ScanRequest{Limit: 1, After: long}},
+		{"scan of shards", &pb.ShardsScan{Page: store.MaxPage + 1}},
+		{"scan of shards", &pb.ShardsScan{Page: 1, Shards: []byte{3}, Epochs: []uint64{1}}},
+		{"page of shards", &pb.ShardsPage{More: true}},
+		{"page of shards", &pb.ShardsPage{Entries: []*pb.Entry{{}}, EntryShards: []uint32{1}}},
+		{"page of shards", &pb.ShardsPage{Newer: []*pb.ShardConfig{{Epoch: 1}}}},
+		{"page of shards", &pb.ShardsPage{Members: [][]byte{EncodeMembers(kvConfig)}, Newer: []*pb.ShardConfig{{}}}},
+		{"exports request", &pb.ExportsRequest{Shards: make([]uint32, MaxExports+1)}},
 		{"sync request", &pb.SyncRequest{Limit: store.MaxPageBytes + 1}},
 		{"sync request", &pb.SyncRequest{After: long}},
 		{"sync reply", &pb.Page{Fingerprint: broken}},

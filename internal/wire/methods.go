@@ -54,7 +54,10 @@ const (
 	MethodScanBank rpc.Method = 52 // like MethodScan, for all shards of a bank that the peer keeps
 	MethodReads    rpc.Method = 53 // like MethodRead, for keys of any shards
 
-	MethodExport rpc.Method = 49 // a page of a shard's live records, for a backup
+	MethodScanShards rpc.Method = 77 // the first keys of many shards, merged, for a list
+
+	MethodExport  rpc.Method = 49 // a page of a shard's live records, for a backup
+	MethodExports rpc.Method = 78 // like MethodExport, for the first pages of several shards
 
 	MethodRaft   rpc.Method = 42 // cast: one message of a shard's Raft group
 	MethodLog    rpc.Method = 43 // ask a member of the group

@@ -39,7 +39,7 @@ func AppendReads(b []byte, reads []Read) []byte {
 	item := pb.ReadItem{Request: &m}
 	for i := range reads {
 		r := &reads[i].Request
-		m.Incarnation, m.Push, m.Brief, m.Namespace, m.Key = r.Incarnation, encodeConfig(r.Push), r.Brief, r.Namespace, r.Key
+		m.Incarnation, m.Push, m.Brief, m.Head, m.Namespace, m.Key = r.Incarnation, encodeConfig(r.Push), r.Brief, r.Head, r.Namespace, r.Key
 		item.Shard, item.Epoch = uint32(reads[i].Shard), reads[i].Epoch
 		b = appendItem(b, &item)
 	}

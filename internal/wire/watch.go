@@ -48,6 +48,14 @@ func (s ShardSet) All() iter.Seq[store.ShardID] {
 	}
 }
 
+// Len returns the number of shards in the set.
+func (s ShardSet) Len() (n int) {
+	for _, b := range s {
+		n += bits.OnesCount8(b)
+	}
+	return n
+}
+
 // Empty reports whether the set has no shard.
 func (s ShardSet) Empty() bool {
 	for range s.All() {

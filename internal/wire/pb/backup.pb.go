@@ -185,6 +185,105 @@ func (x *ExportReply) GetMore() bool {
 	return false
 }
 
+// ExportsRequest asks a voter for the first page of each of several shards. Its envelope names no shard.
+type ExportsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shards        []uint32               `protobuf:"varint,1,rep,packed,name=shards,proto3" json:"shards,omitempty"`
+	Prefix        []byte                 `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportsRequest) Reset() {
+	*x = ExportsRequest{}
+	mi := &file_chorus_v1_backup_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportsRequest) ProtoMessage() {}
+
+func (x *ExportsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_backup_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportsRequest.ProtoReflect.Descriptor instead.
+func (*ExportsRequest) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_backup_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ExportsRequest) GetShards() []uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *ExportsRequest) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+// ExportsReply answers for as many shards of the request as fit, in their order. It has an empty page for a shard
+// that needs an ExportRequest of its own.
+type ExportsReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pages         []*ExportReply         `protobuf:"bytes,1,rep,name=pages,proto3" json:"pages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportsReply) Reset() {
+	*x = ExportsReply{}
+	mi := &file_chorus_v1_backup_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportsReply) ProtoMessage() {}
+
+func (x *ExportsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_backup_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportsReply.ProtoReflect.Descriptor instead.
+func (*ExportsReply) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_backup_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ExportsReply) GetPages() []*ExportReply {
+	if x != nil {
+		return x.Pages
+	}
+	return nil
+}
+
 var File_chorus_v1_backup_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_backup_proto_rawDesc = "" +
@@ -201,7 +300,12 @@ const file_chorus_v1_backup_proto_rawDesc = "" +
 	"\x06config\x18\x02 \x01(\fR\x06config\x12\x18\n" +
 	"\arecords\x18\x03 \x01(\fR\arecords\x12\x14\n" +
 	"\x05after\x18\x04 \x01(\fR\x05after\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04moreB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
+	"\x04more\x18\x05 \x01(\bR\x04more\"@\n" +
+	"\x0eExportsRequest\x12\x16\n" +
+	"\x06shards\x18\x01 \x03(\rR\x06shards\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\fR\x06prefix\"<\n" +
+	"\fExportsReply\x12,\n" +
+	"\x05pages\x18\x01 \x03(\v2\x16.chorus.v1.ExportReplyR\x05pagesB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
 
 var (
 	file_chorus_v1_backup_proto_rawDescOnce sync.Once
@@ -215,17 +319,20 @@ func file_chorus_v1_backup_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_backup_proto_rawDescData
 }
 
-var file_chorus_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_chorus_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_chorus_v1_backup_proto_goTypes = []any{
-	(*ExportRequest)(nil), // 0: chorus.v1.ExportRequest
-	(*ExportReply)(nil),   // 1: chorus.v1.ExportReply
+	(*ExportRequest)(nil),  // 0: chorus.v1.ExportRequest
+	(*ExportReply)(nil),    // 1: chorus.v1.ExportReply
+	(*ExportsRequest)(nil), // 2: chorus.v1.ExportsRequest
+	(*ExportsReply)(nil),   // 3: chorus.v1.ExportsReply
 }
 var file_chorus_v1_backup_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	1, // 0: chorus.v1.ExportsReply.pages:type_name -> chorus.v1.ExportReply
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_backup_proto_init() }
@@ -239,7 +346,7 @@ func file_chorus_v1_backup_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_backup_proto_rawDesc), len(file_chorus_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -423,9 +423,11 @@ type ReadRequest struct {
 	Incarnation uint64                 `protobuf:"fixed64,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	Push        []byte                 `protobuf:"bytes,2,opt,name=push,proto3" json:"push,omitempty"`
 	// Brief asks to leave out a large value.
-	Brief         bool   `protobuf:"varint,3,opt,name=brief,proto3" json:"brief,omitempty"`
-	Namespace     string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Key           string `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
+	Brief     bool   `protobuf:"varint,3,opt,name=brief,proto3" json:"brief,omitempty"`
+	Namespace string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Key       string `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
+	// Head asks for the size of the value in its place. Older peers send the value.
+	Head          bool `protobuf:"varint,6,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -493,6 +495,13 @@ func (x *ReadRequest) GetKey() string {
 		return x.Key
 	}
 	return ""
+}
+
+func (x *ReadRequest) GetHead() bool {
+	if x != nil {
+		return x.Head
+	}
+	return false
 }
 
 type ReadReply struct {
@@ -2649,6 +2658,294 @@ func (x *ShardKeys) GetEntries() []*Entry {
 	return nil
 }
 
+// ShardsScan asks for the first keys of a range, in those of some shards of which the peer is a member.
+type ShardsScan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Shards has a bit for each shard, and epochs the epoch that the caller knows of each of these.
+	Shards []byte   `protobuf:"bytes,1,opt,name=shards,proto3" json:"shards,omitempty"`
+	Epochs []uint64 `protobuf:"varint,2,rep,packed,name=epochs,proto3" json:"epochs,omitempty"`
+	// From is the first shard that has not been answered yet.
+	From   uint32 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
+	Prefix []byte `protobuf:"bytes,4,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	After  []byte `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	// Hide leaves out the namespaces whose full keys begin with it.
+	Hide []byte `protobuf:"bytes,6,opt,name=hide,proto3" json:"hide,omitempty"`
+	// Page bounds the keys of each shard. Want is about how many keys of all shards the caller needs, or 0.
+	Page          uint32 `protobuf:"varint,7,opt,name=page,proto3" json:"page,omitempty"`
+	Want          uint32 `protobuf:"varint,8,opt,name=want,proto3" json:"want,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardsScan) Reset() {
+	*x = ShardsScan{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardsScan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardsScan) ProtoMessage() {}
+
+func (x *ShardsScan) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardsScan.ProtoReflect.Descriptor instead.
+func (*ShardsScan) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *ShardsScan) GetShards() []byte {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *ShardsScan) GetEpochs() []uint64 {
+	if x != nil {
+		return x.Epochs
+	}
+	return nil
+}
+
+func (x *ShardsScan) GetFrom() uint32 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *ShardsScan) GetPrefix() []byte {
+	if x != nil {
+		return x.Prefix
+	}
+	return nil
+}
+
+func (x *ShardsScan) GetAfter() []byte {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *ShardsScan) GetHide() []byte {
+	if x != nil {
+		return x.Hide
+	}
+	return nil
+}
+
+func (x *ShardsScan) GetPage() uint32 {
+	if x != nil {
+		return x.Page
+	}
+	return 0
+}
+
+func (x *ShardsScan) GetWant() uint32 {
+	if x != nil {
+		return x.Want
+	}
+	return 0
+}
+
+// ShardsPage answers a ShardsScan.
+type ShardsPage struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation uint64                 `protobuf:"fixed64,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// Shards has a bit for each shard whose keys the page has.
+	Shards []byte `protobuf:"bytes,2,opt,name=shards,proto3" json:"shards,omitempty"`
+	// Entries are in the order of their keys, and entry_shards has the shard of each.
+	Entries     []*Entry `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
+	EntryShards []uint32 `protobuf:"varint,4,rep,packed,name=entry_shards,json=entryShards,proto3" json:"entry_shards,omitempty"`
+	// More says that the page covers no key after its last.
+	More bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// Next is the from of a request for the remaining shards; 0 if there are none.
+	Next uint32 `protobuf:"varint,6,opt,name=next,proto3" json:"next,omitempty"`
+	// Members are configurations of epoch 1 without a horizon, to which newer refers.
+	Members       [][]byte       `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
+	Newer         []*ShardConfig `protobuf:"bytes,8,rep,name=newer,proto3" json:"newer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardsPage) Reset() {
+	*x = ShardsPage{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardsPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardsPage) ProtoMessage() {}
+
+func (x *ShardsPage) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardsPage.ProtoReflect.Descriptor instead.
+func (*ShardsPage) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *ShardsPage) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *ShardsPage) GetShards() []byte {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *ShardsPage) GetEntries() []*Entry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *ShardsPage) GetEntryShards() []uint32 {
+	if x != nil {
+		return x.EntryShards
+	}
+	return nil
+}
+
+func (x *ShardsPage) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *ShardsPage) GetNext() uint32 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *ShardsPage) GetMembers() [][]byte {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *ShardsPage) GetNewer() []*ShardConfig {
+	if x != nil {
+		return x.Newer
+	}
+	return nil
+}
+
+// ShardConfig is a configuration that is newer than the caller's. Members is an index into those of the page.
+type ShardConfig struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Members       uint32                 `protobuf:"varint,2,opt,name=members,proto3" json:"members,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Horizon       uint64                 `protobuf:"fixed64,4,opt,name=horizon,proto3" json:"horizon,omitempty"`
+	Raised        uint64                 `protobuf:"varint,5,opt,name=raised,proto3" json:"raised,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardConfig) Reset() {
+	*x = ShardConfig{}
+	mi := &file_chorus_v1_kv_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardConfig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardConfig) ProtoMessage() {}
+
+func (x *ShardConfig) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_kv_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardConfig.ProtoReflect.Descriptor instead.
+func (*ShardConfig) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_kv_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ShardConfig) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ShardConfig) GetMembers() uint32 {
+	if x != nil {
+		return x.Members
+	}
+	return 0
+}
+
+func (x *ShardConfig) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ShardConfig) GetHorizon() uint64 {
+	if x != nil {
+		return x.Horizon
+	}
+	return 0
+}
+
+func (x *ShardConfig) GetRaised() uint64 {
+	if x != nil {
+		return x.Raised
+	}
+	return 0
+}
+
 var File_chorus_v1_kv_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_kv_proto_rawDesc = "" +
@@ -2678,13 +2975,14 @@ const file_chorus_v1_kv_proto_rawDesc = "" +
 	"\aresults\x18\x01 \x03(\v2\x16.chorus.v1.WriteResultR\aresults\"h\n" +
 	"\vWriteResult\x12+\n" +
 	"\x05reply\x18\x01 \x01(\v2\x15.chorus.v1.WriteReplyR\x05reply\x12,\n" +
-	"\afailure\x18\x02 \x01(\v2\x12.chorus.v1.FailureR\afailure\"\x89\x01\n" +
+	"\afailure\x18\x02 \x01(\v2\x12.chorus.v1.FailureR\afailure\"\x9d\x01\n" +
 	"\vReadRequest\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04push\x18\x02 \x01(\fR\x04push\x12\x14\n" +
 	"\x05brief\x18\x03 \x01(\bR\x05brief\x12\x1c\n" +
 	"\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x10\n" +
-	"\x03key\x18\x05 \x01(\tR\x03key\"\x81\x01\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12\x12\n" +
+	"\x04head\x18\x06 \x01(\bR\x04head\"\x81\x01\n" +
 	"\tReadReply\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12,\n" +
 	"\aversion\x18\x02 \x01(\v2\x12.chorus.v1.VersionR\aversion\x12\x16\n" +
@@ -2843,7 +3141,33 @@ const file_chorus_v1_kv_proto_rawDesc = "" +
 	"\tShardKeys\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12*\n" +
-	"\aentries\x18\x03 \x03(\v2\x10.chorus.v1.EntryR\aentriesB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
+	"\aentries\x18\x03 \x03(\v2\x10.chorus.v1.EntryR\aentries\"\xba\x01\n" +
+	"\n" +
+	"ShardsScan\x12\x16\n" +
+	"\x06shards\x18\x01 \x01(\fR\x06shards\x12\x16\n" +
+	"\x06epochs\x18\x02 \x03(\x04R\x06epochs\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\rR\x04from\x12\x16\n" +
+	"\x06prefix\x18\x04 \x01(\fR\x06prefix\x12\x14\n" +
+	"\x05after\x18\x05 \x01(\fR\x05after\x12\x12\n" +
+	"\x04hide\x18\x06 \x01(\fR\x04hide\x12\x12\n" +
+	"\x04page\x18\a \x01(\rR\x04page\x12\x12\n" +
+	"\x04want\x18\b \x01(\rR\x04want\"\x85\x02\n" +
+	"\n" +
+	"ShardsPage\x12 \n" +
+	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x16\n" +
+	"\x06shards\x18\x02 \x01(\fR\x06shards\x12*\n" +
+	"\aentries\x18\x03 \x03(\v2\x10.chorus.v1.EntryR\aentries\x12!\n" +
+	"\fentry_shards\x18\x04 \x03(\rR\ventryShards\x12\x12\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12\x12\n" +
+	"\x04next\x18\x06 \x01(\rR\x04next\x12\x18\n" +
+	"\amembers\x18\a \x03(\fR\amembers\x12,\n" +
+	"\x05newer\x18\b \x03(\v2\x16.chorus.v1.ShardConfigR\x05newer\"\x85\x01\n" +
+	"\vShardConfig\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
+	"\amembers\x18\x02 \x01(\rR\amembers\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\ahorizon\x18\x04 \x01(\x06R\ahorizon\x12\x16\n" +
+	"\x06raised\x18\x05 \x01(\x04R\x06raisedB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
 
 var (
 	file_chorus_v1_kv_proto_rawDescOnce sync.Once
@@ -2857,7 +3181,7 @@ func file_chorus_v1_kv_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_kv_proto_rawDescData
 }
 
-var file_chorus_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_chorus_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_chorus_v1_kv_proto_goTypes = []any{
 	(*Version)(nil),        // 0: chorus.v1.Version
 	(*WriteRequest)(nil),   // 1: chorus.v1.WriteRequest
@@ -2899,7 +3223,10 @@ var file_chorus_v1_kv_proto_goTypes = []any{
 	(*ShardInfos)(nil),     // 37: chorus.v1.ShardInfos
 	(*BankPage)(nil),       // 38: chorus.v1.BankPage
 	(*ShardKeys)(nil),      // 39: chorus.v1.ShardKeys
-	(*Failure)(nil),        // 40: chorus.v1.Failure
+	(*ShardsScan)(nil),     // 40: chorus.v1.ShardsScan
+	(*ShardsPage)(nil),     // 41: chorus.v1.ShardsPage
+	(*ShardConfig)(nil),    // 42: chorus.v1.ShardConfig
+	(*Failure)(nil),        // 43: chorus.v1.Failure
 }
 var file_chorus_v1_kv_proto_depIdxs = []int32{
 	0,  // 0: chorus.v1.WriteReply.version:type_name -> chorus.v1.Version
@@ -2907,13 +3234,13 @@ var file_chorus_v1_kv_proto_depIdxs = []int32{
 	1,  // 2: chorus.v1.WriteItem.request:type_name -> chorus.v1.WriteRequest
 	6,  // 3: chorus.v1.WriteResults.results:type_name -> chorus.v1.WriteResult
 	2,  // 4: chorus.v1.WriteResult.reply:type_name -> chorus.v1.WriteReply
-	40, // 5: chorus.v1.WriteResult.failure:type_name -> chorus.v1.Failure
+	43, // 5: chorus.v1.WriteResult.failure:type_name -> chorus.v1.Failure
 	0,  // 6: chorus.v1.ReadReply.version:type_name -> chorus.v1.Version
 	10, // 7: chorus.v1.Reads.items:type_name -> chorus.v1.ReadItem
 	7,  // 8: chorus.v1.ReadItem.request:type_name -> chorus.v1.ReadRequest
 	12, // 9: chorus.v1.ReadResults.results:type_name -> chorus.v1.ReadResult
 	8,  // 10: chorus.v1.ReadResult.reply:type_name -> chorus.v1.ReadReply
-	40, // 11: chorus.v1.ReadResult.failure:type_name -> chorus.v1.Failure
+	43, // 11: chorus.v1.ReadResult.failure:type_name -> chorus.v1.Failure
 	0,  // 12: chorus.v1.Entry.version:type_name -> chorus.v1.Version
 	14, // 13: chorus.v1.Page.entries:type_name -> chorus.v1.Entry
 	18, // 14: chorus.v1.NodesReply.nodes:type_name -> chorus.v1.Node
@@ -2934,11 +3261,13 @@ var file_chorus_v1_kv_proto_depIdxs = []int32{
 	36, // 29: chorus.v1.ShardInfos.infos:type_name -> chorus.v1.ShardInfo
 	39, // 30: chorus.v1.BankPage.shards:type_name -> chorus.v1.ShardKeys
 	14, // 31: chorus.v1.ShardKeys.entries:type_name -> chorus.v1.Entry
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	14, // 32: chorus.v1.ShardsPage.entries:type_name -> chorus.v1.Entry
+	42, // 33: chorus.v1.ShardsPage.newer:type_name -> chorus.v1.ShardConfig
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_kv_proto_init() }
@@ -2953,7 +3282,7 @@ func file_chorus_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_kv_proto_rawDesc), len(file_chorus_v1_kv_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
