@@ -85,7 +85,7 @@ type BackupProgress struct {
 }
 
 const (
-	// backupShards is how many shards are read at a time.
+	// backupShards is how many shards, or batches of shards, are read at a time.
 	backupShards = 4
 	// maxBackupSpaces bounds the namespaces that are counted by name, and maxDamagedValues the keys that are listed.
 	maxBackupSpaces  = 1000
@@ -149,7 +149,7 @@ func (b *backupRun) write(ctx context.Context, w io.Writer, begin *wire.ControlB
 		return err
 	}
 	for _, prefix := range []string{jobRegisters, ""} {
-		if err := b.each(ctx, begin.Shards, prefix); err != nil {
+		if err := b.grouped(ctx, begin, prefix); err != nil {
 			return err
 		}
 	}
@@ -211,11 +211,6 @@ func (b *backupRun) takeTurn() (done func()) {
 	return func() { <-b.turn }
 }
 
-// each copies the records of all shards that begin with a prefix, some shards at a time.
-func (b *backupRun) each(ctx context.Context, shards []int, prefix string) error {
-	return inParallel(ctx, shards, func(ctx context.Context, shard int) error { return b.shard(ctx, shard, prefix) })
-}
-
 // inParallel calls do for each of a list, some at a time, until one fails.
 func inParallel[T any](ctx context.Context, list []T, do func(context.Context, T) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -240,34 +235,6 @@ func inParallel[T any](ctx context.Context, list []T, do func(context.Context, T
 	close(next)
 	wg.Wait()
 	return context.Cause(ctx)
-}
-
-// shard copies what one shard holds, page by page.
-func (b *backupRun) shard(ctx context.Context, shard int, prefix string) error {
-	ask := wire.ControlBackupPage{Shard: shard, Prefix: []byte(prefix)}
-	for more := true; more; {
-		var part wire.ControlBackupPart
-		page, err := b.c.call(ctx, wire.MethodCtlBackupPage, ask, nil, &part)
-		if err != nil {
-			return err
-		}
-		if len(ask.Part.After) == 0 && prefix == "" && len(part.Config) > 0 {
-			err = b.block(backupfmt.KindShard, append(backupfmt.AppendShardNumber(nil, uint16(shard)), part.Config...), BackupTotals{})
-		}
-		if err == nil && len(page) > 0 {
-			err = b.records(ctx, page)
-		}
-		if err != nil {
-			return err
-		}
-		ask.Part, more = part, part.More
-	}
-	if prefix == "" {
-		defer b.takeTurn()()
-		b.done++
-		b.progress()
-	}
-	return nil
 }
 
 // block writes a block that adds to the totals.

@@ -356,3 +356,29 @@ func TestRestoreHome(t *testing.T) {
 		t.Errorf("the home is of ring %+v, %v", ring, err)
 	}
 }
+
+// Shards that share a call come in the order of the request, until the answer is full. The last page may have a sequel.
+func TestCopySeveralShards(t *testing.T) {
+	bk := openSnapshots(t)
+	few, many := inShard(1, bk.mesh.Ring.Shards, 2), inShard(3, bk.mesh.Ring.Shards, 6)
+	for _, k := range few {
+		apply(t, bk, record(k, "v"))
+	}
+	for _, k := range many {
+		apply(t, bk, record(k, strings.Repeat("v", exportBytes/4)))
+	}
+	unknown := bk.kv.ShardsOfBank(1)[0]
+	pages, from := bk.FirstPages(t.Context(), wire.ExportsRequest{Shards: []store.ShardID{1, unknown, 2, 3, 4}})
+	if len(pages) != 4 || from != bk.mesh.Self.Peer {
+		t.Fatalf("%d pages from %q", len(pages), from)
+	}
+	for i, want := range []struct {
+		keys        []string
+		epoch, more bool
+	}{{few, true, false}, {nil, false, false}, {nil, true, false}, {many[:4], true, true}} {
+		p := pages[i]
+		if diff := cmp.Diff(want.keys, keysOf(t, p)); diff != "" || (p.Config.Epoch > 0) != want.epoch || p.More != want.more || p.More && p.After != many[3] {
+			t.Errorf("page %d: epoch %d, more %t after %q (-want +got):\n%s", i, p.Config.Epoch, p.More, p.After, diff)
+		}
+	}
+}

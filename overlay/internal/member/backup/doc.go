@@ -1,7 +1,7 @@
 // Package backup copies all that a ring holds into a file while the ring is in use, and brings it
 // back.
 //
-// It owns the reading of shards for a backup (export.go, gather.go), the restore into a running ring
+// It owns the reading of shards for a backup (export*.go, gather.go), the restore into a running ring
 // (restore.go, write.go), and the making of a new home from a backup (home.go, load.go). Files with
 // "ordered" in their names do the same for ordered namespaces. The file's format is package
 // internal/backupfmt's; package overlay/client writes and reads the file, and asks for one page or block
@@ -22,6 +22,10 @@
 // lacks. From then on it only gains, so all pages together have what was promised. If no voter can
 // do that, as with peers of earlier releases, the shard is gathered key by key from a quorum, which
 // takes several times as long.
+//
+// Small shards share their calls. The client asks for many shards that have the same nearest voter. That voter compares
+// the fingerprints of all of them by one call to each other voter, and answers with as many first pages as fit. A shard
+// whose replicas differ at that moment is read by calls of its own.
 //
 // Registers of durable jobs are read before everything else, because the records that they speak of
 // are stored before them. Expired and deleted keys are left out. A backup gives way to reads and

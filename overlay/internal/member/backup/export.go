@@ -39,6 +39,7 @@ var errPartial = &rpc.Error{Code: "partial", Message: "the replica may lack reco
 // Register adds the calls of other peers that this part serves.
 func (bk *Backups) Register(add rpc.Add) {
 	add(wire.MethodExport, rpc.Spec{Name: "store.export"}, bk.ServeExport)
+	add(wire.MethodExports, rpc.Spec{Name: "store.exports"}, replica.Parked(bk.serveExports))
 }
 
 // ServeExport answers a peer that makes a backup with a page of a shard.
@@ -74,33 +75,52 @@ func (bk *Backups) export(ctx context.Context, id store.ShardID, epoch uint64, q
 			return wire.ExportReply{}, err
 		}
 	}
-	r := wire.ExportReply{Config: c, After: q.After, Records: make([]byte, 0, exportBytes+exportBytes/8)}
-	now, seen, damaged := time.Now(), 0, ""
 	defer bk.Exports.yield(ctx, bk.replica.Server.Throttle)()
-	err = bk.replica.Disk.Walk(id, q.Prefix, q.After, func(full string, v store.View, err error) bool {
-		if len(r.Records) >= exportBytes || seen >= exportWalk {
-			r.More = true
-			return false
-		}
-		seen++
-		if chunks := replica.ChunkNamespace + "/"; strings.HasPrefix(full, chunks) { // chunks are copied together with their values
-			r.After, r.More = chunks+"~", true // skip all chunks: their names are in hex, so "~" comes after them
-			return false
-		}
-		if err != nil {
-			damaged = full
-			return false
-		}
-		if r.After = full; exported(q.Prefix, full, v, now) {
-			r.Records = backupfmt.AppendItem(r.Records, v.Raw())
-		}
-		return true
-	})
+	r := wire.ExportReply{Config: c, After: q.After, Records: make([]byte, 0, exportBytes+exportBytes/8)}
+	if err := bk.readPage(&r, id, q.Prefix, &exportRoom{exportBytes, exportWalk}); err != nil {
+		return wire.ExportReply{}, err
+	}
+	return r, nil
+}
+
+// exportRoom is what an answer may still take.
+type exportRoom struct{ bytes, reads int }
+
+// full reports whether the answer takes no further record.
+func (room *exportRoom) full() bool { return room.bytes <= 0 || room.reads <= 0 }
+
+// readPage adds the records of a shard that follow r.After to r, for as long as there is room.
+func (bk *Backups) readPage(r *wire.ExportReply, id store.ShardID, prefix string, room *exportRoom) (err error) {
+	const chunks = replica.ChunkNamespace + "/"
+	now, damaged := time.Now(), ""
+	for again := true; again && err == nil; {
+		again = false
+		err = bk.replica.Disk.Walk(id, prefix, r.After, func(full string, v store.View, err error) bool {
+			if r.More = room.full(); r.More {
+				return false
+			}
+			room.reads--
+			if strings.HasPrefix(full, chunks) { // chunks are copied together with their values
+				r.After, again = max(full, chunks+"~"), true // skip all chunks: their names are in hex, so "~" comes after them
+				return false
+			}
+			if err != nil {
+				damaged = full
+				return false
+			}
+			if r.After = full; exported(prefix, full, v, now) {
+				before := len(r.Records)
+				r.Records = backupfmt.AppendItem(r.Records, v.Raw())
+				room.bytes -= len(r.Records) - before
+			}
+			return true
+		})
+	}
 	if damaged != "" {
 		bk.repair.Damage(id, damaged)
-		return wire.ExportReply{}, errPartial
+		return errPartial
 	}
-	return r, err
+	return err
 }
 
 // exports makes backups wait for the reads and writes of users. While this peer serves any, it reads one

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ func (bk *Backups) Ordered(ctx context.Context) (names []string, logs map[int][]
 	if err != nil {
 		return nil, nil, err
 	}
-	shards, err := bk.logShards(ctx)
+	shards, err := bk.ShardsOfBanks(ctx, store.OrderedBank, store.MaxBank)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -38,16 +39,25 @@ func (bk *Backups) Ordered(ctx context.Context) (names []string, logs map[int][]
 	return banks.Ordered(), logs, nil
 }
 
-// logShards returns the shards that can have ordered namespaces.
-func (bk *Backups) logShards(ctx context.Context) (shards []store.ShardID, err error) {
-	for bank := store.OrderedBank; bank <= store.MaxBank && store.CheckBank(bank, bk.mesh.Ring.Shards) == nil; bank++ {
-		if first, err := bk.kv.FirstConfigs(ctx, bank); err != nil {
-			return nil, err
-		} else if first != nil {
-			shards = append(shards, bk.kv.ShardsOfBank(bank)...)
+// ShardsOfBanks returns the shards of those banks from first to last that exist, in order. Namespaces with another number of
+// replicas than the ring have shards of their own: a bank for each number, which exists once it is used.
+func (bk *Backups) ShardsOfBanks(ctx context.Context, first, last int) ([]store.ShardID, error) {
+	shards, errs := make([][]store.ShardID, last-first+1), make([]error, last-first+1)
+	err := bk.mesh.Each(ctx, len(shards), func(ctx context.Context, i int) error {
+		bank := first + i
+		if store.CheckBank(bank, bk.mesh.Ring.Shards) != nil {
+			return nil
 		}
-	}
-	return shards, nil
+		if bank != 0 {
+			var configs []store.Config
+			if configs, errs[i] = bk.kv.FirstConfigs(ctx, bank); configs == nil {
+				return nil
+			}
+		}
+		shards[i] = bk.kv.ShardsOfBank(bank)
+		return nil
+	})
+	return slices.Concat(shards...), cmp.Or(append(errs, err)...) // the error of a bank names the replicas that are missing
 }
 
 // OrderedPage returns the next page of an ordered namespace, as a block of a backup.

@@ -120,7 +120,7 @@ func (s *runs) take(r *run) bool {
 
 // hold renews the hold of a backup. If the shards cannot be listed now, those of the last time will do.
 func (bk *Backups) hold(ctx context.Context, r *run, revisions map[string]int64) {
-	shards, err := bk.logShards(ctx)
+	shards, err := bk.ShardsOfBanks(ctx, store.OrderedBank, store.MaxBank)
 	bk.runs.mu.Lock()
 	if err == nil {
 		r.shards = shards

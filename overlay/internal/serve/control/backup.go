@@ -81,20 +81,14 @@ func (d *Handlers) backup(ctx context.Context) (doc wire.ControlBackup, err erro
 	if doc.Info, err = json.Marshal(info); err != nil {
 		return doc, err
 	}
-	// Namespaces with another number of replicas than the ring have shards of their own: a bank for each
-	// number, which exists once it is used.
-	for bank := 0; bank <= store.MaxN && store.CheckBank(bank, s.mesh.Ring.Shards) == nil; bank++ {
-		if bank > 0 {
-			if first, err := s.kv.FirstConfigs(ctx, bank); err != nil {
-				return doc, fmt.Errorf("backup: %w", err)
-			} else if first == nil {
-				continue
-			}
-		}
-		for _, id := range s.kv.ShardsOfBank(bank) {
-			doc.Shards = append(doc.Shards, int(id))
-		}
+	shards, err := s.backups.ShardsOfBanks(ctx, 0, store.MaxN)
+	if err != nil {
+		return doc, fmt.Errorf("backup: %w", err)
 	}
+	for _, id := range shards {
+		doc.Shards = append(doc.Shards, int(id))
+	}
+	doc.Groups = s.backups.Groups(shards)
 	if doc.Ordered, doc.Logs, err = s.backups.Ordered(ctx); err != nil {
 		return doc, fmt.Errorf("backup: %w", err)
 	}
@@ -108,8 +102,14 @@ const gathered = "*"
 // before, so that pages fit together, or else from the nearest one.
 func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ []byte) (any, []byte, error) {
 	s, id := d.server, store.ShardID(in.Shard)
-	if in.Shard < 0 || in.Shard >= store.MaxShards || !s.replica.Shards.Valid(id) {
-		return nil, nil, mesh.Usage("backup: there is no shard %d", in.Shard)
+	for _, shard := range append([]int{in.Shard}, in.Shards...) {
+		if shard < 0 || shard >= store.MaxShards || !s.replica.Shards.Valid(store.ShardID(shard)) {
+			return nil, nil, mesh.Usage("backup: there is no shard %d", shard)
+		}
+	}
+	if len(in.Shards) > 0 {
+		doc, body := s.backupPages(ctx, in)
+		return doc, body, nil
 	}
 	var r wire.ExportReply
 	var err error
@@ -126,10 +126,36 @@ func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ 
 	if len(in.Part.After) == 0 {
 		part.Config = r.Config.AppendTo(nil)
 	}
-	if len(r.Records) == 0 {
-		return part, nil, nil
+	return part, appendBlock(nil, id, r.Records), nil
+}
+
+// appendBlock appends the block of a backup file that has some records of a shard, or nothing if there are none.
+func appendBlock(b []byte, id store.ShardID, records []byte) []byte {
+	if len(records) == 0 {
+		return b
 	}
-	return part, append(backupfmt.AppendShardNumber(make([]byte, 0, len(r.Records)+2), uint16(id)), r.Records...), nil
+	return append(backupfmt.AppendShardNumber(slices.Grow(b, len(records)+2), uint16(id)), records...)
+}
+
+// backupPages answers with the first pages of several shards.
+func (s *Server) backupPages(ctx context.Context, in wire.ControlBackupPage) (doc wire.ControlBackupPages, body []byte) {
+	q := wire.ExportsRequest{Prefix: string(in.Prefix)}
+	for _, shard := range in.Shards[:min(len(in.Shards), wire.MaxExports)] {
+		q.Shards = append(q.Shards, store.ShardID(shard))
+	}
+	pages, from := s.backups.FirstPages(ctx, q)
+	for i, r := range pages {
+		var part wire.ControlBackupPart
+		before := len(body)
+		if r.Config.Epoch != 0 {
+			part.Config, body = r.Config.AppendTo(nil), appendBlock(body, q.Shards[i], r.Records)
+		}
+		if r.Config.Epoch != 0 && r.More {
+			part.After, part.From, part.Whole, part.More = []byte(r.After), []byte(from), r.Config.Epoch, true
+		}
+		doc.Parts, doc.Sizes = append(doc.Parts, part), append(doc.Sizes, len(body)-before)
+	}
+	return doc, body
 }
 
 // backupFrom reads a page of a shard. It asks one voter after the other, and first the one that the
