@@ -83,6 +83,9 @@ func WithW(l Level) PutOption { return client.WithW(l) }
 // WithR sets how many voters must have answered; default: as the namespace says, or else Quorum.
 func WithR(l Level) GetOption { return client.WithR(l) }
 
+// WithoutValue has Get return the size, version and expiry of a value of any size, and not the value: see [client.WithoutValue].
+func WithoutValue() GetOption { return client.WithoutValue() }
+
 // TaskError is the failure of one task of a job.
 type TaskError struct {
 	Job    string

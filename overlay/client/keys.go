@@ -93,6 +93,10 @@ func (c *Client) Get(ctx context.Context, key string, opts ...GetOption) (Record
 	}
 	o := NewGetOptions(opts...)
 	var r Record
+	if o.NoValue { // this call tells the size of a large value too, also at an older peer
+		_, err := c.call(ctx, wire.MethodCtlOpen, wire.ControlGet{Key: key, R: string(o.R), NoValue: true}, nil, &r)
+		return r, err
+	}
 	value, err := c.call(ctx, wire.MethodCtlGet, wire.ControlGet{Key: key, R: string(o.R)}, nil, &r)
 	if err != nil {
 		return Record{}, err

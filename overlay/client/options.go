@@ -56,6 +56,8 @@ func NewPutOptions(opts ...PutOption) PutOptions {
 // settings of the namespace: unless those say otherwise, a quorum read.
 type GetOptions struct {
 	R Level // replicas whose answers are compared; "": as the namespace says
+	// NoValue leaves the value out, see WithoutValue.
+	NoValue bool
 }
 
 // GetOption changes one choice of a get.
@@ -63,6 +65,10 @@ type GetOption func(*GetOptions)
 
 // WithR sets how many replicas must have answered the read.
 func WithR(l Level) GetOption { return func(o *GetOptions) { o.R = l } }
+
+// WithoutValue has Get return the record without its value, which may be of any size. Record.Size tells the size. Replicas do
+// not send the value either, except in owned and ordered namespaces. GetStream ignores the option.
+func WithoutValue() GetOption { return func(o *GetOptions) { o.NoValue = true } }
 
 // NewGetOptions applies opts in order.
 func NewGetOptions(opts ...GetOption) GetOptions {

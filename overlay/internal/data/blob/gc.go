@@ -19,7 +19,7 @@ import (
 
 // chunkPage is how many chunks a shard lists at a time. It is small because a replica reads the chunks
 // that it lists.
-const chunkPage = 8
+const chunkPage = 16
 
 // collect goes through the shards until the context ends, about once in ChunkTimes.Sweep.
 func (bl *Blobs) collect(ctx context.Context) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store"
 )
@@ -21,22 +22,21 @@ type BankMap struct {
 // namespace whose keys are elsewhere, so reading one shard by quorum finds them all. The result covers
 // all keys that were acknowledged before the call.
 func (kv *Store) BankMapOf(ctx context.Context, prefix string) (BankMap, error) {
-	s := BankMap{own: make(map[string]int)}
-	name, _, one := strings.Cut(prefix, "/")
-	if strings.HasPrefix(prefix, "_") || one && name == "" || len(name) > maxNamespace {
+	s, known := kv.knownBankMap(prefix)
+	if known {
 		return s, nil
 	}
-	req := store.ScanRequest{Prefix: store.JoinKey(replica.FenceNamespace, name), Limit: store.MaxPage}
+	name, _, one := strings.Cut(prefix, "/")
+	fences := wire.KeyRange{Prefix: store.JoinKey(replica.FenceNamespace, name), Page: store.MaxPage}
 	for more := true; more; {
-		var page []store.Entry
-		var err error
-		if page, more, err = kv.ScanShard(ctx, 0, store.LevelQuorum, req); err != nil {
+		page, err := kv.scan(ctx, []store.ShardID{0}, store.LevelQuorum, fences)
+		if err != nil {
 			return s, err
 		}
-		for _, e := range page {
-			req.After = e.Key
-			_, ns := store.SplitKey(e.Key)
-			if e.Deleted || one && ns != name {
+		fences.After, more = page.upto, page.upto != ""
+		for _, k := range page.keys {
+			_, ns := store.SplitKey(k.Entry.Key)
+			if k.Entry.Deleted || one && ns != name {
 				continue
 			}
 			bank, err := kv.Settings.ownBank(ctx, ns)
@@ -52,6 +52,20 @@ func (kv *Store) BankMapOf(ctx context.Context, prefix string) (BankMap, error) 
 		s.only = s.own[name]
 	}
 	return s, nil
+}
+
+// knownBankMap returns the banks of the keys with a prefix if no peer has to be asked for them. That is so if no namespace
+// with such keys can choose a bank, or if the prefix names one whose choice this peer knows.
+func (kv *Store) knownBankMap(prefix string) (s BankMap, known bool) {
+	s.own = make(map[string]int)
+	name, _, one := strings.Cut(prefix, "/")
+	if strings.HasPrefix(prefix, "_") || one && name == "" || len(name) > maxNamespace {
+		return s, true
+	}
+	if bank, _ := kv.Settings.banks.Get(name); one && bank != 0 {
+		s.own[name], s.only = bank, bank
+	}
+	return s, s.only != 0
 }
 
 // Bank returns the bank of a namespace.

@@ -59,7 +59,7 @@ func (kv *Store) NewerConfig(ctx context.Context, id store.ShardID, c store.Conf
 	ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 	defer cancel()
 	asked := make(map[chord.PeerID]bool)
-	for _, p := range kv.mesh.View().Successors(store.ShardStart(id, kv.mesh.Ring.Shards), 2*max(kv.Replicas(id), kv.mesh.Ring.Replicas)+1) {
+	for _, p := range kv.peersNear(id) {
 		asked[p.ID] = true
 	}
 	for _, v := range c.Members() {
@@ -99,6 +99,11 @@ func (kv *Store) NewerConfig(ctx context.Context, id store.ShardID, c store.Conf
 	}
 	kv.LearnConfig(id, c, newest)
 	return newest, true
+}
+
+// peersNear returns the successors of a shard's position that are likely to include members of it.
+func (kv *Store) peersNear(id store.ShardID) []chord.Peer {
+	return kv.mesh.View().Successors(store.ShardStart(id, kv.mesh.Ring.Shards), 2*max(kv.Replicas(id), kv.mesh.Ring.Replicas)+1)
 }
 
 // LearnConfig remembers a configuration that an operation ended with, if it is newer than the one that it

@@ -13,6 +13,7 @@
 //	read_batcher.go             has reads that begin together share one
 //	backlog.go                  bounds the large writes that a slow replica has not answered
 //	write.go, read.go, list.go  the operations on plain keys
+//	iterator.go, scan.go        go through the keys of all shards; scan_peers.go asks each peer once for that
 //	write_at.go                 writes a record at the version that it has
 //	sloppy.go, hints.go         writes while replicas are out of reach
 //	cas.go, register.go         registers
@@ -109,6 +110,16 @@
 //
 // A list merges the pages of all shards in the order of their keys. It shows each key that was
 // there all the while, even if shards move meanwhile.
+//
+//  1. All members of the shards are asked at once, each by one call. A peer answers with the first keys of all its
+//     shards, merged, and with the configurations that are newer than the caller's.
+//  2. A shard is done when a quorum of one configuration has answered under its epoch. The scan ends when all shards
+//     are, so it waits for no peer that it does not need.
+//  3. The remaining shards are scanned one by one (store.Scan): those whose members go by different epochs, have
+//     damaged records, or are of an older release.
+//  4. The result reaches as far as the shortest answer. If the caller needs more, the next scan begins there.
+//
+// The fences of one shard say which banks have the keys. They are read in the same way, while bank 0 is scanned.
 //
 // All methods may be called from any goroutine. The context bounds an operation; without a deadline
 // it ends after 5 seconds.

@@ -1,44 +1,41 @@
 package kv
 
 import (
-	"container/heap"
 	"context"
-	"strings"
+	"slices"
 	"time"
-	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
 
-// KeyIterator yields the live keys of the whole ring that begin with a prefix, in order. It merges the
-// shards: it holds one page of each, and asks a shard for the next page when the last is used up. It
-// belongs to one goroutine. After an error it is of no use any more.
+// KeyIterator yields the live keys of the whole ring that begin with a prefix, in order. It holds at most one page of
+// each shard, and scans all shards again when those are used up. It belongs to one goroutine. After an error it is of
+// no use any more.
 type KeyIterator struct {
 	store    *Store
-	space    string // prefix of the records' own: "", or that of registers
-	prefix   string // includes space
-	after    string // includes space, unless empty
+	space    string        // prefix of the records' own: "", or that of registers
+	next     wire.KeyRange // of the next scan; its keys include space
 	level    store.Level
-	page     int  // keys that a shard is asked for at a time
 	internal bool // yield keys of the system's namespaces too, and only those of Bank
 	Bank     int
 	banks    BankMap
-	shards   cursors
 	begun    bool
-}
-
-// shardCursor is the position of an iterator in one shard.
-type shardCursor struct {
-	id      store.ShardID
-	after   string        // the last key that was asked for
-	more    bool          // the shard may have keys after that
-	entries []store.Entry // not yielded yet
+	held     keyPage // the keys of the last scan that were not yielded yet
 }
 
 // NewKeyIterator returns an iterator over the keys that begin with prefix and come after the key after;
 // "" begins with the first. page is how many keys it asks a shard for at a time.
 func (kv *Store) NewKeyIterator(prefix, after string, page int) *KeyIterator {
-	return &KeyIterator{store: kv, prefix: prefix, after: after, level: store.LevelQuorum, page: min(page, store.MaxPage)}
+	return &KeyIterator{store: kv, next: wire.KeyRange{Prefix: prefix, After: after, Page: min(page, store.MaxPage)}, level: store.LevelQuorum}
+}
+
+// iteratorFor returns an iterator for a caller that takes about want keys. prefix and after include space.
+func (kv *Store) iteratorFor(space, prefix, after string, want int) *KeyIterator {
+	m := kv.NewKeyIterator(prefix, after, want*3/2/kv.mesh.Ring.Shards+SparePage)
+	m.space, m.next.Want = space, want
+	return m
 }
 
 // InBank makes the iterator yield the keys of one bank only, and also those of the system's namespaces.
@@ -56,106 +53,95 @@ func (m *KeyIterator) AtLevel(level store.Level) *KeyIterator {
 
 // Next returns the next key. ok is false after the last one.
 func (m *KeyIterator) Next(ctx context.Context) (e store.Entry, ok bool, err error) {
-	if !m.begun {
-		if err := m.begin(ctx); err != nil {
-			return store.Entry{}, false, err
-		}
-		m.begun = true
-	}
-	if len(m.shards) == 0 {
-		return store.Entry{}, false, nil
-	}
-	c := m.shards[0]
-	e = c.entries[0]
-	c.entries = c.entries[1:]
-	if len(c.entries) == 0 {
-		if err := m.fill(ctx, c); err != nil {
-			return store.Entry{}, false, err
-		}
-	}
-	if len(c.entries) == 0 {
-		heap.Pop(&m.shards)
-	} else {
-		heap.Fix(&m.shards, 0)
-	}
-	return e, true, nil
-}
-
-// begin gets the first page of each shard.
-func (m *KeyIterator) begin(ctx context.Context) error {
-	banks := []int{m.Bank}
-	if !m.internal {
-		var err error
-		if m.banks, err = m.store.BankMapOf(ctx, m.prefix[len(m.space):]); err != nil {
-			return err
-		}
-		banks = m.banks.Banks()
-	}
-	var all cursors
-	for _, bank := range banks {
-		for _, id := range m.store.ShardsOfBank(bank) {
-			all = append(all, &shardCursor{id: id, after: m.after, more: true})
-		}
-	}
-	if err := m.store.mesh.Each(ctx, len(all), func(ctx context.Context, i int) error { return m.fill(ctx, all[i]) }); err != nil {
-		return err
-	}
-	m.shards = m.shards[:0]
-	for _, c := range all {
-		if len(c.entries) > 0 {
-			m.shards = append(m.shards, c)
-		}
-	}
-	heap.Init(&m.shards)
-	return nil
-}
-
-// fill gets the next page of a shard that has keys to yield. If the cursor has no entries afterwards, the
-// shard has no more keys.
-func (m *KeyIterator) fill(ctx context.Context, c *shardCursor) error {
-	for c.more && len(c.entries) == 0 {
-		page, more, err := m.store.ScanShard(ctx, c.id, m.level, store.ScanRequest{Prefix: m.prefix, After: c.after, Limit: m.page})
-		if err != nil {
-			return err
-		}
-		c.more = more
-		if len(page) > 0 {
-			c.after = page[len(page)-1].Key
-		}
-		now := time.Now().UnixMilli()
-		for _, e := range page {
-			ns, _ := store.SplitKey(e.Key[len(m.space):])
-			switch {
-			case !m.internal && strings.HasPrefix(ns, "_"): // the next page begins behind this namespace
-				c.after = max(c.after, PastNamespace(m.space+ns))
-			case !m.internal && m.banks.Bank(ns) != c.id.Bank(m.store.mesh.Ring.Shards):
-				// The namespace is kept in another bank. What is here was never acknowledged.
-			case !e.Deleted && (e.Expires == 0 || e.Expires > now):
-				c.entries = append(c.entries, e)
+	for {
+		for len(m.held.keys) > 0 {
+			k := m.held.keys[0]
+			if m.held.keys = m.held.keys[1:]; m.shows(k) {
+				return k.Entry, true, nil
 			}
 		}
+		switch {
+		case !m.begun:
+			m.held, err = m.begin(ctx)
+		case m.held.upto == "":
+			return store.Entry{}, false, nil
+		default:
+			// The first scan was too short, perhaps because of tombstones. Further ones take as many keys as fit.
+			m.next.After, m.next.Want = m.held.upto, 0
+			m.held, err = m.scan(ctx, m.allBanks()...)
+		}
+		if m.begun = true; err != nil {
+			return store.Entry{}, false, err
+		}
 	}
-	return nil
 }
 
-// PastNamespace returns a key that comes after practically all keys of a namespace. A scan that continues
-// there skips the namespace.
-func PastNamespace(ns string) string { return ns + "/" + string(utf8.MaxRune) }
+// shows reports whether the iterator yields a key.
+func (m *KeyIterator) shows(k wire.Change) bool {
+	e := k.Entry
+	if e.Deleted || e.Expires != 0 && e.Expires <= time.Now().UnixMilli() {
+		return false
+	}
+	if m.internal {
+		return true
+	}
+	// If the namespace is kept in another bank, what is here was never acknowledged.
+	ns, _ := store.SplitKey(e.Key[len(m.space):])
+	_, hidden := m.next.Hidden(e.Key)
+	return !hidden && m.banks.Bank(ns) == k.Shard.Bank(m.store.mesh.Ring.Shards)
+}
 
-// cursors is a heap by the next key of each shard.
-type cursors []*shardCursor
+// allBanks returns the banks whose shards the iterator scans.
+func (m *KeyIterator) allBanks() []int {
+	if m.internal {
+		return []int{m.Bank}
+	}
+	return m.banks.Banks()
+}
 
-func (c cursors) Len() int { return len(c) }
+// scan returns the next keys of some banks.
+func (m *KeyIterator) scan(ctx context.Context, banks ...int) (keyPage, error) {
+	var ids []store.ShardID
+	for _, bank := range banks {
+		ids = append(ids, m.store.ShardsOfBank(bank)...)
+	}
+	return m.store.scan(ctx, ids, m.level, m.next)
+}
 
-func (c cursors) Less(i, j int) bool { return c[i].entries[0].Key < c[j].entries[0].Key }
-
-func (c cursors) Swap(i, j int) { c[i], c[j] = c[j], c[i] }
-
-func (c *cursors) Push(x any) { *c = append(*c, x.(*shardCursor)) }
-
-func (c *cursors) Pop() any {
-	old := *c
-	last := old[len(old)-1]
-	*c = old[:len(old)-1]
-	return last
+// begin finds the banks of the keys, and returns their first page. Most keys are in bank 0, so it scans that one meanwhile.
+func (m *KeyIterator) begin(ctx context.Context) (page keyPage, err error) {
+	known, prefix := m.internal, m.next.Prefix[len(m.space):]
+	if !m.internal {
+		m.next.Hide = m.space + "_"
+		m.banks, known = m.store.knownBankMap(prefix)
+	}
+	if known {
+		return m.scan(ctx, m.allBanks()...)
+	}
+	var first keyPage
+	var firstErr error
+	early, cancel := context.WithCancel(ctx)
+	defer cancel()
+	scanned := make(chan struct{})
+	if !m.store.mesh.Group.Start(func() { defer close(scanned); first, firstErr = m.scan(early, 0) }) {
+		return page, client.ErrClosed
+	}
+	m.banks, err = m.store.BankMapOf(ctx, prefix)
+	banks := m.banks.Banks()
+	needed := err == nil && slices.Contains(banks, 0)
+	if !needed {
+		cancel()
+	}
+	if err == nil {
+		page, err = m.scan(ctx, slices.DeleteFunc(banks, func(bank int) bool { return bank == 0 })...)
+	}
+	if err != nil {
+		cancel()
+	}
+	if <-scanned; err != nil || !needed {
+		return page, err
+	}
+	page.join(first)
+	page.merge()
+	return page, firstErr
 }

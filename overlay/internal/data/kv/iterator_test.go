@@ -23,11 +23,7 @@ func TestIteratorIsBounded(t *testing.T) {
 		if err != nil || !ok || e.Key != fmt.Sprintf("b/%04d", i) {
 			t.Fatalf("key %d is %q, %t, %v", i, e.Key, ok, err)
 		}
-		held := 0
-		for _, c := range m.shards {
-			held += len(c.entries)
-		}
-		if held > page*kv.mesh.Ring.Shards {
+		if held := len(m.held.keys); held > page*kv.mesh.Ring.Shards {
 			t.Fatalf("%d entries held of %d shards with pages of %d", held, kv.mesh.Ring.Shards, page)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/times"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
@@ -19,9 +20,13 @@ func (kv *Store) Get(ctx context.Context, key string, opts ...client.GetOption) 
 	if err := mesh.CheckKey(ns, name); err != nil {
 		return client.Record{}, err
 	}
-	level, err := kv.ReadLevel(ctx, ns, client.NewGetOptions(opts...))
+	o := client.NewGetOptions(opts...)
+	level, err := kv.ReadLevel(ctx, ns, o)
 	if err != nil {
 		return client.Record{}, fmt.Errorf("get %q: %w", key, err)
+	}
+	if o.NoValue {
+		return kv.readHead(ctx, ns, name, level)
 	}
 	rec, err := kv.Read(ctx, ns, name, level)
 	if err == nil && rec.Large {
@@ -37,10 +42,30 @@ func (kv *Store) Read(ctx context.Context, ns, name string, level store.Level) (
 	return kv.LookUp(ctx, ns, name, level)
 }
 
+// readHead is Read without the value, whatever its size. In an owned namespace the value travels all the same, since the
+// signature covers it.
+func (kv *Store) readHead(ctx context.Context, ns, name string, level store.Level) (_ client.Record, err error) {
+	defer kv.ended("get", times.Get, time.Now(), &err)
+	rec, err := kv.lookUp(ctx, ns, name, level, !store.IsOwned(ns))
+	if err == nil && rec.Large {
+		if rec.Size, err = chunk.SizeOf(rec.Value); err != nil {
+			return client.Record{}, &client.Error{Code: client.CodeValueDamaged, Message: fmt.Sprintf("get %q: %v", rec.Key, err), Fix: "store the value again"}
+		}
+	}
+	rec.Value, rec.Large = nil, rec.Size > store.MaxValue
+	return rec, err
+}
+
 // LookUp reads a key at a level, for the peer's own use: it does not count in the metrics. It returns
 // large values as their manifests. The error is client.ErrNotFound for a key that is not there, was
 // deleted or has expired.
 func (kv *Store) LookUp(ctx context.Context, ns, name string, level store.Level) (client.Record, error) {
+	return kv.lookUp(ctx, ns, name, level, false)
+}
+
+// lookUp is LookUp. With head, replicas may answer with the header of a manifest in place of the value. No replica is
+// repaired then.
+func (kv *Store) lookUp(ctx context.Context, ns, name string, level store.Level, head bool) (client.Record, error) {
 	ctx, cancel := mesh.Bounded(ctx)
 	defer cancel()
 	key := store.JoinKey(ns, name)
@@ -53,6 +78,7 @@ func (kv *Store) LookUp(ctx context.Context, ns, name string, level store.Level)
 	for {
 		shard := p.Shard
 		send := func(to store.Voter, by replica.CallOptions, s replySlot[store.ReadReply]) error {
+			by.Head = head
 			return kv.reads.send(keyRead{to: to, shard: shard, by: by, ns: ns, key: name, answer: s})
 		}
 		st := r.Start(p.Config, level, ns, name, kv.mesh.RankByRTT)
@@ -60,7 +86,9 @@ func (kv *Store) LookUp(ctx context.Context, ns, name string, level store.Level)
 		kv.LearnConfig(shard, p.Config, r.Config())
 		if end == store.Done {
 			rec, found, err := kv.foundRecord(key, r)
-			kv.repairStale(shard, r)
+			if !head {
+				kv.repairStale(shard, r)
+			}
 			if err == nil && !found {
 				err = mesh.NotFound(key)
 			}

@@ -125,7 +125,7 @@ func (b *readBatcher) exchange(ctx context.Context, to chord.PeerID, p *readBatc
 	}
 	for i := range p.reads {
 		r := &p.reads[i]
-		request := store.ReadRequest{Target: r.by.Target(r.to), Brief: r.by.Brief, Namespace: r.ns, Key: r.key}
+		request := store.ReadRequest{Target: r.by.Target(r.to), Brief: r.by.Brief, Head: r.by.Head, Namespace: r.ns, Key: r.key}
 		p.items = append(p.items, wire.Read{Shard: r.shard, Epoch: r.by.Config.Epoch, Request: request})
 	}
 	results, err := b.replicas.AskReads(ctx, to, p.items)

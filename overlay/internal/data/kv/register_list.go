@@ -20,8 +20,7 @@ func (kv *Store) Registers(ctx context.Context, prefix, after string, limit int)
 	if after != "" {
 		after = replica.RegisterPrefix + after
 	}
-	iter := kv.NewKeyIterator(replica.RegisterPrefix+prefix, after, limit*3/2/kv.mesh.Ring.Shards+SparePage)
-	iter.space = replica.RegisterPrefix
+	iter := kv.iteratorFor(replica.RegisterPrefix, replica.RegisterPrefix+prefix, after, limit)
 	var list []client.Register
 	for size := 0; len(list) < limit && size < maxRegisterBytes; {
 		some := make([]client.Register, 0, registersAtOnce)

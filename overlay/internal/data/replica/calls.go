@@ -65,7 +65,7 @@ func (l *Local) AskWrite(ctx context.Context, to store.Voter, id store.ShardID, 
 
 // AskRead asks a replica for its record of a key.
 func (l *Local) AskRead(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, ns, key string) (store.ReadReply, error) {
-	req := store.ReadRequest{Target: by.Target(to), Brief: by.Brief, Namespace: ns, Key: key}
+	req := store.ReadRequest{Target: by.Target(to), Brief: by.Brief, Head: by.Head, Namespace: ns, Key: key}
 	if to.Peer == l.mesh.Self.Peer {
 		return l.Server.Read(ctx, id, by.Config.Epoch, req)
 	}
@@ -182,6 +182,7 @@ type CallOptions struct {
 	Config store.Config
 	Push   bool // send the configuration along, for a replica that does not know it yet
 	Brief  bool // answer with the version alone if the value is large
+	Head   bool // answer with the size in place of the value
 	// Until is when the call ends; zero: with its context. An operation calls several replicas, and a deadline here
 	// costs less than a context for each.
 	Until time.Time

@@ -42,6 +42,7 @@ func (l *Local) Register(add rpc.Add) {
 	add(wire.MethodReads, rpc.Spec{Name: "store.reads", MaxBytes: wire.MaxReads * 2 * store.MaxKey, Inline: true}, l.serveReads)
 	add(wire.MethodScan, rpc.Spec{Name: "store.scan"}, OnShard(l, wire.ParseScanRequest, (*Server).Scan, wire.AppendScanReply))
 	add(wire.MethodScanBank, rpc.Spec{Name: "store.scans"}, OnDisk(l, wire.ParseScanRequest, (*Server).ScanBank, wire.AppendBankPage))
+	add(wire.MethodScanShards, rpc.Spec{Name: "store.list", MaxBytes: 1 << 20}, OnDisk(l, wire.ParseShardsScan, (*Server).ScanShards, wire.AppendShardsPage))
 	add(wire.MethodSync, rpc.Spec{Name: "store.sync"}, OnDisk(l, wire.ParseSyncRequest, (*Server).Sync, wire.AppendSyncReply))
 	add(wire.MethodFetch, rpc.Spec{Name: "store.fetch", MaxBytes: 1 << 20}, OnDisk(l, wire.ParseFetchRequest, (*Server).Fetch, wire.AppendFetchReply))
 	add(wire.MethodNodes, rpc.Spec{Name: "store.nodes"}, OnDisk(l, wire.ParseNodesRequest, (*Server).Nodes, wire.AppendNodesReply))

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/chorus-net/chorus/store"
 )
@@ -77,3 +78,7 @@ func IsSystemKey(key string) bool {
 	ns, _ := store.SplitKey(key)
 	return strings.HasPrefix(ns, "_")
 }
+
+// PastNamespace returns a key that comes after practically all keys of a namespace. A scan that continues
+// there skips the namespace.
+func PastNamespace(ns string) string { return ns + "/" + string(utf8.MaxRune) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -78,7 +79,9 @@ func (r *Server) read(shard store.ShardID, req store.ReadRequest, status store.S
 	var reply store.ReadReply
 	_, err := view(shard, req.Namespace, req.Key, func(v store.View) error {
 		reply.Version = v.Version()
-		if !req.Brief || len(v.Value()) <= store.BriefValue {
+		if req.Head {
+			reply.Record = headOf(v)
+		} else if !req.Brief || len(v.Value()) <= store.BriefValue {
 			reply.Record = bytes.Clone(v.Raw())
 		}
 		return nil
@@ -93,6 +96,20 @@ func (r *Server) read(shard store.ShardID, req store.ReadRequest, status store.S
 		return store.ReadReply{}, err
 	}
 	return reply, nil
+}
+
+// headOf returns a copy of a record that tells the size of its value, and has no more of it. It has the form of a large
+// value whose manifest ends after the header. So the caller reads it like the whole record, which an older peer sends.
+func headOf(v store.View) []byte {
+	rec := v.Record()
+	size := int64(len(rec.Value))
+	if rec.Large {
+		size, _ = chunk.SizeOf(rec.Value) // with a damaged manifest the whole record goes, and the caller reports it
+	}
+	if size > 0 {
+		rec.Large, rec.Value = true, chunk.Header(size)
+	}
+	return rec.AppendTo(nil)
 }
 
 // Scan returns a page of the keys that begin with a prefix, in order, with their versions. Its

@@ -131,9 +131,14 @@ func (f *follower) begin(added []shard) bool {
 	}
 	f.changed = true // the cursor lacks the checksums of these shards, or has old ones
 	same := f.unchanged(added)
+	first, err := f.firstPages(added, same)
+	if err != nil {
+		f.fail(added)
+		return false
+	}
 	for i, s := range added {
 		if s.scan && !same.Has(s.id) {
-			if err := f.scan(s); err != nil {
+			if err := f.scan(s, first[s.id]); err != nil {
 				f.w.watches.mesh.Log.Debug("watch: scan shard", "shard", s.id, "peer", f.w.watches.mesh.FormatID(f.voter.Peer), "err", err)
 				f.fail(added[i:])
 				return false

@@ -79,7 +79,13 @@ func (m Member) Delete(ctx context.Context, key string, opts ...client.PutOption
 // Get implements control.Calls.
 func (m Member) Get(ctx context.Context, key string, opts ...client.GetOption) (client.Record, error) {
 	return byClass(ctx, m, key,
-		func() (client.Record, error) { return m.Ordered.Get(ctx, key, opts...) },
+		func() (client.Record, error) {
+			rec, err := m.Ordered.Get(ctx, key, opts...)
+			if client.NewGetOptions(opts...).NoValue {
+				rec.Value = nil
+			}
+			return rec, err
+		},
 		func() (client.Record, error) { return m.Store.Get(ctx, key, opts...) })
 }
 
@@ -114,16 +120,9 @@ func (m Member) List(ctx context.Context, prefix, after string, limit int) ([]st
 		limit = kv.DefaultPage
 	}
 	limit = min(limit, store.MaxPage)
-	banks, err := m.BankMapOf(ctx, prefix)
+	keys, names, err := m.ListPlain(ctx, prefix, after, limit)
 	if err != nil {
 		return nil, err
-	}
-	var keys []string
-	names := banks.Ordered()
-	if ns, _, one := strings.Cut(prefix, "/"); !one || !slices.Contains(names, ns) {
-		if keys, err = m.Store.List(ctx, prefix, after, limit); err != nil {
-			return nil, err
-		}
 	}
 	for _, ns := range names {
 		more, err := m.Ordered.List(ctx, ns, prefix, after, limit)

@@ -216,6 +216,10 @@ func (d *Handlers) commit(ctx context.Context, in wire.ControlCommit, body []byt
 // client then reads with getChunk.
 func (d *Handlers) open(ctx context.Context, in wire.ControlGet, _ []byte) (any, []byte, error) {
 	r := client.WithR(client.Level(in.R))
+	if in.NoValue {
+		rec, err := d.server.calls.Get(ctx, in.Key, r, client.WithoutValue())
+		return rec, nil, err
+	}
 	if ns, _ := store.SplitKey(in.Key); d.server.kv.IsOrdered(ctx, ns) {
 		rec, err := d.server.calls.Get(ctx, in.Key, r)
 		value := rec.Value
