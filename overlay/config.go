@@ -67,7 +67,7 @@ type Config struct {
 	Profile string
 	// Host is a ready libp2p host to run on instead of one of the peer's own. Its key, of type Ed25519 or Secp256k1, is
 	// the peer's identity, and closing it stays with the caller. Its ring is open: the gate of a closed one stands in
-	// the transports.
+	// the transports. Node.Close takes the ring's protocols off the host, and another node may then start on it.
 	Host host.Host
 
 	// Network carries the peer's connections in place of the system's TCP, and QUIC is off then. Package overlaytest

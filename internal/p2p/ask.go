@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p"
@@ -25,8 +26,22 @@ const (
 	introductionTimeout = 5 * time.Second
 )
 
+// introducers has the *Host that answers newcomers on each libp2p host that was passed in, by its peer.ID. Peers of several
+// rings may share such a host, and then the last one answers.
+var introducers sync.Map
+
+// withdrawIntroduction stops answering newcomers on a host that was passed in, unless the peer of another ring answers there.
+func (h *Host) withdrawIntroduction() {
+	if introducers.CompareAndDelete(h.host.ID(), h) {
+		h.host.RemoveStreamHandler(introduction)
+	}
+}
+
 // Introduce answers newcomers that ask about the ring with this text.
 func (h *Host) Introduce(text []byte) {
+	if !h.own {
+		introducers.Store(h.host.ID(), h)
+	}
 	h.handle(introduction, func(s network.Stream) {
 		defer s.Close()
 		if s.SetDeadline(time.Now().Add(introductionTimeout)) != nil {

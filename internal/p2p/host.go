@@ -76,7 +76,7 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("start host: %w", err)
 	}
-	prefix := protocol.ID("/chorus/" + hex.EncodeToString(cfg.Ring))
+	prefix := cfg.prefix()
 	h := &Host{
 		cfg:      cfg,
 		host:     cfg.Host,
@@ -118,6 +118,9 @@ func New(ctx context.Context, cfg Config) (*Host, error) {
 	}
 	return h, nil
 }
+
+// prefix returns what the names of the ring's protocols begin with.
+func (c Config) prefix() protocol.ID { return protocol.ID("/chorus/" + hex.EncodeToString(c.Ring)) }
 
 // handle serves the streams of a protocol. A panic resets its stream.
 func (h *Host) handle(id protocol.ID, serve network.StreamHandler) {
@@ -277,6 +280,8 @@ func (h *Host) Close() error {
 			streams := h.shut()
 			h.host.RemoveStreamHandler(h.calls)
 			h.host.RemoveStreamHandler(h.clones.protocol)
+			h.withdrawKad()
+			h.withdrawIntroduction()
 			var wg sync.WaitGroup
 			for _, s := range streams {
 				wg.Go(func() { _ = s.conn.Close() })

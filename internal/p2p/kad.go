@@ -43,6 +43,23 @@ func newKad(h *kadHost, prefix protocol.ID) (*dht.IpfsDHT, error) {
 	return kad, nil
 }
 
+// withdrawKad stops serving Kademlia's protocol. kad-dht leaves its handler and the streams of others in place when it
+// closes, and a host that was passed in outlives it.
+func (h *Host) withdrawKad() {
+	if h.kad == nil || h.own {
+		return
+	}
+	id := h.cfg.prefix() + "/kad/1.0.0"
+	h.host.RemoveStreamHandler(id)
+	for _, c := range h.host.Network().Conns() {
+		for _, s := range c.GetStreams() {
+			if s.Protocol() == id {
+				_ = s.Reset() // the error means that it has ended
+			}
+		}
+	}
+}
+
 // kadBucket is the number of peers that Kademlia's table holds for each distance.
 const kadBucket = 20
 
