@@ -121,7 +121,7 @@ func TestDatastoreBounds(t *testing.T) {
 		"long key":      d.Put(t.Context(), long, nil),
 		"not UTF-8":     d.Put(t.Context(), datastore.NewKey("\xff"), nil),
 		"system's":      node.Datastore("_jobs").Put(t.Context(), datastore.NewKey("a"), nil),
-		"value too big": d.Put(t.Context(), datastore.NewKey("big"), make([]byte, 512<<10+1)),
+		"value too big": d.Put(t.Context(), datastore.NewKey("big"), make([]byte, 32<<20+1)),
 	} {
 		if err == nil {
 			t.Errorf("%s: accepted", what)

@@ -40,6 +40,9 @@ func WithValidator(v Validator) RoutingOption {
 // All, everything else Level Quorum. With routing.Offline a call is routing.ErrNotSupported, since values live where
 // the ring places them. A guest of the ring is in no Kademlia: it finds members only, and cannot provide. SearchValue
 // yields the one value that GetValue returns, and like it waits for it.
+//
+// A plain kad-dht node takes part in the Kademlia of an open ring with dht.ProtocolPrefix("/chorus/" + id), where id is
+// the ring's ID in 64 hex digits.
 func (n *Node) Routing(opts ...RoutingOption) routing.Routing {
 	var r nodeRouting
 	for _, o := range opts {
@@ -58,9 +61,9 @@ func RoutingKey(key string) string { return ipfs.RoutingKey(key) }
 // keys. What is put is synced by a majority of voters when Put or Commit returns; Sync has nothing left to do. Close
 // does not close the node.
 //
-// Bounds are those of the ring: full keys of up to 1 KiB that are valid UTF-8, values of up to 512 KiB, one value for
-// each key. A batch is not atomic: an error of Commit leaves open which of its operations happened, and Commit may be
-// repeated.
+// Keys are those of the ring: full keys of up to 1 KiB that are valid UTF-8, one value for each key. A value
+// may have up to 32 MiB. Has and GetSize fetch no value. A batch is not atomic: an error of Commit leaves open
+// which of its operations happened, and Commit may be repeated.
 //
 // A query sees each key that was there all the while. It streams in the order of keys and holds a few values at a time;
 // other orders gather all results first.

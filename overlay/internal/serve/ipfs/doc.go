@@ -10,6 +10,9 @@
 // majority of the replicas when Put returns, so Sync has nothing left to do. A batch is not atomic:
 // if Commit fails, some of its operations may have happened, and it may be repeated.
 //
+// A value of more than 512 KiB is stored in chunks, like any large value. Has, GetSize and queries for sizes read
+// records without their values.
+//
 // # Routing
 //
 //	values      keys of the ring, in namespace "routing": replicated, and kept until they are deleted

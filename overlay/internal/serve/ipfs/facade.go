@@ -2,6 +2,7 @@ package ipfs
 
 import (
 	"context"
+	"io"
 
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -20,6 +21,8 @@ type Keys interface {
 	// Get does the work of Node.Get, where it is documented; so do the others.
 	Get(ctx context.Context, key string, opts ...client.GetOption) (client.Record, error)
 	Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error)
+	GetStream(ctx context.Context, key string, opts ...client.GetOption) (*client.Stream, error)
+	PutStream(ctx context.Context, key string, r io.Reader, opts ...client.PutOption) (client.Receipt, error)
 	Delete(ctx context.Context, key string, opts ...client.PutOption) (client.Receipt, error)
 	List(ctx context.Context, prefix, after string, limit int) ([]string, error)
 }

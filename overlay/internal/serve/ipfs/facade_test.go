@@ -2,6 +2,7 @@ package ipfs
 
 import (
 	"context"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -30,14 +31,34 @@ type memoryRing struct {
 	values map[string][]byte
 }
 
-func (r *memoryRing) Get(_ context.Context, key string, _ ...client.GetOption) (client.Record, error) {
+func (r *memoryRing) Get(_ context.Context, key string, opts ...client.GetOption) (client.Record, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	value, ok := r.values[key]
 	if !ok {
 		return client.Record{}, client.ErrNotFound
 	}
-	return client.Record{Key: key, Value: value}, nil
+	rec := client.Record{Key: key, Size: int64(len(value))}
+	if !client.NewGetOptions(opts...).NoValue {
+		rec.Value = value
+	}
+	return rec, nil
+}
+
+func (r *memoryRing) GetStream(ctx context.Context, key string, _ ...client.GetOption) (*client.Stream, error) {
+	rec, err := r.Get(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	return client.NewStream(ctx, rec), nil
+}
+
+func (r *memoryRing) PutStream(ctx context.Context, key string, from io.Reader, _ ...client.PutOption) (client.Receipt, error) {
+	value, err := io.ReadAll(from)
+	if err != nil {
+		return client.Receipt{}, err
+	}
+	return r.Put(ctx, key, value)
 }
 
 func (r *memoryRing) Put(_ context.Context, key string, value []byte, _ ...client.PutOption) (client.Receipt, error) {

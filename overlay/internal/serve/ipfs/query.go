@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ipfs/go-datastore"
 	"github.com/ipfs/go-datastore/query"
 
-	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -23,7 +23,8 @@ import (
 func (d *ringDatastore) Query(ctx context.Context, q query.Query) (query.Results, error) {
 	c := &cursor{
 		datastore: d, ctx: ctx, prefix: d.namespace + "/",
-		values:  !q.KeysOnly || q.ReturnsSizes || q.ReturnExpirations || needValues(q),
+		values:  !q.KeysOnly || needValues(q),
+		records: !q.KeysOnly || needValues(q) || q.ReturnsSizes || q.ReturnExpirations,
 		page:    store.MaxPage,
 		expires: q.ReturnExpirations,
 	}
@@ -88,7 +89,8 @@ type cursor struct {
 	datastore *ringDatastore
 	ctx       context.Context // of the query, since the calls for results bring none
 	prefix    string
-	values    bool // read values
+	records   bool // read the record of each key
+	values    bool // read it with its value
 	expires   bool // tell when entries expire
 	page      int  // keys to list at a time
 
@@ -131,14 +133,14 @@ func (c *cursor) fill() error {
 		c.keys = keys
 	}
 	entries := make([]query.Entry, len(c.keys))
-	if c.values {
+	if c.records {
 		entries = entries[:min(len(entries), mesh.MaxParallel)]
 	}
 	for i := range entries {
 		entries[i] = query.Entry{Key: strings.TrimPrefix(c.keys[i], c.datastore.namespace), Size: -1}
 	}
 	c.keys = c.keys[len(entries):]
-	if c.values {
+	if c.records {
 		if err := c.datastore.facade.mesh.Each(c.ctx, len(entries), func(ctx context.Context, i int) error {
 			return c.open(ctx, &entries[i])
 		}); err != nil {
@@ -152,17 +154,17 @@ func (c *cursor) fill() error {
 	return nil
 }
 
-// open reads the value of an entry. It empties the entry if the key is gone.
+// open reads the record of an entry. It empties the entry if the key is gone.
 func (c *cursor) open(ctx context.Context, e *query.Entry) error {
-	rec, err := c.datastore.facade.keys.Get(ctx, c.datastore.namespace+e.Key)
-	if errors.Is(err, client.ErrNotFound) {
+	rec, err := c.datastore.read(ctx, c.datastore.namespace+e.Key, c.values)
+	if errors.Is(err, datastore.ErrNotFound) {
 		*e = query.Entry{}
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	e.Value, e.Size = rec.Value, len(rec.Value)
+	e.Value, e.Size = rec.Value, int(rec.Size)
 	if c.expires {
 		e.Expiration = rec.Expires
 	}
