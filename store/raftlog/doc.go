@@ -56,6 +56,10 @@
 // Raft's election timeout never fires here, so an idle group sends nothing. The driver calls Campaign when it finds that the
 // leader does not answer. A candidate uses PreVote, so a replica that was cut off disturbs nobody when it returns.
 //
+// Two members that campaign within half a round trip would grant each other's pre-votes, and then split the vote. So the later
+// one in the configuration gives way: it drops the pre-votes that it gets, until Campaign is called again. That is as safe as
+// a lost message. A candidate whose log is too short cannot win, and Work.Ahead tells that to the member which can.
+//
 // After a forced recovery, terms start at the next multiple of 2^32, so no lost member's log can outrank the survivors'. The
 // survivor whose log counts inserts an entry of the caller's after its commit index (Force), because the lost members may have
 // committed other entries there.

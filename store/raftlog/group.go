@@ -44,6 +44,8 @@ type Group struct {
 	applying []*raftpb.Message // what the library gets back when Done is called
 	reads    reads
 	fetch    *Fetch // for the next Work; nil: nothing to copy
+	yielded  bool   // it has given way to another candidate since it last campaigned
+	ahead    bool   // for the next Work
 }
 
 // New returns a group that continues from saved. applied is the index of the last entry whose effects are on disk.
@@ -179,12 +181,26 @@ func (g *Group) Campaign() error {
 	if g.node == nil || g.Leads() {
 		return nil
 	}
+	g.yielded = false
 	return g.try(func() error {
 		if err := g.node.ForgetLeader(); err != nil {
 			return err
 		}
 		return g.node.Campaign()
 	})
+}
+
+// notePreVote compares a member that asks for a pre-vote with this one, to find out which of them should campaign.
+func (g *Group) notePreVote(from store.Voter, m *raftpb.Message) {
+	members, last := g.config.Members(), g.log.head.Last
+	term, err := g.log.Term(last)
+	switch {
+	case err != nil: // that entry is still being saved
+	case m.GetLogTerm() < term || m.GetLogTerm() == term && m.GetIndex() < last:
+		g.ahead = true
+	case m.GetTerm() > g.Term() && slices.Index(members, from) < slices.Index(members, g.self):
+		g.yielded = true
+	}
 }
 
 // Tick makes a leader send heartbeats. Their replies trigger resends, and confirm reads.

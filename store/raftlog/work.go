@@ -41,6 +41,9 @@ type Work struct {
 	Committed []Entry   // to be applied in order, before Done is called
 	Reads     []ReadyRead
 	Fetch     *Fetch // nil: nothing to copy
+	// Ahead says that another member campaigns with a shorter log than this one's. If the leader is gone, this member should
+	// campaign instead.
+	Ahead bool
 }
 
 // Save is a write to disk. Several may be in flight, and must complete in order.
@@ -105,6 +108,7 @@ func (g *Group) Work() (w Work, err error) {
 		w.Fetch = g.fetch
 	}
 	g.fetch = nil
+	w.Ahead, g.ahead = g.ahead, false
 	w.Reads = g.reads.confirm(rd.ReadStates)
 	return w, nil
 }
@@ -221,6 +225,12 @@ func (g *Group) Step(from store.Voter, data []byte) error {
 		if m.GetTerm() >= g.Term() {
 			g.fetch = &Fetch{From: from, Index: m.GetSnapshot().GetMetadata().GetIndex(), term: m.GetTerm()}
 		}
+		return nil
+	}
+	if m.GetType() == raftpb.MsgPreVote {
+		g.notePreVote(from, m)
+	}
+	if m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject() && g.yielded {
 		return nil
 	}
 	// The library answers an outdated snapshot offer with its commit index. So a leader that missed the reply to a snapshot
