@@ -53,25 +53,26 @@ func (anyMember) Close() error { return nil }
 // oneMember is a client's connection to one member.
 type oneMember struct {
 	anyMember
-	c *contact
+	c       *contact
+	movable bool // the caller goes on at another member if this one falls silent
 }
 
 // Call implements client.Conn.
 func (o oneMember) Call(ctx context.Context, h rpc.Header, payload []byte) ([]byte, error) {
-	reply, err := o.g.callAt(ctx, o.c, h, payload)
+	reply, err := o.g.callAt(ctx, o.c, o.movable, h, payload)
 	return reply, o.g.explain(err)
 }
 
-// at returns a client of one member, which need not be a contact.
-func (g *Guest) at(id chord.PeerID) *client.Client {
+// at returns a client of one member, which need not be a contact. movable is as for callAt.
+func (g *Guest) at(id chord.PeerID, movable bool) *client.Client {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
 	for _, c := range g.contacts {
 		if c.id == id {
-			return client.New(oneMember{anyMember{g}, c})
+			return client.New(oneMember{anyMember{g}, c, movable})
 		}
 	}
-	return client.New(oneMember{anyMember{g}, &contact{id: id, ctx: g.mesh.Ctx}})
+	return client.New(oneMember{anyMember{g}, &contact{id: id, ctx: g.mesh.Ctx}, false})
 }
 
 // send makes a call at a contact, and returns which one answered. If the call failed before it
@@ -101,7 +102,7 @@ func (g *Guest) send(ctx context.Context, h rpc.Header, payload []byte) ([]byte,
 				Detail: []byte("peer doctor (tells why), then start the members that are down"),
 			}
 		}
-		reply, err := g.callAt(ctx, c, h, payload)
+		reply, err := g.callAt(ctx, c, call.Repeatable, h, payload)
 		if err == nil {
 			return reply, c.id, nil
 		}
@@ -157,12 +158,19 @@ func retryable(call wire.Call, err error) bool {
 	return false
 }
 
-// callAt makes a call at one member. It ends when the contact is lost. If the caller has time for
-// that, some is left to try another member.
-func (g *Guest) callAt(ctx context.Context, c *contact, h rpc.Header, payload []byte) ([]byte, error) {
+// callAt makes a call at one member. It ends when the contact is lost. A movable call, which another
+// member can take over, ends as soon as the contact is silent. If the caller has time for that, some is
+// left to try another member.
+func (g *Guest) callAt(ctx context.Context, c *contact, movable bool, h rpc.Header, payload []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(c.ctx, func() { cancel(errMemberLost) })()
+	life := c.ctx
+	if movable {
+		g.Mu.Lock()
+		life = c.usable
+		g.Mu.Unlock()
+	}
+	defer context.AfterFunc(life, func() { cancel(errMemberLost) })()
 	patience := wire.CallOf(h.Method).Limit.Guest + rpc.TravelTime(len(payload))
 	h.Deadline = time.Now().Add(patience)
 	if end, ok := ctx.Deadline(); ok && end.Add(-patience).After(h.Deadline) {

@@ -23,6 +23,8 @@ const (
 	checkEvery = time.Second
 	// pingTimeout is how long an answer may take.
 	pingTimeout = 5 * time.Second
+	// silentAfter is how much longer than the last one an answer may take before calls avoid the contact.
+	silentAfter = 1500 * time.Millisecond
 	// maxMisses is how many pings in a row a contact may miss before it is dropped.
 	maxMisses = 2
 	// minDials is how many members are tried at the same time, at least.
@@ -39,7 +41,13 @@ type contact struct {
 	id     chord.PeerID
 	ctx    context.Context //nolint:containedctx // ends when the member is lost, and with it the calls there
 	cancel context.CancelFunc
-	misses int // pings in a row without an answer; belongs to maintain
+	misses int           // pings in a row without an answer; belongs to maintain
+	trip   time.Duration // of the last ping; belongs to maintain
+
+	// Guest.Mu guards these.
+	silent bool            // a ping is overdue
+	usable context.Context //nolint:containedctx // like ctx, but has also ended while this contact is silent and another is not
+	avoid  context.CancelFunc
 }
 
 // maintain drops the contacts that do not answer, looks for others if there are too few, and
@@ -50,27 +58,59 @@ func (g *Guest) maintain(ctx context.Context) {
 	g.Mu.Unlock()
 	var wg sync.WaitGroup
 	for _, c := range contacts {
-		wg.Go(func() {
-			switch _, err := g.mesh.RoundTrip(ctx, c.id, pingTimeout); {
-			case err == nil:
-				c.misses = 0
-			case ctx.Err() != nil:
-			case errors.Is(err, context.DeadlineExceeded) && c.misses+1 < maxMisses:
-				c.misses++ // it may be busy
-			default:
-				g.Disconnected(c.id)
-			}
-		})
+		wg.Go(func() { g.check(ctx, c) })
 	}
 	wg.Wait()
 	// Now that the dead ones are gone, fill their places.
-	ids := g.Contacts()
-	if len(ids) < MaxContacts {
-		g.addContacts(ctx, MaxContacts-len(ids))
+	if n := len(g.Contacts()); n < MaxContacts {
+		g.addContacts(ctx, MaxContacts-n)
 	}
-	if ids = g.Contacts(); len(ids) > 0 && (g.mesh.View().Len() == 0 || time.Since(g.updatedAt) > membersEvery) {
+	if ids := g.Contacts(); len(ids) > 0 && (g.mesh.View().Len() == 0 || time.Since(g.updatedAt) > membersEvery) {
 		g.learnMembers(ctx, ids[rand.IntN(len(ids))])
 	}
+}
+
+// check pings a contact. Calls avoid it as soon as the answer is overdue. It is dropped much later, since that also ends the
+// calls that no other member can take over.
+func (g *Guest) check(ctx context.Context, c *contact) {
+	began, overdue := time.Now(), make(chan struct{})
+	timer := time.AfterFunc(silentAfter+c.trip, func() {
+		defer close(overdue)
+		// On a slow line the answer may wait behind others.
+		if g.mesh.Host.Heard(c.id).Before(began.Add(silentAfter/2)) && g.setSilent(c, true) {
+			g.addContacts(ctx, 1)
+		}
+	})
+	took, err := g.mesh.RoundTrip(ctx, c.id, pingTimeout)
+	if !timer.Stop() {
+		<-overdue
+	}
+	switch {
+	case err == nil:
+		c.misses, c.trip = 0, min(took, time.Second)
+		g.setSilent(c, false)
+	case ctx.Err() != nil:
+	case errors.Is(err, context.DeadlineExceeded) && c.misses+1 < maxMisses:
+		c.misses++ // it may be busy
+	default:
+		g.Disconnected(c.id)
+	}
+}
+
+// setSilent records whether a contact's ping is overdue, and reports whether all contacts are silent now.
+func (g *Guest) setSilent(c *contact, silent bool) (all bool) {
+	g.Mu.Lock()
+	defer g.Mu.Unlock()
+	if c.silent != silent {
+		c.silent = silent
+		g.notify()
+	}
+	return g.allSilent()
+}
+
+// allSilent reports whether no contact answers in time. The caller holds the lock.
+func (g *Guest) allSilent() bool {
+	return !slices.ContainsFunc(g.contacts, func(c *contact) bool { return !c.silent })
 }
 
 // addContacts pings members that are no contacts, and adds up to n that answer.
@@ -130,15 +170,21 @@ func (g *Guest) Contacts() []chord.PeerID {
 	return ids
 }
 
-// add makes a member a contact, if there is room.
+// add makes a member a contact, if there is room. If all contacts are silent, as when their site is lost, there is room
+// for more.
 func (g *Guest) add(id chord.PeerID) {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
-	if len(g.contacts) >= MaxContacts || slices.ContainsFunc(g.contacts, func(c *contact) bool { return c.id == id }) {
+	room := MaxContacts
+	if g.allSilent() {
+		room *= 2
+	}
+	if len(g.contacts) >= room || slices.ContainsFunc(g.contacts, func(c *contact) bool { return c.id == id }) {
 		return
 	}
 	c := &contact{id: id}
 	c.ctx, c.cancel = context.WithCancel(g.mesh.Ctx)
+	c.usable, c.avoid = context.WithCancel(c.ctx)
 	g.contacts = append(g.contacts, c)
 	g.notify()
 }
@@ -158,8 +204,21 @@ func (g *Guest) Disconnected(id chord.PeerID) {
 	}
 }
 
-// notify wakes those who wait for a contact. The caller holds the lock.
+// notify follows each change of the contacts. It puts the silent ones last, ends the calls there that another contact can take
+// over, and wakes those who wait for a contact. The caller holds the lock.
 func (g *Guest) notify() {
+	var answering, silent []*contact
+	for _, c := range g.contacts {
+		if c.silent && !g.allSilent() {
+			silent = append(silent, c)
+			c.avoid()
+			continue
+		}
+		if answering = append(answering, c); c.usable.Err() != nil {
+			c.usable, c.avoid = context.WithCancel(c.ctx)
+		}
+	}
+	g.contacts = append(answering, silent...)
 	close(g.changed)
 	g.changed = make(chan struct{})
 }

@@ -17,6 +17,9 @@
 // Otherwise the error says that the outcome is not known. Messages travel in parts of up to 512
 // KiB, so that each fits a frame.
 //
+// A member whose ping is 1.5 s late is silent. While another one answers, new calls go there, and so do
+// the calls under way that may be made twice. The others wait until the member has missed two pings of 5 s.
+//
 // A job that is not durable is known to the member that took it, and ends with it. So the guest
 // remembers which member has which job, and asks that one first.
 //

@@ -41,11 +41,13 @@ type Guest struct {
 	// Holders says which member has a job that this guest submitted. A job that is not durable is
 	// known there alone.
 	Holders map[compute.ID]chord.PeerID
+	durable map[compute.ID]bool // those of Holders that any member can answer for
 }
 
 // New returns a guest, for which Connect has yet to be called.
 func New(mesh *mesh.Peer, access *access.Access, report *report.Reporter) *Guest {
 	g := &Guest{mesh: mesh, access: access, report: report, wake: make(chan struct{}, 1), changed: make(chan struct{}), Holders: make(map[compute.ID]chord.PeerID)}
+	g.durable = make(map[compute.ID]bool)
 	g.Client = client.New(anyMember{g})
 	return g
 }

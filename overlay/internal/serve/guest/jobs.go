@@ -49,8 +49,9 @@ func (g *Guest) Submit(ctx context.Context, spec client.JobSpec) (string, error)
 			break
 		}
 		delete(g.Holders, other)
+		delete(g.durable, other)
 	}
-	g.Holders[id] = at
+	g.Holders[id], g.durable[id] = at, spec.Durable
 	return name, nil
 }
 
@@ -63,10 +64,11 @@ func (g *Guest) atHolder(ctx context.Context, name string, do func(*client.Clien
 	}
 	g.Mu.Lock()
 	holder, held := g.Holders[id]
+	durable := g.durable[id]
 	g.Mu.Unlock()
-	// The member that took the job comes first. The others follow, contacts before the rest of the ring.
+	// The member that took the job comes first, unless any will do. The others follow, contacts before the rest of the ring.
 	var members []chord.PeerID
-	if held {
+	if held && !durable {
 		members = append(members, holder)
 	}
 	for _, other := range append(g.Contacts(), g.members()...) {
@@ -76,7 +78,7 @@ func (g *Guest) atHolder(ctx context.Context, name string, do func(*client.Clien
 	}
 	err = job.ErrNoGuestJob(id)
 	for _, member := range members {
-		bad := do(g.at(member))
+		bad := do(g.at(member, durable))
 		switch {
 		case bad == nil || ctx.Err() != nil || g.mesh.Ctx.Err() != nil:
 			return bad
@@ -150,7 +152,7 @@ func (g *Guest) Jobs(ctx context.Context) ([]client.Job, error) {
 	g.Mu.Unlock()
 	all, answered := []client.Job{}, false
 	for _, member := range members[:min(len(members), maxInquired)] {
-		jobs, err := g.at(member).Jobs(ctx)
+		jobs, err := g.at(member, false).Jobs(ctx)
 		if err != nil {
 			g.mesh.Log.Debug("list jobs", "peer", g.mesh.FormatID(member), "err", err)
 		}

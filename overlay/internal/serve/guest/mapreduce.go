@@ -14,5 +14,5 @@ func (g *Guest) MapReduce(ctx context.Context, spec client.MapReduceSpec) (*clie
 	if err != nil {
 		return nil, err
 	}
-	return g.at(c.id).MapReduce(ctx, spec)
+	return g.at(c.id, false).MapReduce(ctx, spec)
 }

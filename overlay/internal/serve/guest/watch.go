@@ -115,7 +115,7 @@ func (r *Watch) begin(ctx context.Context) (err error) {
 			return errors.Join(err, bad)
 		}
 		var w *client.Watch
-		if w, err = r.g.at(c.id).Watch(ctx, r.spec); err == nil {
+		if w, err = r.g.at(c.id, true).Watch(ctx, r.spec); err == nil {
 			return r.adopt(ctx, w)
 		}
 		if !resumable(err) {
