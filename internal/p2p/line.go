@@ -62,6 +62,16 @@ func (h *Host) Lines() []Line {
 	return all
 }
 
+// Heard returns when the last byte came from a peer, or the zero time if there is no stream to it.
+func (h *Host) Heard(id chord.PeerID) time.Time {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if l := h.links[peer.ID(id)]; l != nil && l.stream != nil {
+		return l.stream.conn.Heard()
+	}
+	return time.Time{}
+}
+
 // openStreams returns the links that have a stream, with it.
 func (h *Host) openStreams() map[*link]*stream {
 	h.mu.RLock()

@@ -16,7 +16,8 @@ import (
 const (
 	// lockTTL is the default time to live of a lock.
 	lockTTL = 15 * time.Second
-	// leaveTime bounds the call that releases a lock, or a place in its queue.
+	// leaveTime bounds the call that releases a lock, or a place in its queue. Where peers are far it is five times what
+	// it took to join the queue, which is enough for a change of leader.
 	leaveTime = 2 * time.Second
 	// lockPause is the backoff after a failed call.
 	lockPause = 100 * time.Millisecond
@@ -29,6 +30,7 @@ type Lock struct {
 	lease int64
 	ttl   time.Duration
 	token Token
+	took  time.Duration // how long it took to join the queue
 
 	held context.Context //nolint:containedctx // ends with the lock
 	end  context.CancelCauseFunc
@@ -153,7 +155,7 @@ func (l *Lock) enter(ctx context.Context, do string, value []byte) (first bool, 
 		}
 		return false, &Error{Code: CodeConflict, Message: fmt.Sprintf("lock %q: it is held by %s", l.name, text), Fix: "peer lock " + l.name + " -- CMD (which waits)"}
 	}
-	l.token = Token{Lock: l.name, Revision: now.Revision}
+	l.token, l.took = Token{Lock: l.name, Revision: now.Revision}, time.Since(sent)
 	l.renewed(sent)
 	return now.Held, nil
 }
@@ -202,7 +204,8 @@ func (l *Lock) keep() {
 			l.end(l.errLost())
 			return
 		}
-		ctx, cancel := context.WithDeadline(l.held, sent.Add(min(l.ttl/4, lost.Sub(sent))))
+		// The peer tries one member after another by itself. A second call would only start that over.
+		ctx, cancel := context.WithDeadline(l.held, lost)
 		_, _, err := l.step(ctx, wire.LockRenew, nil)
 		cancel()
 		switch {
@@ -234,7 +237,7 @@ func (l *Lock) renewed(sent time.Time) {
 
 // leave gives up the lock, or the place in its queue.
 func (l *Lock) leave(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveTime)
+	ctx, cancel := context.WithTimeout(ctx, max(leaveTime, 5*l.took))
 	defer cancel()
 	_, _, err := l.step(ctx, wire.LockLeave, nil)
 	l.mu.Lock()

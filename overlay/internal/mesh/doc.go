@@ -31,6 +31,11 @@
 // their measured round trips: this peer first, then the nearest, then those not measured yet, and
 // last those that the ring suspects or misses. A read that waits for four times the slowest round
 // trip asks a spare replica too (a hedged request), after at least 5 ms and at most 250 ms.
+// Where voters are far, it waits for a round trip and a half.
+//
+// A wait for another peer is a fixed time plus the round trips that the answer needs (Peer.Trip). The
+// fixed time is for disks and busy machines, so it is all that counts on a local network. A long poll has
+// no useful time limit, and ends when its peer falls silent (Peer.UntilSilent).
 //
 // Where a step concerns many peers or shards, up to 32 calls are under way at a time. After the
 // first error no more begin.

@@ -59,32 +59,27 @@ func (m *Peer) ZoneOf(id chord.PeerID) string {
 	return p.Zone
 }
 
-// maxTrip bounds the round trip that waits are based on, so that a peer that answers slowly cannot stretch them for ever.
-const maxTrip = time.Second
-
-// Trip returns the longest measured round trip to the voters, at most a second. It is 0 if none was measured.
-func (m *Peer) Trip(voters ...store.Voter) time.Duration {
-	var longest time.Duration
-	for _, v := range voters {
-		longest = max(longest, m.Host.RTT(v.Peer))
-	}
-	return min(longest, maxTrip)
-}
-
 // Bounds of the wait before a hedged request.
 const (
 	// minHedge is the least time that a read waits before it asks a spare replica.
 	minHedge = 5 * time.Millisecond
-	// maxHedge is the longest such time.
+	// maxHedge is the longest such time, unless the voters are far.
 	maxHedge = 250 * time.Millisecond
 )
 
 // HedgeAfter returns how long a read waits before it asks a spare replica too (a hedged request): four
-// times the slowest measured round trip to the voters, between 5 and 250 ms.
+// times what calls to the slowest voter take, between 5 and 250 ms. Where voters are so far that no answer
+// can come by then, it is a round trip and a half.
 func (m *Peer) HedgeAfter(c store.Config) time.Duration {
-	slowest := m.Trip(c.Voters...)
-	if slowest == 0 {
-		return maxHedge
+	var slowest time.Duration
+	for _, v := range c.Voters {
+		slowest = max(slowest, m.Host.RTT(v.Peer))
 	}
-	return min(max(4*slowest, minHedge), maxHedge)
+	switch {
+	case slowest == 0:
+		return maxHedge
+	case 4*slowest <= maxHedge:
+		return max(4*slowest, minHedge)
+	}
+	return max(maxHedge, m.Trip(c.Voters...)*3/2)
 }

@@ -49,6 +49,7 @@ type Peer struct {
 	Names      nameBook
 	labels     sync.Map     // IDs as text, for FormatID: chord.PeerID to string
 	labelCount atomic.Int64 // entries that labels got since it was last emptied
+	trips      trips
 	Progress   progress
 	Times      *times.Recorder // how long the stages of this peer's work take
 }

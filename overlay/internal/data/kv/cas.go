@@ -15,7 +15,8 @@ import (
 )
 
 // Bounds of the pause after an attempt that a higher ballot interrupted. The pause doubles each time
-// (exponential backoff), so that one of many concurrent changes gets through.
+// (exponential backoff), so that one of many concurrent changes gets through. Up to four round trips come
+// on top, since the other change needs two without interruption.
 const (
 	outbidPause    = 2 * time.Millisecond
 	outbidPauseMax = 128 * time.Millisecond
@@ -84,7 +85,8 @@ func (kv *Store) runCAS(ctx context.Context, verb, key string, change store.Chan
 			verdict, state := op.Result()
 			return verdict, state, nil
 		case store.Outbid:
-			if !mesh.Sleep(ctx, time.Duration(rand.Int64N(int64(pause)))) {
+			trips := time.Duration(min(int(pause/outbidPause), 4)) * kv.mesh.Trip(p.Config.Voters...)
+			if !mesh.Sleep(ctx, rand.N(pause+trips)) {
 				return fail(kv.quorumError(ctx, verb, key, &op.Quorum, cmp.Or(why, errContended)))
 			}
 			p.Config = op.Config()

@@ -25,7 +25,7 @@ const (
 	settingsMaxAge = 5 * time.Second
 	// maxCachedSettings bounds the namespaces whose settings a peer keeps in memory.
 	maxCachedSettings = 4096
-	// settingsPatience is how long an operation that could do without the settings waits for them.
+	// settingsPatience is how long an operation that could do without the settings waits for them, beyond the round trips.
 	settingsPatience = time.Second
 	// maxNamespace bounds the name of a namespace that has settings, in bytes.
 	maxNamespace = store.MaxKey / 2
@@ -105,10 +105,17 @@ func (s *settingsCache) cached(name string) (ns client.Namespace, cached bool, r
 	return k.Namespace, true, reading
 }
 
+// patience returns how long to wait for the settings of a namespace. The read may have to ask a spare replica.
+func (s *settingsCache) patience(name string) time.Duration {
+	m := s.store.mesh
+	c := s.store.replica.Shards.Config(store.Shard(store.Route(SettingsNamespace, name), m.Ring.Shards))
+	return settingsPatience + 3*m.Trip(c.Voters...)
+}
+
 // refresh reads settings again. If no quorum has them in time, the old ones hold for another MaxAge: the
 // shard of the settings is another than those of the keys, and its loss must not stop the namespace.
 func (s *settingsCache) refresh(name string, k *cachedSettings) {
-	ctx, cancel := context.WithTimeout(s.store.mesh.Ctx, settingsPatience)
+	ctx, cancel := context.WithTimeout(s.store.mesh.Ctx, s.patience(name))
 	defer cancel()
 	_, err := s.read(ctx, name)
 	if err != nil {
@@ -127,7 +134,7 @@ func (s *settingsCache) refresh(name string, k *cachedSettings) {
 }
 
 // cachedReplicas returns settings for callers who need only the number of replicas. It accepts old
-// settings, and waits at most a second if there are none.
+// settings, and waits only briefly if there are none.
 func (s *settingsCache) cachedReplicas(ctx context.Context, name string) (client.Namespace, error) {
 	if hasNoSettings(name) {
 		return client.Namespace{}, nil
@@ -135,7 +142,7 @@ func (s *settingsCache) cachedReplicas(ctx context.Context, name string) (client
 	if ns, known, _ := s.cached(name); known { // no context of its own, which would cost more than this look
 		return ns, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, settingsPatience)
+	ctx, cancel := context.WithTimeout(ctx, s.patience(name))
 	defer cancel()
 	return s.load(ctx, name)
 }

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// A member that does not answer in time becomes the suspect, and another member is asked. The timeout is tryFactor times
-	// the log's recent latency, and at least tryTime. It doubles with each failed attempt, up to maxTryTime. A command may so
-	// be sent twice, but takes effect once.
+	// A member that does not answer in time becomes the suspect, and another member is asked. The timeout has two parts. One
+	// is the round trips that the attempt needs, see travel. The other is tryFactor times what recent answers took beyond
+	// that, and at least tryTime. It doubles with each failed attempt, up to maxTryTime. A command may so be sent twice, but
+	// takes effect once.
 	tryTime    = 300 * time.Millisecond
 	tryFactor  = 3
 	maxTryTime = 5 * time.Second
@@ -28,6 +29,10 @@ const (
 	retryPause = 10 * time.Millisecond
 	// maxRetryPause bounds that backoff, which doubles.
 	maxRetryPause = 8 * retryPause
+	// A deadline that is further away than noDeadline is that of a whole command, such as a backup, which may take any time
+	// while it makes progress. One of its requests waits for leaderlessTime.
+	noDeadline     = 30 * time.Minute
+	leaderlessTime = 25 * time.Second
 )
 
 var _ service.Service = (*Logs)(nil)
@@ -39,15 +44,15 @@ var _ service.Service = (*Logs)(nil)
 // suspect: the next member checks it, and starts an election if it is really gone. After a round without success ask backs off
 // and starts over, until ctx ends.
 func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op wire.LogOp, body []byte) (out []byte, refused, err error) {
-	ctx, cancel := mesh.Bounded(ctx)
+	ctx, cancel := bounded(ctx)
 	defer cancel()
 	c, err := lg.kv.ConfigOf(ctx, id)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
 	req := wire.LogRequest{Op: op, Body: body}
-	local := op == wire.LogLocal // any member may answer
-	to, tried := lg.first(id, c, local, &req)
+	local := op == wire.LogLocal                     // any member may answer
+	to, leads, tried := lg.first(id, c, local, &req) // leads: to is taken for the leader
 	at := latencyKey{id, op == wire.LogDo}
 	patience := lg.patience(ctx, at)
 	pause := retryPause
@@ -55,8 +60,8 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 		if err := ctx.Err(); err != nil {
 			return nil, nil, lg.noLeader(ctx, verb, key, c, why)
 		}
-		began := time.Now()
-		r, err := lg.askOne(ctx, patience, to, id, c, &req)
+		began, travel := time.Now(), lg.travel(c, op, leads)
+		r, err := lg.askOne(ctx, patience+travel, to, id, c, &req)
 		next, found := store.Voter{}, false
 		switch {
 		case err != nil:
@@ -64,13 +69,13 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 				return nil, nil, err
 			}
 			why = fmt.Errorf("%s: %s", lg.mesh.DisplayName(to.Peer), mesh.Reason(err))
-			req.Suspect = to.Incarnation
 			patience = min(2*patience, maxTryTime)
-			lg.mu.Lock()
-			lg.silent[id] = to
-			lg.mu.Unlock()
-			if newer := lg.replica.Shards.Config(id); newer.Epoch > c.Epoch {
-				c = newer
+			// A silent leader stays the suspect. The member that was asked about it may be busy with the election.
+			if leads || req.Suspect == 0 {
+				req.Suspect = to.Incarnation
+				lg.mu.Lock()
+				lg.silent[id] = to
+				lg.mu.Unlock()
 			}
 		case r.Status == wire.LogReferral:
 			lg.kv.LearnConfig(id, c, r.Config)
@@ -88,7 +93,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 			}
 		default:
 			if !local {
-				lg.answered(at, to, time.Since(began))
+				lg.answered(at, to, time.Since(began)-travel)
 			}
 			if r.Status == wire.LogRefused {
 				res, err := mvcc.DecodeResult(r.Body)
@@ -96,7 +101,10 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 			}
 			return r.Body, nil, nil
 		}
-		tried[to] = true
+		tried[to], leads = true, found
+		if newer := lg.replica.Shards.Config(id); newer.Epoch > c.Epoch {
+			c = newer
+		}
 		if !found {
 			next, found = lg.untried(c, tried)
 		}
@@ -106,19 +114,55 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 			if pause == maxRetryPause {
 				lg.shortage(c.Voters, 0, 0) // fetch the voters' free space, which noLeader may report
 			}
-			if newer, ok := lg.kv.NewerConfig(ctx, id, c); ok {
-				c = newer
-			}
-			if !mesh.Sleep(ctx, pause) {
-				continue
-			}
+			lg.refreshConfig(id, c)
+			mesh.Sleep(ctx, pause)
 			pause = min(2*pause, maxRetryPause)
 		}
 		to = next
 	}
 }
 
-// answered records which leader answered a request, and its latency.
+// bounded returns the context of one request.
+func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+	if end, ok := ctx.Deadline(); ok && time.Until(end) > noDeadline {
+		return context.WithTimeout(ctx, leaderlessTime)
+	}
+	return mesh.Bounded(ctx)
+}
+
+// travel returns the time that one attempt spends on the network. A write takes a round trip to the leader, and one from there
+// to a majority. A read may also wait for the round before its own. A member that does not lead may first check the leader, win
+// an election, and commit the first entry of its term.
+func (lg *Logs) travel(c store.Config, op wire.LogOp, toLeader bool) time.Duration {
+	trip := lg.mesh.Trip(c.Members()...)
+	switch {
+	case op == wire.LogLocal:
+		return trip
+	case !toLeader:
+		return 7 * trip
+	case op == wire.LogDo:
+		return 2 * trip
+	}
+	return 3 * trip
+}
+
+// refreshConfig asks other peers for a newer configuration than c, in the background. The caller must not wait for that: if
+// there is none, it lasts as long as the most silent peer.
+func (lg *Logs) refreshConfig(id store.ShardID, c store.Config) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	if lg.refreshes[id] {
+		return
+	}
+	lg.refreshes[id] = lg.mesh.Group.Start(func() {
+		lg.kv.NewerConfig(lg.mesh.Ctx, id, c)
+		lg.mu.Lock()
+		defer lg.mu.Unlock()
+		delete(lg.refreshes, id)
+	})
+}
+
+// answered records which leader answered a request, and how long it took beyond travel.
 func (lg *Logs) answered(at latencyKey, leader store.Voter, took time.Duration) {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
@@ -133,8 +177,8 @@ type latencyKey struct {
 	writes bool
 }
 
-// patience returns the timeout of one attempt. It follows recent latencies: on overloaded machines all answers are late, and
-// retries would add to the load. It leaves the caller time for a second attempt.
+// patience returns how long one attempt may take beyond travel. It follows recent latencies: on overloaded machines all answers
+// are late, and retries would add to the load. It leaves the caller time for a second attempt.
 func (lg *Logs) patience(ctx context.Context, at latencyKey) time.Duration {
 	lg.mu.Lock()
 	most := min(tryFactor*lg.latencies[at], maxTryTime)
@@ -145,9 +189,9 @@ func (lg *Logs) patience(ctx context.Context, at latencyKey) time.Duration {
 	return max(most, tryTime)
 }
 
-// first returns the member to ask first: the last known leader, or else the nearest member. If a member was silent in the last
-// call, first marks it as tried and makes it the request's suspect.
-func (lg *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.LogRequest) (to store.Voter, tried map[store.Voter]bool) {
+// first returns the member to ask first: the last known leader (leads is true), or else the nearest member. If the last call
+// had a suspect, first marks it as tried and makes it this request's suspect.
+func (lg *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.LogRequest) (to store.Voter, leads bool, tried map[store.Voter]bool) {
 	tried = make(map[store.Voter]bool)
 	lg.mu.Lock()
 	to, known := lg.leaders[id]
@@ -156,13 +200,13 @@ func (lg *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.Lo
 	}
 	lg.mu.Unlock()
 	if known && !local && c.IsMember(to) && !tried[to] {
-		return to, tried
+		return to, true, tried
 	}
 	if to, known = lg.untried(c, tried); !known {
 		clear(tried)
 		to = lg.nearest(c)[0]
 	}
-	return to, tried
+	return to, false, tried
 }
 
 // askOne sends a request to one member, through a third peer if the link to it is cut.

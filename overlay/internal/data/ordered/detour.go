@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// probeTime is how long a peer has to answer a ping, directly or through a third peer.
+	// probeTime is how long a peer has to answer a ping, directly or through a third peer, beyond the round trips.
 	probeTime = 2 * time.Second
 	// probeEvery is the least time between two route searches for one peer. A detour in use is checked that often.
 	probeEvery = 500 * time.Millisecond
@@ -56,7 +56,7 @@ func (r *routes) via(to chord.PeerID) chord.PeerID {
 func (lg *Logs) call(ctx context.Context, to chord.PeerID, h rpc.Header, req *wire.LogRequest) (wire.LogReply, error) {
 	via := lg.routes.via(to)
 	b, err := lg.callVia(ctx, via, to, h, wire.AppendLogRequest(nil, req))
-	if via != "" || err != nil && !errors.Is(err, context.Canceled) {
+	if via != "" || err != nil && (!errors.Is(err, context.Canceled) || errors.Is(context.Cause(ctx), mesh.ErrSilent)) {
 		lg.probe(to)
 	}
 	if err != nil {
@@ -123,7 +123,7 @@ func (lg *Logs) probe(to chord.PeerID) {
 // findRoute pings a peer directly and through a few others, including the present detour. It returns the third peer that
 // answered first, or "" if the peer answers directly or not at all.
 func (lg *Logs) findRoute(to, present chord.PeerID) (via chord.PeerID) {
-	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, probeTime)
+	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, probeTime+2*lg.mesh.TripTo(to))
 	defer cancel()
 	ways := append(lg.thirdPeers(to, present), "")
 	type answer struct {

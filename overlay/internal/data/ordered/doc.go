@@ -55,7 +55,21 @@
 //
 // An idle group sends no heartbeats, only a read every 10 s if it is watched. So a dead leader is noticed by the next caller,
 // which names it to another member. That member checks the leader itself, and campaigns if there is no answer. So a caller that
-// is cut off deposes nobody.
+// is cut off deposes nobody. If the member lacks the leader's last entries, one that has them checks and campaigns in its place.
+//
+// Each wait is a fixed time plus the round trips that its step needs. A write finds a new leader in about 0.5 s and seven round
+// trips: two until the caller gives up, one to check the leader, two for the votes, and two to commit.
+//
+// A lock outlasts a failover only if a renewal gets through within half its time to live. So no step may wait for the silent
+// leader a second time. On a far line each of these would, and cost a healthy holder its lock:
+//
+//   - A member that is asked during an election still knows only the old leader. So it lets the caller wait for the outcome
+//     (group.elect), and does not send it back.
+//   - That member then answers late. The caller allows for the election (Logs.travel), and keeps the leader as its suspect. If it
+//     suspected the member, its next attempt would go to the old leader again.
+//   - The search for a newer configuration asks the silent leader too. So it runs in the background (Logs.refreshConfig).
+//   - A renewal is two reads, and may outlast any fixed part of the time to live. So the holder does not cut it short and start
+//     over (package client).
 //
 // Members campaign on their own only if a leader is needed to expire a lease, or to change the shard's voters.
 //

@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
+// These times are for disks and busy machines. The round trips that each step needs come on top.
 const (
 	// aliveTime is how long a leader may take to confirm that it is alive. The timeout doubles, up to maxAliveTime, each time
 	// that this member campaigns again within calmTime. Repeated elections suggest overload, and add to it.
@@ -26,18 +27,41 @@ const (
 	electionTime = 500 * time.Millisecond
 )
 
-// elect tries to get the log a leader. suspect is the incarnation of a leader that a caller could not reach, or 0. elect
-// returns when another leader is known, or after a timeout, and at once if another goroutine is running it.
+// trip returns the longest round trip to another member.
+func (g *group) trip() time.Duration {
+	return g.logs.mesh.Trip(g.logs.replica.Shards.SavedConfig(g.id).Members()...)
+}
+
+// elect starts runElection unless that is running, and returns a channel that is closed when it ends. All callers wait for the
+// same election. Until it ends, this member could only send them back to the suspect.
+func (g *group) elect(suspect uint64) <-chan struct{} {
+	g.mu.Lock()
+	done, running := g.election, g.election != nil
+	if !running {
+		done = make(chan struct{})
+		g.election = done
+	}
+	g.mu.Unlock()
+	end := func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.election = nil
+		close(done)
+	}
+	if !running && !g.logs.mesh.Group.Start(func() { defer end(); g.runElection(suspect) }) {
+		end()
+	}
+	return done
+}
+
+// runElection tries to get the log a leader. suspect is the incarnation of a leader that a caller could not reach, or 0. It
+// returns when another leader is known, or after a timeout.
 //
 //  1. If this member takes the suspect for the leader, it asks whether that is alive. The caller may be the one cut off.
 //  2. It waits for its turn, so that members do not split the vote. A log's first election needs no wait, since only one caller
 //     asks for it.
 //  3. It campaigns, and waits for the outcome.
-func (g *group) elect(suspect uint64) {
-	if !g.electing.CompareAndSwap(false, true) {
-		return
-	}
-	defer g.electing.Store(false)
+func (g *group) runElection(suspect uint64) {
 	ctx := g.logs.mesh.Ctx
 	if l := g.leader.Load(); l != nil {
 		if l.Incarnation != suspect || g.isAlive(ctx, *l) {
@@ -53,7 +77,7 @@ func (g *group) elect(suspect uint64) {
 	if g.isStalled() {
 		return // this member's own disk stalls too, as when several peers share one
 	}
-	if now := time.Now(); now.Sub(g.campaigned) < calmTime {
+	if now := time.Now(); g.campaignedLately() {
 		g.campaigned, g.patience = now, min(2*g.patience, maxAliveTime)
 	} else {
 		g.campaigned, g.patience = now, aliveTime
@@ -67,8 +91,8 @@ func (g *group) elect(suspect uint64) {
 		}
 	})
 	// A new campaign would spoil the election under way. So a member that campaigns repeatedly waits longer for the votes, each
-	// of which takes a disk sync.
-	for end := time.Now().Add(electionTime * (g.patience / aliveTime)); time.Now().Before(end); {
+	// of which takes a disk sync. Pre-votes and votes take a round trip each, and the word of another winner a third.
+	for end := time.Now().Add(electionTime*(g.patience/aliveTime) + 3*g.trip()); time.Now().Before(end); {
 		if l := g.leader.Load(); l != nil && l.Incarnation != suspect {
 			return
 		}
@@ -77,6 +101,9 @@ func (g *group) elect(suspect uint64) {
 		}
 	}
 }
+
+// campaignedLately reports whether this member has campaigned within calmTime, not counting the round trips of that attempt.
+func (g *group) campaignedLately() bool { return time.Since(g.campaigned) < calmTime+5*g.trip() }
 
 // isNew reports whether this member has applied no entry and has never campaigned. It waits briefly for a group that is still
 // reading its disk.
@@ -92,7 +119,8 @@ func (g *group) isNew(ctx context.Context) bool {
 }
 
 // electionDelay returns how long this member waits before it campaigns: electionStagger for each reachable member before it in
-// the configuration, plus jitter.
+// the configuration, plus jitter. Between far members that is too short to keep them apart, but package raftlog breaks the tie.
+// If an election has failed all the same, as beside a member of an earlier release, each turn also lasts for two round trips.
 func (g *group) electionDelay(suspect uint64) time.Duration {
 	before := 0
 	for _, v := range g.logs.replica.Shards.SavedConfig(g.id).Members() {
@@ -106,17 +134,21 @@ func (g *group) electionDelay(suspect uint64) time.Duration {
 	if before == 0 {
 		return 0
 	}
-	return time.Duration(before)*electionStagger + rand.N(electionStagger/2)
+	turn := electionStagger
+	if g.campaignedLately() {
+		turn += 2 * g.trip()
+	}
+	return time.Duration(before)*turn + rand.N(turn/2)
 }
 
 // isAlive asks a leader whether it is making progress. A leader whose disk is stalled says no. If this member campaigned
 // recently, it waits longer, and keeps asking until the timeout.
 func (g *group) isAlive(ctx context.Context, leader store.Voter) bool {
 	patience := aliveTime
-	if time.Since(g.campaigned) < calmTime {
+	if g.campaignedLately() {
 		patience = g.patience
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, patience+g.logs.mesh.Trip(leader))
 	defer cancel()
 	for {
 		if leader == g.logs.mesh.Self {
@@ -142,7 +174,7 @@ func (g *group) askAlive(ctx context.Context, member store.Voter) (wire.LogReply
 // isLed asks all other members whether they lead. A restarted member does not know the leader, because an idle leader sends no
 // heartbeats.
 func (g *group) isLed(c store.Config) bool {
-	ctx, cancel := context.WithTimeout(g.logs.mesh.Ctx, maxAliveTime) // there may be no connection yet
+	ctx, cancel := context.WithTimeout(g.logs.mesh.Ctx, maxAliveTime+2*g.trip()) // there may be no connection yet
 	defer cancel()
 	var led atomic.Bool
 	members := c.Members()

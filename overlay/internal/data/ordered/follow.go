@@ -19,8 +19,10 @@ import (
 const (
 	// followWait is how long a member waits for changes before it answers that there are none.
 	followWait = 10 * time.Second
-	// touchEvery is how often both sides of such a long poll check for a cut link.
+	// touchEvery is how often that member checks whether it is cut off from the leader.
 	touchEvery = time.Second
+	// lagTime bounds each of the two calls that show whether a member lags, beyond their round trips.
+	lagTime = time.Second
 	// followEvents is the approximate number of events in a reply. A revision is never split.
 	followEvents = 1000
 )
@@ -76,7 +78,7 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 			v, ok := f.logs.untried(c, tried)
 			if !ok {
 				clear(tried)
-				f.logs.kv.NewerConfig(ctx, f.shard, c)
+				f.logs.refreshConfig(f.shard, c)
 				if !mesh.Sleep(ctx, followRetryPause) {
 					return nil, 0, f.ended(ctx, ctx.Err())
 				}
@@ -92,8 +94,8 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 			tried[f.at] = true
 			continue
 		}
-		if len(events) == 0 && f.lags(ctx, next) {
-			again, cancel := context.WithTimeout(ctx, time.Second)
+		if len(events) == 0 && f.lags(ctx, c, next) {
+			again, cancel := context.WithTimeout(ctx, lagTime+f.logs.mesh.Trip(f.at))
 			events, next, err = f.ask(again, c) // the change may have arrived just now
 			cancel()
 			if err != nil || len(events) == 0 {
@@ -108,8 +110,8 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 
 // lags reports whether the leader has reached revision next. If so, a member that had no changes is behind, perhaps because its
 // disk is stalled.
-func (f *follower) lags(ctx context.Context, next int64) bool {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+func (f *follower) lags(ctx context.Context, c store.Config, next int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, lagTime+f.logs.travel(c, wire.LogStatus, true))
 	defer cancel()
 	s, err := f.logs.Status(ctx, f.ns)
 	return err == nil && s.Revision >= next
@@ -143,7 +145,8 @@ func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64
 	return events, next, err
 }
 
-// poll makes a long poll: the member answers when something has happened, or after followWait.
+// poll makes a long poll: the member answers when something has happened, or after followWait. It fails earlier if the
+// first hop falls silent.
 func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c store.Config, req wire.LogRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
 	defer cancel()
@@ -154,7 +157,8 @@ func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c st
 		r = lg.follow(ctx, id, c.Epoch, &req)
 	} else {
 		h := rpc.Header{Method: wire.MethodFollow, Shard: uint32(id), Epoch: c.Epoch}
-		lg.mesh.Group.Start(func() { lg.cancelIfCut(ctx, cancel, at) })
+		ctx, stop := lg.mesh.UntilSilent(ctx, cmp.Or(lg.routes.via(at.Peer), at.Peer))
+		defer stop()
 		r, err = lg.call(ctx, at.Peer, h, &req)
 	}
 	if err != nil {
@@ -171,22 +175,6 @@ func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c st
 	default:
 	}
 	return nil, errMoved
-}
-
-// cancelIfCut cancels a long poll if the ring suspects its first hop, and that peer answers no ping. It returns when the poll
-// ends.
-func (lg *Logs) cancelIfCut(ctx context.Context, cancel context.CancelFunc, at store.Voter) {
-	first := cmp.Or(lg.routes.via(at.Peer), at.Peer)
-	for mesh.Sleep(ctx, touchEvery) {
-		view := lg.mesh.View()
-		if _, present := view.Peer(first); present && !view.Suspect(first) {
-			continue
-		}
-		lg.probe(at.Peer)
-		if _, err := lg.mesh.RoundTrip(ctx, first, probeTime/2); err != nil {
-			cancel()
-		}
-	}
 }
 
 // await waits for a signal on news, and reports whether one came. It gives up at end, or earlier if this member has lost

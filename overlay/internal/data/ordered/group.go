@@ -70,8 +70,8 @@ type group struct {
 	epoch  atomic.Uint64               // the highest epoch that an applied marker names, see wantsMarker
 	saving atomic.Int64                // when the oldest write in flight began, in Unix nanoseconds; 0: there is none
 
-	// electing is set by the goroutine that runs elect, which owns the two fields below.
-	electing   atomic.Bool
+	// election is closed when the running runElection ends; nil: none runs. mu guards it. That goroutine owns the two fields below.
+	election   chan struct{}
 	campaigned time.Time     // when this member last campaigned
 	patience   time.Duration // the current timeout for a leader, see aliveTime
 
@@ -341,7 +341,7 @@ func (g *group) learn(c store.Config) {
 	g.ensurePause = 0 // a joint configuration needs its marker at once
 	if ok && !c.IsMember(led) {
 		g.noteLeader() // elect does nothing as long as a leader is known
-		g.logs.mesh.Group.Start(func() { g.elect(0) })
+		g.elect(0)
 	}
 }
 

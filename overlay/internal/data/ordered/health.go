@@ -205,7 +205,7 @@ func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaStat
 	if !ok {
 		return wire.ReplicaBehind
 	}
-	for until := time.Now().Add(catchUpTime); g.applied() < end || g.isStalled(); {
+	for until := time.Now().Add(catchUpTime + g.trip()); g.applied() < end || g.isStalled(); {
 		if time.Now().After(until) || !mesh.Sleep(ctx, 5*time.Millisecond) {
 			return wire.ReplicaBehind
 		}

@@ -81,7 +81,7 @@ func (g *group) overtaken() (*pending, store.Voter) {
 func (g *group) stallDue() time.Duration {
 	switch {
 	case !g.transferring.IsZero():
-		return electionTime - time.Since(g.transferring)
+		return electionTime + 2*g.trip() - time.Since(g.transferring)
 	case len(g.pending) == 0:
 		return time.Hour
 	}
@@ -199,5 +199,6 @@ func (g *group) noteLeader() {
 		g.leader.Store(nil)
 	} else if old == nil || *old != v {
 		g.leader.Store(&v)
+		g.trip() // starts to measure, so that the round trips are known when this leader fails
 	}
 }

@@ -117,7 +117,7 @@ func (lg *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Con
 	if err != nil {
 		return now, nil, err
 	}
-	bounded, cancel := context.WithTimeout(ctx, leaderWait)
+	poll, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	for {
 		page, err := lg.Range(ctx, ns, waiters([]byte(lock)), false)
@@ -131,8 +131,8 @@ func (lg *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Con
 		if in.Seen == nil || *in.Seen != now.Version {
 			return now, value, nil
 		}
-		if err := lg.waitersChanged(bounded, ns, lock+"/", page.Revision+1); err != nil {
-			if bounded.Err() != nil {
+		if err := lg.waitersChanged(poll, ns, lock+"/", page.Revision+1); err != nil {
+			if poll.Err() != nil {
 				err = ctx.Err()
 			}
 			return now, value, clientError("election", in.Lock, err)

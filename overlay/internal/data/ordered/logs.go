@@ -46,8 +46,9 @@ type Logs struct {
 	// For calls of this peer to any shard.
 	sessions  map[store.ShardID][]*session
 	leaders   map[store.ShardID]store.Voter // the leader that answered last
-	silent    map[store.ShardID]store.Voter // a member that did not answer in time, until a leader has answered
-	latencies map[latencyKey]time.Duration  // recent latencies of leaders
+	silent    map[store.ShardID]store.Voter // the suspect of the last request, until a leader has answered
+	latencies map[latencyKey]time.Duration  // recent latencies of leaders, less the round trips
+	refreshes map[store.ShardID]bool        // whether refreshConfig is under way
 
 	// For the shards of which this peer is a member, or becomes one.
 	learning map[store.ShardID]bool      // whether catchUp is exchanging the configuration with another member
@@ -61,7 +62,7 @@ func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 	lg := &Logs{
 		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep,
 		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),
-		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), latencies: make(map[latencyKey]time.Duration), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
+		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), latencies: make(map[latencyKey]time.Duration), refreshes: make(map[store.ShardID]bool), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
 	}
 	local.ConfigSaved = lg.configSaved
 	return lg

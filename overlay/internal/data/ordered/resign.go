@@ -10,7 +10,8 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// resignTime is how long a stopping peer waits for its transfers of the lead. If one fails, an election follows later.
+// resignTime is how long a stopping peer waits for its transfers of the lead, beyond two round trips. If one fails, an
+// election follows later.
 const resignTime = 200 * time.Millisecond
 
 // Resign transfers the lead of each log to another member, and waits up to resignTime for that. A peer calls it before it
@@ -20,7 +21,11 @@ func (lg *Logs) Resign() {
 	if len(leading) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, resignTime)
+	var trip time.Duration
+	for _, g := range leading {
+		trip = max(trip, g.trip())
+	}
+	ctx, cancel := context.WithTimeout(lg.mesh.Ctx, resignTime+2*trip)
 	defer cancel()
 	_ = lg.mesh.EachAbreast(ctx, len(leading), len(leading), func(ctx context.Context, i int) error {
 		g, begun := leading[i], make(chan bool, 1)

@@ -19,7 +19,7 @@ const (
 	roomEvery = time.Second
 	// roomFresh is the age up to which a report of free space counts as current.
 	roomFresh = 100 * time.Millisecond
-	// roomWait bounds how long a request waits for such reports. It is below tryTime, after which the caller retries.
+	// roomWait bounds how long a request waits for such reports, beyond a round trip. It is below tryTime, after which the caller retries.
 	roomWait = 200 * time.Millisecond
 )
 
@@ -151,7 +151,7 @@ func (lg *Logs) refreshRooms(ctx context.Context, voters []store.Voter, maxAge t
 	if len(open) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, roomWait)
+	ctx, cancel := context.WithTimeout(ctx, roomWait+lg.mesh.Trip(voters...))
 	defer cancel()
 	for _, asking := range open {
 		select {

@@ -38,7 +38,7 @@ func (lg *Logs) ServeLog(ctx context.Context, req *rpc.Request) ([]byte, error) 
 }
 
 // serve handles a request from the peer from. Most requests need the leader. If no leader is known, or the caller suspects it,
-// serve first calls elect. The reply is one of:
+// serve first waits for elect. The reply is one of:
 //
 //   - LogOK or LogRefused, with the result;
 //   - LogReferral, with the shard's configuration, if the caller's is older or this peer is not a member;
@@ -67,7 +67,10 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 	}
 	// The sender of LogAlive campaigns itself if nobody leads.
 	if l := g.leader.Load(); l == nil && req.Op != wire.LogAlive || l != nil && req.Suspect != 0 && l.Incarnation == req.Suspect {
-		g.elect(req.Suspect)
+		select {
+		case <-g.elect(req.Suspect):
+		case <-ctx.Done():
+		}
 	}
 	for ctx.Err() == nil {
 		if !g.leads.Load() || req.Op == wire.LogAlive && g.isStalled() {

@@ -50,6 +50,9 @@ func (g *group) work(ctx context.Context) error {
 	if err := g.log.Done(); err != nil {
 		return err
 	}
+	if l := g.leader.Load(); w.Ahead && l != nil && *l != g.logs.mesh.Self {
+		g.elect(l.Incarnation)
+	}
 	switch {
 	case w.Fetch == nil:
 	case g.fetching == nil:

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// voteTimeout bounds one ballot, and the message that tells a peer of its outcome.
+	// voteTimeout bounds one ballot, and the message that tells a peer of its outcome. A ballot also has a round
+	// trip for each phase.
 	voteTimeout = 2 * time.Second
 	// maxBallots is how often this peer proposes before it leaves the shard to a later sweep.
 	maxBallots = 4
@@ -30,11 +31,12 @@ var errNotDecided = errors.New("the vote came to nothing")
 func (pl *Placement) decide(ctx context.Context, id store.ShardID, base, want store.Config) bool {
 	p := store.NewProposer(pl.mesh.Self.Incarnation, base, want)
 	for try := range maxBallots {
+		phases := 2 * pl.mesh.Trip(p.Acceptors()...)
 		// A random pause lets one of several proposers get through both phases.
-		if try > 0 && !mesh.Sleep(ctx, time.Duration(1+rand.IntN(20<<try))*time.Millisecond) {
+		if try > 0 && !mesh.Sleep(ctx, time.Millisecond+rand.N(20*time.Millisecond<<try+2*phases)) {
 			return false
 		}
-		decided, err := pl.runBallot(ctx, id, p)
+		decided, err := pl.runBallot(ctx, id, p, voteTimeout+phases)
 		if decided {
 			pl.announce(ctx, id, base, p.Outcome())
 		}
@@ -56,8 +58,8 @@ type vote struct {
 // runBallot runs both phases of one ballot. It reports whether that decided. The error says that too
 // few acceptors answered in time; without one, another proposer had a higher ballot, and the caller
 // may try again.
-func (pl *Placement) runBallot(ctx context.Context, id store.ShardID, p *store.Proposer) (decided bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, voteTimeout)
+func (pl *Placement) runBallot(ctx context.Context, id store.ShardID, p *store.Proposer, limit time.Duration) (decided bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	votes := make(chan vote, 2*store.MaxVoters) // has room for both phases, so that late answers block nobody
 	for st := p.Start(); ; {

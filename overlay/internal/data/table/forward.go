@@ -26,7 +26,8 @@ const (
 	// maxAlone is how many groups in a row a peer forwards without seeing events of other peers. Then it commits by itself
 	// again, so that the lead can move to it.
 	maxAlone = 32
-	// forwardTimeout is how long a peer waits for the leader, plus the events' travel time and three times the last latency.
+	// forwardTimeout is how long a peer waits for the leader, plus the events' travel time, and three times the last latency
+	// or the round trip, whichever is longer.
 	forwardTimeout = 500 * time.Millisecond
 	// forwardPause is how long a peer commits by itself after the leader has not answered.
 	forwardPause = 5 * time.Second
@@ -178,7 +179,7 @@ func (a *appender) callLeader(ctx context.Context, leader chord.PeerID, list []*
 	if err != nil {
 		return reply, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, forwardTimeout+rpc.TravelTime(len(payload))+3*a.route.took)
+	ctx, cancel := context.WithTimeout(ctx, forwardTimeout+rpc.TravelTime(len(payload))+3*max(a.route.took, a.ts.mesh.TripTo(leader)))
 	defer cancel()
 	answer, err := a.ts.call(ctx, leader, rpc.Header{Method: wire.MethodAppend}, payload)
 	if err == nil {

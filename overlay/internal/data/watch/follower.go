@@ -217,7 +217,7 @@ func (f *follower) poll() {
 // isInterrupted reports whether shards were added or removed. The lock is held.
 func (f *follower) isInterrupted() bool { return len(f.added) > 0 || !f.removed.Empty() }
 
-// ask asks the voter, which may be this peer.
+// ask asks the voter, which may be this peer. It fails if the voter falls silent.
 func (f *follower) ask(ctx context.Context, req wire.WatchRequest) (wire.WatchReply, error) {
 	ws := f.w.watches
 	req.Incarnation = f.voter.Incarnation
@@ -225,6 +225,8 @@ func (f *follower) ask(ctx context.Context, req wire.WatchRequest) (wire.WatchRe
 		r := ws.poll(ctx, req)
 		return r, ctx.Err()
 	}
+	ctx, cancel := ws.mesh.UntilSilent(ctx, f.voter.Peer)
+	defer cancel()
 	h := rpc.Header{Method: wire.MethodWatch, Deadline: time.Now().Add(req.Wait + mesh.OpTimeout)}
 	return mesh.Call(ctx, ws.mesh, f.voter.Peer, h, wire.AppendWatchRequest(nil, &req), wire.ParseWatchReply)
 }

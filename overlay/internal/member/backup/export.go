@@ -169,8 +169,11 @@ func (bk *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Conf
 	}
 	// Which of the other voters have the same records? They count at once.
 	answers, waiting := make(chan answer, len(members)), 0
+	var missing []int // from the ring, or suspected: to wait for them would delay each shard
 	for i, v := range members {
-		if v != bk.mesh.Self && bk.mesh.Group.Start(func() {
+		if v != bk.mesh.Self && (!bk.mesh.Present(v) || bk.mesh.View().Suspect(v.Peer)) {
+			missing = append(missing, i)
+		} else if v != bk.mesh.Self && bk.mesh.Group.Start(func() {
 			ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 			defer cancel()
 			differ, err := bk.replica.AskFingerprints(ctx, v.Peer, []store.ShardInfo{info}) // the answer is empty if both have the same
@@ -188,7 +191,7 @@ func (bk *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Conf
 		}
 	}
 	// Pull what is missing from the others, one after the other, until a quorum is covered.
-	for _, i := range others {
+	for _, i := range append(others, missing...) {
 		if tally.Reached(whole) {
 			break
 		}
@@ -212,6 +215,8 @@ func (bk *Backups) AskExport(ctx context.Context, to store.Voter, id store.Shard
 	}
 	ctx, cancel := context.WithTimeout(ctx, exportTime)
 	defer cancel()
+	ctx, stop := bk.mesh.UntilSilent(ctx, to.Peer)
+	defer stop()
 	r, err := mesh.Call(ctx, bk.mesh, to.Peer, replica.ShardHeader(wire.MethodExport, id, by), wire.AppendExportRequest(nil, &q), wire.ParseExportReply)
 	if err == nil {
 		err = bk.checkExport(id, r)

@@ -17,7 +17,7 @@ import (
 const (
 	// askEvery is how often a keeper asks the owners of its jobs whether they work at them.
 	askEvery = 500 * time.Millisecond
-	// askTimeout is how long the answer may take.
+	// askTimeout is how long the answer may take, beyond a round trip.
 	askTimeout = time.Second
 	// maxTakeovers is how many jobs this peer takes over at once.
 	maxTakeovers = 4
@@ -140,7 +140,7 @@ func (js *Jobs) askEach(ctx context.Context, method rpc.Method, ask questions, a
 // ask asks a peer about jobs, and returns yes or no for each. A peer that does not answer in time
 // says nothing about any: the list is empty.
 func (js *Jobs) ask(ctx context.Context, peer chord.PeerID, method rpc.Method, q wire.DurableQuery) (answer []bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout+js.mesh.TripTo(peer))
 	defer cancel()
 	b, err := js.call(ctx, peer, method, wire.AppendDurableQuery(nil, &q))
 	if err == nil {

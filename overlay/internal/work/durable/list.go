@@ -107,7 +107,7 @@ func (js *Jobs) readOrigins(ctx context.Context, ids []compute.ID) {
 
 // AskState asks the owner of a job how the tasks stand that have no result yet.
 func (js *Jobs) AskState(ctx context.Context, id compute.ID, owner chord.PeerID) (wire.DurableState, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout+js.mesh.TripTo(owner))
 	defer cancel()
 	b, err := js.call(ctx, owner, wire.MethodLive, wire.AppendDurableQuery(nil, &wire.DurableQuery{Jobs: []compute.ID{id}, Versions: []uint64{0}}))
 	if err != nil {
