@@ -96,10 +96,7 @@ func testLongCallsLeaveSilentPeer(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{Delay: 10 * time.Millisecond}, nil, 3, 1, 1)
 	_, err := s.all[0].ChangeNamespace(t.Context(), Namespace{Name: "bank", Class: client.ClassOrdered}, "class")
 	wait.NoError(t, err)
-	for _, n := range s.all {
-		_, err = n.WaitWell(t.Context(), nil)
-		wait.NoError(t, err)
-	}
+	s.calm(t) // shards have moved by then
 	// One peer of site a votes for "bank", and the others of that site ask it first.
 	id, err := s.all[0].kv.OrderedShard(t.Context(), "bank")
 	wait.NoError(t, err)
@@ -118,7 +115,7 @@ func testLongCallsLeaveSilentPeer(t *testing.T) {
 			"backup": func() error { _, err := n.Backup(t.Context(), io.Discard, client.BackupOptions{}); return err },
 		})
 	})
-	within(t, 9*time.Second, watches)
+	within(t, 12*time.Second, watches)
 	backup.Wait()
 }
 

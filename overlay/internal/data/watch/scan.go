@@ -32,9 +32,11 @@ func (f *follower) firstPages(added []shard, same wire.ShardSet) (map[store.Shar
 		in.Hide = replica.RegisterPrefix + "_"
 	}
 	pages := make(map[store.ShardID]*firstPage)
+	ctx, stop := ws.mesh.UntilSilent(f.w.ctx, f.voter.Peer)
+	defer stop()
 	for req, more := ws.replica.NewShardsScan(set, in), true; more; {
-		p, err := ws.replica.AskScanShards(f.w.ctx, f.voter.Peer, req)
-		if mesh.TimedOut(err) {
+		p, err := ws.replica.AskScanShards(ctx, f.voter.Peer, req)
+		if mesh.TimedOut(err) || err != nil && ctx.Err() != nil {
 			return nil, err
 		}
 		if err != nil || p.Incarnation != f.voter.Incarnation {
@@ -66,6 +68,8 @@ func (f *follower) nextPage(id store.ShardID, after string) (entries []store.Ent
 	ws, prefix := f.w.watches, f.w.spec.Prefix
 	ctx, cancel := context.WithTimeout(f.w.ctx, mesh.OpTimeout)
 	defer cancel()
+	ctx, stop := ws.mesh.UntilSilent(ctx, f.voter.Peer)
+	defer stop()
 	by := replica.CallOptions{Config: ws.replica.Shards.Config(id), Push: true}
 	r, err := ws.replica.AskScan(ctx, f.voter, id, by, store.ScanRequest{Prefix: prefix, After: after, Limit: pageSize})
 	if err != nil {
