@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -13,7 +14,10 @@ import (
 )
 
 // Scans of all shards at once and of one shard at a time yield the same keys, whatever ends their pages.
-func TestBothWaysToScanAgree(t *testing.T) {
+// In virtual time no page ends because the machine is slow.
+func TestBothWaysToScanAgree(t *testing.T) { synctest.Test(t, testBothWaysToScanAgree) }
+
+func testBothWaysToScanAgree(t *testing.T) {
 	kv := openStore(t)
 	var want []string
 	for i := range 900 {
