@@ -106,6 +106,7 @@
 //	fix_fingers          replaces missing fingers                              fix_fingers.go
 //	check_predecessor    notices that a peer has died                          failure.go
 //	leave                tells the neighbours                                  leave.go
+//	reposition           adds or drops positions of a member                   reposition.go
 //
 // Join: the new peer looks up the member before its position, and takes that member's successor list.
 // It is a member once the first living peer on the list has answered, for all its positions. An
@@ -118,6 +119,9 @@
 // Notify: the vnode tells its successor that it stands before it. The successor takes it for its
 // predecessor if it has none, or if the vnode stands closer than the present one. Otherwise it makes
 // sure that the present one lives.
+//
+// Reposition: a member may drop positions or add some, except the first (Announce). A new position takes
+// its first list from the table. Others learn of it as of a newcomer's, also peers of earlier releases.
 //
 // # Why the ring stays whole
 //

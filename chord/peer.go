@@ -40,7 +40,7 @@ type Peer struct {
 	// Indexes are the indexes of the peer's positions, ascending, at least one. The positions are
 	// Position(ID, i).
 	Indexes []uint32
-	// Weight is the share of keys for which the peer chose its number of positions when it was new
+	// Weight is the share of keys for which the peer has chosen its number of positions
 	// (WeightedPositions). DefaultWeight, 100, is that of an ordinary peer. The core does not use it;
 	// drivers take 0 to mean that the peer is leaving.
 	Weight uint32
@@ -52,7 +52,7 @@ type Peer struct {
 	// Level says which additions to the protocol the peer's release knows; 0 for the first releases. The core does
 	// not interpret it.
 	Level uint32
-	// Short says that the peer is short of room, and asks others to take shards from it. The core does not interpret it.
+	// Short says that the peer is short of room, and should get no further shards. The core does not interpret it.
 	Short bool
 	// Addrs are the peer's addresses as multiaddr strings. The core does not interpret them.
 	Addrs []string

@@ -22,15 +22,24 @@ func WeightedPositions(k int, weight uint32) int {
 
 // NewIndexes chooses the indexes of k positions for peer id, which is about to join the ring
 // that v shows. For each position it tries eight candidates, and takes the one that splits the
-// largest arc most evenly: the one whose smaller half is the largest. Call it once in a peer's
-// life; the peer keeps its positions and announces them in its record. k is cut to
-// 1..MaxIndexes. The indexes are ascending.
-func NewIndexes(v *View, id PeerID, k int) []uint32 {
+// largest arc most evenly: the one whose smaller half is the largest. The peer keeps its
+// positions and announces them in its record. k is cut to 1..MaxIndexes. The indexes are ascending.
+func NewIndexes(v *View, id PeerID, k int) []uint32 { return ResizeIndexes(v, id, nil, k) }
+
+// ResizeIndexes returns k indexes for a peer that has some from NewIndexes, after its weight has
+// changed. It drops the last ones, or adds further ones as NewIndexes does. The others stay, so
+// only the keys at the dropped or added positions move.
+func ResizeIndexes(v *View, id PeerID, have []uint32, k int) []uint32 {
 	const choices = 8
 	k = min(max(k, 1), MaxIndexes)
-	indexes := make([]uint32, 0, k)
-	chosen := make([]ID, 0, k)
-	for j := range k {
+	indexes := append(make([]uint32, 0, k), have[:min(k, len(have))]...)
+	chosen := Peer{ID: id, Indexes: indexes}.Positions()
+	slices.SortFunc(chosen, ID.Compare)
+	j := 0
+	if n := len(indexes); n > 0 {
+		j = int(indexes[n-1])/choices + 1
+	}
+	for ; len(indexes) < k && j < MaxIndex/choices; j++ {
 		best, bestAt, bestGain := uint32(0), ID{}, -1.0
 		for c := range choices {
 			i := uint32(j*choices + c)
