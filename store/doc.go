@@ -298,6 +298,18 @@
 // raise the horizon ([Situation.Pause]). The new peers then drop what the horizon covers, and fetch
 // anew what is left of it.
 //
+// # Room
+//
+// Room changes only the order in which peers are tried ([Situation.Room]). A peer that lacks room
+// and has no vote comes last, so the rules of elders and zones hold as they are, and it gets a seat
+// only where they need it. A peer into which the shard does not fit is left out, unless the shard
+// would lack a voter then. A voter keeps its place in the order, however full it is. So no leader
+// moves a shard because a voter is short of room, and none moves one to such a peer.
+//
+// The full voter itself begins the moves that relieve it ([Situation.GiveAway]), since only it knows
+// how many are enough. It plans as the leader would if it had lost its vote already, and proposes the
+// result if that is without it. The leader comes to the same choice afterwards, so the shard rests.
+//
 // # Force
 //
 // If a majority of a shard's voters is gone for good, none of the above goes on. Only the operator

@@ -37,6 +37,11 @@ type Situation struct {
 	// Older has the peers whose release knows no zones. While one of them is in Proposal, no seat moves for the sake of zones.
 	Older VoterSet
 
+	// Room says whether a peer that is no voter has room for the shard. If it is nil, all peers have.
+	Room func(Voter) Fit
+	// gives says that Self looks for a peer to take its seat, see GiveAway.
+	gives bool
+
 	// Unmarked says that the shard has a log (package raftlog), in which no entry of State.Config's epoch is known
 	// to be committed. Next may then lack entries that the voters have committed, so the shard cannot settle on it.
 	Unmarked bool
@@ -197,6 +202,8 @@ func (s *Situation) complete(c Config) Plan {
 		}
 	}
 	switch {
+	case s.outgrown(c, await):
+		return Plan{Action: Propose, Value: c.Abort(), Why: "a new voter has no room"}
 	case len(await) > 0:
 		return Plan{Action: Await, Await: await, Why: "new voters synchronise"}
 	case holders < Majority(len(c.Next)): // an old voter that is lost may keep its seat if enough others hold all

@@ -101,7 +101,7 @@ func (s Stays) Nearby(n, first int, ring func(count int) []Voter) []Voter {
 // the ring for long. If the elders are still too few for N voters, the shard begins with fewer,
 // and its leader adds others when the rules allow it.
 func (s *Situation) First() []Voter {
-	able, old := s.able(), s.State.Config.Voters
+	able, old := s.byRoom(nil), s.State.Config.Voters
 	elders := slices.DeleteFunc(slices.Clone(able), func(v Voter) bool { return !s.Stays.Elder(v) })
 	for _, v := range old[:Majority(len(old))] {
 		if len(elders) < Majority(s.N) && s.live(v) && !s.Leaving.Has(v) && !slices.Contains(elders, v) {
@@ -164,7 +164,7 @@ func (s *Situation) target(c Config) []Voter {
 // follow returns the ring's choice for a shard whose voters are all live. A majority of it
 // are elders. Where the proposal has too few, the voters who have served longest stand in.
 func (s *Situation) follow(c Config) []Voter {
-	able := s.able()
+	able := s.byRoom(c.Voters)
 	elders := slices.DeleteFunc(slices.Clone(able), func(v Voter) bool { return !s.Stays.Elder(v) })
 	for _, v := range c.Voters {
 		if len(elders) < Majority(s.N) && !slices.Contains(elders, v) {
@@ -209,7 +209,7 @@ func (s *Situation) fill(c Config, stay, gone []Voter) []Voter {
 	slices.SortStableFunc(next, func(v, w Voter) int { return rank(!s.live(v), !s.live(w)) })
 	next = next[:min(len(next), s.N)]
 	able := slices.DeleteFunc(slices.Clone(c.Next), func(v Voter) bool { return s.lost(v) || s.Leaving.Has(v) || c.IsVoter(v) })
-	able = append(able, s.able()...)
+	able = append(able, s.byRoom(c.Voters)...)
 	z := s.heeded(s.Proposal)
 	for _, fits := range [3]VoterSet{s.Stays.Elder, s.Stays.Proven, anybody} {
 		next = z.spread(next, able, s.N, fits)

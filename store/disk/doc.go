@@ -107,7 +107,7 @@
 // A file of the value log is collected when less than half of it is live. Commits carry the live
 // records elsewhere, as much as they wrote or made garbage of themselves, and the committer goes on
 // with it when nothing comes for 20 ms. So at most half of the value log is garbage, and
-// Options.Segment more. Files that nothing points to are removed at once.
+// Options.Segment more. Files that nothing points to are removed at once. Store.Squeeze lowers the half to a sixteenth.
 //
 // Plain values of 1 KiB and more, which logs write and drop all the time, have a value log of their own behind the
 // journal of Badger 4. Commits do not wait for it, and the entries of logs have segments of their own, which are

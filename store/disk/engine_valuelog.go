@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // splitEngine is an engine that keeps large values in a value log, and pointers to them in the engine below it. There
@@ -79,7 +80,8 @@ func openSplitEngine(inner engine, dir string, o Options) (_ engine, err error) 
 // opens its engine anew while callers wait, and to count what is live takes long if there are many keys.
 type counts struct {
 	segments map[string][]segment
-	pointed  *keyFilter // of the plain values
+	pointed  *keyFilter  // of the plain values
+	squeeze  atomic.Bool // see Store.Squeeze
 }
 
 // keep notes what is live, for the next opening.
@@ -271,8 +273,10 @@ func (e *splitEngine) next() *segment {
 		return nil
 	}
 	var best *segment
+	squeeze := !e.plain && e.counts.squeeze.Load()
 	for _, s := range a.segments {
-		if !a.isActive(s) && !s.stuck && s.live > 0 && s.live <= s.fileSize/2 && (best == nil || s.live < best.live) {
+		due := s.live <= s.fileSize/2 || squeeze && s.size-s.live >= s.fileSize/16
+		if !a.isActive(s) && !s.stuck && s.live > 0 && due && (best == nil || s.live < best.live) {
 			best = s
 		}
 	}

@@ -35,6 +35,10 @@ func (s *Store) Room() Room {
 	return r
 }
 
+// Squeeze says whether the space of removed records is wanted back soon. While it is, a file of large records is collected when a
+// sixteenth of it is garbage, and not only at half. That costs many writes, so it is for a disk that runs out of space.
+func (s *Store) Squeeze(on bool) { s.opts.counted.squeeze.Store(on) }
+
 // TakesBatches reports whether the disk has room for a small batch now. That is so long after Room is used up, and ends when
 // the last bytes of the file system are gone.
 func (s *Store) TakesBatches() bool {

@@ -212,6 +212,9 @@ func (s *Store) IsChecking() bool { return s.checking.Load() }
 // Totals returns how many records and bytes the store holds in all shards. The bytes include those of Charge.
 func (s *Store) Totals() Counts { return s.totals.sum() }
 
+// Bytes returns how many bytes a shard counts for in Totals: its records, and its Charge.
+func (s *Store) Bytes(shard store.ShardID) int64 { return s.totals.bytes(shard) }
+
 // Charge says how many bytes the plain values of a shard count for in Totals, and so against the quota. It replaces the
 // shard's earlier figure. Only the writer knows what these values mean, so it tells the figure again after each Open.
 func (s *Store) Charge(shard store.ShardID, bytes int64) { s.totals.charge(int(shard), bytes) }

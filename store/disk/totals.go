@@ -98,6 +98,17 @@ func (t *totals) of(shard store.ShardID) total {
 	return total{}
 }
 
+// bytes returns the size of a shard's records together with its charge.
+func (t *totals) bytes(shard store.ShardID) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.charges[int(shard)]
+	if int(shard) < len(t.shards) {
+		n += t.shards[shard].counts.Bytes
+	}
+	return n
+}
+
 // sum returns the counts of all shards together.
 func (t *totals) sum() Counts {
 	t.mu.Lock()

@@ -310,6 +310,40 @@ func TestValueLogSpace(t *testing.T) {
 	})
 }
 
+// A store that is squeezed gives back the space of a fifth of its records.
+func TestValueLogSqueeze(t *testing.T) {
+	h := valueLogHome(t, Badger4)
+	h.o.Segment, h.o.Shards = 512<<10, 1
+	s := h.open()
+	const keys = 240
+	var puts, deletes [][]byte
+	for i := range keys {
+		full := fmt.Sprint("k/", i)
+		_, b := record(full, 1, largeValue(full, 1))
+		puts = append(puts, b)
+		if i%5 == 0 {
+			_, b := tombstone(full, 2)
+			deletes = append(deletes, b)
+		}
+	}
+	if _, err := s.ApplyMany(t.Context(), 0, puts); err != nil {
+		t.Fatal(err)
+	}
+	before := len(h.segments())
+	s.Squeeze(true)
+	if _, err := s.ApplyMany(t.Context(), 0, deletes); err != nil {
+		t.Fatal(err)
+	}
+	wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= before-2 })
+	for i := 1; i < keys; i += 5 {
+		r, found, err := s.Get(0, "k", fmt.Sprint(i))
+		if err != nil || !found || string(r.Value) != largeValue(fmt.Sprint("k/", i), 1) {
+			t.Fatalf("k/%d: %v, %v", i, found, err)
+		}
+	}
+	checkTotals(t, s)
+}
+
 // What many deletes in one commit leave to collect is collected when nothing comes any more.
 func TestValueLogIdle(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
