@@ -76,9 +76,9 @@ type Config struct {
 
 	// Positions is the number of ring positions of a new peer of Weight 100; default 8.
 	Positions int
-	// Weight is the share of keys that a new peer takes, in percent of an ordinary peer's; default 100. The peer gets
+	// Weight is the share of keys that the peer takes, in percent of an ordinary peer's; default 100. The peer gets
 	// ring positions in that proportion, at least one and at most 64: with 8 Positions a Weight of up to 800. A home
-	// keeps the positions and the weight of its first start. Another Weight later is logged, and changes nothing.
+	// keeps its weight, also one of Node.SetWeight, until a start has another Weight than the start before, other than 0.
 	Weight int
 	// Engine is the disk engine: "badger4" (default), "badger", or "memory".
 	Engine string
@@ -206,9 +206,6 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// maxWeight is the one that takes all positions that a peer may have.
-func (c Config) maxWeight() int { return chord.MaxIndexes * chord.DefaultWeight / c.Positions }
-
 func (c Config) validate() error {
 	switch {
 	case c.Shards < 1 || c.Shards > store.MaxShards || c.Shards&(c.Shards-1) != 0:
@@ -219,8 +216,8 @@ func (c Config) validate() error {
 		return fmt.Errorf("config Positions: %d is not within 1 to %d", c.Positions, chord.MaxIndexes)
 	case c.Successors < 1 || c.Successors > chord.MaxIndexes:
 		return fmt.Errorf("config Successors: %d is not within 1 to %d", c.Successors, chord.MaxIndexes)
-	case c.Weight < 0 || c.Weight > c.maxWeight():
-		return fmt.Errorf("config Weight: %d is not within 1 to %d", c.Weight, c.maxWeight())
+	case c.Weight < 0 || c.Weight > c.share().MaxWeight():
+		return fmt.Errorf("config Weight: %d is not within 1 to %d", c.Weight, c.share().MaxWeight())
 	case c.Host != nil && c.Network != nil:
 		return errors.New("config Network: the Host has a network of its own; leave one of them out")
 	case c.Home != "" && c.Memory != nil:

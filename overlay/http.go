@@ -10,7 +10,8 @@ import (
 )
 
 // HTTPConfig says who may call the handler of Node.HTTP, and what. There are three roles, each of which includes those
-// before it: "read" reads keys and registers, "submit" runs jobs, and "member" writes keys and registers.
+// before it: "read" reads keys and registers, "submit" runs jobs, and "member" writes keys and registers, and
+// changes the peer's weight.
 type HTTPConfig struct {
 	// Tokens has the role of each token, which callers send as "Authorization: Bearer TOKEN". A token has 16 bytes or more.
 	Tokens map[string]string

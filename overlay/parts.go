@@ -59,7 +59,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
-	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.ordered, n.blob, n.tables, n.streams, n.job, n.access, n.report, n.guest, n.backup, n.leaveAndClose)
+	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.ordered, n.blob, n.tables, n.streams, n.job, n.ring, n.access, n.report, n.guest, n.backup, n.leaveAndClose)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)
 	n.calls.Calls = calls.Member{
@@ -78,6 +78,8 @@ func (n *Node) connectUpward(meter *report.Meter) {
 	// A shard moves only when its log has, and repair carries placement's gossip.
 	n.repair.HasLog, n.ordered.Marked = n.ordered.IsMarked, n.placement.Touch
 	n.repair.BeforeRound = n.placement.GossipForgotten
+
+	n.placement.AnnounceShort = n.ring.AnnounceShort // the peer's record says whether it takes further shards
 
 	// The reporter counts operations, knows which peers are away and what they hold, and shows how far a leave is.
 	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting

@@ -89,6 +89,19 @@ func (n *Node) PlanForget(ctx context.Context, peers ...string) (client.ForgetPl
 	return n.calls.PlanForget(ctx, peers...)
 }
 
+// Weight returns this peer's share of the keys. A guest has none, and refuses.
+func (n *Node) Weight(ctx context.Context) (client.Weight, error) {
+	return n.control.Client().Weight(ctx)
+}
+
+// SetWeight changes this peer's share of the keys, in percent of an ordinary peer's, within the bounds of Config.Weight. The peer
+// adds or drops ring positions, and only the keys at these move. It returns when the weight is saved and announced; Health
+// tells when the shards have moved. The weight survives a restart, unless Config.Weight was changed. The error has code "usage" for
+// a weight of 0: use Leave to give up all keys.
+func (n *Node) SetWeight(ctx context.Context, weight int) (client.Weight, error) {
+	return n.control.Client().SetWeight(ctx, weight)
+}
+
 // ID returns the peer's ID, as libp2p writes it.
 func (n *Node) ID() string { return n.mesh.ID() }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/chorus-net/chorus/store/disk"
 )
 
-// share returns what a new peer takes of the ring.
+// share returns what the peer takes of the ring.
 func (c Config) share() ring.Share {
 	return ring.Share{Positions: c.Positions, Weight: uint32(cmp.Or(c.Weight, chord.DefaultWeight)), Asked: c.Weight != 0}
 }

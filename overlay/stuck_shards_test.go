@@ -47,7 +47,7 @@ func testStuckShardsHoldUpNoOthers(t *testing.T) {
 	for id := range store.ShardID(stuck) {
 		third.replica.Shards.At(id).Change <- struct{}{} // it learns nothing of these
 	}
-	weigh(third.ring.Record.Weight)
+	weigh(third.ring.Weight())
 	lack := func(from, to store.ShardID) (n int) {
 		for id := from; id < to; id++ {
 			if c := newestConfig(nodes, id); !c.Stable() || !c.IsVoter(third.mesh.Self) {

@@ -65,7 +65,7 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	flags.StringVar(&f.config.Zone, "zone", "", "`name` of the host, rack or site that the peer may fail with; the replicas of a key go to different zones. It stays for later starts; none clears it")
 	flags.StringVar(&f.config.Ring, "ring", "", "join only a ring of this `name`")
 	flags.IntVar(&f.config.Workers, "workers", 0, "number of tasks that run at once; 0 is one for each core, -1 runs none")
-	flags.IntVar(&f.config.Weight, "weight", 0, "a new peer's share of the keys, in `percent` of an ordinary peer's, up to 800. It stays as set at the first start; 0 is 100, or the earlier value")
+	flags.IntVar(&f.config.Weight, "weight", 0, "this peer's share of the keys, in `percent` of an ordinary peer's, up to 800. It overrides peer weight if it differs from the last start; 0 is 100, or the earlier weight")
 	flags.Var((*cli.Size)(&f.config.Quota), "quota", "limit for keys and values in `bytes`, such as 10GiB; 0 is none")
 	flags.Var((*cli.Size)(&f.config.Scratch), "scratch", "limit for intermediate data of MapReduce and SQL in `bytes`, such as 10GiB; 0 is 64GiB")
 	flags.Var((*cli.Size)(&f.memory), "memory", "memory in `bytes` that the process tries to stay within, such as 256MiB; 0 is no target")

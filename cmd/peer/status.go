@@ -117,6 +117,7 @@ func printStatus(c *cli.Console, out io.Writer, s client.Status, h client.Health
 		"trouble", strings.Join(why, "\n"+strings.Repeat(" ", len("functions  "))),
 		"keys", keysLine(s, h.Lacking),
 		"keeps", keepsLine(s),
+		"room", cli.Visible(s.Room),
 		"deletes", deletesLine(c, s),
 		"hints", hintsLine(s),
 		"forced", forcedLine(s),

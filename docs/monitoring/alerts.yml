@@ -93,6 +93,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used nine tenths of its quota"
           fix: "peer run --quota, or another peer"
+      - alert: ChorusNoRoomForShards
+        expr: chorus_store_short_of_room == 2
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is short of room, and no other peer can take its shards"
+          fix: "peer doctor says why; add a peer with room"
       - alert: ChorusBackupFails
         expr: increase(chorus_backup_runs_total{op="backup", result="error"}[1h]) > 0
         labels: {severity: warning}

@@ -101,6 +101,10 @@ var (
 	MethodCtlForgetPlan = row(152, "forget.plan", rpc.RoleControl, small, plainLimit, once, GuestRefuses) // what it would mean to retire some peers
 	MethodCtlForgetAll  = row(153, "forget.all", rpc.RoleControl, small, plainLimit, once, GuestRefuses)  // retire several peers at once
 
+	// The share of the keys that this peer takes.
+	MethodCtlWeight    = row(210, "weight", rpc.RoleControl, small, plainLimit, repeatable, GuestRefuses)
+	MethodCtlSetWeight = row(211, "setweight", rpc.RoleControl, small, plainLimit, once, GuestRefuses)
+
 	// Backups.
 	MethodCtlBackup         = row(160, "backup", rpc.RoleControl, small, plainLimit, once, GuestRefuses)            // begin a backup
 	MethodCtlBackupPage     = row(161, "backuppage", rpc.RoleControl, small, plainLimit, once, GuestRefuses)        // records of a shard

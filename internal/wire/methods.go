@@ -69,6 +69,8 @@ const (
 	MethodAppend  rpc.Method = 58 // append events to a table, at the leader of its log
 	MethodLogRoom rpc.Method = 64 // how much room a member of logs has on its disk and in its quota
 
+	MethodFit rpc.Method = 75 // whether a peer has room for some shards, and how much of them it holds
+
 	// Guests call members by the methods of the control socket. The messages are split into parcels.
 	MethodParcel rpc.Method = 40 // a part of a request that a guest sends
 	MethodRest   rpc.Method = 41 // a further part of the answer

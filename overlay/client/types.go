@@ -157,6 +157,8 @@ type Status struct {
 	// Free is how many bytes its disk has left, at least 1; 0 where keys are in memory, or the system does not tell. With
 	// less than 128 MiB the peer refuses new keys.
 	Free int64 `json:"free,omitempty"`
+	// Room says what the peer does because it is short of room, as a sentence for people. It is empty if it is not.
+	Room string `json:"room,omitempty"`
 	// Forced tells who was forgotten by force, the latest last, and ForcedShards from
 	// how many shards acknowledged writes may have been lost by that.
 	Forced       []ForcedPeer `json:"forced,omitempty"`

@@ -104,7 +104,8 @@
 //
 // The leader proposes a write that adds bytes only if a majority of the voters has room, on disk and in quota. It asks them
 // once a second while it takes writes. A replica applies all committed entries, even beyond its quota. If its disk takes
-// nothing more, it falls behind and catches up later. A leader with a full disk transfers the lead to a voter with room.
+// nothing more, it falls behind and catches up later. A leader with a full disk transfers the lead to a voter with room. If it
+// is idle, the others elect another one when the shard is to move.
 //
 // # Moves
 //

@@ -220,8 +220,8 @@ func (g *group) open(ctx context.Context) error {
 		return fmt.Errorf("entries of the log are missing: %w", disk.ErrCorrupt)
 	}
 	// State without a head can only be an interrupted snapshot, whose keys an empty state machine must not see. MustForget
-	// means that a forced recovery has discarded this replica's entries.
-	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) {
+	// means that a forced recovery has discarded this replica's entries. And the shard may have moved away while the disk failed.
+	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) || c.Stable() && !c.IsMember(g.logs.mesh.Self) {
 		saved = raftlog.Saved{}
 		if err := g.storage.drop(ctx, nil); err != nil {
 			return err

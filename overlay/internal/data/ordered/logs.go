@@ -100,6 +100,8 @@ func (lg *Logs) configSaved(id store.ShardID, c store.Config) {
 	}
 	if g != nil {
 		g.do(func() { g.learn(c) })
+	} else if c.Stable() && !c.IsMember(lg.mesh.Self) && lg.replica.Disk.Bytes(id) > 0 {
+		lg.mesh.Group.Start(func() { lg.dropUnused(id) }) // an idle log has moved away without this peer
 	}
 }
 

@@ -73,7 +73,8 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 		}
 	}
 	for ctx.Err() == nil {
-		if !g.leads.Load() || req.Op == wire.LogAlive && g.isStalled() {
+		// A leader whose disk takes nothing cannot write the marker that a move needs.
+		if !g.leads.Load() || req.Op == wire.LogAlive && (g.isStalled() || !c.Stable() && !lg.ownRoom().writes) {
 			break
 		}
 		if req.Op == wire.LogAlive {

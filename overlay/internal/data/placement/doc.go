@@ -10,6 +10,8 @@
 //	move.go, vote.go    take the next steps of one shard
 //	situation.go        gathers what package store plans by
 //	seats.go            waits for the seats of a new peer
+//	room.go, give.go    notice that this peer is short of room, and choose the shards that it gives away
+//	fit.go              asks and answers whether a peer has room for a shard
 //	gc.go               drops dead records
 //	forget.go           gives up peers
 //	quorum_recovery.go  lets a shard go on without its majority
@@ -54,6 +56,22 @@
 //   - A newcomer without room for its copies loses them for ten minutes. Otherwise all writes of
 //     its shards would wait for a peer that refuses them.
 //
+// # Room
+//
+// A peer can keep as much as its quota says, or what it keeps and what is free on its disk.
+//
+//   - At 90% of that, or when it refuses a record, it is short of room. It says so in its record and
+//     on its disk, and gets no further seats. That ends after Config.SeatAfter below 70%.
+//   - It gives away the fewest shards that bring it down to 80%, by their sizes at the other voters,
+//     since it may have skipped writes. It also gives away those whose majority needs a peer that is
+//     short of room. It proposes these moves itself (store.Situation.GiveAway), the leaders complete
+//     them, and it drops the records as soon as the outcome is on its disk.
+//   - Before any move the new voters are asked whether they stay below 70% with the shard, and they
+//     reserve the room. So a shard cannot return to a peer that had to give it away, nor make its
+//     receiver short of room. A peer that said no is asked again with each sweep.
+//   - A voter whose disk takes nothing cannot confirm a configuration. It tells the other voters so,
+//     and they complete the move as if it were down.
+//
 // # Leaving
 //
 // A peer that leaves publishes weight 0. The leaders of its shards give its seats to others. It
@@ -90,5 +108,6 @@
 // One goroutine looks at all shards when the ring changes, and at least every 10 seconds. Each
 // shard that is out of place gets a goroutine of its own, 24 at a time. If its move gets nowhere,
 // because peers do not answer, the shard waits for 1 to 16 seconds. Such shards have 8 places of
-// their own, so however many there are, they hold up no others. Another goroutine collects garbage.
+// their own, so however many there are, they hold up no others. Another goroutine collects garbage,
+// and one looks at this peer's room every second.
 package placement

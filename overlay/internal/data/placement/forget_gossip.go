@@ -87,6 +87,7 @@ func (pl *Placement) exchangeForgotten(ctx context.Context, peer chord.PeerID) e
 // Register adds the calls of other peers that this part serves.
 func (pl *Placement) Register(add rpc.Add) {
 	add(wire.MethodForget, rpc.Spec{Name: "store.forget", MaxBytes: 256 << 10}, replica.Parked(pl.ServeForget))
+	add(wire.MethodFit, rpc.Spec{Name: "store.fit", MaxBytes: 64 << 10}, replica.Parked(pl.ServeFit))
 }
 
 // ServeForget answers exchangeForgotten of another peer.

@@ -47,16 +47,17 @@ func (pl *Placement) move(whole context.Context, id store.ShardID) (epoch uint64
 		}
 		// Only what peers answered during this move counts: one that answered earlier may be gone.
 		s.Synced = func(v store.Voter) []store.Voter { return synced[v] }
-		plan := s.Next()
+		plan := pl.plan(id, s)
 		switch plan.Action {
 		case store.Rest: // in place, or another peer's turn
 			return epoch, true
 		case store.Propose:
 			// A proposal that was accepted already has to be finished, whether its new voters answer or not.
-			if !s.State.Pending() && !pl.probe(ctx, id, s.State.Config, plan.Value) {
-				continue // plan again, without the peers that did not answer
+			if !s.State.Pending() && (!pl.probe(ctx, id, s.State.Config, plan.Value) || !pl.reserve(ctx, id, s, plan.Value)) {
+				continue // plan again, without the peers that did not answer or lack room
 			}
-			if next := plan.Value; !next.Stable() && !s.State.Pending() {
+			// A stalled peer has no snapshot to offer. New members then copy one from the others.
+			if next := plan.Value; !next.Stable() && !s.State.Pending() && !pl.isStalled() {
 				fresh := slices.DeleteFunc(slices.Clone(next.Next), s.State.Config.IsMember)
 				if err := pl.logs.Prepare(ctx, id, s.State.Config, fresh); err != nil {
 					pl.mesh.Log.Debug("prepare new members of a log", "shard", id, "err", err)

@@ -28,6 +28,8 @@ type Placement struct {
 	Forgotten  *Forgotten
 	gcBlockers *gcBlockers
 	backoffs   *backoffs
+	fits       *fits
+	gifts      gifts
 
 	handbackPauses *backoffs // of shards whose members did not take this peer's records
 
@@ -35,6 +37,8 @@ type Placement struct {
 	Survey func(context.Context) map[store.ShardID]wire.ShardReport
 	// Away returns the peers that are missing from the ring, whether or not they still have seats.
 	Away func() []mesh.SeenPeer
+	// AnnounceShort tells the ring whether this peer is short of room.
+	AnnounceShort func(ctx context.Context, short bool) error
 
 	sweepWanted chan struct{} // holds a token while a sweep over all shards is wanted
 	checkWanted chan struct{} // holds a token while changed is not empty
@@ -62,8 +66,9 @@ type Placement struct {
 func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.Store, logs *ordered.Logs) *Placement {
 	pl := &Placement{
 		mesh: peer, replica: local, repair: repair, kv: kv, logs: logs,
-		Away:       func() []mesh.SeenPeer { return nil },
-		gcBlockers: newGCBlockers(), backoffs: newBackoffs(), handbackPauses: newBackoffs(),
+		Away:          func() []mesh.SeenPeer { return nil },
+		AnnounceShort: func(context.Context, bool) error { return nil },
+		gcBlockers:    newGCBlockers(), backoffs: newBackoffs(), handbackPauses: newBackoffs(), fits: newFits(),
 		sweepWanted: make(chan struct{}, 1), checkWanted: make(chan struct{}, 1),
 		moves: make(chan struct{}, maxMoves), retries: make(chan struct{}, maxRetries),
 		changed:       make(map[store.ShardID]bool),
@@ -85,8 +90,13 @@ func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 	return pl
 }
 
-// Open loads the list of forgotten peers. The disk must be open.
+// Open loads the list of forgotten peers, and whether this peer was short of room. The disk must be open.
 func (pl *Placement) Open() error {
+	_, short, err := pl.replica.Disk.GetMeta(metaShort)
+	if err != nil {
+		return mesh.DiskError(err)
+	}
+	pl.replica.Short.Store(short)
 	list, _, err := pl.replica.Disk.GetMeta(metaForgotten)
 	if err != nil {
 		return mesh.DiskError(err)
@@ -95,8 +105,8 @@ func (pl *Placement) Open() error {
 	return err
 }
 
-// Start moves shards and collects garbage in the background, until the peer stops.
-func (pl *Placement) Start() { pl.mesh.Loop(pl.run, pl.Collect) }
+// Start moves shards, collects garbage and watches this peer's room in the background, until the peer stops.
+func (pl *Placement) Start() { pl.mesh.Loop(pl.run, pl.Collect, pl.watchRoom) }
 
 // Kick asks for a sweep over all shards soon, since the ring changed.
 func (pl *Placement) Kick() { mesh.Signal(pl.sweepWanted) }
@@ -111,5 +121,5 @@ func (pl *Placement) Touch(id store.ShardID) {
 
 // AtRest reports whether this peer has nothing left to do for a shard.
 func (pl *Placement) AtRest(id store.ShardID) bool {
-	return pl.situation(pl.mesh.View(), id, pl.replica.Shards.Snapshot(id)).Next().Action == store.Rest
+	return pl.plan(id, pl.situation(pl.mesh.View(), id, pl.replica.Shards.Snapshot(id))).Action == store.Rest
 }

@@ -37,6 +37,9 @@ func (pl *Placement) WaitSeated(ctx context.Context) {
 // (Config.SeatAfter). A shard with an absent voter does not count: it gives nobody a seat before
 // Config.ReplaceAfter.
 func (pl *Placement) Unseated() bool {
+	if pl.replica.Short.Load() {
+		return false
+	}
 	view := pl.mesh.View()
 	prompt := replica.KeepTrials*pl.replica.Policy.SeatAfter < seatTimeout
 	for id := range pl.replica.Shards.All() {

@@ -41,6 +41,7 @@ func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.S
 	s.Unmarked = !state.Config.Stable() && !pl.logs.IsMarked(id, state.Config)
 	// The proposal names more peers than get a seat, so that some of them can be passed over.
 	pl.replica.Propose(s, view, id, 2*copies+len(state.Config.Voters))
+	pl.heedRoom(s, id)
 	return s
 }
 

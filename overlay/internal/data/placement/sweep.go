@@ -88,6 +88,7 @@ func (pl *Placement) sweep(ctx context.Context) (inPlace bool) {
 	}
 	pl.noteAbsent(view)
 	pl.askRoom()
+	pl.askAgain(view)
 	inPlace = true
 	for id := range pl.replica.Shards.All() {
 		inPlace = pl.reconcile(ctx, view, id) && inPlace
@@ -110,7 +111,7 @@ func (pl *Placement) reconcile(ctx context.Context, view *chord.View, id store.S
 	}
 	// A new voter copies the shard by itself, whoever leads the move.
 	pl.repair.CatchUp(id, state.Config)
-	if pl.situation(view, id, state).Next().Action == store.Rest {
+	if pl.plan(id, pl.situation(view, id, state)).Action == store.Rest {
 		return inPlace
 	}
 	// There is a step to take. It may wait for other peers, so a goroutine takes it, one for each shard.

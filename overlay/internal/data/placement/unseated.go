@@ -13,7 +13,8 @@ const minFreeDisk = 4 << 30
 
 // dropUnseated drops the records of a shard in which this peer has had no seat for a while. Normally
 // that is a day: the peer may get its seat back, and then has little to fetch. Where space is scarce
-// it is Config.ReplaceAfter. It reports whether there is nothing to drop soon.
+// it is Config.ReplaceAfter, and a peer that is short of room does not wait. It reports whether there
+// is nothing to drop soon.
 func (pl *Placement) dropUnseated(id store.ShardID, c store.Config) bool {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
@@ -27,6 +28,9 @@ func (pl *Placement) dropUnseated(id store.ShardID, c store.Config) bool {
 		pl.unseatedSince[id] = time.Now()
 	}
 	switch age := time.Since(since); {
+	case pl.replica.Shards.SavedConfig(id).IsMember(pl.mesh.Self):
+		return false // after a restart it would answer as a voter, without the records
+	case pl.replica.Short.Load():
 	case !ok, age < pl.replica.Policy.ReplaceAfter:
 		return false
 	case age < replica.KeepTrials*pl.replica.Policy.SeatAfter && !pl.diskScarce():

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -32,7 +33,8 @@ type Local struct {
 
 	Verifier *Verifier   // checks signatures in owned namespaces
 	Shortage Shortage    // whether this peer lacked room lately
-	Full     FullPeers   // which other peers did
+	Short    atomic.Bool // it takes no further shards; package placement decides that
+	Full     FullPeers   // which other peers lacked room lately
 	Repairs  RepairStats // counters for metrics
 
 	// ConfigSaved, if set, is called with each configuration of a shard, in order, when it is on disk. It must

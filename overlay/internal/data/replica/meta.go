@@ -18,6 +18,7 @@ import (
 const (
 	MetaFounder = "ring/founder"  // this peer founded the ring: "begun", then "done"
 	MetaWeight  = "ring/weight"   // by which the positions were chosen, 4 bytes; without it chord.DefaultWeight
+	metaAsked   = "ring/asked"    // the weight in the settings of the last start, or 0: the format 1 in a byte, and 4 bytes
 	metaIndexes = "ring/indexes"  // of the peer's positions, 4 bytes each
 	metaZone    = "ring/zone"     // of this peer: the format, 1, and the name
 	metaCeiling = "clock/ceiling" // no version above it was issued, 8 bytes
@@ -80,6 +81,24 @@ func LoadPositions(d *disk.Store) (indexes []uint32, weight uint32, err error) {
 		return nil, 0, fmt.Errorf("weight of %d bytes: %w", len(b), disk.ErrCorrupt)
 	}
 	return indexes, binary.BigEndian.Uint32(b), nil
+}
+
+// LoadAskedWeight returns the weight that the settings of the last start asked for, or 0. known is false if no start of this
+// release or a later one has asked for any.
+func LoadAskedWeight(d *disk.Store) (weight uint32, known bool, err error) {
+	b, found, err := d.GetMeta(metaAsked)
+	switch {
+	case err != nil || !found:
+		return 0, false, err
+	case len(b) != 5 || b[0] != 1:
+		return 0, false, fmt.Errorf("weight of the settings, %x: %w", b, disk.ErrCorrupt)
+	}
+	return binary.BigEndian.Uint32(b[1:]), true, nil
+}
+
+// SaveAskedWeight saves the weight that the settings of this start ask for, or 0.
+func SaveAskedWeight(ctx context.Context, d *disk.Store, weight uint32) error {
+	return d.PutMeta(ctx, metaAsked, binary.BigEndian.AppendUint32([]byte{1}, weight))
 }
 
 // SavePositions saves the indexes and the weight. The weight comes first, since it means nothing

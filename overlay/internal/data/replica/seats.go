@@ -8,12 +8,18 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// Propose completes a situation by what the view says of a shard: the zones of peers, and the peers that may keep it. These are
+// Propose completes a situation by what the view says of a shard: the zones and room of peers, and the peers that may keep it. These are
 // the first ones from the shard's position onward and, behind them, those that bring the elders and zones that are
 // lacking (store.Situation.Nearby).
 func (l *Local) Propose(s *store.Situation, view *chord.View, id store.ShardID, first int) {
 	s.Zone = func(v store.Voter) string { return l.mesh.ZoneOf(v.Peer) }
 	s.Older = func(v store.Voter) bool { p, _ := view.Peer(v.Peer); return p.Level < wire.LevelSites }
+	s.Room = func(v store.Voter) store.Fit {
+		if p, _ := view.Peer(v.Peer); p.Short {
+			return store.Tight
+		}
+		return store.Fits
+	}
 	s.Proposal = s.Nearby(first, func(count int) []store.Voter {
 		peers := view.Successors(store.ShardStart(id, l.mesh.Ring.Shards), count)
 		list := make([]store.Voter, len(peers))

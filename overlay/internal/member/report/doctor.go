@@ -65,7 +65,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	checks := append(checkPeers(visits),
 		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()),
 		CheckClock(rp.mesh.Now(), visits),
-		rp.checkDisk(),
+		rp.withRoom(rp.checkDisk()),
 		checkAgreement(status),
 		checkCopies(status, health),
 		rp.CheckPass(visits),

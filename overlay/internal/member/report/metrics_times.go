@@ -26,13 +26,16 @@ var (
 	answerDesc  = prometheus.NewDesc("chorus_answer_seconds", "Median time until another peer answered a put or get, in the last 15 minutes.", []string{"peer"}, nil)
 	freeDesc    = prometheus.NewDesc("chorus_disk_free_bytes", "Free space on the disk that has the peer's home.", nil, nil)
 	quotaDesc   = prometheus.NewDesc("chorus_store_quota_bytes", "How much the peer may store. Missing: as much as the disk has.", nil, nil)
+	shortDesc   = prometheus.NewDesc("chorus_store_short_of_room", "1 if the peer is short of room and takes no further shards, 2 if it also cannot give enough away, else 0.", nil, nil)
+	givingDesc  = prometheus.NewDesc("chorus_store_giving_shards", "Shards that the peer is giving to others because it is short of room.", nil, nil)
+	weightDesc  = prometheus.NewDesc("chorus_ring_weight", "The peer's share of the keys, in percent of an ordinary peer's. 0 while it leaves.", nil, nil)
 	passDesc    = prometheus.NewDesc("chorus_pass_expires_timestamp_seconds", "When the peer's pass to its closed ring ends. Missing: never, or the ring is open.", nil, nil)
 	versionDesc = prometheus.NewDesc("chorus_version_info", "The release that the peer runs.", []string{"version"}, nil)
 )
 
 // Describe implements prometheus.Collector.
 func (timeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{stageDesc, answerDesc, freeDesc, quotaDesc, passDesc, versionDesc} {
+	for _, d := range []*prometheus.Desc{stageDesc, answerDesc, freeDesc, quotaDesc, shortDesc, givingDesc, weightDesc, passDesc, versionDesc} {
 		ch <- d
 	}
 }
@@ -63,6 +66,12 @@ func (c timeCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	if quota := rp.replica.Policy.Quota; quota > 0 {
 		gauge(quotaDesc, float64(quota))
+	}
+	room := rp.placement.Room()
+	gauge(shortDesc, shortage(room))
+	gauge(givingDesc, float64(room.Giving))
+	if self, ok := rp.mesh.View().Peer(rp.mesh.Self.Peer); ok {
+		gauge(weightDesc, float64(self.Weight))
 	}
 	if rp.access.IsClosed() {
 		if _, end := rp.access.Right(); !end.IsZero() {

@@ -87,7 +87,7 @@ func (rp *Reporter) roomProblems(s Survey) []client.Check {
 	if len(full) == 0 {
 		return nil
 	}
-	c := Odd("disk", "free space or raise --quota there, or delete keys; peer doctor says which of these helps", "")
+	c := Odd("disk", "free space or raise --quota there, delete keys, or add a peer with room; peer doctor says which of these helps", "")
 	for id := range full {
 		c.Peers = append(c.Peers, rp.mesh.DisplayName(id))
 	}

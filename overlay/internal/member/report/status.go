@@ -55,6 +55,7 @@ func (rp *Reporter) Status(ctx context.Context) (client.Status, error) {
 	if free, known := rp.replica.Disk.Free(); known {
 		s.Free = max(free, 1)
 	}
+	s.Room = roomText(rp.placement.Room())
 	s.Forced, s.ForcedShards = rp.placement.Forces()
 	s.Unavailable = rp.placement.Unavailable(rp.shardsHere())
 	if err == nil {

@@ -33,9 +33,9 @@
 // peer's hybrid clock, which never goes back over a restart, even if the wall clock was set back.
 // Otherwise the ring would return to the record of the former life.
 //
-//   - Positions are chosen once. A new peer takes as many as its weight says, 8 for weight 100,
+//   - Positions follow the weight. A new peer takes as many as its weight says, 8 for weight 100,
 //     where they even out the ring that its contact shows. They are on disk before they are used.
-//     Later settings move nobody, because keys lie by positions.
+//     Another weight drops the last ones or adds some, and leaves the others, so few keys move.
 //   - Weight 0 means that the peer leaves. The ring spreads the record like any other, and the
 //     leaders of its shards give its seats to others. When none is left, the core says farewell to
 //     its neighbours.

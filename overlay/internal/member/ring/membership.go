@@ -29,6 +29,9 @@ type Membership struct {
 	replica *replica.Local
 
 	othersStart atomic.Bool // another peer was joining while this one was, see startTogether
+
+	weighing  chan struct{} // whoever puts a token in may change the weight, and use weighedAt
+	weighedAt time.Time
 }
 
 // maxMessage bounds a message of a Chord core, in bytes.
@@ -37,7 +40,7 @@ const maxMessage = 1 << 20
 // New returns the membership of a peer, which has yet to be opened. If plain is set, the peer takes
 // part in a ring of textbook Chord, too.
 func New(mesh *mesh.Peer, replica *replica.Local, share Share, plain bool) *Membership {
-	return &Membership{mesh: mesh, replica: replica, Share: share, PlainChord: plain}
+	return &Membership{mesh: mesh, replica: replica, Share: share, PlainChord: plain, weighing: make(chan struct{}, 1)}
 }
 
 // Open makes this peer's record and starts the core. The peer enters the ring later, by a command
@@ -91,9 +94,6 @@ func (m *Membership) Close() error {
 
 // Self returns the newest record of this peer.
 func (m *Membership) Self() chord.Peer { return m.Record.Get() }
-
-// Weight returns the weight that this peer has while it does not leave.
-func (m *Membership) Weight() uint32 { return m.Record.Weight }
 
 // Leave tells the neighbours that this peer leaves for good. After an error it has told nobody.
 func (m *Membership) Leave(ctx context.Context) error {

@@ -25,7 +25,7 @@ const (
 
 // OwnRecord is the signed record by which this peer tells the ring about itself.
 type OwnRecord struct {
-	Weight uint32 // that the peer has while it does not leave
+	Weight uint32 // that the peer has while it does not leave; guarded by mu
 
 	addrsChanged chan struct{} // holds a token when the peer's addresses may have changed
 
@@ -54,7 +54,7 @@ func (m *Membership) makeRecord(ctx context.Context, contacts []bootstrap.Contac
 	m.Record.Weight = weight
 	m.Record.p, err = m.sign(chord.Peer{
 		ID: m.mesh.Self.Peer, Incarnation: m.mesh.Self.Incarnation, Seq: m.sequence(ctx), Indexes: indexes, Weight: weight,
-		Name: m.mesh.Name(), Zone: m.mesh.Zone, Level: wire.Level, Addrs: m.recordAddrs(),
+		Name: m.mesh.Name(), Zone: m.mesh.Zone, Level: wire.Level, Short: m.replica.Short.Load(), Addrs: m.recordAddrs(),
 	})
 	return m.Record.p, err
 }
@@ -100,6 +100,11 @@ func (m *Membership) Publish(ctx context.Context, change func(*chord.Peer)) erro
 		return err
 	}
 	return m.Driver.Do(ctx, func(core *chord.Ring, now time.Time) chord.Output { return core.Announce(now, p) })
+}
+
+// AnnounceShort tells the ring whether this peer is short of room.
+func (m *Membership) AnnounceShort(ctx context.Context, short bool) error {
+	return m.Publish(ctx, func(p *chord.Peer) { p.Short = short })
 }
 
 // changeRecord changes and signs the record. Its sequence number is at least seq.

@@ -55,6 +55,8 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlDoctor, forward(noInput(c.Doctor))),
 		answers(d, wire.MethodCtlPeers, forward(noInput(c.Peers))),
 		answers(d, wire.MethodCtlHealth, forward(noInput(c.Health))),
+		answers(d, wire.MethodCtlWeight, forward(noInput(s.ring.ReportWeight))),
+		answers(d, wire.MethodCtlSetWeight, forward(s.ring.SetWeight)),
 
 		// Who is in the ring.
 		answers(d, wire.MethodCtlInvite, forward(s.access.Invite)),

@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
 	"github.com/chorus-net/chorus/overlay/internal/member/backup"
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
+	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
@@ -30,6 +31,7 @@ type Server struct {
 	tables  *table.Tables
 	streams *stream.Catalog
 	job     *job.Driver
+	ring    *ring.Membership
 	access  *access.Access
 	report  *report.Reporter
 	guest   *guest.Guest
@@ -46,11 +48,11 @@ type Server struct {
 // the peer's keys over to others, and closes the peer after it has returned.
 func New(
 	calls Calls, mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, ordered *ordered.Logs, blob *blob.Blobs,
-	tables *table.Tables, streams *stream.Catalog, job *job.Driver, access *access.Access, report *report.Reporter,
+	tables *table.Tables, streams *stream.Catalog, job *job.Driver, ring *ring.Membership, access *access.Access, report *report.Reporter,
 	guest *guest.Guest, backups *backup.Backups, leave func(context.Context, client.LeaveSpec) (client.Left, error),
 ) *Server {
 	return &Server{
 		calls: calls, mesh: mesh, replica: replica, kv: kv, ordered: ordered, blob: blob, tables: tables, streams: streams,
-		job: job, access: access, report: report, guest: guest, backups: backups, leave: leave,
+		job: job, ring: ring, access: access, report: report, guest: guest, backups: backups, leave: leave,
 	}
 }

@@ -83,9 +83,9 @@ type route struct {
 	serve func(http.ResponseWriter, request) error
 }
 
-// routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers and jobs
+// routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
 // stand beside their functions.
-var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, map[string]route{
+var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, weightRoutes, map[string]route{
 	"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
 	"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
 	"GET /v1/health":       {roleRead, nil, getHealth},

@@ -108,3 +108,17 @@ func TestHealth(t *testing.T) {
 		t.Errorf("%d %s", got.StatusCode, got.body)
 	}
 }
+
+func TestWeight(t *testing.T) {
+	t.Parallel()
+	s := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Role: "member"})
+	for body, want := range map[string]int{`{"weight":200}`: 200, `{"weight":0}`: 400, `{"weight":801}`: 400, `{}`: 400, `200`: 400} {
+		if got := s.call("PUT", "/v1/weight", "", "Content-Type: application/json", body); got.StatusCode != want {
+			t.Errorf("%s: %d %s", body, got.StatusCode, got.body)
+		}
+	}
+	var w client.Weight
+	if got := s.call("GET", "/v1/weight", ""); json.Unmarshal(got.body, &w) != nil || w.Weight != 200 || w.Positions != 16 {
+		t.Errorf("%d %s", got.StatusCode, got.body)
+	}
+}

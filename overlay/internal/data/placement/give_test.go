@@ -1,0 +1,79 @@
+package placement
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/store"
+)
+
+func TestChoose(t *testing.T) {
+	for _, c := range []struct {
+		excess int64
+		full   bool
+		want   string
+	}{
+		{excess: -5, want: "[7] "},
+		{excess: 7, want: "[7] "},
+		{excess: 15, want: "[7 10] "},
+		{excess: 30, want: "[7 40] "},
+		{excess: 50, want: "[7 40 10] "},
+		{excess: 99, want: "[7 40 20 10] bound"},
+		{excess: 99, full: true, want: "[7 40 20 10 0] bound"},
+	} {
+		seats := []seat{{bytes: 10}, {bytes: 0}, {bytes: 90, why: "bound"}, {bytes: 40}, {bytes: 7, crowded: true}, {bytes: 20}}
+		chosen, stuck := choose(seats, c.excess, c.full, func(seat) bool { return false })
+		var sizes []int64
+		for _, s := range chosen {
+			sizes = append(sizes, s.bytes)
+		}
+		if got := fmt.Sprint(sizes, " ", stuck); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+// A peer promises its room once, and has it again when the shard does not come.
+func TestReservations(t *testing.T) {
+	pl, _ := openPlacement(t)
+	pl.replica.Policy.Quota = 1000
+	elsewhere := store.Config{Epoch: 9, Voters: []store.Voter{{Peer: "a", Incarnation: 1}}}
+	for id := range store.ShardID(2) {
+		if _, err := pl.replica.Shards.Learn(t.Context(), id, elsewhere); err != nil {
+			t.Fatal(err)
+		}
+	}
+	began := time.Now()
+	for i, c := range []struct {
+		shard store.ShardID
+		bytes int64
+		after time.Duration
+		want  store.Fit
+	}{
+		{0, 1001, 0, store.TooSmall},
+		{0, 700, 0, store.Tight},
+		{0, 600, 0, store.Fits},
+		{0, 600, 0, store.Fits},
+		{1, 600, 0, store.Tight},
+		{1, 600, 2 * reserveFor, store.Fits},
+	} {
+		req := wire.FitRequest{Reserve: true, Shards: []wire.ShardSize{{Shard: c.shard, Bytes: c.bytes}}}
+		if got := pl.answerFit(req, began.Add(c.after)).Shards[0].Fit; got != c.want {
+			t.Errorf("request %d: %d, want %d", i, got, c.want)
+		}
+	}
+}
+
+// The space of dropped shards may show late on the disk. The peer gives no more away meanwhile.
+func TestAllowanceWaitsForTheDisk(t *testing.T) {
+	pl, _ := openPlacement(t)
+	w, now := &roomWatch{pl: pl}, time.Now()
+	before, after := space{kept: 900, quota: unbounded, disk: 100}, space{kept: 800, quota: unbounded, disk: 100}
+	first := w.allowance(before, now)
+	w.gaveAt = now
+	if soon, late := w.allowance(after, now.Add(time.Minute)), w.allowance(after, now.Add(2*freeingTime)); first != 800 || soon != 800 || late != 720 {
+		t.Errorf("the peer may keep %d, then %d, then %d", first, soon, late)
+	}
+}
