@@ -49,8 +49,8 @@ func (n *Node) ReadRegister(ctx context.Context, key string) (Register, error) {
 //
 // After an error with ErrQuorum some replicas may have the record, so the write may still take effect. The error comes
 // at once if too many replicas are out of reach. For replicas that are silent, Put waits until the context's deadline,
-// or 5 s if there is none, and half a second if the ring misses them. All operations on keys do so. A guest without a
-// deadline waits up to 20 s for the member that does the work.
+// or 5 s if there is none, and half a second if the ring misses them. All operations on keys do so. The 5 s begin anew
+// while the value is on its way over a slow line. A guest without a deadline waits up to 20 s for the member that does the work.
 func (n *Node) Put(ctx context.Context, key string, value []byte, opts ...PutOption) (Receipt, error) {
 	return n.calls.Put(ctx, key, value, opts...)
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 )
 
 // A value that does not fit is refused before its first chunk where its size is told, and one
@@ -33,7 +32,7 @@ func testRoomForUploads(t *testing.T) {
 		t.Fatal("a put of a broken reader succeeds")
 	}
 	r, err := n.PutStream(t.Context(), "k", bytes.NewReader(value), WithSize(int64(len(value))))
-	if err != nil || r.Reused < 12-blob.StreamWindow {
+	if err != nil || r.Reused < 4 {
 		t.Errorf("the rest of an upload: %+v, %v", r, err)
 	}
 }

@@ -238,7 +238,7 @@ func TestCutStops(t *testing.T) {
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("a context that ends: %v", err)
 	}
-	_, err = cut(t.Context(), endless{}, 2, 3, func(context.Context, Hash, []byte) error { return nil })
+	_, err = cut(t.Context(), endless{}, &window{most: 2}, 3, func(context.Context, Hash, []byte) error { return nil })
 	if !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a value without end: %v", err)
 	}

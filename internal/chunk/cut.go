@@ -7,37 +7,42 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 )
 
 // Cut reads a value from r and splits it into chunks. It calls put for each chunk, on goroutines of its
-// own, up to window at a time. The bytes that put gets are valid until it returns. Cut returns when all
+// own: up to most at a time, and fewer if they are slow. The bytes that put gets are valid until it returns. Cut returns when all
 // calls have ended, with the list of the chunks, or the first error.
-func Cut(ctx context.Context, r io.Reader, window int, put func(context.Context, Hash, []byte) error) (Manifest, error) {
-	return cut(ctx, r, window, MaxChunks, put)
+func Cut(ctx context.Context, r io.Reader, most int, put func(context.Context, Hash, []byte) error) (Manifest, error) {
+	return cut(ctx, r, &window{most: most}, MaxChunks, put)
 }
 
 // cut is Cut with another limit for the number of chunks.
-func cut(ctx context.Context, r io.Reader, window, most int, put func(context.Context, Hash, []byte) error) (Manifest, error) {
+func cut(ctx context.Context, r io.Reader, w *window, most int, put func(context.Context, Hash, []byte) error) (Manifest, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	free := make(chan []byte, window)
-	for range window {
-		free <- nil // buffers are made when they are needed
-	}
+	free := make(chan []byte, w.most)
 	m := Manifest{Chunk: Size}
-	for {
+	for buffers := 0; ; {
+		// Each chunk under way has a buffer. One that the window has no room for is dropped.
 		var buf []byte
-		select {
-		case buf = <-free:
-		case <-ctx.Done():
+		for buf == nil && ctx.Err() == nil {
+			if len(free) == 0 && buffers < w.size() {
+				buf, buffers = make([]byte, Size), buffers+1
+				break
+			}
+			select {
+			case buf = <-free:
+				if buffers > w.size() {
+					buf, buffers = nil, buffers-1
+				}
+			case <-ctx.Done():
+			}
 		}
 		if err := context.Cause(ctx); err != nil {
 			return Manifest{}, err
-		}
-		if buf == nil {
-			buf = make([]byte, Size)
 		}
 		n, err := fill(r, buf)
 		switch {
@@ -53,9 +58,11 @@ func cut(ctx context.Context, r io.Reader, window, most int, put func(context.Co
 			m.Hashes = append(m.Hashes, h)
 			m.Size += int64(n)
 			wg.Go(func() {
+				began := time.Now()
 				if err := put(ctx, h, buf[:n]); err != nil {
 					cancel(err)
 				}
+				w.done(began)
 				free <- buf
 			})
 		}

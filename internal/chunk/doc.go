@@ -7,10 +7,10 @@
 // hands it a function that stores or fetches one. A peer's function talks to replicas
 // (overlay/internal/data/blob), and that of a client to a peer (overlay/client).
 //
-//	m, err := chunk.Cut(ctx, file, 8, func(ctx context.Context, h chunk.Hash, data []byte) error {
+//	m, err := chunk.Cut(ctx, file, chunk.Window, func(ctx context.Context, h chunk.Hash, data []byte) error {
 //		return keep(ctx, h, data)
 //	})
-//	r := chunk.NewReader(ctx, m, 8, fetch)
+//	r := chunk.NewReader(ctx, m, chunk.Window, fetch)
 //	defer r.Close()
 //	_, err = io.Copy(w, r)
 //

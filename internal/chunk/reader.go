@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 )
 
 // Fetch returns chunk i of a value, after comparing it with its hash.
@@ -16,7 +17,7 @@ type Fetch func(ctx context.Context, i int) ([]byte, error)
 type Reader struct {
 	m      Manifest
 	fetch  Fetch
-	window int
+	window window
 	ctx    context.Context //nolint:containedctx // the reader's life: io.Reader takes none
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -44,10 +45,10 @@ type piece struct {
 	err    error
 }
 
-// NewReader returns a reader of the value with the manifest m. It fetches up to window chunks at a time,
+// NewReader returns a reader of the value with the manifest m. It fetches up to most chunks at a time, and fewer if they are slow,
 // until ctx ends or the reader is closed.
-func NewReader(ctx context.Context, m Manifest, window int, fetch Fetch) *Reader {
-	r := &Reader{m: m, fetch: fetch, window: max(window, 1), depth: 1}
+func NewReader(ctx context.Context, m Manifest, most int, fetch Fetch) *Reader {
+	r := &Reader{m: m, fetch: fetch, window: window{most: max(most, 1)}, depth: 1}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	return r
 }
@@ -98,7 +99,7 @@ func (r *Reader) move(i int) {
 		return
 	case len(r.ahead) > 0 && i == r.first+1:
 		r.ahead = r.ahead[1:]
-		r.depth = min(2*r.depth, r.window)
+		r.depth = min(2*r.depth, r.window.size())
 	default:
 		r.drop()
 	}
@@ -110,6 +111,7 @@ func (r *Reader) move(i int) {
 		r.wg.Go(func() {
 			defer close(x.done)
 			defer cancel()
+			defer r.window.done(time.Now())
 			x.data, x.err = r.fetch(ctx, next)
 		})
 	}

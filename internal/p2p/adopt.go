@@ -68,7 +68,7 @@ func (h *Host) adopt(id peer.ID, ns network.Stream, opener peer.ID) {
 	if old == nil {
 		h.inUse++
 	}
-	s.link.failures = 0
+	s.link.failures, s.link.refused = 0, false
 	s.link.retryAt = noDeadline
 	s.link.settle(s.link.stream, nil)
 	evicted := h.evict()
@@ -104,6 +104,7 @@ func (h *Host) connConfig(s *stream) rpc.Config {
 	cfg.Registry = h.cfg.Registry
 	cfg.Workers = h.workers
 	cfg.Budget = s.link.budget
+	cfg.RoundTrip = func() time.Duration { return time.Duration(s.link.best.Load()) }
 	cfg.OnClose = func(error) { h.ended(s) }
 	return cfg
 }
@@ -172,7 +173,7 @@ func (h *Host) drop(s *stream) {
 		h.mu.Unlock()
 		return
 	}
-	s.link.stream = nil
+	s.link.stream, s.link.heard = nil, s.conn.Heard()
 	h.inUse--
 	callbacks := h.onDisconnect
 	h.mu.Unlock()

@@ -72,6 +72,30 @@ func (h *Host) Heard(id chord.PeerID) time.Time {
 	return time.Time{}
 }
 
+// Receiving reports whether large frames are arriving from a peer in pieces, as they do over a slow line.
+func (h *Host) Receiving(id chord.PeerID) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	l := h.links[peer.ID(id)]
+	return l != nil && l.stream != nil && l.stream.conn.Receiving()
+}
+
+// Stalled reports whether a peer has fallen silent a short while ago, so that the line to it may come back. It has not if its
+// machine refuses connections.
+func (h *Host) Stalled(id chord.PeerID) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	switch l := h.links[peer.ID(id)]; {
+	case l == nil:
+		return false
+	case l.stream == nil:
+		return !l.refused && time.Since(l.heard) < StallTime
+	default:
+		quiet := time.Since(l.stream.conn.Heard())
+		return quiet > silence && quiet < StallTime
+	}
+}
+
 // openStreams returns the links that have a stream, with it.
 func (h *Host) openStreams() map[*link]*stream {
 	h.mu.RLock()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -25,6 +26,8 @@ type link struct {
 	failures int       // failed attempts in a row
 	retryAt  time.Time // no new attempt before this time
 	lastErr  error     // why the last attempt failed
+	refused  bool      // since the last stream, the peer's machine has said that no process listens
+	heard    time.Time // when the last byte came over a stream that was dropped
 
 	rtt    atomic.Int64 // smoothed round trip in nanoseconds; 0: unknown
 	best   atomic.Int64 // the shortest round trip in nanoseconds; 0: unknown
@@ -62,6 +65,9 @@ const (
 	// from the other side for the time silence.
 	silentCalls = 3
 	silence     = 2 * time.Second
+	// StallTime is for how long after its last byte a silent peer counts as stalled. A line that was away for half of it has
+	// time to connect again.
+	StallTime = 40 * time.Second
 	// overslept is the time after its deadline at which a call may end. If it ends later, this process was
 	// paused.
 	overslept = 500 * time.Millisecond
@@ -86,7 +92,7 @@ func (h *Host) CallAppend(ctx context.Context, dst []byte, id chord.PeerID, hdr 
 		h.suspect(s, err, start, lateness(ctx, hdr))
 		return dst, fmt.Errorf("call %s: %w", FormatPeerID(id), err)
 	}
-	s.link.answered(start, time.Now())
+	s.link.answered(start, time.Now(), len(payload) > rpc.LargePayload)
 	return reply, nil
 }
 
@@ -137,8 +143,8 @@ func (h *Host) BestRTT(id chord.PeerID) time.Duration {
 }
 
 // answered notes a successful call. The average follows a faster call quickly and a slower one slowly. So
-// it shows the network and not slow handlers.
-func (l *link) answered(start, now time.Time) {
+// it shows the network and not slow handlers. A large request may have waited for the line, and does not count.
+func (l *link) answered(start, now time.Time, large bool) {
 	l.used.Store(now.UnixNano())
 	sample, old := int64(now.Sub(start)), l.rtt.Load()
 	switch {
@@ -146,7 +152,7 @@ func (l *link) answered(start, now time.Time) {
 		l.rtt.Store(sample)
 	case sample < old:
 		l.rtt.Store(old - (old-sample)/4)
-	default:
+	case !large:
 		l.rtt.Store(old + (sample-old)/32)
 	}
 	if best := l.best.Load(); best == 0 || sample < best {
@@ -171,7 +177,7 @@ func (l *link) lastUse() time.Time {
 
 // lateness returns how long ago the deadline of a call was.
 func lateness(ctx context.Context, hdr rpc.Header) time.Duration {
-	end, ok := ctx.Deadline()
+	end, ok := rpc.Deadline(ctx)
 	if !hdr.Deadline.IsZero() && (!ok || hdr.Deadline.Before(end)) {
 		end, ok = hdr.Deadline, true
 	}
@@ -306,6 +312,7 @@ func (h *Host) open(l *link, d *dial) {
 		h.adopt(l.id, s, h.host.ID())
 		return
 	}
+	refused := errors.Is(err, errRefused) || errors.Is(err, syscall.ECONNREFUSED)
 	err = h.dialError(l.id, start, err)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -314,7 +321,7 @@ func (h *Host) open(l *link, d *dial) {
 	}
 	l.retryAt = time.Now().Add(min(firstBackoff<<min(l.failures, 10), maxBackoff))
 	l.failures++
-	l.lastErr = err
+	l.lastErr, l.refused = err, l.refused || refused
 	l.settle(nil, err)
 }
 

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -11,16 +12,25 @@ import (
 // call is a request of this side that waits for its answer. Whoever removes it from Conn.pending must
 // finish it, exactly once.
 type call struct {
-	done     chan struct{} // gets one value when the call is finished
+	wake chan bool // gets true when the call is finished, and before that false for progress
+	limits
+	dst []byte // the reply is appended to it
+	err error  // why it failed
+}
+
+// limits says when a call ends without an answer.
+type limits struct {
 	deadline time.Time
-	dst      []byte // the reply is appended to it
-	err      error  // why it failed
+	last     time.Time     // progress moves the deadline up to this time
+	renewal  time.Duration // how far the deadline lies after progress
+	progress Progress      // nil: nobody wants to know
+	patient  bool          // the deadline is that of a patient context, and so is the handler's
 }
 
 // finish hands the outcome to the goroutine that waits in Call.
 func (k *call) finish(reply []byte, err error) {
 	k.dst, k.err = reply, err
-	k.done <- struct{}{}
+	k.wake <- true
 }
 
 // Call sends a request and waits for the answer. It ends earlier if the context ends, at the deadline, or
@@ -43,11 +53,11 @@ func (c *Conn) CallAppend(ctx context.Context, dst []byte, h Header, payload []b
 		return dst, err
 	}
 	now := time.Now()
-	deadline := c.deadline(ctx, h, now)
-	if !now.Before(deadline) {
+	l := c.limitsOf(ctx, h, now)
+	if !now.Before(l.deadline) {
 		return dst, context.DeadlineExceeded
 	}
-	id, k, err := c.request(dst, h, payload, now, deadline)
+	id, k, err := c.request(dst, h, payload, now, l)
 	if err != nil {
 		return dst, err
 	}
@@ -60,22 +70,45 @@ func (c *Conn) CallAppend(ctx context.Context, dst []byte, h Header, payload []b
 	return reply, nil
 }
 
-// deadline returns when a call ends: at its own deadline or that of its context, whichever is earlier.
-func (c *Conn) deadline(ctx context.Context, h Header, now time.Time) time.Time {
-	d, ok := ctx.Deadline()
-	if !h.Deadline.IsZero() && (!ok || h.Deadline.Before(d)) {
-		return h.Deadline
+// limitsOf returns when a call ends: at its own deadline or that of its context, whichever is earlier.
+func (c *Conn) limitsOf(ctx context.Context, h Header, now time.Time) limits {
+	end, bounded := ctx.Deadline()
+	l := limits{deadline: end, last: end, progress: h.Progress}
+	if !bounded {
+		l.deadline = cmp.Or(h.Deadline, now.Add(c.cfg.CallTimeout))
+		l.last = l.deadline.Add(maxPatience)
+	} else if p := patienceOf(ctx); p != nil && h.Progress == nil {
+		if l.progress = p; p.governs(end) {
+			l.deadline = p.end()
+			l.patient = l.deadline.Before(end) && h.Deadline.IsZero()
+		}
 	}
-	if !ok {
-		return now.Add(c.cfg.CallTimeout)
+	if !h.Deadline.IsZero() {
+		l.deadline = earlier(l.deadline, h.Deadline)
 	}
-	return d
+	if !l.patient && h.Progress == nil {
+		l.last = l.deadline
+	}
+	l.renewal = max(l.deadline.Sub(now), Grace)
+	return l
+}
+
+// renew notes that a call makes progress. The caller holds the lock.
+func (c *Conn) renew(id uint64, now time.Time) {
+	k := c.pending[id]
+	if k == nil || k.progress == nil {
+		return
+	}
+	k.deadline = earlier(now.Add(k.renewal), k.last)
+	if len(k.wake) == 0 { // so that there is room for finish
+		k.wake <- false
+	}
 }
 
 // request queues the frame of a call, and makes sure that it is written.
-func (c *Conn) request(dst []byte, h Header, payload []byte, now, deadline time.Time) (uint64, *call, error) {
+func (c *Conn) request(dst []byte, h Header, payload []byte, now time.Time, l limits) (uint64, *call, error) {
 	c.mu.Lock()
-	err := c.refuseSend(len(payload))
+	err := c.refuseSend(len(payload), pb.Kind_KIND_REQUEST)
 	if err == nil && len(c.pending) >= c.cfg.MaxPending {
 		err = ErrBusy
 	}
@@ -84,14 +117,15 @@ func (c *Conn) request(dst []byte, h Header, payload []byte, now, deadline time.
 		return 0, nil, err
 	}
 	k := c.newCall()
-	k.dst, k.deadline = dst, deadline
+	k.dst, k.limits = dst, l
 	c.lastCall++
 	id := c.lastCall
 	c.pending[id] = k
-	c.expireBy(deadline, now)
+	c.expireBy(l.deadline, now)
 	c.stats.Calls++
 	lone := len(c.pending) == 1 // no other call is under way, so this goroutine may write the frame itself
-	c.address(pb.Kind_KIND_REQUEST, id, h, now, deadline)
+	c.address(pb.Kind_KIND_REQUEST, id, h, now, l.deadline)
+	c.outEnv.Patient = l.patient
 	c.send(payload, lone, now)
 	return id, k, nil
 }
@@ -105,7 +139,7 @@ func (c *Conn) newCall() *call {
 		c.free = c.free[:last]
 		return k
 	}
-	return &call{done: make(chan struct{}, 1)}
+	return &call{wake: make(chan bool, 2)}
 }
 
 // maxFree bounds the used calls that a connection keeps.
@@ -113,7 +147,7 @@ const maxFree = 64
 
 // recycle keeps a finished call for reuse.
 func (c *Conn) recycle(k *call) {
-	k.dst, k.err = nil, nil
+	k.dst, k.err, k.progress = nil, nil, nil
 	c.mu.Lock()
 	if len(c.free) < maxFree {
 		c.free = append(c.free, k)
@@ -123,22 +157,29 @@ func (c *Conn) recycle(k *call) {
 
 // await waits until the call is finished, or until the context ends.
 func (c *Conn) await(ctx context.Context, id uint64, k *call) error {
-	ended := ctx.Done()
-	// The context never ends, so a plain receive does.
-	if ended == nil {
-		<-k.done
-		return k.err
+	for ended := ctx.Done(); ; {
+		var finished bool
+		if ended == nil { // a plain receive costs less
+			finished = <-k.wake
+		} else {
+			select {
+			case finished = <-k.wake:
+			case <-ended:
+				if !c.abandon(id) {
+					ended = nil // it was finished meanwhile
+					continue
+				}
+				if len(k.wake) > 0 {
+					<-k.wake
+				}
+				return ctx.Err()
+			}
+		}
+		if finished {
+			return k.err
+		}
+		k.progress.Moved()
 	}
-	select {
-	case <-k.done:
-		return k.err
-	case <-ended:
-	}
-	if !c.abandon(id) {
-		<-k.done // it was finished meanwhile
-		return k.err
-	}
-	return ctx.Err()
 }
 
 // abandon gives up on a call, and tells the other side that nobody waits for the answer. It reports false
@@ -150,8 +191,8 @@ func (c *Conn) abandon(id uint64) bool {
 		return false
 	}
 	delete(c.pending, id)
-	if c.usable() != nil || c.queued >= c.cfg.MaxQueue {
-		c.mu.Unlock() // the cancellation cannot be sent; the other side stops at the deadline that came with the request
+	if c.withdraw(id, false) || c.usable() != nil || c.queued >= c.cfg.MaxQueue {
+		c.mu.Unlock() // if the other side has the request, it stops at the deadline that came with it
 		return true
 	}
 	c.outEnv.Reset()
@@ -167,6 +208,7 @@ func (c *Conn) settle(id uint64, payload []byte, owned bool, e *Error) {
 	c.mu.Lock()
 	k := c.pending[id]
 	delete(c.pending, id)
+	c.withdraw(id, false) // in case the other side answers what it has not got yet
 	c.mu.Unlock()
 	switch {
 	case k == nil:
@@ -188,29 +230,41 @@ func (c *Conn) Cast(ctx context.Context, h Header, payload []byte) error {
 	}
 	now := time.Now()
 	c.mu.Lock()
-	if err := c.refuseSend(len(payload)); err != nil {
+	if err := c.refuseSend(len(payload), pb.Kind_KIND_CAST); err != nil {
 		c.mu.Unlock()
 		return err
 	}
 	c.stats.Casts++
 	c.address(pb.Kind_KIND_CAST, 0, h, now, h.Deadline)
-	c.send(payload, false, now)
+	c.enqueue(payload, h.Progress)
+	c.startFlush()
+	c.mu.Unlock()
 	return nil
 }
 
 // refuseSend reports why a payload of n bytes cannot be queued now, nil if it can. The caller holds the
 // lock.
-func (c *Conn) refuseSend(n int) error {
+func (c *Conn) refuseSend(n int, kind pb.Kind) error {
 	if err := c.usable(); err != nil {
 		return err
 	}
 	switch {
 	case n+maxEnvelope+2 > c.maxFrame:
 		return ErrTooLarge
-	case c.queued+n > c.cfg.MaxQueue:
-		return ErrBusy
+	case kind == pb.Kind_KIND_REQUEST && n > LargePayload && c.mode != modeWhole:
+		return nil // it waits in the caller's memory
+	case c.ahead(n)+n > c.cfg.MaxQueue, kind == pb.Kind_KIND_CAST && c.held > c.cfg.MaxQueue+c.cfg.MaxQueue/4:
+		return ErrBusy // small casts may wait in a lane too
 	}
 	return nil
+}
+
+// ahead returns how many bytes wait before a payload of n bytes, as far as they count towards MaxQueue. The caller holds the lock.
+func (c *Conn) ahead(n int) int {
+	if n > LargePayload {
+		return c.queued + c.held
+	}
+	return c.queued
 }
 
 // address fills the envelope for a request or a cast. The caller holds the lock. The deadline travels as
@@ -261,6 +315,7 @@ func (c *Conn) expire() {
 		switch {
 		case !now.Before(k.deadline):
 			delete(c.pending, id)
+			c.withdraw(id, false)
 			k.finish(nil, context.DeadlineExceeded)
 		case next.IsZero() || k.deadline.Before(next):
 			next = k.deadline

@@ -10,6 +10,9 @@ import (
 // are under way fail with ErrClosed. Close returns when the connection's goroutines have ended, so an
 // inline handler must not call it.
 func (c *Conn) Close() error {
+	c.mu.Lock()
+	c.setMode(modeWhole)
+	c.mu.Unlock()
 	if c.drainAll() {
 		c.closeHalf()
 	}
@@ -80,6 +83,10 @@ func (c *Conn) fail(reason error) {
 	if c.sweep != nil {
 		c.sweep.Stop()
 	}
+	if c.watchdog != nil {
+		c.watchdog.Stop()
+	}
+	c.dropLanes()
 	for id, call := range c.pending {
 		delete(c.pending, id)
 		call.finish(nil, reason)
@@ -112,10 +119,7 @@ func (c *Conn) drain(timeout time.Duration) {
 	defer t.Stop()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.queue) > 0 && !c.flushing {
-		c.flushing = true
-		go c.flush(nil)
-	}
+	c.startFlush()
 	for (len(c.queue) > 0 || c.flushing) && c.usable() == nil && !expired {
 		c.space.Wait()
 	}

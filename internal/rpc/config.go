@@ -9,7 +9,7 @@ import (
 // Config configures a connection. With the zero value the connection can make calls, and serves none.
 type Config struct {
 	// Peer is the other side, as the transport has authenticated it. Handlers see it as Request.From. Empty
-	// means that this is a control socket.
+	// means that this is a control socket, where large frames are sent whole.
 	Peer chord.PeerID
 	// Ring is the ID of the ring to which this side belongs. Both sides must name the same one. It is empty
 	// on a control socket.
@@ -20,6 +20,9 @@ type Config struct {
 	Registry *Registry
 	// Workers runs the handlers that are not inline. If it is nil, calls of those are refused as busy.
 	Workers *Workers
+	// RoundTrip returns the shortest round trip to the other side that is known, or 0. By it the first pieces tell whether they
+	// have waited in a queue. It is called under the connection's lock. Nil means that none is known.
+	RoundTrip func() time.Duration
 	// OnClose, if not nil, is called once when the connection has ended, with the reason. It runs on a
 	// goroutine of the connection.
 	OnClose func(error)
@@ -41,7 +44,8 @@ type Config struct {
 	// MaxReplies bounds the bytes of replies that the other side has not read yet, over all connections
 	// that share the Budget. Beyond it the other side's requests are refused as busy. Zero means MaxQueue.
 	MaxReplies int
-	// MaxQueue bounds the bytes queued for writing. Zero: 16 MiB.
+	// MaxQueue bounds the bytes queued for writing, and as well those of large casts and replies that wait to be sent in
+	// pieces. Zero: 16 MiB.
 	MaxQueue int
 	// CallTimeout is the deadline of calls that have none. Zero means 10 s.
 	CallTimeout time.Duration

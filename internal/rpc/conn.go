@@ -38,6 +38,9 @@ type Conn struct {
 	// writing is when the last write of a queued piece began, in nanoseconds since began.
 	writing atomic.Int64
 
+	// pieced is when a piece last came that was not the last of its frame, in nanoseconds since began; 0: never.
+	pieced atomic.Int64
+
 	// Only the goroutine that reads the stream uses these.
 	in    *frameReader
 	inEnv pb.Envelope
@@ -45,6 +48,8 @@ type Conn struct {
 	role  Role    // the role that the other side was given
 	// Requests and casts that the budget was not charged for yet.
 	askedFrames, askedBytes int
+	arriving                [lanes]inbound
+	arrived                 uint64 // pieces
 
 	mu       sync.Mutex         // guards the fields below
 	err      error              // why the connection has ended; nil while it goes on
@@ -66,6 +71,17 @@ type Conn struct {
 	queued   int       // bytes in queue
 	flushing bool      // some goroutine is writing to the stream; no other one may
 	space    sync.Cond // tells those that wait for room in queue, or for the end of writing
+
+	mode     sendMode
+	lanes    [lanes][]*outbound // large frames that wait to be sent
+	waiting  int                // frames in lanes
+	held     int                // bytes of them that were copied
+	turn     int                // the lane that sends the next piece
+	pacer    pacer
+	told     time.Time        // when tell last ran
+	due      [lanes]time.Time // see expect
+	watchdog *time.Timer      // runs checkPieces; nil while no pieces are in transit
+	still    int              // runs of checkPieces since the last acknowledgement
 
 	// Only the goroutine that has set flushing uses this.
 	writeBy time.Time // the stream's write deadline
@@ -94,6 +110,9 @@ func NewConn(stream Stream, cfg Config) *Conn {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.maxFrame = c.cfg.MaxFrame
 	c.space.L = &c.mu
+	if c.cfg.Peer == "" {
+		c.mode = modeWhole
+	}
 	c.in = newFrameReader(reader{c}, c.cfg.MaxFrame, c.flushReplies)
 	c.enqueueHello(nil)
 	go c.flush(nil)
@@ -122,7 +141,7 @@ func (c *Conn) Stats() Stats {
 func (c *Conn) Busy() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.pending) > 0 || c.inHand > 0 || c.queued > 0
+	return len(c.pending) > 0 || c.inHand > 0 || c.queued > 0 || c.inTransit()
 }
 
 // Unsent reports whether something is still being written, so that the other side may not know of it yet. It is false
@@ -131,6 +150,12 @@ func (c *Conn) Unsent() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return (c.flushing || c.queued > 0) && time.Since(c.began)-time.Duration(c.writing.Load()) < c.cfg.WriteTimeout/2
+}
+
+// Receiving reports whether a large frame has been arriving in pieces within the last second.
+func (c *Conn) Receiving() bool {
+	at := time.Duration(c.pieced.Load())
+	return at != 0 && time.Since(c.began)-at < time.Second
 }
 
 // Heard returns when the last bytes of the other side came. At first it is the time of NewConn. The wall clock may have

@@ -53,12 +53,28 @@
 //
 // A call ends with its answer, at its deadline (20 ms late at worst), with its context, or at once
 // when the connection is lost. It was carried out at most once. Whether it was is unknown unless it
-// was answered. Casts arrive in the order in which they were sent, or not at all.
+// was answered. Casts with the same method and shard arrive in the order in which they were sent, or not at all.
 //
 // What exceeds a bound is refused with a named error at once; nothing queues without end. A peer
 // loses its connection if it takes no bytes for WriteTimeout, if it sends what is no frame, or if a
 // frame that it has begun does not arrive in time. Memory for a frame is taken as its bytes arrive,
 // not as its length announces.
+//
+// # Slow lines
+//
+// What is written to a stream waits behind all that was written before, also in the buffers of the system. So between peers a frame
+// of more than 16 KiB travels in pieces, between which small frames pass (lanes.go, pieces.go). The reader acknowledges each piece.
+// From the delay of the pieces the sender learns how many may be on their way, so that they fill the line and wait for about
+// 60 ms (pacer.go). On a fast line the window grows until frames go whole. They also do to a peer whose hello does not offer pieces.
+//
+// No fixed time limit suits both a silent peer and a slow line. So a limit may be patient (WithPatience, Header.Progress): it
+// begins anew with progress. A call makes progress in three cases:
+//
+//   - Its request waits in a lane, and pieces are acknowledged.
+//   - Its answer does so at the other side, which says that twice a second.
+//   - Its handler has made a call that makes progress. The other side says that in the same way.
+//
+// Other traffic on the connection is no progress. So a small call to a peer that hangs ends in time, whatever else is sent.
 //
 // # Fairness
 //

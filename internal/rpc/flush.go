@@ -13,7 +13,7 @@ import (
 
 // How frames are written.
 //
-// Frames are appended to one queue. One goroutine at a time writes the queue to the stream: the one that
+// Frames are appended to one queue, large ones in pieces (lanes.go). One goroutine at a time writes the queue to the stream: the one that
 // has set Conn.flushing. Usually it is started when there is something to write, and ends when the queue is
 // empty.
 //
@@ -28,16 +28,15 @@ const (
 	coalesceBelow = 8 << 10
 	// maxYields is how often it waits for further frames, as long as some are added.
 	maxYields = 3
-	// pieceSize is how much of a large frame is written at a time, in bytes, so that progress shows (Conn.Unsent). At
-	// the rate slowest a piece takes 4 s.
-	pieceSize = 64 << 10
+	// writeSize is how much of a large frame is written at a time, in bytes, so that progress shows (Conn.Unsent). At
+	// the rate slowest that takes 4 s.
+	writeSize = 64 << 10
 )
 
 // send queues a frame that consists of outEnv and the payload, and makes sure that it is written. With lone
 // this goroutine may write the frame itself. The caller holds the lock, and send releases it.
 func (c *Conn) send(payload []byte, lone bool, now time.Time) {
-	c.enqueue(payload)
-	if c.flushing {
+	if c.enqueue(payload, nil); c.flushing || len(c.queue) == 0 {
 		c.mu.Unlock()
 		return
 	}
@@ -52,14 +51,36 @@ func (c *Conn) send(payload []byte, lone bool, now time.Time) {
 	c.flushDirect(chunk, now)
 }
 
-// enqueue queues a frame that consists of outEnv and the payload. The caller holds the lock.
-func (c *Conn) enqueue(payload []byte) {
+// startFlush has another goroutine write the queue, unless one does. The caller holds the lock.
+func (c *Conn) startFlush() {
+	if !c.flushing && len(c.queue) > 0 {
+		c.flushing = true
+		go c.flush(nil)
+	}
+}
+
+// enqueue puts a frame that consists of outEnv and the payload into the queue, or into a lane. progress is that of a cast. The
+// caller holds the lock.
+func (c *Conn) enqueue(payload []byte, progress Progress) {
+	if lane := c.laneFor(len(payload)); lane >= 0 {
+		c.enterLane(lane, payload, progress)
+		return
+	}
+	c.enqueueFrame(&c.outEnv, payload)
+}
+
+// enqueueFrame puts a frame into the queue. The caller holds the lock.
+func (c *Conn) enqueueFrame(env *pb.Envelope, payload []byte) {
 	chunk := c.openChunk(frameOverhead + maxEnvelope + len(payload))
 	before := len(*chunk)
-	*chunk = appendFrame(*chunk, &c.outEnv, payload)
-	n := len(*chunk) - before
+	*chunk = appendFrame(*chunk, env, payload)
+	c.count(env.Kind, len(*chunk)-before)
+}
+
+// count notes that n bytes of a frame were appended to the last chunk of the queue. The caller holds the lock.
+func (c *Conn) count(kind pb.Kind, n int) {
 	c.queued += n
-	if c.outEnv.Kind == pb.Kind_KIND_REPLY || c.outEnv.Kind == pb.Kind_KIND_ERROR {
+	if isAnswer(kind) {
 		c.replies[len(c.replies)-1] += n
 		c.cfg.Budget.replies.Add(int64(n))
 	}
@@ -81,6 +102,11 @@ func (c *Conn) openChunk(n int) *[]byte {
 			return chunk
 		}
 	}
+	return c.addChunk(n)
+}
+
+// addChunk appends an empty chunk with room for n bytes to the queue. The caller holds the lock.
+func (c *Conn) addChunk(n int) *[]byte {
 	chunk := getChunk(n)
 	c.queue, c.replies = append(c.queue, chunk), append(c.replies, 0)
 	return chunk
@@ -104,6 +130,7 @@ func (c *Conn) dropQueue() {
 		c.cfg.Budget.replies.Add(int64(-n))
 	}
 	c.queue, c.replies, c.queued = nil, nil, 0
+	c.dropLanes()
 }
 
 // flushReplies writes the replies that the reader has gathered. It is called before the reader waits for
@@ -171,7 +198,7 @@ func (c *Conn) writeAll(b []byte) error {
 			return os.ErrDeadlineExceeded
 		}
 		c.writing.Store(int64(now.Sub(c.began)))
-		n, err := c.write(b[:min(len(b), pieceSize)], now, c.cfg.WriteTimeout)
+		n, err := c.write(b[:min(len(b), writeSize)], now, c.cfg.WriteTimeout)
 		if err != nil && (!timedOut(err) || n == 0) {
 			return err
 		}

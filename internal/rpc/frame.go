@@ -18,7 +18,7 @@ import (
 //	...     depends on the format
 //
 // The first frame in each direction is a hello, with the format formatHello. The rest of it is a pb.Hello.
-// All others have formatCall: one byte with the length of the envelope, the envelope as a pb.Envelope, and
+// Most others have formatCall: one byte with the length of the envelope, the envelope as a pb.Envelope, and
 // then the payload.
 //
 // For example, a cast to method 1 with the payload "hi":
@@ -28,9 +28,14 @@ import (
 //	04            the envelope has 4 bytes
 //	08 04 18 01   its fields: kind 4, a cast, and method 1
 //	68 69         the payload
+//
+// A side whose hello says so also takes frames of formatPiece: one byte with the number of a lane, and then some bytes. The bytes
+// of a lane's pieces make up frames of formatCall, with their lengths. Each of these begins with a new piece. A piece without
+// bytes drops the frame that has begun in its lane. All other pieces are acknowledged.
 const (
 	formatHello byte = 0
 	formatCall  byte = 1
+	formatPiece byte = 2
 
 	lengthBytes = 4        // bytes of the length
 	maxEnvelope = 255      // the longest envelope whose length one byte can hold
@@ -42,14 +47,24 @@ var errFrame = errors.New("malformed frame")
 
 // appendFrame appends a frame of format formatCall to b.
 func appendFrame(b []byte, env *pb.Envelope, payload []byte) []byte {
+	return append(appendHead(b, env, len(payload)), payload...)
+}
+
+// appendHead appends all of such a frame but its payload, which has n bytes.
+func appendHead(b []byte, env *pb.Envelope, n int) []byte {
 	h := env.SizeVT()
-	b = slices.Grow(b, frameOverhead+h+len(payload))
-	b = binary.BigEndian.AppendUint32(b, uint32(2+h+len(payload)))
+	b = slices.Grow(b, frameOverhead+h)
+	b = binary.BigEndian.AppendUint32(b, uint32(2+h+n))
 	b = append(b, formatCall, byte(h))
 	b = b[:len(b)+h]
 	// Marshalling fails only if the buffer is too small, and it has the size that SizeVT returned.
 	_, _ = env.MarshalToSizedBufferVT(b[len(b)-h:])
-	return append(b, payload...)
+	return b
+}
+
+// appendPieceHead appends all of a frame of formatPiece but its n bytes.
+func appendPieceHead(b []byte, lane, n int) []byte {
+	return append(binary.BigEndian.AppendUint32(b, uint32(2+n)), formatPiece, byte(lane))
 }
 
 // frameOverhead is the number of bytes that a call frame has beside its envelope and payload.

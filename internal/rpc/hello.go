@@ -76,6 +76,11 @@ func (c *Conn) greet() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.maxFrame = min(c.maxFrame, int(m.MaxFrame))
+	if m.Pieces {
+		c.setMode(modePieces)
+	} else {
+		c.setMode(modeWhole)
+	}
 	var end time.Time // none
 	if c.broken != nil {
 		end = time.Now().Add(linger) // the other side may have sent its reason behind its hello
@@ -114,6 +119,7 @@ func (c *Conn) refuse(refusal *Error) {
 // enqueueHello queues this side's hello. The caller holds the lock.
 func (c *Conn) enqueueHello(refusal *Error) {
 	m := newHello(c.cfg.Ring, c.cfg.MaxFrame, refusal)
+	m.Pieces = c.cfg.Peer != ""
 	chunk := c.openChunk(lengthBytes + 1 + m.SizeVT())
 	before := len(*chunk)
 	*chunk = appendHello(*chunk, m)

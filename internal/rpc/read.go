@@ -60,10 +60,17 @@ func (c *Conn) readFrame() error {
 	if err != nil {
 		return err
 	}
-	// The hello was read before this loop began.
-	if len(body) > 0 && body[0] == formatHello {
+	switch body[0] {
+	case formatHello: // the first one was read before this loop began
 		return c.lateHello(body)
+	case formatPiece:
+		return c.readPiece(body, owned)
 	}
+	return c.handleFrame(body, owned)
+}
+
+// handleFrame handles the body of a frame of formatCall. owned says that it need not be copied.
+func (c *Conn) handleFrame(body []byte, owned bool) error {
 	env := &c.inEnv
 	payload, err := parseFrame(body, env)
 	if err != nil {
@@ -84,6 +91,15 @@ func (c *Conn) readFrame() error {
 		return err
 	case pb.Kind_KIND_CANCEL:
 		c.cancelServed(env.Call)
+		c.account(len(body))
+	case pb.Kind_KIND_ACK:
+		if !c.acknowledged(env) {
+			c.account(len(body))
+		}
+	case pb.Kind_KIND_PROGRESS:
+		c.mu.Lock()
+		c.renew(env.Call, time.Now())
+		c.mu.Unlock()
 		c.account(len(body))
 	case pb.Kind_KIND_UNSPECIFIED:
 		return fmt.Errorf("%w: no kind", errFrame)

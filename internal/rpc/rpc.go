@@ -52,6 +52,9 @@ type Header struct {
 	// Role lets the caller give up rights for this call: it is carried out with this role if the caller has
 	// a higher one. Zero means the caller's own role.
 	Role Role
+	// Progress, if not nil, makes Deadline a patient one (see WithPatience), and is told of progress. For a call that happens on
+	// the caller's goroutine. For a cast it happens on another one, as long as the cast waits to be sent. It does not travel.
+	Progress Progress
 }
 
 // Request is a call as its handler sees it. The handler must not keep it after it has returned.

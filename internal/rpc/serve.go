@@ -95,14 +95,14 @@ func (c *Conn) answer(kind pb.Kind, id uint64, reply []byte, err error, gather b
 	}
 	c.mu.Lock()
 	c.stats.Served++
-	if kind != pb.Kind_KIND_REQUEST || !gather && !c.awaitSpace() || c.usable() != nil {
+	if kind != pb.Kind_KIND_REQUEST || !gather && !c.awaitSpace(len(reply)) || c.usable() != nil {
 		c.mu.Unlock()
 		return
 	}
 	c.outEnv.Reset()
 	c.outEnv.Kind, c.outEnv.Call = out, id
 	if gather && c.queued+len(reply) < earlyFlush {
-		c.enqueue(reply)
+		c.enqueue(reply, nil)
 		c.mu.Unlock()
 		return
 	}
@@ -114,17 +114,15 @@ func (c *Conn) answer(kind pb.Kind, id uint64, reply []byte, err error, gather b
 	c.send(reply, lone, now)
 }
 
-// awaitSpace waits until there is room for a reply, and reports whether the connection can still be used. While the other side
+// awaitSpace waits until there is room for a reply of n bytes, and reports whether the connection can still be used. While the other side
 // leaves too much unread over all its connections, each takes one reply at a time. The caller holds the lock.
-func (c *Conn) awaitSpace() bool {
+func (c *Conn) awaitSpace(n int) bool {
 	full := func() bool {
-		return c.queued >= c.cfg.MaxQueue || c.queued > 0 && int(c.cfg.Budget.replies.Load()) >= c.cfg.MaxReplies
+		ahead := c.ahead(n)
+		return ahead >= c.cfg.MaxQueue || ahead > 0 && int(c.cfg.Budget.replies.Load()) >= c.cfg.MaxReplies
 	}
 	for c.usable() == nil && full() {
-		if !c.flushing {
-			c.flushing = true
-			go c.flush(nil)
-		}
+		c.startFlush()
 		c.space.Wait()
 	}
 	return c.usable() == nil
@@ -161,6 +159,19 @@ type served struct {
 	cancel context.CancelFunc
 	next   *served // in the queue of Workers
 	parked bool    // the handler waits for something, see Request.Park; guarded by the lock of Workers
+
+	noticed time.Time // when the caller was last told of progress; guarded by the lock of conn
+}
+
+// Moved implements Progress: it tells the caller that the handler makes progress.
+func (s *served) Moved() {
+	c := s.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.serving[s.call] == s {
+		c.notice(s.call, &s.noticed, time.Now())
+		c.startFlush()
+	}
 }
 
 // share returns what the caller has of the workers.
@@ -182,7 +193,12 @@ func (c *Conn) serveLater(e *entry, env *pb.Envelope, role Role, payload []byte,
 		s.req.pooled = copyPayload(payload)
 		s.req.Payload = *s.req.pooled
 	}
-	s.ctx, s.cancel = context.WithDeadline(c.ctx, s.req.Deadline)
+	if env.Patient {
+		p := newPatience(c.ctx, time.Until(s.req.Deadline), s)
+		s.ctx, s.cancel = p, p.stop
+	} else {
+		s.ctx, s.cancel = context.WithDeadline(c.ctx, s.req.Deadline)
+	}
 
 	// Count the request before a worker gets it, as the worker may finish at once.
 	c.mu.Lock()
@@ -246,10 +262,11 @@ func (s *served) release() {
 	}
 }
 
-// cancelServed ends the context of a request whose caller has given up.
+// cancelServed ends the context of a request whose caller has given up, or drops what is left of its answer.
 func (c *Conn) cancelServed(id uint64) {
 	c.mu.Lock()
 	s := c.serving[id]
+	c.withdraw(id, true)
 	c.mu.Unlock()
 	if s != nil {
 		s.cancel()

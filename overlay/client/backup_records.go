@@ -110,7 +110,7 @@ func (b *backupRun) chunks(ctx context.Context, shard uint16, full string, v sto
 	if err != nil {
 		return &Error{Code: CodeValueDamaged, Message: fmt.Sprintf("back up %q: %v", full, err)}
 	}
-	r := chunk.NewReader(ctx, m, window, func(ctx context.Context, i int) ([]byte, error) {
+	r := chunk.NewReader(ctx, m, chunk.Window, func(ctx context.Context, i int) ([]byte, error) {
 		from, to := m.Span(i)
 		return b.c.call(ctx, wire.MethodCtlBackupChunk, wire.ControlBackupChunk{Key: []byte(full), Hash: m.Hashes[i][:], Size: int(to - from)}, nil, nil)
 	})

@@ -128,13 +128,13 @@ func (c *Client) call(ctx context.Context, m rpc.Method, in any, body []byte, ou
 	return wire.ParseControl(answer, out)
 }
 
-// bounded returns a context that ends after limit, unless limit is 0 or ctx has a deadline. It leaves calls that do not
+// bounded returns a context that ends after limit without progress, unless limit is 0 or ctx has a deadline. It leaves calls that do not
 // go over a socket alone, since whoever carries them out bounds them.
 func (c *Client) bounded(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok || limit == 0 || c.socket == nil {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, limit)
+	return rpc.WithPatience(ctx, limit)
 }
 
 // fromRPC turns an error of a call into the Error that the peer returned, or

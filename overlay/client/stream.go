@@ -2,11 +2,13 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -15,8 +17,9 @@ import (
 const (
 	// smallValue is the length of the largest value that travels in one piece.
 	smallValue = 512 << 10
-	// window is how many chunks of one stream are under way at once.
-	window = 8
+	// chunkPatience is how long a guest's download goes on asking for a chunk while no member answers, with chunkPause between two tries.
+	chunkPatience = 30 * time.Second
+	chunkPause    = 200 * time.Millisecond
 )
 
 // Stream reads the value of one key at one version, whatever its size. It is an
@@ -115,7 +118,7 @@ func (c *Client) PutStream(ctx context.Context, key string, r io.Reader, opts ..
 	part := doc
 	part.New = begun.New
 	var up Upload
-	m, err := chunk.Cut(ctx, io.MultiReader(bytes.NewReader(head), r), window, func(ctx context.Context, h chunk.Hash, data []byte) error {
+	m, err := chunk.Cut(ctx, io.MultiReader(bytes.NewReader(head), r), chunk.Window, func(ctx context.Context, h chunk.Hash, data []byte) error {
 		return up.Store(h, func() (kept Kept, err error) {
 			_, err = c.call(ctx, wire.MethodCtlPutChunk, part, data, &kept)
 			return kept, err
@@ -154,13 +157,31 @@ func (c *Client) GetStream(ctx context.Context, key string, opts ...GetOption) (
 	}
 	fetch := func(ctx context.Context, i int) ([]byte, error) {
 		from, to := m.Span(i)
-		data, err := c.call(ctx, wire.MethodCtlGetChunk, wire.ControlChunk{Key: key, Hash: m.Hashes[i][:], Size: int(to - from)}, nil, nil)
+		data, err := c.getChunk(ctx, wire.ControlChunk{Key: key, Hash: m.Hashes[i][:], Size: int(to - from)})
 		if err != nil {
 			return nil, err
 		}
 		return data, m.Check(i, data)
 	}
-	return &Stream{Reader: chunk.NewReader(ctx, m, window, fetch), Record: r}, nil
+	return &Stream{Reader: chunk.NewReader(ctx, m, chunk.Window, fetch), Record: r}, nil
+}
+
+// getChunk reads a chunk. At a guest it outlasts a stall of the line to the members, since a download may take hours.
+func (c *Client) getChunk(ctx context.Context, which wire.ControlChunk) ([]byte, error) {
+	for end := (time.Time{}); ; {
+		data, err := c.call(ctx, wire.MethodCtlGetChunk, which, nil, nil)
+		if err == nil || !errors.Is(err, &Error{Code: CodeNoAnswer}) {
+			return data, err
+		}
+		if end = cmp.Or(end, time.Now().Add(chunkPatience)); time.Now().After(end) {
+			return nil, err
+		}
+		select {
+		case <-time.After(chunkPause):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // NewStream returns a stream of a record's value, which is in it.

@@ -18,6 +18,7 @@
 //
 //	go test ./internal/dev/drills                       # the short form
 //	go test ./internal/dev/drills -drills . -rounds 10 -timeout 0
+//	go test ./internal/dev/drills -run Lines -lines -v  # measures large puts and gets over slow lines
 //
 // The flag -drills takes a pattern of names. All drills need the program peer-sql (see package programs). Those that fill disks or cut
 // networks need root, and are skipped without it.

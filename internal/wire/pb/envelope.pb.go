@@ -31,6 +31,11 @@ const (
 	Kind_KIND_ERROR       Kind = 3
 	Kind_KIND_CAST        Kind = 4
 	Kind_KIND_CANCEL      Kind = 5
+	// An acknowledgement: call is the number of pieces that have arrived, and
+	// epoch the age of the sender's connection in microseconds.
+	Kind_KIND_ACK Kind = 6
+	// The answer to a call is late because large frames are on their way.
+	Kind_KIND_PROGRESS Kind = 7
 )
 
 // Enum value maps for Kind.
@@ -42,6 +47,8 @@ var (
 		3: "KIND_ERROR",
 		4: "KIND_CAST",
 		5: "KIND_CANCEL",
+		6: "KIND_ACK",
+		7: "KIND_PROGRESS",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED": 0,
@@ -50,6 +57,8 @@ var (
 		"KIND_ERROR":       3,
 		"KIND_CAST":        4,
 		"KIND_CANCEL":      5,
+		"KIND_ACK":         6,
+		"KIND_PROGRESS":    7,
 	}
 )
 
@@ -91,7 +100,10 @@ type Hello struct {
 	// MaxFrame is the largest frame that the sender takes, in bytes.
 	MaxFrame uint32 `protobuf:"varint,5,opt,name=max_frame,json=maxFrame,proto3" json:"max_frame,omitempty"`
 	// Refusal, if set, says why the sender closes the stream now.
-	Refusal       *Failure `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Refusal *Failure `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// Pieces says that the sender takes large frames in pieces, and acknowledges
+	// them.
+	Pieces        bool `protobuf:"varint,7,opt,name=pieces,proto3" json:"pieces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -154,6 +166,13 @@ func (x *Hello) GetRefusal() *Failure {
 	return nil
 }
 
+func (x *Hello) GetPieces() bool {
+	if x != nil {
+		return x.Pieces
+	}
+	return false
+}
+
 // Envelope is the header of every frame after the hello. The payload follows
 // it in the frame, outside of the message.
 type Envelope struct {
@@ -169,7 +188,9 @@ type Envelope struct {
 	Epoch      uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Role is the role under which the caller asks to be served; 0 is all that
 	// it was granted.
-	Role          uint32 `protobuf:"varint,8,opt,name=role,proto3" json:"role,omitempty"`
+	Role uint32 `protobuf:"varint,8,opt,name=role,proto3" json:"role,omitempty"`
+	// Patient says that progress renews the deadline.
+	Patient       bool `protobuf:"varint,10,opt,name=patient,proto3" json:"patient,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -253,6 +274,13 @@ func (x *Envelope) GetRole() uint32 {
 	return 0
 }
 
+func (x *Envelope) GetPatient() bool {
+	if x != nil {
+		return x.Patient
+	}
+	return false
+}
+
 // Failure is the payload of an error frame.
 type Failure struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -327,12 +355,13 @@ var File_chorus_v1_envelope_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_envelope_proto_rawDesc = "" +
 	"\n" +
-	"\x18chorus/v1/envelope.proto\x12\tchorus.v1\"\x8c\x01\n" +
+	"\x18chorus/v1/envelope.proto\x12\tchorus.v1\"\xa4\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04ring\x18\x02 \x01(\fR\x04ring\x12\x1b\n" +
 	"\tmax_frame\x18\x05 \x01(\rR\bmaxFrame\x12,\n" +
-	"\arefusal\x18\x06 \x01(\v2\x12.chorus.v1.FailureR\arefusalJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05\"\xc8\x01\n" +
+	"\arefusal\x18\x06 \x01(\v2\x12.chorus.v1.FailureR\arefusal\x12\x16\n" +
+	"\x06pieces\x18\a \x01(\bR\x06piecesJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05\"\xe2\x01\n" +
 	"\bEnvelope\x12#\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x0f.chorus.v1.KindR\x04kind\x12\x12\n" +
 	"\x04call\x18\x02 \x01(\x04R\x04call\x12\x16\n" +
@@ -341,13 +370,15 @@ const file_chorus_v1_envelope_proto_rawDesc = "" +
 	"deadlineMs\x12\x14\n" +
 	"\x05shard\x18\x05 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x06 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04role\x18\b \x01(\rR\x04roleJ\x04\b\a\x10\bJ\x04\b\t\x10\n" +
+	"\x04role\x18\b \x01(\rR\x04role\x12\x18\n" +
+	"\apatient\x18\n" +
+	" \x01(\bR\apatientJ\x04\b\a\x10\bJ\x04\b\t\x10\n" +
 	"\"c\n" +
 	"\aFailure\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\fR\x06detail\x12\x12\n" +
-	"\x04late\x18\x04 \x01(\bR\x04late*n\n" +
+	"\x04late\x18\x04 \x01(\bR\x04late*\x8f\x01\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_REQUEST\x10\x01\x12\x0e\n" +
@@ -356,7 +387,9 @@ const file_chorus_v1_envelope_proto_rawDesc = "" +
 	"\n" +
 	"KIND_ERROR\x10\x03\x12\r\n" +
 	"\tKIND_CAST\x10\x04\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\x05B/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
+	"\vKIND_CANCEL\x10\x05\x12\f\n" +
+	"\bKIND_ACK\x10\x06\x12\x11\n" +
+	"\rKIND_PROGRESS\x10\aB/Z-github.com/chorus-net/chorus/internal/wire/pbb\x06proto3"
 
 var (
 	file_chorus_v1_envelope_proto_rawDescOnce sync.Once

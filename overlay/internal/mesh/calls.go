@@ -43,12 +43,12 @@ const ConfigTimeout = 2 * time.Second
 // too.
 const OpTimeout = 5 * time.Second
 
-// Bounded returns a context that ends after OpTimeout, unless ctx has a deadline of its own.
+// Bounded returns a context that ends after OpTimeout without progress, unless ctx has a deadline of its own.
 func Bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, OpTimeout)
+	return rpc.WithPatience(ctx, OpTimeout)
 }
 
 // TimedOut reports whether a replica was silent until the deadline. It may still answer a later attempt,

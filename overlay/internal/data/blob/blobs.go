@@ -3,6 +3,7 @@ package blob
 import (
 	"encoding/hex"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
@@ -21,6 +22,7 @@ type Blobs struct {
 	ChunkTimes ChunkTimes
 
 	inventories inventories
+	chunkTime   atomic.Int64 // how long a chunk from another peer has taken lately, in nanoseconds
 }
 
 // New returns the blobs of a peer. If times is zero, it uses defaultChunkTimes.

@@ -31,6 +31,13 @@
 // repeated, and finds the chunks that are there. A reader takes each chunk from any one replica
 // whose bytes match the hash.
 //
+// # Slow lines
+//
+// Package internal/chunk decides how many chunks are under way, and package rpc how they share the line with small calls. A
+// chunk has 5 seconds without progress, however long it takes as a whole. A download asks a second replica for a chunk only if
+// the first one does not say that it is coming, or takes far longer than other chunks did. If replicas fall silent, a transfer
+// goes on trying for 40 seconds (stall.go). If their machines refuse connections, it fails after five tries.
+//
 // # The collector
 //
 // Every hour the first live voter of a shard goes through the notes in it. If the manifest of a key

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
@@ -29,7 +31,7 @@ func (bl *Blobs) GetStream(ctx context.Context, key string, opts ...client.GetOp
 	if err != nil {
 		return nil, damaged(key, err)
 	}
-	r := chunk.NewReader(ctx, m, StreamWindow, func(ctx context.Context, i int) ([]byte, error) {
+	r := chunk.NewReader(ctx, m, chunk.Window, func(ctx context.Context, i int) ([]byte, error) {
 		from, to := m.Span(i)
 		return bl.GetChunk(ctx, key, m.Hashes[i], int(to-from))
 	})
@@ -84,7 +86,7 @@ func (bl *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size in
 		return nil, err
 	}
 	shard, c := p.Shard, p.Config
-	for try := 1; ; { // a newer configuration does not count as a try
+	for t, silent := (tries{}), false; ; { // a newer configuration does not count as a try
 		s := chunkSearch{blobs: bl, shard: shard, name: name, hash: h, size: size}
 		data, newer := s.run(ctx, c)
 		switch {
@@ -105,10 +107,10 @@ func (bl *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size in
 			c = newer
 			continue
 		}
-		if !s.timedOut || try == chunkTries || !mesh.Sleep(ctx, chunkPause) {
+		silent = silent || s.timedOut || t.stalled(bl.mesh, c)
+		if s.missing || !silent || !t.again(ctx, bl.mesh, c) {
 			return nil, s.failed(key)
 		}
-		try++
 	}
 }
 
@@ -122,6 +124,21 @@ type chunkSearch struct {
 	reasons  []string // for each replica without the chunk, what was wrong
 	missing  bool     // all replicas answered, and none has the chunk
 	timedOut bool     // some replicas did not answer in time
+
+	progress rpc.Progress // of the search's context
+	moved    atomic.Int64 // when the chunk was last said to be on its way, in Unix nanoseconds
+}
+
+// Moved implements rpc.Progress.
+func (s *chunkSearch) Moved() {
+	s.moved.Store(time.Now().UnixNano())
+	s.progress.Moved()
+}
+
+// coming reports whether the chunk is on its way, and no slower than others. A second copy would then only take up the line.
+func (s *chunkSearch) coming(asked time.Time) bool {
+	usual := time.Duration(s.blobs.chunkTime.Load())
+	return time.Since(time.Unix(0, s.moved.Load())) < rpc.Grace && (usual == 0 || time.Since(asked) < rpc.Grace+4*usual)
 }
 
 // failed returns the error of a search that ended without the chunk.
@@ -145,8 +162,9 @@ type chunkAnswer struct {
 // run asks the members of c until one has the chunk: the nearest first, and the next one when one
 // fails or is slow. If none has the chunk, it returns the newest configuration that they know.
 func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, newer store.Config) {
-	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, mesh.OpTimeout)
 	defer cancel()
+	s.progress = rpc.ProgressOf(ctx)
 	members := slices.Clone(c.Members())
 	slices.SortStableFunc(members, func(a, b store.Voter) int { return s.blobs.mesh.RankByRTT(a) - s.blobs.mesh.RankByRTT(b) })
 	answers := make(chan chunkAnswer, len(members))
@@ -154,11 +172,12 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 	slow := time.NewTicker(s.blobs.mesh.HedgeAfter(c) + chunkPause/4) // a chunk takes longer than a round trip
 	defer slow.Stop()
 	s.missing = true
-	for {
+	var lastAsked time.Time
+	for more := true; ; {
 		// Each turn asks one more member: at the start, after a failure, and when the others are slow.
-		if asked < len(members) {
+		if more && asked < len(members) {
 			to := members[asked]
-			asked++
+			asked, lastAsked = asked+1, time.Now()
 			if s.blobs.mesh.Group.Start(func() { answers <- s.ask(ctx, to, c) }) {
 				waiting++
 			}
@@ -168,7 +187,7 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 		}
 		select {
 		case a := <-answers:
-			waiting--
+			waiting, more = waiting-1, true
 			// The first good answer wins. The others are cancelled when this function returns.
 			switch {
 			case a.err == nil && a.data != nil:
@@ -180,6 +199,7 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 			s.timedOut = s.timedOut || mesh.TimedOut(a.err)
 			s.reasons = append(s.reasons, fmt.Sprintf("%s %v", s.blobs.mesh.FormatID(a.from.Peer), a.err))
 		case <-slow.C:
+			more = !s.coming(lastAsked)
 		case <-ctx.Done():
 			s.missing, s.timedOut = false, true
 			s.reasons = append(s.reasons, fmt.Sprintf("%d of %d replicas did not answer in time", waiting, len(members)))
@@ -191,10 +211,14 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 // ask asks one replica, and checks its answer.
 func (s *chunkSearch) ask(ctx context.Context, to store.Voter, c store.Config) (a chunkAnswer) {
 	a.from = to
-	by := replica.CallOptions{Config: c, Push: true}
+	began := time.Now()
+	by := replica.CallOptions{Config: c, Push: true, Until: began.Add(mesh.OpTimeout), Progress: s}
 	var r store.ReadReply
 	if r, a.err = s.blobs.replica.AskRead(ctx, to, s.shard, by, replica.ChunkNamespace, s.name); a.err != nil {
 		return a
+	}
+	if usual := &s.blobs.chunkTime; to.Peer != s.blobs.mesh.Self.Peer { // it rises at once, and falls slowly
+		usual.Store(max(int64(time.Since(began)), usual.Load()*7/8))
 	}
 	a.newer = r.Config
 	switch {

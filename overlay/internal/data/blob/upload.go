@@ -10,23 +10,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
-)
-
-const (
-	// StreamWindow is how many chunks of one stream are under way at once.
-	StreamWindow = 8
-
-	// chunkTries is how often an upload tries to store a chunk that no quorum takes, and a download to read
-	// one that no replica gives. Each try may take as long as an operation.
-	chunkTries = 5
-	// chunkPause is the pause between two tries.
-	chunkPause = 200 * time.Millisecond
 )
 
 // PutStream does the work of Node.PutStream, where it is documented.
@@ -47,7 +38,7 @@ func (bl *Blobs) PutStream(ctx context.Context, key string, r io.Reader, opts ..
 	if err != nil {
 		return client.Receipt{}, err
 	}
-	up.Manifest, err = chunk.Cut(ctx, io.MultiReader(bytes.NewReader(head), r), StreamWindow, func(ctx context.Context, h chunk.Hash, data []byte) error {
+	up.Manifest, err = chunk.Cut(ctx, io.MultiReader(bytes.NewReader(head), r), chunk.Window, func(ctx context.Context, h chunk.Hash, data []byte) error {
 		return up.Store(h, func() (client.Kept, error) {
 			return bl.PutChunk(ctx, Chunk{Key: key, Hash: h, Data: data, New: begun.New}, up.Level)
 		})
@@ -139,8 +130,8 @@ func (bl *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.
 		}
 	}
 	rec := store.Record{Namespace: replica.ChunkNamespace, Key: name, Position: store.Route(replica.ChunkNamespace, name), Value: data}
-	for try := 1; ; try++ {
-		once, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
+	for t := (tries{}); ; {
+		once, cancel := rpc.WithPatience(ctx, mesh.OpTimeout)
 		r, err := bl.kv.Write(once, ns, rec, level)
 		cancel()
 		if err == nil {
@@ -148,10 +139,15 @@ func (bl *Blobs) PutChunk(ctx context.Context, c Chunk, w client.Level) (client.
 		}
 		// It does no harm to store a chunk twice. A timeout is worth another try, too: the disks may only be busy.
 		again := errors.Is(err, client.ErrQuorum) || errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
-		if !again || try == chunkTries || !mesh.Sleep(ctx, chunkPause) {
+		if !again || !t.again(ctx, bl.mesh, bl.configAt(ctx, ns, rec.Position)) {
 			return client.Kept{}, fmt.Errorf("put %q: store a chunk: %w", key, err)
 		}
 	}
+}
+
+// configAt returns the configuration of the shard with a position, as far as this peer knows it. ns decides the number of replicas.
+func (bl *Blobs) configAt(ctx context.Context, ns string, at chord.ID) store.Config {
+	return bl.replica.Shards.Config(bl.kv.ShardOf(ctx, ns, at))
 }
 
 // Commit makes the chunks of an upload visible as the value of its key, by writing the manifest.
@@ -169,7 +165,14 @@ func (bl *Blobs) Commit(ctx context.Context, up *client.Upload, opts []client.Pu
 		return client.Receipt{}, tooSlow(up.Key, age)
 	}
 	opts = append(slices.Clip(opts), client.WithSize(up.Manifest.Size))
-	r, err := bl.kv.PutRecord(ctx, up.Key, store.Record{Value: up.Manifest.AppendTo(nil), Large: true}, opts)
+	ns, name := store.SplitKey(up.Key)
+	var r client.Receipt
+	for t := (tries{}); ; {
+		r, err = bl.kv.PutRecord(ctx, up.Key, store.Record{Value: up.Manifest.AppendTo(nil), Large: true}, opts)
+		if !errors.Is(err, client.ErrQuorum) || !t.stalled(bl.mesh, bl.configAt(ctx, ns, store.Route(ns, name))) || !mesh.Sleep(ctx, chunkPause) {
+			break
+		}
+	}
 	if err != nil {
 		return client.Receipt{}, err
 	}

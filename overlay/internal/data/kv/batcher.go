@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -59,6 +60,7 @@ type batcher struct {
 
 // peerQueue holds the writes that wait for one peer. The batcher's lock guards it.
 type peerQueue struct {
+	of       *batcher
 	peer     chord.PeerID
 	waiting  *batch
 	senders  int
@@ -71,6 +73,7 @@ type batch struct {
 	slots   []replySlot[store.WriteReply] // slots[i] is of writes[i]
 	since   []time.Time                   // when writes[i] came
 	payload []byte                        // memory for their encoding
+	from    *peerQueue                    // where they have waited; nil: nowhere
 }
 
 // spareBatches are kept for reuse. Under load a queue fills and goes with each call.
@@ -81,10 +84,24 @@ func (p *batch) add(w wire.Write, s replySlot[store.WriteReply], now time.Time) 
 	p.writes, p.slots, p.since = append(p.writes, w), append(p.slots, s), append(p.since, now)
 }
 
+// Moved implements rpc.Progress. The writes that wait for the next call wait for this one, so it is their progress too.
+func (p *batch) Moved() {
+	slots := slices.Clone(p.slots)
+	if q := p.from; q != nil {
+		q.of.mu.Lock()
+		slots = append(slots, q.waiting.slots...)
+		q.of.mu.Unlock()
+	}
+	for _, s := range slots {
+		s.exec.Moved()
+	}
+}
+
 // empty removes the writes, and keeps the memory for the next ones.
 func (p *batch) empty() {
 	clear(p.writes)
 	clear(p.slots)
+	p.from = nil
 	p.writes, p.slots, p.since = p.writes[:0], p.slots[:0], p.since[:0]
 	if cap(p.payload) > MaxBatchBytes {
 		p.payload = nil
@@ -112,7 +129,7 @@ func (b *batcher) send(to store.Voter, id store.ShardID, by replica.CallOptions,
 	defer b.mu.Unlock()
 	q := b.queues[to.Peer]
 	if q == nil {
-		q = &peerQueue{peer: to.Peer, waiting: spareBatches.Get().(*batch)}
+		q = &peerQueue{of: b, peer: to.Peer, waiting: spareBatches.Get().(*batch)}
 		b.queues[to.Peer] = q
 	}
 	if len(q.waiting.writes) >= maxQueued {
@@ -157,6 +174,7 @@ func (b *batcher) overdue(q *peerQueue, now time.Time) bool {
 func (b *batcher) sendAll(q *peerQueue) {
 	p := spareBatches.Get().(*batch)
 	for ; b.next(q, p); p.empty() {
+		p.from = q
 		b.exchange(q.peer, p)
 	}
 	spareBatches.Put(p)
@@ -226,7 +244,7 @@ func (b *batcher) call(to chord.PeerID, p *batch) ([]wire.WriteResult, error) {
 		return b.serve(kv.mesh.Ctx, p.writes), nil
 	}
 	sent := time.Now()
-	h := rpc.Header{Method: b.method, Deadline: sent.Add(mesh.OpTimeout)}
+	h := rpc.Header{Method: b.method, Deadline: sent.Add(mesh.OpTimeout), Progress: p}
 	p.payload = wire.AppendWrites(p.payload[:0], p.writes)
 	results, err := mesh.Call(kv.mesh.Ctx, kv.mesh, to, h, p.payload, wire.ParseWriteResults)
 	if err == nil {

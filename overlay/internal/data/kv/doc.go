@@ -122,5 +122,5 @@
 // The fences of one shard say which banks have the keys. They are read in the same way, while bank 0 is scanned.
 //
 // All methods may be called from any goroutine. The context bounds an operation; without a deadline
-// it ends after 5 seconds.
+// it ends after 5 seconds without progress. A large record that is on its way over a slow line is progress (package rpc, Slow lines).
 package kv

@@ -350,7 +350,7 @@ func (h *hints) drop(ctx context.Context, name string) error {
 // stored is false without an error, the record is of no use any more: a newer version is there, or the
 // shard is settled beyond it.
 func (h *hints) Write(ctx context.Context, shard store.ShardID, record []byte, v store.Version) (stored bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, mesh.OpTimeout)
 	defer cancel()
 	p, err := h.store.LocateIn(ctx, "deliver", "hint", shard)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -27,7 +28,7 @@ func (h *hints) Drain(ctx context.Context, once bool) (left int) {
 	if h.Count() == 0 {
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, drainTimeout)
 	defer cancel()
 	for {
 		h.deliverAll(ctx)

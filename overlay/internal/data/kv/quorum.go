@@ -41,7 +41,7 @@ type sendFunc[R any] func(to store.Voter, by replica.CallOptions, s replySlot[R]
 // The goroutines that receive answers advance the operation. So the caller wakes only once, at the end.
 // When runQuorum has returned, no late answer touches op any more.
 func runQuorum[R any](ctx context.Context, kv *Store, op operation[R], st store.Step, send sendFunc[R], hedge time.Duration, slow func() store.Step) (end store.Outcome, why error) {
-	r := &execution[R]{store: kv, op: op, send: send, until: time.Now().Add(mesh.OpTimeout), ended: make(chan struct{})}
+	r := &execution[R]{store: kv, op: op, send: send, until: time.Now().Add(mesh.OpTimeout), ended: make(chan struct{}), progress: rpc.ProgressOf(ctx)}
 	r.step(func() store.Step { return st })
 	var late <-chan time.Time
 	if hedge > 0 {
@@ -54,7 +54,9 @@ func runQuorum[R any](ctx context.Context, kv *Store, op operation[R], st store.
 		case <-r.ended:
 			return r.outcome, r.why
 		case <-late:
-			r.step(slow)
+			if !r.moving() { // else a spare replica would send a second copy over the same slow line
+				r.step(slow)
+			}
 		case <-ctx.Done():
 			return r.abandon(ctx.Err())
 		}
@@ -69,6 +71,9 @@ type execution[R any] struct {
 	ended chan struct{} // closed when the operation has an outcome
 	over  atomic.Bool   // it has an outcome, or its caller has given up
 
+	progress rpc.Progress // of the caller's context; nil: it is not patient
+	moved    atomic.Int64 // when a call last made progress, in Unix nanoseconds
+
 	mu      sync.Mutex
 	missing []replySlot[R] // requests without an answer to replicas that are missing from the ring
 	expiry  *time.Timer    // gives up on them; nil if there were none
@@ -77,6 +82,17 @@ type execution[R any] struct {
 	why     error
 	refusal bool // why is an answer, not silence
 }
+
+// Moved implements rpc.Progress: a large request or answer of the operation is on its way.
+func (r *execution[R]) Moved() {
+	r.moved.Store(time.Now().UnixNano())
+	if r.progress != nil && !r.over.Load() {
+		r.progress.Moved()
+	}
+}
+
+// moving reports whether a call of the operation has made progress a moment ago.
+func (r *execution[R]) moving() bool { return time.Since(time.Unix(0, r.moved.Load())) < rpc.Grace }
 
 // replySlot says which request an answer belongs to: the operation, its round, and the member that was
 // asked.
@@ -149,6 +165,10 @@ func (r *execution[R]) waitBriefly(s replySlot[R]) {
 func (r *execution[R]) expire() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.op != nil && r.moving() { // after a stall the line is back before the ring has noticed
+		r.expiry.Reset(missingPatience)
+		return
+	}
 	missed := r.missing
 	r.missing = nil
 	for _, s := range missed {
@@ -190,7 +210,7 @@ func (r *execution[R]) take(st store.Step) {
 	}
 	c := r.op.Config()
 	for i := range st.Send.All() {
-		to, by := r.op.Member(i), replica.CallOptions{Config: c, Push: st.Push.Has(i), Brief: st.Brief.Has(i), Until: r.until}
+		to, by := r.op.Member(i), replica.CallOptions{Config: c, Push: st.Push.Has(i), Brief: st.Brief.Has(i), Until: r.until, Progress: r}
 		s := replySlot[R]{r, st.Round, i, to}
 		if to.Peer != r.store.mesh.Self.Peer && r.store.isMissing(to.Peer) {
 			r.waitBriefly(s)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/times"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
@@ -140,7 +141,7 @@ func (kv *Store) repairStale(shard store.ShardID, r *store.Read) {
 	for i := range stale.All() {
 		to := r.Member(i)
 		kv.mesh.Group.Start(func() {
-			ctx, cancel := context.WithTimeout(kv.mesh.Ctx, mesh.OpTimeout)
+			ctx, cancel := rpc.WithPatience(kv.mesh.Ctx, mesh.OpTimeout)
 			defer cancel()
 			// If this fails, the next comparison of the shard's replicas finds the difference.
 			if _, err := kv.replica.AskWrite(ctx, to, shard, by, encoded, true); err != nil {

@@ -31,7 +31,7 @@ type readBatcher struct {
 // readers asks replicas for records.
 type readers interface {
 	AskRead(ctx context.Context, to store.Voter, id store.ShardID, by replica.CallOptions, ns, key string) (store.ReadReply, error)
-	AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error)
+	AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read, progress rpc.Progress) ([]wire.ReadResult, error)
 }
 
 // keyRead is the request of one operation to one replica.
@@ -128,7 +128,7 @@ func (b *readBatcher) exchange(ctx context.Context, to chord.PeerID, p *readBatc
 		request := store.ReadRequest{Target: r.by.Target(r.to), Brief: r.by.Brief, Head: r.by.Head, Namespace: r.ns, Key: r.key}
 		p.items = append(p.items, wire.Read{Shard: r.shard, Epoch: r.by.Config.Epoch, Request: request})
 	}
-	results, err := b.replicas.AskReads(ctx, to, p.items)
+	results, err := b.replicas.AskReads(ctx, to, p.items, p)
 	older := err != nil && errors.Is(err, &rpc.Error{Code: rpc.CodeUnknownMethod})
 	if older {
 		b.noteOlder(to)
@@ -153,6 +153,13 @@ func (b *readBatcher) noteOlder(peer chord.PeerID) {
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.older, func(_ chord.PeerID, said time.Time) bool { return time.Since(said) >= askOlderAfter })
 	b.older[peer] = time.Now()
+}
+
+// Moved implements rpc.Progress.
+func (p *readBatch) Moved() {
+	for i := range p.reads {
+		p.reads[i].answer.exec.Moved()
+	}
 }
 
 // recycle empties a batch, and keeps its memory for another.

@@ -26,11 +26,11 @@ func (c *countedReads) AskRead(ctx context.Context, to store.Voter, id store.Sha
 	return c.readers.AskRead(ctx, to, id, by, ns, key)
 }
 
-func (c *countedReads) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error) {
+func (c *countedReads) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read, progress rpc.Progress) ([]wire.ReadResult, error) {
 	if c.batches++; c.err != nil {
 		return nil, c.err
 	}
-	return c.readers.AskReads(ctx, to, reads)
+	return c.readers.AskReads(ctx, to, reads, progress)
 }
 
 // readTogether begins reads of the keys 0 to count-1 before any goroutine of the batcher runs, and returns them when all have ended.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
 )
@@ -213,7 +214,7 @@ func (kv *Store) askPages(ctx context.Context, peer chord.PeerID, req wire.Shard
 // nextAnswer waits for an answer for as long as patience says. It leaves half of the context's time for the shards that are
 // then scanned one by one.
 func nextAnswer(ctx context.Context, answers <-chan peerAnswer, patience time.Duration) (a peerAnswer, ok bool) {
-	if end, limited := ctx.Deadline(); limited {
+	if end, limited := rpc.Deadline(ctx); limited {
 		patience = min(patience, time.Until(end)/2)
 	}
 	if patience <= 0 {

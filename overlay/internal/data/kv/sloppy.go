@@ -32,7 +32,7 @@ func (kv *Store) writeSloppy(ctx context.Context, placedBy string, rec store.Rec
 		w, why := new(store.Write), error(nil)
 		w.Patient() // waits for all voters: each one that answers saves a hint
 		for try := 1; ; try++ {
-			patience, cancel := context.WithTimeout(ctx, sloppyPatience+kv.mesh.Trip(p.Config.Voters...))
+			patience, cancel := rpc.WithPatience(ctx, sloppyPatience+kv.mesh.Trip(p.Config.Voters...))
 			var err error
 			why, err = kv.runWrite(patience, w, p, rec, level)
 			cancel()
@@ -93,7 +93,7 @@ func (kv *Store) SendHint(ctx context.Context, peer chord.PeerID, shard store.Sh
 	if peer == kv.mesh.Self.Peer {
 		return kv.Hints.Keep(ctx, shard, record)
 	}
-	ctx, cancel := context.WithTimeout(ctx, sloppyPatience+kv.mesh.TripTo(peer))
+	ctx, cancel := rpc.WithPatience(ctx, sloppyPatience+kv.mesh.TripTo(peer))
 	defer cancel()
 	h := rpc.Header{Method: wire.MethodHint, Shard: uint32(shard)}
 	return mesh.Call(ctx, kv.mesh, peer, h, record, func(b []byte) (bool, error) { return bytes.Equal(b, hintWasKept), nil })

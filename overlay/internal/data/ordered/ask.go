@@ -125,7 +125,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 // bounded returns the context of one request.
 func bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	if end, ok := ctx.Deadline(); ok && time.Until(end) > noDeadline {
-		return context.WithTimeout(ctx, leaderlessTime)
+		return rpc.WithPatience(ctx, leaderlessTime)
 	}
 	return mesh.Bounded(ctx)
 }
@@ -183,7 +183,7 @@ func (lg *Logs) patience(ctx context.Context, at latencyKey) time.Duration {
 	lg.mu.Lock()
 	most := min(tryFactor*lg.latencies[at], maxTryTime)
 	lg.mu.Unlock()
-	if end, ok := ctx.Deadline(); ok {
+	if end, ok := rpc.Deadline(ctx); ok {
 		most = min(most, time.Until(end)/2)
 	}
 	return max(most, tryTime)
@@ -211,7 +211,7 @@ func (lg *Logs) first(id store.ShardID, c store.Config, local bool, req *wire.Lo
 
 // askOne sends a request to one member, through a third peer if the link to it is cut.
 func (lg *Logs) askOne(ctx context.Context, patience time.Duration, to store.Voter, id store.ShardID, c store.Config, req *wire.LogRequest) (wire.LogReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := rpc.WithPatience(ctx, patience)
 	defer cancel()
 	req.Member = to.Incarnation
 	if to.Peer == lg.mesh.Self.Peer {

@@ -90,7 +90,7 @@ func (lg *Logs) ServeForward(ctx context.Context, req *rpc.Request) ([]byte, err
 		return nil, fmt.Errorf("pass on a call: method %d is not about an ordered namespace", method)
 	}
 	req.Park()
-	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, followWait+mesh.ConfigTimeout)
 	defer cancel()
 	return lg.mesh.Host.Call(ctx, chord.PeerID(to), rpc.Header{Method: rpc.Method(method), Shard: req.Shard, Epoch: req.Epoch}, rest)
 }

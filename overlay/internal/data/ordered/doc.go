@@ -18,6 +18,7 @@
 //	elect.go, leading.go       elections; a leader's timers
 //	callers.go, resign.go      transferring the lead: to the busiest caller; before a stop or a move
 //	compact.go                 compacting past revisions
+//	sending.go                 telling callers that large entries are on their way over a slow line
 //	read.go                    linearizable reads
 //	lease.go, ages*.go         lease timers; lease ages, which survive a change of leader
 //	watch.go, follow.go        watches; long polls for changes, which tail.go shares among watches

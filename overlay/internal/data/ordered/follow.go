@@ -148,7 +148,7 @@ func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64
 // poll makes a long poll: the member answers when something has happened, or after followWait. It fails earlier if the
 // first hop falls silent.
 func (lg *Logs) poll(ctx context.Context, at store.Voter, id store.ShardID, c store.Config, req wire.LogRequest) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, followWait+mesh.ConfigTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, followWait+mesh.ConfigTimeout)
 	defer cancel()
 	var r wire.LogReply
 	var err error

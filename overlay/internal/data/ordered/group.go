@@ -75,6 +75,8 @@ type group struct {
 	campaigned time.Time     // when this member last campaigned
 	patience   time.Duration // the current timeout for a leader, see aliveTime
 
+	sending sending
+
 	// All fields from here on belong to the loop.
 
 	log     *raftlog.Group // nil after a failure, and while aside is set

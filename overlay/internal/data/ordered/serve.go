@@ -1,6 +1,7 @@
 package ordered
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -107,13 +108,8 @@ func (g *group) serveAsLeader(ctx context.Context, req *wire.LogRequest) (wire.L
 	}
 	to := make(chan error, 1)
 	g.do(func() { g.read(to) })
-	select {
-	case err := <-to:
-		if err != nil {
-			return wire.LogReply{}, err
-		}
-	case <-ctx.Done():
-		return wire.LogReply{}, ctx.Err()
+	if failed, err := awaitFollowers(ctx, &g.sending, to); failed != nil || err != nil {
+		return wire.LogReply{}, cmp.Or(failed, err)
 	}
 	if req.Op == wire.LogRenew || req.Op == wire.LogLease {
 		return g.ofLease(ctx, req)
@@ -139,15 +135,11 @@ func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, erro
 	} else {
 		g.do(func() { g.propose(command, to) })
 	}
-	select {
-	case a := <-to:
-		if a.err != nil {
-			return wire.LogReply{}, a.err
-		}
-		return wire.LogReply{Body: a.result.AppendTo(nil)}, nil
-	case <-ctx.Done():
-		return wire.LogReply{}, ctx.Err()
+	a, err := awaitFollowers(ctx, &g.sending, to)
+	if err = cmp.Or(a.err, err); err != nil {
+		return wire.LogReply{}, err
 	}
+	return wire.LogReply{Body: a.result.AppendTo(nil)}, nil
 }
 
 // refused returns the reply for an mvcc error. Any other error, such as one of this replica's disk, sends the caller to another

@@ -220,7 +220,7 @@ func (g *group) compact(ctx context.Context) error {
 // heartbeats.
 func (g *group) send(list []raftlog.Message) {
 	for _, m := range list {
-		h := rpc.Header{Method: wire.MethodRaft, Shard: uint32(g.id), Epoch: m.Epoch}
+		h := rpc.Header{Method: wire.MethodRaft, Shard: uint32(g.id), Epoch: m.Epoch, Progress: &g.sending}
 		if g.logs.mesh.Host.Connected(m.To.Peer) {
 			if err := g.logs.mesh.Host.Cast(g.logs.mesh.Ctx, m.To.Peer, h, m.Data); err == nil {
 				continue

@@ -113,11 +113,13 @@ func (p *Repairer) compareShared(ctx context.Context, peer chord.PeerID, shared 
 }
 
 // differing returns those shards whose fingerprints differ at a peer. It asks twice with a pause
-// between, since a write under way reaches replicas at different times. For shards that agree it
+// between, since a write under way reaches replicas at different times. While large records arrive
+// from the peer it goes on asking, or it would pull a second copy over the same slow line. For shards that agree it
 // notes the safe time, and that the peer lacks nothing.
 func (p *Repairer) differing(ctx context.Context, peer chord.PeerID, ids []store.ShardID) ([]store.ShardID, error) {
 	isPeer := func(v store.Voter) bool { return v.Peer == peer }
-	for again := range 2 { // the second time only about those that differed
+	// From the second time on it asks only about those that differed.
+	for again, end := 0, time.Now().Add(slowSettle); again < 2 || p.mesh.Host.Receiving(peer) && time.Now().Before(end); again++ {
 		if again > 0 && !mesh.Sleep(ctx, SettleFor) {
 			return nil, ctx.Err()
 		}

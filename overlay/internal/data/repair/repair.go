@@ -31,6 +31,8 @@ const (
 const (
 	// SettleFor is how long replicas may differ because a write reaches them at different times.
 	SettleFor = 200 * time.Millisecond
+	// slowSettle is that time for large records on a slow line.
+	slowSettle = 20 * time.Second
 	// recheckMin is after what time a replica that lacks something is looked at again. The time doubles
 	// with each look, up to recheckMax.
 	recheckMin = time.Second

@@ -28,13 +28,13 @@ type RepairStats struct {
 // ShardHeader returns the header of a call about a shard. It carries the epoch that the caller goes
 // by.
 func ShardHeader(m rpc.Method, id store.ShardID, by CallOptions) rpc.Header {
-	return rpc.Header{Method: m, Shard: uint32(id), Epoch: by.Config.Epoch, Deadline: by.Until}
+	return rpc.Header{Method: m, Shard: uint32(id), Epoch: by.Config.Epoch, Deadline: by.Until, Progress: by.Progress}
 }
 
 // callMeta is mesh.Call for requests by which replicas find out where they differ. It bounds them
 // by pullCallTimeout, and counts their bytes.
 func callMeta[R any](ctx context.Context, l *Local, to chord.PeerID, h rpc.Header, payload []byte, parse func([]byte) (R, error)) (R, error) {
-	ctx, cancel := context.WithTimeout(ctx, pullCallTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, pullCallTimeout)
 	defer cancel()
 	return mesh.Call(ctx, l.mesh, to, h, payload, func(b []byte) (R, error) {
 		l.Repairs.Meta.Add(uint64(len(payload) + len(b)))
@@ -77,13 +77,13 @@ func (l *Local) AskRead(ctx context.Context, to store.Voter, id store.ShardID, b
 	return reply, err
 }
 
-// AskReads asks a replica for its records of several keys (Server.Reads), and returns a result for each.
-func (l *Local) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read) ([]wire.ReadResult, error) {
+// AskReads asks a replica for its records of several keys (Server.Reads), and returns a result for each. progress may be nil.
+func (l *Local) AskReads(ctx context.Context, to chord.PeerID, reads []wire.Read, progress rpc.Progress) ([]wire.ReadResult, error) {
 	if to == l.mesh.Self.Peer {
 		return l.Server.Reads(ctx, reads), nil
 	}
 	sent := time.Now()
-	h := rpc.Header{Method: wire.MethodReads, Deadline: sent.Add(mesh.OpTimeout)}
+	h := rpc.Header{Method: wire.MethodReads, Deadline: sent.Add(mesh.OpTimeout), Progress: progress}
 	results, err := mesh.Call(ctx, l.mesh, to, h, wire.AppendReads(nil, reads), wire.ParseReadResults)
 	if err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (l *Local) AskNodes(ctx context.Context, to store.Voter, id store.ShardID, 
 
 // AskFetch asks a replica for the records of some keys.
 func (l *Local) AskFetch(ctx context.Context, to store.Voter, id store.ShardID, by CallOptions, req store.FetchRequest) (store.FetchReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, pullCallTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, pullCallTimeout)
 	defer cancel()
 	req.Target = by.Target(to)
 	payload := wire.AppendFetchRequest(nil, &req)
@@ -186,6 +186,8 @@ type CallOptions struct {
 	// Until is when the call ends; zero: with its context. An operation calls several replicas, and a deadline here
 	// costs less than a context for each.
 	Until time.Time
+	// Progress, if not nil, is told while a large request or answer is on its way. Until then begins anew.
+	Progress rpc.Progress
 }
 
 // Target returns the part of a request that says which voter it is meant for.
@@ -197,5 +199,5 @@ func (g CallOptions) Target(to store.Voter) store.Target {
 	return t
 }
 
-// pullCallTimeout bounds one call of a replica that catches up.
+// pullCallTimeout bounds one call of a replica that catches up, unless it makes progress.
 const pullCallTimeout = 10 * time.Second

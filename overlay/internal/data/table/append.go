@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -44,7 +45,7 @@ func (ts *Tables) Append(ctx context.Context, s client.AppendSpec) (client.Appen
 		return client.AppendResult{}, err
 	}
 	if _, ok := ctx.Deadline(); !ok {
-		bounded, cancel := context.WithTimeout(ctx, appendTimeout)
+		bounded, cancel := rpc.WithPatience(ctx, appendTimeout)
 		defer cancel()
 		ctx = bounded
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -57,7 +58,7 @@ type commit struct {
 func (a *appender) commit(group []*appending) {
 	t := commit{a: a, group: group}
 	for {
-		ctx, cancel := context.WithTimeout(a.ts.mesh.Ctx, mesh.OpTimeout)
+		ctx, cancel := rpc.WithPatience(a.ts.mesh.Ctx, mesh.OpTimeout)
 		done, err := t.try(ctx)
 		cancel()
 		err = a.ts.mesh.OrClosed(err)
@@ -224,7 +225,7 @@ func (t *commit) leaveTurn() {
 	if t.turn == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(t.a.ts.mesh.Ctx, mesh.OpTimeout)
+	ctx, cancel := rpc.WithPatience(t.a.ts.mesh.Ctx, mesh.OpTimeout)
 	defer cancel()
 	key := t.a.table + tablefmt.TurnKey
 	_, _ = t.a.ts.keys.Txn(ctx, client.Txn{If: []client.Condition{{Key: key, Value: []byte(t.turn)}}, Then: []client.Step{{Do: "delete", Key: key}}}) // otherwise it expires

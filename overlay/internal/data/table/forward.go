@@ -179,7 +179,7 @@ func (a *appender) callLeader(ctx context.Context, leader chord.PeerID, list []*
 	if err != nil {
 		return reply, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, forwardTimeout+rpc.TravelTime(len(payload))+3*max(a.route.took, a.ts.mesh.TripTo(leader)))
+	ctx, cancel := rpc.WithPatience(ctx, forwardTimeout+rpc.TravelTime(len(payload))+3*max(a.route.took, a.ts.mesh.TripTo(leader)))
 	defer cancel()
 	answer, err := a.ts.call(ctx, leader, rpc.Header{Method: wire.MethodAppend}, payload)
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -172,7 +173,7 @@ func (ts *Tables) List(ctx context.Context) ([]client.TableInfo, error) {
 // time, so that a table without a majority leaves time for the others.
 func (ts *Tables) examine(ctx context.Context, name string) (client.TableInfo, bool) {
 	limit := mesh.OpTimeout
-	if end, ok := ctx.Deadline(); ok {
+	if end, ok := rpc.Deadline(ctx); ok {
 		limit = min(limit, time.Until(end)/2)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

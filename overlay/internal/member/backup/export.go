@@ -161,7 +161,7 @@ func (bk *Backups) makeWhole(ctx context.Context, id store.ShardID, c store.Conf
 		return nil
 	}
 	info := store.ShardInfo{Shard: id, Epoch: c.Epoch, Fingerprint: bk.replica.Disk.Fingerprint(id)}
-	ctx, cancel := context.WithTimeout(ctx, exportTime)
+	ctx, cancel := rpc.WithPatience(ctx, exportTime)
 	defer cancel()
 	type answer struct {
 		member int
@@ -213,7 +213,7 @@ func (bk *Backups) AskExport(ctx context.Context, to store.Voter, id store.Shard
 	if to == bk.mesh.Self {
 		return bk.export(ctx, id, by.Config.Epoch, q)
 	}
-	ctx, cancel := context.WithTimeout(ctx, exportTime)
+	ctx, cancel := rpc.WithPatience(ctx, exportTime)
 	defer cancel()
 	ctx, stop := bk.mesh.UntilSilent(ctx, to.Peer)
 	defer stop()

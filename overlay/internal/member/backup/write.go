@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -113,7 +114,7 @@ func (r *Restoring) WriteAll(ctx context.Context) error {
 // gets the next higher version. A value that somebody writes at the same time is newer, and stays.
 func (r *Restoring) Write(ctx context.Context, rec store.Record) error {
 	bk, full, was := r.N, store.JoinKey(rec.Namespace, rec.Key), rec.Version
-	ctx, cancel := context.WithTimeout(ctx, restoreTime)
+	ctx, cancel := rpc.WithPatience(ctx, restoreTime)
 	defer cancel()
 	p, err := bk.kv.Locate(ctx, "restore", replica.PlacementNamespace(rec.Namespace, rec.Key), full, rec.Position)
 	if err != nil {

@@ -111,8 +111,13 @@ const answerTime = 100 * time.Millisecond
 // answerTime at most.
 func inTime[In any](op operation[In]) operation[In] {
 	return func(ctx context.Context, in In, body []byte) (any, []byte, error) {
-		if end, ok := ctx.Deadline(); ok {
-			early, cancel := context.WithDeadline(ctx, end.Add(-min(time.Until(end)/10, answerTime)))
+		if end, ok := rpc.Deadline(ctx); ok {
+			limit := context.WithTimeout
+			if last, _ := ctx.Deadline(); last.After(end) {
+				limit = rpc.WithPatience
+			}
+			left := time.Until(end)
+			early, cancel := limit(ctx, left-min(left/10, answerTime))
 			defer cancel()
 			ctx = early
 		}

@@ -16,7 +16,7 @@ const (
 	maxPartialBytesEach = 32 << 20
 	// maxPartialEach is how many incomplete messages one guest may have.
 	maxPartialEach = 64
-	// partialIdle is when a message is dropped for which nobody asks.
+	// partialIdle is when a message is dropped for which nobody asks, if it is the only one of its guest.
 	partialIdle = 30 * time.Second
 )
 
@@ -32,6 +32,10 @@ type reassembly struct {
 
 // guestShare counts the messages of one guest, and their bytes.
 type guestShare struct{ messages, bytes int }
+
+// idle returns how long a message is kept for which nobody asks. Over a slow line its part waits behind those of the guest's other
+// messages.
+func (g guestShare) idle() time.Duration { return partialIdle * time.Duration(min(g.messages, 8)) }
 
 // messageKey names a message. The guest is part of it, so that no guest gets at another's message.
 type messageKey struct {
@@ -73,7 +77,7 @@ func (s *reassembly) add(k messageKey, at uint32, part []byte) error {
 		s.messages[k] = h
 		own.messages++
 	}
-	h.idle.Reset(partialIdle)
+	h.idle.Reset(own.idle())
 	h.data = append(h.data, part...)
 	s.bytes += len(part)
 	own.bytes += len(part)
@@ -110,7 +114,7 @@ func (s *reassembly) part(k messageKey, at uint32, n int) ([]byte, error) {
 		s.mu.Unlock()
 		return nil, guest.ErrPartsGone
 	}
-	h.idle.Reset(partialIdle)
+	h.idle.Reset(s.guests[k.guest].idle())
 	end := min(int(at)+n, len(h.data))
 	last, part := end == len(h.data), h.data[at:end]
 	s.mu.Unlock()

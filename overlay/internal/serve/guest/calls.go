@@ -172,11 +172,12 @@ func (g *Guest) callAt(ctx context.Context, c *contact, movable bool, h rpc.Head
 	}
 	defer context.AfterFunc(life, func() { cancel(errMemberLost) })()
 	patience := wire.CallOf(h.Method).Limit.Guest + rpc.TravelTime(len(payload))
-	h.Deadline = time.Now().Add(patience)
-	if end, ok := ctx.Deadline(); ok && end.Add(-patience).After(h.Deadline) {
-		h.Deadline = end.Add(-patience) // and time for another member
+	if end, ok := rpc.Deadline(ctx); ok {
+		patience = max(patience, time.Until(end)-patience) // and time for another member
 	}
-	reply, err := g.exchange(ctx, c.id, h, payload)
+	patient, stop := rpc.WithPatience(ctx, patience)
+	defer stop()
+	reply, err := g.exchange(patient, c.id, h, payload)
 	if errors.Is(context.Cause(ctx), errMemberLost) {
 		err = errMemberLost
 	}
@@ -194,7 +195,7 @@ func (g *Guest) exchange(ctx context.Context, to chord.PeerID, h rpc.Header, pay
 	// All parts but the last go ahead of the call.
 	for len(payload)-int(p.At) > wire.MaxParcel {
 		p.Part = payload[p.At:][:wire.MaxParcel]
-		if _, err := g.Caller.Call(ctx, to, rpc.Header{Method: wire.MethodParcel, Deadline: h.Deadline}, wire.AppendParcel(nil, p)); err != nil {
+		if _, err := g.Caller.Call(ctx, to, rpc.Header{Method: wire.MethodParcel}, wire.AppendParcel(nil, p)); err != nil {
 			return nil, err
 		}
 		p.At += uint32(len(p.Part))
@@ -208,7 +209,7 @@ func (g *Guest) exchange(ctx context.Context, to chord.PeerID, h rpc.Header, pay
 	// The answer is a large one. Its other parts are fetched one by one.
 	for len(reply) < int(first.At) {
 		ask := wire.Parcel{ID: first.ID, At: uint32(len(reply))}
-		more, err := g.callParcel(ctx, to, rpc.Header{Method: wire.MethodRest, Deadline: h.Deadline}, ask)
+		more, err := g.callParcel(ctx, to, rpc.Header{Method: wire.MethodRest}, ask)
 		if err != nil {
 			return nil, err
 		}

@@ -142,7 +142,7 @@ func (b *Blocks) ask(ctx context.Context, limit time.Duration, peer chord.PeerID
 	}
 	payload := wire.AppendBlocksRequest(nil, &wire.BlocksRequest{Run: run, Ranges: ranges})
 	for try := 1; ; try++ {
-		limited, cancel := context.WithTimeout(ctx, limit)
+		limited, cancel := rpc.WithPatience(ctx, limit)
 		reply, err := mesh.Call(limited, b.mesh, peer, rpc.Header{Method: wire.MethodBlocks}, payload, wire.ParseBlocksReply)
 		cancel()
 		switch {

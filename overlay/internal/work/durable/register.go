@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -40,7 +41,7 @@ func (js *Jobs) Settle(ctx context.Context, id compute.ID, core *compute.Durable
 
 // swap tries to set the register of a job, and tells the core how that went.
 func (js *Jobs) swap(ctx context.Context, id compute.ID, core *compute.Durable, step compute.DurableStep) (compute.DurableStep, error) {
-	bounded, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
+	bounded, cancel := rpc.WithPatience(ctx, mesh.OpTimeout)
 	defer cancel()
 	change := store.Change{Expect: step.Version, Value: step.Value}
 	if step.Final {
@@ -66,7 +67,7 @@ func ledgerOf(s store.CASState) (version uint64, value []byte) {
 // ReadRegister reads the register of a job, whose value is a compute.Ledger. Version 0 says that there is no
 // such job: the register was never set, or has expired after the end of the job.
 func (js *Jobs) ReadRegister(ctx context.Context, id compute.ID) (version uint64, value []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, mesh.OpTimeout)
+	ctx, cancel := rpc.WithPatience(ctx, mesh.OpTimeout)
 	defer cancel()
 	_, state, err := js.keys.CAS(ctx, "read", RegisterKey(id), store.Change{Read: true})
 	version, value = ledgerOf(state)
