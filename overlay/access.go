@@ -39,3 +39,32 @@ func (n *Node) Revoke(ctx context.Context, peer string) (client.Revoked, error) 
 func (n *Node) RotateKey(ctx context.Context, overlap time.Duration) (client.Rotation, error) {
 	return n.access.RotateKey(ctx, overlap)
 }
+
+// Promote says that peers of the ring are servers: they are meant to stay, and so get votes as soon as they have their
+// copies, and not after up to a day (Config.SeatAfter). If a majority of a key's voters vanishes together, the key is
+// unavailable, so promote only peers that will stay. All peers hear of it within about a second, and keep it. It ends
+// with Demote, and when the peer or its promoter is revoked. InviteSpec.Server says the same of peers that join.
+//
+// In a closed ring only an inviter can promote, and in an open ring any peer. No peer can promote itself, except the one
+// with the ring's key.
+//
+// Errors: code "refused" for a peer that may not do it, "not-found" for one that is not in the ring, "not-available" for one
+// of an earlier release, and "usage" for spec.Inviter in an open ring. No peer is promoted then.
+func (n *Node) Promote(ctx context.Context, spec client.PromoteSpec) (client.Promotion, error) {
+	return n.control.Client().Promote(ctx, spec)
+}
+
+// Demote takes back that peers are servers. They may be away. They keep the votes that no elder can take over, and an
+// inviter stays one.
+//
+// Errors: code "refused" in a closed ring if this peer is no inviter, and "not-found" if no peer has a name.
+func (n *Node) Demote(ctx context.Context, peers ...string) (client.Promotion, error) {
+	return n.control.Client().Demote(ctx, peers...)
+}
+
+// Risks returns warnings while a ring of three or more depends on one peer, for its keys or to invite, and while no
+// inviter of a closed ring runs. Each says until when, and has the command that ends it. Doctor includes them. Before
+// Leave, spec.Leaving tells who can invite afterwards. It takes 2 seconds at the most.
+func (n *Node) Risks(ctx context.Context, spec client.RiskSpec) ([]client.Check, error) {
+	return n.control.Client().Risks(ctx, spec)
+}

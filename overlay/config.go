@@ -104,7 +104,7 @@ type Config struct {
 	// keys; default 10 min. Peers that have been there for 144 times as long, a day, keep the majority of the replicas
 	// of each key, so that nobody who comes and goes can take it away. In a young ring three quarters of its age are
 	// enough. A peer that was absent for 6 times as long, an hour, counts as a newcomer again. Where all peers start
-	// together, as in tests, a nanosecond gives each of them its keys at once.
+	// together, as in tests, a nanosecond gives each of them its keys at once. Servers do not wait: see Node.Promote.
 	SeatAfter time.Duration
 	// RepairEvery is the pause between two comparisons of a shard's replicas; default 30 s.
 	RepairEvery time.Duration

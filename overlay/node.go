@@ -134,6 +134,9 @@ func (n *Node) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := n.access.OpenServers(); err != nil {
+		return err
+	}
 	if err := n.openHost(ctx); err != nil {
 		return err
 	}
@@ -332,5 +335,6 @@ func (n *Node) peersChanged(v *chord.View) {
 		// Whoever is back may hold what this peer missed, and the other way round.
 		n.repair.Returned(found)
 		n.placement.Met(found)
+		n.access.Servers.Met(found)
 	}
 }

@@ -94,7 +94,7 @@
 //	        key's signature 64
 //	token   format 2, ring 16, inviter's link 105, right and flags 1, expires 4,
 //	        known 4, nonce 8, key 32 if bound, addresses, signature 64, checksum 4;
-//	        in base64url behind "chorus1_"
+//	        in base64url behind "chorus1_". A token for servers has format 3 and one more flag
 //
 // What is signed is a domain, such as "chorus/pass/link/1", a zero byte, the ring's
 // ID, the signer's key where the encoding lacks it, and the fields.

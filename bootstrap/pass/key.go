@@ -79,7 +79,9 @@ const (
 	flagOnce = 1 << 5
 	// flagBound is Token.Bound.
 	flagBound = 1 << 6
-	roleMask  = 1<<4 - 1
+	// flagServer is Token.Server.
+	flagServer = 1 << 7
+	roleMask   = 1<<4 - 1
 )
 
 // encode returns the right as one byte.

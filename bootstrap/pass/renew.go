@@ -48,6 +48,16 @@ func (a *Authority) Renew(c Chain) Chain {
 	return out
 }
 
+// InviterPass returns the pass that follows from the announcement of an inviter, and whether there is one. By it a member that the
+// ring's key has made an inviter gets its new pass.
+func (a *Authority) InviterPass(key Key) (Chain, bool) {
+	d, ok := a.inviters[key]
+	if !ok {
+		return Chain{}, false
+	}
+	return Chain{Root: a.Root(), Links: []Link{d.inviterLink()}}, true
+}
+
 // Inviters returns the keys of all announced inviters, in order.
 func (a *Authority) Inviters() []Key {
 	return slices.SortedFunc(maps.Keys(a.inviters), Key.compare)

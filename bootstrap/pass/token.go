@@ -28,6 +28,8 @@ const (
 
 	// tokenFormat is the first byte of an encoded token. Format 1 had no Known.
 	tokenFormat = 2
+	// serverFormat is the first byte of a token for servers, and of no other. So earlier releases read the others.
+	serverFormat = 3
 )
 
 // Nonce is a random number that tells the tokens of an inviter apart.
@@ -41,6 +43,8 @@ type Token struct {
 	Once    bool     // only one peer can use it
 	Bound   bool     // only the peer For can use it
 	For     Key
+	// Server has the inviter that redeems the token promote the peer: it is meant to stay. That is no part of the pass.
+	Server  bool
 	Expires time.Time
 	// Known is the time of the last revocation that the inviter knew when it made the token, see
 	// Authority.LastRevoked. A later revocation voids the token, unless it is Bound.
@@ -70,6 +74,9 @@ func (t Token) Sign(ring [32]byte, sign Sign) (Token, error) {
 func (t Token) validate() error {
 	if !t.Inviter.Invite {
 		return fmt.Errorf("%w: its signer may not invite", ErrRight)
+	}
+	if t.Server && t.Right.Role != Member {
+		return fmt.Errorf("%w: a server is a member", ErrMalformed)
 	}
 	if t.Expires.IsZero() {
 		return fmt.Errorf("%w: a token without an end", ErrMalformed)
@@ -107,6 +114,9 @@ func (t Token) encode() []byte {
 	}
 	if t.Bound {
 		right |= flagBound
+	}
+	if t.Server {
+		b[0], right = serverFormat, right|flagServer
 	}
 	b = append(b, right)
 	b = appendTime(b, t.Expires)
@@ -162,16 +172,20 @@ func parseToken(s string) (Token, error) {
 // decodeToken undoes encode.
 func decodeToken(b []byte) (Token, error) {
 	d := decoder{b: b}
-	if f := d.byte(); f != tokenFormat {
-		return Token{}, fmt.Errorf("%w: a token of format %d, this version knows format %d: the inviter's version is another one", ErrMalformed, f, tokenFormat)
+	f := d.byte()
+	if f != tokenFormat && f != serverFormat {
+		return Token{}, fmt.Errorf("%w: a token of format %d, this version knows formats %d and %d: the inviter's version is another one", ErrMalformed, f, tokenFormat, serverFormat)
 	}
 	t := Token{Ring: [16]byte(d.take(16)), Inviter: d.link()}
 	flags := d.byte()
-	right, err := decodeRight(flags, flagOnce|flagBound)
+	right, err := decodeRight(flags, flagOnce|flagBound|flagServer)
 	if d.err == nil {
 		d.err = err
 	}
 	t.Right, t.Once, t.Bound = right, flags&flagOnce != 0, flags&flagBound != 0
+	if t.Server = flags&flagServer != 0; t.Server != (f == serverFormat) {
+		d.fail("flags %#x in a token of format %d", flags, f)
+	}
 	t.Expires, t.Known = d.time(), d.time()
 	t.Nonce = Nonce(d.take(len(Nonce{})))
 	if t.Bound {

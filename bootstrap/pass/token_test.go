@@ -238,3 +238,23 @@ func FuzzParseSpent(f *testing.F) {
 		}
 	})
 }
+
+// Only a token for servers has the format that earlier releases refuse, and nobody can make one of a plain token.
+func TestServerToken(t *testing.T) {
+	server, plain := invitation(func(t *Token) { t.Server = true }), invitation(nil)
+	golden(t, "token-server.hex", server.encode())
+	if server.encode()[0] != 3 || plain.encode()[0] != 2 {
+		t.Errorf("formats %d and %d", server.encode()[0], plain.encode()[0])
+	}
+	if diff := cmp.Diff(server, must(ParseToken(server.String()))); diff != "" {
+		t.Error(diff)
+	}
+	plain.Server = true
+	if _, err := NewAuthority(ring, owner.Key).Redeem(plain, ada.Key, bob.Key, now); !errors.Is(err, ErrSignature) {
+		t.Errorf("a changed token: %v", err)
+	}
+	plain.Right.Role = Read
+	if _, err := plain.Sign(ring, ada.sign); !errors.Is(err, ErrMalformed) {
+		t.Errorf("a guest as a server: %v", err)
+	}
+}

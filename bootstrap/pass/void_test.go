@@ -66,7 +66,7 @@ func TestParseTokenOfFormat1(t *testing.T) {
 	b := invitation(nil).encode()
 	b[0] = 1
 	_, err := decodeToken(b)
-	const want = "malformed: a token of format 1, this version knows format 2: the inviter's version is another one"
+	const want = "malformed: a token of format 1, this version knows formats 2 and 3: the inviter's version is another one"
 	if !errors.Is(err, ErrMalformed) || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}

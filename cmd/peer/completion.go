@@ -84,7 +84,7 @@ type completionSource func(ctx context.Context, cl *client.Client, typed string)
 func completeValues(c *cli.Console, root *cobra.Command) {
 	arguments := map[string]completionSource{ // by command; only the first argument is completed
 		"get": keysFrom, "del": keysFrom, "put": keysFrom, "trace": keysFrom, "watch": keysFrom, "ls": keysFrom,
-		"ping": peersOf, "forget": peersOf, "revoke": peersOf, "grant": peersOf,
+		"ping": peersOf, "forget": peersOf, "revoke": peersOf, "promote": peersOf, "demote": peersOf, "grant": peersOf,
 		"job show": jobsOf, "job get": jobsOf, "job cancel": jobsOf, "job logs": jobsOf, "job timeline": jobsOf, "mapreduce result": jobsOf, "sql result": jobsOf,
 		"submit": functionsOf, "ns show": namespacesOf, "ns set": namespacesOf, "lock": orderedOf, "elect": orderedOf,
 		"append": tablesOf, "table show": tablesOf, "table keep": tablesOf, "table read": tablesOf, "table refresh": tablesOf, "table drop": tablesOf,

@@ -88,11 +88,13 @@ func somePeers(names []string) string {
 	return text
 }
 
-// remedy returns the fix of a check. It adds --home only if the command is to be run at this peer and no other.
+// remedy returns the fix of a check. It adds --home if the command is to be run at one peer: this one, or one whose home is known.
 func remedy(c *cli.Console, check client.Check) string {
 	switch r := check.Remedy; {
 	case r == nil && len(check.Peers) == 0:
 		return c.Advice(check.Fix)
+	case r != nil && !r.Here && r.Home != "" && r.Command != "":
+		return strings.Replace(check.Fix, r.Command, r.Command+" --home "+cli.ShellWord(r.Home), 1)
 	case r == nil || !r.Here || len(r.At) > 1:
 		return check.Fix
 	case r.Command == "":

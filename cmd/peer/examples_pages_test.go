@@ -73,7 +73,7 @@ var examplePages = map[string]examplePage{
 	}},
 	"closed-rings.md": {fill: []string{
 		"PEER-ID", `$(peer status --home /tmp/chorus/bob -o json | grep -o '12D3Koo[[:alnum:]]*' | head -n 1)`,
-		"DIR", "/tmp/dot --name dot", "TOKEN", "$(peer invite)", "revoke PEER", "revoke dot",
+		"promote PEER", "promote dot", "--inviter PEER", "--inviter bob", "demote PEER", "demote dot", "DIR", "/tmp/dot --name dot", "TOKEN", "$(peer invite)", "revoke PEER", "revoke dot",
 	}},
 	"commands.md": {notes: map[string]exampleNote{
 		"timeout = ":                 notCommands,
@@ -127,6 +127,7 @@ var examplePages = map[string]examplePage{
 		"peer elect bank/head ada:80":    {runsOn: true, prints: `serving`},
 		"peer elect bank/head --follow ": {runsOn: true, prints: `ada:80`},
 	}},
+	"placement.md": {notes: map[string]exampleNote{"risk: ": notCommands}},
 	"registers.md": {notes: map[string]exampleNote{
 		"visits, err :=":      notCommands,
 		"peer ls --registers": {before: "peer put lock bert --if-version 0 --ttl 20s"},

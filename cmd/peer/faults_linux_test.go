@@ -269,7 +269,7 @@ func newSick(t *testing.T, f fault) *sick {
 		}
 		s.peers = append(s.peers, sh.start(args[i]...))
 		if i == anna {
-			token = strings.TrimSpace(sh.ok("invite"))
+			token = strings.TrimSpace(sh.ok("invite", "--inviter"))
 		}
 	}
 	agreed(t, s.peers)

@@ -94,7 +94,7 @@ func printNextSteps(out io.Writer, home string, r bootstrap.Ring) {
 	}
 	fmt.Fprintf(out, "next: peer run --home %s\n", home)
 	if !r.Open {
-		fmt.Fprintf(out, "then: peer invite --home %s (prints a token by which others join)\n", home)
+		fmt.Fprintf(out, "then: peer invite --home %s (prints a token by which others join; add --server --inviter for machines that will stay)\n", home)
 	}
 }
 

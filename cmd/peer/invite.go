@@ -27,6 +27,11 @@ the peer with that ID. Only this peer can redeem such tokens, so it must be
 running then. To learn the ID of a new peer, run peer run --home DIR without
 --join: the error has the ID.
 
+With --server the new peers are meant to stay, and get votes as soon as they
+have their copies. Other peers wait for up to a day, so that they do no harm if
+they vanish. The peer with the ring's key becomes a server along with the first
+one. Add --inviter, so that peers can also join while this one is away.
+
 A peer with the role submit or read is a guest: it stores no keys and runs no
 tasks, and members execute its calls. The role read allows reading keys (get,
 ls, watch, ring, trace). The role submit also allows submitting and managing
@@ -55,6 +60,7 @@ jobs (job, top).`,
 	flags.Var(role, "role", "role of the new peer: member, submit or read")
 	flags.StringVar(&spec.For, "for", "", "admit only the `peer` with this ID")
 	flags.BoolVar(&spec.Inviter, "inviter", false, "let the new peer invite others; needs the ring's key")
+	flags.BoolVar(&spec.Server, "server", false, "the new peer is meant to stay, and gets votes at once")
 	return cmd
 }
 
@@ -72,8 +78,14 @@ func invitedPeers(i client.Invitation) string {
 
 // roleName returns the role that an invitation gives, in words.
 func roleName(i client.Invitation) string {
-	if i.Inviter {
+	switch {
+	case i.Server && i.Inviter:
+		return "a server and inviter"
+	case i.Server:
+		return "a server"
+	case i.Inviter:
 		return "an inviter"
+	default:
+		return i.Role
 	}
-	return i.Role
 }

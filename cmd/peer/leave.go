@@ -33,13 +33,23 @@ peer can take. --force leaves in both cases: such writes then remain only in
 this home, where nobody finds them.
 
 The command is refused, too, if writes would then depend on a peer whose disk or
-quota is full. With --force such writes fail until that peer has room.`,
+quota is full. With --force such writes fail until that peer has room.
+
+The command warns if the keys depend on one peer, and if one inviter or none
+will be left. Make another inviter first: peer promote --inviter NAME.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				status, err := cl.Status(ctx)
 				if err != nil {
 					return err
+				}
+				risks, err := risksOf(ctx, c, cl.Risks, client.RiskSpec{Leaving: true})
+				if err != nil {
+					return err
+				}
+				if len(risks) > 0 {
+					c.Warn("%s", riskLines(risks, len("warning: ")))
 				}
 				stop := showLeave(ctx, c, cl)
 				var left client.Left
@@ -54,7 +64,8 @@ quota is full. With --force such writes fail until that peer has room.`,
 				doc := struct {
 					ID string `json:"id"`
 					client.Left
-				}{status.ID, left}
+					Risks []client.Check `json:"risks,omitempty"`
+				}{status.ID, left, risks}
 				return c.Print(doc, func(out io.Writer) {
 					fmt.Fprintf(out, "%s left ring %s; its keys are with other peers\n", nameOf(status), status.Ring)
 					if left.Hints > 0 {

@@ -21,7 +21,8 @@ func peersCommand(c *cli.Console) *cobra.Command {
 round trip from this peer, time since its start, its number of keys, and how
 many of these lack a copy, here or at another peer. The last columns show the
 size of its data, its quota, and the free space on its disk. If a peer has a
-zone, the table has a column for the zones.
+zone, the table has a column for the zones. ROLE says whether a peer is a server
+(peer promote), and whether it may invite.
 
 A peer that does not answer within 2 seconds is marked so. A lost peer stays in
 the table while it is still a replica of some keys. A - is an unknown value, for
@@ -41,7 +42,7 @@ example at a peer of an older release.`,
 
 // printPeers prints a table with a row for each peer.
 func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
-	t := cli.NewTable("PEER", "ID", "ZONE", "STATE", "VERSION", "ROUND TRIP\t", "UP\t", "KEYS\t", "LACK A COPY\t", "KEPT\t", "QUOTA\t", "FREE\t")
+	t := cli.NewTable("PEER", "ID", "ZONE", "STATE", "VERSION", "ROUND TRIP\t", "UP\t", "KEYS\t", "LACK A COPY\t", "KEPT\t", "QUOTA\t", "FREE\t", "ROLE")
 	for _, p := range peers {
 		name := cli.Visible(cli.PeerNames{p.ID: p.Name}.Name(p.ID))
 		trip := "-"
@@ -50,7 +51,7 @@ func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
 		}
 		r := p.PeerReport
 		if r == nil {
-			t.Row(name, cli.ShortID(p.ID), p.Zone, healthState(p), "-", trip, "-", "-", "-", "-", "-", "-")
+			t.Row(name, cli.ShortID(p.ID), p.Zone, healthState(p), "-", trip, "-", "-", "-", "-", "-", "-", rolesOf(p.Server, p.Inviter))
 			continue
 		}
 		quota, free := "none", "-"
@@ -61,9 +62,10 @@ func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
 			free = cli.ByteCount(r.Free)
 		}
 		t.Row(name, cli.ShortID(p.ID), p.Zone, healthState(p), cli.Visible(r.Version), trip, shortTime(time.Duration(r.UptimeS*float64(time.Second))),
-			r.Keys, r.Lacking, cli.ByteCount(r.Bytes), quota, free)
+			r.Keys, r.Lacking, cli.ByteCount(r.Bytes), quota, free, rolesOf(p.Server, p.Inviter))
 	}
 	t.OmitEmpty("ZONE")
+	t.OmitEmpty("ROLE")
 	t.Write(c, out)
 }
 

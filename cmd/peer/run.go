@@ -139,6 +139,9 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 		return errors.Join(err, stopInTime(node))
 	}
 	tellManager(c, daemon.SdNotifyReady)
+	if len(f.config.Peers) > 0 {
+		noteRisks(ctx, c, node)
+	}
 	select {
 	case <-ctx.Done():
 		c.Note("stopping: keys stay in %s; a second signal ends it at once", c.Home)
@@ -150,6 +153,23 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	}
 	tellManager(c, daemon.SdNotifyStopping)
 	return stopInTime(node)
+}
+
+// votesTime is how long after joining a peer waits before it tells of risks. Servers with little to copy have their votes by then.
+const votesTime = 3 * time.Second
+
+// noteRisks prints how the ring that the peer has joined depends on single peers. It returns early if the peer is to stop.
+func noteRisks(ctx context.Context, c *cli.Console, node *overlay.Node) {
+	select {
+	case <-time.After(votesTime):
+	case <-ctx.Done():
+		return
+	case <-node.Done():
+		return
+	}
+	if risks, _ := risksOf(ctx, c, node.Risks, client.RiskSpec{}); len(risks) > 0 { // it fails only if the peer stops
+		c.Note("risk: %s", riskLines(risks, len("risk: ")))
+	}
 }
 
 // tellManager tells systemd the state of the peer, if that started it as a service of Type=notify.

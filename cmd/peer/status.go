@@ -30,7 +30,10 @@ status is 5 if calls fail: the majority of some keys' replicas is away or has no
 room, an ordered namespace has no leader that serves, a table is damaged, or a
 stream is stuck. The error says what to do. A peer that was started less than
 15 s ago prints the same and ends with status 0: if a whole ring is starting,
-the others are about to join.`,
+the others are about to join.
+
+While a ring of three or more depends on one peer, for its keys or to invite,
+the line "risk" says so, with the command that ends it.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
@@ -44,6 +47,9 @@ the others are about to join.`,
 					if err == nil {
 						status.Unavailable, status.Problems = health.Unavailable, health.Problems
 					} else if client.AsError(err).Code != client.CodeNotAvailable { // that is the answer of an older release
+						return err
+					}
+					if status.Risks, err = risksOf(ctx, c, cl.Risks, client.RiskSpec{}); err != nil {
 						return err
 					}
 				}
@@ -114,7 +120,9 @@ func printStatus(c *cli.Console, out io.Writer, s client.Status, h client.Health
 		"peer", nameOf(s)+"  "+s.ID,
 		"ring", fmt.Sprintf("%s, %s, %d of %d agree", s.Ring, cli.Count(s.Peers, "peer"), s.Agree, s.Of),
 		"zone", zoneLine(s),
+		"role", rolesOf(s.Server, s.Inviter),
 		"trouble", strings.Join(why, "\n"+strings.Repeat(" ", len("functions  "))),
+		"risk", riskLines(s.Risks, len("functions  ")),
 		"keys", keysLine(s, h.Lacking),
 		"keeps", keepsLine(s),
 		"room", cli.Visible(s.Room),

@@ -107,7 +107,7 @@ func notWell(c *cli.Console, h client.Health, stop bool, code client.ErrorCode, 
 	}
 	e := &client.Error{Code: code, Message: when + ", but " + strings.Join(waitsFor(h, stop), "; "), Fix: "peer doctor (says what to do)"}
 	if code == client.CodeUnhealthy {
-		e.Fix = "add peers that stay (peer invite), or stop this one all the same: its keys are back when it is. With peer wait --for well, that does not matter"
+		e.Fix = "add peers that stay (peer invite --server), promote those that are there (peer status says how), or stop this one all the same: its keys are back when it is. With peer wait --for well, that does not matter"
 	}
 	return e
 }

@@ -101,6 +101,11 @@ var (
 	MethodCtlForgetPlan = row(152, "forget.plan", rpc.RoleControl, small, plainLimit, once, GuestRefuses) // what it would mean to retire some peers
 	MethodCtlForgetAll  = row(153, "forget.all", rpc.RoleControl, small, plainLimit, once, GuestRefuses)  // retire several peers at once
 
+	// Servers.
+	MethodCtlPromote = row(205, "promote", rpc.RoleControl, small, plainLimit, once, GuestRefuses)
+	MethodCtlDemote  = row(206, "demote", rpc.RoleControl, small, plainLimit, once, GuestRefuses)
+	MethodCtlRisks   = row(207, "risks", rpc.RoleControl, small, plainLimit, once, GuestRefuses) // how the ring depends on single peers
+
 	// The share of the keys that this peer takes.
 	MethodCtlWeight    = row(210, "weight", rpc.RoleControl, small, plainLimit, repeatable, GuestRefuses)
 	MethodCtlSetWeight = row(211, "setweight", rpc.RoleControl, small, plainLimit, once, GuestRefuses)

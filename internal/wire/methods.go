@@ -12,6 +12,9 @@ const (
 	MethodDecrees rpc.Method = 6 // revocations and key changes of a closed ring
 	MethodClock   rpc.Method = 7 // the time by a peer's clock
 
+	MethodServers  rpc.Method = 66 // statements about who is a server, in the messages of MethodDecrees
+	MethodReliance rpc.Method = 67 // how the ring depends on a peer, for people
+
 	MethodWrite       rpc.Method = 10 // store one record at a replica
 	MethodRead        rpc.Method = 11 // read one record from a replica
 	MethodScan        rpc.Method = 12 // a page of a shard's keys

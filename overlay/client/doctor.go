@@ -18,7 +18,7 @@ const (
 
 // Check is one thing that the doctor looked at.
 type Check struct {
-	// Name is peers, reach, clock, disk, ring, keys, ordered, tables, streams, zones, hosts, shards, pass, names, panics or limits, and of a
+	// Name is peers, reach, clock, disk, ring, keys, ordered, tables, streams, zones, hosts, shards, pass, voters, inviter, names, panics or limits, and of a
 	// guest role, too. Checks of speed are sync, link, answers, relay, hotkey, memory, load, tasks and release; speed stands for them if the peers are alike.
 	Name   string     `json:"name"`
 	State  CheckState `json:"state"`
@@ -40,6 +40,7 @@ type Remedy struct {
 	At      []string `json:"at"`                // the names of the peers
 	Here    bool     `json:"here,omitempty"`    // whether the peer that was asked is one of them
 	Command string   `json:"command,omitempty"` // the command of the fix to run there, without --home; "": it has none
+	Home    string   `json:"home,omitempty"`    // the home of the one peer in At, if it is known
 }
 
 // Diagnosis is what the doctor found.

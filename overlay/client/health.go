@@ -19,6 +19,9 @@ type PeerHealth struct {
 	Since time.Time `json:"since,omitzero"`  // when a peer that is gone was missed, if that is known
 	RTTus float64   `json:"rtt_us,omitzero"` // round trip, microseconds; 0: not known, or the peer itself
 	Error string    `json:"error,omitempty"` // why it told nothing
+	// Server tells that the peer is meant to stay (Promote), and Inviter that it can make tokens.
+	Server  bool `json:"server,omitempty"`
+	Inviter bool `json:"inviter,omitempty"`
 	*PeerReport
 }
 
@@ -62,6 +65,8 @@ type Health struct {
 	Agree  int      `json:"agree"`            // of Of peers see the same ring
 	Of     int      `json:"of"`
 	Zones  []Zone   `json:"zones,omitempty"` // in the order of their names
+
+	Servers []string `json:"servers,omitempty"` // the IDs of the peers in the ring that are servers
 
 	Unavailable *Unavailable `json:"unavailable,omitempty"`
 	Lacking     int          `json:"lacking"`  // keys that lack a copy, or have one that is behind

@@ -22,6 +22,8 @@ type InviteSpec struct {
 	For string `json:"for,omitempty"`
 	// Inviter makes the newcomer, a member, an inviter as well.
 	Inviter bool `json:"inviter,omitempty"`
+	// Server says that the newcomer, a member, is meant to stay, as Promote does. Peers of earlier releases cannot use such a token.
+	Server bool `json:"server,omitempty"`
 }
 
 // Invitation is a token and what it says.
@@ -32,6 +34,7 @@ type Invitation struct {
 	Ring    string    `json:"ring"`
 	Role    string    `json:"role"`
 	Inviter bool      `json:"inviter,omitempty"`
+	Server  bool      `json:"server,omitempty"`
 	Once    bool      `json:"once,omitempty"`
 	For     string    `json:"for,omitempty"`
 	Expires time.Time `json:"expires"`
@@ -41,6 +44,9 @@ type Invitation struct {
 func (c *Client) Invite(ctx context.Context, spec InviteSpec) (Invitation, error) {
 	var i Invitation
 	_, err := c.call(ctx, wire.MethodCtlInvite, spec, nil, &i)
+	if err == nil && spec.Server && !i.Server {
+		return Invitation{}, &Error{Code: CodeNotAvailable, Message: "the peer runs an earlier release, which knows no servers", Fix: "upgrade the peer, and restart it"}
+	}
 	return i, err
 }
 

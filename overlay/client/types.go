@@ -136,6 +136,10 @@ type Status struct {
 	Role string `json:"role"`
 	// Inviter tells that the peer can make tokens (peer invite).
 	Inviter bool `json:"inviter,omitempty"`
+	// Server tells that the peer is meant to stay (peer promote).
+	Server bool `json:"server,omitempty"`
+	// Risks are those of Client.Risks. The command peer status fills them in; Client.Status does not.
+	Risks []Check `json:"risks,omitempty"`
 	// Guests are those that this peer let in, up to 1,024, the latest last.
 	Guests          []Guest  `json:"guests,omitempty"`
 	Via             []string `json:"via,omitempty"`

@@ -51,6 +51,7 @@ type Peer struct {
 	labelCount atomic.Int64 // entries that labels got since it was last emptied
 	trips      trips
 	Progress   progress
+	servers    atomic.Pointer[map[chord.PeerID]bool]
 	Times      *times.Recorder // how long the stages of this peer's work take
 }
 

@@ -54,7 +54,7 @@ service
 chroot "$root" peer status --home /var/lib/chorus >/dev/null
 echo "from the deb to a healthy ring of one: $(($(now) - began)) ms"
 chroot "$root" peer put greeting hello --quiet --home /var/lib/chorus
-token=$(chroot "$root" peer invite --quiet --home /var/lib/chorus)
+token=$(chroot "$root" peer invite --server --inviter --quiet --home /var/lib/chorus)
 dpkg-deb -c "$deb" | grep 'man1/peer-run\.1\.gz' >/dev/null || { echo "the deb has no manual"; exit 1; }
 
 status=0

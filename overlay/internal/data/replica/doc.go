@@ -60,7 +60,8 @@
 //
 // For how long a peer has been in the ring decides which seats it may have (package store, Elders).
 // Each peer goes by what it saw itself, and keeps that in its home. It never takes another's word,
-// since whoever lied could make an elder of a newcomer.
+// since whoever lied could make an elder of a newcomer. Only the operator's word counts besides, that
+// a peer is a server (package access).
 //
 // # Changes
 //

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -29,6 +30,7 @@ const (
 // get no vote over keys that others have kept for long. Its methods may be called from any
 // goroutine.
 type Tenure struct {
+	mesh    *mesh.Peer
 	self    chord.PeerID
 	trial   time.Duration // Config.SeatAfter
 	Created time.Time     // when the ring was founded, by its description
@@ -39,7 +41,7 @@ type Tenure struct {
 
 // newTenure returns the tenures that the home has, or none for a peer in memory.
 func newTenure(l *Local) *Tenure {
-	s := &Tenure{self: l.mesh.Self.Peer, trial: l.Policy.SeatAfter, Created: l.mesh.Ring.Created}
+	s := &Tenure{mesh: l.mesh, self: l.mesh.Self.Peer, trial: l.Policy.SeatAfter, Created: l.mesh.Ring.Created}
 	if l.mesh.Home != nil {
 		s.Book = l.mesh.Home.Stays(awayTrials*s.trial, time.Now())
 	} else {
@@ -79,8 +81,29 @@ func (s *Tenure) ringAge() time.Duration {
 	return max(s.Book.Of(s.self, time.Now()), time.Since(s.Created)-time.Second)
 }
 
-// Known returns the tenures in the form in which package store plans a shard's voters by them.
+// Known returns the tenures in the form in which package store plans a shard's voters by them. Servers count
+// only while there are no OlderElders.
 func (s *Tenure) Known() store.Stays {
+	stays := s.seen()
+	if servers := s.mesh.Servers(); len(servers) > 0 && len(s.OlderElders()) == 0 {
+		stays.Server = func(v store.Voter) bool { return servers[v.Peer] }
+	}
+	return stays
+}
+
+// OlderElders returns the peers of the ring that may lead shards, and whose release knows no servers. Such a leader would
+// take back the seats that others have given to a server. A newcomer of such a release stands behind the servers, and does not lead.
+func (s *Tenure) OlderElders() (older []chord.PeerID) {
+	for p := range s.mesh.View().All() {
+		if p.Level < wire.LevelSites && (s.mesh.IsServer(p.ID) || s.seen().Elder(store.Voter{Peer: p.ID})) {
+			older = append(older, p.ID)
+		}
+	}
+	return older
+}
+
+// seen returns the tenures without the servers.
+func (s *Tenure) seen() store.Stays {
 	return store.Stays{
 		Ring:  s.ringAge(),
 		Trial: s.trial,

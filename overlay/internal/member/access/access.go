@@ -41,15 +41,20 @@ type Access struct {
 	Config Config
 	Gate   *Gate   // nil in an open ring
 	Gossip *Gossip // nil in an open ring
+
+	Servers *Servers // of use after OpenServers; a guest does not open it
 }
 
 // New returns the access control of a peer. FindRing tells it which ring it is about.
 func New(mesh *mesh.Peer, replica *replica.Local, wants Config) *Access {
-	return &Access{mesh: mesh, replica: replica, Config: wants}
+	a := &Access{mesh: mesh, replica: replica, Config: wants}
+	a.Servers = &Servers{access: a, Changed: func() {}, wake: make(chan struct{}, 1), saving: make(chan struct{}, 1)}
+	return a
 }
 
-// Start begins to spread revocations, and to keep the list of guests. In an open ring it does nothing.
+// Start begins to spread who is a server. In a closed ring it also spreads revocations, and keeps the list of guests.
 func (a *Access) Start() {
+	a.mesh.Loop(a.Servers.run)
 	if a.Gossip != nil {
 		a.mesh.Loop(a.Gossip.Run, a.Gate.keepGuests)
 	}

@@ -92,10 +92,15 @@ func (g *Gate) redeem(id chord.PeerID, text, name string) (bootstrap.Admission, 
 	if err != nil {
 		return bootstrap.Admission{}, err
 	}
+	if token.Server {
+		if err := g.admitServer(joiner); err != nil {
+			return bootstrap.Admission{}, err
+		}
+	}
 	if right.Role < passes.Member {
 		g.addGuest(id, name, right.Role, now)
 	}
-	g.log.Info("token redeemed", "peer", p2p.FormatPeerID(id), "role", right.Role.String(), "inviter", right.Invite)
+	g.log.Info("token redeemed", "peer", p2p.FormatPeerID(id), "role", right.Role.String(), "inviter", right.Invite, "server", token.Server)
 	return a, nil
 }
 
@@ -172,12 +177,17 @@ func (g *Gate) IssuePass(l passes.Link) (passes.Chain, error) {
 }
 
 // announceInviter tells the other peers of a new inviter before that has its pass, so that they recognise the passes it signs.
+// It announces this peer too, since nobody has announced the ring's first peer.
 func (g *Gate) announceInviter(c passes.Chain) error {
 	decree, err := passes.InviterOf(c)
 	if err != nil {
 		return err
 	}
-	fresh, err := g.Learn(context.Background(), []passes.Decree{decree})
+	own, err := g.inviterLinks(nil)
+	if err != nil {
+		return err
+	}
+	fresh, err := g.Learn(context.Background(), append(own, decree))
 	g.Announce(fresh)
 	return err
 }

@@ -8,6 +8,7 @@
 //	Finder  asks other peers which ring they are in, and whether they let this one in
 //	Gate    knows who may be in the ring, and answers handshakes and newcomers
 //	Gossip  spreads revocations and key changes
+//	Servers keeps and spreads who is a server, also in an open ring
 //
 // # Entering
 //
@@ -33,6 +34,15 @@
 // In a model of 1,000 peers that loses 30% of the calls, the last peer knows after at most 36 seconds. Revocations do not
 // expire, since the revoked peer could show a later pass. Their number is bounded (package pass, What is kept).
 //
+// # Servers
+//
+// An inviter signs that a peer is a server, when the operator promotes it or when it redeems a token for servers. Package
+// promotion says which such statements count. Each peer keeps them on its disk, and pushes new ones to 8 random peers. It compares
+// its whole set with peers that come or return, and with a random one every 10 seconds. A peer without statements calls nobody.
+// Servers only change what the leaders of shards propose, so peers that differ for a moment cost a move, and never data.
+//
+// The ring's key makes an inviter of a member by announcing its link. The member takes that link as its pass.
+//
 // # A new ring key
 //
 // What an inviter signs does not name the ring's key. So a rotation signs only the inviters' links and the revocations again.
@@ -44,5 +54,5 @@
 // still shows the pass that it started with, which the others renew in the same way.
 //
 // Methods may be called from any goroutine. Those that the handshake calls never wait for the disk or for another peer. One
-// goroutine runs the gossip, and one saves the list of guests.
+// goroutine runs the gossip, one that of servers, and one saves the list of guests.
 package access

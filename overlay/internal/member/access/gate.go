@@ -38,6 +38,8 @@ type Gate struct {
 	Announce func([]passes.Decree)
 	// CatchUp fetches revocations from a few other peers, for at most a second. Nil: there are no other peers.
 	CatchUp func()
+	// admitServer promotes a peer that has redeemed a token for servers. It is set before the gate opens.
+	admitServer func(passes.Key) error
 
 	// saving and rotating are locks that a caller can stop waiting for. The first is held to save decrees, the second to
 	// replace the ring's key.
@@ -84,6 +86,7 @@ func (a *Access) openGate(ring bootstrap.Ring) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
+	g.adoptInviterPass()
 	if g.spent, err = a.mesh.Home.Spent(); err != nil {
 		return nil, err
 	}
@@ -121,6 +124,21 @@ func (a *Access) newGate(ring bootstrap.Ring) (*Gate, error) {
 	}
 	g.cacheDecrees()
 	return g, nil
+}
+
+// adoptInviterPass gives a member the pass of an inviter, if the ring's key has announced it as one. The announcement is saved with
+// the revocations, so the pass need not be. The caller holds the lock.
+func (g *Gate) adoptInviterPass() {
+	if c, ok := g.Authority.InviterPass(g.Key); ok && g.Chain.Right() == (passes.Right{Role: passes.Member}) {
+		g.Chain = c
+	}
+}
+
+// root returns the ring's present public key.
+func (g *Gate) root() passes.Key {
+	g.Mu.RLock()
+	defer g.Mu.RUnlock()
+	return g.Authority.Root()
 }
 
 // Pass implements p2p.Gate: it returns what this peer shows to others.

@@ -85,6 +85,7 @@ func (s *Gossip) Run(ctx context.Context) {
 		// Something is new: act on it here first, and then tell others.
 		case <-s.wake:
 			s.access.mesh.Host.Recheck()
+			mesh.Signal(s.access.Servers.wake) // a revocation ends promotions
 			s.renewPass(ctx)
 			s.push(ctx)
 			continue
@@ -132,6 +133,7 @@ func (s *Gossip) Exchange(ctx context.Context, peer chord.PeerID, from int, page
 
 // Register adds the calls of other peers that this part serves.
 func (a *Access) Register(add rpc.Add) {
+	add(wire.MethodServers, rpc.Spec{Name: "ring.servers", MaxBytes: wire.MaxDecreesPage + 4<<10}, a.Servers.serve)
 	if a.Gate == nil {
 		return // an open ring has no revocations
 	}

@@ -59,14 +59,14 @@ func (a *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invit
 		}
 	}
 	return client.Invitation{
-		Token: t.String(), Ring: a.mesh.Ring.Name, Role: t.Right.Role.String(), Inviter: t.Right.Invite,
+		Token: t.String(), Ring: a.mesh.Ring.Name, Role: t.Right.Role.String(), Inviter: t.Right.Invite, Server: t.Server,
 		Once: t.Once, For: spec.For, Expires: t.Expires,
 	}, nil
 }
 
 // tokenOf returns the token that spec describes, without its expiry, addresses and signature.
 func tokenOf(spec client.InviteSpec) (passes.Token, error) {
-	t := passes.Token{Once: spec.Once, Right: passes.Right{Role: passes.Member, Invite: spec.Inviter}}
+	t := passes.Token{Once: spec.Once, Server: spec.Server, Right: passes.Right{Role: passes.Member, Invite: spec.Inviter}}
 	var err error
 	if spec.Role != "" {
 		if t.Right.Role, err = passes.ParseRole(spec.Role); err != nil {
@@ -75,6 +75,9 @@ func tokenOf(spec client.InviteSpec) (passes.Token, error) {
 	}
 	if t.Right.Invite && t.Right.Role != passes.Member {
 		return t, fmt.Errorf("an inviter has the role member, not %s", t.Right.Role)
+	}
+	if t.Server && t.Right.Role != passes.Member {
+		return t, fmt.Errorf("a server has the role member, not %s", t.Right.Role)
 	}
 	if spec.Expires <= 0 || spec.Expires > maxInvite {
 		return t, fmt.Errorf("a token that expires after %v: want more than 0 and at most ten years", spec.Expires)
@@ -100,7 +103,7 @@ func (g *Gate) invite(t passes.Token) (passes.Token, error) {
 	if !g.Chain.Right().Invite {
 		return passes.Token{}, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "this peer may not invite: it was not made an inviter",
-			Fix: "peer invite (at the peer that made the ring); --inviter there makes a token for a further inviter",
+			Fix: "peer invite (at the peer that made the ring); peer promote --inviter NAME there makes an inviter of this one",
 		}
 	}
 	if t.Right.Invite && g.ringKey == nil {

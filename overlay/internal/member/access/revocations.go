@@ -32,6 +32,7 @@ func (g *Gate) learnFor(ctx context.Context, list []passes.Decree, wait func()) 
 	fresh, err = g.Authority.Learn(list)
 	if len(fresh) > 0 {
 		g.cacheDecrees()
+		g.adoptInviterPass()
 	}
 	all, root := g.decrees, g.Authority.Root()
 	g.Mu.Unlock()

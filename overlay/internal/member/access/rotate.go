@@ -38,6 +38,11 @@ func (a *Access) RotateKey(ctx context.Context, overlap time.Duration) (client.R
 	}
 	a.Gossip.Spread(fresh)
 	r := client.Rotation{Ring: a.mesh.Ring.Name, Told: a.Gossip.pushNow(ctx, fresh), Of: a.mesh.View().Len()}
+	if a.mesh.IsServer(a.mesh.Self.Peer) { // the old key may have signed that, and its word ends with the overlap
+		if _, err := a.Servers.issue([]passes.Key{a.Gate.Key}, true); err != nil {
+			a.mesh.Log.Warn("promote this peer under the ring's new key", "err", err)
+		}
+	}
 	a.Gate.Mu.RLock()
 	defer a.Gate.Mu.RUnlock()
 	_, r.Until = a.Gate.Authority.Rotated()

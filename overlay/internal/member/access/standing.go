@@ -22,6 +22,18 @@ func (a *Access) Right() (right passes.Right, expires time.Time) { return a.Gate
 // CanInvite reports whether this peer can invite others to a closed ring.
 func (a *Access) CanInvite() bool { return a.IsClosed() && a.Gate.CanInvite() }
 
+// IsInviter reports whether a peer is known to be an inviter of a closed ring.
+func (a *Access) IsInviter(id chord.PeerID) bool {
+	key, err := passes.KeyOf(id)
+	if err != nil || !a.IsClosed() {
+		return false
+	}
+	shown := a.mesh.Host.PassOf(id)
+	a.Gate.Mu.RLock()
+	defer a.Gate.Mu.RUnlock()
+	return a.Gate.IsInviter(key, shown)
+}
+
 // HasRingKey reports whether this peer has the key of a closed ring.
 func (a *Access) HasRingKey() bool { return a.IsClosed() && a.Gate.HasRingKey() }
 

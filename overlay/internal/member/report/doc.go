@@ -9,6 +9,7 @@
 //	health        whether all keys have their copies, and whether this peer may be stopped now
 //	overview      peers, health and top at once, for the page that shows them every second
 //	doctor        what is wrong here, and the command that helps
+//	risks         whether the ring depends on one peer, for its keys or to invite; two seconds at most
 //	top           what the peers have to do
 //	runs          which tasks the peers ran lately, and from whom they stole them
 //	trace         how a key is found, in each way of lookup that this peer has

@@ -38,7 +38,8 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		survey  Survey
 		lines   []wire.Link
 		own     *wire.Layout
-		failed  [2]error
+		risks   []client.Check
+		failed  [3]error
 		wg      sync.WaitGroup
 		silence = time.Second // a peer that stands still must not delay the status for longer
 	)
@@ -58,6 +59,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	})
 	wg.Go(func() { lines = rp.lines(ctx) })
 	wg.Go(func() { own = rp.ownLayout(ctx) })
+	wg.Go(func() { risks, failed[2] = rp.Risks(ctx, client.RiskSpec{}) })
 	visits := rp.visitPeers(ctx)
 	if wg.Wait(); errors.Join(failed[:]...) != nil {
 		return client.Diagnosis{}, errors.Join(failed[:]...)
@@ -86,7 +88,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		}
 		speed = append(speed, Fine("speed", "no peer's disk, network or answers are much slower than the others' (measured by %d peers)", told))
 	}
-	checks = append(checks, speed...)
+	checks = slices.Concat(checks, speed, risks)
 	suggestLeave(checks, survey, rp.mesh.Ring.Replicas)
 	sortChecks(checks)
 	rp.nameRemedies(checks)
@@ -96,7 +98,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
-	"ring", "zones", "hosts", "shards", "reach", "pass",
+	"ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 
 // sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.
@@ -193,6 +195,7 @@ func (rp *Reporter) Register(add rpc.Add) {
 	add(wire.MethodTimes, rpc.Spec{Name: "ring.times"}, rp.ServeTimes)
 	add(wire.MethodRunLog, rpc.Spec{Name: "task.runs"}, rp.ServeRuns)
 	add(wire.MethodFindings, rpc.Spec{Name: "ring.findings"}, rp.ServeFindings)
+	add(wire.MethodReliance, rpc.Spec{Name: "ring.reliance"}, rp.ServeReliance)
 	add(wire.MethodReport, rpc.Spec{Name: "ring.report"}, rp.ServeReport)
 }
 

@@ -193,7 +193,7 @@ func checkPeers(visits []Visit) (all []client.Check) {
 	}
 	switch {
 	case len(visits) == 0:
-		return []client.Check{here(Odd("peers", "peer invite (prints a token; keys are safe with 3 peers)", "this peer is alone in its ring"), "peer invite")}
+		return []client.Check{here(Odd("peers", "peer invite (prints a token; keys are safe with 3 peers, and with --server at once)", "this peer is alone in its ring"), "peer invite")}
 	case deaf == 0:
 		return []client.Check{Fine("peers", "all %d that were asked answer", len(visits))}
 	case deaf == len(visits) && len(by[notRunning]) < deaf:

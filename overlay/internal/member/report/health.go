@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -190,6 +191,7 @@ func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
 	list := make([]client.PeerHealth, 0, len(s.peers))
 	for _, p := range s.peers {
 		row := client.PeerHealth{ID: rp.mesh.FormatID(p.ID), Name: p.Name, Zone: p.Zone, State: "alive", RTTus: micros(p.rtt)}
+		row.Server, row.Inviter = rp.mesh.IsServer(p.ID), rp.access.IsInviter(p.ID)
 		switch {
 		case p.err != nil:
 			row.State, row.Error = "silent", mesh.Reason(p.err)
@@ -210,7 +212,8 @@ func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
 		if slices.ContainsFunc(list, func(row client.PeerHealth) bool { return row.ID == p.ID }) {
 			continue // it has left the view since it was asked
 		}
-		list = append(list, client.PeerHealth{ID: p.ID, Name: p.Name, Zone: p.Zone, State: "gone", Since: p.Since})
+		id, _ := p2p.ParsePeerID(p.ID) // this peer has formatted it
+		list = append(list, client.PeerHealth{ID: p.ID, Name: p.Name, Zone: p.Zone, State: "gone", Since: p.Since, Server: rp.mesh.IsServer(id), Inviter: rp.access.IsInviter(id)})
 	}
 	return list
 }
@@ -249,6 +252,9 @@ func (rp *Reporter) judge(s Survey) client.Health {
 	h := client.Health{Peers: rp.mesh.View().Len(), Zones: rp.zones(), Why: []string{}}
 	var silent []string
 	for _, p := range s.peers {
+		if rp.mesh.IsServer(p.ID) {
+			h.Servers = append(h.Servers, rp.mesh.FormatID(p.ID))
+		}
 		switch {
 		case p.err != nil:
 			h.Silent = append(h.Silent, rp.mesh.FormatID(p.ID))

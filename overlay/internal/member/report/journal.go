@@ -31,19 +31,21 @@ type journal struct {
 	missed   map[chord.PeerID]bool
 	gone     map[chord.PeerID]bool // peers that have dropped out of the view, at most mesh.MaxFormer
 	logs     map[store.ShardID]ordered.Glance
+	servers  map[chord.PeerID]bool // the servers that the log has named
 	refusal  string
 	blocked  bool            // whether some shard of this peer has no majority
 	troubled map[string]bool // the tables and streams that fail, each with its kind in front
 
 	lostZones map[string]bool // zones of which no peer is in the ring
 
-	peers, zones, leaders, copies, room, majority, problems topic
+	peers, zones, roles, leaders, copies, room, majority, problems topic
 }
 
 // Start begins to log the changes of peers, leaders, copies, the disk, tables and streams.
 func (rp *Reporter) Start() {
 	j := &journal{reporter: rp, missed: make(map[chord.PeerID]bool), gone: make(map[chord.PeerID]bool)}
 	j.peers.key, j.zones.key, j.problems.key = "peer", "zone", "name"
+	j.roles.key, j.servers = "peer", make(map[chord.PeerID]bool)
 	j.leaders.key, j.leaders.describe = "namespaces", j.namespacesIn
 	j.copies.key, j.copies.describe = "namespaces", j.namespacesIn
 	rp.mesh.Loop(j.run)
@@ -60,9 +62,10 @@ func (j *journal) run(ctx context.Context) {
 			j.lookAtMissed(now)
 			j.lookAtProblems(now)
 		}
+		j.lookAtServers(now)
 		j.lookAtLogs(now)
 		j.lookAtRoom(now)
-		for _, t := range []*topic{&j.peers, &j.zones, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
+		for _, t := range []*topic{&j.peers, &j.roles, &j.zones, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
 			t.flush(ctx, now, j.reporter.mesh.Log)
 		}
 		if !mesh.Sleep(ctx, journalEvery) {
@@ -127,6 +130,23 @@ func (j *journal) lookAtPeers(now time.Time) (changed bool) {
 		}
 	}
 	return changed
+}
+
+// lookAtServers notes who has become a server, once it is in the ring, and who is none any more.
+func (j *journal) lookAtServers(now time.Time) {
+	servers := j.reporter.mesh.Servers()
+	for id := range servers {
+		if _, present := j.view.Peer(id); present && !j.servers[id] {
+			j.servers[id] = true
+			j.roles.note(now, j.subject(id), news{level: slog.LevelInfo, message: "peer is a server"})
+		}
+	}
+	for id := range j.servers {
+		if !servers[id] {
+			delete(j.servers, id)
+			j.roles.note(now, j.subject(id), news{level: slog.LevelInfo, message: "peer is no server any more"})
+		}
+	}
 }
 
 // subject names a peer in the log. The end of the ID tells peers of the same name apart, and commands accept it.

@@ -48,6 +48,7 @@ func (c collectorPanics) Println(v ...any) {
 // figures are the current counters and sizes of all parts of a peer.
 type figures struct {
 	peers, agree, of, table int
+	server, inviter         int // 1 if this peer is one
 	keys, underReplicated   int
 	hints                   int // writes that are kept for peers out of reach
 	waiting, blockers       int // records of deleted keys that no horizon settled, and the peers for which they wait
@@ -79,6 +80,12 @@ func (rp *Reporter) figures(ctx context.Context) (figures, error) {
 	f := figures{peers: rp.mesh.View().Len(), held: rp.replica.Disk.Totals(), calls: rp.mesh.Host.Stats(), tables: rp.tables.Stats(), panics: rp.mesh.Panics.Count()}
 	if kad := rp.mesh.Host.Kad(); kad != nil {
 		f.table = kad.RoutingTable().Size()
+	}
+	if rp.mesh.IsServer(rp.mesh.Self.Peer) {
+		f.server = 1
+	}
+	if rp.access.CanInvite() {
+		f.inviter = 1
 	}
 	f.keys, f.underReplicated = rp.CountKeys()
 	waiting, blockers := rp.placement.GCBlockers()
@@ -151,6 +158,8 @@ func moduleFailures() (ms []metric) {
 // metrics are all figures that Prometheus gets.
 var metrics = slices.Concat(refusals(), moduleFailures(), []metric{
 	gauge("ring_peers", "Peers in this peer's view of the ring, itself included.", func(f *figures) int { return f.peers }),
+	gauge("ring_server", "1 if this peer is a server, which is meant to stay.", func(f *figures) int { return f.server }),
+	gauge("ring_inviter", "1 if this peer may invite others to its closed ring.", func(f *figures) int { return f.inviter }),
 	gauge("ring_agree", "Of chorus_ring_of peers, those that see the same ring.", func(f *figures) int { return f.agree + 1 }),
 	gauge("ring_of", "Peers whose view of the ring is compared with this one's.", func(f *figures) int { return f.of + 1 }),
 	counter("ring_timeouts", "Requests of the ring without an answer in time.", func(f *figures) uint64 { return f.ring.Timeouts }),

@@ -45,6 +45,7 @@ func (rp *Reporter) Status(ctx context.Context) (client.Status, error) {
 	}
 	s.Inviter, s.Guests = rp.access.CanInvite(), rp.access.Guests()
 	s.Zone, s.Zones = rp.mesh.Zone, rp.zones()
+	s.Server = rp.mesh.IsServer(rp.mesh.Self.Peer)
 	s.Keys, s.UnderReplicated = rp.CountKeys()
 	s.Deleted, s.Blockers = rp.placement.GCBlockers()
 	s.Hints = rp.kv.Hints.Count()

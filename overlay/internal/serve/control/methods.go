@@ -66,6 +66,11 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlRotate, forward(func(ctx context.Context, in wire.ControlRotate) (any, error) {
 			return s.access.RotateKey(ctx, time.Duration(in.OverlapMs)*time.Millisecond)
 		})),
+		answers(d, wire.MethodCtlPromote, forward(s.access.Promote)),
+		answers(d, wire.MethodCtlDemote, forward(func(ctx context.Context, in client.PromoteSpec) (any, error) {
+			return s.access.Demote(ctx, in.Peers)
+		})),
+		answers(d, wire.MethodCtlRisks, forward(s.report.Risks)),
 		answers(d, wire.MethodCtlForget, forward(c.Forget)),
 		answers(d, wire.MethodCtlForgetPlan, forward(func(ctx context.Context, in client.ForgetAllSpec) (any, error) {
 			return c.PlanForget(ctx, in.Peers...)

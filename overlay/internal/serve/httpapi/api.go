@@ -71,7 +71,7 @@ type request struct {
 	*http.Request
 	api   *API
 	by    *caller
-	key   string     // that the path names, or the ID of a job; "" if it names none
+	key   string     // that the path names, or a job or a peer; "" if it names none
 	query url.Values // has only parameters that the route knows
 }
 
@@ -85,7 +85,7 @@ type route struct {
 
 // routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
 // stand beside their functions.
-var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, weightRoutes, map[string]route{
+var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, serverRoutes, weightRoutes, map[string]route{
 	"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
 	"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
 	"GET /v1/health":       {roleRead, nil, getHealth},

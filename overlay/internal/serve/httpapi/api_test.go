@@ -109,14 +109,14 @@ func (s *site) send(method, path string, more ...string) (*http.Request, answer)
 // describes and, if all went well, the request too.
 func (s *site) call(method, pattern, key string, more ...string) answer {
 	s.t.Helper()
-	r, a := s.send(method, strings.NewReplacer("{key}", url.PathEscape(key), "{job}", key).Replace(pattern), more...)
+	r, a := s.send(method, strings.NewReplacer("{key}", url.PathEscape(key), "{job}", key, "{peer}", key).Replace(pattern), more...)
 	path, _, _ := strings.Cut(pattern, "?")
 	item := s.doc.Paths.Value(path)
 	if item == nil || item.GetOperation(method) == nil {
 		s.t.Fatalf("%s %s is not described", method, path)
 	}
 	in := &openapi3filter.RequestValidationInput{
-		Request: r, PathParams: map[string]string{"key": key, "job": key}, QueryParams: r.URL.Query(),
+		Request: r, PathParams: map[string]string{"key": key, "job": key, "peer": key}, QueryParams: r.URL.Query(),
 		Route:   &routers.Route{Spec: s.doc, Path: path, PathItem: item, Method: method, Operation: item.GetOperation(method)},
 		Options: &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, ExcludeRequestBody: true, IncludeResponseStatus: true},
 	}
@@ -315,6 +315,26 @@ func TestRoles(t *testing.T) {
 	for _, c := range []overlay.HTTPConfig{{Role: "king"}, {Tokens: map[string]string{reader: ""}}, {Tokens: map[string]string{"short": "read"}}} {
 		if _, err := n.HTTP(c); client.AsError(err) == nil || client.AsError(err).Code != client.CodeUsage {
 			t.Errorf("%v: %v", c, err)
+		}
+	}
+}
+
+func TestServers(t *testing.T) {
+	t.Parallel()
+	nodes := overlaytest.Start(t, 2).Nodes()
+	s := serve(t, nodes[0], overlay.HTTPConfig{Role: "member"})
+	for _, test := range []struct {
+		method, peer string
+		status       int
+		has          string
+	}{
+		{"PUT", nodes[1].ID(), 200, `"server":true`},
+		{"DELETE", nodes[1].ID(), 200, `"server":false`},
+		{"PUT", nodes[0].ID(), 403, "itself"},
+		{"PUT", "nobody", 404, "not-found"},
+	} {
+		if got := s.call(test.method, "/v1/servers/{peer}", test.peer); got.StatusCode != test.status || !strings.Contains(string(got.body), test.has) {
+			t.Errorf("%s %s: %d %s", test.method, test.peer, got.StatusCode, got.body)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// splitPath returns a path with {key} in the place of the key that it names, and the key; for a job with {job}, and its ID.
+// splitPath returns a path with {key} in the place of the key that it names, and the key; for a job {job}, and for a server {peer}.
 // The path is as it was sent, percent-encoded.
 func splitPath(path string) (pattern, key string, err error) {
 	const version = "/v1/"
@@ -19,8 +19,11 @@ func splitPath(path string) (pattern, key string, err error) {
 	if !ok || !named {
 		return path, "", nil
 	}
-	if pattern = version + kind + "/{key}"; kind == "jobs" {
+	switch pattern = version + kind + "/{key}"; kind {
+	case "jobs":
 		pattern = version + kind + "/{job}"
+	case "servers":
+		pattern = version + kind + "/{peer}"
 	}
 	if key, err = url.PathUnescape(encoded); err != nil {
 		return "", "", usage("percent-encode the key", "path: %v", err)

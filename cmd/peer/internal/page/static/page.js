@@ -81,7 +81,7 @@
       share.style.width = Math.round(60 * Math.min(1, p.owns * data.peers.length / 2)) + 'px';
       const room = !told ? '' : (p.quota ? `${bytes(p.bytes)} of ${bytes(p.quota)}` : bytes(p.bytes)) + (p.free >= 0 ? `, ${bytes(p.free)} free` : '');
       return make('tr', { class: up ? undefined : 'silent' },
-        make('th', { scope: 'row', title: p.id }, nameOf(p)), stateOf(p), zones ? cell('Zone', p.zone || '', 'zone') : '',
+        make('th', { scope: 'row', title: p.id }, nameOf(p), p.server ? make('small', {}, 'server') : ''), stateOf(p), zones ? cell('Zone', p.zone || '', 'zone') : '',
         make('td', { 'data-label': 'Share', class: 'number' }, share, (100 * p.owns).toFixed(1) + '%'),
         cell('Keys', told ? p.keys.toLocaleString('en') : '', 'number'), cell('Lack copies', told ? p.lacking.toLocaleString('en') : '', 'number' + (p.lacking ? ' warn' : '')),
         cell('Space', room), cell('Connection', (way === 'self' ? 'here' : way) + (way && p.rtt_us ? ', ' + millis(p.rtt_us / 1000) : '')), cell('Slowest stage', slowest(p)), cell('Tasks', tasksOf(p)),
