@@ -6,7 +6,8 @@
 //   - quorum operations: [Write], [Read], [Scan], one machine for each request;
 //   - configurations: the acceptor in [State], the [Proposer], and [Situation.Next], which tells a
 //     shard's leader what to do, by force, too;
-//   - who votes: [Stays], by which peers that have been there for long keep the majority;
+//   - who votes: [Stays], by which peers that have been there for long keep the majority, and [Spread],
+//     by which seats go to different zones;
 //   - reconciliation: [Fingerprint], [Tree], [Diff] and [Pull];
 //   - deletes: the horizon in [Config], and [Raise], which moves it on;
 //   - registers: the acceptor in [Register], and [CAS], which changes one.
@@ -255,7 +256,8 @@
 //
 //   - Follow. While all voters are live, seats go to the peers that the ring proposes, if these are
 //     past their trial. A majority of the seats goes to elders. If the ring proposes too few, the
-//     voters that have served longest stand in.
+//     voters that have served longest stand in. But a leader that is no elder by tenure then moves
+//     nobody: any voter may be an elder that it has not seen for long enough.
 //   - Fill. The seat of a voter that is gone, or leaves, goes to an elder, else to a peer past its
 //     trial, else to anybody. No other voter gives way meanwhile.
 //   - Grow. If there are fewer voters than are wanted, new peers get copies at once, in a joint
@@ -276,9 +278,7 @@
 //
 // Proof, by induction over the epochs. A joint configuration keeps Voters. So does one that is
 // given up, or whose horizon is raised. That leaves the configurations that settle on Next. Elders
-// who stay are a majority of Voters, so one of them voted for it. One of them also proposed it:
-// elders stand first, the first live voter leads, and it knows the other elders, since it has been
-// there as long. Now the three ways to a Next:
+// who stay are a majority of Voters, so one of them voted for it. There are three ways to a Next:
 //
 //   - Fill takes no seat from a voter that is there. If Next is no larger than Voters, neither is
 //     its majority, and the same elders make it up.
@@ -286,9 +286,10 @@
 //   - Follow has room for a minority of others. All other seats go to elders, and the premise says
 //     that there are enough.
 //
-// A leader may not know the elders, because it lost its memory or was away. Then it sees too few of
-// them, and the voters that have served longest stand in. These are the elders, as they stand
-// first.
+// A leader that is an elder by tenure knows the other elders, since it has been there as long. Any
+// other leader follows the ring only if the servers that it knows make up the majority. A voter may
+// also become an elder during a move. If Next then lacks the majority that Voters has, the leader
+// gives the move up.
 //
 // None of this touches the other invariants. The rules only choose what is proposed, and a peer of
 // an earlier release, which goes by others, is refused nothing. TestEldersKeepTheMajority plays
@@ -297,6 +298,21 @@
 // Where deletes have piled up, the leader ends an open configuration for as long as it takes to
 // raise the horizon ([Situation.Pause]). The new peers then drop what the horizon covers, and fetch
 // anew what is left of it.
+//
+// # Zones
+//
+// A zone is what peers may fail together with ([Situation.Zone]). A peer without one shares it with
+// nobody. Wherever the rules above take the first peers of some kind, each seat goes to the first
+// one whose zone has the fewest seats so far ([Spread]). So zones choose among elders, and among
+// the others, but never between the two kinds, and the invariant holds as before
+// (TestEldersUnderZonesAndServers). Without zones the choice is that of the ring's order.
+//
+//   - If the elders near a shard stand in fewer zones than it has seats, the leader looks 16 peers
+//     further for each seat ([Situation.Nearby]). A zone of a few peers in a large ring therefore
+//     gets only a part of the shards.
+//   - A newborn ring, whose order means little yet, moves a shard only if that spreads it better.
+//   - A leader of an older release would move the shard back. So while such a peer is in the
+//     proposal, seats go by the ring's order, unless that would spread them worse than they are.
 //
 // # Room
 //

@@ -188,6 +188,8 @@ func (s *Situation) complete(c Config) Plan {
 		return Plan{Action: Propose, Value: c.Abort(), Why: "no majority of the new voters is live"}
 	case open && !sameSet(s.aim(c), c.Next):
 		return Plan{Action: Propose, Value: c.Abort(), Why: "others are to hold copies"}
+	case s.unseatsElders(c) && !sameSet(s.aim(c), c.Next):
+		return Plan{Action: Propose, Value: c.Abort(), Why: "elders would lose their majority"}
 	}
 	var await []Voter
 	holders := 0

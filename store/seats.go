@@ -166,9 +166,14 @@ func (s *Situation) target(c Config) []Voter {
 func (s *Situation) follow(c Config) []Voter {
 	able := s.byRoom(c.Voters)
 	elders := slices.DeleteFunc(slices.Clone(able), func(v Voter) bool { return !s.Stays.Elder(v) })
-	for _, v := range c.Voters {
-		if len(elders) < Majority(s.N) && !slices.Contains(elders, v) {
-			elders = append(elders, v)
+	if len(elders) < Majority(s.N) && !s.Stays.senior(s.Self) && len(c.Voters) == s.N {
+		return c.Voters // any of them may be an elder that this peer has not seen for long enough
+	}
+	for _, fits := range [2]VoterSet{s.Stays.Elder, anybody} {
+		for _, v := range c.Voters {
+			if len(elders) < Majority(s.N) && fits(v) && !slices.Contains(elders, v) {
+				elders = append(elders, v)
+			}
 		}
 	}
 	proven := func(v Voter) bool { return c.IsVoter(v) || s.Stays.Proven(v) }
@@ -267,6 +272,13 @@ func (s *Situation) mayVote(c Config) bool {
 	need := Majority(len(c.Next))
 	sure := count(c.Next, func(v Voter) bool { return s.live(v) && s.Stays.Elder(v) })
 	return need <= Majority(len(c.Voters)) || sure >= need && len(s.votes(c, c.Next)) == len(c.Next)
+}
+
+// unseatsElders reports whether elders who stay are the majority of the voters of c, which is joint, but not of Next. That
+// happens when a voter becomes an elder during a move.
+func (s *Situation) unseatsElders(c Config) bool {
+	stay := count(c.Voters, func(v Voter) bool { return s.canSit(v) && s.Stays.Elder(v) })
+	return stay >= Majority(len(c.Voters)) && count(c.Next, s.Stays.Elder) < Majority(len(c.Next))
 }
 
 // count returns how many of some voters are in a set.

@@ -27,6 +27,7 @@ type seatWorld struct {
 	broken  seatMutant
 	blind   bool // all go by the ring's order alone
 	old     func(*seatPeer) bool
+	decided func(*seatShard, Config) // if set, it sees each configuration before the shard has it
 	total   seatFigures
 	since   time.Duration // from when on figures count
 }
@@ -46,6 +47,8 @@ type seatPeer struct {
 	up      bool
 	noticed bool // that it is down
 	steady  bool // it never stops: a test counts on it
+	zone    string
+	server  bool
 }
 
 type seatShard struct {
@@ -74,8 +77,9 @@ type seatMutant uint8
 
 const (
 	seatsSound seatMutant = iota
+	// A leader that is no elder moves no live voter, which makes up for the next two faults. So with them, it also takes itself
+	// for an elder.
 	seatsInRingOrder
-	seatsLeaderIsElder
 	seatsForgetAges
 	seatsJuniorsUnbounded
 	seatsVoteAtOnce
@@ -261,7 +265,7 @@ func (w *seatWorld) step(shard *seatShard, self Voter, order []Voter) bool {
 		return false // votes come to nothing
 	}
 	s := &Situation{
-		Self: self, State: State{Config: c}, N: w.n,
+		Self: self, State: State{Config: c}, N: w.n, Zone: w.zoneOf,
 		Live: func(v Voter) bool { return !w.peers[v.Incarnation].noticed },
 		Gone: func(v Voter) bool {
 			p := w.peers[v.Incarnation]
@@ -277,7 +281,7 @@ func (w *seatWorld) step(shard *seatShard, self Voter, order []Voter) bool {
 	if !w.blind && (w.old == nil || !w.old(w.peers[self.Incarnation])) {
 		s.Stays = w.stays(self)
 	}
-	s.Proposal = s.Stays.Nearby(w.n, 2*w.n+len(c.Voters), func(n int) []Voter { return slices.Clone(order[:min(len(order), n)]) })
+	s.Proposal = s.Nearby(2*w.n+len(c.Voters), func(n int) []Voter { return slices.Clone(order[:min(len(order), n)]) })
 	plan := s.Next()
 	if w.broken == seatsVoteAtOnce && plan.Action == Rest && !c.Stable() {
 		plan = Plan{Action: Propose, Value: c.Settle()}
@@ -292,6 +296,9 @@ func (w *seatWorld) step(shard *seatShard, self Voter, order []Voter) bool {
 	}
 	if err := c.CheckNext(next); err != nil {
 		panic(fmt.Sprintf("%v after %v: %v", next, c, err))
+	}
+	if w.decided != nil {
+		w.decided(shard, next)
 	}
 	w.copied(shard, next)
 	shard.config, shard.moved = next, w.now
@@ -314,15 +321,17 @@ func (w *seatWorld) copied(s *seatShard, next Config) {
 	}
 }
 
+func (w *seatWorld) zoneOf(v Voter) string { return w.peers[v.Incarnation].zone }
+
 // stays is what a peer has seen itself.
 func (w *seatWorld) stays(self Voter) Stays {
 	own := w.now - w.peers[self.Incarnation].joined
 	return Stays{
-		Ring: w.now, Trial: seatTrial,
+		Ring: w.now, Trial: seatTrial, Server: func(v Voter) bool { return w.peers[v.Incarnation].server },
 		Of: func(v Voter) time.Duration {
 			stay := min(own, w.now-w.peers[v.Incarnation].joined)
 			switch {
-			case w.broken == seatsLeaderIsElder && v == self:
+			case (w.broken == seatsInRingOrder || w.broken == seatsForgetAges) && v == self:
 				return math.MaxInt64
 			case w.broken == seatsJuniorsUnbounded && stay >= seatTrial:
 				return math.MaxInt64
