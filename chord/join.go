@@ -247,6 +247,11 @@ func (r *Ring) candidateAnswered(s *vnode, p Place, a reportedState) {
 	if len(s.candidates) == 0 || s.candidates[0].ID != p.ID {
 		return
 	}
+	if q, ok := r.joinedBefore(s, a); ok {
+		s.candidates = slices.Insert(s.candidates, 0, q)
+		r.requestState(s, q)
+		return
+	}
 	// Merge the two lists: that of the member before us, and that of the successor.
 	s.successors = slices.Clone(s.candidates)
 	for _, q := range a.successors {
@@ -280,6 +285,22 @@ func (r *Ring) candidateAnswered(s *vnode, p Place, a reportedState) {
 		s.successors, s.candidates = lists[i], nil
 	}
 	r.becomeMember()
+}
+
+// joinedBefore returns a place that has come between a vnode and its successor, if that peer was alone in the ring when it
+// answered the lookup. The successor's list goes round the circle and names it. Without it the vnode would know that one peer only,
+// and its crash would leave two rings.
+func (r *Ring) joinedBefore(s *vnode, a reportedState) (Place, bool) {
+	head := s.candidates[0]
+	if slices.ContainsFunc(s.candidates, func(q Place) bool { return q.Peer != head.Peer }) {
+		return Place{}, false
+	}
+	for _, q := range a.successors {
+		if q.Peer != head.Peer && q.Peer != r.self.ID && between(s.ID, q.ID, head.ID) && !r.silentInAttempt(q) {
+			return q, true
+		}
+	}
+	return Place{}, false
 }
 
 // namesOthers reports whether a list names another peer than this one.

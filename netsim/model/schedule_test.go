@@ -75,6 +75,13 @@ func TestScheduleOfDeadContacts(t *testing.T) {
 	}
 }
 
+// A joiner whose contact was alone when it answered takes in the peer that has joined between the two meanwhile.
+func TestScheduleOfLoneContact(t *testing.T) {
+	if done, err := (Schedule{Seed: 2047527764}).Run(); err != nil {
+		t.Errorf("%v (%+v)", err, done)
+	}
+}
+
 // TestSoakSchedules plays ten thousand clean ones.
 func TestSoakSchedules(t *testing.T) {
 	if os.Getenv("CHORUS_SOAK") == "" {
