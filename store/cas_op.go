@@ -185,7 +185,7 @@ func (p *CAS) learn(r CASReply) {
 	p.seen = max(p.seen, r.Promised.countAt(p.ballot.Epoch))
 	// What the replicas hold stays if all have accepted it at one ballot, and promised
 	// none since. It must be a ballot of this epoch, as promises of earlier epochs may be
-	// forgotten: see Registers in doc.go.
+	// forgotten: see Registers in cas_doc.go.
 	same := p.acks == 0 || r.Accepted == p.found
 	stays := r.Accepted.IsZero() || r.Accepted == r.Promised && r.Accepted.Epoch == p.ballot.Epoch
 	p.settled = p.settled && r.Looked && same && stays
