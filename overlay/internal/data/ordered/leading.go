@@ -1,6 +1,7 @@
 package ordered
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -134,6 +135,9 @@ const (
 	maxEnsurePause = 5 * time.Second
 )
 
+// askOthersPause is the backoff from which on a member that has won no election asks the others to hold one.
+const askOthersPause = 16 * minEnsurePause
+
 // ensureLeader starts an election in an idle log that needs a leader, to write a marker or to expire leases.
 func (g *group) ensureLeader() {
 	c := g.log.Config()
@@ -152,10 +156,18 @@ func (g *group) ensureLeader() {
 	if g.log.Leads() {
 		return
 	}
+	pause, stuck := g.ensurePause, g.ensurePause >= askOthersPause && g.wantsMarker(c)
 	g.logs.mesh.Group.Start(func() {
 		// An election would depose a healthy leader, and prolong leases.
 		if suspect != 0 || !g.isLed(c) {
 			g.elect(suspect)
+		}
+		// A member that lacks the marker cannot win against those that have it, and they see no need for a leader. A request makes
+		// them elect one. It is a no-op, since no shard has a lower epoch.
+		if stuck && g.leader.Load() == nil {
+			ctx, cancel := context.WithTimeout(g.logs.mesh.Ctx, pause)
+			defer cancel()
+			_, _ = g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // the next round tries again
 		}
 	})
 }

@@ -94,7 +94,7 @@ func (lg *Logs) configSaved(id store.ShardID, c store.Config) {
 	g := lg.groups[id]
 	lg.mu.Unlock()
 	if g == nil && !c.Stable() && c.IsMember(lg.mesh.Self) {
-		// SavedConfig shows c only after this call returns, so the group starts in the background.
+		// This call must not wait, so the group starts in the background.
 		lg.mesh.Group.Start(func() { lg.group(id) })
 		return
 	}
