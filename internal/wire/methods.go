@@ -72,7 +72,8 @@ const (
 	MethodAppend  rpc.Method = 58 // append events to a table, at the leader of its log
 	MethodLogRoom rpc.Method = 64 // how much room a member of logs has on its disk and in its quota
 
-	MethodFit rpc.Method = 75 // whether a peer has room for some shards, and how much of them it holds
+	MethodPositions rpc.Method = 68 // the positions that a new peer with a zone should take
+	MethodFit       rpc.Method = 75 // whether a peer has room for some shards, and how much of them it holds
 
 	// Guests call members by the methods of the control socket. The messages are split into parcels.
 	MethodParcel rpc.Method = 40 // a part of a request that a guest sends

@@ -28,6 +28,7 @@ type Membership struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
 
+	joiners     joiners     // peers to which this one has given positions
 	othersStart atomic.Bool // another peer was joining while this one was, see startTogether
 
 	weighing  chan struct{} // whoever puts a token in may change the weight, and use weighedAt
@@ -70,6 +71,7 @@ func (m *Membership) Register(add rpc.Add) {
 		return m.Driver.Receive(ctx, req)
 	})
 	add(wire.MethodMember, rpc.Spec{Name: "ring.member", Inline: true}, m.ServeMember)
+	add(wire.MethodPositions, rpc.Spec{Name: "ring.positions"}, m.ServePositions)
 	if m.PlainChord {
 		add(wire.MethodChord, rpc.Spec{Name: "ring.plain", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 			return m.Plain.Receive(ctx, req)

@@ -40,7 +40,12 @@ func (m *Membership) positions(ctx context.Context, contacts []bootstrap.Contact
 			m.mesh.Log.Info("the weight of this peer has changed", "weight", asked, "was", weight)
 		}
 		weight = m.Share.Weight
-		indexes = m.choose(m.askPeers(ctx, contacts), indexes, weight)
+		if len(indexes) == 0 {
+			indexes = m.fromContact(ctx, contacts, weight)
+		}
+		if len(indexes) != chord.WeightedPositions(m.Share.Positions, weight) {
+			indexes = m.choose(m.askPeers(ctx, contacts), indexes, weight)
+		}
 		err = replica.SavePositions(ctx, disk, indexes, weight)
 	case asked != 0 && asked != weight:
 		m.mesh.Log.Warn("the weight in the settings does not count, since peer weight has set another one later", "weight", weight, "settings", asked,
@@ -55,5 +60,6 @@ func (m *Membership) positions(ctx context.Context, contacts []bootstrap.Contact
 // choose returns the indexes of the positions for a weight, in a ring of some peers. It keeps those of have, as far as it needs them.
 func (m *Membership) choose(peers []chord.Peer, have []uint32, weight uint32) []uint32 {
 	self := m.mesh.Self.Peer
-	return chord.ResizeIndexes(chord.NewView(self, peers), self, have, chord.WeightedPositions(m.Share.Positions, weight))
+	view := rivals(self, m.zone(), peers, m.mesh.Ring.Replicas)
+	return chord.ResizeIndexes(view, self, have, chord.WeightedPositions(m.Share.Positions, weight))
 }

@@ -31,7 +31,8 @@ func (m *Membership) settleZone(ctx context.Context) error {
 	if zone == had {
 		return nil
 	}
-	if m.mesh.Returning && !m.mesh.Ring.Open {
+	// A peer without positions has never run. One whose positions cannot be read fails at them next.
+	if indexes, _, _ := replica.LoadPositions(m.replica.Disk); len(indexes) > 0 && !m.mesh.Ring.Open {
 		m.mesh.Log.Warn("the zone of this peer has changed: replicas move to where the zones want them", "zone", zone, "was", had)
 	}
 	return mesh.DiskError(replica.SaveZone(ctx, m.replica.Disk, zone))
