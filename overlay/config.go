@@ -98,7 +98,8 @@ type Config struct {
 	// for it); default: none, and other peers answer them.
 	SQL string
 	// ReplaceAfter is how long a voter must be unreachable before another peer takes its place in the shards; default
-	// 30 s. Its data is kept meanwhile, so a restart is cheap.
+	// 30 s. Its data is kept meanwhile, so a restart is cheap. While no peer of a Zone of several is live, it is ten times
+	// as long.
 	ReplaceAfter time.Duration
 	// SeatAfter is how long a newcomer must have been in the ring before it may replace another peer as a keeper of
 	// keys; default 10 min. Peers that have been there for 144 times as long, a day, keep the majority of the replicas

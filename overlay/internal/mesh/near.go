@@ -49,14 +49,16 @@ func (m *Peer) SharesZone(p chord.Peer) bool {
 	return p.Zone != "" && p.Zone == m.Zone && !m.Ring.Open
 }
 
-// ZoneOf returns the zone of a peer in the view, or "" if it has none. In an open ring no peer has one, since anybody
-// could claim a zone of their own there, and with it more seats.
+// ZoneOf returns the zone of a peer, or "" if it has none. For a peer that is away it is the last one known. In an open
+// ring no peer has one, since anybody could claim a zone of their own there, and with it more seats.
 func (m *Peer) ZoneOf(id chord.PeerID) string {
 	if m.Ring.Open {
 		return ""
 	}
-	p, _ := m.View().Peer(id)
-	return p.Zone
+	if p, ok := m.View().Peer(id); ok {
+		return p.Zone
+	}
+	return m.LastKnown(id).Zone
 }
 
 // Bounds of the wait before a hedged request.

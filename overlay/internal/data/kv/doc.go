@@ -54,7 +54,7 @@
 // # Registers
 //
 // A register changes by compare-and-swap alone, and its calls are linearizable (CASPaxos; package
-// store, Registers). Two courtesies keep peers that change one register from interrupting each
+// store, cas_doc.go). Two courtesies keep peers that change one register from interrupting each
 // other for ever. Callers at one peer take turns, and a replica holds back a prepare with a higher
 // ballot for up to 100 ms, so that the change that it has just promised to can finish. Nothing
 // relies on either.

@@ -111,17 +111,25 @@ func (h *hints) NotDrained(left int) error {
 	}
 }
 
-// hintHolders returns the peers that may keep hints for a shard, in the order of the ring. Its own
-// members may not, nor peers that are leaving or suspected to be down.
+// hintHolders returns the peers that may keep hints for a shard, in the order of the ring. Those come first whose zones have the
+// fewest live members. Its own members may not, nor peers that are leaving or suspected to be down.
 func (kv *Store) hintHolders(shard store.ShardID, c store.Config) (ids []chord.PeerID) {
 	members := make(map[chord.PeerID]bool)
-	for _, v := range c.Members() {
-		members[v.Peer] = true
-	}
 	view := kv.mesh.View()
+	var order []store.Voter
+	for _, v := range c.Members() {
+		if members[v.Peer] = true; kv.mesh.Present(v) && !view.Suspect(v.Peer) {
+			order = append(order, v)
+		}
+	}
 	for _, p := range view.Successors(store.ShardStart(shard, kv.mesh.Ring.Shards), maxHintHolders+len(members)) {
 		if !members[p.ID] && !view.Suspect(p.ID) && p.Weight > 0 {
-			ids = append(ids, p.ID)
+			order = append(order, store.Voter{Peer: p.ID})
+		}
+	}
+	for _, v := range store.Spread(order, len(order), func(v store.Voter) string { return kv.mesh.ZoneOf(v.Peer) }) {
+		if !members[v.Peer] {
+			ids = append(ids, v.Peer)
 		}
 	}
 	return ids

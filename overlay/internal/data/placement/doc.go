@@ -9,6 +9,7 @@
 //	sweep.go            finds the shards that are not in place
 //	move.go, vote.go    take the next steps of one shard
 //	situation.go        gathers what package store plans by
+//	absent.go           decides when an absent voter is replaced
 //	seats.go            waits for the seats of a new peer
 //	room.go, give.go    notice that this peer is short of room, and choose the shards that it gives away
 //	fit.go              asks and answers whether a peer has room for a shard
@@ -55,6 +56,12 @@
 //     not wait.
 //   - A newcomer without room for its copies loses them for ten minutes. Otherwise all writes of
 //     its shards would wait for a peer that refuses them.
+//
+// # Zones
+//
+// The seats of a shard go to different zones (package store, Zones), in closed rings only. A voter that is away is
+// replaced after Config.ReplaceAfter, within its zone if that is the one that lacks a seat. While no peer of a zone of several is live,
+// its voters keep their seats ten times as long. The zones of absent peers come from the list of names, which is on disk.
 //
 // # Room
 //

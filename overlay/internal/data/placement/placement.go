@@ -53,7 +53,7 @@ type Placement struct {
 
 	pendingSince  map[store.ShardID]time.Time // when this peer first saw a proposal that is still undecided
 	unseatedSince map[store.ShardID]time.Time // when it first saw that it keeps records of a shard without a seat
-	absentSince   map[chord.PeerID]time.Time  // when it first missed a member of a shard in the ring's view
+	absent        map[chord.PeerID]absence    // members of shards that are missing from the ring's view
 	unreachable   map[store.Voter]time.Time   // until when a peer that did not answer gets no seat
 
 	handbacks map[store.ShardID]handback // of shards that went on by force
@@ -77,7 +77,7 @@ func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 		collected:     make(map[store.ShardID]uint64),
 		pendingSince:  make(map[store.ShardID]time.Time),
 		unseatedSince: make(map[store.ShardID]time.Time),
-		absentSince:   make(map[chord.PeerID]time.Time),
+		absent:        make(map[chord.PeerID]absence),
 		unreachable:   make(map[store.Voter]time.Time),
 		handbacks:     make(map[store.ShardID]handback),
 	}

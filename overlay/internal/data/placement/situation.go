@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"maps"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
@@ -29,7 +28,7 @@ func (pl *Placement) situation(view *chord.View, id store.ShardID, state store.S
 			return synced
 		},
 		Stays:     tenure,
-		Gone:      func(v store.Voter) bool { return pl.gone(v, tenure) },
+		Gone:      func(v store.Voter) bool { return pl.gone(v, state.Config, tenure) },
 		Forgotten: pl.Forgotten.has,
 		Forced:    pl.Forgotten.forced,
 		Leaving: func(v store.Voter) bool {
@@ -60,47 +59,4 @@ func (pl *Placement) proposalTimedOut(id store.ShardID, state store.State) bool 
 		return false
 	}
 	return time.Since(since) > proposalTimeout
-}
-
-// noteAbsent keeps track of the members of shards that are not in the ring's view, and since when.
-func (pl *Placement) noteAbsent(view *chord.View) {
-	pl.mu.Lock()
-	defer pl.mu.Unlock()
-	missing := make(map[chord.PeerID]bool)
-	for id := range pl.replica.Shards.All() {
-		for _, v := range pl.replica.Shards.Config(id).Members() {
-			if _, ok := view.Peer(v.Peer); !ok {
-				missing[v.Peer] = true
-			}
-		}
-	}
-	maps.DeleteFunc(pl.absentSince, func(p chord.PeerID, _ time.Time) bool { return !missing[p] })
-	for p := range missing {
-		if _, ok := pl.absentSince[p]; !ok {
-			pl.absentSince[p] = time.Now()
-		}
-	}
-}
-
-// gone reports whether another peer may take the seat of an absent voter. A newcomer loses it at once;
-// one that has stayed for long may only be restarting, and keeps it for Config.ReplaceAfter.
-func (pl *Placement) gone(v store.Voter, tenure store.Stays) bool {
-	pl.mu.Lock()
-	since, ok := pl.absentSince[v.Peer]
-	pl.mu.Unlock()
-	return ok && (time.Since(since) > pl.replica.Policy.ReplaceAfter || !tenure.Proven(v))
-}
-
-// untilNextGone returns how long it is until Config.ReplaceAfter is over for the next absent voter,
-// and at most sweepIdle.
-func (pl *Placement) untilNextGone() time.Duration {
-	pl.mu.Lock()
-	defer pl.mu.Unlock()
-	next := sweepIdle
-	for _, since := range pl.absentSince {
-		if left := pl.replica.Policy.ReplaceAfter - time.Since(since); left >= 0 {
-			next = min(next, left+time.Millisecond)
-		}
-	}
-	return next
 }

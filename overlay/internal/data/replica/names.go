@@ -48,7 +48,10 @@ func (l *Local) loadNames() {
 // keepNames saves the list whenever it has changed, until the context ends. Fields that a newer
 // release wrote stay as they are.
 func (l *Local) keepNames(ctx context.Context) {
-	saved := l.noteNames()
+	l.mesh.Names.Mu.Lock()
+	saved := sortedNames(l.mesh.Names.ByID) // as the disk has them
+	l.mesh.Names.Mu.Unlock()
+	l.noteNames()
 	failed := false // a full disk is logged once, and not every namesEvery
 	for mesh.Sleep(ctx, namesEvery) {
 		peers := l.noteNames()
@@ -93,5 +96,10 @@ func (l *Local) noteNames() []mesh.KnownPeer {
 	l.mesh.Names.Mu.Lock()
 	l.mesh.Names.ByID = now
 	l.mesh.Names.Mu.Unlock()
-	return slices.SortedFunc(maps.Values(now), func(a, b mesh.KnownPeer) int { return cmp.Compare(a.ID, b.ID) })
+	return sortedNames(now)
+}
+
+// sortedNames returns a list in the order in which it is saved.
+func sortedNames(names map[chord.PeerID]mesh.KnownPeer) []mesh.KnownPeer {
+	return slices.SortedFunc(maps.Values(names), func(a, b mesh.KnownPeer) int { return cmp.Compare(a.ID, b.ID) })
 }
