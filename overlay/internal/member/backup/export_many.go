@@ -85,6 +85,8 @@ func (bk *Backups) askExports(ctx context.Context, to chord.PeerID, q wire.Expor
 	}
 	ctx, cancel := context.WithTimeout(ctx, exportTime)
 	defer cancel()
+	ctx, stop := bk.mesh.UntilSilent(ctx, to)
+	defer stop()
 	pages, err := mesh.Call(ctx, bk.mesh, to, rpc.Header{Method: wire.MethodExports}, wire.AppendExportsRequest(nil, &q), wire.ParseExports)
 	if len(pages) > len(q.Shards) {
 		return nil, fmt.Errorf("%d pages of %d shards: %w", len(pages), len(q.Shards), store.ErrBadPeer)
