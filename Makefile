@@ -236,8 +236,10 @@ sql:
 	cd cmd/peer-sql && $(TEST) -count=1 -timeout 20m .
 
 # Three processes of etcd and of Chorus in turns, of which the leader is killed, paused, shut down, or leaves.
+# With TRIPS=1ms,30ms,150ms,300ms the servers are that far apart, and the leader is cut off. That needs Linux and root.
+FAILOVERS ?= 5
 bench-failover:
-	cd overlay/internal/serve/etcd/compare && $(GO) test -run TestFailover -count=1 -timeout 0 -v . -failover 5
+	cd overlay/internal/serve/etcd/compare && $(GO) test -run $(if $(TRIPS),TestFarFailover,TestFailover) -count=1 -timeout 0 -v . -failover $(FAILOVERS) $(if $(TRIPS),-trips $(TRIPS))
 
 # In turns, for a quiet machine; needs a C++ compiler. DATAFLAGS: --rounds 5 --only words --scale 0.1
 # SPEED is the size of the tables for SQL, in thousandths: with 1000 those of TPC-H have its smallest size.

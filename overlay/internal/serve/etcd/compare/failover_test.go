@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 )
@@ -99,7 +101,15 @@ func TestFailover(t *testing.T) {
 				if fault.signal != nil {
 					harm = func() error { return c.signal(fault.signal) }
 				}
-				gaps[system] = append(gaps[system], longestGap(t, c.others, harm).Round(time.Millisecond))
+				var clients []*clientv3.Client
+				for _, addr := range c.others {
+					client := connect(t, addr)
+					if _, err := client.Put(t.Context(), "warm", ""); err != nil {
+						t.Fatal(err)
+					}
+					clients = append(clients, client)
+				}
+				gaps[system] = append(gaps[system], longestGap(t, clients, 0, 3*time.Second, harm).Round(time.Millisecond))
 			})
 		}
 		for range *failover {
@@ -116,41 +126,39 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// longestGap begins a put each 10 ms, at the addresses in turn, and calls harm after half a second. It returns the longest
-// time between two successes, until three seconds after harm has returned. A put does not wait for those before it, so the
-// result does not depend on when a caller gives up.
-func longestGap(t *testing.T, addrs []string, harm func() error) (longest time.Duration) {
-	var clients []*clientv3.Client
-	for _, addr := range addrs {
-		c := connect(t, addr)
-		if _, err := c.Put(t.Context(), "warm", ""); err != nil {
-			t.Fatal(err)
-		}
-		clients = append(clients, c)
-	}
+// longestGap begins a put each 10 ms, at the clients in turn, and calls harm after half a second plus before. It returns the
+// longest time between two successes, until a put succeeds that began later than after past harm. A put does not wait for those
+// before it, so the result does not depend on when a caller gives up.
+func longestGap(t *testing.T, clients []*clientv3.Client, before, after time.Duration, harm func() error) (longest time.Duration) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
 	var (
 		all  sync.WaitGroup
+		over atomic.Bool // the next put that begins and succeeds ends the run
 		mu   sync.Mutex
 		last = time.Now() // when a put last succeeded
 	)
 	all.Go(func() {
-		defer stop()
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(500*time.Millisecond + before)
 		if err := harm(); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(after)
+		over.Store(true)
 	})
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for i := 0; ctx.Err() == nil; i++ {
 		<-tick.C
+		ends := over.Load()
 		all.Go(func() {
 			if _, err := clients[i%len(clients)].Put(ctx, "key", "value"); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				longest, last = max(longest, time.Since(last)), time.Now()
+				if ends {
+					stop()
+				}
 			}
 		})
 	}
@@ -161,13 +169,26 @@ func longestGap(t *testing.T, addrs []string, harm func() error) (longest time.D
 	return longest
 }
 
-func connect(t *testing.T, addr string) *clientv3.Client {
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Logger: zap.NewNop()})
+func connect(t *testing.T, addr string, dial ...grpc.DialOption) *clientv3.Client {
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, Logger: zap.NewNop(), DialOptions: dial})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 	return c
+}
+
+// startMember starts member i of etcd. addrs is as in memberVariable. wrapper is a command that runs the member, if any.
+func startMember(t *testing.T, i int, addrs []string, wrapper ...string) *exec.Cmd {
+	args := append(wrapper, os.Args[0])
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Env = []string{fmt.Sprintf("%s=%d\n%s\n%s", memberVariable, i, filepath.Join(t.TempDir(), "member"), strings.Join(addrs, "\n"))}
+	cmd.Stderr = os.Stderr
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	return cmd
 }
 
 // startEtcd starts three members of etcd, each a process.
@@ -184,17 +205,9 @@ func startEtcd(t *testing.T) (c cluster) {
 	for _, l := range free {
 		l.Close()
 	}
-	dir := t.TempDir()
 	var members []*exec.Cmd
 	for i := range 3 {
-		cmd := exec.Command(os.Args[0])
-		cmd.Env = []string{fmt.Sprintf("%s=%d\n%s\n%s", memberVariable, i, filepath.Join(dir, strconv.Itoa(i)), strings.Join(addrs, "\n"))}
-		cmd.Stderr = os.Stderr
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-		members = append(members, cmd)
+		members = append(members, startMember(t, i, addrs))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -217,13 +230,22 @@ func startEtcd(t *testing.T) (c cluster) {
 	return c
 }
 
+// leaderOf returns the ID of the peer that leads the ring's ordered namespace.
+func leaderOf(ring *proctest.Ring) (string, error) {
+	var receipt struct{ Acks []struct{ Peer string } } // the leader comes first
+	out, err := ring.Peers[0].Run("put", "app/first", "", "-o", "json")
+	if err := errors.Join(err, json.Unmarshal([]byte(out), &receipt)); err != nil {
+		return "", err
+	}
+	return receipt.Acks[0].Peer, nil
+}
+
 // startChorus starts three peers, each a process, with an ordered namespace.
 func startChorus(t *testing.T, binary string) (c cluster) {
 	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Init: []string{"--open"}, Serve: "etcd"})
 	ring.Settle()
-	var receipt struct{ Acks []struct{ Peer string } } // the leader comes first
-	out, err := ring.Peers[0].Run("put", "app/first", "", "-o", "json")
-	if err := errors.Join(err, json.Unmarshal([]byte(out), &receipt)); err != nil {
+	leader, err := leaderOf(ring)
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range ring.Peers {
@@ -232,7 +254,7 @@ func startChorus(t *testing.T, binary string) (c cluster) {
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &status)); err != nil {
 			t.Fatal(err)
 		}
-		if status.ID != receipt.Acks[0].Peer {
+		if status.ID != leader {
 			c.others = append(c.others, p.ClientAddr)
 			continue
 		}
@@ -246,7 +268,7 @@ func startChorus(t *testing.T, binary string) (c cluster) {
 		}
 	}
 	if len(c.others) != 2 {
-		t.Fatalf("no peer is the leader, %s", receipt.Acks[0].Peer)
+		t.Fatalf("no peer is the leader, %s", leader)
 	}
 	return c
 }
