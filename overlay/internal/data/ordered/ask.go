@@ -74,7 +74,9 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 			if leads || req.Suspect == 0 {
 				req.Suspect = to.Incarnation
 				lg.mu.Lock()
-				lg.silent[id] = to
+				if lg.silent[id] = to; leads {
+					lg.leaders[id] = to // so that the next call does not go back to an earlier one
+				}
 				lg.mu.Unlock()
 			}
 		case r.Status == wire.LogReferral:

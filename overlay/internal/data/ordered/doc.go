@@ -61,16 +61,18 @@
 // Each wait is a fixed time plus the round trips that its step needs. A write finds a new leader in about 0.5 s and seven round
 // trips: two until the caller gives up, one to check the leader, two for the votes, and two to commit.
 //
-// A lock outlasts a failover only if a renewal gets through within half its time to live. So no step may wait for the silent
-// leader a second time. On a far line each of these would, and cost a healthy holder its lock:
+// A caller must wait for a silent leader only once. So a member that is asked during an election lets the caller wait for the
+// outcome (group.elect), and the search for a newer configuration, which asks that leader too, runs in the background.
 //
-//   - A member that is asked during an election still knows only the old leader. So it lets the caller wait for the outcome
-//     (group.elect), and does not send it back.
-//   - That member then answers late. The caller allows for the election (Logs.travel), and keeps the leader as its suspect. If it
-//     suspected the member, its next attempt would go to the old leader again.
-//   - The search for a newer configuration asks the silent leader too. So it runs in the background (Logs.refreshConfig).
-//   - A renewal is two reads, and may outlast any fixed part of the time to live. So the holder does not cut it short and start
-//     over (package client).
+// A healthy holder keeps its lock only if a renewal gets through within half the time to live. On a far line a quick election
+// is not enough for that. Three things would add up to a lost lock:
+//
+//   - A renewal is two reads. If it had a time limit of its own, a failover would use that up, and both would start over. So
+//     the holder lets it run until the lock is lost (package client).
+//   - A call may run out of time at a healthy member. If that one became the suspect while the old leader is still remembered,
+//     the next call would wait for the old leader again. So the suspect is always the member that was last taken for the leader.
+//   - An attempt gets at most half of its caller's time, which can be less than a healthy leader needs. So the round trips
+//     come on top of that (Logs.travel).
 //
 // Members campaign on their own only if a leader is needed to expire a lease, or to change the shard's voters.
 //

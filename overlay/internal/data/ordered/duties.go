@@ -10,7 +10,7 @@ import (
 
 // This file tells the layers above which peer should do a namespace's background work.
 
-// LastLeader returns the leader that answered this peer's last request to a namespace's log, or "".
+// LastLeader returns the leader that this peer has last called for a namespace's log, or "".
 func (lg *Logs) LastLeader(ctx context.Context, ns string) chord.PeerID {
 	id, err := lg.kv.OrderedShard(ctx, ns)
 	if err != nil {

@@ -45,7 +45,7 @@ type Logs struct {
 
 	// For calls of this peer to any shard.
 	sessions  map[store.ShardID][]*session
-	leaders   map[store.ShardID]store.Voter // the leader that answered last
+	leaders   map[store.ShardID]store.Voter // the leader that answered last, or a later one that did not
 	silent    map[store.ShardID]store.Voter // the suspect of the last request, until a leader has answered
 	latencies map[latencyKey]time.Duration  // recent latencies of leaders, less the round trips
 	refreshes map[store.ShardID]bool        // whether refreshConfig is under way
