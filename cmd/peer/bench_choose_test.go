@@ -39,6 +39,7 @@ func TestBenchChooseRefuses(t *testing.T) {
 		"--reads NaN":           "--reads must be",
 		"--duration 0s":         "--duration must be",
 		"--fault 1ms":           "--fault must be",
+		"--sites 3":             "2 to 9 sites",
 		"--ordered a/b":         "--ordered takes",
 	} {
 		if r := newShell(t).run(strings.Fields("bench choose " + args)...); r.code != 2 || !strings.Contains(r.err, want) {

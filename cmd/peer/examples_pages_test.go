@@ -133,6 +133,7 @@ var examplePages = map[string]examplePage{
 		"peer ls --registers": {before: "peer put lock bert --if-version 0 --ttl 20s"},
 		"peer watch":          {runsOn: true},
 	}},
+	"sites.md": {ownRing: true, notes: map[string]exampleNote{"peer netsim": {long: true, prints: `lost +0 of \d+ acknowledged`}}},
 	"sql.md": {notes: map[string]exampleNote{
 		`peer sql "select page`:            {before: "peer append clicks events.jsonl", prints: `/help +2`},
 		`peer sql 'select * from "reports`: {before: `peer put reports/2024/may.csv $'total\n7\n'`, prints: `total\n +7`},

@@ -89,6 +89,8 @@ func idleRules() []idleFlags {
 		beside("peer watch", "cursor", "existing"),
 		beside("peer sql", "describe", "time-zone", "memory", "share-from", "move-from"),
 		while("peer job get", "output", []string{"json"}, "raw"),
+		without("peer bench choose", "sites", "rtt", "mbit", "line"),
+		without("peer netsim sites", "away", "lose"),
 		without("peer bench lookup", "peers", "positions"),
 		while("peer bench task", "draws", []string{"0"}, "tasks", "mean", "shape", "most"),
 		while("peer bench uts", "type", []string{"0"}, "shape", "depth"),

@@ -18,6 +18,7 @@ import (
 
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // Settings describe a cluster. A field with its zero value means the default.
@@ -38,6 +39,10 @@ type Settings struct {
 	// Node is what all nodes have in common. Home, Name, Peers, Create, Listen
 	// and Host are the cluster's to set. The default of SeatAfter is a nanosecond here.
 	Node overlay.Config
+	// Edit, if set, may change the Config of a peer before each of its starts. The peers call it at the same time.
+	Edit func(peer int, c *overlay.Config)
+	// Invite, if set, makes the ring a closed one, to which the first peer invites the others in this way. It excludes Network.
+	Invite *client.InviteSpec
 	// Logger receives what happens at the peers, named by peer; default: nothing.
 	Logger *slog.Logger
 }
@@ -58,7 +63,7 @@ type Cluster struct {
 // once, it is so busy that their requests time out, and they begin anew.
 const atOnce = 8
 
-// Start starts the peers. The first one makes an open ring, and the others join it, atOnce at a time. Start
+// Start starts the peers. The first one makes the ring, and the others join it, atOnce at a time. Start
 // returns when each is a member.
 func Start(ctx context.Context, s Settings) (*Cluster, error) {
 	if s.Peers == 0 {
@@ -66,6 +71,9 @@ func Start(ctx context.Context, s Settings) (*Cluster, error) {
 	}
 	if s.Peers < 1 {
 		return nil, fmt.Errorf("start cluster: %d peers", s.Peers)
+	}
+	if s.Invite != nil && s.Network != nil {
+		return nil, errors.New("start cluster: a ring on a simulated Network is open, so leave out Invite")
 	}
 	c := &Cluster{settings: s}
 	if s.Network != nil {
@@ -127,13 +135,24 @@ func (c *Cluster) run(ctx context.Context, i int) error {
 	if cfg.Home == "" {
 		cfg.Memory = c.disks[i]
 	}
-	cfg.Create, cfg.Open = i == 0, true
+	cfg.Create, cfg.Open = i == 0, c.settings.Invite == nil
 	cfg.SeatAfter = cmp.Or(cfg.SeatAfter, time.Nanosecond)
 	cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1"}
 	if c.settings.Logger != nil {
 		cfg.Logger = c.settings.Logger.With("at", cfg.Name)
 	}
-	cfg.Peers = c.contacts(i) // also for the first peer: when it is started again, the others may have other addresses
+	if cfg.Open {
+		cfg.Peers = c.contacts(i) // also for the first peer: when it is started again, the others may have other addresses
+	} else if nodes := c.Nodes(); i > 0 && nodes[i] == nil {
+		invitation, err := nodes[0].Invite(ctx, *c.settings.Invite)
+		if err != nil {
+			return fmt.Errorf("invite %s: %w", cfg.Name, err)
+		}
+		cfg.Peers = []string{invitation.Token}
+	}
+	if c.settings.Edit != nil {
+		c.settings.Edit(i, &cfg)
+	}
 	if c.net != nil {
 		h, err := libp2p.New(append(c.net.HostOptions(i), libp2p.Identity(c.keys[i]))...)
 		if err != nil {

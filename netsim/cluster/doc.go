@@ -1,6 +1,7 @@
 // Package cluster runs many real peers in one process: overlay Nodes with their
 // disks, on loopback or on a simulated network with latency, loss and
-// partitions. The demo, benchmarks and whole-node tests use it.
+// partitions. The demo, benchmarks and whole-node tests use it. Settings.Edit can
+// put the peers on another network, such as one with sites.
 //
 //	c, err := cluster.Start(ctx, cluster.Settings{Peers: 5, Dir: dir})
 //	...

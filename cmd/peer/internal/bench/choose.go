@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/forecast"
+	"github.com/chorus-net/chorus/cmd/peer/internal/sites"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -24,7 +25,9 @@ type Load struct {
 	// Ordered is an ordered namespace in which calls are made, too; "": none.
 	Ordered string
 	// Fault is how long each fault of the simulated ring lasts; 0: there is none.
-	Fault  time.Duration
+	Fault time.Duration
+	// Plan describes a ring for which to predict, with disks like those of the running one; nil: the running ring.
+	Plan   *sites.Layout
 	Report Report
 
 	runs uint64 // of the model, for each length of successor lists; 0: modelRuns
@@ -57,6 +60,12 @@ func (l Load) Run(ctx context.Context, cl *client.Client) (m Measured, err error
 	m.Names = make(map[string]string)
 	for _, p := range ring.Peers {
 		m.Names[p.ID] = cmp.Or(p.Name, p.ID)
+	}
+	m.Zones = make(map[string]string)
+	for _, p := range alive {
+		if p.Zone != "" && !m.Status.Open { // an open ring does not heed zones
+			m.Zones[p.ID] = p.Zone
+		}
 	}
 	m.Away = len(ring.Peers) - len(alive) + len(ring.Gone)
 	m.Puts, m.Gets = make(map[client.Level]*LevelTimes), make(map[client.Level]*LevelTimes)

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// advise adds a sentence each on consistency, storage, computation and coordination, and one on slow disks if there are any.
+// advise adds a sentence each on consistency, storage, computation and coordination, and one each on slow disks and sites if there are any.
 // Where keys cannot have three replicas, there is only the advice to add peers.
 func (d *ChooseDoc) advise() {
 	d.Advice = []ChooseAdvice{}
@@ -23,6 +23,9 @@ func (d *ChooseDoc) advise() {
 	}
 	if len(d.Slow) > 0 {
 		d.Advice = append(d.Advice, d.adviseSlow(best))
+	}
+	if best.SiteLost != nil {
+		d.Advice = append(d.Advice, d.adviseSites(best))
 	}
 	d.Advice = append(d.Advice, d.adviseConsistency(best), d.adviseStorage(best))
 	if d.LeastTaskMs > 0 {

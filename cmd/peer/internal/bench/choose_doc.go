@@ -1,5 +1,7 @@
 package bench
 
+import "github.com/chorus-net/chorus/cmd/peer/internal/sites"
+
 // ChooseDoc is the result of "peer bench choose", as it is in JSON.
 type ChooseDoc struct {
 	Peers      int            `json:"peers"`
@@ -27,6 +29,25 @@ type ChooseDoc struct {
 	Slow []ChooseSlow `json:"slow"`
 	// LeastTaskMs is the work of the shortest task that is done sooner if another peer steals it; 0 in a ring of one.
 	LeastTaskMs float64 `json:"least_task_ms"`
+	// Sites are the zones of the ring, and Lines the round trips between them. Both are empty without zones.
+	Sites []ChooseSite `json:"sites,omitempty"`
+	Lines []sites.Link `json:"lines,omitempty"`
+	// Planned tells that the rows are about a ring that was described, with disks like those of the running one.
+	Planned bool `json:"planned,omitempty"`
+}
+
+// ChooseSite is a zone.
+type ChooseSite struct {
+	Name  string `json:"name"`
+	Peers int    `json:"peers"`
+}
+
+// ChooseSiteLost is what holds for all keys when any one site is lost.
+type ChooseSiteLost struct {
+	Replicas int  `json:"replicas"` // the most that one site has of a key
+	Puts     bool `json:"puts"`     // go on
+	Gets     bool `json:"gets"`     // go on
+	Kept     bool `json:"kept"`     // each acknowledged put is at another site, too
 }
 
 // ChooseRow is what is predicted of one choice of N, W and R.
@@ -53,6 +74,8 @@ type ChooseRow struct {
 	Handle []string `json:"handle"`
 	// Faults is what callers noticed of faults in the simulated ring; nil: it had too few peers, or there were no faults.
 	Faults *ChooseFaults `json:"faults,omitempty"`
+	// SiteLost is nil in a ring without zones.
+	SiteLost *ChooseSiteLost `json:"site_lost,omitempty"`
 }
 
 // ChooseCheck is a level that was measured at the running peer, beside what is predicted of calls there.
@@ -68,7 +91,7 @@ type ChooseCheck struct {
 
 // ChooseAdvice is a recommendation, the rows that support it, and the command that applies it.
 type ChooseAdvice struct {
-	About   string `json:"about"` // "slow disk", "consistency", "storage", "computation" or "coordination"
+	About   string `json:"about"` // "slow disk", "sites", "consistency", "storage", "computation" or "coordination"
 	Text    string `json:"text"`
 	Rows    []int  `json:"rows"`
 	Command string `json:"command"`

@@ -37,6 +37,7 @@ type Measured struct {
 	Cost    []time.Duration   // of calls that ask no replica
 	Kept    error             // why some keys were not removed
 	Names   map[string]string // of the peers, by ID
+	Zones   map[string]string // of the peers that have one, by ID
 
 	refused error // why the peer itself did not measure
 }

@@ -42,13 +42,26 @@ func (l Load) doc(ctx context.Context, m Measured) (ChooseDoc, *forecast.Forecas
 	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	all := forecast.New(m.Samples, m.Cost, rng)
 	all.Large, all.Stop = large, stop
+	all.Spread(m.Zones)
 	here := slices.DeleteFunc(slices.Clone(m.Samples), func(s forecast.Sample) bool { return s.At != m.Status.ID })
 	own := forecast.New(here, m.Cost, rng)
 	own.Large, own.Stop, own.Keys = large, stop, m.Keys
 	d.check(l.kinds(), m, own, all)
+	d.addSlow(all, func(id string) string { return m.Names[id] })
+	zones, peers := m.Zones, m.Status.Peers
+	if l.Plan != nil {
+		var samples []forecast.Sample
+		samples, zones = planned(*l.Plan, m.Samples, l.ValueBytes, rng)
+		all, peers = forecast.New(samples, m.Cost, rng), len(zones)
+		all.Large, all.Stop = large, stop
+		all.Spread(zones)
+		d.Planned, d.Lines = true, l.Plan.Links()
+	} else {
+		d.Lines = measuredLinks(m.Samples, zones)
+	}
 	d.addPlain(all)
 	d.addOthers(all)
-	d.addSlow(all, func(id string) string { return m.Names[id] })
+	d.addSites(zones, peers)
 	return d, all
 }
 

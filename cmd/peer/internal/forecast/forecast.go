@@ -69,6 +69,9 @@ type Forecast struct {
 	ways [][]time.Duration           // the round trips that each of them measured
 	at   map[string]int              // by has the samples of a peer at this place
 	ping map[[2]string]time.Duration // the fastest, from a peer to a replica
+
+	zone  map[string]string // by peer; see Spread
+	sizes [][]int           // of the zones, by the replicas that answered each peer that asked
 }
 
 // New returns a Forecast from samples, in the order in which they were taken. Each peer that asked has the same weight. cost has measured
@@ -190,7 +193,7 @@ func (f *Forecast) lead(at, n int) (way time.Duration, answers []Answer) {
 	answers = f.draw(leader, n)
 	self := f.by[leader][0].At
 	if len(answers) > 0 && !slices.ContainsFunc(answers, func(b Answer) bool { return b.Peer == self }) {
-		b := &answers[f.rng.IntN(len(answers))]
+		b := &answers[f.seatOf(self, answers)]
 		b.Peer = self
 		if b.Write > 0 {
 			b.Write = max(b.Write-b.Ping, 1)
@@ -293,20 +296,22 @@ func (f *Forecast) draw(at, n int) (answers []Answer) {
 			return f.sorted(at, answers)
 		}
 	}
+	rounds := f.rounds(at, n)
 	if n == 0 {
 		n = len(samples[first].Answers)
+		rounds = []round{{seats: n, each: n}}
 	}
-	lacks := func(a Answer) bool {
-		return !slices.ContainsFunc(answers, func(b Answer) bool { return a.Peer == b.Peer })
-	}
-	for i := 0; i < len(samples) && len(answers) < n; i++ {
-		more := samples[(first+i)%len(samples)].Answers
-		if !slices.ContainsFunc(more, lacks) {
-			continue // as most do where a replica is rare
-		}
-		for _, j := range f.rng.Perm(len(more)) {
-			if len(answers) < n && lacks(more[j]) {
-				answers = append(answers, more[j])
+	for _, r := range rounds {
+		lacks := func(a Answer) bool { return f.fits(a.Peer, answers, r.each) }
+		for i := 0; i < len(samples) && len(answers) < r.seats; i++ {
+			more := samples[(first+i)%len(samples)].Answers
+			if !slices.ContainsFunc(more, lacks) {
+				continue // as most do where a replica is rare
+			}
+			for _, j := range f.rng.Perm(len(more)) {
+				if len(answers) < r.seats && lacks(more[j]) {
+					answers = append(answers, more[j])
+				}
 			}
 		}
 	}

@@ -18,6 +18,7 @@ import (
 // benchChooseCommand returns the command `peer bench choose`.
 func benchChooseCommand(c *cli.Console) *cobra.Command {
 	var load bench.Load
+	var plan layoutFlags
 	var details bool
 	cmd := &cobra.Command{
 		Use:   "choose",
@@ -43,17 +44,28 @@ is paused, cut off, killed, and lost with its disk:
   LOST         share of the keys whose last acknowledged value was lost
   MAY DIE      peers that may be lost at once without losing an acknowledged
                put
+  SITE LOST    in a ring with zones, what calls do while any one zone is lost
   YOU HANDLE   what your program has to cope with. Updates are lost when two
                peers change a key at the same time, as the later put wins
+
+Zones and the round trips between them are those of the running ring. With
+--sites the rows are about a ring that you plan, with disks like these.
 
 Levels that the ring accepts today are also measured, and shown beside the
 prediction. The command sets nothing. At the end it removes the keys and
 registers that it made, bench/...`,
-		Example: "  peer bench choose\n  peer bench choose --value-bytes 4096 --rate 500 --reads 0.9 --details",
+		Example: "  peer bench choose\n  peer bench choose --value-bytes 4096 --rate 500 --reads 0.9 --details\n  peer bench choose --sites 3,3,3 --rtt 80ms --line a-b=10ms",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := validLoad(load); err != nil {
 				return err
+			}
+			if plan.sites != "" {
+				layout, err := plan.layout("peer bench choose")
+				if err != nil {
+					return err
+				}
+				load.Plan = &layout
 			}
 			load.Report = c.Progress
 			patient := *c
@@ -77,6 +89,7 @@ registers that it made, bench/...`,
 	flags.DurationVar(&load.Duration, "duration", 20*time.Second, "how long to measure the ring, 1s to 10m")
 	flags.DurationVar(&load.Fault, "fault", 3*time.Second, "length of each simulated fault, 1s to 1m; 0 simulates none")
 	flags.StringVar(&load.Ordered, "ordered", "", "also measure calls in this ordered `namespace`")
+	plan.add(flags, "")
 	flags.BoolVar(&details, "details", false, "show all rows, with more columns")
 	return cmd
 }
@@ -105,6 +118,7 @@ func validLoad(l bench.Load) error {
 func printChoose(c *cli.Console, out io.Writer, d bench.ChooseDoc, details bool) {
 	fmt.Fprintf(out, "%s, %d of them measured; values of %d bytes, %.4g calls a second, %.0f%% of them gets, for %.4g s\n",
 		cli.Count(d.Peers, "peer"), d.Asked, d.ValueBytes, d.Rate, 100*d.Reads, d.DurationS)
+	printChooseSites(out, d)
 	for _, warn := range []struct {
 		about bool
 		text  string
@@ -146,9 +160,28 @@ func printChoose(c *cli.Console, out io.Writer, d bench.ChooseDoc, details bool)
 	}
 }
 
+// printChooseSites prints the sites that the rows are about, if there are any.
+func printChooseSites(out io.Writer, d bench.ChooseDoc) {
+	if len(d.Sites) == 0 {
+		return
+	}
+	var sizes []string
+	for _, s := range d.Sites {
+		sizes = append(sizes, fmt.Sprintf("%d at %s", s.Peers, cli.OneLine(s.Name)))
+	}
+	line := "peers in zones: " + strings.Join(sizes, ", ")
+	if d.Planned {
+		line = "the rows are for a planned ring, with peers like these: " + strings.Join(sizes, ", ")
+	}
+	if len(d.Lines) > 0 {
+		line += "; round trips " + describeLinks(d.Lines)
+	}
+	fmt.Fprintln(out, line)
+}
+
 // printChooseBrief prints the rows that most users need.
 func printChooseBrief(c *cli.Console, out io.Writer, d bench.ChooseDoc) {
-	t := cli.NewTable("ROW\t", "KEYS", "N\t", "W", "R", "PUT\t", "GET\t", "FAILED\t", "ONE DOWN\t", "CUT OFF\t", "OLD READS\t", "LOST\t", "MAY DIE\t", "YOU HANDLE")
+	t := cli.NewTable("ROW\t", "KEYS", "N\t", "W", "R", "PUT\t", "GET\t", "FAILED\t", "ONE DOWN\t", "CUT OFF\t", "OLD READS\t", "LOST\t", "MAY DIE\t", "SITE LOST", "YOU HANDLE")
 	for _, r := range d.Brief() {
 		cells := []any{r.Row, r.Keys, r.N, r.W, r.R, cli.Micros(r.PutP50us), cli.Micros(r.GetP50us)}
 		if f := r.Faults; f != nil {
@@ -156,18 +189,20 @@ func printChooseBrief(c *cli.Console, out io.Writer, d bench.ChooseDoc) {
 		} else {
 			cells = append(cells, "-", "-", "-", bench.Share(r.OldReads), "-")
 		}
-		t.Row(append(cells, r.MayDie, strings.Join(r.Handle, ", "))...)
+		t.Row(append(cells, r.MayDie, r.SiteLost.String(), strings.Join(r.Handle, ", "))...)
 	}
+	t.OmitEmpty("SITE LOST")
 	t.Write(c, out)
 }
 
 // printChooseRows prints all rows: first what calls take and give, and then what the faults did.
 func printChooseRows(c *cli.Console, out io.Writer, d bench.ChooseDoc) {
-	t := cli.NewTable("ROW\t", "KEYS", "N\t", "W", "R", "PUT\t", "P99\t", "PUTS/S\t", "GET\t", "P99\t", "GETS/S\t", "OLD AT ONCE\t", "MAY DIE\t", "MAY BE AWAY\t", "SUITS", "YOU HANDLE")
+	t := cli.NewTable("ROW\t", "KEYS", "N\t", "W", "R", "PUT\t", "P99\t", "PUTS/S\t", "GET\t", "P99\t", "GETS/S\t", "OLD AT ONCE\t", "MAY DIE\t", "MAY BE AWAY\t", "SITE LOST", "SUITS", "YOU HANDLE")
 	for _, r := range d.Rows {
 		t.Row(r.Row, r.Keys, r.N, r.W, r.R, cli.Micros(r.PutP50us), cli.Micros(r.PutP99us), fmt.Sprintf("%.0f", r.PutS), cli.Micros(r.GetP50us), cli.Micros(r.GetP99us),
-			fmt.Sprintf("%.0f", r.GetS), bench.Share(r.OldReads), r.MayDie, r.MayAway, strings.Join(r.Suits, ", "), strings.Join(r.Handle, ", "))
+			fmt.Sprintf("%.0f", r.GetS), bench.Share(r.OldReads), r.MayDie, r.MayAway, r.SiteLost.String(), strings.Join(r.Suits, ", "), strings.Join(r.Handle, ", "))
 	}
+	t.OmitEmpty("SITE LOST")
 	t.Write(c, out)
 	if d.Simulated == 0 {
 		return

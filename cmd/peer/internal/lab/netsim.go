@@ -12,6 +12,6 @@ func NetsimCommand(c *cli.Console) *cobra.Command {
 		Use:   "netsim",
 		Short: "Simulate many peers on this machine",
 	}
-	cmd.AddCommand(netsimClusterCommand(c), netsimModelCommand(c))
+	cmd.AddCommand(netsimClusterCommand(c), netsimModelCommand(c), netsimSitesCommand(c))
 	return cmd
 }

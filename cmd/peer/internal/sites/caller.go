@@ -1,0 +1,126 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chorus-net/chorus/netsim/cluster/checker"
+	"github.com/chorus-net/chorus/overlay"
+)
+
+// retryPause follows a call that failed.
+const retryPause = 100 * time.Millisecond
+
+// caller is a program at one site that writes and reads the items of one kind, each at the next peer of the site.
+type caller struct {
+	kind
+	site     int
+	peers    []*overlay.Node
+	pause    time.Duration // between two items
+	callTime time.Duration // after which a call has failed
+	done     atomic.Int64  // items that have been through all operations
+
+	// The caller's goroutine owns these until run returns.
+	acked    int
+	outcomes []outcome
+
+	mu     sync.Mutex
+	lost   map[int]error // by item
+	unread map[int]error
+}
+
+// outcome covers an operation from its first attempt until it succeeded, or the run ended.
+type outcome struct {
+	operation    string
+	began, ended time.Time
+	succeeded    bool
+	failures     int
+	err          error // of the first failure
+}
+
+// run goes through one item after the other until ctx ends.
+func (c *caller) run(ctx context.Context) {
+	for n := 1; ; n++ {
+		for _, op := range c.operations {
+			o := c.repeat(ctx, op, c.peers[n%len(c.peers)], n)
+			if c.outcomes = append(c.outcomes, o); !o.succeeded {
+				return
+			}
+			c.acked = n
+		}
+		c.done.Add(1)
+		if sleep(ctx, c.pause) != nil {
+			return
+		}
+	}
+}
+
+// repeat makes a call until it is answered or ctx ends. It notes a wrong answer.
+func (c *caller) repeat(ctx context.Context, op operation, at *overlay.Node, n int) outcome {
+	o := outcome{operation: op.name, began: time.Now()}
+	for ctx.Err() == nil && !o.succeeded {
+		bounded, cancel := context.WithTimeout(ctx, c.callTime)
+		err := op.call(bounded, at, n)
+		cancel()
+		switch {
+		case errors.Is(err, checker.ErrLost):
+			c.note(c.lost, op, at, n, err)
+			o.succeeded = true
+		case err == nil:
+			o.succeeded = true
+		case ctx.Err() == nil:
+			if o.failures++; o.err == nil {
+				o.err = err
+			}
+			_ = sleep(ctx, retryPause) // the loop looks at ctx
+		}
+	}
+	o.ended = time.Now()
+	return o
+}
+
+func (c *caller) note(faults map[int]error, op operation, at *overlay.Node, n int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	faults[n] = fmt.Errorf("%s, item %d of site %s, at %s: %w", op.name, n, Name(c.site), at.Name(), err)
+}
+
+// check reads all acknowledged items at a peer. It is called after run has returned.
+func (c *caller) check(ctx context.Context, at *overlay.Node) {
+	if len(c.operations) < 2 {
+		return
+	}
+	readers := 32
+	if c.large {
+		readers = 4
+	}
+	var wg sync.WaitGroup
+	for first := range readers {
+		wg.Go(func() {
+			for n := first + 1; n <= c.acked; n += readers {
+				bounded, cancel := context.WithTimeout(ctx, 4*c.callTime)
+				o := c.repeat(bounded, c.operations[1], at, n)
+				cancel()
+				if !o.succeeded { // the later items would take as long, and one is enough to fail the run
+					c.note(c.unread, c.operations[1], at, n, fmt.Errorf("no answer in the end: %w", cmp.Or(o.err, context.DeadlineExceeded)))
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,109 @@
+package sites
+
+import (
+	"errors"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
+	"github.com/chorus-net/chorus/netsim/cluster"
+	"github.com/chorus-net/chorus/netsim/cluster/checker"
+	"github.com/chorus-net/chorus/overlay"
+)
+
+const trip = 100 * time.Millisecond
+
+// virtual runs a test in virtual time.
+func virtual(t *testing.T, test func(*testing.T)) {
+	if testing.Short() {
+		t.Skip("starts a ring")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(10 * time.Minute) // goroutines that end by a timer must do so before the bubble ends
+		test(t)
+	})
+}
+
+// mustRun runs servers with zones on sites that are one trip apart. Nothing may be lost.
+func mustRun(t *testing.T, peers string, before, away time.Duration) Result {
+	t.Helper()
+	layout, err := NewLayout(peers, memnet.Line{Delay: trip / 2})
+	wait.NoError(t, err)
+	r, err := Run(t.Context(), Settings{Layout: layout, Zones: true, Servers: true, Shards: 16, Before: before, Away: away})
+	wait.NoError(t, err)
+	if r.Acknowledged == 0 || r.Lost+r.Unread > 0 || r.NotWell != "" {
+		t.Errorf("%+v", r)
+	}
+	return r
+}
+
+// With three sites each operation goes on while one is lost, and takes at most the round trips that the manual names.
+func TestRoundTrips(t *testing.T) { virtual(t, testRoundTrips) }
+
+func testRoundTrips(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/sites.md")
+	wait.NoError(t, err)
+	manual := make(map[string]float64)
+	for _, row := range regexp.MustCompile(`(?m)^\| (.+?) \| (\d+) \|`).FindAllStringSubmatch(string(page), -1) {
+		manual[strings.ReplaceAll(row[1], "`", "")], _ = strconv.ParseFloat(row[2], 64)
+	}
+	for _, op := range mustRun(t, "2,2,2", 15*time.Second, 15*time.Second).Operations {
+		t.Logf("%+v", op)
+		most, listed := manual[op.Name]
+		// Operations of many steps vary with the order of goroutines, so they get a third more.
+		if trips := math.Round(slices.Max(op.MedianMs) / millis(trip)); !listed || trips > most+most/3 || slices.Min(op.MedianMs) == 0 {
+			t.Errorf("%s takes %v ms at the sites; docs/sites.md says %v round trips (listed: %v)", op.Name, op.MedianMs, most, listed)
+		}
+		if op.AwayMedianMs == 0 {
+			t.Errorf("%s stood still while a site was away: %s", op.Name, op.Error)
+		}
+	}
+}
+
+// The site with two of three replicas is lost. The report shows that calls stood still until it was back.
+func TestTwoSites(t *testing.T) { virtual(t, testTwoSites) }
+
+func testTwoSites(t *testing.T) {
+	const away = 15 * time.Second
+	plain := mustRun(t, "2,1", time.Second, away).Operations[:4] // their caller is stuck in one of them
+	stuck := func(op Operation) bool { return op.Failed > 0 && op.Error != "" && op.LongestMs > millis(away/2) }
+	if !slices.ContainsFunc(plain, stuck) || plain[0].AwayMedianMs != 0 {
+		t.Errorf("%+v", plain)
+	}
+}
+
+// Each kind notices an item that counts as acknowledged and is not there.
+func TestLossIsSeen(t *testing.T) { virtual(t, testLossIsSeen) }
+
+func testLossIsSeen(t *testing.T) {
+	host := memnet.New().Host(0)
+	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: 1, Node: overlay.Config{Shards: 1}, Edit: func(_ int, c *overlay.Config) {
+		c.Network, c.Listen = host, []string{"/ip4/" + host.IP().String() + "/tcp/4747"}
+	}})
+	wait.NoError(t, err)
+	defer ring.Close()
+	r, at := &run{Settings: Settings{Layout: Layout{Peers: []int{1}}}}, ring.Nodes()[0]
+	for _, k := range newKinds("a") {
+		if len(k.operations) < 2 {
+			continue
+		}
+		c := &caller{kind: k, callTime: time.Minute, acked: 2, lost: map[int]error{}, unread: map[int]error{}}
+		wait.NoError(t, k.operations[0].call(t.Context(), at, 1))
+		if c.check(t.Context(), at); len(c.lost) != 1 || !errors.Is(c.lost[2], checker.ErrLost) {
+			t.Errorf("%s: lost %v, unread %v", k.operations[1].name, c.lost, c.unread)
+		}
+		r.callers = append(r.callers, c)
+	}
+	var result Result
+	if r.report(&result); result.Lost != len(r.callers) || len(result.Faults) != result.Lost {
+		t.Errorf("%+v", result)
+	}
+}
