@@ -14,6 +14,9 @@
 //   - While calls fail at a peer, none of these three commands says there that all is well.
 //   - No call fails with the code internal, no peer ends by itself, and no log has a panic.
 //
+// The drill site-lost has nine peers on three sites, 100 ms apart. It also demands that no call fails at the remaining sites if it
+// begins 3 s after the loss or later. It reads all items at two peers only, since far peers take long for that.
+//
 // # Running them
 //
 //	go test ./internal/dev/drills                       # the short form

@@ -38,27 +38,35 @@ type drill struct {
 	short bool // it is a part of the short form
 	peers int  // at the start
 	wired bool // each peer has a host of its own, and the drill controls the network
-	setup func(*testing.T, *site)
+	// servers has peers invited as servers. Otherwise they get their votes by tenure.
+	servers bool
+	zones   int           // how many there are; peers take them in turn
+	trip    time.Duration // between the zones of a wired ring
+	setup   func(*testing.T, *site)
 	// run returns when the trouble is over. The ring then has to heal.
 	run func(*ring)
 }
 
+// The short form and the drills of growth and upgrades have neither servers nor zones, so that rings without them stay tested.
 var drills = []drill{
 	{name: "power-cut", short: true, peers: 3, run: cutPower},
 	{name: "leader-paused", short: true, peers: 3, run: pauseLeader},
 	{name: "majority-lost", short: true, peers: 3, run: loseMajority},
 	{name: "slow-backup", short: true, peers: 3, run: restoreSlowBackup},
-	{name: "leave", peers: 3, run: replaceByLeave},
-	{name: "kill-and-forget", peers: 3, run: replaceByForget},
+	{name: "leave", peers: 3, servers: true, zones: 3, run: replaceByLeave},
+	{name: "kill-and-forget", peers: 3, servers: true, zones: 3, run: replaceByForget},
 	{name: "one-to-five-and-back", peers: 1, run: growAndShrink},
-	{name: "home-wiped", peers: 3, run: wipeData},
-	{name: "old-copy-of-a-home", peers: 3, run: startOldCopy},
-	{name: "one-disk-full", peers: 3, setup: ownDisk, run: fillOneDisk},
-	{name: "all-disks-full", peers: 3, setup: ownDisk, run: fillAllDisks},
-	{name: "one-way-cut", peers: 3, wired: true, run: cutOneWay},
-	{name: "thin-line", peers: 3, wired: true, run: thinLine},
-	{name: "guest", peers: 3, run: readAtGuest},
-	{name: "stream-mended", peers: 3, run: mendStream},
+	{name: "home-wiped", peers: 3, servers: true, zones: 3, run: wipeData},
+	{name: "old-copy-of-a-home", peers: 3, servers: true, zones: 3, run: startOldCopy},
+	{name: "one-disk-full", peers: 3, servers: true, zones: 3, setup: ownDisk, run: fillOneDisk},
+	{name: "all-disks-full", peers: 3, servers: true, zones: 3, setup: ownDisk, run: fillAllDisks},
+	{name: "one-way-cut", peers: 3, servers: true, zones: 3, wired: true, run: cutOneWay},
+	{name: "thin-line", peers: 3, servers: true, zones: 3, wired: true, run: thinLine},
+	{name: "site-lost", peers: 9, servers: true, zones: 3, wired: true, trip: 100 * time.Millisecond, run: loseSite},
+	{name: "weight-changed", peers: 5, servers: true, run: changeWeight},
+	{name: "full-voter", peers: 5, servers: true, setup: ownDisk, run: fillVoter},
+	{name: "guest", peers: 3, servers: true, zones: 3, run: readAtGuest},
+	{name: "stream-mended", peers: 3, servers: true, zones: 3, run: mendStream},
 	{name: "last-release", peers: 3, setup: useLastRelease, run: upgrade},
 }
 
@@ -232,7 +240,7 @@ func mendStream(r *ring) {
 
 func replaceByLeave(r *ring) {
 	old := r.any()
-	r.add()
+	r.add(old.zone)
 	r.leave(old)
 }
 
@@ -241,14 +249,14 @@ func replaceByForget(r *ring) {
 	dead.Kill()
 	r.remove(dead)
 	r.truthful(r.members...)
-	r.add()
+	r.add(dead.zone)
 	r.goesOn()
 	r.members[0].Must("forget", dead.Name, "--timeout", "3m")
 }
 
 func growAndShrink(r *ring) {
 	for len(r.members) < 5 {
-		r.add()
+		r.add("")
 	}
 	r.healed()
 	for len(r.members) > 1 {

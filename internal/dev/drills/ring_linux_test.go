@@ -27,6 +27,7 @@ type ring struct {
 	members []*site      // that have not left and were not given up
 	wires   *netns.Wires // nil: the peers are on loopback
 	added   *site        // the peer that proctest prepared last
+	readers []*site      // at which all items are read in the end; nil: the members
 	logs    []*proctest.Process
 }
 
@@ -35,9 +36,18 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 	r := &ring{workload: newWorkload(t), random: random}
 	if d.wired {
 		r.wires = netns.NewWires(t, d.peers)
+		for a := range d.zones {
+			for b := range a {
+				r.wires.Link(a, b, netns.Wire{Delay: d.trip / 2})
+			}
+		}
+	}
+	var invite []string
+	if d.servers {
+		invite = []string{"--server"}
 	}
 	dir, files, count := t.TempDir(), newSecrets(t), 0
-	r.peers = proctest.Start(t, 0, proctest.Config{Binary: binary, Dir: dir, Setup: func(p *proctest.Peer) {
+	r.peers = proctest.Start(t, 0, proctest.Config{Binary: binary, Dir: dir, Invite: invite, Setup: func(p *proctest.Peer) {
 		p.Home = filepath.Join(dir, p.Name, "home")
 		if err := os.Mkdir(filepath.Dir(p.Home), 0o700); err != nil {
 			t.Fatal(err)
@@ -45,18 +55,26 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 		r.added = newSite(t, p, files)
 		if d.wired {
 			p.Netns, p.Listen = r.wires.Host(count), "/ip4/"+r.wires.Addr(count)+"/tcp/4747"
+			r.wires.Place(count%max(d.zones, 1), count)
 		}
 		if d.setup != nil {
 			d.setup(t, r.added)
 		}
 		count++
 	}})
-	for range d.peers {
-		r.add()
+	for i := range d.peers {
+		zone := ""
+		if d.zones > 0 {
+			zone = fmt.Sprint("zone", i%d.zones)
+		}
+		r.add(zone)
 	}
 	first := r.members[0]
 	for _, ns := range orderedNamespaces {
 		first.Must("ns", "set", ns, "--class", "ordered")
+	}
+	if d.peers > 3 {
+		r.hasRun(first, evenAfter)
 	}
 	r.well()
 	if d.peers >= 3 {
@@ -68,21 +86,41 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 	return r
 }
 
+// evenAfter is the age at which a ring has begun to even out its shards.
+const evenAfter = 65 * time.Second
+
+// hasRun waits until a peer has run for a time.
+func (r *ring) hasRun(s *site, d time.Duration) {
+	r.t.Helper()
+	wait.For(r.t, s.Name+" has run for a while", func() bool {
+		var uptime float64
+		_ = call(r.t.Context(), callTime, s, func(ctx context.Context, at caller, _ int) error {
+			status, err := at.Status(ctx)
+			uptime = status.UptimeS
+			return err
+		}, 0)
+		time.Sleep(200 * time.Millisecond)
+		return uptime > d.Seconds()
+	})
+}
+
 // runStream starts or continues the stream of the workload.
 func runStream(at *site, query string) error {
 	_, err := at.Run("stream", "run", query, "--into", "seen", "--delay", "1s", "--time", "time")
 	return err
 }
 
-// add has a new peer join.
-func (r *ring) add() *site {
+// add has a new peer join, in a zone unless that is empty.
+func (r *ring) add(zone string) {
 	r.t.Helper()
-	_, err := r.peers.Add()
-	wait.NoError(r.t, err)
+	p := r.peers.Prepare()
+	if r.added.zone = zone; zone != "" {
+		p.Flags = append(p.Flags, "--zone", zone)
+	}
+	wait.NoError(r.t, r.peers.Join(p))
 	r.logs = append(r.logs, r.added.Process)
 	r.members = append(r.members, r.added)
 	r.callAt(r.members)
-	return r.added
 }
 
 // remove notes that a peer is no member any more.
@@ -180,16 +218,7 @@ const startGrace = 15 * time.Second
 func (r *ring) truthful(sites ...*site) (failing int) {
 	r.t.Helper()
 	for _, s := range sites {
-		wait.For(r.t, s.Name+" has run for a while", func() bool {
-			var uptime float64
-			_ = call(r.t.Context(), callTime, s, func(ctx context.Context, at caller, _ int) error {
-				status, err := at.Status(ctx)
-				uptime = status.UptimeS
-				return err
-			}, 0)
-			time.Sleep(200 * time.Millisecond)
-			return uptime > startGrace.Seconds()
-		})
+		r.hasRun(s, startGrace)
 		before := r.probe(s)
 		if len(before) == 0 {
 			continue
@@ -247,7 +276,9 @@ func (r *ring) healed() {
 		if !s.Running() {
 			r.t.Fatalf("%s has ended by itself", s.Name)
 		}
-		r.check(s, acked)
+		if r.readers == nil || slices.Contains(r.readers, s) {
+			r.check(s, acked)
+		}
 		for _, check := range checks {
 			wait.Until(r.t, "peer "+check[0]+" says that all is well", func() error {
 				out, err := s.Run(check...)

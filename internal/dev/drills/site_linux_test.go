@@ -74,6 +74,7 @@ type site struct {
 	*proctest.Peer
 	secrets
 	httpAddr, metricsAddr, etcdAddr, zkAddr string
+	zone                                    string // empty: none
 
 	web  *http.Client
 	etcd etcdserverpb.KVClient

@@ -30,7 +30,14 @@ type workload struct {
 	sites    []*site // that get calls
 	acked    account
 	lastErr  []error // of each kind; nil if its last call succeeded
-	failures int
+	failures []failure
+	slowest  time.Duration // of the calls that succeeded since it was last reset
+}
+
+// failure is a call that failed.
+type failure struct {
+	began time.Time
+	err   error
 }
 
 func newWorkload(t *testing.T) *workload {
@@ -63,6 +70,7 @@ func (w *workload) write(ctx context.Context, i int) {
 		w.mu.Lock()
 		at, n := w.sites[turn%len(w.sites)], w.acked[i]+1
 		w.mu.Unlock()
+		began := time.Now()
 		err := call(ctx, callTime, at, k.write, n)
 		if ctx.Err() != nil {
 			return
@@ -74,9 +82,9 @@ func (w *workload) write(ctx context.Context, i int) {
 		pause := k.pause
 		w.mu.Lock()
 		if w.lastErr[i] = err; err == nil {
-			w.acked[i] = n
+			w.acked[i], w.slowest = n, max(w.slowest, time.Since(began))
 		} else {
-			w.failures++
+			w.failures = append(w.failures, failure{began, fmt.Errorf("%s at %s, after %v: %w", k.name, at.Name, time.Since(began).Round(time.Millisecond), err)})
 			pause = min(pause, time.Second)
 		}
 		w.mu.Unlock()
@@ -154,5 +162,5 @@ func (w *workload) String() string {
 	for i, k := range w.kinds {
 		parts = append(parts, fmt.Sprint(k.name, " ", w.acked[i]))
 	}
-	return fmt.Sprintf("%d calls failed; acknowledged: %s", w.failures, strings.Join(parts, ", "))
+	return fmt.Sprintf("%d calls failed; acknowledged: %s", len(w.failures), strings.Join(parts, ", "))
 }

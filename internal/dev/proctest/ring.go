@@ -17,6 +17,7 @@ type Config struct {
 	Names  []string // of the first peers; the others are peer0, peer1 and so on, by their place in the ring's Peers
 	Init   []string // flags of `peer init`
 	Flags  []string // flags of `peer run`, for all peers
+	Invite []string // flags of `peer invite`
 	// Serve is etcd or zookeeper. Each peer then serves the ordered namespace Namespace to such clients, at its ClientAddr.
 	Serve string
 	// Setup may change the fields of a peer before its first start.
@@ -95,7 +96,7 @@ func (r *Ring) Join(p *Peer) error {
 	case slices.Contains(r.config.Init, "--open"):
 		return p.Start("--join", running[0].Addr)
 	}
-	invite := []string{"invite", "-q"}
+	invite := append([]string{"invite", "-q"}, r.config.Invite...)
 	if running[0] == r.Peers[0] {
 		invite = append(invite, "--inviter") // so that the ring can grow after its first peer has gone
 	}
