@@ -119,12 +119,12 @@ func testPutStreamResumes(t *testing.T) {
 	if got, err := getAll(t, nodes[2], "r"); err != nil || !bytes.Equal(got, value) {
 		t.Errorf("got %d bytes, %v", len(got), err)
 	}
-	// Chunks that the collector may soon take are not relied upon.
-	nodes[2].blob.ChunkTimes.Reuse = time.Nanosecond
+	// Chunks that the collector may soon take are not relied upon. The ages are negative, since a put may take no virtual time.
+	nodes[2].blob.ChunkTimes.Reuse = -time.Minute
 	if r, err = nodes[2].PutStream(t.Context(), "r", bytes.NewReader(value)); err != nil || r.Reused != 0 {
 		t.Errorf("%d old chunks were reused, %v", r.Reused, err)
 	}
-	nodes[2].blob.ChunkTimes.Commit = time.Nanosecond
+	nodes[2].blob.ChunkTimes.Commit = -time.Minute
 	if _, err = nodes[2].PutStream(t.Context(), "r2", bytes.NewReader(value)); codeOf(err) != string(client.CodeTimeout) {
 		t.Errorf("a put that took too long for its chunks to be safe: %v", err)
 	}
