@@ -54,16 +54,17 @@ func (j *joiners) place(id chord.PeerID, want wire.PositionsRequest, peers []cho
 	return indexes
 }
 
-// rivals returns the view of the peers with which a peer competes for seats. These are the peers of its zone, unless
-// the ring has more zones than replicas.
+// rivals returns the view of the peers with which a peer competes for seats. These are the peers of its zone, unless it is the
+// first one there, or the ring has more zones than replicas.
 func rivals(id chord.PeerID, zone string, peers []chord.Peer, replicas int) *chord.View {
 	zones := map[string]bool{zone: true}
 	for _, p := range peers {
 		zones[p.Zone] = true
 	}
 	delete(zones, "")
-	if zone != "" && len(zones) <= replicas {
-		peers = slices.DeleteFunc(slices.Clone(peers), func(p chord.Peer) bool { return p.Zone != zone })
+	own := slices.DeleteFunc(slices.Clone(peers), func(p chord.Peer) bool { return p.Zone != zone || p.ID == id })
+	if zone != "" && len(own) > 0 && len(zones) <= replicas {
+		peers = own
 	}
 	return chord.NewView(id, peers)
 }
