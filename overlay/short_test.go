@@ -184,7 +184,7 @@ func testRoomWithinZone(t *testing.T) {
 	s.add(t, 2, func(c *Config) { c.Weight = 1 })
 	wait.Within(3*time.Minute).Until(t, "the full peer is relieved", func() error {
 		if seats := seatsOf(full, configsOf(s.all)); len(seats) > 4 {
-			return fmt.Errorf("it has %d shards", len(seats))
+			return fmt.Errorf("it has %d shards: %+v, %w", len(seats), full.placement.Room(), resting(s.all...))
 		}
 		return resting(s.all...)
 	})

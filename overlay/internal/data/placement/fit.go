@@ -243,9 +243,12 @@ func (pl *Placement) answerFit(in wire.FitRequest, now time.Time) wire.FitReply 
 		held := d.Bytes(shard.Shard)
 		lacking := max(shard.Bytes-held, 0)
 		fit := s.fit(all - coming[shard.Shard] + lacking)
+		c := pl.replica.Shards.Config(shard.Shard)
 		switch {
 		case reply.Stalled:
 			fit = store.TooSmall
+		case c.IsMember(pl.mesh.Self) && !c.IsVoter(pl.mesh.Self) && pl.refuses(s):
+			fit = store.TooSmall // the copy has run out of room, whatever size the caller knows
 		case fit == store.TooSmall && s.fit(lacking) != store.TooSmall:
 			fit = store.Tight // only the others are in its way, and they may not come
 		case fit == store.Fits && pl.replica.Short.Load():

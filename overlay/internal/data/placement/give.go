@@ -96,10 +96,9 @@ func (w *roomWatch) round(ctx context.Context, now time.Time, full bool) {
 		return // another program may have filled the disk for a moment
 	}
 	seats, leaving := pl.seats(pl.mesh.View())
-	var sizes map[store.ShardID]int64
-	excess := int64(0)
+	sizes, excess := pl.measure(ctx), int64(0)
 	if w.pressed {
-		sizes, excess = pl.measure(ctx, seats), -w.allowance(s, now)
+		excess = -w.allowance(s, now)
 		for i := range seats {
 			seats[i].bytes = max(seats[i].bytes, sizes[seats[i].id])
 			excess += seats[i].bytes
@@ -170,15 +169,15 @@ func (pl *Placement) seats(view *chord.View) (seats []seat, leaving int) {
 	return seats, leaving
 }
 
-// measure asks the other voters how much they hold of some shards, and returns the largest answers. It asks nobody if no seat can go.
-func (pl *Placement) measure(ctx context.Context, seats []seat) map[store.ShardID]int64 {
-	if !slices.ContainsFunc(seats, func(s seat) bool { return s.why == "" }) {
-		return nil
-	}
+// measure asks the other voters how much they hold of this peer's shards, and returns the largest answers. This peer needs them
+// also where it only leads a move.
+func (pl *Placement) measure(ctx context.Context) map[store.ShardID]int64 {
 	ask := make(map[store.Voter][]wire.ShardSize)
-	for _, s := range seats {
-		for _, v := range s.config.Voters {
-			ask[v] = append(ask[v], wire.ShardSize{Shard: s.id})
+	for id := range pl.replica.Shards.All() {
+		if c := pl.replica.Shards.Config(id); c.IsVoter(pl.mesh.Self) {
+			for _, v := range c.Voters {
+				ask[v] = append(ask[v], wire.ShardSize{Shard: id})
+			}
 		}
 	}
 	sizes := make(map[store.ShardID]int64)

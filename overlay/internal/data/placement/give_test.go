@@ -7,6 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
 )
 
 func TestChoose(t *testing.T) {
@@ -63,6 +64,25 @@ func TestReservations(t *testing.T) {
 		if got := pl.answerFit(req, began.Add(c.after)).Shards[0].Fit; got != c.want {
 			t.Errorf("request %d: %d, want %d", i, got, c.want)
 		}
+	}
+}
+
+// A new voter that has refused records says that the shard does not fit, also to a leader that takes it for empty.
+func TestCopyRunsOutOfRoom(t *testing.T) {
+	pl, _ := openPlacement(t)
+	pl.replica.Policy.Quota = 1000
+	joint := store.Config{Epoch: 9, Voters: []store.Voter{{Peer: "a", Incarnation: 1}}, Next: []store.Voter{pl.mesh.Self}}
+	if _, err := pl.replica.Shards.Learn(t.Context(), 0, joint); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []store.Fit{store.Fits, store.TooSmall} {
+		if got := pl.answerFit(wire.FitRequest{Shards: []wire.ShardSize{{}}}, time.Now()).Shards[0].Fit; got != want {
+			t.Errorf("%d, want %d", got, want)
+		}
+		pl.replica.Shortage.Note(disk.ErrQuota)
+	}
+	if pl.replica.Policy.Quota = 0; pl.refuses(pl.space()) {
+		t.Error("a peer with room takes a refusal for its own")
 	}
 }
 

@@ -70,6 +70,12 @@ func (s space) fit(more int64) store.Fit {
 	return store.Fits
 }
 
+// refuses reports whether this peer has lately refused a write because of its own room. The leader of a log also refuses writes
+// for which only the other voters lack room.
+func (pl *Placement) refuses(s space) bool {
+	return s.limit()-s.kept < 2*store.MaxValue && pl.replica.Shortage.Recently()
+}
+
 // isStalled reports whether this peer's disk is so full that its logs stand still. It may not even save a configuration.
 func (pl *Placement) isStalled() bool {
 	return pl.replica.Disk.Room().Disk == 0 && !pl.replica.Disk.TakesBatches()
@@ -96,7 +102,8 @@ func (pl *Placement) watchRoom(ctx context.Context) {
 // look takes one look. A peer that has become short of room gives its first shard away at the next one, when the ring knows.
 func (w *roomWatch) look(ctx context.Context, now time.Time) {
 	pl := w.pl
-	s, refuses := pl.space(), pl.replica.Shortage.Recently()
+	s := pl.space()
+	refuses := pl.refuses(s)
 	full := refuses || s.reaches(giveFrom)
 	if refuses || s.reaches(takeTo) {
 		w.tightAt = now
