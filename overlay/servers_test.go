@@ -361,3 +361,19 @@ func testServersBesideOlderPeer(t *testing.T) {
 	setLevel(self.Level)
 	wait.Strict.Until(t, "all three vote", func() error { return votersAre(ada, bob, cyd) })
 }
+
+// The only voter cannot hand over to three newcomers. The command that its leave prints lets it.
+func TestLeaveOfOnlyVoter(t *testing.T) { onlyVirtual(t, testLeaveOfOnlyVoter) }
+
+func testLeaveOfOnlyVoter(t *testing.T) {
+	r, ada := foundAged(t, year, true)
+	others := []*Node{r.join("bob", ada, asVisitor), r.join("cyd", ada, asVisitor), r.join("dot", ada, asVisitor)}
+	wait.Strict.Until(t, "four peers", func() error { return sees(4, append(others, ada)...) })
+	c := riskAt(t, ada, client.RiskSpec{Leaving: true}, "the keys depend on ada")
+	left := make(chan error, 1)
+	go func() { left <- ada.Leave(t.Context()) }()
+	time.Sleep(10 * time.Second)
+	carryOut(t, c, ada)
+	wait.NoError(t, <-left)
+	wait.Strict.Until(t, "the others vote", func() error { return votersAre(others...) })
+}
