@@ -31,7 +31,7 @@ func (d *ChooseDoc) advise() {
 	if d.LeastTaskMs > 0 {
 		d.Advice = append(d.Advice, ChooseAdvice{
 			About: "computation", Rows: []int{}, Command: "peer times",
-			Text: fmt.Sprintf("Give each task work for more than %.2g ms, as shorter ones are not done sooner when another peer steals them; the command shows how long yours run.", d.LeastTaskMs),
+			Text: fmt.Sprintf("Give each task work for more than %s, as shorter ones are not done sooner when another peer steals them; the command shows how long yours run.", brief(1000*d.LeastTaskMs)),
 		})
 	}
 	find := func(keys string) int {

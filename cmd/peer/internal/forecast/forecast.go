@@ -8,20 +8,6 @@ import (
 	"time"
 )
 
-// Answer is how long one replica took to answer a peer.
-type Answer struct {
-	Peer  string
-	Ping  time.Duration // the round trip; 0 for the peer itself
-	Write time.Duration // with the sync of the disk; 0: no answer
-	Read  time.Duration // 0: no answer
-}
-
-// Sample has the answers of the replicas of one key to one peer.
-type Sample struct {
-	At      string // the peer that asked
-	Answers []Answer
-}
-
 // Times are what calls take.
 type Times struct{ P50, P99, Mean time.Duration }
 
@@ -62,16 +48,14 @@ type Forecast struct {
 	// Stop may be set. Once it returns true, nothing more is drawn, and results mean nothing.
 	Stop func() bool
 
-	rng  *rand.Rand
-	by   [][]Sample // by the peer that asked, in the order in which they were taken
-	cost []time.Duration
-	has  []int                       // how many different replicas answered each of them
-	ways [][]time.Duration           // the round trips that each of them measured
-	at   map[string]int              // by has the samples of a peer at this place
-	ping map[[2]string]time.Duration // the fastest, from a peer to a replica
-
-	zone  map[string]string // by peer; see Spread
-	sizes [][]int           // of the zones, by the replicas that answered each peer that asked
+	rng   *rand.Rand
+	by    [][]Sample // by the peer that asked, in the order in which they were taken
+	cost  []time.Duration
+	has   []int                       // how many different replicas answered each of them
+	ways  [][]time.Duration           // the round trips that each of them measured
+	at    map[string]int              // by has the samples of a peer at this place
+	ping  map[[2]string]time.Duration // the fastest, from a peer to a replica
+	zones zones
 }
 
 // New returns a Forecast from samples, in the order in which they were taken. Each peer that asked has the same weight. cost has measured
@@ -108,6 +92,10 @@ func New(samples []Sample, cost []time.Duration, rng *rand.Rand) *Forecast {
 	}
 	return f
 }
+
+// Spread has the replicas of a key lie in as many zones as there are, as package store places them. zone has the zones of the peers.
+// A peer without one shares a zone with nobody.
+func (f *Forecast) Spread(zone map[string]string) { f.zones = newZones(zone, f.by, f.has) }
 
 // Put returns what a put takes if keys have n replicas, or as many as they had when they were measured if n is 0. It is false if
 // there are too few replicas, or too few of them answered.
@@ -193,7 +181,7 @@ func (f *Forecast) lead(at, n int) (way time.Duration, answers []Answer) {
 	answers = f.draw(leader, n)
 	self := f.by[leader][0].At
 	if len(answers) > 0 && !slices.ContainsFunc(answers, func(b Answer) bool { return b.Peer == self }) {
-		b := &answers[f.seatOf(self, answers)]
+		b := &answers[f.zones.seatOf(self, answers, f.rng)]
 		b.Peer = self
 		if b.Write > 0 {
 			b.Write = max(b.Write-b.Ping, 1)
@@ -296,13 +284,13 @@ func (f *Forecast) draw(at, n int) (answers []Answer) {
 			return f.sorted(at, answers)
 		}
 	}
-	rounds := f.rounds(at, n)
+	rounds := f.zones.rounds(at, n)
 	if n == 0 {
 		n = len(samples[first].Answers)
 		rounds = []round{{seats: n, each: n}}
 	}
 	for _, r := range rounds {
-		lacks := func(a Answer) bool { return f.fits(a.Peer, answers, r.each) }
+		lacks := func(a Answer) bool { return f.zones.fits(a.Peer, answers, r.each) }
 		for i := 0; i < len(samples) && len(answers) < r.seats; i++ {
 			more := samples[(first+i)%len(samples)].Answers
 			if !slices.ContainsFunc(more, lacks) {

@@ -2,27 +2,34 @@ package forecast
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 )
 
-// Spread has the replicas of a key lie in as many zones as there are, as package store places them. zone has the zones of the peers.
-// A peer without one shares a zone with nobody.
-func (f *Forecast) Spread(zone map[string]string) {
-	if len(zone) == 0 {
-		return
+// zones says which peers fail together. In the zero value none do.
+type zones struct {
+	of    map[string]string // by peer
+	sizes [][]int           // of the zones, among the replicas that answered each peer that asked
+}
+
+// newZones takes the samples of each peer that asked, and how many different replicas answered it.
+func newZones(of map[string]string, by [][]Sample, has []int) (z zones) {
+	if len(of) == 0 {
+		return z
 	}
-	f.zone, f.sizes = zone, nil
-	for i, samples := range f.by {
+	z.of = of
+	for i, samples := range by {
 		answered := make(map[string]string)
 		for _, s := range samples {
 			for _, a := range s.Answers {
-				if z := zone[a.Peer]; z != "" {
-					answered[a.Peer] = z
+				if zone := of[a.Peer]; zone != "" {
+					answered[a.Peer] = zone
 				}
 			}
 		}
-		f.sizes = append(f.sizes, ZoneSizes(answered, f.has[i]))
+		z.sizes = append(z.sizes, ZoneSizes(answered, has[i]))
 	}
+	return z
 }
 
 // ZoneSizes returns the number of peers in each zone of a ring of so many peers. Each peer that zone lacks is a zone of its own.
@@ -53,32 +60,32 @@ func roundsOf(sizes []int, n int) (rounds []round) {
 }
 
 // rounds returns how n seats are given to the replicas that answered a peer.
-func (f *Forecast) rounds(at, n int) []round {
-	if f.zone == nil {
+func (z zones) rounds(at, n int) []round {
+	if z.of == nil {
 		return []round{{n, n}}
 	}
-	return roundsOf(f.sizes[at], n)
+	return roundsOf(z.sizes[at], n)
 }
 
 // fits reports whether a peer has no seat yet, and its zone has fewer than most.
-func (f *Forecast) fits(peer string, seated []Answer, most int) bool {
+func (z zones) fits(peer string, seated []Answer, most int) bool {
 	for _, a := range seated {
 		if a.Peer == peer {
 			return false
 		}
-		if f.together(peer, a.Peer) {
+		if z.together(peer, a.Peer) {
 			most--
 		}
 	}
 	return most > 0
 }
 
-func (f *Forecast) together(a, b string) bool { return f.zone[a] != "" && f.zone[a] == f.zone[b] }
+func (z zones) together(a, b string) bool { return z.of[a] != "" && z.of[a] == z.of[b] }
 
 // seatOf returns the seat that a peer would have: that of a peer of its zone, or else any.
-func (f *Forecast) seatOf(peer string, seated []Answer) int {
-	if i := slices.IndexFunc(seated, func(a Answer) bool { return f.together(peer, a.Peer) }); i >= 0 {
+func (z zones) seatOf(peer string, seated []Answer, rng *rand.Rand) int {
+	if i := slices.IndexFunc(seated, func(a Answer) bool { return z.together(peer, a.Peer) }); i >= 0 {
 		return i
 	}
-	return f.rng.IntN(len(seated))
+	return rng.IntN(len(seated))
 }

@@ -39,10 +39,19 @@ type Operation struct {
 	FailedAtLost int `json:"failed_at_lost"`
 }
 
+// measurement is the callers of a run, and when things happened to them.
+type measurement struct {
+	callers []*caller
+	sites   int
+	gone    []int // the site that is lost, if there is one
+
+	began, lost, returned time.Time
+}
+
 // report adds what the callers noticed. They have ended.
-func (r *run) report(result *Result) {
-	result.CallTimeS, result.Faults = r.callTime().Seconds(), []string{}
-	for _, c := range r.callers {
+func (m *measurement) report(result *Result) {
+	result.Faults = []string{}
+	for _, c := range m.callers {
 		result.Acknowledged += c.acked
 		result.Lost += len(c.lost)
 		result.Unread += len(c.unread)
@@ -55,27 +64,27 @@ func (r *run) report(result *Result) {
 		}
 		if c.site == 0 {
 			for _, op := range c.operations {
-				result.Operations = append(result.Operations, r.sum(op.name))
+				result.Operations = append(result.Operations, m.sum(op.name))
 			}
 		}
 	}
 }
 
 // sum returns what all callers noticed of an operation.
-func (r *run) sum(name string) Operation {
+func (m *measurement) sum(name string) Operation {
 	op := Operation{Name: name}
-	before := make([][]time.Duration, len(r.Layout.Peers))
+	before := make([][]time.Duration, m.sites)
 	var away []time.Duration
-	for _, c := range r.callers {
+	for _, c := range m.callers {
 		for _, o := range c.outcomes {
-			if o.operation != name || o.ended.Before(r.began) {
+			if o.operation != name || o.ended.Before(m.began) {
 				continue
 			}
 			took := o.ended.Sub(o.began)
-			if o.succeeded && !o.ended.After(r.lost) {
+			if o.succeeded && !o.ended.After(m.lost) {
 				before[c.site] = append(before[c.site], took)
 			}
-			if r.Away > 0 && c.site == r.Lose {
+			if slices.Contains(m.gone, c.site) {
 				op.FailedAtLost += o.failures
 				continue
 			}
@@ -85,10 +94,10 @@ func (r *run) sum(name string) Operation {
 			if o.succeeded {
 				op.Succeeded++
 			}
-			if r.Away == 0 || o.ended.After(r.lost) {
+			if len(m.gone) == 0 || o.ended.After(m.lost) {
 				op.LongestMs = max(op.LongestMs, millis(took))
 			}
-			if o.succeeded && o.began.After(r.lost) && o.ended.Before(r.returned) {
+			if o.succeeded && o.began.After(m.lost) && o.ended.Before(m.returned) {
 				away = append(away, took)
 			}
 		}

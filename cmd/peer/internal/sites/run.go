@@ -41,12 +41,10 @@ const (
 // run is a ring on sites with its callers.
 type run struct {
 	Settings
+	measurement
 	network *memnet.Network
 	hosts   [][]*memnet.Host // by site
 	ring    *cluster.Cluster
-	callers []*caller
-
-	began, lost, returned time.Time // of the measurement, and of the site
 }
 
 // Run starts the peers, has the callers use them while a site is lost and returns, and stops them. The error says what kept it from
@@ -89,6 +87,7 @@ func Run(ctx context.Context, s Settings) (result Result, err error) {
 		}
 		wg.Wait()
 	}
+	result.CallTimeS = r.callTime().Seconds()
 	r.report(&result)
 	return result, ctx.Err()
 }
@@ -176,6 +175,7 @@ func (r *run) addCallers() {
 	for i, node := range r.ring.Nodes() {
 		peers[sites[i]] = append(peers[sites[i]], node)
 	}
+	r.sites = len(peers)
 	for site := range peers {
 		for _, k := range newKinds(Name(site)) {
 			c := &caller{kind: k, site: site, peers: peers[site], pause: usualPause, callTime: r.callTime(), lost: map[int]error{}, unread: map[int]error{}}
@@ -211,6 +211,7 @@ func (r *run) underLoad(ctx context.Context, result *Result) error {
 		return err
 	}
 	r.Tell("site %s is cut off for %v", Name(r.Lose), r.Away)
+	r.gone = []int{r.Lose}
 	r.network.Cut(1, r.hosts[r.Lose]...)
 	if err := sleep(ctx, r.Away); err != nil {
 		return err

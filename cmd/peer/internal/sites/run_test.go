@@ -90,7 +90,7 @@ func testLossIsSeen(t *testing.T) {
 	}})
 	wait.NoError(t, err)
 	defer ring.Close()
-	r, at := &run{Settings: Settings{Layout: Layout{Peers: []int{1}}}}, ring.Nodes()[0]
+	r, at := &measurement{sites: 1}, ring.Nodes()[0]
 	for _, k := range newKinds("a") {
 		if len(k.operations) < 2 {
 			continue
