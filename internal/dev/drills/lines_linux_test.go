@@ -2,7 +2,6 @@ package drills
 
 import (
 	"bytes"
-	"crypto/rand"
 	"flag"
 	"fmt"
 	"io"
@@ -57,7 +56,7 @@ func (l measuredLine) measure(t *testing.T, binary, port string) {
 	}})
 	ring.Settle()
 	first, file, value := ring.Peers[0], filepath.Join(t.TempDir(), "value"), make([]byte, l.size)
-	rand.Read(value)
+	copy(value, noise(0, len(value)))
 	wait.NoError(t, os.WriteFile(file, value, 0o600))
 	member := dial(t, first)
 	wires.Uplink(0, l.mbit*netns.Mbit)
