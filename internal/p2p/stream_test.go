@@ -20,6 +20,7 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire/pb"
 )
 
 const callSuffix = "/call/1"
@@ -274,15 +275,21 @@ func TestSilentPeer(t *testing.T) {
 	}
 }
 
-// A peer to which much is being sent over a slow connection is not taken for dead because its answers are late.
+// A peer to which much is being sent over a slow connection is not taken for dead because its answers are late. This one
+// takes whole frames, as earlier releases do, so it acknowledges nothing either.
 func TestSlowPeerIsNotSilent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for seconds")
 	}
 	a, b := start(t, func(c *p2p.Config) { c.Call.WriteTimeout = 2 * patience }), start(t, nil)
+	hello, err := (&pb.Hello{Version: rpc.Version, Ring: []byte("test"), MaxFrame: 1 << 20}).MarshalVT()
+	wait.NoError(t, err)
 	for _, p := range b.Libp2p().Mux().Protocols() {
 		if strings.HasSuffix(string(p), callSuffix) {
 			b.Libp2p().SetStreamHandler(p, func(s network.Stream) {
+				if _, err := s.Write(append([]byte{0, 0, 0, byte(1 + len(hello)), 0}, hello...)); err != nil {
+					return
+				}
 				for buf := make([]byte, 8<<10); ; time.Sleep(10 * time.Millisecond) {
 					if _, err := s.Read(buf); err != nil {
 						return
