@@ -30,7 +30,11 @@ func jobLsCommand(c *cli.Console) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List jobs, newest first",
-		Args:  cobra.NoArgs,
+		Long: `List the jobs that were submitted at this peer, and the durable jobs whose state
+this peer keeps, newest first. Only a few peers keep the state of each durable
+job, so the list differs from peer to peer. peer job show finds a durable job
+at any peer by its full ID.`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				jobs, err := cl.Jobs(ctx)

@@ -148,10 +148,11 @@ func (b *backupRun) write(ctx context.Context, w io.Writer, begin *wire.ControlB
 	if err := b.ordered(ctx, begin.Ordered); err != nil {
 		return err
 	}
-	for _, prefix := range []string{jobRegisters, ""} {
-		if err := b.grouped(ctx, begin, prefix); err != nil {
-			return err
-		}
+	if err := b.grouped(ctx, firstBank(begin, b.sum.Shards), jobRegisters); err != nil {
+		return err
+	}
+	if err := b.grouped(ctx, begin, ""); err != nil {
+		return err
 	}
 	if err := b.newShards(ctx, begin.Shards); err != nil {
 		return err

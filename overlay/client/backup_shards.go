@@ -13,6 +13,18 @@ import (
 // errBadPages is the error for an answer whose pages do not fit the request or the body.
 var errBadPages = errors.New("backup: the peer answered with pages that were not asked for")
 
+// firstBank returns the shards and groups of bank 0, in a ring of some shards. No other bank has registers of the system.
+func firstBank(begin *wire.ControlBackup, shards int) *wire.ControlBackup {
+	own := func(ids []int) []int {
+		return slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return id >= shards })
+	}
+	first := &wire.ControlBackup{Shards: own(begin.Shards)}
+	for _, group := range begin.Groups {
+		first.Groups = append(first.Groups, own(group))
+	}
+	return first
+}
+
 // grouped copies the records of all shards that begin with a prefix. Shards of one group share their calls.
 func (b *backupRun) grouped(ctx context.Context, begin *wire.ControlBackup, prefix string) error {
 	if len(begin.Groups) == 0 {

@@ -1,6 +1,9 @@
 package mesh
 
-import "sync"
+import (
+	"maps"
+	"sync"
+)
 
 // Cache remembers values that can be found again once they are forgotten. The zero value is empty and
 // ready for use, from any goroutine.
@@ -15,6 +18,13 @@ func (c *Cache[K, V]) Get(key K) (value V, known bool) {
 	defer c.mu.Unlock()
 	value, known = c.entries[key]
 	return value, known
+}
+
+// Clone returns a copy of all entries.
+func (c *Cache[K, V]) Clone() map[K]V {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.entries)
 }
 
 // Put remembers the value of a key. If that makes more than limit entries, it forgets others, whichever

@@ -71,6 +71,11 @@ func (kv *Store) knownBankMap(prefix string) (s BankMap, known bool) {
 // Bank returns the bank of a namespace.
 func (s *BankMap) Bank(ns string) int { return s.own[ns] }
 
+// In returns the namespaces that have chosen a bank, in order.
+func (s *BankMap) In(bank int) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.own)), func(name string) bool { return s.own[name] != bank })
+}
+
 // Banks returns the banks whose shards may have records of such keys, in order. Those of ordered namespaces
 // have none.
 func (s *BankMap) Banks() []int {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 )
@@ -72,6 +74,43 @@ func (kv *Store) quorumError(ctx context.Context, verb, key string, q *store.Quo
 		return &client.Error{Code: code, Message: fmt.Sprintf("%s %q: %s", verb, key, how), Fix: fix}
 	}
 	return mesh.QuorumTimeout(ctx, verb, key, how)
+}
+
+// maxBlamed bounds the namespaces that an error names.
+const maxBlamed = 5
+
+// BlameBank explains the error of a read of all keys with a prefix, if a shard outside bank 0 lacked its quorum. It names the
+// namespaces that needed the shard, and appends advice to the fix. It returns other errors as they are, and also those of a prefix
+// that names its namespace. It asks no peer: the BankMapOf that led to the shard has left the names in the cache.
+func (kv *Store) BlameBank(err error, id store.ShardID, prefix, advice string) error {
+	e, bank := client.AsError(err), id.Bank(kv.mesh.Ring.Shards)
+	prefix = replica.TrimRegisterPrefix(prefix)
+	if e == nil || e.Code != client.CodeQuorumLost || bank == 0 || strings.Contains(prefix, "/") {
+		return err
+	}
+	known := BankMap{own: kv.Settings.banks.Clone()}
+	var names []string
+	for _, name := range known.In(bank) {
+		if strings.HasPrefix(name, prefix) {
+			names = append(names, strconv.Quote(name))
+		}
+	}
+	if more := len(names) - maxBlamed; more > 0 {
+		names = append(names[:maxBlamed], fmt.Sprintf("and %d more", more))
+	}
+	which := "the namespaces"
+	if len(names) == 1 {
+		which = "namespace " + names[0]
+	} else if len(names) > 1 {
+		which = "namespaces " + strings.Join(names, ", ")
+	}
+	copies := "1 replica"
+	if n := kv.Replicas(id); n > 1 {
+		copies = fmt.Sprintf("%d replicas", n)
+	}
+	e.Message += fmt.Sprintf("; the shard belongs to %s with %s, and may have keys", which, copies)
+	e.Fix += "; " + advice
+	return e
 }
 
 // failure is the reason why one replica did not answer.

@@ -70,7 +70,7 @@ func (kv *Store) scanVisible(ctx context.Context, id store.ShardID, level store.
 	for more && len(p.keys) == 0 {
 		var entries []store.Entry
 		if entries, more, err = kv.ScanShard(ctx, id, level, store.ScanRequest{Prefix: in.Prefix, After: after, Limit: in.Page}); err != nil {
-			return keyPage{}, err
+			return keyPage{}, kv.BlameBank(err, id, in.Prefix, "or take the prefix of another namespace, as in peer ls logs/")
 		}
 		for _, e := range entries {
 			after = max(after, e.Key)

@@ -76,7 +76,9 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	)
 	checks = append(checks, rp.checkOthers(checks, visits)...)
 	checks = append(checks, checkKinds(health, survey)...)
-	checks = append(checks, rp.layoutOf(own, visits, survey).checks(health.Moving > 0)...)
+	places := rp.layoutOf(own, visits, survey)
+	places.inBank = rp.namespacesOfBanks(ctx, places.runs)
+	checks = append(checks, places.checks(health.Moving > 0)...)
 	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
 	speed := rp.compareSpeed(lines, visits)
 	if len(speed) == 0 {

@@ -122,8 +122,8 @@ func (s *loss) add(r wire.ShardRun, copies, shards int) {
 	}
 }
 
-// text names what would stop, in a ring of some shards.
-func (s *loss) text(shards int) string {
+// text names what would stop, in a ring of some shards. inBank has the namespaces by their number of replicas.
+func (s *loss) text(shards int, inBank map[int][]string) string {
 	var parts []string
 	switch {
 	case s.shards == shards:
@@ -132,7 +132,14 @@ func (s *loss) text(shards int) string {
 		parts = append(parts, fmt.Sprintf("%.3g%% of the keys (and so lists, backups, large values and queries of whole tables)", 100*float64(s.shards)/float64(shards)))
 	}
 	for _, copies := range slices.Sorted(slices.Values(s.banks)) {
-		parts = append(parts, "keys of the namespaces with "+counted(copies, "replica"))
+		part := "keys of the namespaces with " + counted(copies, "replica")
+		if names := inBank[copies]; len(names) > 0 {
+			part += " (" + someOf(quoted(names)) + ")"
+		}
+		parts = append(parts, part)
+	}
+	if len(s.banks) > 0 && s.shards == 0 { // these read every bank, also one without keys
+		parts = append(parts, "lists of all keys", "backups")
 	}
 	if len(s.namespaces) > 0 {
 		parts = append(parts, namespacesText(distinct(s.namespaces)))
@@ -159,7 +166,7 @@ func (l *layout) warnOfLosses(domains []domain) (all []client.Check) {
 	causes := make(map[causeKey]cause)
 	for _, d := range domains {
 		for _, s := range l.lossesOf(d, causes) {
-			what := s.text(l.shards)
+			what := s.text(l.shards, l.inBank)
 			if i := slices.IndexFunc(found, func(f finding) bool { return f.what == what && f.cause == s.cause }); i >= 0 {
 				found[i].of = append(found[i].of, d)
 			} else {

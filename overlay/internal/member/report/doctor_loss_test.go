@@ -118,11 +118,11 @@ func TestChecksOfZonesAndHosts(t *testing.T) {
 		"two replicas":    {laidOut("a1 b1 c1", "a1 b1").with(func(l *layout) { l.replicas = 2 }), []string{`"a" or "b" would stop all keys: the ring keeps 2 replicas`}},
 		"four replicas": {
 			spread().with(func(l *layout) { l.runs = append(l.runs, runOf(4*256, 256, "a1 a2 b1 c1")) }),
-			[]string{`"a" would stop keys of the namespaces with 4 replicas: the ring has 3 zones, and 4 replicas need 4`},
+			[]string{`"a" would stop keys of the namespaces with 4 replicas, lists of all keys and backups: the ring has 3 zones, and 4 replicas need 4`},
 		},
 		"one replica": {
 			spread().with(func(l *layout) { l.runs = append(l.runs, runOf(256, 9, "a1"), runOf(300, 9, "b1")) }),
-			[]string{`"a" or "b" would stop keys of the namespaces with 1 replica: they have fewer than 3*peer ns ls`},
+			[]string{`"a" or "b" would stop keys of the namespaces with 1 replica, lists of all keys and backups: they have fewer than 3*peer ns ls`},
 		},
 		"ordered": {
 			spread().with(func(l *layout) {

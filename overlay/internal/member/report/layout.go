@@ -27,7 +27,8 @@ type layout struct {
 	shards, replicas int // of the ring
 	members          []*member
 	byID             map[chord.PeerID]*member
-	runs             []wire.ShardRun // no two have a shard in common; of the ring's own bank, shards that nobody told of are missing
+	runs             []wire.ShardRun  // no two have a shard in common; of the ring's own bank, shards that nobody told of are missing
+	inBank           map[int][]string // the namespaces of each further bank of plain keys, if they are known
 }
 
 // member is a peer that is in the ring, or was lately.
@@ -69,25 +70,23 @@ func (rp *Reporter) ownLayout(ctx context.Context) *wire.Layout {
 	}
 }
 
-// ownShards returns the shards of which this peer is a member. It leaves out logs without namespaces, and further banks in which
-// it has no keys. Each log is a run of its own.
+// ownShards returns the shards of which this peer is a member. It leaves out logs without namespaces. Empty shards of plain keys
+// count, since lists and backups read them. Each log is a run of its own.
 func (rp *Reporter) ownShards(ctx context.Context) (runs []wire.ShardRun) {
-	n, fences, used := rp.mesh.Ring.Shards, rp.replica.Fences.Count(), map[int]bool{0: true}
+	n, fences := rp.mesh.Ring.Shards, rp.replica.Fences.Count()
 	logs := make(map[store.ShardID]int) // indexes into runs
 	for id := range rp.replica.Shards.All() {
 		c := rp.replica.Shards.Config(id)
 		if !c.IsMember(rp.mesh.Self) {
 			continue
 		}
-		here := rp.shardHere(id, c, fences[id])
 		if id.IsOrdered(n) {
-			if len(here.Ordered) > 0 {
-				logs[id], used[id.Bank(n)] = len(runs), true
+			if len(rp.shardHere(id, c, fences[id]).Ordered) > 0 {
+				logs[id] = len(runs)
 				runs = append(runs, wire.ShardRun{First: id, Count: 1, Config: c})
 			}
 			continue
 		}
-		used[id.Bank(n)] = used[id.Bank(n)] || here.Keys > 0
 		if len(runs) > 0 && id.Index(n) > 0 {
 			last := &runs[len(runs)-1]
 			if last.First+store.ShardID(last.Count) == id && sameVoters(last.Config.Voters, c.Voters) && sameVoters(last.Config.Next, c.Next) {
@@ -112,7 +111,7 @@ func (rp *Reporter) ownShards(ctx context.Context) (runs []wire.ShardRun) {
 			*names = append(*names, s.Name)
 		}
 	}
-	return slices.DeleteFunc(runs, func(r wire.ShardRun) bool { return !used[r.First.Bank(n)] })
+	return runs
 }
 
 // sameVoters reports whether two lists have the same voters, in whatever order.
@@ -166,6 +165,26 @@ func (rp *Reporter) layoutOf(own *wire.Layout, visits []Visit, s Survey) *layout
 	slices.SortFunc(l.members, func(a, b *member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	l.runs = newestRuns(runs, ring.Shards)
 	return l
+}
+
+// namespacesOfBanks returns the namespaces of the further banks of plain keys among some runs. It is nil if the ring does not
+// tell them in time.
+func (rp *Reporter) namespacesOfBanks(ctx context.Context, runs []wire.ShardRun) map[int][]string {
+	n := rp.mesh.Ring.Shards
+	if !slices.ContainsFunc(runs, func(r wire.ShardRun) bool { return r.First.Bank(n) != 0 && !r.First.IsOrdered(n) }) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, VisitTime)
+	defer cancel()
+	banks, err := rp.kv.BankMapOf(ctx, "")
+	if err != nil {
+		return nil
+	}
+	names := make(map[int][]string)
+	for _, bank := range banks.Banks() {
+		names[bank] = banks.In(bank)
+	}
+	return names
 }
 
 // newestRuns returns runs that have each shard once, with the newest configuration that was told of it. The Count of such a run

@@ -118,6 +118,7 @@ func (d *Handlers) backupPage(ctx context.Context, in wire.ControlBackupPage, _ 
 		r, err = s.backups.GatherKey(ctx, id, string(in.Key))
 	} else {
 		r, from, err = s.backupFrom(ctx, id, in)
+		err = s.kv.BlameBank(err, id, "", "a backup cannot leave a namespace out")
 	}
 	if err != nil {
 		return nil, nil, err

@@ -20,6 +20,11 @@ func (d *Handlers) restore(ctx context.Context, in wire.ControlRestore) (any, er
 		return nil, nil
 	}
 	has, err := s.calls.List(ctx, "", "", 1)
+	if e := client.AsError(err); e != nil && e.Code == client.CodeQuorumLost {
+		e.Message = "restore: cannot tell whether the ring has keys of its own: " + e.Message
+		e.Fix = "start the peers that are down; or the same command with --merge, which needs only the namespaces that are in the backup"
+		return nil, e
+	}
 	if err != nil {
 		return nil, err
 	}
