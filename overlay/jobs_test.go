@@ -301,8 +301,11 @@ func testEachKeyAtItsReplicas(t *testing.T) {
 	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) }) // where keys are is to be the same before and after
 	const keys = 60
 	for i := range keys {
-		if _, err := a.Put(t.Context(), fmt.Sprintf("photos/%03d", i), []byte("x")); err != nil {
-			t.Fatal(err)
+		// A peer sends tasks where it last heard that a key is. After a put it knows the present replicas.
+		for _, n := range nodes {
+			if _, err := n.Put(t.Context(), fmt.Sprintf("photos/%03d", i), []byte("x")); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	if _, err := a.Put(t.Context(), "other", []byte("x")); err != nil {

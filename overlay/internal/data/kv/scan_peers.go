@@ -170,13 +170,32 @@ func (kv *Store) scanPeers(ctx context.Context, ids []store.ShardID, level store
 			if s.shards[info.Shard] != nil {
 				askMembers(info.Shard)
 			}
-			// This peer has to sync the configuration of a shard in which it has or had a seat. The list does not wait for that.
-			if !kv.replica.Shards.WasMember(info.Shard) && !info.Config.IsMember(kv.mesh.Self) {
-				kv.LearnConfig(info.Shard, info.Config, info.Config)
-			}
 		}
+		kv.learnNewer(a.page.Newer)
 	}
 	return s.page, slices.DeleteFunc(slices.Clone(ids), func(id store.ShardID) bool { return s.shards[id] == nil })
+}
+
+// learnNewer remembers the configurations that a peer has named. Those of shards in which this peer has or had a seat are synced
+// to disk, and the caller does not wait for that.
+func (kv *Store) learnNewer(newer []store.ShardInfo) {
+	var own []store.ShardInfo
+	for _, info := range newer {
+		if kv.replica.Shards.WasMember(info.Shard) || info.Config.IsMember(kv.mesh.Self) {
+			own = append(own, info)
+		} else {
+			kv.LearnConfig(info.Shard, info.Config, info.Config)
+		}
+	}
+	if len(own) > 0 {
+		kv.mesh.Group.Start(func() {
+			for _, info := range own {
+				if kv.mesh.Ctx.Err() == nil {
+					kv.LearnConfig(info.Shard, info.Config, info.Config)
+				}
+			}
+		})
+	}
 }
 
 // likelyMembers returns the members of a shard's configuration, or the peers that are likely to be if none is known.
