@@ -46,7 +46,8 @@ registers, an ordered namespace, locks, tables and durable jobs. They repeat
 each call until it succeeds. Then one site is cut off, and returns.
 
   AT a, b ...  the median time of the operation at each site, before the loss
-  AWAY         the median at the other sites, while the site was away
+  AWAY         the median at the other sites, while the site was away; - if no
+               call succeeded, and "not tried" if none was made
   LONGEST      the longest time that a caller of those sites waited for success
   DONE         calls that succeeded at those sites
   FAILED       calls that failed there, or took too long
@@ -155,7 +156,11 @@ func printOperations(c *cli.Console, out io.Writer, d sitesDoc) {
 		for _, ms := range op.MedianMs {
 			cells = append(cells, microsOrNone(1000*ms))
 		}
-		t.Row(append(cells, microsOrNone(1000*op.AwayMedianMs), seconds(op.LongestMs), op.Succeeded, op.Failed)...)
+		away := microsOrNone(1000 * op.AwayMedianMs)
+		if op.NotTried {
+			away = "not tried"
+		}
+		t.Row(append(cells, away, seconds(op.LongestMs), op.Succeeded, op.Failed)...)
 	}
 	fmt.Fprintln(out)
 	t.Write(c, out)

@@ -46,11 +46,11 @@ func TestNetsimSitesReport(t *testing.T) {
 	}
 	var out strings.Builder
 	doc := sitesDoc{Sites: layout.Peers, Lines: layout.Links()}
-	doc.Operations = []sites.Operation{{Name: "put", MedianMs: []float64{10, 20, 0}, LongestMs: 1500}}
+	doc.Operations = []sites.Operation{{Name: "put", MedianMs: []float64{10, 20, 0}, LongestMs: 1500}, {Name: "get", MedianMs: []float64{0, 0, 0}, NotTried: true}}
 	if err := printSites(&cli.Console{Out: &out}, doc); err != nil {
 		t.Error(err)
 	}
-	for _, want := range []string{"a-b 80 ms at 100 Mbit/s, a-c 10 ms at 100 Mbit/s, b-c 20 ms at 4 Mbit/s", "put 10.0 ms 20.0 ms - - 1.5 s 0 0"} {
+	for _, want := range []string{"a-b 80 ms at 100 Mbit/s, a-c 10 ms at 100 Mbit/s, b-c 20 ms at 4 Mbit/s", "put 10.0 ms 20.0 ms - - 1.5 s 0 0", "get - - - not tried"} {
 		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("%q is not in\n%s", want, &out)
 		}

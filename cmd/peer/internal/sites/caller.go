@@ -25,13 +25,12 @@ type caller struct {
 	callTime time.Duration // after which a call has failed
 	done     atomic.Int64  // items that have been through all operations
 
-	// The caller's goroutine owns these until run returns.
-	acked    int
-	outcomes []outcome
+	acked int // the caller's goroutine owns it until run returns
 
-	mu     sync.Mutex
-	lost   map[int]error // by item
-	unread map[int]error
+	mu       sync.Mutex
+	outcomes []outcome
+	lost     map[int]error // by item
+	unread   map[int]error
 }
 
 // outcome covers an operation from its first attempt until it succeeded, or the run ended.
@@ -47,8 +46,10 @@ type outcome struct {
 func (c *caller) run(ctx context.Context) {
 	for n := 1; ; n++ {
 		for _, op := range c.operations {
-			o := c.repeat(ctx, op, c.peers[n%len(c.peers)], n)
-			if c.outcomes = append(c.outcomes, o); !o.succeeded {
+			at := c.peers[n%len(c.peers)]
+			stop := c.readBeside(ctx, op, at, c.acked)
+			succeeded := c.measure(ctx, op, at, n)
+			if stop(); !succeeded {
 				return
 			}
 			c.acked = n
@@ -58,6 +59,36 @@ func (c *caller) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// readBeside keeps an operation that is held up from hiding what the reads do. After a fifth of the call time, each other read
+// of the kind asks for item n, again and again. stop ends that, and waits for the reads that have begun.
+func (c *caller) readBeside(ctx context.Context, held operation, at *overlay.Node, n int) (stop func()) {
+	holding, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	for _, op := range c.operations[1:] {
+		if op.name == held.name || n == 0 {
+			continue
+		}
+		wg.Go(func() {
+			for pause := c.callTime / 5; sleep(holding, pause) == nil; pause = c.pause {
+				c.measure(ctx, op, at, n)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// measure repeats a call, notes its outcome, and reports whether it succeeded.
+func (c *caller) measure(ctx context.Context, op operation, at *overlay.Node, n int) bool {
+	o := c.repeat(ctx, op, at, n)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.outcomes = append(c.outcomes, o)
+	return o.succeeded
 }
 
 // repeat makes a call until it is answered or ctx ends. It notes a wrong answer.

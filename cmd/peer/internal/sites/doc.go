@@ -3,6 +3,7 @@
 // A [Layout] says how many peers each site has, and what lines lie between the sites. [Run] starts whole peers in that layout, as a
 // netsim/cluster on internal/memnet. At each site one caller for each kind of state writes a series of items, and reads each item
 // after it. A caller repeats a call until it succeeds, as programs do, so the last acknowledged item says all that must be there in the end.
+// While a call is held up, the other reads of its kind ask for the last acknowledged item.
 // One site is cut off for a while and returns. Then all items are read at a peer of that site and at one of another site.
 //
 //	layout, err := sites.NewLayout("3,3,3", memnet.Line{Delay: 50 * time.Millisecond})

@@ -33,7 +33,7 @@ type operation struct {
 	call call
 }
 
-// kind is the operations on each item of one kind of state. The first writes the item, and the second, if there is one, checks it.
+// kind is the operations on each item of one kind of state. The first writes the item, and the others read it. The second checks it in the end.
 type kind struct {
 	operations []operation
 	large      bool // its items take much memory, so there are few

@@ -35,6 +35,8 @@ type Operation struct {
 	Error        string  `json:"error,omitempty"` // of a call that failed
 	// LongestMs is the longest time from a first attempt until success, from the loss on. Without a loss it is that of the whole run.
 	LongestMs float64 `json:"longest_ms"`
+	// NotTried tells that none of them made this call while the site was away. They were held up in another one, or paused.
+	NotTried bool `json:"not_tried,omitempty"`
 	// FailedAtLost counts the calls that failed at the lost site.
 	FailedAtLost int `json:"failed_at_lost"`
 }
@@ -72,7 +74,7 @@ func (m *measurement) report(result *Result) {
 
 // sum returns what all callers noticed of an operation.
 func (m *measurement) sum(name string) Operation {
-	op := Operation{Name: name}
+	op := Operation{Name: name, NotTried: len(m.gone) > 0}
 	before := make([][]time.Duration, m.sites)
 	var away []time.Duration
 	for _, c := range m.callers {
@@ -97,6 +99,9 @@ func (m *measurement) sum(name string) Operation {
 			if len(m.gone) == 0 || o.ended.After(m.lost) {
 				op.LongestMs = max(op.LongestMs, millis(took))
 			}
+			if m.metLoss(o) {
+				op.NotTried = false
+			}
 			if o.succeeded && o.began.After(m.lost) && o.ended.Before(m.returned) {
 				away = append(away, took)
 			}
@@ -107,6 +112,11 @@ func (m *measurement) sum(name string) Operation {
 	}
 	op.AwayMedianMs = median(away)
 	return op
+}
+
+// metLoss reports whether an outcome tells something about the time without the site. One that was nearly over at the loss does not.
+func (m *measurement) metLoss(o outcome) bool {
+	return o.began.Before(m.returned) && (o.began.After(m.lost) || o.ended.Sub(m.lost) > min(time.Second, m.returned.Sub(m.lost)))
 }
 
 // median returns the middle one of some times in milliseconds, at least a microsecond. It is 0 if there are none.

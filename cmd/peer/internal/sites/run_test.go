@@ -73,10 +73,44 @@ func TestTwoSites(t *testing.T) { virtual(t, testTwoSites) }
 
 func testTwoSites(t *testing.T) {
 	const away = 15 * time.Second
-	plain := mustRun(t, "2,1", time.Second, away).Operations[:4] // their caller is stuck in one of them
+	all := mustRun(t, "2,1", time.Second, away).Operations
+	plain := all[:4] // their caller is stuck in one of them
 	stuck := func(op Operation) bool { return op.Failed > 0 && op.Error != "" && op.LongestMs > millis(away/2) }
 	if !slices.ContainsFunc(plain, stuck) || plain[0].AwayMedianMs != 0 {
 		t.Errorf("%+v", plain)
+	}
+	// The reads are tried, whichever call holds their caller up.
+	for _, op := range all {
+		needsMajority := slices.Contains([]string{"get", "list", "read a register", "ordered get"}, op.Name)
+		if needsMajority && (op.NotTried || op.LongestMs < millis(away/5)) || op.Name == "get --r one" && op.NotTried {
+			t.Errorf("%+v", op)
+		}
+	}
+}
+
+// An operation counts as tried only if a remaining site made it while the other was away.
+func TestNotTried(t *testing.T) {
+	at := func(ms int64) time.Time { return time.UnixMilli(ms) }
+	for _, tt := range []struct {
+		site         int
+		began, ended int64
+		tried        bool
+	}{
+		{1, 1000, 1100, false},
+		{1, 2990, 3010, false},
+		{1, 2990, 9500, true},
+		{1, 4000, 4100, true},
+		{0, 4000, 4100, false},
+		{1, 9100, 9200, false},
+	} {
+		c := &caller{site: tt.site, outcomes: []outcome{{operation: "put", began: at(tt.began), ended: at(tt.ended), succeeded: true}}}
+		m := measurement{callers: []*caller{c}, sites: 2, gone: []int{0}, lost: at(3000), returned: at(9000)}
+		if m.sum("put").NotTried == tt.tried {
+			t.Errorf("%+v: %+v", tt, m.sum("put"))
+		}
+		if m.gone = nil; m.sum("put").NotTried {
+			t.Errorf("%+v is not tried in a run without a loss", tt)
+		}
 	}
 }
 
