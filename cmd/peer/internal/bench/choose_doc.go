@@ -34,6 +34,18 @@ type ChooseDoc struct {
 	Lines []sites.Link `json:"lines,omitempty"`
 	// Planned tells that the rows are about a ring that was described, with disks like those of the running one.
 	Planned bool `json:"planned,omitempty"`
+	// Overload is the planned line that the load exceeds most; nil: all lines carry it, or their rates are not known.
+	Overload *ChooseOverload `json:"overload,omitempty"`
+}
+
+// ChooseOverload is one direction of a line that is too slow for the load. Only the bytes of values count.
+type ChooseOverload struct {
+	From     string  `json:"from"`
+	To       string  `json:"to"`
+	Replicas int     `json:"replicas"`  // of each key, for which this holds
+	Mbit     float64 `json:"mbit"`      // that the line carries in a second
+	NeedMbit float64 `json:"need_mbit"` // that the load sends over it
+	MostRate float64 `json:"most_rate"` // calls a second in the whole ring that fill the line
 }
 
 // ChooseSite is a zone.

@@ -62,6 +62,9 @@ func (l Load) doc(ctx context.Context, m Measured) (ChooseDoc, *forecast.Forecas
 	d.addPlain(all)
 	d.addOthers(all)
 	d.addSites(zones, peers)
+	if l.Plan != nil {
+		d.Overload = l.overload(min(max(d.usual(), 3), peers))
+	}
 	return d, all
 }
 

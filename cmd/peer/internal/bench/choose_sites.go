@@ -56,6 +56,49 @@ func planned(layout sites.Layout, measured []forecast.Sample, valueBytes int, rn
 	return samples, zones
 }
 
+// overload returns the line of the plan that the load exceeds most if keys have n replicas, or nil. Calls are spread evenly over the
+// peers. A put sends its value to each replica, and a get fetches it from another site only if its own has no replica.
+func (l Load) overload(n int) (worst *ChooseOverload) {
+	places, _ := l.Plan.Places()
+	held := meanReplicas(l.Plan.Peers, n)
+	calls := func(site int) float64 { return l.Rate * float64(l.Plan.Peers[site]) / float64(len(places)) }
+	for from := range held {
+		for to := range held {
+			values := calls(from) * (1 - l.Reads) * held[to]
+			if held[to] < 1 {
+				values += calls(to) * l.Reads * (1 - held[to]) * held[from] / (float64(n) - held[to])
+			}
+			need, has := values*float64(l.ValueBytes)*8/1e6, float64(l.Plan.Line(from, to).Rate)/1e6
+			if has == 0 || need <= has {
+				continue
+			}
+			if most := l.Rate * has / need; worst == nil || most < worst.MostRate {
+				worst = &ChooseOverload{From: sites.Name(from), To: sites.Name(to), Replicas: n, Mbit: has, NeedMbit: need, MostRate: most}
+			}
+		}
+	}
+	return worst
+}
+
+// meanReplicas estimates how many of the n replicas of a key each site has. In each round the sites that have another peer share
+// the replicas that are left evenly, and get at most one each.
+func meanReplicas(peers []int, n int) []float64 {
+	held := make([]float64, len(peers))
+	for round := 0; n > 0 && round < slices.Max(peers); round++ {
+		var open []int
+		for site, size := range peers {
+			if size > round {
+				open = append(open, site)
+			}
+		}
+		for _, site := range open {
+			held[site] += min(1, float64(n)/float64(len(open)))
+		}
+		n -= len(open)
+	}
+	return held
+}
+
 // measuredLinks returns the median round trip between any two zones that have one in the samples.
 func measuredLinks(samples []forecast.Sample, zones map[string]string) (links []sites.Link) {
 	trips := make(map[[2]string][]time.Duration)

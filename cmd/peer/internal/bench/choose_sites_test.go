@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -71,5 +72,43 @@ func TestMeasuredSites(t *testing.T) {
 	}
 	if a := doc.Advice[0]; a.Command != "peer netsim sites --sites 1,2 --rtt 10ms" || !strings.Contains(a.Text, "three sites") {
 		t.Errorf("%+v", a)
+	}
+}
+
+// A load that a planned line cannot carry is named, with the rate that the line allows.
+func TestOverload(t *testing.T) {
+	for _, tt := range []struct {
+		sites, line string
+		mbit, reads float64
+		want        string
+	}{
+		{"1,1,1", "", 1, 0.5, "a-b needs 26.7 of 1, 3.75 calls"},
+		{"1,1,1", "", 27, 0.5, ""},
+		{"1,1,1", "", 0, 0.5, ""},
+		{"1,1,1", "", 1, 1, ""}, // each site reads its own replica
+		{"1,1,1", "b-c=1ms/2mbit", 10, 0.5, "b-c needs 26.7 of 2, 7.50 calls"},
+		{"1,3", "", 1, 0, "b-a needs 120.0 of 1, 0.83 calls"},
+		{"1,1,1,1", "", 1, 1, "a-b needs 3.3 of 1, 30.00 calls"}, // a site lacks a quarter of the keys
+	} {
+		layout, err := sites.NewLayout(tt.sites, memnet.Line{Rate: int64(tt.mbit * 1e6)})
+		if err == nil && tt.line != "" {
+			err = layout.SetLine(tt.line)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		load, got := Load{ValueBytes: 200_000, Rate: 100, Reads: tt.reads, Plan: &layout}, ""
+		o := load.overload(3)
+		if o != nil {
+			got = fmt.Sprintf("%s-%s needs %.1f of %g, %.2f calls", o.From, o.To, o.NeedMbit, o.Mbit, o.MostRate)
+		}
+		if got != tt.want {
+			t.Errorf("%+v: %q", tt, got)
+		}
+		if tt.line != "" {
+			if doc, _ := load.doc(t.Context(), measured(3)); doc.Overload == nil || *doc.Overload != *o {
+				t.Errorf("the document has %+v, want %+v", doc.Overload, o)
+			}
+		}
 	}
 }

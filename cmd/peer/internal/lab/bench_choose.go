@@ -177,6 +177,11 @@ func printChooseSites(out io.Writer, d bench.ChooseDoc) {
 		line += "; round trips " + describeLinks(d.Lines)
 	}
 	fmt.Fprintln(out, line)
+	if o := d.Overload; o != nil {
+		fmt.Fprintf(out, "the load exceeds the line from %s to %s: with %s it needs %.1f Mbit/s, and the line carries %g Mbit/s, or at most %.4g calls a second in the ring\n",
+			o.From, o.To, cli.Count(o.Replicas, "replica"), o.NeedMbit, o.Mbit, o.MostRate)
+		fmt.Fprintln(out, "at this load calls queue up and fail; the times below are those of a call on an idle line")
+	}
 }
 
 // printChooseBrief prints the rows that most users need.
