@@ -48,4 +48,16 @@ func TestPromoteAsAdvised(t *testing.T) {
 	if out := bob.ok("demote", "cyd"); out != "cyd is no server\n" {
 		t.Errorf("demote prints %q", out)
 	}
+
+	// An inviter without the ring's key has both ways that its error names.
+	bob.ok("promote", "--inviter", "cyd")
+	wait.For(t, "cyd may invite", func() bool { return cyd.run("invite", "--server").code == 0 })
+	cyd.run("invite", "--server", "--inviter").fails(client.CodeRefused, "leave out --inviter", "copy ring.key")
+	wait.NoError(t, os.WriteFile(filepath.Join(cyd.home, bootstrap.RingKeyFile), key, 0o600))
+	cyd.ok("invite", "--server", "--inviter")
+
+	wait.For(t, "the log tells of inviters", func() bool { return strings.Contains(peers[1].Log(), "learned of new inviters") })
+	if log := peers[1].Log(); strings.Contains(log, "revocations received") || strings.Contains(log, "key changes received") {
+		t.Errorf("nobody was revoked, and the log has\n%s", log)
+	}
 }

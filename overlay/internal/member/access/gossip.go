@@ -59,12 +59,23 @@ func (a *Access) OpenGossip() {
 	a.Gate.Announce, a.Gate.CatchUp = a.Gossip.Spread, a.Gossip.CatchUp
 }
 
-// Spread queues new revocations and key changes. Run, which starts when the peer is in the ring, enforces and pushes them.
+// Spread logs and queues new inviters, revocations and key changes. Run, which starts when the peer is in the ring, enforces and pushes them.
 func (s *Gossip) Spread(fresh []passes.Decree) {
 	if len(fresh) == 0 {
 		return
 	}
-	s.access.mesh.Log.Info("revocations or key changes received", "count", len(fresh))
+	count := make(map[passes.Kind]int)
+	for _, d := range fresh {
+		count[d.Kind]++
+	}
+	for _, news := range []struct {
+		kind    passes.Kind
+		message string
+	}{{passes.Inviter, "learned of new inviters"}, {passes.Revoke, "revocations received"}, {passes.Rotate, "key changes received"}} {
+		if n := count[news.kind]; n > 0 {
+			s.access.mesh.Log.Info(news.message, "count", n)
+		}
+	}
 	s.mu.Lock()
 	s.pending = append(s.pending, fresh...)
 	if len(s.pending) > passes.MaxDecrees {

@@ -47,6 +47,11 @@ func (a *Access) Invite(_ context.Context, spec client.InviteSpec) (client.Invit
 	case err != nil:
 		return client.Invitation{}, mesh.Usage("invite: %w", err)
 	}
+	if spec.Inviter {
+		if err := a.lookForRingKey(); err != nil {
+			return client.Invitation{}, HomeError(err)
+		}
+	}
 	t.Expires = a.Gate.Now().Add(spec.Expires)
 	t.Addrs = tokenAddrs(a.mesh.Host.Addrs())
 	if t, err = a.Gate.invite(t); err != nil {
@@ -109,7 +114,8 @@ func (g *Gate) invite(t passes.Token) (passes.Token, error) {
 	if t.Right.Invite && g.ringKey == nil {
 		return passes.Token{}, &bootstrap.Error{
 			Code: bootstrap.CodeRefused, Message: "this peer does not have the ring's key, which makes inviters",
-			Fix: "peer invite --inviter (at the peer that made the ring)",
+			Fix: "leave out --inviter, which gives a token for a peer that cannot invite; or run the command at the peer that made the ring; or copy " +
+				bootstrap.RingKeyFile + " from that peer's home or backup into this home, and repeat the command",
 		}
 	}
 	// A revocation voids the tokens that were made before it. Known says which one the maker of this token knew last.

@@ -77,9 +77,8 @@ func errNoInviter(verb string) error {
 // mayPromote returns why this peer cannot promote all of some peers, so that a refused command changes nothing.
 func (a *Access) mayPromote(keys []passes.Key, inviter bool) error {
 	self := slices.ContainsFunc(keys, func(k passes.Key) bool { return k.PeerID() == a.mesh.Self.Peer })
-	if (self || inviter) && a.IsClosed() && !a.HasRingKey() && a.mesh.Home != nil {
-		// The operator may have just copied the key into the home.
-		if err := a.Gate.adoptRingKey(a.Gate.root()); err != nil {
+	if self || inviter {
+		if err := a.lookForRingKey(); err != nil {
 			return err
 		}
 	}
@@ -106,6 +105,14 @@ func (a *Access) mayPromote(keys []passes.Key, inviter bool) error {
 		}
 	}
 	return nil
+}
+
+// lookForRingKey takes the ring's key from the home, into which the operator may have just copied it.
+func (a *Access) lookForRingKey() error {
+	if !a.IsClosed() || a.HasRingKey() || a.mesh.Home == nil {
+		return nil
+	}
+	return a.Gate.adoptRingKey(a.Gate.root())
 }
 
 // appoint makes inviters of members. The ring's key signs their links, and each takes its link as its pass when it hears of it.

@@ -281,11 +281,11 @@ func (rp *Reporter) CheckPass(visits []Visit) client.Check {
 	right, end := rp.access.Right()
 	switch {
 	case differ > 0:
-		return Odd("pass", "wait a minute: the peers exchange them by gossip", "%d of %d peers know other revocations or key changes than this peer", differ, len(visits))
+		return Odd("pass", "wait a minute: the peers exchange them by gossip", "%d of %d peers know other inviters, revocations or key changes than this peer", differ, len(visits))
 	case !end.IsZero() && end.Sub(standing.At) < passWarns:
 		return Odd("pass", "peer invite (at an inviter), then peer run --join TOKEN in a new home", "this peer's pass expires at %s", end.Format(time.RFC3339))
 	default:
-		return Fine("pass", "role %s, inviter %v; all peers know the same %d revocations and key changes", right.Role, right.Invite, standing.Decrees)
+		return Fine("pass", "role %s, inviter %v; all peers know the same inviters, revocations and key changes (%d in all)", right.Role, right.Invite, standing.Decrees)
 	}
 }
 
