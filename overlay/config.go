@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -35,7 +36,8 @@ type Config struct {
 	Name string
 	// Zone names what the peer may fail together with, up to 64 bytes: a host, a rack or a site. The replicas of each key
 	// go to different zones, as far as there are any. Zones count in closed rings only. Default: the zone of the peer's
-	// last start. A new peer, or one with the Zone "none", shares a zone with nobody.
+	// last start. A new peer, or one with the Zone "none", shares a zone with nobody. A name has no space at
+	// either end, and is not "-".
 	Zone string
 
 	// Peers says how to reach a ring: a token of Node.Invite; or for an open ring, multiaddrs that end in /p2p/PEER-ID,
@@ -243,6 +245,10 @@ func (c Config) validate() error {
 		return fmt.Errorf("config Name: %w", wire.CheckName(c.Name))
 	case wire.CheckName(c.Zone) != nil:
 		return fmt.Errorf("config Zone: %w", wire.CheckName(c.Zone))
+	case c.Zone != strings.TrimSpace(c.Zone):
+		return fmt.Errorf("config Zone (--zone): %q begins or ends with a space; leave the spaces out, or write none for no zone", c.Zone)
+	case c.Zone == "-":
+		return errors.New(`config Zone (--zone): "-" stands for no zone in tables; choose another name, or write none for no zone`)
 	case c.ReplaceAfter < 0:
 		return fmt.Errorf("config ReplaceAfter: %v is negative", c.ReplaceAfter)
 	case c.SeatAfter < 0 || c.SeatAfter > maxSeatAfter:

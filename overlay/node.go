@@ -172,6 +172,15 @@ func (n *Node) join(ctx context.Context) error {
 // joinAsGuest starts a peer whose pass has a role below member: it only makes calls.
 func (n *Node) joinAsGuest(ctx context.Context, contacts []bootstrap.Contact) error {
 	n.mesh.AsGuest, n.calls.Calls, n.cfg.Listen = true, calls.Guest{Guest: n.guest}, nil
+	for _, s := range []struct {
+		flag string
+		set  bool
+	}{{"--zone", n.cfg.Zone != ""}, {"--weight", n.cfg.Weight != 0}, {"--quota", n.cfg.Quota != 0}} {
+		if s.set {
+			n.mesh.Log.Warn("a setting has no effect: this peer is a guest, and stores no keys", "setting", s.flag,
+				"fix", "leave it out, or join with a token of the role member")
+		}
+	}
 	n.mesh.Current.Store(chord.NewView(n.mesh.Self.Peer, nil))
 	n.mesh.Seen.Init()
 	if err := n.openHost(ctx); err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
@@ -118,19 +119,45 @@ func warnOfIdleFlags(c *cli.Console, cmd *cobra.Command) {
 	}
 }
 
-// warnOfUnknownVariables names the environment variables that begin like the settings of a command, and are none.
+// warnOfUnknownVariables names the environment variables that begin like the settings of a command, and are none. `peer run` names
+// all that begin with PEER_, since a peer may run for long without a setting that it was meant to have.
 func warnOfUnknownVariables(c *cli.Console, cmd *cobra.Command) {
 	if c.Environ == nil || !cmd.HasParent() {
 		return
 	}
-	prefix := (&cli.Setting{Key: cli.SettingKey(cmd, "")}).Env()
+	own := (&cli.Setting{Key: cli.SettingKey(cmd, "")}).Env()
+	prefix := own
+	if cmd.CommandPath() == "peer run" {
+		prefix = "PEER_"
+	}
 	known := []string{lockTokenEnv}
+	var short []string // the command's own variables, without its name
 	for _, set := range c.Settings.List {
 		known = append(known, set.Env())
-	}
-	for _, variable := range c.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, prefix) && !slices.Contains(known, name) {
-			c.Warn("the variable %s is no setting%s", cli.Visible(name), cli.DidYouMean(name, known))
+		if flag, ok := strings.CutPrefix(set.Env(), own); ok {
+			short = append(short, "PEER_"+flag)
 		}
 	}
+	for _, variable := range c.Environ() {
+		name, _, _ := strings.Cut(variable, "=")
+		if !strings.HasPrefix(name, prefix) || slices.Contains(known, name) || isServiceLink(variable) {
+			continue
+		}
+		near := name
+		if !slices.Contains(short, name) {
+			near = cli.Nearest(name, slices.Concat(short, known))
+		}
+		if slices.Contains(short, near) {
+			near = own + strings.TrimPrefix(near, "PEER_")
+		}
+		if near != "" {
+			near = ", did you mean " + near + "?"
+		}
+		c.Warn("the variable %s is no setting%s", cli.Visible(name), near)
+	}
+}
+
+// isServiceLink reports whether NAME=VALUE is one of the variables that Kubernetes sets for each service, which may be named peer.
+func isServiceLink(variable string) bool {
+	return regexp.MustCompile(`^\w+_(SERVICE_(HOST=|PORT)|PORT_\d+_(TCP|UDP|SCTP)|PORT=(tcp|udp|sctp)://)`).MatchString(variable)
 }
