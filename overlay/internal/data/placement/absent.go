@@ -8,9 +8,9 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-// zoneWaits is how many times Config.ReplaceAfter the voters of a zone keep their seats while all of its peers are away. The
+// ZoneWaits is how many times Config.ReplaceAfter the voters of a zone keep their seats while all of its peers are away. The
 // cause is then most likely a line, and to replace them would copy the zone's whole share into the other zones, and back.
-const zoneWaits = 10
+const ZoneWaits = 10
 
 // absence is what this peer knows of a member of a shard that is missing from the view.
 type absence struct {
@@ -41,7 +41,7 @@ func (pl *Placement) noteAbsent(view *chord.View) {
 			a = absence{since: now, proven: proven}
 		}
 		if cutOff[p] && a.proven {
-			a.spared = a.since.Add(zoneWaits * wait)
+			a.spared = a.since.Add(ZoneWaits * wait)
 		} else if a.spared.After(now.Add(wait)) {
 			a.spared = now.Add(wait) // the peers of a zone do not all come back at the same moment
 		}
@@ -60,7 +60,7 @@ func (pl *Placement) awayWithZone(view *chord.View, missing map[chord.PeerID]boo
 	}
 	// Peers count too whose shards this one does not know, unless they have left, or were gone long before.
 	for _, p := range pl.mesh.Seen.Away(view) {
-		if p.Weight > 0 && time.Since(p.Gone) < (zoneWaits+1)*pl.replica.Policy.ReplaceAfter {
+		if p.Weight > 0 && time.Since(p.Gone) < (ZoneWaits+1)*pl.replica.Policy.ReplaceAfter {
 			away[p.ID] = pl.mesh.ZoneOf(p.ID)
 		}
 	}

@@ -97,3 +97,31 @@ func TestAllowanceWaitsForTheDisk(t *testing.T) {
 		t.Errorf("the peer may keep %d, then %d, then %d", first, soon, late)
 	}
 }
+
+// A peer stays short of room across a restart, unless its quota has grown.
+func TestShortAfterRestart(t *testing.T) {
+	const under1000 = "\x02\x00\x00\x00\x00\x00\x00\x03\xe8"
+	pl, _ := openPlacement(t)
+	for _, c := range []struct {
+		saved string
+		quota int64
+		want  string // what is saved afterwards; empty if the peer is not short of room
+	}{
+		{under1000, 1000, under1000},
+		{under1000, 2000, ""},
+		{under1000, 0, ""},
+		{under1000, 999, under1000[:8] + "\xe7"},
+		{"\x01", 1000, under1000},
+	} {
+		if err := pl.replica.Disk.PutMeta(t.Context(), metaShort, []byte(c.saved)); err != nil {
+			t.Fatal(err)
+		}
+		pl.replica.Policy.Quota = c.quota
+		if err := pl.loadShort(); err != nil {
+			t.Fatal(err)
+		}
+		if got, _, err := pl.replica.Disk.GetMeta(metaShort); err != nil || string(got) != c.want || pl.Room().Short != (c.want != "") {
+			t.Errorf("%q with a quota of %d: %q, %+v, %v", c.saved, c.quota, got, pl.Room(), err)
+		}
+	}
+}

@@ -92,11 +92,9 @@ func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 
 // Open loads the list of forgotten peers, and whether this peer was short of room. The disk must be open.
 func (pl *Placement) Open() error {
-	_, short, err := pl.replica.Disk.GetMeta(metaShort)
-	if err != nil {
+	if err := pl.loadShort(); err != nil {
 		return mesh.DiskError(err)
 	}
-	pl.replica.Short.Store(short)
 	list, _, err := pl.replica.Disk.GetMeta(metaForgotten)
 	if err != nil {
 		return mesh.DiskError(err)

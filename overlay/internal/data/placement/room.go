@@ -2,6 +2,7 @@ package placement
 
 import (
 	"context"
+	"encoding/binary"
 	"math"
 	"time"
 
@@ -23,7 +24,7 @@ const (
 	minShort = 5 * time.Second
 	// unbounded stands for a quota or a disk without a known limit. Sums of it do not overflow.
 	unbounded = math.MaxInt64 / 4
-	// metaShort names the value on the disk that exists while this peer is short of room. It has one byte, the format 1.
+	// metaShort names the value on the disk that exists while this peer is short of room. See encodeShort.
 	metaShort = "room/short"
 )
 
@@ -79,6 +80,32 @@ func (pl *Placement) refuses(s space) bool {
 // isStalled reports whether this peer's disk is so full that its logs stand still. It may not even save a configuration.
 func (pl *Placement) isStalled() bool {
 	return pl.replica.Disk.Room().Disk == 0 && !pl.replica.Disk.TakesBatches()
+}
+
+// encodeShort returns the value of metaShort: the format 2, and the quota under which the peer is short of room. Format 1 has no quota.
+func encodeShort(quota int64) []byte { return binary.BigEndian.AppendUint64([]byte{2}, uint64(quota)) }
+
+// loadShort loads whether this peer was short of room. A larger quota ends that. If it is not large enough, the next look tells.
+func (pl *Placement) loadShort() error {
+	d := pl.replica.Disk
+	value, short, err := d.GetMeta(metaShort)
+	if err != nil || !short {
+		return err
+	}
+	quota, was := pl.space().quota, int64(unbounded)
+	if len(value) == 9 && value[0] == 2 {
+		was = int64(binary.BigEndian.Uint64(value[1:]))
+	}
+	pl.replica.Short.Store(quota <= was)
+	if quota > was {
+		err = d.DropMeta(pl.mesh.Ctx, metaShort)
+	} else if quota < was {
+		err = d.PutMeta(pl.mesh.Ctx, metaShort, encodeShort(quota))
+	}
+	if err != nil { // a peer with a full disk has to start all the same
+		pl.mesh.Log.Debug("save the state of a full peer", "err", err)
+	}
+	return nil
 }
 
 // roomWatch decides whether this peer is short of room, and lets it give shards away. One goroutine runs it.
@@ -145,7 +172,7 @@ func (w *roomWatch) save(ctx context.Context, short bool) {
 	}
 	var err error
 	if short && !w.saved {
-		err = local.Disk.PutMeta(ctx, metaShort, []byte{1})
+		err = local.Disk.PutMeta(ctx, metaShort, encodeShort(w.pl.space().quota))
 	} else if !short {
 		err = local.Disk.DropMeta(ctx, metaShort)
 	}

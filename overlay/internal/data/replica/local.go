@@ -98,6 +98,7 @@ func (l *Local) Open(ctx context.Context, alone bool, syncer Syncer, configChang
 	if l.Fences, err = loadFences(l.Disk, l.Shards); err != nil {
 		return false, mesh.DiskError(err)
 	}
+	l.Shortage.disk = l.Disk
 	l.Server = &Server{
 		shards: l.Shards, disk: l.Disk, clock: l.Clock, fences: l.Fences, residents: &l.Changes.residents, Throttle: newThrottle(), promises: new(promises), now: l.mesh.Now,
 		Syncer:        syncer,

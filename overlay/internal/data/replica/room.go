@@ -28,14 +28,28 @@ const (
 // Shortage remembers when this peer last refused a record because its disk or its quota was full.
 // Its methods may be called from any goroutine.
 type Shortage struct {
-	last atomic.Int64 // Unix time in nanoseconds
+	disk *disk.Store // nil until it is open
+
+	last     atomic.Int64 // Unix time in nanoseconds
+	keptThen atomic.Int64
 }
 
 // Note takes in the result of storing a record.
 func (r *Shortage) Note(err error) {
 	if errors.Is(err, disk.ErrQuota) || errors.Is(err, disk.ErrFull) {
+		r.keptThen.Store(r.kept())
 		r.last.Store(time.Now().UnixNano())
 	}
+}
+
+// Freed returns how many bytes fewer this peer keeps than when it last refused a record.
+func (r *Shortage) Freed() int64 { return r.keptThen.Load() - r.kept() }
+
+func (r *Shortage) kept() int64 {
+	if r.disk == nil {
+		return 0
+	}
+	return r.disk.Totals().Bytes
 }
 
 // Recently reports whether that was within shortageShown. If the wall clock was set back since, it was not.

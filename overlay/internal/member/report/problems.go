@@ -53,10 +53,11 @@ func (rp *Reporter) refusal() string {
 }
 
 // quotaUsedUp reports whether this peer refuses keys because of its quota. The last bytes of a quota are seldom filled, so a
-// nearly full one counts if a key was refused within the last minute.
+// nearly full one counts if a key was refused within the last minute, unless a twentieth of the quota was freed since.
 func (rp *Reporter) quotaUsedUp() bool {
 	kept, quota := rp.replica.Disk.Totals().Bytes, rp.replica.Policy.Quota
-	return quota > 0 && kept >= quota || nearQuota(kept, quota) && rp.replica.Shortage.Recently()
+	refused := rp.replica.Shortage.Recently() && rp.replica.Shortage.Freed() <= quota/20
+	return quota > 0 && kept >= quota || nearQuota(kept, quota) && refused
 }
 
 // nearQuota reports whether so little of a quota is left that a write may not fit.
