@@ -80,7 +80,8 @@ type execution[R any] struct {
 	op      operation[R]   // nil once the operation has ended
 	outcome store.Outcome
 	why     error
-	refusal bool // why is an answer, not silence
+	refusal bool           // why is an answer, not silence
+	full    []chord.PeerID // the replicas that had no room
 }
 
 // Moved implements rpc.Progress: a large request or answer of the operation is on its way.
@@ -123,10 +124,13 @@ func (r *execution[R]) failed(s replySlot[R], err error) store.Step {
 	if c := r.op.Config(); code != "" && replica.IsGrowing(c) && !c.IsVoter(s.from) {
 		r.store.replica.Full.Note(s.from)
 	}
+	if code != "" {
+		r.full = append(r.full, s.from.Peer)
+	}
 	refusal := code != "" || errors.Is(err, replica.ErrFenced) || errors.Is(err, replica.ErrHasKeys)
 	if r.why == nil || refusal || mesh.TimedOut(err) && !mesh.TimedOut(r.why) && !r.refusal {
 		r.refusal = refusal
-		r.why = &failure{s.from.Peer, err}
+		r.why = &failure{s.from.Peer, err, r.full}
 	}
 	return r.op.Fail(s.round, s.i)
 }

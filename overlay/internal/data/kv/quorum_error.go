@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,12 +17,12 @@ import (
 )
 
 // appendMembers appends the names of members of an operation, for an error. It leaves this peer out,
-// whose own answer is only ever late. The member that failed first has its reason beside its name; told
+// whose own answer is only ever late, unless it had no room. The member that failed first has its reason beside its name; told
 // reports that.
 func (kv *Store) appendMembers(b *strings.Builder, sep string, q *store.Quorum, members store.Set, why *failure) (told bool) {
 	for i := range members.All() {
 		v := q.Member(i)
-		if v == kv.mesh.Self {
+		if v == kv.mesh.Self && !why.hadNoRoom(v.Peer) {
 			continue
 		}
 		b.WriteString(sep + kv.mesh.DisplayName(v.Peer))
@@ -34,6 +35,18 @@ func (kv *Store) appendMembers(b *strings.Builder, sep string, q *store.Quorum, 
 	return told
 }
 
+// withoutRoom returns the members that have refused an operation for want of room.
+func withoutRoom(q *store.Quorum, why error) (full store.Set) {
+	var f *failure
+	errors.As(why, &f)
+	for i := range q.Failed().All() {
+		if f.hadNoRoom(q.Member(i).Peer) {
+			full |= 1 << i
+		}
+	}
+	return full
+}
+
 // shortfall says how many replicas an operation needed, which of them did not answer, and why.
 func (kv *Store) shortfall(q *store.Quorum, why error) string {
 	need, of := q.Need()
@@ -41,11 +54,9 @@ func (kv *Store) shortfall(q *store.Quorum, why error) string {
 	fmt.Fprintf(&b, "%d of %d replicas are needed", need, of)
 	var first *failure
 	errors.As(why, &first)
-	failed := "; out of reach "
-	if code, _ := mesh.LacksRoom(why); code != "" {
-		failed = "; not stored at "
-	}
-	told := kv.appendMembers(&b, failed, q, q.Failed(), first)
+	full := withoutRoom(q, why)
+	told := kv.appendMembers(&b, "; not stored at ", q, full, first)
+	told = kv.appendMembers(&b, "; out of reach ", q, q.Failed()&^full, first) || told
 	kv.appendMembers(&b, "; no answer from ", q, q.Awaited(), nil)
 	if q.Skewed() != 0 {
 		fmt.Fprintf(&b, "; the clock of this peer, or of some of them, is off by more than %v", store.DefaultSkew)
@@ -71,6 +82,16 @@ func (kv *Store) quorumError(ctx context.Context, verb, key string, q *store.Quo
 	}
 	how := kv.shortfall(q, why)
 	if code, fix := mesh.LacksRoom(why); code != "" {
+		full := withoutRoom(q, why)
+		away := q.Failed() &^ full
+		if ctx.Err() != nil {
+			away |= q.Awaited()
+		}
+		var start strings.Builder
+		kv.appendMembers(&start, "start ", q, away, nil)
+		if need, of := q.Need(); start.Len() > 0 && of-full.Len() >= need {
+			fix = start.String() + ", or make room: " + fix
+		}
 		return &client.Error{Code: code, Message: fmt.Sprintf("%s %q: %s", verb, key, how), Fix: fix}
 	}
 	return mesh.QuorumTimeout(ctx, verb, key, how)
@@ -117,7 +138,11 @@ func (kv *Store) BlameBank(err error, id store.ShardID, prefix, advice string) e
 type failure struct {
 	peer chord.PeerID
 	err  error
+	full []chord.PeerID // all replicas that had no room until then
 }
+
+// hadNoRoom reports whether a replica refused for want of room. f may be nil.
+func (f *failure) hadNoRoom(peer chord.PeerID) bool { return f != nil && slices.Contains(f.full, peer) }
 
 func (f *failure) Error() string { return p2p.FormatPeerID(f.peer) + ": " + mesh.Reason(f.err) }
 

@@ -19,6 +19,7 @@ import (
 
 // shortage names the voters that lack room for a write.
 type shortage struct {
+	away        []store.Voter // voters that are missing from the ring
 	disk, quota []store.Voter
 	refuses     bool // the others are no majority
 }
@@ -30,6 +31,7 @@ func (lg *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortag
 	for _, v := range voters {
 		switch r, _ := lg.roomOf(v, roomEvery); {
 		case v != lg.mesh.Self && !lg.mesh.Present(v):
+			s.away = append(s.away, v)
 		case !r.writes || toDisk > max(r.Disk, 0):
 			s.disk = append(s.disk, v)
 		case toQuota > max(r.Quota, 0):
@@ -193,6 +195,12 @@ func (lg *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) e
 	}
 	if len(s.disk) == 0 && (len(s.quota) > 0 || lg.replica.Policy.Quota > 0 && lg.ownRoom().Disk > 0) {
 		e.Code, e.Fix = client.CodeQuotaExceeded, "delete keys or tables, or give these peers a larger --quota"
+	}
+	if len(s.away) > 0 {
+		e.Message += "; out of reach " + lg.names(s.away)
+		if len(voters)-len(s.disk)-len(s.quota) >= store.Majority(len(voters)) && s.any() {
+			e.Fix = "start " + lg.names(s.away) + ", or make room: " + e.Fix
+		}
 	}
 	return e
 }
