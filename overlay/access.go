@@ -64,7 +64,8 @@ func (n *Node) Demote(ctx context.Context, peers ...string) (client.Promotion, e
 
 // Risks returns warnings while a ring of three or more depends on one peer, for its keys or to invite, and while no
 // inviter of a closed ring runs. Each says until when, and has the command that ends it. Doctor includes them. Before
-// Leave, spec.Leaving tells who can invite afterwards. It takes 2 seconds at the most.
+// Leave, spec.Leaving tells who can invite afterwards, and whether too few peers, zones or hosts remain.
+// It takes 2 seconds at the most.
 func (n *Node) Risks(ctx context.Context, spec client.RiskSpec) ([]client.Check, error) {
 	return n.control.Client().Risks(ctx, spec)
 }

@@ -162,8 +162,11 @@ func testDoctorOfYoungZones(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, patient, 3, 0, 0)
 	time.Sleep(30 * time.Second) // the ring ages
 	s.add(t, 1, patient)
-	c := s.add(t, 2, patient)
-	found := doctorSays(t, c, "zones", `zone "a" would stop all keys`, `only zone "a" has elders, until `, "peer promote b1 c1 ")
+	c := s.add(t, 2, func(c *Config) { c.SeatAfter, c.Name = 10*time.Minute, "-c 1" })
+	found := doctorSays(t, c, "zones", `zone "a" would stop all keys`, `only zone "a" has elders, until `, "peer promote b1 "+c.ID()+" ")
+	if r := found[len(found)-1].Remedy; r == nil || r.Here || !slices.Equal(r.At, []string{"a1"}) {
+		t.Errorf("the remedy is not at the inviter: %+v", r)
+	}
 	_, in, _ := strings.Cut(found[len(found)-1].Detail, "(in ")
 	left, err := time.ParseDuration(strings.TrimSuffix(in, ")"))
 	wait.NoError(t, err)

@@ -134,6 +134,9 @@ func testFullVoterGivesShardsAway(t *testing.T) {
 	wait.NoError(t, nodes[3].Close())
 	cfg.Quota = 2 * fiveUnits
 	nodes[3] = joinTest(t, nodes[0], cfg)
+	if nodes[3].ring.Self().Short {
+		t.Error("with a larger quota the peer is still short of room")
+	}
 	keeps(7)
 	staysPut(t, nodes)
 	for _, key := range keys {
@@ -242,5 +245,63 @@ func TestLogLeavesFullVoter(t *testing.T) {
 				})
 			})
 		})
+	}
+}
+
+// While the only peer of a zone is full, writes need both other zones. The doctor says so before, and a write that fails tells
+// the full peer from the lost one.
+func TestFullZone(t *testing.T) { onlyVirtual(t, testFullZone) }
+
+func testFullZone(t *testing.T) {
+	s := ringOnSites(t, memnet.Line{}, func(c *Config) {
+		if c.Shards = 16; c.Name == "c1" {
+			c.Quota = fiveUnits
+		}
+	}, 1, 1, 1)
+	a, b, full := s.all[0], s.all[1], s.all[2]
+	riskAt(t, full, client.RiskSpec{Leaving: true}, `c1 is the last peer of zone "c"`)
+	riskAt(t, full, client.RiskSpec{Leaving: true}, "only a1 and b1 remain")
+	wait.NoError(t, errorOf(a.SetNamespace(t.Context(), Namespace{Name: "app", Class: client.ClassOrdered})))
+	mustPut(t, a, "app/k", "v")
+	fillShards(t, a, "k", unit)
+	doctorSays(t, a, "zones", `zone "a" or "b" would stop writes to all keys and ordered namespace "app": there is no room for them at c1`)
+	b.Kill()
+	for _, n := range []*Node{a, full} {
+		wait.Strict.Until(t, "the error names both peers", func() error {
+			_, err := n.Put(t.Context(), "more", make([]byte, unit))
+			if err == nil {
+				t.Fatal("the put succeeds")
+			}
+			if e := client.AsError(err); e.Code != client.CodeQuotaExceeded || !strings.Contains(e.Message, "not stored at c1 (") ||
+				!strings.HasSuffix(e.Message, "out of reach b1") || !strings.HasPrefix(e.Fix, "start b1, or ") {
+				return err
+			}
+			return nil
+		})
+	}
+	wait.Strict.Until(t, "the lost peer is missed", func() error { return sees(2, a, full) }) // until then the leader counts on its room
+	wait.Strict.Until(t, "the error of an ordered write names both, too", func() error {
+		_, err := a.Put(t.Context(), fmt.Sprint("app/", time.Now().UnixNano()), make([]byte, unit))
+		if err != nil && strings.HasPrefix(client.AsError(err).Fix, "start b1, or ") && strings.Contains(err.Error(), "used up at c1; out of reach b1") {
+			return nil
+		}
+		return fmt.Errorf("the put returns: %w", err)
+	})
+}
+
+// A peer that has refused a write is well as soon as it has freed room, not only a minute later.
+func TestRefusalEndsWithRoom(t *testing.T) { onlyVirtual(t, testRefusalEndsWithRoom) }
+
+func testRefusalEndsWithRoom(t *testing.T) {
+	n := joinTest(t, nil, Config{Quota: fiveUnits})
+	for i := range 5 {
+		wait.NoError(t, errorOf(n.Put(t.Context(), fmt.Sprint("k", i), make([]byte, unit))))
+	}
+	wantCode(t, errorOf(n.Put(t.Context(), "more", make([]byte, unit))), client.CodeQuotaExceeded)
+	for _, well := range []bool{false, true} {
+		if h, err := n.Health(t.Context()); err != nil || h.Well != well {
+			t.Errorf("%+v, %v", h, err)
+		}
+		mustPut(t, n, "k0", "small")
 	}
 }

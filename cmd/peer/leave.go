@@ -35,7 +35,8 @@ this home, where nobody finds them.
 The command is refused, too, if writes would then depend on a peer whose disk or
 quota is full. With --force such writes fail until that peer has room.
 
-The command warns if the keys depend on one peer, and if one inviter or none
+The command warns if the keys depend on one peer, if too few peers, zones or
+hosts will be left to go on without one of them, and if one inviter or none
 will be left. Make another inviter first: peer promote --inviter NAME.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -44,7 +44,8 @@ func (c *Client) Demote(ctx context.Context, peers ...string) (Promotion, error)
 
 // RiskSpec says for which ring Risks answers.
 type RiskSpec struct {
-	// Leaving asks who can invite after the peer has left, with fixes that do not need it.
+	// Leaving asks who can invite after the peer has left, with fixes that do not need it. It adds warnings named "voters", "zones"
+	// or "hosts" if too few of these remain to go on without one.
 	Leaving bool `json:"leaving,omitempty"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
@@ -121,7 +122,7 @@ func (l *Leaver) cause(seats []store.ShardID, p *progress) (cause, fix string) {
 	const longer = "peer doctor, then peer leave again with a longer --timeout"
 	switch {
 	case len(away) > 0:
-		return fmt.Sprintf("out of reach: %v", away), "peer forget " + away[0] + " (if it will not come back; else start it), then peer leave again"
+		return fmt.Sprintf("out of reach: %v", away), "peer forget " + strings.Join(away, " ") + " (only peers that will not come back; start the others), then peer leave again"
 	case len(full) > 0:
 		return "there is no room for them at " + mesh.JoinNames(full), "free some disk space there, or raise the --quota there, then peer leave again"
 	case len(copying) > 0:

@@ -64,21 +64,21 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	if wg.Wait(); errors.Join(failed[:]...) != nil {
 		return client.Diagnosis{}, errors.Join(failed[:]...)
 	}
-	checks := append(checkPeers(visits),
+	places := rp.layoutOf(own, visits, survey)
+	checks := append(checkPeers(visits, rp.mesh.WordFor),
 		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()),
 		CheckClock(rp.mesh.Now(), visits),
 		rp.withRoom(rp.checkDisk()),
 		checkAgreement(status),
-		checkCopies(status, health),
+		checkCopies(status, health, places.whenReplaced(rp.replica.Policy.ReplaceAfter)),
 		rp.CheckPass(visits),
 		rp.checkIdentity(),
 		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	)
 	checks = append(checks, rp.checkOthers(checks, visits)...)
 	checks = append(checks, checkKinds(health, survey)...)
-	places := rp.layoutOf(own, visits, survey)
 	places.inBank = rp.namespacesOfBanks(ctx, places.runs)
-	checks = append(checks, places.checks(health.Moving > 0)...)
+	checks = append(checks, rp.adviseZones(ctx, places, places.checks(health.Moving > 0))...)
 	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
 	speed := rp.compareSpeed(lines, visits)
 	if len(speed) == 0 {
@@ -161,11 +161,11 @@ func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []clien
 
 // compareSpeed compares the peers of the ring, and the links between them.
 func (rp *Reporter) compareSpeed(lines []wire.Link, visits []Visit) []client.Check {
-	all := []pace{{rp.mesh.Self.Peer, rp.mesh.DisplayName(rp.mesh.Self.Peer), rp.ownTimes(steadySamples)}}
+	all := []pace{{rp.mesh.WordFor(rp.mesh.Self.Peer), rp.mesh.Self.Peer, rp.mesh.DisplayName(rp.mesh.Self.Peer), rp.ownTimes(steadySamples)}}
 	links := map[chord.PeerID][]wire.Link{rp.mesh.Self.Peer: lines}
 	for _, v := range visits {
 		if v.Err == nil {
-			all = append(all, pace{v.id, v.Name, v.times})
+			all = append(all, pace{rp.mesh.WordFor(v.id), v.id, v.Name, v.times})
 			links[v.id] = v.told.Links
 		}
 	}

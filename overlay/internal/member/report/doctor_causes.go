@@ -2,12 +2,15 @@ package report
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -19,16 +22,22 @@ type causeKey struct {
 	check  string // checkOfZones or checkOfHosts
 	copies int    // replicas that the shard is meant to have
 	away   bool   // the shard would go on if all its other voters were there
+	full   bool   // only writes would stop, since some of the other voters are full
 }
 
 const (
 	fixOpen  = "move the data to a closed ring: peer backup FILE here; peer init and peer run in a new home; peer restore FILE there"
 	fixOlder = "upgrade these peers, and start each with its --zone: docs/upgrades.md"
+	fixFull  = "free space or raise --quota there, delete keys, or add a peer with room to the same zone"
+	// fixYoung gets its command from adviseZones.
+	fixYoung = "promote the peers that are meant to stay, or wait"
 )
 
 // causeOf finds the cause. Where there are several, it returns the one to end first.
 func (l *layout) causeOf(k causeKey) cause {
 	switch {
+	case k.full:
+		return cause{"there is no room for them at " + someOf(namesOf(l.members, func(m *member) bool { return m.full })), fixFull}
 	case k.away:
 		return cause{"other replicas of them are away now", "start the peers that are away; or wait until others have their copies: peer wait --for well"}
 	case k.copies < 3 && k.copies == l.replicas:
@@ -42,9 +51,7 @@ func (l *layout) causeOf(k causeKey) cause {
 			"peer ns ls (shows the replicas); move what has to go on to a new namespace with 3 or more",
 		}
 	}
-	// A zone may have as many replicas as a majority can do without.
-	spare := k.copies - store.Majority(k.copies)
-	need := (k.copies + spare - 1) / spare
+	need := domainsFor(k.copies)
 	if k.check == checkOfHosts {
 		return l.causeAtHosts(k.copies, need)
 	}
@@ -73,6 +80,13 @@ func (l *layout) causeOf(k causeKey) cause {
 		"their shards have not moved to the other zones yet",
 		"peer wait --for well. If the finding stays, the smallest zone has too few peers for a ring of this size: add some there",
 	}
+}
+
+// domainsFor returns how many zones or hosts three or more replicas need to go on without any one. Each may have as many replicas
+// as a majority can do without.
+func domainsFor(copies int) int {
+	spare := copies - store.Majority(copies)
+	return (copies + spare - 1) / spare
 }
 
 // causeAtHosts returns why replicas share a host. It takes a number of hosts to go on without any one.
@@ -136,12 +150,10 @@ func (l *layout) tooNew(zones [][]*member, need int) (cause, bool) {
 	if max(elders, proven) == 0 {
 		return cause{}, false
 	}
-	var old, young []string
+	var old []string
 	for _, z := range zones {
-		if slices.ContainsFunc(z, func(m *member) bool { return m.elderIn == 0 }) {
+		if slices.ContainsFunc(z, (*member).elder) {
 			old = append(old, cmp.Or(z[0].Zone, z[0].Name))
-		} else {
-			young = append(young, namesOf(z, (*member).stays)...)
 		}
 	}
 	why := "the peers of the other zones are newcomers"
@@ -151,6 +163,34 @@ func (l *layout) tooNew(zones [][]*member, need int) (cause, bool) {
 	wait := max(elders, proven, time.Second).Round(time.Second)
 	return cause{
 		fmt.Sprintf("%s, until %s (in %v)", why, l.now.Add(wait).Local().Format(time.DateTime), wait),
-		"peer promote " + strings.Join(young[:min(len(young), maxNamed)], " ") + " (at an inviter, for peers that are meant to stay), or wait",
+		fixYoung,
 	}, true
+}
+
+// adviseZones gives the checks with fixYoung the command that promotes the peers of the zones without elders.
+func (rp *Reporter) adviseZones(ctx context.Context, l *layout, checks []client.Check) []client.Check {
+	ctx, cancel := context.WithTimeout(ctx, relianceTime/2)
+	defer cancel()
+	var young []chord.PeerID
+	var place chord.PeerID // at best an inviter that is not to be promoted itself
+	for _, z := range l.zonesAndLoners() {
+		old := slices.ContainsFunc(z, (*member).elder)
+		for _, m := range z {
+			if !old {
+				young = append(young, m.ID)
+			} else if place == "" || !rp.access.IsInviter(place) {
+				place = m.ID
+			}
+		}
+	}
+	for i, c := range checks {
+		if c.Fix != fixYoung {
+			continue
+		}
+		checks[i] = rp.advisePromotion(ctx, c, cmp.Or(place, rp.mesh.Self.Peer), "", young[:min(len(young), maxNamed)])
+		if strings.HasPrefix(checks[i].Fix, "peer promote") {
+			checks[i].Fix += " (for peers that are meant to stay), or wait"
+		}
+	}
+	return checks
 }

@@ -74,18 +74,21 @@ func (l *layout) hosts() map[string][]*member {
 	})
 }
 
-// lossesOf returns what would stop without a domain. Shards that have no majority now are the check of keys' business.
+// lossesOf returns what would stop without a domain. Shards that have no majority now are the check of keys' business, and
+// those that take no writes now that of disks.
 func (l *layout) lossesOf(d domain, causes map[causeKey]cause) (all []*loss) {
 	lost := func(v store.Voter) bool { return slices.Contains(d.members, l.byID[v.Peer]) }
 	left := func(v store.Voter) bool { return l.present(v) && !lost(v) }
+	writes := func(v store.Voter) bool { return l.writes(v) && !lost(v) }
 	for _, r := range l.runs {
 		voters := r.Config.Voters
-		if !hasMajority(voters, l.present) || hasMajority(voters, left) {
+		reads := hasMajority(voters, left)
+		if !hasMajority(voters, l.present) || reads && (!hasMajority(voters, l.writes) || hasMajority(voters, writes)) {
 			continue
 		}
 		key := causeKey{
 			check: d.check, copies: r.First.Copies(l.replicas, l.shards),
-			away: hasMajority(voters, func(v store.Voter) bool { return !lost(v) }),
+			full: reads, away: hasMajority(voters, func(v store.Voter) bool { return !lost(v) }),
 		}
 		if _, known := causes[key]; !known {
 			causes[key] = l.causeOf(key)
@@ -122,12 +125,17 @@ func (s *loss) add(r wire.ShardRun, copies, shards int) {
 	}
 }
 
+// onlyWrites reports whether reads would go on.
+func (s *loss) onlyWrites() bool { return s.fix == fixFull }
+
 // text names what would stop, in a ring of some shards. inBank has the namespaces by their number of replicas.
 func (s *loss) text(shards int, inBank map[int][]string) string {
 	var parts []string
 	switch {
 	case s.shards == shards:
 		parts = append(parts, "all keys")
+	case s.shards > 0 && s.onlyWrites():
+		parts = append(parts, fmt.Sprintf("%.3g%% of the keys", 100*float64(s.shards)/float64(shards)))
 	case s.shards > 0: // these are spread over all shards
 		parts = append(parts, fmt.Sprintf("%.3g%% of the keys (and so lists, backups, large values and queries of whole tables)", 100*float64(s.shards)/float64(shards)))
 	}
@@ -138,7 +146,7 @@ func (s *loss) text(shards int, inBank map[int][]string) string {
 		}
 		parts = append(parts, part)
 	}
-	if len(s.banks) > 0 && s.shards == 0 { // these read every bank, also one without keys
+	if len(s.banks) > 0 && s.shards == 0 && !s.onlyWrites() { // these read every bank, also one without keys
 		parts = append(parts, "lists of all keys", "backups")
 	}
 	if len(s.namespaces) > 0 {
@@ -167,6 +175,9 @@ func (l *layout) warnOfLosses(domains []domain) (all []client.Check) {
 	for _, d := range domains {
 		for _, s := range l.lossesOf(d, causes) {
 			what := s.text(l.shards, l.inBank)
+			if s.onlyWrites() {
+				what = "writes to " + what
+			}
 			if i := slices.IndexFunc(found, func(f finding) bool { return f.what == what && f.cause == s.cause }); i >= 0 {
 				found[i].of = append(found[i].of, d)
 			} else {
@@ -211,7 +222,7 @@ func (l *layout) sumUp(domains []domain, well bool) []client.Check {
 		return nil
 	case untold > 0:
 		return []client.Check{Fine(check, "%s in the %d of %d shards that the first %d peers keep", text, l.shards-untold, l.shards, maxVisited)}
-	case slices.ContainsFunc(l.runs, func(r wire.ShardRun) bool { return !hasMajority(r.Config.Voters, l.present) }):
+	case slices.ContainsFunc(l.runs, func(r wire.ShardRun) bool { return !hasMajority(r.Config.Voters, l.writes) }):
 		return nil // some keys have stopped already
 	default:
 		return []client.Check{Fine(check, "%s", text)}

@@ -78,6 +78,7 @@ func TestChecksOfZonesAndHosts(t *testing.T) {
 	uneven := func() *layout { return laidOut(six, "a1 a2 b1", "a1 b1 c1", "a2 b2 c2", "a2 b2 c1") }
 	onHosts := func(m *member) { m.host, m.Zone = "10.0.0."+m.Zone, "" }
 	away := func(m *member) { m.away = true }
+	full := func(m *member) { m.full = true }
 	const quarter, well = `warn zones *loss of zone "a" would stop 25% of the keys*`, `ok zones *loss of zone "a", "b" or "c" would stop nothing`
 	for name, c := range map[string]struct {
 		ring *layout
@@ -101,13 +102,16 @@ func TestChecksOfZonesAndHosts(t *testing.T) {
 		},
 		"elders in one zone": {
 			uneven().set("b1 b2 c1 c2", func(m *member) { m.elderIn = 5 * time.Hour }).set("c2", func(m *member) { m.elderIn = time.Hour }),
-			[]string{quarter + `only zone "a" has elders, until * (in 1h0m0s); fix: peer promote b1 b2 c1 c2 `},
+			[]string{quarter + `only zone "a" has elders, until * (in 1h0m0s); fix: promote`},
 		},
 		"newcomers": {
 			uneven().set("c1 c2", func(m *member) { m.elderIn, m.provenIn = time.Hour, time.Minute }),
-			[]string{quarter + "newcomers, until * (in 1m0s); fix: peer promote c1 c2 "},
+			[]string{quarter + "newcomers, until * (in 1m0s); fix: promote"},
 		},
 		"short of room": {uneven().set("c1 c2", func(m *member) { m.Short = true }), []string{quarter + `"c" are short of room`}},
+		"a full zone":   {spread().set("c1 c2", full), []string{`zone "a" or "b" would stop writes to all keys: there is no room for them at c1, c2*--quota`}},
+		"a full peer":   {spread().set("c1", full), []string{`zone "a" or "b" would stop writes to 50% of the keys`}},
+		"full already":  {spread().set("b1 c1", full), nil},
 		"a peer away":   {spread().set("c1", away), []string{`zone "a" or "b" would stop 50%*other replicas of them are away`}},
 		"a zone away":   {spread().set("c1 c2", away), []string{`warn zones [c1 c2]: zone "c" is away`, `zone "a" or "b" would stop all keys*are away`}},
 		"a zone replaced": {
@@ -215,4 +219,42 @@ func TestCheckShards(t *testing.T) {
 	wantChecks(t, ring(8, 8, 3, 3, 3, 3, 4).set("a1", func(m *member) { m.Zone = "x" }).checkShards())
 	wantChecks(t, ring(8, 8, 8, 8, 0, 0, 0).set("a4 a5 b1", func(m *member) { m.elderIn = time.Hour }).checkShards())
 	wantChecks(t, ring(1, 1, 1, 1, 0, 0, 0).checks(true))
+}
+
+func TestCheckLeave(t *testing.T) {
+	const five = "a1 a2 b1 b2 c1"
+	noZone := func(m *member) { m.Zone = "" }
+	for name, c := range map[string]struct {
+		ring *layout // c1 leaves
+		want []string
+	}{
+		"the third zone":  {laidOut(five), []string{`warn zones *c1 is the last peer of zone "c"*has 2 zones`}},
+		"the second zone": {laidOut("a1 a2 a3 c1"), []string{"has 1 zone,"}},
+		"a fourth zone":   {laidOut(five + " d1"), nil},
+		"one of a zone":   {laidOut(five + " c2"), nil},
+		"both of a zone":  {laidOut(five+" c2").set("c2", func(m *member) { m.Weight = 0 }), []string{"last peer of zone"}},
+		"a loner":         {laidOut(five).set("c1", noZone), []string{"c1 counts as a zone of its own"}},
+		"no zones":        {laidOut(five).set(five, noZone), nil},
+		"open":            {laidOut(five).with(func(l *layout) { l.open = true }), nil},
+		"the third host":  {laidOut(five).set(five, func(m *member) { m.host, m.Zone = m.Zone, "" }), []string{"warn hosts *are on 2 hosts"}},
+		"one machine":     {laidOut(five).set(five, func(m *member) { m.host, m.Zone = "x", "" }), nil},
+		"three peers":     {laidOut("a1 b1 c1").set("a1 b1 c1", noZone), []string{"warn voters *only a1 and b1 remain"}},
+		"two peers":       {laidOut("a1 c1"), []string{"only a1 remains"}},
+		"the last peer":   {laidOut("c1"), nil},
+		"one replica":     {laidOut("a1 b1 c1").with(func(l *layout) { l.replicas = 1 }), nil},
+	} {
+		t.Run(name, func(t *testing.T) { wantChecks(t, c.ring.checkLeave("c1"), c.want...) })
+	}
+}
+
+func TestWhenReplaced(t *testing.T) {
+	for away, want := range map[string]string{
+		"a1":    "after 30 s",
+		"c1":    "after 30 s",
+		"a1 a2": `after 5 minutes for zone "a", which is away as a whole, and otherwise after 30 s`,
+	} {
+		if got := laidOut("a1 a2 b1 c1").set(away, func(m *member) { m.away = true }).whenReplaced(30 * time.Second); got != want {
+			t.Errorf("without %s: %s", away, got)
+		}
+	}
 }

@@ -138,11 +138,27 @@ func (rp *Reporter) VisitPeer(ctx context.Context, id chord.PeerID) Visit {
 // silence is a reason why peers do not answer.
 type silence struct{ detail, fix string }
 
+// ifGone ends the fixes for peers that may be lost.
+const ifGone = "If it is gone for good: peer forget NAME"
+
+// fixFor returns the fix for some silent peers. The command to forget them names all, and any other the first.
+func (s silence) fixFor(silent []Visit, word func(chord.PeerID) string) string {
+	fix, forgets := strings.CutSuffix(s.fix, ifGone)
+	if !forgets || len(silent) == 1 {
+		return strings.ReplaceAll(s.fix, "NAME", word(silent[0].id))
+	}
+	fix += "If they are gone for good: peer forget"
+	for _, v := range silent {
+		fix += " " + word(v.id)
+	}
+	return fix
+}
+
 // The reasons, those first that are certain.
 var (
 	notRunning = silence{
 		"not running: the machine answers, and refuses connections to the peer's port",
-		"start the peer: peer run (on its machine, with the home that it had). If it is gone for good: peer forget NAME",
+		"start the peer: peer run (on its machine, with the home that it had). " + ifGone,
 	}
 	halted = silence{
 		"the process is halted or hangs: its machine accepts connections for it, and the process does not answer",
@@ -154,7 +170,7 @@ var (
 	}
 	noMachine = silence{
 		"neither the peer nor its machine answers: the machine is down, or its network is cut",
-		"start the machine, or repair its network. If it is gone for good: peer forget NAME",
+		"start the machine, or repair its network. " + ifGone,
 	}
 	noReason = silence{
 		"the peer does not answer, and has no direct TCP address by which to find out why", "peer ring (shows the addresses); start the peer, or open its ports to this host",
@@ -180,8 +196,9 @@ func whySilent(v Visit, visits []Visit) silence {
 	}
 }
 
-// checkPeers says which of the visited peers have not answered, and why: one check for each reason.
-func checkPeers(visits []Visit) (all []client.Check) {
+// checkPeers says which of the visited peers have not answered, and why: one check for each reason. word returns how
+// a command names a peer.
+func checkPeers(visits []Visit, word func(chord.PeerID) string) (all []client.Check) {
 	by := make(map[silence][]Visit)
 	deaf := 0
 	for _, v := range visits {
@@ -203,7 +220,7 @@ func checkPeers(visits []Visit) (all []client.Check) {
 		if len(by[why]) == 0 {
 			continue
 		}
-		c := Odd("peers", strings.ReplaceAll(why.fix, "NAME", by[why][0].Name), "%s", why.detail)
+		c := Odd("peers", why.fixFor(by[why], word), "%s", why.detail)
 		var first time.Time
 		for _, v := range by[why] {
 			c.Peers = append(c.Peers, v.Name)
@@ -221,7 +238,7 @@ func checkPeers(visits []Visit) (all []client.Check) {
 		case notRunning:
 			c = atPeers(c, "peer run")
 		case cutOff:
-			c = here(c, "peer ping "+by[why][0].Name)
+			c = here(c, "peer ping "+word(by[why][0].id))
 		default:
 			c = atPeers(c, "")
 		}

@@ -35,7 +35,7 @@ func TestCheckPeers(t *testing.T) {
 		{"nobody answers", []Visit{bert(p2p.KnockedSilent)}, "fail  none of 1"},
 		{"all others have ended", []Visit{bert(p2p.KnockedRefused)}, "fail bert not running"},
 	} {
-		got := checkPeers(tt.visits)
+		got := checkPeers(tt.visits, func(id chord.PeerID) string { return string(id) })
 		want := strings.Split(tt.want, "; ")
 		if len(got) != len(want) {
 			t.Errorf("%s: %+v", tt.name, got)
@@ -46,6 +46,18 @@ func TestCheckPeers(t *testing.T) {
 			if string(c.State) != part[0] || strings.Join(c.Peers, ",") != part[1] || !strings.Contains(c.Detail, part[2]) || (c.State == client.CheckOK) != (c.Fix == "") {
 				t.Errorf("%s: %+v, want %s", tt.name, c, want[i])
 			}
+		}
+	}
+}
+
+// The command to forget names all peers of its finding, in words that can be pasted.
+func TestForgetNamesAll(t *testing.T) {
+	t.Parallel()
+	visits := []Visit{{id: "a"}}
+	for _, want := range []string{"it is gone for good: peer forget b", "they are gone for good: peer forget b b"} {
+		visits = append(visits, Visit{id: "b", Name: "-b b", Err: errAway, knocked: p2p.KnockedRefused})
+		if got := checkPeers(visits, func(id chord.PeerID) string { return string(id) }); !strings.HasSuffix(got[0].Fix, want) {
+			t.Errorf("%+v, want %s", got, want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ const (
 
 // pace is what a peer has told of its times.
 type pace struct {
+	word  string // how a command names the peer
 	id    chord.PeerID
 	name  string
 	times wire.PeerTimes
@@ -154,7 +155,7 @@ func checkAnswers(p pace, all []pace) (client.Check, bool) {
 	slices.Sort(own)
 	slices.Sort(usual)
 	one, other := own[len(own)/2], usual[len(usual)/2]
-	c := Odd("answers", "top (on its machine) shows what takes its processors; peer ping "+p.name+" shows the path to it",
+	c := Odd("answers", "top (on its machine) shows what takes its processors; peer ping "+p.word+" shows the path to it",
 		"its answers are late: they take %v, and those of other peers %v, as %s measured (medians of the last %d minutes, %d calls). Neither its disk nor the network is the cause: it has too little processor time, or too much to do",
 		round(one), round(other), strings.Join(callers[:min(len(callers), 3)], ", "), back, samples)
 	c.Peers = []string{p.name}

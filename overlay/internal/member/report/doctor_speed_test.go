@@ -16,7 +16,7 @@ import (
 
 // paceOf returns the times of a peer: of its disk, and of the answers of others.
 func paceOf(id chord.PeerID, count uint64, sync time.Duration, answers map[chord.PeerID]time.Duration) pace {
-	p := pace{id: id, name: string(id), times: wire.PeerTimes{{Stage: "disk.sync", Count: count, P50: sync}}}
+	p := pace{word: string(id), id: id, name: string(id), times: wire.PeerTimes{{Stage: "disk.sync", Count: count, P50: sync}}}
 	for from, took := range answers {
 		p.times = append(p.times, wire.StageTimes{Stage: "answer", Peer: from, Count: count, P50: took})
 	}

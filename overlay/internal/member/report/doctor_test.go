@@ -30,11 +30,11 @@ func TestDoctorChecks(t *testing.T) {
 		{"the internet", checkReach(p2p.Reach{State: p2p.ReachPublic, Asked: 2}, []string{"/ip4/93.184.216.34/tcp/1"}), client.CheckOK},
 		{"a NAT", checkReach(p2p.Reach{State: p2p.ReachPrivate, Asked: 1, Relays: []chord.PeerID{"r"}}, []string{"/ip4/93.184.216.34/tcp/1/p2p-circuit"}), client.CheckWarn},
 		{"a NAT without relays", checkReach(p2p.Reach{State: p2p.ReachPrivate, Asked: 1}, nil), client.CheckFail},
-		{"keys without copies", checkCopies(client.Status{UnderReplicated: 1}, client.Health{}), client.CheckWarn},
-		{"keys elsewhere without copies", checkCopies(client.Status{}, client.Health{Lacking: 1}), client.CheckWarn},
-		{"keys without a majority", checkCopies(client.Status{}, client.Health{Unavailable: &client.Unavailable{Shards: 1, Fix: "start ada", Missing: []client.MissingPeer{{Name: "ada"}}}}), client.CheckFail},
-		{"deletes that wait", checkCopies(client.Status{Blockers: []client.Blocker{{Peer: "p"}}}, client.Health{}), client.CheckWarn},
-		{"deletes that are refused", checkCopies(client.Status{Blockers: []client.Blocker{{Peer: "p", Why: "its clock is behind"}}}, client.Health{}), client.CheckWarn},
+		{"keys without copies", checkCopies(client.Status{UnderReplicated: 1}, client.Health{}, ""), client.CheckWarn},
+		{"keys elsewhere without copies", checkCopies(client.Status{}, client.Health{Lacking: 1}, ""), client.CheckWarn},
+		{"keys without a majority", checkCopies(client.Status{}, client.Health{Unavailable: &client.Unavailable{Shards: 1, Fix: "start ada", Missing: []client.MissingPeer{{Name: "ada"}}}}, ""), client.CheckFail},
+		{"deletes that wait", checkCopies(client.Status{Blockers: []client.Blocker{{Peer: "p"}}}, client.Health{}, ""), client.CheckWarn},
+		{"deletes that are refused", checkCopies(client.Status{Blockers: []client.Blocker{{Peer: "p", Why: "its clock is behind"}}}, client.Health{}, ""), client.CheckWarn},
 		{"disagreement", checkAgreement(client.Status{Agree: 1, Of: 2}), client.CheckWarn},
 	} {
 		if tt.got.State != tt.want || (tt.want == client.CheckOK) != (tt.got.Fix == "") {

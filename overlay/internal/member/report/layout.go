@@ -36,6 +36,7 @@ type member struct {
 	chord.Peer        // Name is never empty
 	host       string // see hostOf
 	away       bool   // it has dropped out, or does not answer
+	full       bool   // it refuses writes, or is about to
 	// elderIn and provenIn are the times until it is an elder, and past its trial.
 	elderIn, provenIn time.Duration
 	seats             int     // shards of the ring's own bank that it keeps; -1: it did not tell
@@ -157,9 +158,12 @@ func (rp *Reporter) layoutOf(own *wire.Layout, visits []Visit, s Survey) *layout
 			m.elderIn, m.provenIn, runs = told.ElderIn, told.ProvenIn, append(runs, told.Runs...)
 		}
 	}
+	full := s.fullPeers()
 	for _, p := range s.peers {
 		if m := l.byID[p.ID]; m != nil && p.report != nil {
 			m.seats, m.room = seatsOf(p.report), roomOf(p.report)
+			// A peer says that it is full only for a minute after it has refused a write.
+			m.full = full[p.ID] || p.report.Quota-p.report.Bytes < min(p.report.Quota/10, store.MaxValue) && p.report.Quota > 0
 		}
 	}
 	slices.SortFunc(l.members, func(a, b *member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
@@ -257,6 +261,9 @@ func (l *layout) present(v store.Voter) bool {
 	return m != nil && !m.away && m.Incarnation == v.Incarnation
 }
 
+// writes reports whether a voter is present and takes writes.
+func (l *layout) writes(v store.Voter) bool { return l.present(v) && !l.byID[v.Peer].full }
+
 // groupBy returns the members with a name, by that name.
 func (l *layout) groupBy(name func(*member) string) map[string][]*member {
 	groups := make(map[string][]*member)
@@ -291,3 +298,6 @@ func (m *member) zone() string {
 	}
 	return m.Zone
 }
+
+// elder reports whether a member may be among the majority of a shard.
+func (m *member) elder() bool { return m.elderIn == 0 }

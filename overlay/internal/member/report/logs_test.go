@@ -70,7 +70,7 @@ func TestSilentMajorityFails(t *testing.T) {
 		t.Errorf("one of three is silent: %+v", h.Problems)
 	}
 	h := rp.judge(Survey{peers: silent})
-	if c := checkCopies(client.Status{}, h); len(h.Problems) != 1 || c.State != client.CheckFail || len(c.Peers) != 2 {
+	if c := checkCopies(client.Status{}, h, ""); len(h.Problems) != 1 || c.State != client.CheckFail || len(c.Peers) != 2 {
 		t.Errorf("two of three are silent: %+v, and the doctor says %+v", h.Problems, c)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -29,6 +28,11 @@ func (rp *Reporter) Risks(ctx context.Context, spec client.RiskSpec) ([]client.C
 	wg.Go(func() { voters = rp.votersRisk(bounded, spec.Leaving) })
 	inviter := rp.inviterRisk(bounded, spec.Leaving)
 	wg.Wait()
+	if spec.Leaving {
+		// A warning of the keys' only voter says already if too few peers remain.
+		after := rp.layoutOf(nil, nil, Survey{}).checkLeave(rp.mesh.Self.Peer)
+		voters = append(voters, slices.DeleteFunc(after, func(c client.Check) bool { return c.Name == "voters" && len(voters) > 0 })...)
+	}
 	return append(voters, inviter...), rp.mesh.OrClosed(ctx.Err())
 }
 
@@ -110,7 +114,7 @@ func (rp *Reporter) advisePromotion(ctx context.Context, c client.Check, needed,
 			id = needed // no peer promotes itself, and the majority is the same with the needed one
 		}
 		if !rp.mesh.IsServer(id) {
-			command += " " + rp.wordFor(id)
+			command += " " + rp.mesh.WordFor(id)
 		}
 	}
 	if command == "peer promote" { // the needed peer is about to hear that they are servers
@@ -155,7 +159,7 @@ func (rp *Reporter) inviterRisk(ctx context.Context, leaving bool) []client.Chec
 		c.Fix = "upgrade " + rp.namesOf(older) + "; peer doctor then says how to make an inviter"
 		return []client.Check{c}
 	}
-	command := "peer promote --inviter " + rp.wordFor(next.ID)
+	command := "peer promote --inviter " + rp.mesh.WordFor(next.ID)
 	r, err := rp.askReliance(ctx, place.ID)
 	c.Fix = command
 	if !r.RingKey && (err == nil || len(inviters) == 0) {
@@ -193,16 +197,4 @@ func (rp *Reporter) namesOf(peers []chord.PeerID) string {
 		return strings.Join(names, " and ")
 	}
 	return mesh.JoinNames(names)
-}
-
-// plainWord matches the names that mean nothing to a shell, and are no flags.
-var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`) })
-
-// wordFor returns how a command names a peer: by its name if that can be pasted and means no other peer, else by its ID.
-func (rp *Reporter) wordFor(id chord.PeerID) string {
-	name := rp.mesh.DisplayName(id)
-	if found, _ := rp.mesh.FindPeer(name); found == id && plainWord().MatchString(name) {
-		return name
-	}
-	return rp.mesh.FormatID(id)
 }
