@@ -124,7 +124,7 @@ func testFullVoterGivesShardsAway(t *testing.T) {
 	if !nodes[3].ring.Self().Short {
 		t.Error("after a restart the peer is not short of room")
 	}
-	if b, _, err := nodes[3].replica.Disk.GetMeta("room/short"); err != nil || string(b) != "\x01" {
+	if b, _, err := nodes[3].replica.Disk.GetMeta("room/short"); err != nil || string(b) != "\x02\x00\x00\x00\x00\x00\x00\xd0\x00" {
 		t.Errorf("the disk has %x for a peer that is short of room: %v", b, err)
 	}
 	wait.For(t, "the peer is back", func() bool { return alike(nodes, 3) == nil })
