@@ -186,7 +186,7 @@ func testSettingsOfNewerReleasesStay(t *testing.T) {
 }
 
 // A setting that limits values does so for all kinds of puts.
-func TestSettingsAreAskedBeforePuts(t *testing.T) { virtual(t, testSettingsAreAskedBeforePuts) }
+func TestSettingsAreAskedBeforePuts(t *testing.T) { virtualAlone(t, testSettingsAreAskedBeforePuts) }
 
 func testSettingsAreAskedBeforePuts(t *testing.T) {
 	table := namespace.Settings

@@ -20,6 +20,11 @@ import (
 // A test that holds only in virtual time calls Bubble instead, and is skipped with -short.
 func virtual(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
+	virtualAlone(t, test)
+}
+
+// virtualAlone is virtual for a test that changes a variable of a package. No other test runs beside it.
+func virtualAlone(t *testing.T, test func(*testing.T)) {
 	if raceDetector {
 		test(t)
 		return
