@@ -42,7 +42,7 @@ func TestHealth(t *testing.T) {
 	t.Parallel()
 	const keys = 20
 	cfg := func(name string) Config {
-		return Config{Home: t.TempDir(), Name: name, ReplaceAfter: time.Minute, RepairEvery: time.Second}
+		return Config{Home: t.TempDir(), Name: name, ReplaceAfter: time.Minute, RepairEvery: time.Second, markEvery: time.Hour} // marks count as keys
 	}
 	first := joinTest(t, nil, cfg("ada"))
 	if h := healthOf(t, first, "one peer", func(h client.Health) bool { return h.Well }); h.MayStop || !h.NeedsPeers || h.StopWhy == "" {

@@ -52,8 +52,11 @@ func TestRestartCatchesUp(t *testing.T) {
 		}
 		wait.Strict.Until(t, "the peer that was down holds what the others do", func() error {
 			s, err := back.Status(ctx)
-			if err != nil || s.Keys != missed.keys {
-				return fmt.Errorf("%d keys of %d, %w", s.Keys, missed.keys, err)
+			other, otherErr := c.Live()[0].Status(ctx)
+			// After a minute each peer adds one record of its own, which says how far its disk has come.
+			own := other.Keys - missed.keys
+			if err != nil || otherErr != nil || s.Keys != other.Keys || own < 0 || own > len(c.Live()) {
+				return fmt.Errorf("%d keys, the others %d, want %d: %w, %w", s.Keys, other.Keys, missed.keys, err, otherErr)
 			}
 			return nil
 		})
