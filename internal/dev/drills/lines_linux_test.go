@@ -129,5 +129,5 @@ func (l measuredLine) beside(t *testing.T, what string, crossing int, small func
 	slices.Sort(times)
 	all := <-took
 	t.Logf("%s: %.1f s, %.0f%% of the line; %d small calls: median %v, p99 %v", what, all.Seconds(),
-		100*float64(crossing)*8/float64(l.mbit*netns.Mbit)/all.Seconds(), len(times), times[len(times)/2], times[len(times)*99/100])
+		100*float64(crossing)/float64(l.mbit*netns.Mbit)/all.Seconds(), len(times), times[len(times)/2], times[len(times)*99/100])
 }
