@@ -21,8 +21,10 @@ const PeerDomain = "chorus/peer-record/1"
 const (
 	// LevelSites: the peer heeds zones, servers and peers that are short of room when it chooses voters.
 	LevelSites = 1
+	// LevelClients: the peer applies the commands of ordered namespaces that are as large as those of etcd and ZooKeeper.
+	LevelClients = 2
 	// Level is that of this release.
-	Level = LevelSites
+	Level = LevelClients
 )
 
 // Bounds of a peer record. Lengths are in bytes. Package chord checks the positions.
