@@ -16,7 +16,7 @@ import (
 //
 // A client that is served may change all keys of the namespace. With Token or ClientCAs, every client has to show one of the
 // two. With neither, only clients that come over loopback are served, and those whose certificate the configuration in TLS
-// verifies itself. Refused clients are named in the log.
+// verifies itself. Clients in TrustedNetworks are served in each case. Refused clients are named in the log.
 type ClientsConfig struct {
 	Namespace string      // an ordered namespace; they see its keys without its name
 	TLS       *tls.Config // nil: connections are not encrypted
@@ -25,11 +25,14 @@ type ClientsConfig struct {
 	Token string
 	// ClientCAs are the authorities whose certificates let clients in without the token. They need TLS.
 	ClientCAs *x509.CertPool
+	// TrustedNetworks are networks and addresses whose clients need neither token nor certificate, with commas between them:
+	// "10.0.0.0/8,fd00::/8,192.0.2.7".
+	TrustedNetworks string
 }
 
 // ServeEtcd serves an ordered namespace to clients of etcd on l: the v3 API over gRPC and JSON. It goes on until the
-// returned server or the node is closed, and closes l then. If l can be reached from other machines, it needs a token or TLS;
-// ClientsConfig says who is served.
+// returned server or the node is closed, and closes l then. If l can be reached from other machines, it needs a token, TLS or
+// trusted networks; ClientsConfig says who is served.
 func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	if err := n.mayServe("etcd", c); err != nil {
 		return nil, err
@@ -38,6 +41,7 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	server, err := etcd.Serve(l, etcd.Config{
 		Service: keys, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
 		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
+		TrustedNetworks: c.TrustedNetworks,
 	})
 	if err != nil {
 		return nil, err
@@ -54,6 +58,7 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	l, keys := n.report.Meter.Clients("zookeeper", l, n.ordered)
 	server, err := zookeeper.Serve(l, zookeeper.Config{
 		Service: keys, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
+		TrustedNetworks: c.TrustedNetworks,
 	})
 	if err != nil {
 		return nil, err

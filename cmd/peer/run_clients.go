@@ -24,15 +24,17 @@ type clientsFlags struct {
 	token      string   // path of the file with the token that clients must know
 	cert, key  string   // paths of the certificate and its key
 	clientCA   string   // path of the authorities whose certificates let clients in
+	trusted    []string // networks whose callers need neither token nor certificate
 }
 
 // register adds the flags to a command.
 func (f *clientsFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.namespaces, f.system, nil, "serve an ordered namespace to clients of "+f.system+", as `NS=host:port`; the default host is loopback; may be repeated")
-	flags.StringVar(&f.token, f.system+"-token", "", "`file` with the token that clients of "+f.system+" send as the password of any user; callers beyond loopback need it, or a certificate of --"+f.system+"-client-ca")
+	flags.StringVar(&f.token, f.system+"-token", "", "`file` with the token that clients of "+f.system+" send as the password of any user; callers beyond loopback need it, a certificate of --"+f.system+"-client-ca, or a trusted network")
 	flags.StringVar(&f.cert, f.system+"-cert", "", "`file` with a certificate in PEM, which enables TLS for clients of "+f.system+"; it encrypts, and lets nobody in")
 	flags.StringVar(&f.key, f.system+"-key", "", "`file` with the private key of --"+f.system+"-cert")
 	flags.StringVar(&f.clientCA, f.system+"-client-ca", "", "`file` with the certificates, in PEM, of the authorities whose client certificates let clients of "+f.system+" in; needs --"+f.system+"-cert")
+	flags.StringSliceVar(&f.trusted, f.system+"-trusted-networks", nil, "`networks`, such as 10.0.0.0/8,fd00::/8, whose clients of "+f.system+" need neither token nor certificate; may be repeated")
 }
 
 // clientsServer serves one of the namespaces.
@@ -50,7 +52,10 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 	if len(f.namespaces) == 0 {
 		return nil, nil
 	}
-	var config overlay.ClientsConfig
+	config := overlay.ClientsConfig{TrustedNetworks: strings.Join(f.trusted, ",")}
+	if _, err := port.ParseNetworks(config.TrustedNetworks); err != nil {
+		return nil, cli.Usage("peer run", "--%s-trusted-networks: %v", f.system, err)
+	}
 	if config.Token, err = readToken("--"+f.system+"-token", f.token); err != nil {
 		return nil, err
 	}
@@ -92,10 +97,10 @@ func (s *clientsServer) listen(flag string, expected int) (err error) {
 		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--%s: %v", s.system, err), Fix: "take another port, or stop the other program"}
 	case err != nil:
 		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("--%s: %v", s.system, err)}
-	case s.config.Token == "" && s.config.TLS == nil && !port.IsLoopback(s.listener.Addr()):
+	case s.config.Token == "" && s.config.TLS == nil && s.config.TrustedNetworks == "" && !port.IsLoopback(s.listener.Addr()):
 		return errors.Join(&client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("--%s %s: whoever reaches that address could change all keys", s.system, flag),
-			Fix: fmt.Sprintf("peer run --%s %s --%[1]s-token FILE (clients log in with what is in it), or give --%[1]s-cert, --%[1]s-key and --%[1]s-client-ca, or leave the host out", s.system, flag),
+			Fix: fmt.Sprintf("peer run --%s %s --%[1]s-token FILE (clients log in with what is in it), or give --%[1]s-cert, --%[1]s-key and --%[1]s-client-ca, or --%[1]s-trusted-networks, or leave the host out", s.system, flag),
 		}, s.listener.Close())
 	}
 	return nil

@@ -81,7 +81,7 @@ func TestRunEtcd(t *testing.T) {
 	}
 }
 
-// The authorities of client certificates come from a flag or the config file, and a refused client is named in the log.
+// The authorities of client certificates and the trusted networks come from a flag or the config file, and a refused client is named in the log.
 func TestRunClientCertificates(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -102,11 +102,13 @@ func TestRunClientCertificates(t *testing.T) {
 	for _, flag := range []string{"--etcd", "--zookeeper"} {
 		s.run("run", flag, "app=:0", flag+"-client-ca", authority).fails(client.CodeUsage, flag+"-cert")
 		s.run("run", flag, "app=:0", flag+"-cert", cert, flag+"-key", key, flag+"-client-ca", key).fails(client.CodeNoFile, "holds no certificate")
+		s.run("run", flag, "app=:0", flag+"-trusted-networks", "::1,10.1.2.3/8").fails(client.CodeUsage, "write 10.0.0.0/8 for the network")
 	}
 	s.run("run", "--http", ":0", "--http-cert", cert, "--http-key", key).fails(client.CodeUsage, "--http-token")
 
-	file(filepath.Join(s.home, cli.ConfigName), fmt.Sprintf("[run]\netcd-client-ca = %q\n", authority))
+	file(filepath.Join(s.home, cli.ConfigName), fmt.Sprintf("[run]\netcd-client-ca = %q\netcd-trusted-networks = [\"192.0.2.0/24\", \"fd00::/8\"]\n", authority))
 	p := s.start("--etcd", "app=:0", "--etcd-cert", cert, "--etcd-key", key)
+	wait.Holds(t, func() bool { return strings.Contains(p.Log(), "192.0.2.0/24,fd00::/8") }, p.Log)
 	wait.Holds(t, func() bool { return etcdLine.MatchString(p.Log()) }, p.Log)
 	for left, want := range map[time.Duration]int{time.Hour: http.StatusOK, -time.Hour: http.StatusForbidden} {
 		c := http.Client{Transport: &http.Transport{TLSClientConfig: ca.Config(ca.Issue(t, "app", left)), DisableKeepAlives: true}}

@@ -1,7 +1,7 @@
 // Package port decides who may use a port that a peer opens for the clients of etcd or ZooKeeper.
 //
-// It owns the TLS handshake, the check of client certificates, the log lines about refused callers, and the
-// reading of certificate files. It does not check the token, since each protocol carries that in its own way.
+// It owns the TLS handshake, the check of client certificates and addresses, the log lines about refused callers, and
+// the reading of certificate files. It does not check the token, since each protocol carries that in its own way.
 //
 //	guard, err := port.NewGuard(listener.Addr(), port.Config{Protocol: "etcd", TLS: config, ClientCAs: pool, Log: log})
 //	caller, err := guard.Admit(ctx, tls.Server(conn, guard.TLS()))
@@ -18,6 +18,8 @@
 //	a token                callers that send it
 //	client authorities     callers with a certificate of one of them
 //	both                   callers that show either
+//
+// Callers from a trusted network are served in each of these cases.
 //
 // The server's own certificate encrypts the connection and lets nobody in.
 //

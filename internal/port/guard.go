@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -22,33 +24,42 @@ type Config struct {
 	ClientCAs *x509.CertPool // the authorities whose certificates let clients in; nil: none
 	Token     string         // lets clients in; empty: there is none
 	Log       *slog.Logger
+	// TrustedNetworks are those whose callers need neither token nor certificate, see ParseNetworks.
+	TrustedNetworks string
 }
 
 // Guard decides about the connections of one listener.
 type Guard struct {
 	config   Config
 	loopback bool // the listener can be reached from this machine only
+	trusted  Networks
 	warnings warnings
 }
 
 // Caller is what a connection has shown before its first request. If it is neither trusted nor refused, it has to
 // send the token.
 type Caller struct {
-	Trusted  bool  // it may do everything
-	Refusal  error // it may do nothing; the text tells it what is needed
-	Loopback bool  // it comes from this machine
+	Trusted     bool              // it is let in
+	Refusal     error             // it may do nothing; the text tells it what is needed
+	Loopback    bool              // it comes from this machine
+	IP          netip.Addr        // where it comes from; not valid for a Unix socket
+	Certificate *x509.Certificate // its own, if that was verified; else nil
 }
 
-// NewGuard returns the guard of a listener. It returns an error for an address beyond loopback with neither TLS nor
-// a token. It logs a warning if callers from other machines have no way in, or if the server's certificate is not valid now.
+// NewGuard returns the guard of a listener. It returns an error for an address beyond loopback without TLS, token or
+// trusted networks. It logs a warning if callers from other machines have no way in, or if the server's certificate is not valid now.
 func NewGuard(addr net.Addr, c Config) (*Guard, error) {
 	g := &Guard{config: c, loopback: IsLoopback(addr)}
 	g.warnings.log = c.Log.With("protocol", c.Protocol, "port", addr.String())
+	if err := g.trust(c.TrustedNetworks); err != nil {
+		return nil, fmt.Errorf("trusted networks for %s clients: %w", c.Protocol, err)
+	}
+	closed := !g.loopback && c.Token == "" && len(g.trusted) == 0 // only a certificate could let other machines in
 	switch {
 	case c.ClientCAs != nil && c.TLS == nil:
 		return nil, fmt.Errorf("%s clients at %s: client certificates need TLS: give the server a certificate too", c.Protocol, addr)
-	case c.TLS == nil && c.Token == "" && !g.loopback:
-		return nil, fmt.Errorf("%s clients at %s: whoever reaches that address could change all keys: give a token or TLS with client certificates, or listen on loopback", c.Protocol, addr)
+	case c.TLS == nil && closed:
+		return nil, fmt.Errorf("%s clients at %s: whoever reaches that address could change all keys: give a token or TLS with client certificates, name trusted networks, or listen on loopback", c.Protocol, addr)
 	case c.Token != "" && len(c.Token) < MinToken:
 		return nil, fmt.Errorf("token for %s clients has %d bytes, want at least %d", c.Protocol, len(c.Token), MinToken)
 	case c.TLS == nil:
@@ -60,11 +71,23 @@ func NewGuard(addr net.Addr, c Config) (*Guard, error) {
 		// could not name it.
 		g.config.TLS.ClientAuth = tls.RequestClientCert
 	}
-	if !g.loopback && c.Token == "" && g.config.TLS.ClientAuth == tls.NoClientCert {
+	if closed && g.config.TLS.ClientAuth == tls.NoClientCert {
 		g.warnings.log.Warn("port serves only callers that come over loopback", "fix", g.openUp())
 	}
 	g.checkOwnCertificate()
 	return g, nil
+}
+
+// trust reads the trusted networks, and names them in the log.
+func (g *Guard) trust(networks string) (err error) {
+	if g.trusted, err = ParseNetworks(networks); len(g.trusted) == 0 {
+		return err
+	}
+	g.warnings.log.Info("port serves trusted networks without token or certificate", "networks", networks)
+	if slices.ContainsFunc(g.trusted, func(network netip.Prefix) bool { return network.Bits() == 0 }) {
+		g.warnings.log.Warn("port trusts every address", "fix", "keep strangers out with a firewall, or name smaller networks in "+g.flag("trusted-networks"))
+	}
+	return nil
 }
 
 // TLS returns the configuration for tls.Server, or nil if connections are not encrypted.
@@ -74,7 +97,7 @@ func (g *Guard) TLS() *tls.Config { return g.config.TLS }
 // connection is of no use. Admit logs refusals and failed handshakes.
 func (g *Guard) Admit(ctx context.Context, conn net.Conn) (Caller, error) {
 	from := conn.RemoteAddr()
-	caller := Caller{Loopback: g.loopback || IsLoopback(from)}
+	caller := Caller{Loopback: g.loopback || IsLoopback(from), IP: ipOf(from)}
 	var state tls.ConnectionState
 	if secure, ok := conn.(*tls.Conn); ok {
 		if err := secure.HandshakeContext(ctx); err != nil {
@@ -84,13 +107,27 @@ func (g *Guard) Admit(ctx context.Context, conn net.Conn) (Caller, error) {
 		state = secure.ConnectionState()
 	}
 	var why *refusal
-	switch c := g.config; {
-	case c.ClientCAs != nil:
+	verified := g.verifiedByProgram(state)
+	if g.config.ClientCAs != nil {
 		why = g.verify(state.PeerCertificates)
-		caller.Trusted = why == nil
+		verified = why == nil
+	}
+	if verified {
+		caller.Certificate = state.PeerCertificates[0]
+	}
+	switch c := g.config; {
+	case g.trusted.Contains(caller.IP):
+		if why != nil && len(state.PeerCertificates) > 0 {
+			g.warnings.warn("certificate of a client in a trusted network does not count", from, why)
+		}
+		caller.Trusted, why = true, nil
+	case c.ClientCAs != nil:
+		caller.Trusted = verified
 	case c.Token != "":
-	case caller.Loopback || g.verifiedByProgram(state):
+	case caller.Loopback || verified:
 		caller.Trusted = true
+	case len(g.trusted) > 0:
+		why = &refusal{fmt.Sprintf("%s is in no trusted network", caller.IP), "add its network to " + g.flag("trusted-networks") + " and restart the peer"}
 	default:
 		why = &refusal{"this port serves only callers that come over loopback", g.openUp()}
 	}
@@ -174,7 +211,8 @@ func (g *Guard) checkOwnCertificate() {
 
 // openUp says how to let callers from other machines in.
 func (g *Guard) openUp() string {
-	return fmt.Sprintf("start the peer with %s FILE and give clients a certificate of that authority, or with %s FILE", g.flag("client-ca"), g.flag("token"))
+	return fmt.Sprintf("start the peer with %s FILE and give clients a certificate of that authority, with %s FILE, or with %s NETWORK",
+		g.flag("client-ca"), g.flag("token"), g.flag("trusted-networks"))
 }
 
 func (g *Guard) flag(name string) string { return "--" + g.config.Protocol + "-" + name }

@@ -20,6 +20,10 @@ import (
 	"github.com/chorus-net/chorus/internal/panics"
 )
 
+// errNoUsers answers the calls that manage users and roles.
+var errNoUsers = status.Error(codes.FailedPrecondition, rpctypes.ErrNotCapable.Error()+
+	": there are no users and roles; let clients in with --etcd-token, --etcd-client-ca or --etcd-trusted-networks")
+
 // free are the calls that need no token.
 var free = map[string]bool{
 	pb.Auth_Authenticate_FullMethodName:        true,
@@ -60,6 +64,9 @@ func (s *Server) outcome(ctx context.Context, err error, method string) error {
 	}
 	switch status.Code(err) {
 	case codes.Unimplemented:
+		if strings.HasPrefix(method, "/"+pb.Auth_ServiceDesc.ServiceName+"/") {
+			return errNoUsers
+		}
 		if method != pb.KV_RangeStream_FullMethodName { // whose clients look for this code
 			return rpctypes.ErrGRPCNotCapable
 		}

@@ -127,8 +127,10 @@ func (s *Server) withGRPC(next http.Handler) http.Handler {
 
 // named guards against DNS rebinding. Without TLS or a token it refuses any host but localhost or an IP address. Otherwise a
 // web page could resolve its own name to 127.0.0.1, and call this server as its origin.
+//
+// Programs in trusted networks do use host names. There it refuses only browsers, which send Origin with each POST.
 func (s *Server) named(next http.Handler) http.Handler {
-	if s.TLS != nil || s.Token != "" {
+	if s.TLS != nil || s.Token != "" && s.TrustedNetworks == "" {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -136,7 +138,8 @@ func (s *Server) named(next http.Handler) http.Handler {
 		if err != nil {
 			host = strings.Trim(r.Host, "[]")
 		}
-		if host != "localhost" && net.ParseIP(host) == nil {
+		suspect := s.TrustedNetworks == "" || r.Header.Get("Origin") != ""
+		if suspect && host != "localhost" && net.ParseIP(host) == nil {
 			http.Error(w, fmt.Sprintf("host %q: use localhost or an IP address, or have the server ask for a token", host), http.StatusMisdirectedRequest)
 			return
 		}

@@ -39,9 +39,10 @@ type Config struct {
 	Ring, Peer string
 	Name       string      // of the member, for people; empty: Peer
 	TLS        *tls.Config // nil: connections are not encrypted
-	// Token and ClientCAs say who is served, see package port.
-	Token     string
-	ClientCAs *x509.CertPool
+	// Token, ClientCAs and TrustedNetworks say who is served, see package port.
+	Token           string
+	ClientCAs       *x509.CertPool
+	TrustedNetworks string
 	// Term returns the Raft term that responses show; nil: 1. No client needs it.
 	Term   func() uint64
 	Log    *slog.Logger     // nil: none
@@ -80,12 +81,12 @@ const (
 	headerTimeout = time.Minute
 )
 
-// Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback without TLS and token.
+// Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback that port.NewGuard refuses.
 func Serve(l net.Listener, c Config) (*Server, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "etcd", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: c.Log})
+	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "etcd", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, TrustedNetworks: c.TrustedNetworks, Log: c.Log})
 	if err != nil {
 		return nil, err
 	}

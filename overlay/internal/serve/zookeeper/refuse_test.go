@@ -69,3 +69,21 @@ func TestClientCertificates(t *testing.T) {
 		})
 	}
 }
+
+// A client in a trusted network needs no token. Others need it, or are refused if there is none.
+func TestTrustedNetworks(t *testing.T) {
+	local := mvcctest.New()
+	defer func() { _ = local.Close() }()
+	for _, token := range []string{"", "a token of 20 bytes."} {
+		for from, want := range map[string]error{"192.0.2.7": nil, "2001:db8::7": nil, "198.51.100.7": codeNoAuth} {
+			l, addr := porttest.Listen(t, from)
+			s, err := Serve(l, Config{Service: local, Namespace: "app", Token: token, TrustedNetworks: "192.0.2.0/24,2001:db8::/32"})
+			check(t, err)
+			defer s.Close()
+			r := dial(t, addr)
+			r.hello(0, 0, nil)
+			_, err = r.call(opCreate, createBody("/a", 2))
+			refused(t, err, want)
+		}
+	}
+}

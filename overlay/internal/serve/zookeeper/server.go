@@ -23,9 +23,10 @@ type Config struct {
 	TLS       *tls.Config      // nil: connections are not encrypted
 	Log       *slog.Logger     // nil: none
 	Panics    *panics.Reporter // nil: they are not caught
-	// Token and ClientCAs say who is served, see package port.
-	Token     string
-	ClientCAs *x509.CertPool
+	// Token, ClientCAs and TrustedNetworks say who is served, see package port.
+	Token           string
+	ClientCAs       *x509.CertPool
+	TrustedNetworks string
 
 	sweepEvery time.Duration // how often expired nodes are looked for; 0: sweepEvery
 }
@@ -49,7 +50,7 @@ type Server struct {
 	hints          hints
 }
 
-// Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback without TLS and token.
+// Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback that port.NewGuard refuses.
 func Serve(l net.Listener, c Config) (*Server, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -57,7 +58,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	if c.sweepEvery == 0 {
 		c.sweepEvery = sweepEvery
 	}
-	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "zookeeper", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: c.Log})
+	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "zookeeper", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, TrustedNetworks: c.TrustedNetworks, Log: c.Log})
 	if err != nil {
 		return nil, err
 	}
