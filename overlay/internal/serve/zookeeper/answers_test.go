@@ -37,13 +37,13 @@ func TestAnswers(t *testing.T) {
 	r.hello(0, 0, nil)
 	r.create("/a")
 
-	// Clients know the result of a container in a multi as that of create2, and that of create2 as one of create.
+	// Clients know the result of a container in a multi as that of create2.
 	d := r.multi(part{opCreateContainer, createBody("/a/box", 4)}, part{opCreate2, createBody("/a/b", 0)})
 	if op, _ := d.next(); op != opCreate2 || d.string() != "/a/box" {
 		t.Errorf("container created by %d", op)
 	}
 	d.take(statSize)
-	if op, _ := d.next(); op != opCreate || d.string() != "/a/b" {
+	if op, _ := d.next(); op != opCreate2 || d.string() != "/a/b" || d.stat().created == 0 {
 		t.Errorf("node created by %d", op)
 	}
 

@@ -82,10 +82,11 @@ func (c *conn) writes(frame []byte) (next []byte, err error) {
 		}
 		frame = <-c.frames // does not block
 		c.took(frame)
-		if d := (decoder{b: frame}); !isWrite(d.header().op) {
+		op := (&decoder{b: frame}).header().op
+		if !isWrite(op) {
 			return frame, c.finish(&sent, 0)
 		}
-		c.server.received.Add(1)
+		c.countRequest(op)
 	}
 }
 
@@ -110,7 +111,7 @@ func (c *conn) gather(frame []byte) (b *batch, next []byte) {
 		if !isWrite(r.op) || r.op == opCheck || r.err != nil || paths[r.write.path] && !r.write.sequential || size > maxBatchBytes {
 			return b, frame
 		}
-		c.server.received.Add(1)
+		c.countRequest(r.op)
 		paths[r.write.path] = true
 		b.requests, b.counted = append(b.requests, r), b.counted || r.write.sequential
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
@@ -60,24 +61,18 @@ func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([
 			return nil, 0, err
 		}
 	}
-	results := make([]done, len(ws))
-	for i := range ws {
-		var err error
-		if results[i].path, err = p.add(&ws[i]); err != nil {
-			if guess || errors.Is(err, mvcc.ErrCompacted) {
-				p.forget()
-				return nil, 0, errContended
-			}
-			var refused code
-			if errors.As(err, &refused) {
-				err = failure{i, refused}
-			}
-			return nil, p.view.revision, err
-		}
+	results, err := p.addAll(ws)
+	if err != nil && (guess || errors.Is(err, mvcc.ErrCompacted)) {
+		p.forget()
+		return nil, 0, errContended
+	}
+	if err != nil {
+		return nil, p.view.revision, err
 	}
 	contends := len(ws) == 1 && ws[0].sequential // many clients may be creating such nodes at once
 	var t *mvcc.Txn
-	first := 0 // index of the response to the first read
+	var reads []mvcc.Op
+	firsts := changes(ws)
 	if contends {
 		t = p.contend(&ws[0])
 	} else {
@@ -85,14 +80,19 @@ func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([
 		if chain != nil {
 			chain.link(t, c.session.id)
 		}
-		first = len(t.Then)
-		if reads := p.reads(ws); len(t.Then)+len(reads)/2*readCost <= mvcc.MaxOps {
-			t.Then = append(t.Then, reads...)
+		if reads = statReads(firsts, len(t.Then)); len(reads) > 0 {
+			t.Then = slices.Concat(reads, t.Then)
 		}
 	}
 	t.If = append(t.If[:len(t.If):len(t.If)], c.session.isHere())
 	res, err := c.server.Service.Do(ctx, mvcc.Command{Namespace: c.server.Namespace, Txn: t})
+	if errors.Is(res.Err, mvcc.ErrAnswerLost) && !contends { // only long answers are lost, and that of a failed one is empty
+		res.Err, res.Succeeded, reads = nil, true, nil
+	}
 	if err = firstOf(err, res.Err); err != nil {
+		if chain == nil { // the writes of a batch are tried again, one by one
+			c.explain(err)
+		}
 		return nil, 0, refusal(err)
 	}
 	if !res.Succeeded {
@@ -113,7 +113,42 @@ func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([
 		results[0].path = ws[0].path + p.parents[parent].sequence.name(late)
 	}
 	p.remember(res.Revision, late)
-	return results, res.Revision, p.stats(ws, results, res.Revision, res.Responses[first:])
+	stats, err := p.before(firsts, res.Revision, res.Responses[:len(reads)])
+	if err != nil {
+		return nil, 0, err
+	}
+	p.replay(ws, results, res.Revision, stats)
+	return results, res.Revision, nil
+}
+
+// addAll plans writes in their order. If one is refused, the error is a failure.
+func (p *plan) addAll(ws []write) (results []done, err error) {
+	results = make([]done, len(ws))
+	for i := range ws {
+		if i%window == 0 {
+			if err := p.expect(ws[i:min(i+window, len(ws))]); err != nil {
+				return nil, err
+			}
+		}
+		if results[i].path, err = p.add(&ws[i]); err != nil {
+			var refused code
+			if errors.As(err, &refused) {
+				err = failure{i, refused}
+			}
+			return nil, err
+		}
+	}
+	return results, nil
+}
+
+// explain logs the reason for a refusal that comes from a limit, since the client gets only a code.
+func (c *conn) explain(err error) {
+	switch {
+	case errors.Is(err, mvcc.ErrTooLarge), errors.Is(err, mvcc.ErrTooManyOps):
+		c.warn("refused a large write of a ZooKeeper client", err)
+	case errors.Is(err, mvcc.ErrLeaseFull):
+		c.warn("refused an ephemeral node, since its ZooKeeper session has too many", err)
+	}
 }
 
 // settle sends the events through the revision of the client's own change. They must precede its answer.
@@ -125,116 +160,6 @@ func (c *conn) settle(revision int64) error {
 		return err
 	}
 	return c.tell(revision)
-}
-
-// readCost is what the reads for one node count against mvcc.MaxOps: a range, and a nested transaction with up to two
-// comparisons or ranges.
-const readCost = 4
-
-// reads returns what a transaction reads for the stats of the nodes that it changes: two operations for each.
-func (p *plan) reads(ws []write) (ops []mvcc.Op) {
-	for i := range ws {
-		path := ws[i].path
-		if ws[i].op != opSetData && ws[i].op != opSetACL {
-			continue
-		}
-		counters, counted := countersOf(path)
-		children, end := childrenOf(path)
-		rest := []mvcc.Op{
-			{Range: &mvcc.Range{Key: counters, End: counted, KeysOnly: true}},
-			{Range: &mvcc.Range{Key: children, End: end, CountOnly: true}},
-		}
-		t := &mvcc.Txn{Then: rest}
-		if ws[i].op == opSetData && p.parents[path] == nil {
-			// Most nodes have no counters, and checking two keys is faster than two ranges.
-			t = &mvcc.Txn{Else: rest, If: []mvcc.Compare{
-				{Key: createdKey(path, 0), Target: mvcc.TargetVersion},
-				{Key: counterKey(path, countAccess), Target: mvcc.TargetVersion},
-			}}
-		}
-		ops = append(ops, mvcc.Op{Range: &mvcc.Range{Key: nodeKey(path), KeysOnly: ws[i].op == opSetData}}, mvcc.Op{Txn: t})
-	}
-	return ops
-}
-
-// stats fills in the stats of the nodes that were created or changed at a revision. reads has the responses to the operations
-// of plan.reads, or nothing if the transaction had no room for them.
-func (p *plan) stats(ws []write, results []done, revision int64, reads []mvcc.Response) error {
-	for i := range ws {
-		w, to := &ws[i], &results[i].stat
-		switch w.op {
-		case opDelete, opCheck:
-		case opSetData, opSetACL:
-			if len(reads) == 0 { // there was no room for them in the transaction
-				v := view{server: p.server, revision: revision}
-				var err error
-				_, *to, err = v.stat(p.ctx, w.path)
-				switch {
-				case err == nil:
-					to.rewind(w, ws[i+1:])
-				case !errors.Is(err, codeNoNode): // codeNoNode means that a later write has deleted it
-					return err
-				}
-				continue
-			}
-			if kvs := reads[0].Range.KVs; len(kvs) == 1 { // or it was deleted by a later write
-				n := p.nodes[w.path].node
-				if w.op == opSetACL { // the plan may lack the node's data
-					var err error
-					if n, err = decodeNode(&kvs[0]); err != nil {
-						return err
-					}
-				}
-				var c counters
-				var children int64
-				if rest := reads[1].Txn.Responses; len(rest) == 2 {
-					c, children = countersIn(rest[0].Range.KVs, w.path), rest[1].Range.Count
-				}
-				*to = n.stat(&kvs[0], c, children)
-				to.rewind(w, ws[i+1:])
-				if w.op == opSetData {
-					n.data = nil
-					kvs[0].Key, kvs[0].Value = nil, n.encode()
-					p.server.hints.putNode(w.path, kvs[0])
-				}
-			}
-			reads = reads[2:]
-		default:
-			n := node{kind: w.kind, ctime: p.now, mtime: p.now, data: w.data}
-			kv := mvcc.KV{Create: revision, Mod: revision, Version: 1}
-			if w.kind == ephemeral {
-				kv.Lease = p.owner
-			}
-			*to = n.stat(&kv, counters{}, 0)
-		}
-	}
-	return nil
-}
-
-// rewind turns a node's stat into the one after the write by, by undoing the later writes of the same transaction.
-func (s *stat) rewind(by *write, later []write) {
-	path := by.path
-	if by.op == opSetData {
-		s.length = int32(len(by.data))
-	}
-	for i := range later {
-		w := &later[i]
-		if w.op == opSetData && w.path == path {
-			s.version--
-		}
-		if parent, _ := split(w.path); parent != path || w.path == "/" {
-			continue
-		}
-		switch w.op {
-		case opSetData, opSetACL, opCheck:
-		case opDelete:
-			s.children++
-			s.cversion--
-		default:
-			s.children--
-			s.cversion--
-		}
-	}
 }
 
 // refusals maps the errors that change nothing to codes. After any other error the connection ends, which tells the client that

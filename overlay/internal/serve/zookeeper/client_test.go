@@ -30,6 +30,9 @@ func start(t *testing.T, listeners int, c Config) []string {
 		c.Service = local
 	}
 	c.Namespace = "app"
+	if c.Ranges == nil {
+		c.Ranges = rangesOf(c.Service)
+	}
 	var addrs []string
 	for range listeners {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -394,7 +397,7 @@ func TestLargeMulti(t *testing.T) {
 	check(t, many(60, add))
 	check(t, many(60, remove))
 	refused(t, many(129, add), zk.ErrBadArguments)
-	if children, _, err := c.Children("/"); err != nil || len(children) != 0 {
+	if children, _, err := c.Children("/"); err != nil || len(children) != 1 {
 		t.Fatalf("left are %d nodes, error %v", len(children), err)
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxFrame bounds a request, in bytes: ZooKeeper's 1 MiB of data, plus its envelope.
-	maxFrame = 1<<20 + 1024
+	// maxFrame bounds a request, in bytes: the default of ZooKeeper's jute.maxbuffer. A longer one ends the connection, as it does there.
+	maxFrame = 1<<20 - 1
 	// maxQueued bounds the requests of a connection that are read ahead. Reading also pauses while they exceed maxFrame bytes.
 	maxQueued = 256
 	// patience is how long a new client has for its first request.
@@ -46,6 +46,10 @@ type conn struct {
 	room    chan struct{} // signalled when a request is taken from frames
 	news    chan struct{} // signalled when there may be notices
 
+	opened  time.Time // does not change
+	takenAt time.Time // when the last request was taken up
+	traffic traffic
+
 	// These are under the lock of the feed.
 	watched map[string]watchKind // by path
 	notices []notice             // events that were not sent yet, by rising zxid
@@ -67,6 +71,7 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 	c := &conn{
 		server: s, net: n, out: bufio.NewWriter(n), ctx: ctx, end: cancel, allowed: caller.Trusted, known: known, batch: maxBatch,
 		frames: make(chan []byte, maxQueued), room: make(chan struct{}, 1), news: make(chan struct{}, 1), watched: map[string]watchKind{},
+		opened: time.Now(),
 	}
 	in := bufio.NewReader(n)
 	first, err := in.Peek(4)
@@ -108,6 +113,8 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 	return errors.Join(err, <-reading)
 }
 
+var errLongRequest = errors.New("request is too long")
+
 func readFrame(r io.Reader) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -115,7 +122,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 	}
 	n := int32(binary.BigEndian.Uint32(head[:]))
 	if n < 0 || n > maxFrame {
-		return nil, fmt.Errorf("request of %d bytes, of at most %d", n, maxFrame)
+		return nil, fmt.Errorf("%w: %d bytes, of at most %d", errLongRequest, uint32(n), maxFrame)
 	}
 	b := make([]byte, n)
 	_, err := io.ReadFull(r, b)
@@ -127,6 +134,9 @@ func (c *conn) receive(in *bufio.Reader) error {
 	for {
 		_ = c.net.SetReadDeadline(time.Now().Add(c.session.timeout))
 		frame, err := readFrame(in)
+		if errors.Is(err, errLongRequest) {
+			c.warn("closed the connection of a ZooKeeper client", err)
+		}
 		if err != nil {
 			return err
 		}
@@ -331,7 +341,7 @@ func (c *conn) sendNotice(n notice) error {
 	c.seen = max(c.seen, n.zxid)
 	e := encoder{}
 	e.int(xidNotification)
-	e.long(-1)
+	e.long(n.zxid)
 	e.int(int32(codeOK))
 	e.int(int32(n.typ))
 	e.int(connected)
@@ -343,7 +353,7 @@ func (c *conn) sendNotice(n notice) error {
 // is returned, and ends the connection.
 func (c *conn) reply(xid int32, revision int64, err error, body []byte) error {
 	c.seen = max(c.seen, revision)
-	c.server.sent.Add(1)
+	c.countAnswer(xid)
 	result := codeOK
 	if err != nil && !errors.As(err, &result) {
 		return err

@@ -19,14 +19,18 @@
 //	protocol.go, codec.go      the numbers and the encoding of requests and answers
 //	session.go                 sessions and their leases
 //	request.go, view.go        reads
+//	builtin.go                 /zookeeper and its children, which exist without keys
+//	ahead.go                   reading many nodes in one call
 //	batch.go                   writes that a client sends without waiting for answers
 //	write.go                   decoding and answering writes
 //	change.go                  carrying out writes: plan them, send the transaction, try again
 //	plan.go, sequence.go       the transaction that some writes make
+//	stats.go                   the stat that each of these writes leaves
 //	hints.go                   what a server remembers of nodes, so that the first plan need not read
 //	feed.go, watch.go          following the namespace, and who is told of a change
 //	watches.go                 beginning and ending watches, and those of a client that comes back
 //	sweep.go                   deleting empty containers and expired nodes
+//	words.go, traffic.go       the four-letter commands, and their figures
 //
 // A connection has two goroutines: one reads requests into a bounded queue, and the other does all else.
 // Take a create. The second goroutine decodes it and looks which of the requests behind it are writes too.

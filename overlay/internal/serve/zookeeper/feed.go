@@ -3,6 +3,8 @@ package zookeeper
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +19,7 @@ const (
 	maxWatches    = 1 << 20
 	maxAllWatches = 4 << 20
 	// maxNotices bounds a client's queued events. With more it is disconnected. It then reconnects, restores its watches, and
-	// learns once what it has missed.
+	// learns once what it has missed. The events of one revision are queued whole, since no client could have read them sooner.
 	maxNotices = 100_000
 )
 
@@ -67,11 +69,21 @@ func (f *feed) leave(c *conn) {
 	}
 }
 
-// watches returns how many nodes are watched, once for each connection that does.
-func (f *feed) watches() int {
+// watches returns how many connections watch nodes, how many nodes they watch, and how many pairs of the two there are.
+func (f *feed) watches() (conns, paths, pairs int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.count
+	for c := range f.conns {
+		conns += min(len(c.watched), 1)
+	}
+	return conns, len(f.all.paths), f.count
+}
+
+// connections returns the connections that have a session, the oldest first.
+func (f *feed) connections() []*conn {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(f.conns), func(a, b *conn) int { return a.opened.Compare(b.opened) })
 }
 
 // run reads changes until ctx ends, and begins again after errors.
@@ -207,7 +219,7 @@ func (c *conn) unwatch(path string, kinds watchKind) {
 
 // notify queues an event for the client. The feed's lock is held.
 func (c *conn) notify(n notice) {
-	if len(c.notices) >= maxNotices {
+	if len(c.notices) >= maxNotices && c.notices[len(c.notices)-1].zxid != n.zxid {
 		c.end()
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,11 +66,11 @@ func TestWords(t *testing.T) {
 	c, _ := connect(t, addr)
 	create(t, c, "/a", "", 0)
 	stats, ok := zk.FLWSrvr([]string{addr}, bound)
-	if !ok || stats[0].NodeCount != 2 || stats[0].Mode != zk.ModeStandalone || stats[0].Connections < 1 {
+	if !ok || stats[0].NodeCount != 5 || stats[0].Mode != zk.ModeStandalone || stats[0].Connections < 1 {
 		t.Errorf("got %+v", stats[0])
 	}
 	// kazoo reads the version, and monitoring the number of nodes.
-	for word, want := range map[string]string{"envi": "\nzookeeper.version=3.9.0", "mntr": "\nzk_znode_count\t2\n"} {
+	for word, want := range map[string]string{"envi": "\nzookeeper.version=3.9.0", "mntr": "\nzk_znode_count\t5\n"} {
 		n, err := net.Dial("tcp", addr)
 		check(t, err)
 		_, err = io.WriteString(n, word)
@@ -171,7 +172,7 @@ func TestSweep(t *testing.T) {
 	gone("/box")
 	children, _, err := c.Children("/")
 	check(t, err)
-	if len(children) != 2 || children[0] != "long" || children[1] != "new" {
+	if slices.Sort(children); !slices.Equal(children, []string{"long", "new", "zookeeper"}) {
 		t.Errorf("left are %q", children)
 	}
 }

@@ -45,7 +45,7 @@ const (
 type node struct {
 	// The header.
 	kind kind
-	// base is the key's version before the node's first. It is -1 for the root, which exists before its key does.
+	// base is the key's version before the node's first. It is -1 for a built-in node, which exists before its key does.
 	base    int64
 	created int64 // zxid, or one of the constants below
 	ctime   int64 // in milliseconds since 1970
@@ -101,8 +101,18 @@ func decodeNode(kv *mvcc.KV) (n node, err error) {
 	return n, nil
 }
 
+// withoutData returns a node's key with a value that lacks the data. It shares no memory with them.
+func withoutData(n node, kv mvcc.KV) mvcc.KV {
+	n.data = nil
+	kv.Key, kv.Value = nil, n.encode()
+	return kv
+}
+
 // zxid returns that of the node's creation.
 func (n *node) zxid(kv *mvcc.KV) int64 {
+	if n.ctime == 0 { // it is built in
+		return 0
+	}
 	switch n.created {
 	case createdWithKey:
 		return kv.Create

@@ -30,6 +30,9 @@ type plan struct {
 	parents map[string]*family // by path: the nodes that gain or lose children
 	ifs     []mvcc.Compare     // what must hold when the transaction is applied
 	sets    []mvcc.Op          // the counters of access lists that are set
+
+	// children has, by the path of their parent, the drafts that were first used or created since empty last looked at it.
+	children map[string][]*draft
 }
 
 // errGuess says that a plan cannot be made without reading. The caller makes one that reads.
@@ -45,6 +48,7 @@ type draft struct {
 	put     bool    // the transaction writes it
 	exact   bool    // ifs say that the key has not changed since it was read, or that it does not exist
 	home    bool    // ifs say that the node exists and may have children
+	bare    bool    // ifs say that it has no children but those that the plan deletes
 }
 
 // anew reports whether the plan deletes the node and creates it again.
@@ -64,6 +68,7 @@ func (s *Server) plan(ctx context.Context, owner int64, guess bool) *plan {
 	return &plan{
 		ctx: ctx, server: s, owner: owner, guess: guess, view: view{server: s, strict: !guess, least: 0},
 		now: max(time.Now().UnixMilli(), 0), nodes: map[string]*draft{}, parents: map[string]*family{},
+		children: map[string][]*draft{},
 	}
 }
 
@@ -79,6 +84,7 @@ func (p *plan) touch(path string, exists, read bool) (*draft, error) {
 		d = &draft{path: path, was: exists, is: exists}
 		p.nodes[path] = d
 		p.order = append(p.order, d)
+		p.adopt(d)
 	}
 	if d.read || d.put || p.guess && !read || d.was && !d.is { // known, or written or deleted by this plan
 		return d, nil
@@ -92,8 +98,20 @@ func (p *plan) touch(path string, exists, read bool) (*draft, error) {
 	if err != nil && !errors.Is(err, codeNoNode) {
 		return nil, err
 	}
-	d.read, d.node, d.kv, d.was, d.is = true, n, kv, err == nil, err == nil
-	return d, nil
+	d.read, d.kv, d.was, d.is = true, withoutData(n, kv), err == nil, err == nil // a multi may name many large nodes
+	if d.node = n; kv.Version == 0 {
+		return d, nil
+	}
+	d.node, err = decodeNode(&d.kv)
+	return d, err
+}
+
+// adopt lists a draft among the children that empty has to look at.
+func (p *plan) adopt(d *draft) {
+	if d.path != "/" {
+		parent, _ := split(d.path)
+		p.children[parent] = append(p.children[parent], d)
+	}
 }
 
 // forget drops the hints that the plan may have followed, after its transaction did not hold.
@@ -117,6 +135,9 @@ func (p *plan) add(w *write) (path string, err error) {
 	if w.refused != nil {
 		return "", w.refused
 	}
+	if err := p.keepConfig(w); err != nil {
+		return "", err
+	}
 	switch w.op {
 	case opDelete:
 		return "", p.delete(w)
@@ -135,7 +156,7 @@ func (p *plan) add(w *write) (path string, err error) {
 // create plans a new node, and returns its path. Of a sequential one that is w.path with a number behind it.
 func (p *plan) create(w *write) (string, error) {
 	path := w.path
-	if path == "/" {
+	if isBuiltin(path) && !w.sequential {
 		return "", codeNodeExists
 	}
 	parent, _ := split(path)
@@ -148,7 +169,7 @@ func (p *plan) create(w *write) (string, error) {
 	case up.node.kind == ephemeral:
 		return "", codeChildrenEphemeral
 	}
-	if up.was && !up.home && parent != "/" {
+	if up.was && !up.home && !isBuiltin(parent) {
 		up.home = true // its value begins with a kind below ephemeral, so it also exists
 		p.ifs = append(p.ifs, mvcc.Compare{
 			Key: nodeKey(parent), Target: mvcc.TargetValue, Relation: mvcc.Less, Value: []byte{nodeFormat, byte(ephemeral)},
@@ -186,6 +207,7 @@ func (p *plan) create(w *write) (string, error) {
 		d.kv.Lease = p.owner
 	}
 	f.created++
+	p.adopt(d)
 	return path, nil
 }
 
@@ -207,7 +229,7 @@ func (p *plan) existing(w *write, read bool) (*draft, error) {
 	if !d.is {
 		return nil, codeNoNode
 	}
-	if w.path == "/" && !d.read {
+	if isBuiltin(w.path) && !d.read {
 		return nil, errGuess
 	}
 	if d.put || d.read && w.version >= 0 {
@@ -223,7 +245,7 @@ func (p *plan) existing(w *write, read bool) (*draft, error) {
 		}
 		return d, nil
 	}
-	if !d.exact && !read && w.path != "/" {
+	if !d.exact && !read && !isBuiltin(w.path) {
 		p.require(nodeKey(w.path), mvcc.TargetVersion, mvcc.Greater, 0)
 	}
 	return d, nil
@@ -248,7 +270,11 @@ func (p *plan) set(w *write) error {
 
 // same requires that a node which was read still exists, with the same header. Another client may set its data meanwhile.
 func (p *plan) same(d *draft) {
-	if d.put || d.exact || d.path == "/" {
+	if d.put || d.exact {
+		return
+	}
+	if d.kv.Version == 0 { // a built-in node without a key
+		p.pin(d)
 		return
 	}
 	key, header := nodeKey(d.path), d.kv.Value[:headerSize:headerSize]
@@ -282,7 +308,7 @@ func (p *plan) setAccess(w *write) error {
 
 // delete plans the end of a node that has no children.
 func (p *plan) delete(w *write) error {
-	if w.path == "/" {
+	if isBuiltin(w.path) {
 		return codeBadArguments
 	}
 	d, err := p.existing(w, w.version >= 0)
@@ -301,10 +327,7 @@ func (p *plan) delete(w *write) error {
 // empty requires that a node has no children, except those that the plan deletes.
 func (p *plan) empty(d *draft) error {
 	gone := map[string]bool{}
-	for _, other := range p.order {
-		if parent, _ := split(other.path); other.path == "/" || parent != d.path {
-			continue
-		}
+	for _, other := range p.children[d.path] {
 		if other.is {
 			return codeNotEmpty
 		}
@@ -312,21 +335,21 @@ func (p *plan) empty(d *draft) error {
 			gone[string(nodeKey(other.path))] = true
 		}
 	}
-	if !d.was || d.node.kind == ephemeral {
+	delete(p.children, d.path)
+	if !d.was || d.bare || d.node.kind == ephemeral {
 		return nil
 	}
-	from, end := childrenOf(d.path)
+	d.bare = true
 	if !p.guess {
-		res, err := p.view.read(p.ctx, mvcc.Range{Key: from, End: end, KeysOnly: true, Limit: int64(len(gone)) + 1})
+		res, err := p.view.read(p.ctx, countChildren(d.path))
 		if err != nil {
 			return err
 		}
-		for i := range res.KVs {
-			if !gone[string(res.KVs[i].Key)] {
-				return codeNotEmpty
-			}
+		if res.Count > int64(len(gone)) {
+			return codeNotEmpty
 		}
 	}
+	from, end := childrenOf(d.path)
 	// The comparisons still see the children that the plan deletes, so they check the gaps between those.
 	for _, key := range sorted(gone) {
 		p.ifs = append(p.ifs, mvcc.Compare{Key: from, End: []byte(key), Target: mvcc.TargetCreate})

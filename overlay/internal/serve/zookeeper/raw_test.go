@@ -21,6 +21,7 @@ type raw struct {
 	timeout  int32 // of the session, in milliseconds
 	xid      int32
 	events   []notice
+	told     int64 // the zxid of the last event
 }
 
 func dial(t *testing.T, addr string) *raw {
@@ -36,6 +37,17 @@ func (r *raw) send(b []byte) {
 	r.t.Helper()
 	_, err := r.net.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
 	check(r.t, err)
+}
+
+// receive returns the next message, which may be longer than a request.
+func (r *raw) receive() []byte {
+	r.t.Helper()
+	var size uint32
+	check(r.t, binary.Read(r.in, binary.BigEndian, &size))
+	b := make([]byte, size)
+	_, err := io.ReadFull(r.in, b)
+	check(r.t, err)
+	return b
 }
 
 // hello begins or resumes a session, and reports whether there is one.
@@ -73,14 +85,13 @@ func (r *raw) call(op opcode, body func(e *encoder)) (*decoder, error) {
 	}
 	r.send(e.b)
 	for {
-		frame, err := readFrame(r.in)
-		check(r.t, err)
-		d := &decoder{b: frame}
-		xid, _, result := d.int(), d.long(), code(d.int())
+		d := &decoder{b: r.receive()}
+		xid, zxid, result := d.int(), d.long(), code(d.int())
 		if xid == xidNotification {
 			typ := eventType(d.int())
 			d.int()
 			r.events = append(r.events, notice{typ: typ, path: d.string()})
+			r.told = zxid
 			continue
 		}
 		if xid != r.xid {

@@ -24,6 +24,7 @@ func (c *conn) refuse(first []byte, in io.Reader) error {
 		}
 		d := decoder{b: frame}
 		request, result := d.header(), codeNoAuth
+		c.countRequest(request.op)
 		switch request.op {
 		case opPing, opClose:
 			result = codeOK

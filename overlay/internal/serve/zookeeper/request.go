@@ -20,9 +20,9 @@ func (d *decoder) header() header { return header{d.int(), opcode(d.int())} }
 
 // serve answers a request. next is one that it has taken from the queue and not answered. An error ends the connection.
 func (c *conn) serve(frame []byte) (next []byte, err error) {
-	c.server.received.Add(1)
 	d := decoder{b: frame}
 	h := d.header()
+	c.countRequest(h.op)
 	if d.err != nil {
 		return nil, d.err
 	}
@@ -36,6 +36,9 @@ func (c *conn) serve(frame []byte) (next []byte, err error) {
 	revision, err := c.answer(h.op, &d, &e)
 	if errors.Is(err, errMalformed) || err == nil && d.err != nil {
 		err = codeMarshalling
+	}
+	if errors.Is(err, errLongAnswer) {
+		c.warn("refused a large read of a ZooKeeper client", err)
 	}
 	if err := c.reply(h.xid, max(revision, c.seen), err, e.b); err != nil {
 		return nil, err
@@ -130,9 +133,9 @@ func (c *conn) abandon() {
 
 // ephemerals answers with the session's ephemeral nodes.
 func (c *conn) ephemerals(d *decoder, e *encoder) (int64, error) {
-	prefix := d.string()
-	if err := firstOf(d.err, checkPath(prefix, false)); err != nil {
-		return 0, err
+	prefix := d.string() // it need not be a path
+	if d.err != nil {
+		return 0, d.err
 	}
 	_, _, keys, err := c.server.Service.TimeToLive(c.ctx, c.server.Namespace, c.session.id)
 	if errors.Is(err, mvcc.ErrLeaseNotFound) {
@@ -224,9 +227,8 @@ func (v *view) answer(ctx context.Context, op opcode, path string, e *encoder) e
 		if _, _, err := v.node(ctx, path); err != nil {
 			return err
 		}
-		from, end := below(path)
-		res, err := v.read(ctx, mvcc.Range{Key: from, End: end, CountOnly: true})
-		e.int(int32(res.Count))
+		count, err := v.descendants(ctx, path)
+		e.int(int32(count))
 		return err
 	}
 	n, s, err := v.stat(ctx, path)
@@ -239,13 +241,9 @@ func (v *view) answer(ctx context.Context, op opcode, path string, e *encoder) e
 	case opGetACL:
 		e.accessList()
 	case opGetChildren, opGetChildren2:
-		from, end := childrenOf(path)
 		var names []string
 		if s.children > 0 {
-			names, err = v.paths(ctx, from, end)
-		}
-		for i := range names {
-			_, names[i] = split(names[i])
+			names, err = v.children(ctx, path)
 		}
 		e.strings(names)
 	default:

@@ -36,14 +36,14 @@ func (p *plan) count(f *family) error {
 	}
 	n, known := p.server.hints.sequence(f.path)
 	if !known || !p.guess {
-		from, end := within(string(counterKey(f.path, countCreated)))
-		res, err := p.view.read(p.ctx, mvcc.Range{Key: from, End: end, KeysOnly: true})
+		r := readCreated(f.path)
+		res, err := p.view.read(p.ctx, r)
 		if err != nil {
 			return err
 		}
 		n = sequence{revision: p.view.revision, width: n.width}
 		for i := range res.KVs {
-			if i == 0 && len(res.KVs[i].Key) == len(from) {
+			if i == 0 && len(res.KVs[i].Key) == len(r.Key) {
 				n.first, n.born = res.KVs[i].Version, res.KVs[i].Create
 			} else {
 				n.others += res.KVs[i].Version

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/port"
+	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
@@ -27,6 +28,9 @@ type Config struct {
 	Token           string
 	ClientCAs       *x509.CertPool
 	TrustedNetworks string
+	// Ranges reads the first ranges of a list at a revision, at least one, in one call. mvcc.ErrNewer means that it cannot now.
+	// Without it, each range takes a call of Service.
+	Ranges func(ctx context.Context, ns string, revision int64, list []mvcc.Range) ([]mvcc.RangeResult, error)
 
 	sweepEvery time.Duration // how often expired nodes are looked for; 0: sweepEvery
 }
@@ -44,10 +48,11 @@ type Server struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup // all goroutines of the server
 
-	conns          atomic.Int64
-	strangers      service.Strangers
-	received, sent atomic.Int64 // requests and answers
-	hints          hints
+	conns     atomic.Int64
+	strangers service.Strangers
+	traffic   traffic
+	hints     hints
+	warned    sync.Map // when each message of conn.warn was last logged
 }
 
 // Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback that port.NewGuard refuses.
@@ -115,6 +120,19 @@ func (s *Server) accept() {
 			s.Log.Debug("connection of a ZooKeeper client ended", "client", conn.RemoteAddr(), "err", err)
 		})
 	}
+}
+
+// warnEvery is the least time between two equal warnings, since clients repeat what was refused.
+const warnEvery = 10 * time.Second
+
+// warn logs what the protocol cannot tell the client. Any goroutine may call it.
+func (c *conn) warn(message string, err error) {
+	s := c.server
+	if last, ok := s.warned.Load(message); ok && time.Since(last.(time.Time)) < warnEvery {
+		return
+	}
+	s.warned.Store(message, time.Now())
+	s.Log.Warn(message, "namespace", s.Namespace, "client", c.net.RemoteAddr().String(), "err", err)
 }
 
 // sleep waits for d, and reports false if ctx ends first.

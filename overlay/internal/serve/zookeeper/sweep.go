@@ -14,8 +14,8 @@ const sweepEvery = time.Minute
 
 // unchanged is a timed node that this server has seen.
 type unchanged struct {
-	version mvcc.KV
-	since   time.Time // by the monotonic clock, so that a clock jump expires no node early
+	modified int64     // the revision of its key
+	since    time.Time // by the monotonic clock, so that a clock jump expires no node early
 }
 
 // sweep deletes empty containers and expired nodes, until the server closes. Every server of the namespace does so, and the
@@ -36,19 +36,29 @@ func (s *Server) sweepOnce(seen map[string]unchanged) (map[string]unchanged, err
 	still := map[string]unchanged{}
 	from, end := within(atSweep)
 	for {
-		// Each node is read as it is now. A view of one revision may be compacted before all nodes were looked at.
+		// Each page is read as it is now. A view of one revision may be compacted before all nodes were looked at.
 		v := view{server: s}
-		res, err := v.read(s.ctx, mvcc.Range{Key: from, End: end, KeysOnly: true})
+		res, err := v.read(s.ctx, mvcc.Range{Key: from, End: end, KeysOnly: true, Limit: window})
 		if err != nil {
 			return nil, err
 		}
+		paths := make([]string, len(res.KVs))
+		var ranges []mvcc.Range
 		for i := range res.KVs {
-			path := string(res.KVs[i].Key[len(atSweep):])
-			now, err := s.sweepNode(&view{server: s}, path, seen[path])
-			if err != nil {
+			paths[i] = string(res.KVs[i].Key[len(atSweep):])
+			ranges = appendStatReads(ranges, paths[i])
+		}
+		v.expect(ranges)
+		for _, path := range paths {
+			now, err := s.sweepNode(&v, path, seen[path])
+			if errors.Is(err, mvcc.ErrCompacted) {
+				v = view{server: s}
+				now, err = s.sweepNode(&v, path, seen[path])
+			}
+			if err != nil && !mvcc.IsRefusal(err) { // a node that is refused must not keep the others
 				return nil, err
 			}
-			if now.version.Version != 0 {
+			if now.modified != 0 {
 				still[path] = now
 			}
 		}
@@ -73,8 +83,8 @@ func (s *Server) sweepNode(v *view, path string, before unchanged) (unchanged, e
 		return unchanged{}, s.sweepBy([]mvcc.Compare{still}, forget)
 	}
 	if n.kind == timed {
-		if before.version.Mod != kv.Mod {
-			return unchanged{kv, time.Now()}, nil
+		if before.modified != kv.Mod {
+			return unchanged{kv.Mod, time.Now()}, nil
 		}
 		if time.Since(before.since) < time.Duration(n.ttl)*time.Millisecond {
 			return before, nil
@@ -82,6 +92,9 @@ func (s *Server) sweepNode(v *view, path string, before unchanged) (unchanged, e
 	}
 	c, err := v.counters(s.ctx, path)
 	if err != nil || n.kind == container && c.created == 0 { // it waits for its first child
+		return before, err
+	}
+	if res, err := v.read(s.ctx, countChildren(path)); err != nil || res.Count > 0 {
 		return before, err
 	}
 	parent, _ := split(path)

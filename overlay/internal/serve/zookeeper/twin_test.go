@@ -248,11 +248,7 @@ func runTwin(t *testing.T, seed uint64) bool {
 				d.next()
 				switch {
 				case failed < 0:
-					// A node that a later part has deleted has an empty stat.
-					gone := slices.ContainsFunc(ops[i:], func(later twinOp) bool { return later.op == opDelete && later.path == o.path })
-					if told := o.told(d); o.op == opCreate || o.op == opSetData && !gone {
-						compare(fmt.Sprintf("part %+v", o), told, want[i])
-					}
+					compare(fmt.Sprintf("part %+v", o), o.told(d), want[i])
 				case i == failed:
 					compare(fmt.Sprintf("part %+v", o), code(d.int()), why)
 				default:

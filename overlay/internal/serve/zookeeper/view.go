@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -15,6 +16,7 @@ type view struct {
 	revision int64 // 0: that of the first read, which is then kept here
 	least    int64 // the first read must not be older
 	strict   bool  // the first read is linearizable
+	ahead    *ahead
 }
 
 // read returns a page of a range.
@@ -30,6 +32,9 @@ func (v *view) read(ctx context.Context, r mvcc.Range) (mvcc.RangeResult, error)
 			err = errLostState
 		}
 		v.revision = res.Revision
+		return res, err
+	}
+	if res, ok, err := v.expected(ctx, &r); ok || err != nil {
 		return res, err
 	}
 	res, err := s.Service.Range(ctx, s.Namespace, r, true)
@@ -57,7 +62,10 @@ func (v *view) node(ctx context.Context, path string) (node, mvcc.KV, error) {
 	if err != nil {
 		return node{}, kv, err
 	}
-	if kv.Version == 0 && path != "/" {
+	if kv.Version == 0 && isBuiltin(path) {
+		return v.server.builtin(path), kv, nil
+	}
+	if kv.Version == 0 {
 		return node{}, kv, codeNoNode
 	}
 	n, err := decodeNode(&kv)
@@ -66,8 +74,7 @@ func (v *view) node(ctx context.Context, path string) (node, mvcc.KV, error) {
 
 // counters returns the counters of a node.
 func (v *view) counters(ctx context.Context, path string) (counters, error) {
-	from, end := countersOf(path)
-	res, err := v.read(ctx, mvcc.Range{Key: from, End: end, KeysOnly: true})
+	res, err := v.read(ctx, readCounters(path))
 	return countersIn(res.KVs, path), err
 }
 
@@ -81,39 +88,63 @@ func (v *view) stat(ctx context.Context, path string) (node, stat, error) {
 	if err != nil {
 		return n, stat{}, err
 	}
-	var children int64
-	if c.created > 0 {
-		from, end := childrenOf(path)
-		res, err := v.read(ctx, mvcc.Range{Key: from, End: end, CountOnly: true})
+	unstored, err := v.unstored(ctx, path, false)
+	if err != nil {
+		return n, stat{}, err
+	}
+	children := int64(len(unstored))
+	if c.created > 0 || isBuiltin(path) { // nothing has counted a built-in child
+		res, err := v.read(ctx, countChildren(path))
 		if err != nil {
 			return n, stat{}, err
 		}
-		children = res.Count
+		children += res.Count
 	}
 	return n, n.stat(&kv, c, children), nil
 }
 
-// maxPaths bounds the bytes of the paths in an answer.
-const maxPaths = 64 << 20
+// descendants returns the number of all nodes below a node.
+func (v *view) descendants(ctx context.Context, path string) (int64, error) {
+	unstored, err := v.unstored(ctx, path, true)
+	if err != nil {
+		return 0, err
+	}
+	from, end := below(path)
+	res, err := v.read(ctx, mvcc.Range{Key: from, End: end, CountOnly: true})
+	return res.Count + int64(len(unstored)), err
+}
 
-// paths returns the paths of a range, or codeBadArguments if they are too many for one answer.
-func (v *view) paths(ctx context.Context, from, end []byte) (paths []string, err error) {
-	size := 0
-	for {
-		res, err := v.read(ctx, mvcc.Range{Key: from, End: end, KeysOnly: true})
+// maxAnswer bounds an answer, in bytes. ZooKeeper's clients refuse more than 1 MiB unless they are set up for it.
+const maxAnswer = 64 << 20
+
+// errLongAnswer refuses a read whose answer would exceed maxAnswer.
+var errLongAnswer = fmt.Errorf("answer of more than %d MiB: %w", maxAnswer>>20, codeBadArguments)
+
+// children returns the names of all children of a node, or errLongAnswer.
+func (v *view) children(ctx context.Context, path string) ([]string, error) {
+	names, err := v.unstored(ctx, path, false)
+	if err != nil {
+		return nil, err
+	}
+	for i := range names {
+		_, names[i] = split(names[i])
+	}
+	r := readChildren(path)
+	for prefix, size := len(r.Key), 0; ; {
+		res, err := v.read(ctx, r)
 		if err != nil {
 			return nil, err
 		}
 		for i := range res.KVs {
-			path := nodePath(res.KVs[i].Key)
-			if size += len(path) + 16; size > maxPaths {
-				return nil, codeBadArguments
+			name := res.KVs[i].Key[prefix:]
+			if size += 4 + len(name); size > maxAnswer {
+				return nil, errLongAnswer
 			}
-			paths = append(paths, path)
+			names = append(names, string(name))
 		}
 		if !res.More {
-			return paths, nil
+			return names, nil
 		}
-		from = append(bytes.Clone(res.KVs[len(res.KVs)-1].Key), 0)
+		r.Key = append(bytes.Clone(res.KVs[len(res.KVs)-1].Key), 0)
 	}
 }

@@ -28,10 +28,13 @@ const (
 
 // notice is an event for one client.
 type notice struct {
-	zxid int64
+	zxid int64 // of the change, or unknownZxid
 	typ  eventType
 	path string
 }
+
+// unknownZxid is the zxid of an event that does not come from the namespace's history.
+const unknownZxid = -1
 
 // watches has the watches of all clients C, or of one. It has no lock of its own.
 type watches[C comparable] struct {
@@ -90,12 +93,12 @@ func (w *watches[C]) match(e *mvcc.Event, fn func(of C, n notice, spent watchKin
 	}
 }
 
-// typesOf returns what has happened to a node. The root exists before its key does, so it is never created.
+// typesOf returns what has happened to a node. A built-in node exists before its key does, so it is never created.
 func typesOf(e *mvcc.Event, path string) []eventType {
 	if e.Deleted {
 		return []eventType{nodeDeleted}
 	}
-	if e.KV.Version == 1 && path != "/" {
+	if e.KV.Version == 1 && !isBuiltin(path) {
 		return []eventType{nodeCreated}
 	}
 	if n, err := decodeNode(&e.KV); err == nil && n.created == createdNow {

@@ -108,7 +108,7 @@ func TestSetWatches(t *testing.T) {
 				t.Errorf("compacted %v: events %+v lack %+v", compacted, back.events, n)
 			}
 		}
-		if !compacted && len(back.events) != 3 {
+		if len(back.events) != 3 {
 			t.Errorf("events %+v, want 3", back.events)
 		}
 		back.events = nil
@@ -156,4 +156,35 @@ func TestManyMissed(t *testing.T) {
 	})
 	check(t, err)
 	r.wantEvents(notice{typ: nodeDataChanged, path: "/a"})
+}
+
+// Each type of watch is removed on its own, and an event has the zxid of its change.
+func TestRemoveWatchesByType(t *testing.T) {
+	r := dial(t, start(t, 1, Config{})[0])
+	r.hello(0, 0, nil)
+	r.create("/a")
+	ask := func(op opcode, n int32) error {
+		_, err := r.call(op, func(e *encoder) {
+			e.string("/a")
+			e.int(n)
+		})
+		return err
+	}
+	check(t, r.read(opGetChildren, "/a", true))
+	check(t, r.read(opGetData, "/a", true))
+	check(t, ask(opAddWatch, 0))
+	check(t, ask(opAddWatch, 1))
+	for _, typ := range []int32{4, 1, 2} {
+		check(t, ask(opCheckWatches, typ))
+		check(t, ask(opRemoveWatches, typ))
+		refused(t, ask(opRemoveWatches, typ), codeNoWatcher)
+	}
+	d, err := r.call(opCreate2, createBody("/a/b", 0))
+	check(t, err)
+	r.wantEvents(notice{typ: nodeCreated, path: d.string()})
+	if want := d.stat().created; r.told != want {
+		t.Errorf("the event has zxid %d, want %d", r.told, want)
+	}
+	check(t, ask(opRemoveWatches, 5))
+	refused(t, ask(opCheckWatches, 3), codeNoWatcher)
 }

@@ -25,10 +25,11 @@ func (c *conn) removeWatches(d *decoder, remove bool) error {
 	if err := firstOf(d.err, checkPath(path, false)); err != nil {
 		return err
 	}
-	if typ < 1 || typ > 3 {
+	types := [...]watchKind{watchChildren, watchData, ^watchKind(0), watchPersistent, watchRecursive}
+	if typ < 1 || int(typ) > len(types) {
 		return codeBadArguments
 	}
-	kinds := [...]watchKind{watchChildren, watchData, ^watchKind(0)}[typ-1]
+	kinds := types[typ-1]
 	found := false
 	_, err := c.server.feed.at(c.ctx, 0, func() {
 		if found = c.watched[path]&kinds != 0; found && remove {
@@ -41,6 +42,9 @@ func (c *conn) removeWatches(d *decoder, remove bool) error {
 	return err
 }
 
+// listKinds are the kinds of the lists in setWatches: data, missing nodes (see opExists), children, and the two persistent kinds.
+var listKinds = [...]watchKind{watchData, watchData, watchChildren, watchPersistent, watchRecursive}
+
 // setWatches restores the watches that a client had on another connection, and sends the events that it has missed.
 //
 // The request has the client's last zxid, and a list of paths for each kind of watch. The watches start at the feed's revision.
@@ -48,8 +52,6 @@ func (c *conn) removeWatches(d *decoder, remove bool) error {
 func (c *conn) setWatches(d *decoder, persistent bool) (int64, error) {
 	since := min(d.long(), c.seen) // what it has seen is part of c.seen since it connected
 	lists := [][]string{d.strings(), d.strings(), d.strings()}
-	// In this order: data, missing nodes (see opExists), children, and the two persistent kinds.
-	kinds := []watchKind{watchData, watchData, watchChildren, watchPersistent, watchRecursive}
 	if persistent {
 		lists = append(lists, d.strings(), d.strings())
 	}
@@ -67,7 +69,7 @@ func (c *conn) setWatches(d *decoder, persistent bool) (int64, error) {
 	told, err := c.server.feed.at(c.ctx, c.seen, func() {
 		for i, paths := range lists {
 			for _, path := range paths {
-				if _, err := c.watch(path, kinds[i]); err != nil {
+				if _, err := c.watch(path, listKinds[i]); err != nil {
 					refused = err
 				}
 			}
@@ -79,12 +81,12 @@ func (c *conn) setWatches(d *decoder, persistent bool) (int64, error) {
 	var mine watches[*conn]
 	for i, paths := range lists {
 		for _, path := range paths {
-			mine.add(c, path, kinds[i])
+			mine.add(c, path, listKinds[i])
 		}
 	}
 	missed, err := c.missed(&mine, since, told)
 	if errors.Is(err, mvcc.ErrCompacted) || errors.Is(err, errManyMissed) {
-		missed, err = c.compare(lists, told)
+		missed, err = c.compare(lists, since, told)
 	}
 	if err != nil {
 		return told, err
@@ -136,29 +138,34 @@ func (c *conn) missed(mine *watches[*conn], since, upTo int64) (missed []notice,
 	return missed, err
 }
 
-// compare replaces missed if the events are compacted, or too many. It reports every watched node as changed, so that the
-// client reads it again.
-func (c *conn) compare(lists [][]string, told int64) (missed []notice, err error) {
+// compare replaces missed if the events are compacted, or too many. A node's key tells whether its data have changed after
+// since. Nothing tells that of all changes below it, so the other watches always fire, and the client reads again.
+func (c *conn) compare(lists [][]string, since, told int64) (missed []notice, err error) {
 	v := view{server: c.server, revision: told}
+	spent := map[string]watchKind{}
 	for i, paths := range lists {
-		for _, path := range paths {
+		for k, path := range paths {
+			if k%window == 0 {
+				v.expect(readNodes(paths[k:min(k+window, len(paths))]))
+			}
 			typ := [...]eventType{nodeDataChanged, nodeCreated, nodeChildrenChanged, nodeDataChanged, nodeDataChanged}[i]
-			_, _, err := v.node(c.ctx, path)
+			_, kv, err := v.node(c.ctx, path)
 			gone := errors.Is(err, codeNoNode)
 			switch {
 			case err != nil && !gone:
 				return nil, err
-			case gone && i == 1: // still awaited
+			case gone && i == 1, !gone && i == 0 && kv.Mod <= since: // still awaited
 				continue
 			case gone:
 				typ = nodeDeleted
 			}
-			missed = append(missed, notice{told, typ, path})
+			missed = append(missed, notice{unknownZxid, typ, path})
+			spent[path] |= listKinds[i] & once
 		}
 	}
 	_, err = c.server.feed.at(c.ctx, 0, func() {
-		for _, n := range missed {
-			c.unwatch(n.path, once)
+		for path, kinds := range spent {
+			c.unwatch(path, kinds)
 		}
 	})
 	return missed, err

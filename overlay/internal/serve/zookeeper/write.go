@@ -87,7 +87,7 @@ func (c *conn) multi(d *decoder, e *encoder) (int64, error) {
 		if !more {
 			break
 		}
-		if !isWrite(op) || op == opSetACL || len(ws) > mvcc.MaxOps {
+		if !isWrite(op) || op == opSetACL {
 			return 0, codeBadArguments
 		}
 		w, err := d.write(op)
@@ -124,12 +124,8 @@ func (c *conn) multi(d *decoder, e *encoder) (int64, error) {
 	default:
 		for i := range ws {
 			op := ws[i].op
-			switch op { // clients do not know the other answers here
-			case opCreate2:
-				op = opCreate
-			case opCreateContainer, opCreateTTL:
+			if op == opCreateContainer || op == opCreateTTL { // clients do not know these answers here
 				op = opCreate2
-			default:
 			}
 			e.multiHeader(op, false, codeOK)
 			e.result(op, &results[i])
@@ -156,7 +152,7 @@ func (c *conn) multiRead(d *decoder, e *encoder) (int64, error) {
 		}
 		r := read{op, d.string()}
 		d.bool() // a watch, which clients never ask for here
-		if op != opGetData && op != opGetChildren || len(reads) >= maxQueued {
+		if op != opGetData && op != opGetChildren {
 			return 0, codeBadArguments
 		}
 		if err := firstOf(d.err, checkPath(r.path, false)); err != nil {
@@ -169,11 +165,22 @@ func (c *conn) multiRead(d *decoder, e *encoder) (int64, error) {
 	}
 	return c.look("", 0, nil, func(v *view) error {
 		e.b = e.b[:0]
-		for _, r := range reads {
+		for i, r := range reads {
+			if i%window == 0 {
+				var ranges []mvcc.Range
+				for _, r := range reads[i:min(i+window, len(reads))] {
+					if ranges = appendStatReads(ranges, r.path); r.op == opGetChildren {
+						ranges = append(ranges, readChildren(r.path))
+					}
+				}
+				v.expect(ranges)
+			}
 			var one encoder
 			err := v.answer(c.ctx, r.op, r.path, &one)
 			var refused code
 			switch {
+			case len(e.b)+len(one.b) > maxAnswer, errors.Is(err, errLongAnswer):
+				return errLongAnswer
 			case errors.As(err, &refused):
 				e.multiHeader(opError, false, refused)
 				e.int(int32(refused))
