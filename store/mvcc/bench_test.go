@@ -19,8 +19,7 @@ func BenchmarkPut(b *testing.B) {
 		{"saved each time", 10_000, true, 1},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			x := newBench(b)
-			x.m.maxCount = maxCount
+			x := newRealBench(b)
 			key, value := make([]byte, 16), make([]byte, 100)
 			var entry []byte
 			i := 0
@@ -45,8 +44,7 @@ func BenchmarkPut(b *testing.B) {
 }
 
 func BenchmarkRange(b *testing.B) {
-	x := newBench(b)
-	x.m.maxCount = maxCount
+	x := newRealBench(b)
 	for i := range 100_000 {
 		x.txn(put(fmt.Sprintf("%06d", i), "value"))
 	}
@@ -77,8 +75,7 @@ func BenchmarkRange(b *testing.B) {
 func BenchmarkLock(b *testing.B) {
 	for _, held := range []int{100, 5000} {
 		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) {
-			x := newBench(b)
-			x.m.maxCount, x.m.manyDeleted = maxCount, manyDeleted
+			x := newRealBench(b)
 			queue := Range{Key: []byte("lock/"), End: []byte("lock0"), Sort: SortCreate, Limit: 1}
 			turn := int64(0)
 			next := func() {

@@ -31,9 +31,8 @@ func TestPutIsCheap(t *testing.T) {
 
 // Pages show each key once, count what is left, and look at each key a few times at most.
 func TestPages(t *testing.T) {
-	b := newBench(t)
+	b := newRealBench(t)
 	const keys = 30_000
-	b.m.maxCount = maxCount
 	var ops []Op
 	for i := range keys {
 		if ops = append(ops, put(fmt.Sprintf("k%06d", i*7919%keys), "v")); len(ops) == MaxOps || i == keys-1 {

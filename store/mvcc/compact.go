@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 )
 
 // compact carries out Command.Compact.
@@ -60,7 +61,12 @@ func (m *Machine) drop(sp *space) {
 
 // Collect frees up to items items left by compactions and dropped namespaces, and reports whether more remain. No read can see
 // its effect, so each replica calls it when it has time. Its changes go into the next batch.
+//
+// After Open it also reads all keys once, a few times items in each call, to find the deleted ones. Until then reads may be slower.
 func (m *Machine) Collect(items int) (more bool, err error) {
+	if more, err = m.survey(4 * min(items, math.MaxInt32/4)); err != nil {
+		return false, err
+	}
 	for len(m.collecting) > 0 {
 		if items <= 0 {
 			return true, nil
@@ -86,7 +92,7 @@ func (m *Machine) Collect(items int) (more bool, err error) {
 		}
 		items -= n
 	}
-	return false, nil
+	return more, nil
 }
 
 // collect deletes versions that can no longer be read. It visits up to items events, through the compacted revision C:

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"slices"
 	"sort"
 )
@@ -12,13 +13,20 @@ import (
 const maxCount = 128
 
 // count is the number of keys in one interval, which ends where the next count begins. To count a range, the machine adds up
-// counts, and scans only the two intervals at its ends. A namespace's first count begins at the empty key.
+// counts (see space.sums), and scans only the two intervals at its ends. A namespace's first count begins at the empty key.
 type count struct {
 	space *space
 	from  []byte
 	keys  int64
 	gone  bool // it was merged into the previous count
 	dirty bool // see Machine.touch
+
+	// These are not saved, see sparse.go.
+	deleted     int64 // about how many deletions storage has in the interval
+	due         bool  // it is in Machine.due
+	sparse      bool
+	live        liveKeys // all keys of a sparse count
+	lastDeleted int64    // no key of a sparse count was deleted after this revision
 }
 
 func (c *count) save() (key, value []byte) {
@@ -41,57 +49,127 @@ func (s *space) block(key []byte) int {
 	return sort.Search(len(s.counts), func(i int) bool { return bytes.Compare(s.counts[i].from, key) > 0 }) - 1
 }
 
+// endOf returns the end of count i's interval, as the end of a range.
+func (s *space) endOf(i int) []byte {
+	if i+1 < len(s.counts) {
+		return s.counts[i+1].from
+	}
+	return []byte{0}
+}
+
+// sum builds space.sums.
+func (s *space) sum() {
+	s.sums = slices.Grow(s.sums[:0], len(s.counts)+1)[:len(s.counts)+1]
+	clear(s.sums)
+	for i := 1; i < len(s.sums); i++ {
+		s.sums[i] += s.counts[i-1].keys
+		if up := i + i&-i; up < len(s.sums) {
+			s.sums[up] += s.sums[i]
+		}
+	}
+}
+
+// keysBefore returns the keys of the first n counts.
+func (s *space) keysBefore(n int) (keys int64) {
+	if len(s.sums) == 0 {
+		for _, c := range s.counts[:n] {
+			keys += c.keys
+		}
+		return keys
+	}
+	for ; n > 0; n -= n & -n {
+		keys += s.sums[n]
+	}
+	return keys
+}
+
+// moved records that the boundaries of a namespace's counts have changed.
+func (m *Machine) moved(sp *space) {
+	sp.sums, m.changed = sp.sums[:0], true
+	if !slices.Contains(m.unsummed, sp) {
+		m.unsummed = append(m.unsummed, sp)
+	}
+}
+
 // counted records that a key was created (by is 1) or deleted (-1).
 func (m *Machine) counted(sp *space, key []byte, by int64) {
 	i := sp.block(key)
 	c := sp.counts[i]
 	c.keys += by
 	sp.keys += by
+	for k := i + 1; k < len(sp.sums); k += k & -k {
+		sp.sums[k] += by
+	}
 	m.touch(c, &c.dirty)
-	switch {
-	case by > 0 && c.keys > m.maxCount:
-		m.wide = c
-	case by < 0 && i > 0 && c.keys+sp.counts[i-1].keys < m.maxCount/4:
-		before := sp.counts[i-1]
-		before.keys += c.keys
-		m.touch(before, &before.dirty)
-		c.gone = true
-		sp.counts = slices.Delete(sp.counts, i, i+1)
+	if by > 0 {
+		if c.keys > m.maxCount {
+			m.queue(c)
+		}
+		return
+	}
+	if c.deleted++; !c.sparse && c.deleted >= m.sparseAt(c) {
+		if c.keys == 0 { // so a large delete leaves nothing to review
+			c.sparse, c.lastDeleted = true, sp.revision
+		} else {
+			m.queue(c)
+		}
+	}
+	m.merge(sp, i)
+}
+
+// merge joins count i to the one before, if both are small and alike. A count that is due waits for its review, so that
+// deletions do not pile up in one that is not sparse.
+func (m *Machine) merge(sp *space, i int) {
+	if i == 0 || i >= len(sp.counts) {
+		return
+	}
+	before, c := sp.counts[i-1], sp.counts[i]
+	if before.keys+c.keys >= m.maxCount/4 || before.sparse != c.sparse || !c.sparse && (before.due || c.due) {
+		return
+	}
+	before.keys += c.keys
+	before.deleted = min(before.deleted+c.deleted, math.MaxInt32)
+	before.live, before.lastDeleted = append(before.live, c.live...), max(before.lastDeleted, c.lastDeleted)
+	c.gone, c.live = true, nil
+	m.touch(before, &before.dirty)
+	m.touch(c, &c.dirty)
+	sp.counts = slices.Delete(sp.counts, i, i+1)
+	m.moved(sp)
+	if !before.sparse {
+		m.queue(before)
 	}
 }
 
-// split divides a count that has too many keys. If storage fails, nothing changes.
-func (m *Machine) split(c *count) error {
-	sp := c.space
-	i := slices.Index(sp.counts, c)
-	if i < 0 || sp.gone || c.keys <= m.maxCount {
-		return nil
-	}
-	end := []byte{0}
-	if i+1 < len(sp.counts) {
-		end = sp.counts[i+1].from
-	}
-	parts := []*count{{from: c.from}}
-	err := m.scan(sp, c.from, end, now, maxCount, func(v *version) (bool, error) {
-		last := parts[len(parts)-1]
-		if last.keys == m.maxCount/2 {
-			last = &count{space: sp, from: bytes.Clone(v.Key)}
-			parts = append(parts, last)
+// split divides a count that has too many keys, which are in live. If it has many deletions, a review finds out which of the
+// parts they are in.
+func (m *Machine) split(c *count, live liveKeys) {
+	c.keys, c.live = 0, nil
+	var parts []*count
+	for keys := range slices.Chunk(live, int(m.maxCount/2)) {
+		p := c
+		if c.keys > 0 {
+			p = &count{space: c.space, from: bytes.Clone(keys[0].Key), deleted: c.deleted, sparse: c.sparse, lastDeleted: c.lastDeleted}
+			parts = append(parts, p)
 		}
-		last.keys++
-		return true, nil
-	})
-	if err != nil {
-		return err
+		if p.keys = int64(len(keys)); p.sparse {
+			p.live = slices.Clone(keys)
+		}
+		if p.sparse || p.deleted >= m.sparseAt(p) {
+			m.queue(p)
+		}
 	}
-	c.keys = parts[0].keys
+	m.insert(c, parts...)
+}
+
+// insert adds counts that take over the end of c's interval.
+func (m *Machine) insert(c *count, parts ...*count) {
+	sp := c.space
 	m.touch(c, &c.dirty)
-	for _, p := range parts[1:] {
+	for _, p := range parts {
 		m.touch(p, &p.dirty)
 	}
-	sp.counts = slices.Insert(sp.counts, i+1, parts[1:]...)
-	m.changed = true
-	return nil
+	sp.counts = slices.Insert(sp.counts, sp.block(c.from)+1, parts...)
+	m.moved(sp)
 }
 
 // count returns the number of keys in a range (see Range) at a revision. own has the events of the asking transaction, which
@@ -125,7 +203,7 @@ func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int
 }
 
 // present returns the number of keys in a range now, without the changes of the running transaction.
-func (m *Machine) present(sp *space, from, end []byte) (n int64, err error) {
+func (m *Machine) present(sp *space, from, end []byte) (int64, error) {
 	first, last := sp.block(from), len(sp.counts)-1
 	if !isOpen(end) {
 		if bytes.Compare(end, from) <= 0 {
@@ -133,36 +211,27 @@ func (m *Machine) present(sp *space, from, end []byte) (n int64, err error) {
 		}
 		last = sp.block(end)
 	}
-	for i := first; i <= last; i++ {
-		c := sp.counts[i]
-		start, upTo := c.from, end
-		if i == first {
-			start = from
-		}
-		if i < last {
-			upTo = sp.counts[i+1].from
-		}
-		if bytes.Equal(start, c.from) && (i < last || isOpen(end)) {
-			n += c.keys
-			continue
-		}
-		part, err := m.countPart(sp, start, upTo)
-		if err != nil {
-			return 0, err
-		}
-		n += part
+	if first == last {
+		return m.countPart(sp, first, from, end)
 	}
-	return n, nil
+	head, err := m.countPart(sp, first, from, sp.endOf(first))
+	if err != nil {
+		return 0, err
+	}
+	tail, err := m.countPart(sp, last, sp.counts[last].from, end)
+	return head + sp.keysBefore(last) - sp.keysBefore(first+1) + tail, err
 }
 
-// countPart counts keys one by one, without the changes of the running transaction.
-func (m *Machine) countPart(sp *space, from, end []byte) (n int64, err error) {
-	start := append(appendSpace(make([]byte, 0, spaceKey+len(from)), atCurrent, sp.id), from...)
-	err = m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
-		if !isOpen(end) && bytes.Compare(key[spaceKey:], end) >= 0 {
-			return false
-		}
-		if !currentDeleted(value) {
+// countPart is present for a range within count i.
+func (m *Machine) countPart(sp *space, i int, from, end []byte) (n int64, err error) {
+	switch c := sp.counts[i]; {
+	case c.sparse:
+		return int64(len(c.live.between(from, end))), nil
+	case c.keys == 0, bytes.Equal(from, c.from) && bytes.Equal(end, sp.endOf(i)):
+		return c.keys, nil
+	}
+	err = m.versions(false, sp, from, end, func(v *version) bool {
+		if !v.deleted {
 			n++
 		}
 		return true
@@ -172,24 +241,13 @@ func (m *Machine) countPart(sp *space, from, end []byte) (n int64, err error) {
 
 // births returns the keys created in a range since a revision, minus those deleted.
 func (m *Machine) births(sp *space, from, end []byte, since int64) (n int64, err error) {
-	start := appendEventKey(make([]byte, 0, eventKey), atEvent, sp.id, place{revision: since + 1})
-	var fault error
-	err = m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
-		var e event
-		p, err := cutPlace(key)
-		if err == nil {
-			err = e.decode(value, p)
-		}
-		if err != nil {
-			fault = err
-			return false
-		}
+	err = m.eventsSince(sp, since, func(e *event) bool {
 		if within(e.Key, from, end) {
 			n += births(e.deleted, e.before.revision == 0 || e.beforeEnded) // a restored key can be created at any version
 		}
 		return true
 	})
-	return n, firstError(err, fault)
+	return n, err
 }
 
 // births returns 1 for an event that creates a key, -1 for a deletion, and otherwise 0.

@@ -74,10 +74,17 @@ type bench struct {
 	disk *disk
 	m    *Machine
 	log  [][]byte // entry i has index i+1
+	real bool     // the machine has the real bounds, not small ones
 }
 
 func newBench(t testing.TB) *bench {
 	b := &bench{TB: t, disk: &disk{}}
+	b.open()
+	return b
+}
+
+func newRealBench(t testing.TB) *bench {
+	b := &bench{TB: t, disk: &disk{}, real: true}
 	b.open()
 	return b
 }
@@ -89,7 +96,9 @@ func (b *bench) open() {
 	if err != nil {
 		b.Fatal(err)
 	}
-	m.maxCount, m.manyDeleted = 4, 1
+	if !b.real {
+		m.maxCount, m.manyDeleted, m.deletedPerKey, m.reviewKeys, m.maxSparse = 4, 1, 0, 6, 2000
+	}
 	b.m = m
 	for i := m.Applied(); i < uint64(len(b.log)); i++ {
 		if _, err := m.Apply(i+1, 1, b.log[i]); err != nil {

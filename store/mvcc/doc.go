@@ -35,9 +35,16 @@
 //
 // # Invariants
 //
-// Replicas agree because each result depends only on the entries. Caches and indexes (folders, holders, the boundaries of
-// counts) may differ between replicas, and must not affect any result. For the same reason the limits of a command are part of
-// its format.
+// Replicas agree because each result depends only on the entries. Caches and indexes (sparse counts, holders, the
+// boundaries of counts) may differ between replicas, and must not affect any result. For the same reason the limits of a command
+// are part of its format.
+//
+// # The cost of a range
+//
+// Counts divide a namespace into intervals of about 100 live keys (counts.go). They give the number of keys in a range, and let a
+// range be read backwards. An interval with many deleted keys keeps its live ones in memory (sparse.go). So a page in key order,
+// rising or falling, costs about as much as it has keys, however many the range has or had. Two reads cost more: one in another
+// order reads all live keys of its range, and one at a past revision also reads the changes since, or the keys that were deleted.
 //
 // # Semantics
 //

@@ -43,22 +43,23 @@ type Machine struct {
 	//	layers[0]   those of the command under way; empty between commands
 	//	layers[1]   those since the last batch
 	//	layers[2:]  those of each batch that is not known to be saved
-	layers   []*table
-	memory   slab              // for the keys and values in layers
-	doing    change            // the command under way
-	short    [shortAnswer]byte // room to encode an answer
-	batches  uint64            // counts the batches, to number them
-	changed  bool              // whether the next batch has anything
-	applying bool              // whether Apply is under way, as opposed to a read
-	dirty    []record          // to be encoded into the next batch
+	layers  []*table
+	memory  slab              // for the keys and values in layers
+	doing   change            // the command under way
+	short   [shortAnswer]byte // room to encode an answer
+	batches uint64            // counts the batches, to number them
+	changed bool              // whether the next batch has anything
+	dirty   []record          // to be encoded into the next batch
 
-	// Maintenance that a command has found necessary. It runs before the next entry, because it reads storage, and a storage
-	// error must not interrupt a command halfway.
-	wide   *count  // a count to split
-	sparse *sparse // a folder to cache
+	// The work of tidy.
+	due      []*count // to be reviewed
+	unseen   []*count // loaded by Open, and not reviewed since
+	unsummed []*space // their sums are to be built
+	grown    int      // about how many bytes sparse counts have gained since shed
 
-	maxCount    int64 // the constants of these names; tests lower them
-	manyDeleted int
+	// The constants of these names, and maxStep; tests lower them.
+	maxCount, manyDeleted, deletedPerKey int64
+	maxSparse, reviewKeys                int
 }
 
 // record is state that is kept decoded in memory. It is encoded once for each batch, however often it changed.
@@ -83,8 +84,7 @@ func Open(s Storage) (*Machine, error) {
 		clients: map[uint64]*client{},
 		layers:  []*table{{}, {}},
 
-		maxCount:    maxCount,
-		manyDeleted: manyDeleted,
+		maxCount: maxCount, manyDeleted: manyDeleted, deletedPerKey: deletedPerKey, maxSparse: maxSparse, reviewKeys: maxStep,
 	}
 	if err := m.load(); err != nil {
 		return nil, fmt.Errorf("open ordered namespaces: %w", err)
@@ -125,20 +125,6 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 	if index != m.header.applied+1 && (m.header.applied != 0 || index == 0) {
 		return Result{}, fmt.Errorf("apply entry %d after %d", index, m.header.applied)
 	}
-	if m.wide != nil {
-		if err := m.split(m.wide); err != nil {
-			return Result{}, err
-		}
-		m.wide = nil
-	}
-	if m.sparse != nil {
-		if err := m.readFolder(m.sparse); err != nil {
-			return Result{}, err
-		}
-		m.sparse = nil
-	}
-	m.applying = true
-	defer func() { m.applying = false }()
 	var res Result
 	if len(entry) > 0 {
 		var c Command
@@ -157,6 +143,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 	res.Index = index
 	m.header.applied = index
 	m.changed = true
+	_, _ = m.tidy(maxStep + 4*len(res.Events)) // the entry is applied, and reads report a storage that fails
 	return res, nil
 }
 

@@ -142,7 +142,7 @@ func (g commands) command() Command {
 
 // A machine does what its twin does, whenever it is saved, collects, or starts again.
 func TestTwin(t *testing.T) {
-	refused, done, failed, folders := map[byte]int{}, 0, 0, 0
+	refused, done, failed, cached := map[byte]int{}, 0, 0, 0
 	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		b, w := newBench(t), newTwin()
 		g := commands{rt, w}
@@ -223,7 +223,9 @@ func TestTwin(t *testing.T) {
 			}
 			g.compare(b)
 			for _, sp := range b.m.spaces {
-				folders += len(sp.folders)
+				for _, c := range sp.counts {
+					cached += len(c.live)
+				}
 			}
 		}
 		for more := true; more; {
@@ -251,10 +253,10 @@ func TestTwin(t *testing.T) {
 	if failed == 0 {
 		t.Error("no command met a disk that fails")
 	}
-	if folders == 0 {
-		t.Error("no folder was remembered")
+	if cached == 0 {
+		t.Error("no sparse count had a key")
 	}
-	t.Logf("%d commands done, with %d folders", done, folders)
+	t.Logf("%d commands done, with %d keys in sparse counts", done, cached)
 }
 
 // compare reads from both.

@@ -41,8 +41,10 @@ func (m *Machine) read(sp *space, r *Range, own *change) (RangeResult, bool, err
 		err = p.one()
 	case r.CountOnly:
 		res.Count, err = p.count(r.Key)
-	case r.Sort != SortKey || r.Descend:
+	case r.Sort != SortKey:
 		err = p.sorted()
+	case r.Descend:
+		err = p.backwards()
 	default:
 		err = p.inOrder()
 	}
@@ -145,12 +147,51 @@ func (p *page) inOrder() error {
 	return err
 }
 
+// backwards reads a range in falling key order until the page is full. Storage only walks forwards, so it reads one count's
+// interval after the other, from the last one on.
+func (p *page) backwards() (err error) {
+	if p.res.Count, err = p.count(p.r.Key); err != nil || p.res.Count == 0 {
+		return err
+	}
+	end, i := p.r.End, len(p.sp.counts)-1
+	if !isOpen(end) {
+		i = p.sp.block(end)
+	}
+	var found []version
+	for first := p.sp.block(p.r.Key); i >= first; i-- {
+		from := p.sp.counts[i].from
+		if i == first {
+			from = p.r.Key
+		}
+		found = found[:0]
+		err := p.m.scan(p.sp, from, end, p.at, maxStep, func(v *version) (bool, error) {
+			if p.r.takes(&v.KV) {
+				// At a past revision an interval may have any number of keys. Only the last ones can be in the page.
+				if found = append(found, *v); len(found)-1 > p.limit {
+					found = found[1:]
+				}
+			}
+			return true, nil
+		})
+		if err != nil {
+			return err
+		}
+		for k := len(found) - 1; k >= 0; k-- {
+			if ok, err := p.add(&found[k]); err != nil || !ok {
+				return err
+			}
+		}
+		end = from
+	}
+	return nil
+}
+
 // count returns the number of keys in the range from a key on.
 func (p *page) count(from []byte) (int64, error) {
 	return p.m.count(p.sp, from, p.r.End, p.at, p.own)
 }
 
-// sorted reads a range in any order but ascending by key. It scans all keys. Whenever it holds twice a page, it sorts them and
+// sorted reads a range in any order but that of the keys. It scans all keys. Whenever it holds twice a page, it sorts them and
 // drops the excess, so its memory is bounded.
 func (p *page) sorted() error {
 	var best []version
@@ -204,8 +245,7 @@ const maxSorted = 16 << 20
 func (r *Range) compare(a, b version) int {
 	order := 0
 	switch r.Sort {
-	case SortKey:
-		order = bytes.Compare(a.Key, b.Key)
+	case SortKey: // see inOrder and backwards
 	case SortVersion:
 		order = cmp.Compare(a.Version, b.Version)
 	case SortCreate:

@@ -62,8 +62,8 @@ const (
 // RangeResult is a page of keys.
 //
 // More means that the range has further keys. To read the next page, start at the last key plus a zero byte, and pass Revision,
-// so that all pages form one consistent view. A range that is not sorted by key has no next page. To get more than MaxPageKeys
-// of it, read by key and sort.
+// so that all pages form one consistent view. With Descend, make the last key the End instead. A range that is not sorted by key
+// has no next page. To get more than MaxPageKeys of it, read by key and sort.
 type RangeResult struct {
 	KVs      []KV
 	More     bool

@@ -71,7 +71,7 @@ type space struct {
 
 	// These two are caches, and are not saved.
 	holders map[string]holder // the holder of each lock
-	folders map[string]folder // by their prefixes; see folder
+	sums    []int64           // a Fenwick tree of the counts, from index 1; empty from a change of their boundaries until tidy
 
 	gone  bool // it was dropped
 	dirty bool // see Machine.touch
@@ -171,6 +171,10 @@ func (m *Machine) load() error {
 		if len(sp.counts) == 0 || len(sp.counts[0].from) > 0 {
 			sp.counts = slices.Insert(sp.counts, 0, &count{space: sp})
 		}
+		sp.sum()
+	}
+	for _, ns := range m.Namespaces() {
+		m.unseen = append(m.unseen, m.spaces[ns].counts...)
 	}
 	return nil
 }

@@ -458,22 +458,18 @@ func (m *Machine) check() error {
 				return fmt.Errorf("%s: %d keys from %q on, and the count is %d", ns, blocks[i], c.from, c.keys)
 			}
 		}
-		for name, f := range sp.folders {
-			var got []version
-			prefix := appendSpace(nil, atCurrent, sp.id)
-			err := m.walk(true, append(prefix, name...), append(prefix, name...), func(key, value []byte) bool {
-				var v version
-				if err = v.decodeCurrent(value); err == nil && !v.deleted {
-					v.Key, v.Value = bytes.Clone(key[spaceKey:]), bytes.Clone(v.Value)
-					got = append(got, v)
-				}
-				return err == nil
-			})
+		sum := int64(0)
+		for i, c := range sp.counts {
+			if got := sp.keysBefore(i); got != sum {
+				return fmt.Errorf("%s: %d keys before %q, and the sums have %d", ns, sum, c.from, got)
+			}
+			sum += c.keys
+			live, _, _, err := m.stored(c, -1)
 			if err != nil {
 				return err
 			}
-			if f != nil && show(got) != show([]version(f)) {
-				return fmt.Errorf("%s: folder %q remembers %v, and has %v", ns, name, show([]version(f)), show(got))
+			if c.sparse && show(live) != show(c.live) || !c.sparse && len(c.live) > 0 {
+				return fmt.Errorf("%s: the count at %q remembers %v, and has %v", ns, c.from, show(c.live), show(live))
 			}
 		}
 		for id, l := range sp.leases {
