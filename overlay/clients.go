@@ -58,7 +58,7 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	l, keys := n.report.Meter.Clients("zookeeper", l, n.ordered)
 	server, err := zookeeper.Serve(l, zookeeper.Config{
 		Service: keys, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
-		TrustedNetworks: c.TrustedNetworks,
+		TrustedNetworks: c.TrustedNetworks, Ranges: n.ordered.Ranges,
 	})
 	if err != nil {
 		return nil, err

@@ -35,6 +35,9 @@ const (
 	LogHeld     LogOp = 22 // whether a backup has a hold
 )
 
+// LogRanges reads many ranges at one revision. The ranges of the request, and the pages of the answer, have their lengths in front.
+const LogRanges LogOp = 34
+
 // LogRequest asks a member of a shard's Raft group. The shard, and the epoch by which the caller goes,
 // are in the header.
 type LogRequest struct {

@@ -191,6 +191,8 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 		return g.export(ns, rest)
 	case wire.LogHeld:
 		return g.logs.holds.tell(time.Now())
+	case wire.LogRanges:
+		return g.ranges(ns, rest)
 	case wire.LogGuards:
 		return g.guards(ns, rest)
 	default:

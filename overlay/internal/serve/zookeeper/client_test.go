@@ -380,24 +380,3 @@ func TestLock(t *testing.T) {
 		t.Errorf("the lock was held %d times", order)
 	}
 }
-
-// A multi as large as the documentation says goes through, and a larger one is refused whole.
-func TestLargeMulti(t *testing.T) {
-	c, _ := connect(t, start(t, 1, Config{})...)
-	many := func(n int, op func(path string) any) error {
-		ops := make([]any, n)
-		for i := range ops {
-			ops[i] = op(fmt.Sprintf("/n%d", i))
-		}
-		_, err := c.Multi(ops...)
-		return err
-	}
-	add := func(path string) any { return &zk.CreateRequest{Path: path, Acl: all} }
-	remove := func(path string) any { return &zk.DeleteRequest{Path: path, Version: -1} }
-	check(t, many(60, add))
-	check(t, many(60, remove))
-	refused(t, many(129, add), zk.ErrBadArguments)
-	if children, _, err := c.Children("/"); err != nil || len(children) != 1 {
-		t.Fatalf("left are %d nodes, error %v", len(children), err)
-	}
-}

@@ -58,7 +58,7 @@ func (d *draft) anew() bool { return d.put && d.node.created == createdNow }
 type family struct {
 	path     string
 	created  int      // how many the plan creates, each of which raises a counter
-	deleted  bool     // it deletes at least one
+	deleted  int      // how many it deletes
 	counted  bool     // sequence is set, and ifs say that no other child is created meanwhile
 	sequence sequence // for the names of sequential nodes
 }
@@ -320,7 +320,7 @@ func (p *plan) delete(w *write) error {
 	}
 	d.is, d.put = false, false
 	parent, _ := split(w.path)
-	p.family(parent).deleted = true
+	p.family(parent).deleted++
 	return nil
 }
 
@@ -386,7 +386,7 @@ func (p *plan) ops() []mvcc.Op {
 		for i := range f.created {
 			ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: createdKey(path, i)}})
 		}
-		if f.deleted {
+		if f.deleted > 0 {
 			ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: counterKey(path, countDeleted)}})
 		}
 	}

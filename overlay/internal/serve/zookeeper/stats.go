@@ -56,16 +56,17 @@ func (p *plan) before(firsts []*write, revision int64, reads []mvcc.Response) (m
 		}
 		return stats, nil
 	}
-	v := view{server: p.server, revision: revision - 1}
+	old, after := view{server: p.server, revision: revision - 1}, view{server: p.server, revision: revision}
 	for some := range slices.Chunk(firsts, window) {
-		var ranges []mvcc.Range
+		var keys, counts []mvcc.Range
 		for _, w := range some {
-			ranges = appendStatReads(ranges, w.path)
+			keys, counts = append(keys, readNode(w.path), readCounters(w.path)), append(counts, countChildren(w.path))
 		}
-		v.expect(ranges)
+		old.expect(keys)
+		after.expect(counts)
 		for _, w := range some {
 			p.server.hints.forget(w.path)
-			_, s, err := v.stat(p.ctx, w.path)
+			s, err := p.oldStat(&old, &after, w.path)
 			if err != nil && !errors.Is(err, codeNoNode) {
 				return nil, err
 			}
@@ -73,6 +74,24 @@ func (p *plan) before(firsts []*write, revision int64, reads []mvcc.Response) (m
 		}
 	}
 	return stats, nil
+}
+
+// oldStat returns a node's stat before the plan's transaction, from views before and after it. It counts the children after it,
+// since a count before it would have to go through all its changes.
+func (p *plan) oldStat(old, after *view, path string) (stat, error) {
+	n, kv, err := old.node(p.ctx, path)
+	if err != nil {
+		return stat{}, err
+	}
+	c, err := old.counters(p.ctx, path)
+	var children int64
+	if err == nil && c.mayHaveChildren(path) {
+		children, err = after.childCount(p.ctx, path)
+		if f := p.parents[path]; f != nil {
+			children -= int64(f.created - f.deleted)
+		}
+	}
+	return n.stat(&kv, c, children), err
 }
 
 // readStat returns a stat from the responses to the two operations of statReads. It also leaves a hint of a node that was put.

@@ -88,19 +88,24 @@ func (v *view) stat(ctx context.Context, path string) (node, stat, error) {
 	if err != nil {
 		return n, stat{}, err
 	}
+	var children int64
+	if c.mayHaveChildren(path) {
+		children, err = v.childCount(ctx, path)
+	}
+	return n, n.stat(&kv, c, children), err
+}
+
+// mayHaveChildren reports whether the children of a node have to be counted. No counter tells of a built-in one.
+func (c counters) mayHaveChildren(path string) bool { return c.created > 0 || isBuiltin(path) }
+
+// childCount returns the number of a node's children.
+func (v *view) childCount(ctx context.Context, path string) (int64, error) {
 	unstored, err := v.unstored(ctx, path, false)
 	if err != nil {
-		return n, stat{}, err
+		return 0, err
 	}
-	children := int64(len(unstored))
-	if c.created > 0 || isBuiltin(path) { // nothing has counted a built-in child
-		res, err := v.read(ctx, countChildren(path))
-		if err != nil {
-			return n, stat{}, err
-		}
-		children += res.Count
-	}
-	return n, n.stat(&kv, c, children), nil
+	res, err := v.read(ctx, countChildren(path))
+	return res.Count + int64(len(unstored)), err
 }
 
 // descendants returns the number of all nodes below a node.

@@ -131,8 +131,8 @@ func (g *generator) connect(t *testing.T, theirs, ours *server) *twins {
 	return c
 }
 
-// The same calls have the same answers, and the same watches tell the same events.
-func TestCalls(t *testing.T) {
+// startBoth starts a server of ZooKeeper, and ours.
+func startBoth(t *testing.T) [2]*server {
 	need(t, "default-jdk-headless", "libzookeeper-java")
 	local := mvcctest.New()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -148,7 +148,12 @@ func TestCalls(t *testing.T) {
 	for _, s := range servers {
 		s.changes, s.sessions = map[int64]string{}, map[int64]string{0: "nobody"}
 	}
+	return servers
+}
 
+// The same calls have the same answers, and the same watches tell the same events.
+func TestCalls(t *testing.T) {
+	servers := startBoth(t)
 	g := &generator{Rand: seeded.Rand(t)}
 	clients := make([]*twins, 3)
 	for i := range clients {

@@ -105,6 +105,9 @@ func (g *generator) request() request {
 		q := request{op: opMulti}
 		for range g.IntN(5) {
 			part := g.write()
+			if part.op == opCreate2 { // ZooKeeper has answered it without the stat before release 3.9
+				part.op = opCreate
+			}
 			if g.oneIn(5) {
 				part = request{opCheck, []any{g.path(), g.version()}}
 			}

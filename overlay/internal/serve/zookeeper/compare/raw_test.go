@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net"
 	"slices"
@@ -62,7 +63,9 @@ type request struct {
 	body []any
 }
 
-func (r request) String() string { return fmt.Sprintf("request %d %q", r.op, r.body) }
+func (r request) String() string {
+	return fmt.Sprintf("%.500s", fmt.Sprintf("request %d %q", r.op, r.body))
+}
 
 func appendValue(b []byte, v any) []byte {
 	switch v := v.(type) {
@@ -110,7 +113,6 @@ type reader struct {
 	t      *testing.T
 	server *server
 	b      []byte
-	multi  bool
 }
 
 func (r *reader) take(n int) []byte {
@@ -137,6 +139,8 @@ func (r *reader) show(to *strings.Builder, parts string) {
 		case 'b':
 			if n := r.int(); n < 0 {
 				to.WriteString(" no data")
+			} else if n > 100 {
+				fmt.Fprintf(to, " %d bytes with checksum %x", n, crc32.ChecksumIEEE(r.take(int(n))))
 			} else {
 				fmt.Fprintf(to, " data %q", r.take(int(n)))
 			}
@@ -165,9 +169,7 @@ func (r *reader) show(to *strings.Builder, parts string) {
 			}
 			fmt.Fprintf(to, "\n  created by %s, modified by %s, version %d, cversion %d, aversion %d, owner %s, %d bytes, %d children",
 				created, modified, r.int(), r.int(), r.int(), r.server.sessions[r.long()], r.int(), r.int())
-			if last := r.server.change(r.long()); !r.multi { // ours is that after the whole multi
-				fmt.Fprintf(to, ", the last by %s", last)
-			}
+			fmt.Fprintf(to, ", the last by %s", r.server.change(r.long()))
 		}
 	}
 }
@@ -304,7 +306,6 @@ func (c *client) call(q request, name string) string {
 }
 
 func (r *reader) showMulti(to *strings.Builder) {
-	r.multi = true
 	for {
 		op, done, result := r.int(), r.take(1)[0] != 0, r.int()
 		fmt.Fprintf(to, "\n  part %d %v %d", op, done, result)
