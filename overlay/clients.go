@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
 	"github.com/chorus-net/chorus/overlay/internal/serve/zookeeper"
@@ -14,7 +15,8 @@ import (
 
 // ClientsConfig says what clients of another system are served, see Node.ServeEtcd and Node.ServeZooKeeper.
 //
-// A client that is served may change all keys of the namespace. With Token or ClientCAs, every client has to show one of the
+// A client that is served may change all keys of the namespace, or for ZooKeeper what the access lists allow.
+// With Token or ClientCAs, every client has to show one of the
 // two. With neither, only clients that come over loopback are served, and those whose certificate the configuration in TLS
 // verifies itself. Clients in TrustedNetworks are served in each case. Refused clients are named in the log.
 type ClientsConfig struct {
@@ -28,6 +30,9 @@ type ClientsConfig struct {
 	// TrustedNetworks are networks and addresses whose clients need neither token nor certificate, with commas between them:
 	// "10.0.0.0/8,fd00::/8,192.0.2.7".
 	TrustedNetworks string
+	// SuperToken is a password, 16 bytes or more, that exempts a client of ZooKeeper from all access lists. Empty: there is none.
+	// ServeEtcd refuses it, since no list applies to the clients of etcd.
+	SuperToken string
 }
 
 // ServeEtcd serves an ordered namespace to clients of etcd on l: the v3 API over gRPC and JSON. It goes on until the
@@ -36,6 +41,9 @@ type ClientsConfig struct {
 func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	if err := n.mayServe("etcd", c); err != nil {
 		return nil, err
+	}
+	if c.SuperToken != "" {
+		return nil, &client.Error{Code: client.CodeUsage, Message: "clients of etcd have no access lists, and so no super token", Fix: "leave ClientsConfig.SuperToken empty"}
 	}
 	l, keys := n.report.Meter.Clients("etcd", l, n.ordered)
 	server, err := etcd.Serve(l, etcd.Config{
@@ -57,6 +65,7 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	}
 	l, keys := n.report.Meter.Clients("zookeeper", l, n.ordered)
 	server, err := zookeeper.Serve(l, zookeeper.Config{
+		SuperToken: c.SuperToken, Older: n.withoutAccessLists,
 		Service: keys, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
 		TrustedNetworks: c.TrustedNetworks, Ranges: n.ordered.Ranges,
 	})
@@ -65,6 +74,16 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	}
 	n.mesh.CloseWith(server, server.Done())
 	return server, nil
+}
+
+// withoutAccessLists returns the names of the peers whose release does not enforce ZooKeeper's access lists.
+func (n *Node) withoutAccessLists() (names []string) {
+	for p := range n.mesh.View().All() {
+		if p.Level < wire.LevelClients {
+			names = append(names, n.mesh.DisplayName(p.ID))
+		}
+	}
+	return names
 }
 
 func (n *Node) mayServe(what string, c ClientsConfig) error {

@@ -83,7 +83,7 @@ func idleRules() []idleFlags {
 	return []idleFlags{
 		without("peer run", "metrics", "metrics-token"),
 		without("peer run", "etcd", "etcd-token", "etcd-cert", "etcd-key", "etcd-client-ca", "etcd-trusted-networks"),
-		without("peer run", "zookeeper", "zookeeper-token", "zookeeper-cert", "zookeeper-key", "zookeeper-client-ca", "zookeeper-trusted-networks"),
+		without("peer run", "zookeeper", "zookeeper-token", "zookeeper-super-token", "zookeeper-cert", "zookeeper-key", "zookeeper-client-ca", "zookeeper-trusted-networks"),
 		without("peer run", "http", "http-token", "http-host", "http-cert", "http-key"),
 		while("peer run", "http", []string{httpSocket}, "http-host", "http-cert", "http-key"),
 		beside("peer grant", "revoke", "expires"),

@@ -25,6 +25,7 @@ type clientsFlags struct {
 	cert, key  string   // paths of the certificate and its key
 	clientCA   string   // path of the authorities whose certificates let clients in
 	trusted    []string // networks whose callers need neither token nor certificate
+	super      string   // path of the file with the token that is exempt from ZooKeeper's access lists
 }
 
 // register adds the flags to a command.
@@ -35,6 +36,9 @@ func (f *clientsFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&f.key, f.system+"-key", "", "`file` with the private key of --"+f.system+"-cert")
 	flags.StringVar(&f.clientCA, f.system+"-client-ca", "", "`file` with the certificates, in PEM, of the authorities whose client certificates let clients of "+f.system+" in; needs --"+f.system+"-cert")
 	flags.StringSliceVar(&f.trusted, f.system+"-trusted-networks", nil, "`networks`, such as 10.0.0.0/8,fd00::/8, whose clients of "+f.system+" need neither token nor certificate; may be repeated")
+	if f.system == "zookeeper" {
+		flags.StringVar(&f.super, "zookeeper-super-token", "", "`file` with a password, for any user, that exempts a client of zookeeper from all access lists")
+	}
 }
 
 // clientsServer serves one of the namespaces.
@@ -58,6 +62,12 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 	}
 	if config.Token, err = readToken("--"+f.system+"-token", f.token); err != nil {
 		return nil, err
+	}
+	if config.SuperToken, err = readToken("--zookeeper-super-token", f.super); err != nil {
+		return nil, err
+	}
+	if f.super != "" && config.SuperToken == config.Token {
+		return nil, cli.Usage("peer run", "--zookeeper-super-token is the same as --zookeeper-token, so no access list would apply to any client")
 	}
 	if config.TLS, err = readCertificate("--"+f.system, f.cert, f.key); err != nil {
 		return nil, err

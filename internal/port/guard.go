@@ -141,6 +141,11 @@ func (g *Guard) Admit(ctx context.Context, conn net.Conn) (Caller, error) {
 	return caller, nil
 }
 
+// Warn logs why a request of a client was refused, and what to do. It shares the limits of the guard's own warnings.
+func (g *Guard) Warn(message string, from net.Addr, reason, fix string) {
+	g.warnings.warn(message, from, &refusal{reason, fix})
+}
+
 // verifiedByProgram reports whether the TLS configuration of a Go program has checked the client's certificate itself.
 func (g *Guard) verifiedByProgram(state tls.ConnectionState) bool {
 	if len(state.PeerCertificates) == 0 {

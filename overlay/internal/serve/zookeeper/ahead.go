@@ -90,6 +90,8 @@ func readNodes(paths []string) []mvcc.Range {
 	return ranges
 }
 
+func readList(path string) mvcc.Range { return mvcc.Range{Key: listKey(path)} }
+
 func readCounters(path string) mvcc.Range {
 	from, end := countersOf(path)
 	return mvcc.Range{Key: from, End: end, KeysOnly: true}
@@ -131,6 +133,12 @@ func (p *plan) expect(ws []write) error {
 			listed[path], ranges = true, append(ranges, readNode(path))
 		}
 	}
+	asked := map[string]bool{}
+	list := func(path string) {
+		if !asked[path] && p.lists[path] == nil {
+			asked[path], ranges = true, append(ranges, readList(path))
+		}
+	}
 	created := map[string]int{} // by parent
 	for i := range ws {
 		w := &ws[i]
@@ -142,12 +150,15 @@ func (p *plan) expect(ws []write) error {
 		case p.guess:
 			if _, known := p.server.hints.node(w.path); !known && (w.op == opSetData || w.version >= 0) {
 				node(w.path)
+				list(w.path)
 			}
 		case w.op == opDelete:
+			list(parent)
 			node(w.path)
 			ranges = append(ranges, countChildren(w.path))
 		case w.op == opCheck, w.op == opSetData, w.op == opSetACL:
 			node(w.path)
+			list(w.path)
 		default:
 			path := w.path
 			if f := p.parents[parent]; w.sequential {
@@ -155,6 +166,7 @@ func (p *plan) expect(ws []write) error {
 			}
 			created[parent]++
 			node(parent)
+			list(parent)
 			node(path)
 		}
 	}

@@ -92,9 +92,13 @@ func (c *conn) writes(frame []byte) (next []byte, err error) {
 
 // gather makes a batch of a write and the queued writes after it. It stops at a request that is not a write, is malformed, or
 // repeats a path of the batch, and returns that as next. Sequential nodes may repeat a path, since their numbers differ.
+// A setACL stays alone, so that each event has one list to be judged by.
 func (c *conn) gather(frame []byte) (b *batch, next []byte) {
 	r := parseWrite(frame)
 	b = &batch{requests: []request{r}, counted: r.write.sequential}
+	if r.op == opSetACL {
+		return b, nil
+	}
 	size, paths := len(frame), map[string]bool{r.write.path: true}
 	for r.err == nil && len(b.requests) < c.batch {
 		select {
@@ -108,7 +112,7 @@ func (c *conn) gather(frame []byte) (b *batch, next []byte) {
 		c.took(frame)
 		r = parseWrite(frame)
 		size += len(frame)
-		if !isWrite(r.op) || r.op == opCheck || r.err != nil || paths[r.write.path] && !r.write.sequential || size > maxBatchBytes {
+		if !isWrite(r.op) || r.op == opCheck || r.op == opSetACL || r.err != nil || paths[r.write.path] && !r.write.sequential || size > maxBatchBytes {
 			return b, frame
 		}
 		c.countRequest(r.op)

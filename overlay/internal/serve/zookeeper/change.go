@@ -39,6 +39,9 @@ func (c *conn) change(ctx context.Context, ws []write) (results []done, revision
 		if try > 2 && !sleep(ctx, rand.N(min(time.Millisecond<<min(try, 6), 50*time.Millisecond))) {
 			return nil, 0, ctx.Err()
 		}
+		if try >= 2 && ws[0].op == opSetACL {
+			c.announce(ctx, ws[0].path)
+		}
 		results, revision, err = c.try(ctx, ws, try == 0, nil)
 		if err == nil {
 			err = c.settle(revision)
@@ -56,6 +59,7 @@ func (c *conn) change(ctx context.Context, ws []write) (results []done, revision
 // try may run outside the connection's goroutine, so it uses only fields that are fixed after connect.
 func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([]done, int64, error) {
 	p := c.server.plan(ctx, c.session.id, guess)
+	p.who, p.large = &c.who, len(ws) > maxBatch
 	if !guess {
 		if err := p.view.holds(ctx, &c.session); err != nil {
 			return nil, 0, err
@@ -113,6 +117,9 @@ func (c *conn) try(ctx context.Context, ws []write, guess bool, chain *batch) ([
 		results[0].path = ws[0].path + p.parents[parent].sequence.name(late)
 	}
 	p.remember(res.Revision, late)
+	if !contends { // its node may have got another number than the plan says
+		p.rememberLists()
+	}
 	stats, err := p.before(firsts, res.Revision, res.Responses[:len(reads)])
 	if err != nil {
 		return nil, 0, err

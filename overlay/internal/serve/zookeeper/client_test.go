@@ -161,12 +161,8 @@ func TestNodes(t *testing.T) {
 	}
 }
 
-func TestAccessLists(t *testing.T) {
+func TestVersionOfAccessList(t *testing.T) {
 	c, _ := connect(t, start(t, 1, Config{})...)
-	_, err := c.Create("/a", nil, 0, zk.DigestACL(zk.PermAll, "user", "password"))
-	refused(t, err, zk.ErrInvalidACL)
-	_, err = c.Create("/a", nil, 0, zk.WorldACL(zk.PermRead))
-	refused(t, err, zk.ErrInvalidACL)
 	create(t, c, "/a", "", zk.FlagEphemeral)
 	for i := range int32(3) {
 		stat, err := c.SetACL("/a", all, i)
@@ -175,7 +171,7 @@ func TestAccessLists(t *testing.T) {
 			t.Fatalf("set the list, and got %+v", stat)
 		}
 	}
-	_, err = c.SetACL("/a", all, 1)
+	_, err := c.SetACL("/a", all, 1)
 	refused(t, err, zk.ErrBadVersion)
 	list, stat, err := c.GetACL("/a")
 	check(t, err)

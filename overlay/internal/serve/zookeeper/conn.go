@@ -38,6 +38,7 @@ type conn struct {
 	batch   int           // the current batch size, which shrinks after a failed batch
 	batches uint64        // how many batches have got a number
 	allowed bool          // the client has shown the token, or needs none
+	who     principal     // its identities
 	known   func()        // removes the connection from Server.strangers
 	renewed time.Time     // when the session's lease was renewed last
 	seen    int64         // the highest revision that the client has seen; it must never see an older state
@@ -73,6 +74,7 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 		frames: make(chan []byte, maxQueued), room: make(chan struct{}, 1), news: make(chan struct{}, 1), watched: map[string]watchKind{},
 		opened: time.Now(),
 	}
+	c.who = newPrincipal(n.RemoteAddr(), caller)
 	in := bufio.NewReader(n)
 	first, err := in.Peek(4)
 	if err != nil {
@@ -326,6 +328,10 @@ func (c *conn) tell(upTo int64) error {
 	notices := c.notices[:n:n]
 	c.notices = c.notices[n:]
 	f.mu.Unlock()
+	notices, err := c.audible(notices)
+	if err != nil {
+		return err
+	}
 	for _, n := range notices {
 		if err := c.sendNotice(n); err != nil {
 			return err

@@ -9,8 +9,7 @@
 //	defer server.Close()
 //
 // A zxid, ZooKeeper's number of a transaction, is a revision of the namespace. Package port decides who is served.
-// Clients show the token by "addauth digest USER:TOKEN", with any user. The only access list is
-// that of all: world:anyone:cdrwa.
+// Clients show the token by "addauth digest USER:TOKEN", with any user.
 //
 // # A request
 //
@@ -29,6 +28,9 @@
 //	hints.go                   what a server remembers of nodes, so that the first plan need not read
 //	feed.go, watch.go          following the namespace, and who is told of a change
 //	watches.go                 beginning and ending watches, and those of a client that comes back
+//	identity.go, subject.go    who a client is
+//	acl.go, permit.go          access lists, and their check for reads and for writes
+//	audience.go                who may hear of a change
 //	sweep.go                   deleting empty containers and expired nodes
 //	words.go, traffic.go       the four-letter commands, and their figures
 //
@@ -45,6 +47,7 @@
 //	zk/c/a/b 0 +  and  + 1..    counts the children that were created in /a/b: the sum of the keys' versions
 //	zk/c/a/b 0 -                was written when a child was deleted last
 //	zk/c/a/b 0 a                counts how often the access list was set
+//	zk/c/a/b 0 l                the access list, unless that has always been world:anyone:cdrwa
 //	zk/t/a/b                    /a/b is a container or has a time to live
 //	zk/s/<ID in hex>            a session; 0 above is a zero byte
 //	zk/o/<ID in hex>            the last batch of writes of a session that has several under way
@@ -67,6 +70,17 @@
 // A transaction has at most 128 operations: a multi can create or delete about 60 nodes. It also has to fit
 // into an entry of the log, so a node takes about 900 KiB of data.
 //
+// # Access lists
+//
+// A list has a key of its own, so that setting it and setting the data do not get in each other's way. The
+// transaction of a write compares that key, or that there is none. So a list holds at all peers from the
+// revision at which it was set.
+//
+// A node with a list is marked: its value has another format. Reads and events of other nodes need not look
+// for a list, and releases without lists fail on the node instead of serving it. The first setACL writes the
+// node again with the mark, which clients do not see as a change. If others keep setting the data meanwhile,
+// they are made to set the mark (conn.announce). A node keeps its mark until it is deleted.
+//
 // # Sessions
 //
 // A session is a lease, with which its ephemeral nodes go. Each write requires that the session is still
@@ -85,6 +99,7 @@
 //   - A transaction holds only if the nodes are as its plan took them to be. A wrong guess costs another
 //     try, and never makes a wrong change. So each comparison must name the node itself: one that was
 //     deleted and created again can have the same version.
+//   - A node whose list is not the open one is marked. Both change in one transaction.
 //   - Answers have the order of the requests, and the zxid in them never falls.
 //   - The event of a change is sent before any answer that shows the change.
 //   - Writes of a session take effect only while it belongs to the connection that sent them.

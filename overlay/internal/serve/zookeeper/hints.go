@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"bytes"
 	"sync"
 
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -12,6 +13,7 @@ type hints struct {
 	mu        sync.Mutex
 	sequences map[string]sequence // by the path of the parent
 	nodes     map[string]mvcc.KV  // by path: keys of nodes whose data were set, without the data
+	lists     map[string][]byte   // by path: the values of the keys of access lists
 }
 
 // maxHints bounds the hints of each kind. With more, all are forgotten.
@@ -53,6 +55,30 @@ func (h *hints) putNode(path string, kv mvcc.KV) {
 	}
 }
 
+// maxListHint bounds a list that is remembered, in bytes. A transaction that follows the hint holds a copy of it.
+const maxListHint = 512
+
+// list returns the value of a list's key, or nil if there is no hint.
+func (h *hints) list(path string) []byte {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.lists[path]
+}
+
+// putList remembers the value of a list's key. An empty one drops the hint.
+func (h *hints) putList(path string, value []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(value) == 0 || len(value) > maxListHint {
+		delete(h.lists, path)
+		return
+	}
+	if h.lists == nil || len(h.lists) >= maxHints {
+		h.lists = map[string][]byte{}
+	}
+	h.lists[path] = bytes.Clone(value)
+}
+
 // forget drops the hint of a node that a plan was wrong about.
 func (h *hints) forget(path string) {
 	h.mu.Lock()
@@ -64,5 +90,5 @@ func (h *hints) forget(path string) {
 func (h *hints) clear() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.sequences, h.nodes = nil, nil
+	h.sequences, h.nodes, h.lists = nil, nil, nil
 }

@@ -20,6 +20,7 @@ const (
 	countCreated = '+'
 	countDeleted = '-'
 	countAccess  = 'a'
+	storedList   = 'l'
 )
 
 // kind says how a node ends.
@@ -36,6 +37,14 @@ const (
 	nodeFormat = 1
 	headerSize = 2 + 4*8
 	nodeHead   = headerSize + 8 + 1
+
+	// markedFormat is that of a node which has, or has had, another list than the open one. Releases without access lists
+	// cannot read it. node.modified stands before its data.
+	markedFormat = 2
+
+	// The flags in the last byte of the head.
+	hasData = 1
+	isKept  = 2
 )
 
 // node is the value of a node's key: a header, and the fields that setting the data rewrites.
@@ -44,7 +53,8 @@ const (
 // when a transaction deletes a node and creates it again. It can change a key only once, so the key and its versions continue.
 type node struct {
 	// The header.
-	kind kind
+	marked bool // it has markedFormat
+	kind   kind
 	// base is the key's version before the node's first. It is -1 for a built-in node, which exists before its key does.
 	base    int64
 	created int64 // zxid, or one of the constants below
@@ -53,6 +63,10 @@ type node struct {
 
 	mtime int64  // as ctime
 	data  []byte // nil if the client has sent none
+
+	// kept says that this version of the key has only set the mark. modified then is the zxid of the data.
+	kept     bool
+	modified int64
 }
 
 // A writer does not know the revision of its transaction, so it cannot write the zxid of a new node.
@@ -64,7 +78,10 @@ const (
 var root = node{base: -1}
 
 func (n *node) header() []byte {
-	b := append(make([]byte, 0, nodeHead+len(n.data)), nodeFormat, byte(n.kind))
+	b := append(make([]byte, 0, nodeHead+8+len(n.data)), nodeFormat, byte(n.kind))
+	if n.marked {
+		b[0] = markedFormat
+	}
 	for _, v := range [...]int64{n.base, n.created, n.ctime, n.ttl} {
 		b = binary.BigEndian.AppendUint64(b, uint64(v))
 	}
@@ -73,10 +90,17 @@ func (n *node) header() []byte {
 
 func (n *node) encode() []byte {
 	b := binary.BigEndian.AppendUint64(n.header(), uint64(n.mtime))
-	if n.data == nil {
-		return append(b, 0)
+	var flags byte
+	if n.data != nil {
+		flags |= hasData
 	}
-	return append(append(b, 1), n.data...)
+	if n.kept {
+		flags |= isKept
+	}
+	if b = append(b, flags); n.marked {
+		b = binary.BigEndian.AppendUint64(b, uint64(n.modified))
+	}
+	return append(b, n.data...)
 }
 
 // errFormat is returned for a node that a newer release has written.
@@ -88,15 +112,20 @@ func decodeNode(kv *mvcc.KV) (n node, err error) {
 		return root, nil
 	}
 	b := kv.Value
-	if len(b) < nodeHead || b[0] != nodeFormat {
+	n.marked = len(b) >= nodeHead+8 && b[0] == markedFormat
+	if !n.marked && (len(b) < nodeHead || b[0] != nodeFormat) {
 		return n, errFormat
 	}
 	n.kind = kind(b[1])
 	for i, v := range [...]*int64{&n.base, &n.created, &n.ctime, &n.ttl, &n.mtime} {
 		*v = int64(binary.BigEndian.Uint64(b[2+8*i:]))
 	}
-	if b[nodeHead-1] != 0 {
-		n.data = b[nodeHead:]
+	flags, data := b[nodeHead-1], b[nodeHead:]
+	if n.marked {
+		n.kept, n.modified, data = flags&isKept != 0, int64(binary.BigEndian.Uint64(data)), data[8:]
+	}
+	if flags&hasData != 0 {
+		n.data = data
 	}
 	return n, nil
 }
@@ -219,6 +248,8 @@ func countersIn(kvs []mvcc.KV, path string) (c counters) {
 		case countAccess:
 			c.access = kv.Version
 			continue
+		case storedList:
+			continue
 		case countCreated:
 			c.created += kv.Version
 		}
@@ -234,6 +265,9 @@ func (n *node) stat(kv *mvcc.KV, c counters, children int64) stat {
 		created: created, modified: kv.Mod, ctime: n.ctime, mtime: n.mtime,
 		version: n.version(kv.Version), cversion: int32(2*c.created - children), access: int32(c.access),
 		length: int32(len(n.data)), children: int32(children), childrenModified: max(c.modified, created),
+	}
+	if n.kept {
+		s.modified = n.modified
 	}
 	if n.kind == ephemeral {
 		s.owner = kv.Lease

@@ -29,7 +29,8 @@ type plan struct {
 	order   []*draft           // the same in order of first use, so that the transaction is deterministic
 	parents map[string]*family // by path: the nodes that gain or lose children
 	ifs     []mvcc.Compare     // what must hold when the transaction is applied
-	sets    []mvcc.Op          // the counters of access lists that are set
+	sets    []mvcc.Op          // the access list that is set, and its counter
+	access
 
 	// children has, by the path of their parent, the drafts that were first used or created since empty last looked at it.
 	children map[string][]*draft
@@ -68,7 +69,7 @@ func (s *Server) plan(ctx context.Context, owner int64, guess bool) *plan {
 	return &plan{
 		ctx: ctx, server: s, owner: owner, guess: guess, view: view{server: s, strict: !guess, least: 0},
 		now: max(time.Now().UnixMilli(), 0), nodes: map[string]*draft{}, parents: map[string]*family{},
-		children: map[string][]*draft{},
+		children: map[string][]*draft{}, access: access{lists: map[string]*listDraft{}},
 	}
 }
 
@@ -119,6 +120,9 @@ func (p *plan) forget() {
 	for path := range p.nodes {
 		p.server.hints.forget(path)
 	}
+	for path := range p.lists {
+		p.server.hints.putList(path, nil)
+	}
 }
 
 func (p *plan) family(path string) *family {
@@ -156,6 +160,10 @@ func (p *plan) add(w *write) (path string, err error) {
 // create plans a new node, and returns its path. Of a sequential one that is w.path with a number behind it.
 func (p *plan) create(w *write) (string, error) {
 	path := w.path
+	list, err := p.newList(w)
+	if err != nil {
+		return "", err
+	}
 	if isBuiltin(path) && !w.sequential {
 		return "", codeNodeExists
 	}
@@ -166,14 +174,9 @@ func (p *plan) create(w *write) (string, error) {
 		return "", err
 	case !up.is:
 		return "", codeNoNode
-	case up.node.kind == ephemeral:
-		return "", codeChildrenEphemeral
 	}
-	if up.was && !up.home && !isBuiltin(parent) {
-		up.home = true // its value begins with a kind below ephemeral, so it also exists
-		p.ifs = append(p.ifs, mvcc.Compare{
-			Key: nodeKey(parent), Target: mvcc.TargetValue, Relation: mvcc.Less, Value: []byte{nodeFormat, byte(ephemeral)},
-		})
+	if err := p.permitChild(up); err != nil {
+		return "", err
 	}
 	f := p.family(parent)
 	if w.sequential {
@@ -189,7 +192,8 @@ func (p *plan) create(w *write) (string, error) {
 	if d.is {
 		return "", codeNodeExists
 	}
-	d.node = node{kind: w.kind, ctime: p.now, mtime: p.now, ttl: w.ttl, data: w.data}
+	d.node = node{kind: w.kind, ctime: p.now, mtime: p.now, ttl: w.ttl, data: w.data, marked: list.stored}
+	p.lists[path] = list
 	switch {
 	case !d.was:
 		if !d.exact {
@@ -232,6 +236,9 @@ func (p *plan) existing(w *write, read bool) (*draft, error) {
 	if isBuiltin(w.path) && !d.read {
 		return nil, errGuess
 	}
+	if err := p.permitWrite(w, d); err != nil {
+		return nil, err
+	}
 	if d.put || d.read && w.version >= 0 {
 		version := d.node.version(d.kv.Version)
 		if d.put { // written by this plan, as the next version of the key
@@ -265,6 +272,7 @@ func (p *plan) set(w *write) error {
 		d.node.created = d.kv.Mod
 	}
 	d.put, d.node.data, d.node.mtime = true, w.data, p.now
+	d.node.marked, d.node.kept = d.node.marked || p.lists[w.path].stored, false // see conn.announce
 	return nil
 }
 
@@ -283,33 +291,14 @@ func (p *plan) same(d *draft) {
 		mvcc.Compare{Key: key, Target: mvcc.TargetValue, Relation: mvcc.Less, Value: append(header, 0xff)})
 }
 
-// setAccess plans a change of the access list. There is only one list, so only its version changes.
-func (p *plan) setAccess(w *write) error {
-	version := w.version
-	d, err := p.existing(&write{path: w.path, version: -1}, true)
-	if err != nil {
-		return err
-	}
-	p.same(d)
-	key := counterKey(w.path, countAccess)
-	if version >= 0 {
-		kv, err := p.view.key(p.ctx, key)
-		if err != nil {
-			return err
-		}
-		if kv.Version != int64(version) {
-			return codeBadVersion
-		}
-		p.require(key, mvcc.TargetVersion, mvcc.Equal, int64(version))
-	}
-	p.sets = append(p.sets, mvcc.Op{Put: &mvcc.Put{Key: key, Lease: d.kv.Lease}})
-	return nil
-}
-
 // delete plans the end of a node that has no children.
 func (p *plan) delete(w *write) error {
 	if isBuiltin(w.path) {
 		return codeBadArguments
+	}
+	parent, _ := split(w.path)
+	if err := p.permit(parent, mayDelete); err != nil {
+		return err
 	}
 	d, err := p.existing(w, w.version >= 0)
 	if err != nil {
@@ -319,7 +308,7 @@ func (p *plan) delete(w *write) error {
 		return err
 	}
 	d.is, d.put = false, false
-	parent, _ := split(w.path)
+	p.lists[w.path] = &listDraft{}
 	p.family(parent).deleted++
 	return nil
 }
@@ -366,12 +355,13 @@ func (p *plan) ops() []mvcc.Op {
 		switch {
 		case d.put:
 			ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: nodeKey(d.path), Value: d.node.encode(), Lease: d.kv.Lease}})
+			ops = append(ops, p.listOps(d)...)
 			if d.node.kind == container || d.node.kind == timed {
 				ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: sweepKey(d.path)}})
 			}
 			if f := p.parents[d.path]; d.anew() && (f == nil || f.created == 0) { // otherwise the counters continue
-				from, end := countersOf(d.path)
-				ops = append(ops, mvcc.Op{Delete: &mvcc.Delete{Key: from, End: end}})
+				from, _ := countersOf(d.path)
+				ops = append(ops, mvcc.Op{Delete: &mvcc.Delete{Key: from, End: listKey(d.path)}})
 			}
 		case d.was && !d.is:
 			from, end := countersOf(d.path)

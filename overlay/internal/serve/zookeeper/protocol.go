@@ -26,6 +26,7 @@ const (
 	opMultiRead            opcode = 22
 	opAuth                 opcode = 100
 	opSetWatches           opcode = 101
+	opSASL                 opcode = 102
 	opGetEphemerals        opcode = 103
 	opGetAllChildrenNumber opcode = 104
 	opSetWatches2          opcode = 105
@@ -71,33 +72,6 @@ var codeNames = map[code]string{
 
 func (c code) Error() string { return "ZooKeeper: " + codeNames[c] }
 
-// There is one access list: anyone may do anything.
-const (
-	anyScheme, anyone = "world", "anyone"
-	allPermissions    = 31
-)
-
-// accessList reads an access list, and returns codeInvalidACL for another one than that of all.
-func (d *decoder) accessList() error {
-	n := d.count(12)
-	valid := n > 0
-	for range n {
-		permissions, scheme, id := d.int(), d.string(), d.string()
-		valid = valid && permissions == allPermissions && scheme == anyScheme && id == anyone
-	}
-	if d.err == nil && !valid {
-		return codeInvalidACL
-	}
-	return d.err
-}
-
-func (e *encoder) accessList() {
-	e.int(1)
-	e.int(allPermissions)
-	e.string(anyScheme)
-	e.string(anyone)
-}
-
 // write is a request that changes a node, or checks its version.
 type write struct {
 	op         opcode
@@ -106,8 +80,9 @@ type write struct {
 	version    int32 // the node must have this one; -1: any
 	kind       kind
 	sequential bool
-	ttl        int64 // in milliseconds
-	refused    error // why it is refused regardless of the nodes; only set within a multi, whose answer names the first failure
+	list       accessList // as the client has sent it
+	ttl        int64      // in milliseconds
+	refused    error      // why it is refused regardless of the nodes; only set within a multi, whose answer names the first failure
 }
 
 // isWrite reports whether decoder.write knows op.
@@ -132,11 +107,11 @@ func (d *decoder) write(op opcode) (w write, err error) {
 	case opSetData:
 		w.data, w.version = d.buffer(), d.int()
 	case opSetACL:
-		err = d.accessList()
+		w.list, err = d.accessList()
 		w.version = d.int()
 	default:
 		w.data = d.buffer()
-		err = d.accessList()
+		w.list, err = d.accessList()
 		flags := d.int()
 		if op == opCreateTTL {
 			w.ttl = d.long()

@@ -3,7 +3,6 @@ package zookeeper
 import (
 	"context"
 	"errors"
-	"net"
 	"strings"
 	"time"
 
@@ -25,6 +24,9 @@ func (c *conn) serve(frame []byte) (next []byte, err error) {
 	c.countRequest(h.op)
 	if d.err != nil {
 		return nil, d.err
+	}
+	if h.op == opSASL {
+		return nil, c.refuseSASL(h.xid)
 	}
 	if !c.allowed && h.op != opAuth && h.op != opPing && h.op != opClose {
 		return nil, c.reply(h.xid, c.seen, codeNoAuth, nil)
@@ -84,30 +86,11 @@ func (c *conn) answer(op opcode, d *decoder, e *encoder) (int64, error) {
 	case opGetEphemerals:
 		return c.ephemerals(d, e)
 	case opWhoAmI:
-		host, _, _ := net.SplitHostPort(c.net.RemoteAddr().String())
-		e.int(1)
-		e.string("ip")
-		e.string(host)
+		c.who.whoAmI(e)
 		return 0, nil
 	default:
 		return c.read(op, d, e)
 	}
-}
-
-// authenticate accepts the token as the password of any user. If the server has no token, it accepts anything.
-func (c *conn) authenticate(d *decoder) error {
-	d.int()
-	scheme, shown := d.string(), d.string()
-	if d.err != nil || c.server.Token == "" {
-		return d.err
-	}
-	_, password, _ := strings.Cut(shown, ":")
-	if scheme != "digest" || !same(password, c.server.Token) {
-		return codeAuthFailed
-	}
-	c.allowed = true
-	c.known()
-	return nil
 }
 
 // close ends the session, and with it its ephemeral nodes.
@@ -160,7 +143,7 @@ func (c *conn) look(path string, kinds watchKind, kept error, fn func(v *view) e
 	var added watchKind
 	for {
 		// Without watches, any replica that is new enough will do. With them, the view is at the feed's revision.
-		v := view{server: c.server, least: c.seen}
+		v := view{server: c.server, who: &c.who, least: c.seen}
 		if kinds != 0 || c.watches() {
 			var refused error
 			told, err := c.server.feed.at(c.ctx, c.seen, func() {
@@ -224,7 +207,11 @@ func (c *conn) read(op opcode, d *decoder, e *encoder) (int64, error) {
 // answer writes the answer to a request for what is known of a node.
 func (v *view) answer(ctx context.Context, op opcode, path string, e *encoder) error {
 	if op == opGetAllChildrenNumber {
-		if _, _, err := v.node(ctx, path); err != nil {
+		n, _, err := v.node(ctx, path)
+		if err == nil {
+			_, err = v.permit(ctx, op, path, &n)
+		}
+		if err != nil {
 			return err
 		}
 		count, err := v.descendants(ctx, path)
@@ -235,11 +222,15 @@ func (v *view) answer(ctx context.Context, op opcode, path string, e *encoder) e
 	if err != nil {
 		return err
 	}
+	list, err := v.permit(ctx, op, path, &n)
+	if err != nil {
+		return err
+	}
 	switch op {
 	case opGetData:
 		e.buffer(n.data)
 	case opGetACL:
-		e.accessList()
+		e.accessList(list...)
 	case opGetChildren, opGetChildren2:
 		var names []string
 		if s.children > 0 {

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"bytes"
 	"fmt"
 
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -92,18 +93,22 @@ func (p *plan) contend(w *write) *mvcc.Txn {
 	// The last two comparisons are those of count, about the first counter, and of create, that the node does not exist.
 	common, own := p.ifs[:len(p.ifs)-2], p.ifs[len(p.ifs)-2:]
 	ops := p.ops()
-	width := min(max(f.sequence.width, 1), max(maxWidthBytes/(len(w.data)+1), 1))
+	width := max(min(f.sequence.width, maxWidthBytes/(len(w.data)+p.size+1), mvcc.MaxOps/(len(ops)+1)), 1)
+	planned := w.path + f.sequence.name(0)
 	var next *mvcc.Txn
 	for i := width - 1; i >= 0; i-- {
 		path := w.path + f.sequence.name(i)
 		t := &mvcc.Txn{If: append([]mvcc.Compare(nil), own...), Then: append([]mvcc.Op(nil), ops...)}
 		t.If[0].Number += int64(i)
 		t.If[1].Key = nodeKey(path)
-		node := *ops[0].Put
-		node.Key = t.If[1].Key
-		t.Then[0].Put = &node
-		if ops[1].Put != nil && len(ops) == 3 { // a container or timed node has a second key, and the last is the counter
-			t.Then[1].Put = &mvcc.Put{Key: sweepKey(path)}
+		for k, op := range ops { // all are puts: of the node's keys, and of its parent's counter
+			for _, key := range [...]func(string) []byte{nodeKey, listKey, sweepKey} {
+				if i > 0 && bytes.Equal(op.Put.Key, key(planned)) {
+					put := *op.Put
+					put.Key = key(path)
+					t.Then[k].Put = &put
+				}
+			}
 		}
 		if next != nil {
 			t.Else = []mvcc.Op{{Txn: next}}

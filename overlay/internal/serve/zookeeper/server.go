@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -28,6 +29,10 @@ type Config struct {
 	Token           string
 	ClientCAs       *x509.CertPool
 	TrustedNetworks string
+	// SuperToken is the password of clients to which no access list applies; empty: there is none.
+	SuperToken string
+	// Older returns the names of the ring's peers whose release knows no access lists. nil: there are none.
+	Older func() []string
 	// Ranges reads the first ranges of a list at a revision, at least one, in one call. mvcc.ErrNewer means that it cannot now.
 	// Without it, each range takes a call of Service.
 	Ranges func(ctx context.Context, ns string, revision int64, list []mvcc.Range) ([]mvcc.RangeResult, error)
@@ -62,6 +67,9 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	}
 	if c.sweepEvery == 0 {
 		c.sweepEvery = sweepEvery
+	}
+	if c.SuperToken != "" && (len(c.SuperToken) < port.MinToken || c.SuperToken == c.Token) {
+		return nil, fmt.Errorf("super token for ZooKeeper clients must have %d bytes or more, and differ from the token", port.MinToken)
 	}
 	guard, err := port.NewGuard(l.Addr(), port.Config{Protocol: "zookeeper", TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, TrustedNetworks: c.TrustedNetworks, Log: c.Log})
 	if err != nil {

@@ -18,8 +18,9 @@ type twin map[string]twinNode
 type twinNode struct {
 	data             string
 	version, access  int32
-	created, deleted int32 // children
-	owner            int64 // the session that an ephemeral node goes with; 0: none
+	created, deleted int32      // children
+	owner            int64      // the session that an ephemeral node goes with; 0: none
+	list             accessList // nil: open
 }
 
 func (n twinNode) String() string {
@@ -38,6 +39,18 @@ type twinOp struct {
 	data    string
 	version int32
 	flags   int32
+	list    accessList
+	by      identity // the client
+}
+
+func (n twinNode) denies(who identity, wanted permission) bool {
+	var has permission
+	for _, e := range n.list {
+		if e.identity == who || e.identity == anyone {
+			has |= e.permission
+		}
+	}
+	return n.list != nil && has&wanted == 0
 }
 
 func (o twinOp) body(e *encoder) {
@@ -45,7 +58,7 @@ func (o twinOp) body(e *encoder) {
 	case opCreate:
 		e.string(o.path)
 		e.buffer([]byte(o.data))
-		e.accessList()
+		e.accessList(o.list...)
 		e.int(o.flags)
 	case opSetData:
 		e.string(o.path)
@@ -53,7 +66,7 @@ func (o twinOp) body(e *encoder) {
 		e.int(o.version)
 	case opSetACL:
 		e.string(o.path)
-		e.accessList()
+		e.accessList(o.list...)
 		e.int(o.version)
 	default:
 		e.string(o.path)
@@ -83,6 +96,8 @@ func (t twin) do(o twinOp, session int64) (string, code) {
 		switch {
 		case !inside:
 			return "", codeNoNode
+		case parent.denies(o.by, mayCreate):
+			return "", codeNoAuth
 		case parent.owner != 0:
 			return "", codeChildrenEphemeral
 		}
@@ -96,7 +111,7 @@ func (t twin) do(o twinOp, session int64) (string, code) {
 		if o.flags%2 == 0 {
 			session = 0
 		}
-		t[above], t[o.path] = parent, twinNode{data: o.data, owner: session}
+		t[above], t[o.path] = parent, twinNode{data: o.data, owner: session, list: o.list}
 		return o.path, codeOK
 	}
 	has := n.version
@@ -104,8 +119,12 @@ func (t twin) do(o twinOp, session int64) (string, code) {
 		has = n.access
 	}
 	switch {
+	case o.op == opDelete && parent.denies(o.by, mayDelete):
+		return "", codeNoAuth
 	case !found:
 		return "", codeNoNode
+	case o.op != opDelete && n.denies(o.by, map[opcode]permission{opSetData: mayWrite, opSetACL: mayAdmin, opCheck: mayRead}[o.op]):
+		return "", codeNoAuth
 	case o.version >= 0 && o.version != has:
 		return "", codeBadVersion
 	}
@@ -123,6 +142,7 @@ func (t twin) do(o twinOp, session int64) (string, code) {
 		n.version++
 	case opSetACL:
 		n.access++
+		n.list = o.list
 	default:
 		return "", codeOK
 	}
@@ -194,10 +214,12 @@ func TestTwin(t *testing.T) {
 func runTwin(t *testing.T, seed uint64) bool {
 	r := rand.New(rand.NewPCG(seed, 0))
 	addrs := start(t, 2, Config{})
+	users := map[*raw]identity{}
 	begin := func(i int) *raw {
 		c := dial(t, addrs[i%2])
 		c.timeout = int32(maxTimeout.Milliseconds()) // the machine may be busy
 		c.hello(0, 0, nil)
+		users[c] = c.login(fmt.Sprint("user", i/2), "secret")
 		return c
 	}
 	var clients []*raw
@@ -209,6 +231,13 @@ func runTwin(t *testing.T, seed uint64) bool {
 	clients[0].create("/t")
 	for step := range 300 {
 		c := clients[r.IntN(len(clients))]
+		randomOp := func(r *rand.Rand, multi bool) twinOp {
+			o := randomOp(r, multi)
+			if o.by = users[c]; seed%2 == 1 && r.IntN(2) == 0 { // the other runs have only open lists
+				o.list = accessList{{allPermissions, o.by}, {permission(r.IntN(allPermissions + 1)), anyone}}
+			}
+			return o
+		}
 		var log []string
 		compare := func(what string, got any, want any) {
 			log = append(log, fmt.Sprintf("%s: %v, want %v", what, got, want))
@@ -300,7 +329,9 @@ func runTwin(t *testing.T, seed uint64) bool {
 				e.string(path)
 				e.bool(r.IntN(2) == 0)
 			})
-			if n, found := nodes[path]; found != (err == nil) {
+			if n, found := nodes[path]; n.denies(users[c], mayRead) {
+				compare(path, err, codeNoAuth)
+			} else if found != (err == nil) {
 				compare(path, err, found)
 			} else if found {
 				compare(path, describe(d.stat()), n)

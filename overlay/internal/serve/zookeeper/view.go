@@ -13,9 +13,10 @@ import (
 // mvcc.ErrCompacted if the revision is compacted meanwhile. A view belongs to one goroutine.
 type view struct {
 	server   *Server
-	revision int64 // 0: that of the first read, which is then kept here
-	least    int64 // the first read must not be older
-	strict   bool  // the first read is linearizable
+	who      *principal // the client, if the view answers its reads
+	revision int64      // 0: that of the first read, which is then kept here
+	least    int64      // the first read must not be older
+	strict   bool       // the first read is linearizable
 	ahead    *ahead
 }
 

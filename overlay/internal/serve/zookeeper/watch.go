@@ -31,6 +31,9 @@ type notice struct {
 	zxid int64 // of the change, or unknownZxid
 	typ  eventType
 	path string
+
+	audience *audience // nil: everybody
+	deletion bool      // the change has deleted the node, or a child
 }
 
 // unknownZxid is the zxid of an event that does not come from the namespace's history.
@@ -40,6 +43,9 @@ const unknownZxid = -1
 type watches[C comparable] struct {
 	paths     map[string]map[C]watchKind
 	recursive int // how many are recursive: without any, match need not look at all nodes above a changed one
+
+	audiences   map[string]*audience // of some of paths, see parentAudience
+	listChanged int64                // the last revision that has changed a list
 }
 
 // add returns which of the kinds are new.
@@ -70,6 +76,7 @@ func (w *watches[C]) remove(of C, path string, kinds watchKind) watchKind {
 	if at[of] &^= kinds; at[of] == 0 {
 		if delete(at, of); len(at) == 0 {
 			delete(w.paths, path)
+			delete(w.audiences, path)
 		}
 	}
 	if removed&watchRecursive != 0 {
@@ -86,10 +93,11 @@ func (w *watches[C]) match(e *mvcc.Event, fn func(of C, n notice, spent watchKin
 	}
 	path := nodePath(e.KV.Key)
 	if path == "" {
+		w.noteList(e)
 		return
 	}
 	for _, typ := range typesOf(e, path) {
-		w.tell(notice{e.KV.Mod, typ, path}, fn)
+		w.tell(notice{zxid: e.KV.Mod, typ: typ, path: path, audience: audienceOf(e, typ), deletion: typ == nodeDeleted}, fn)
 	}
 }
 
@@ -98,10 +106,14 @@ func typesOf(e *mvcc.Event, path string) []eventType {
 	if e.Deleted {
 		return []eventType{nodeDeleted}
 	}
+	n, err := decodeNode(&e.KV)
+	if n.kept {
+		return nil
+	}
 	if e.KV.Version == 1 && !isBuiltin(path) {
 		return []eventType{nodeCreated}
 	}
-	if n, err := decodeNode(&e.KV); err == nil && n.created == createdNow {
+	if err == nil && n.created == createdNow {
 		return []eventType{nodeDeleted, nodeCreated} // in one transaction
 	}
 	return []eventType{nodeDataChanged}
@@ -134,7 +146,8 @@ func (w *watches[C]) tell(n notice, fn func(of C, n notice, spent watchKind)) {
 	parent, _ := split(n.path)
 	for of, kinds := range w.paths[parent] {
 		if kinds&(watchChildren|watchPersistent) != 0 {
-			fn(of, notice{n.zxid, nodeChildrenChanged, parent}, kinds&watchChildren)
+			n.typ, n.path, n.audience = nodeChildrenChanged, parent, w.parentAudience(parent, n.zxid)
+			fn(of, n, kinds&watchChildren)
 		}
 	}
 }

@@ -123,12 +123,18 @@ func (c *conn) missed(mine *watches[*conn], since, upTo int64) (missed []notice,
 			}
 			mine.match(&events[i], func(_ *conn, n notice, spent watchKind) {
 				mine.remove(c, n.path, spent)
+				if spent != 0 { // as in ZooKeeper, no list applies: the client may not have authenticated again yet
+					n.audience = nil
+				}
 				missed = append(missed, n)
 			})
 		}
 		if len(missed) > maxNotices {
 			return nil, errManyMissed
 		}
+	}
+	if missed, err = c.audible(missed); err != nil {
+		return nil, err
 	}
 	_, err = c.server.feed.at(c.ctx, 0, func() {
 		for _, n := range missed { // remove the one-shot watches that have fired
@@ -159,7 +165,7 @@ func (c *conn) compare(lists [][]string, since, told int64) (missed []notice, er
 			case gone:
 				typ = nodeDeleted
 			}
-			missed = append(missed, notice{unknownZxid, typ, path})
+			missed = append(missed, notice{zxid: unknownZxid, typ: typ, path: path})
 			spent[path] |= listKinds[i] & once
 		}
 	}

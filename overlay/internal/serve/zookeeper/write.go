@@ -169,7 +169,7 @@ func (c *conn) multiRead(d *decoder, e *encoder) (int64, error) {
 			if i%window == 0 {
 				var ranges []mvcc.Range
 				for _, r := range reads[i:min(i+window, len(reads))] {
-					if ranges = appendStatReads(ranges, r.path); r.op == opGetChildren {
+					if ranges = append(appendStatReads(ranges, r.path), readList(r.path)); r.op == opGetChildren {
 						ranges = append(ranges, readChildren(r.path))
 					}
 				}
