@@ -78,7 +78,6 @@ func TestKazoo(t *testing.T) {
 		"test_barrier", "test_cache", "test_client", "test_connection", "test_counter", "test_election", "test_lease", "test_lock",
 		"test_partitioner", "test_party", "test_queue", "test_watchers",
 		"-TestReconfig", "-TestReadOnlyMode", // peers join and leave by themselves, and none serves alone
-		"-TestAuthentication", "-test_get_acls", "-test_set_acls", "-test_default_acl", "-test_create_makepath_incompatible_acls",
 		"-test_update_host_list", "-test_request_queuing_session_expired", "-test_request_queuing_session_recovered", // these stop servers
 		"-test_connection_dropped", // writes 1000 KiB, which is more than a node takes
 	}

@@ -12,6 +12,8 @@ import (
 
 var installed = flag.Bool("installed", false, "test with the clients and the server of ZooKeeper that are installed, as make zookeeper does")
 
+var classPath = flag.String("classpath", jars+"/zookeeper.jar", "run the server of ZooKeeper from this class path, such as that of another release")
+
 const (
 	commandLine = "/usr/share/zookeeper/bin/zkCli.sh"
 	jars        = "/usr/share/java"

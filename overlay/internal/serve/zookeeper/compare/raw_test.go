@@ -34,6 +34,7 @@ const (
 	opContainer   = 19
 	opTimed       = 21
 	opMultiRead   = 22
+	opAuth        = 100
 	opEphemerals  = 103
 	opAllChildren = 104
 	opSetWatches2 = 105
@@ -48,7 +49,7 @@ const (
 var answers = map[int32]string{
 	opCreate: "s", opDelete: "", opExists: "S", opGetData: "bS", opSetData: "S", opGetACL: "AS", opSetACL: "S", opGetChildren: "l",
 	opSync: "s", opChildren2: "lS", opCheck: "", opCreate2: "sS", opRemoveWatch: "", opContainer: "sS",
-	opTimed: "sS", opEphemerals: "l", opAllChildren: "i", opSetWatches2: "", opAddWatch: "i", opWhoAmI: "U", opClose: "",
+	opTimed: "sS", opEphemerals: "l", opAllChildren: "i", opSetWatches2: "", opAddWatch: "i", opWhoAmI: "U", opAuth: "", opClose: "",
 }
 
 // seen stands for the last change that a client has seen.
@@ -97,6 +98,12 @@ func appendValue(b []byte, v any) []byte {
 			return appendValue(b, int32(0)) // which every server refuses
 		}
 		return appendValue(appendValue(appendValue(appendValue(b, int32(1)), permissions), "world"), "anyone")
+	case []entry:
+		b = appendValue(b, int32(len(v)))
+		for _, e := range v {
+			b = appendValue(appendValue(appendValue(b, e.permissions), e.scheme), e.id)
+		}
+		return b
 	case request: // in a multi
 		b = appendValue(appendValue(appendValue(b, v.op), false), int32(-1))
 		for _, part := range v.body {
@@ -158,9 +165,12 @@ func (r *reader) show(to *strings.Builder, parts string) {
 				fmt.Fprintf(to, " access %d %s:%s", r.int(), r.string(), r.string())
 			}
 		case 'U':
-			for range r.int() {
-				fmt.Fprintf(to, " user %s:%s", r.string(), r.string())
+			users := make([]string, r.int())
+			for i := range users {
+				users[i] = r.string() + ":" + r.string()
 			}
+			slices.Sort(users)
+			fmt.Fprintf(to, " users %q", users)
 		case 'S':
 			created, modified := r.server.change(r.long()), r.server.change(r.long())
 			born, set := r.long(), r.long()

@@ -31,7 +31,7 @@ func startZooKeeper(t *testing.T) string {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	log := proctest.Run(t, "ZooKeeper", exec.Command("java", "-cp", jars+"/zookeeper.jar", "-Dzookeeper.extendedTypesEnabled=true",
+	log := proctest.Run(t, "ZooKeeper", exec.Command("java", "-cp", *classPath, "-Dzookeeper.extendedTypesEnabled=true",
 		"-Dzookeeper.forceSync=no", "org.apache.zookeeper.server.ZooKeeperServerMain", config))
 	listening(t, addr, log)
 	return addr
