@@ -70,6 +70,7 @@ const (
 	small = rpc.DefaultMaxBytes
 	// large is more than a value may have. So a value that is too large reaches the node, whose error says what to do.
 	large     = 2 << 20
+	oneTxn    = 3 << 20         // a transaction's 1.5 MiB in base64, with room for keys that JSON escapes
 	oneChunk  = 256<<10 + small // of a large value
 	oneBlock  = 4<<20 + small   // of a backup file
 	fileParts = 5 << 20         // what a MapReduce asks a client for at once

@@ -13,7 +13,7 @@ var (
 	MethodCtlDel       = row(102, "del", rpc.RoleMember, small, keyLimit, once, GuestForwards)
 	MethodCtlDelPrefix = row(204, "delprefix", rpc.RoleMember, small, slowLimit, once, GuestForwards) // delete a page of the keys with a prefix
 	MethodCtlList      = row(103, "list", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)
-	MethodCtlTxn       = row(171, "txn", rpc.RoleMember, large, keyLimit, once, GuestForwards)     // read and change keys of an ordered namespace at once
+	MethodCtlTxn       = row(171, "txn", rpc.RoleMember, oneTxn, keyLimit, once, GuestForwards)    // read and change keys of an ordered namespace at once
 	MethodCtlBegin     = row(120, "begin", rpc.RoleMember, small, plainLimit, once, GuestForwards) // begin a large value
 	MethodCtlPutChunk  = row(121, "putchunk", rpc.RoleMember, oneChunk, plainLimit, once, GuestForwards)
 	MethodCtlCommit    = row(122, "commit", rpc.RoleMember, large, plainLimit, once, GuestForwards)

@@ -35,7 +35,13 @@ const (
 	LogHeld     LogOp = 22 // whether a backup has a hold
 )
 
-// LogRanges reads many ranges at one revision. The ranges of the request, and the pages of the answer, have their lengths in front.
+// These ask for answers that may be longer than a message.
+const (
+	LogChanges   LogOp = 23 // of MethodFollow: changes, of which a long revision comes in parts
+	LogLeaseKeys LogOp = 24 // further keys of a lease, after those of LogLease
+)
+
+// LogRanges reads many ranges. The ranges of the request, and the pages of the answer, have their lengths in front.
 const LogRanges LogOp = 34
 
 // LogRequest asks a member of a shard's Raft group. The shard, and the epoch by which the caller goes,

@@ -1,17 +1,17 @@
 package mvcc
 
-import (
-	"bytes"
-	"cmp"
-	"fmt"
-)
+import "fmt"
 
 const (
-	// maxWork bounds the keys that a transaction reads and deletes, in bytes. Each key counts 64 bytes more, so it allows about
-	// 200,000 keys.
+	// maxWork bounds the keys that a transaction without Command.Large reads and deletes, in bytes. Each key counts keyWork
+	// bytes more, so it allows about 200,000 keys.
 	maxWork = 16 << 20
-	// maxAnswer bounds the keys and values that the operations of a transaction return together.
+	keyWork = 64
+	// maxAnswer bounds the keys and values that the operations of such a transaction return together.
 	maxAnswer = 4 * MaxPageBytes
+	// largeAnswer is how many bytes of keys and values a large transaction returns itself. It omits further ones. Each key and
+	// each range counts keyWork bytes more.
+	largeAnswer = 2 * MaxPageBytes
 	// maxPrevious bounds the bytes of long values in the Event.Prev of one revision.
 	maxPrevious = 4 << 20
 )
@@ -23,7 +23,11 @@ type change struct {
 	sp       *space
 	revision int64         // the revision that it takes if it changes a key
 	token    *Token        // the transaction's, if it has one
+	large    bool          // Command.Large
 	events   []Event       // what it changes, in order
+	subs     []uint32      // the number of each of them within the revision
+	sub      uint32        // that of the next one; it skips those that deletion will write
+	deletion *deletion     // what it leaves to later steps; nil: nothing
 	granted  []*lease      // Txn.Leases
 	leases   []LeaseChange // for Result.Leases
 	leased   []leased      // keys attached to leases or detached from them, in order
@@ -35,14 +39,15 @@ type change struct {
 	path []bool
 
 	work     int // against maxWork, in bytes
-	answer   int // against maxAnswer, in bytes
+	removed  int // against stepWork, in bytes
+	answer   int // against maxAnswer or largeAnswer, in bytes
 	previous int // against maxPrevious, in bytes
 }
 
 // change begins a command. Only one runs at a time, so its memory is reused.
-func (m *Machine) change(sp *space) *change {
+func (m *Machine) change(sp *space, large bool) *change {
 	c := &m.doing
-	*c = change{m: m, sp: sp, revision: sp.revision + 1, leased: c.leased[:0], path: c.path[:0]}
+	*c = change{m: m, sp: sp, revision: sp.revision + 1, large: large, subs: c.subs[:0], leased: c.leased[:0], path: c.path[:0]}
 	return c
 }
 
@@ -86,11 +91,14 @@ func (c *change) commit() []Event {
 			l.gone = true
 		}
 	}
-	if len(c.events) == 0 {
+	if c.deletion != nil {
+		sp.deletion = c.deletion
+		m.touch(c.deletion, &c.deletion.dirty)
+	} else if len(c.events) == 0 {
 		return nil
 	}
 	m.born(sp)
-	sp.revision = c.revision
+	sp.revision = max(sp.revision, c.revision) // a jump may come between the steps of a deletion
 	sp.bytes += c.bytes
 	m.touch(sp, &sp.dirty)
 	for i := range c.events {
@@ -103,7 +111,7 @@ func (c *change) commit() []Event {
 		if e.Deleted {
 			sp.released(e.KV.Key)
 		}
-		sp.changed(e, place{c.revision, uint32(i)})
+		sp.changed(e, place{c.revision, c.subs[i]})
 	}
 	return c.events
 }
@@ -189,7 +197,7 @@ func (c *change) run(t *Txn, path *[]bool) (TxnResult, error) {
 		case o.Delete != nil:
 			err = c.delete(o.Delete, r)
 		case o.Range != nil:
-			r.Range, err = c.read(o.Range)
+			err = c.read(o.Range, r)
 		case o.Txn != nil:
 			var nested TxnResult
 			nested, err = c.run(o.Txn, path)
@@ -204,18 +212,35 @@ func (c *change) run(t *Txn, path *[]bool) (TxnResult, error) {
 
 // worked counts a key against maxWork.
 func (c *change) worked(key []byte) error {
-	if c.work += len(key) + 64; c.work > maxWork {
+	if c.work += len(key) + keyWork; c.work > maxWork && !c.large {
 		return refuse(ErrTooLarge, "transaction looks at more than %d MiB of keys", maxWork>>20)
 	}
 	return nil
 }
 
-// answered counts a returned key against maxAnswer.
-func (c *change) answered(v *KV) error {
-	if c.answer += len(v.Key) + len(v.Value); c.answer > maxAnswer {
-		return refuse(ErrTooLarge, "answer of more than %d MiB", maxAnswer>>20)
+// answers counts the bytes of a key and its value, and reports whether the answer has room for them. Without Command.Large it
+// refuses the transaction if not.
+func (c *change) answers(size int) (bool, error) {
+	if c.answer += size; c.large {
+		c.answer += keyWork
+		return c.answer <= c.m.largeAnswer, nil
 	}
-	return nil
+	if c.answer > maxAnswer {
+		return false, refuse(ErrTooLarge, "answer of more than %d MiB", maxAnswer>>20)
+	}
+	return true, nil
+}
+
+// answerPrev adds the version that an operation replaces to its response, or omits all such versions.
+func (c *change) answerPrev(old *version, r *Response) error {
+	room, err := c.answers(len(old.Key) + old.size)
+	if err != nil || !room || r.Omitted {
+		r.Prev, r.Omitted = nil, true
+		return err
+	}
+	err = c.m.fetch(c.sp.id, old)
+	r.Prev = append(r.Prev, old.KV)
+	return err
 }
 
 // put carries out Op.Put.
@@ -230,10 +255,10 @@ func (c *change) put(p *Put, r *Response) error {
 	if err != nil {
 		return err
 	}
-	next := version{KV: KV{Key: key[spaceKey:], Value: p.Value, Create: c.revision, Mod: c.revision, Version: 1, Lease: p.Lease}}
+	next := version{KV: KV{Key: key[spaceKey:], Value: p.Value, Create: c.revision, Mod: c.revision, Version: max(p.Versions, 1), Lease: p.Lease}}
 	tells := false
 	if old.live() {
-		next.Create, next.Version = old.Create, old.Version+1
+		next.Create, next.Version = old.Create, old.Version+next.Version
 		if tells, err = c.tell(&old); err != nil {
 			return err
 		}
@@ -261,11 +286,7 @@ func (c *change) put(p *Put, r *Response) error {
 		}
 	}
 	if p.Prev && old.live() {
-		if err := m.fetch(c.sp.id, &old); err != nil {
-			return err
-		}
-		r.Prev = []KV{old.KV}
-		if err := c.answered(&old.KV); err != nil {
+		if err := c.answerPrev(&old, r); err != nil {
 			return err
 		}
 	}
@@ -288,8 +309,9 @@ func (c *change) tell(old *version) (bool, error) {
 // previous version, to which the event links. tells is the result of tell for it.
 func (c *change) write(key []byte, old, next *version, tells bool) {
 	m := c.m
-	next.at, next.size = place{c.revision, uint32(len(c.events))}, len(next.Value)
+	next.at, next.size = place{c.revision, c.sub}, len(next.Value)
 	e := event{version: *next, before: old.at, beforeEnded: old.deleted, beforeFar: old.size > inlineValue}
+	e.beforeSplit = m.header.large && old.size > valuePart
 	inline := min(next.size, inlineValue)
 	at := m.memory.keep(appendEventKey(m.memory.take(eventKey), atEvent, c.sp.id, next.at))
 	b := m.memory.keep(e.appendTo(m.memory.take(versionHead + 20 + len(next.Key) + inline)))
@@ -298,7 +320,12 @@ func (c *change) write(key []byte, old, next *version, tells bool) {
 	if next.size > inlineValue {
 		next.Value = m.memory.copy(next.Value)
 		at = m.memory.keep(appendEventKey(m.memory.take(eventKey), atValue, c.sp.id, next.at))
-		m.layers[0].put(at, next.Value)
+		first := next.Value
+		if m.header.large && next.size > valuePart {
+			first = first[:valuePart]
+			m.layers[0].put(restKey(c.sp.id, next.at), next.Value[valuePart:])
+		}
+		m.layers[0].put(at, first)
 	} else {
 		next.Value = b[len(b)-next.size:]
 	}
@@ -321,131 +348,6 @@ func (c *change) write(key []byte, old, next *version, tells bool) {
 	if c.events == nil {
 		c.events = make([]Event, 0, 1)
 	}
-	c.events = append(c.events, told)
-}
-
-// delete runs Op.Delete. It finds all keys before it removes any, so that the scan does not see its own changes.
-func (c *change) delete(d *Delete, r *Response) error {
-	var found []version
-	err := c.each(d.Key, d.End, func(v *version) (bool, error) {
-		if err := c.allowed(v.Key); err != nil {
-			return false, err
-		}
-		found = append(found, *v)
-		return true, nil
-	})
-	if err != nil {
-		return err
-	}
-	for i := range found {
-		old := &found[i]
-		if d.Prev {
-			if err := c.m.fetch(c.sp.id, old); err != nil {
-				return err
-			}
-			if err := c.answered(&old.KV); err != nil {
-				return err
-			}
-			r.Prev = append(r.Prev, old.KV)
-		}
-		if err := c.remove(old); err != nil {
-			return err
-		}
-	}
-	r.Deleted = int64(len(found))
-	return nil
-}
-
-// remove deletes a key that exists.
-func (c *change) remove(old *version) error {
-	tells, err := c.tell(old)
-	if err != nil {
-		return err
-	}
-	if old.Lease != 0 {
-		if err := c.moveLease(old.Key, old.Lease, 0); err != nil {
-			return err
-		}
-	}
-	key := c.m.memory.take(spaceKey + len(old.Key))
-	key = c.m.memory.keep(append(appendSpace(key, atCurrent, c.sp.id), old.Key...))
-	c.write(key, old, &version{KV: KV{Key: key[spaceKey:], Mod: c.revision}, deleted: true}, tells)
-	return nil
-}
-
-// each yields the keys of a range, including the transaction's own changes, and counts them against maxWork.
-func (c *change) each(from, end []byte, fn func(v *version) (bool, error)) error {
-	return c.m.scan(c.sp, from, end, now, 0, func(v *version) (bool, error) {
-		if err := c.worked(v.Key); err != nil {
-			return false, err
-		}
-		return fn(v)
-	})
-}
-
-// compare reports whether a comparison holds for all keys of its range.
-func (c *change) compare(q *Compare) (bool, error) {
-	holds, any := true, false
-	err := c.each(q.Key, q.End, func(v *version) (bool, error) {
-		any = true
-		if q.Target == TargetValue {
-			if err := c.m.fetch(c.sp.id, v); err != nil {
-				return false, err
-			}
-		}
-		holds = q.holds(&v.KV)
-		return holds, nil
-	})
-	if err == nil && !any {
-		return q.Target != TargetValue && q.holds(&KV{}), nil
-	}
-	return holds, err
-}
-
-func (q *Compare) holds(kv *KV) bool {
-	order := 0
-	switch q.Target {
-	case TargetVersion:
-		order = cmp.Compare(kv.Version, q.Number)
-	case TargetCreate:
-		order = cmp.Compare(kv.Create, q.Number)
-	case TargetMod:
-		order = cmp.Compare(kv.Mod, q.Number)
-	case TargetValue:
-		order = bytes.Compare(kv.Value, q.Value)
-	case TargetLease:
-		order = cmp.Compare(kv.Lease, q.Number)
-	}
-	switch q.Relation {
-	case Equal:
-		return order == 0
-	case Greater:
-		return order > 0
-	case Less:
-		return order < 0
-	case NotEqual:
-		return order != 0
-	}
-	return false
-}
-
-// read runs a range inside a transaction, and sees its changes. The result must fit into one page.
-func (c *change) read(r *Range) (*RangeResult, error) {
-	res, whole, err := c.m.read(c.sp, r, c)
-	if err != nil {
-		return nil, err
-	}
-	if !whole {
-		return nil, refuse(ErrTooLarge, "range in a transaction has more than a page")
-	}
-	for i := range res.KVs {
-		if err := c.answered(&res.KVs[i]); err != nil {
-			return nil, err
-		}
-	}
-	res.Revision = c.sp.revision
-	if len(c.events) > 0 {
-		res.Revision = c.revision
-	}
-	return &res, nil
+	c.events, c.subs = append(c.events, told), append(c.subs, next.at.sub)
+	c.sub++
 }

@@ -15,7 +15,7 @@ const (
 	MaxRequests = 1024
 
 	shortAnswer = 32       // an answer of up to this many bytes is stored with its client, a longer one under its own key
-	longAnswer  = 64 << 10 // an answer longer than this is not kept
+	longAnswer  = 64 << 10 // an answer longer than this is not kept, or only without its keys, see Machine.keepable
 	longAnswers = 1 << 20  // bounds a client's long answers together; the oldest are dropped
 )
 
@@ -115,7 +115,7 @@ func (m *Machine) once(c *Command, index, term uint64) (Result, error) {
 		}
 	}
 	res, err := m.do(c, index, term)
-	if err == nil {
+	if err == nil && !errors.Is(res.Err, ErrBusy) {
 		m.remember(cl, &c.ID, index, &res)
 	}
 	return res, err
@@ -152,7 +152,8 @@ func (m *Machine) repeat(c *client, a *answer) (Result, error) {
 	b := a.responses
 	if b == nil {
 		if a.size == 0 {
-			return Result{Revision: a.revision, Err: ErrAnswerLost}, nil
+			// The empty response tells Result.Complete that Succeeded is valid, which earlier releases leave out.
+			return Result{Revision: a.revision, Succeeded: res.Succeeded, Responses: []Response{{}}, Err: ErrAnswerLost}, nil
 		}
 		var err error
 		if b, err = m.get(answerKey(c.id, a.seq)); err != nil {
@@ -177,12 +178,13 @@ func (m *Machine) remember(c *client, id *RequestID, index uint64, res *Result) 
 	m.touch(c, &c.dirty)
 
 	a := answer{seq: id.Seq, head: code(res.Err)<<1 | flag(res.Succeeded, 1), revision: res.Revision, lease: res.Lease}
-	switch b := appendResponses(m.short[:0], res.Responses); {
+	switch b := m.keepable(res.Responses); {
+	case b == nil:
 	case bytes.Equal(b, plainAnswer):
 		a.responses = plainAnswer
 	case len(b) <= shortAnswer:
 		a.responses = bytes.Clone(b)
-	case len(b) <= longAnswer:
+	default:
 		m.layers[1].put(answerKey(c.id, a.seq), b)
 		a.size = len(b)
 		c.long += len(b)
@@ -203,6 +205,19 @@ func (m *Machine) remember(c *client, id *RequestID, index uint64, res *Result) 
 	}
 	c.answers = append(c.answers[:0], c.answers[i:]...)
 	c.done = done
+}
+
+// keepable returns the encoding of responses to keep for a duplicate, or nil if they are too long. Once a large command was
+// applied, long ones are kept without their keys, which Result.Complete can read again.
+func (m *Machine) keepable(responses []Response) []byte {
+	b, most := appendResponses(m.short[:0], responses), longAnswer
+	if len(b) > most && m.header.large {
+		b, most = appendResponses(nil, omit(responses)), valuePart
+	}
+	if len(b) > most {
+		return nil
+	}
+	return b
 }
 
 // lose drops a long answer.
@@ -244,8 +259,12 @@ func (m *Machine) do(c *Command, index, term uint64) (Result, error) {
 	var res Result
 	var err error
 	sp := m.space(c.Namespace)
-	ch := m.change(sp)
+	ch := m.change(sp, c.Large)
 	switch {
+	case c.Resume:
+		res.Events, err = ch.resume()
+	case sp.deletion != nil && c.Expire == nil: // a stale expiry gets its own refusal
+		err = refusal{ErrBusy}
 	case c.Txn != nil:
 		var t TxnResult
 		if t, err = ch.transact(c.Txn); err == nil {

@@ -1,19 +1,32 @@
 package mvcc
 
 import (
+	"bytes"
+	"compress/flate"
 	"encoding/binary"
 	"fmt"
+	"io"
 )
 
 // An encoded command is the format byte, the kind with flagID, the ID if there is one, and the fields of that kind. Numbers are
-// varints, except RequestID.Client. Byte strings have their length in front.
+// varints, except RequestID.Client. Byte strings have their length in front. With flagPacked all that follows the ID is compressed
+// by DEFLATE (RFC 1951).
 //
 // Commands stay in logs, and all replicas must read them the same way. So every addition needs a new format, which older
 // releases refuse with ErrNewer.
 const (
-	commandFormat = 2 // the newest; only Restore uses it, so older releases read all other commands
 	firstFormat   = 1
-	flagID        = 0x80
+	restoreFormat = 2           // only Restore uses it, so older releases read all other commands
+	largeFormat   = 3           // of any kind with Command.Large
+	commandFormat = largeFormat // the newest
+
+	flagID     = 0x80
+	flagPacked = 0x40 // only in largeFormat
+
+	// packAbove is the size above which a large command is compressed. The plan of a ZooKeeper multi repeats each path many times.
+	packAbove = 2 << 20
+	// maxUnpacked bounds what follows the ID of a compressed command, in bytes.
+	maxUnpacked = 32 << 20
 )
 
 const (
@@ -27,26 +40,56 @@ const (
 	kindMarker
 	kindJump
 	kindRestore
+	kindResume
 )
 
 // formatOf returns the format of a kind of command.
-func formatOf(kind byte) byte {
-	if kind == kindRestore {
-		return commandFormat
+func formatOf(kind byte, large bool) byte {
+	switch {
+	case large:
+		return largeFormat
+	case kind == kindRestore:
+		return restoreFormat
 	}
 	return firstFormat
 }
 
 // AppendTo appends the encoding of c, which must pass Check, to b.
 func (c *Command) AppendTo(b []byte) []byte {
-	b = append(b, formatOf(c.kind()), c.kind())
+	b = append(b, formatOf(c.kind(), c.Large), c.kind())
+	kind := len(b) - 1
 	if c.ID.Client != 0 {
-		b[len(b)-1] |= flagID
+		b[kind] |= flagID
 		b = binary.BigEndian.AppendUint64(b, c.ID.Client)
 		b = binary.AppendUvarint(b, c.ID.Seq)
 		b = binary.AppendUvarint(b, c.ID.Seq-c.ID.Done)
 		b = binary.AppendUvarint(b, c.ID.Known)
 	}
+	head := len(b)
+	if b = c.appendFields(b); !c.Large || len(b)-head <= packAbove {
+		return b
+	}
+	b[kind] |= flagPacked
+	packed := bytes.NewBuffer(bytes.Clone(b[:head]))
+	w, _ := flate.NewWriter(packed, 4) // the level is valid, and a buffer takes all
+	_, _ = w.Write(b[head:])
+	_ = w.Close()
+	return packed.Bytes()
+}
+
+// unpack replaces the bytes that remain by those that they were compressed from.
+func (r *reader) unpack() error {
+	packed := bytes.NewReader(r.b)
+	b, err := io.ReadAll(io.LimitReader(flate.NewReader(packed), maxUnpacked+1))
+	if len(b) > maxUnpacked {
+		return fmt.Errorf("command of more than %d MiB: %w", maxUnpacked>>20, ErrTooLarge)
+	}
+	r.b, r.bad = b, r.bad || err != nil || packed.Len() > 0
+	return nil
+}
+
+// appendFields appends what follows the ID.
+func (c *Command) appendFields(b []byte) []byte {
 	switch {
 	case c.Marker != 0:
 		return binary.AppendUvarint(b, c.Marker)
@@ -103,11 +146,13 @@ func (c *Command) kind() byte {
 		return kindJump
 	case c.Restore != nil:
 		return kindRestore
+	case c.Resume:
+		return kindResume
 	}
 	return kindDrop
 }
 
-// DecodeCommand reads exactly one command, which passes Check. Its bytes alias b. An error is that of Check, or
+// DecodeCommand reads exactly one command, which passes Check. Its bytes may alias b. An error is that of Check, or
 // ErrBadCommand, or ErrNewer.
 func DecodeCommand(b []byte) (Command, error) {
 	var c Command
@@ -118,13 +163,13 @@ func DecodeCommand(b []byte) (Command, error) {
 }
 
 func (c *Command) decode(b []byte) error {
-	if len(b) > MaxCommand {
-		return fmt.Errorf("command of %d bytes: %w", len(b), ErrTooLarge)
-	}
-	if err := checkFormat(b, commandFormat); err != nil {
+	if err := checkFormat(b, commandFormat); err != nil { // first, since a newer release may take larger commands
 		return err
 	}
-	r := reader{b: b[1:], ops: maxTree + 1}
+	if c.Large = b[0] >= largeFormat; len(b) > MaxLargeCommand || len(b) > MaxCommand && !c.Large {
+		return fmt.Errorf("command of %d bytes: %w", len(b), ErrTooLarge)
+	}
+	r := reader{b: b[1:], ops: treeLimit(c.Large) + 1}
 	kind := r.byte()
 	if kind&flagID != 0 {
 		c.ID.Client = r.fixed()
@@ -135,8 +180,24 @@ func (c *Command) decode(b []byte) error {
 			r.bad = true
 		}
 	}
-	kind &^= flagID
-	r.bad = r.bad || b[0] != formatOf(kind)
+	if kind &^= flagID; c.Large && kind&flagPacked != 0 {
+		if err := r.unpack(); err != nil {
+			return err
+		}
+		kind &^= flagPacked
+	}
+	r.bad = r.bad || b[0] != formatOf(kind, c.Large)
+	if r.fields(c, kind); r.full {
+		return fmt.Errorf("more than %d comparisons and operations, or nested too deep: %w", treeLimit(c.Large), ErrTooManyOps)
+	}
+	if err := r.end("command"); err != nil {
+		return err
+	}
+	return c.Check()
+}
+
+// fields reads what Command.appendFields wrote.
+func (r *reader) fields(c *Command, kind byte) {
 	if kind != kindMarker && kind != kindJump {
 		c.Namespace = string(r.bytes())
 	}
@@ -144,7 +205,7 @@ func (c *Command) decode(b []byte) error {
 	case kindTxn:
 		c.Txn = &Txn{}
 		r.txn(c.Txn)
-		c.Txn.Leases = list(&r, 2, func(l *Lease) { l.ID, l.TTL = r.int(), r.int() })
+		c.Txn.Leases = list(r, 2, func(l *Lease) { l.ID, l.TTL = r.int(), r.int() })
 		if r.bool() {
 			c.Txn.Token = &Token{Lock: r.bytes(), Revision: r.int()}
 		}
@@ -166,16 +227,11 @@ func (c *Command) decode(b []byte) error {
 		c.Jump = r.int()
 	case kindRestore:
 		c.Restore = r.restore()
+	case kindResume:
+		c.Resume = true
 	default:
 		r.bad = true
 	}
-	if r.full {
-		return fmt.Errorf("transaction of more than %d comparisons and operations: %w", maxTree, ErrTooManyOps)
-	}
-	if err := r.end("command"); err != nil {
-		return err
-	}
-	return c.Check()
 }
 
 // checkFormat checks the first byte of an encoding. Up to 16 above newest it means a newer release, and beyond that garbage.
@@ -187,139 +243,4 @@ func checkFormat(b []byte, newest byte) error {
 		return fmt.Errorf("format %d: %w", b[0], ErrNewer)
 	}
 	return nil
-}
-
-func (t *Txn) appendTo(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(len(t.If)))
-	for i := range t.If {
-		c := &t.If[i]
-		b = append(b, byte(c.Target), byte(c.Relation))
-		b = appendBytes(appendBytes(b, c.Key), c.End)
-		if c.Target == TargetValue {
-			b = appendBytes(b, c.Value)
-		} else {
-			b = appendInt(b, c.Number)
-		}
-	}
-	for _, ops := range [2][]Op{t.Then, t.Else} {
-		b = binary.AppendUvarint(b, uint64(len(ops)))
-		for i := range ops {
-			b = ops[i].appendTo(b)
-		}
-	}
-	return b
-}
-
-// The first byte of an operation is its kind in the low 2 bits, and flags above.
-const (
-	opPut byte = iota
-	opDelete
-	opRange
-	opTxn
-
-	flagPrev        = 1 << 2 // put, delete
-	flagIgnoreValue = 1 << 3 // put
-	flagIgnoreLease = 1 << 4 // put
-	flagLease       = 1 << 5 // put: a lease follows the value
-
-	flagKeysOnly  = 1 << 2 // range
-	flagCountOnly = 1 << 3 // range
-	flagDescend   = 1 << 4 // range
-	flagBounds    = 1 << 5 // range: the sort and the bounds of revisions follow
-)
-
-var opFlags = [...]byte{
-	opPut:    flagPrev | flagIgnoreValue | flagIgnoreLease | flagLease,
-	opDelete: flagPrev,
-	opRange:  flagKeysOnly | flagCountOnly | flagDescend | flagBounds,
-	opTxn:    0,
-}
-
-func (o *Op) appendTo(b []byte) []byte {
-	switch {
-	case o.Put != nil:
-		p := o.Put
-		b = append(b, opPut|flag(p.Prev, flagPrev)|flag(p.IgnoreValue, flagIgnoreValue)|flag(p.IgnoreLease, flagIgnoreLease)|
-			flag(p.Lease != 0, flagLease))
-		b = appendBytes(appendBytes(b, p.Key), p.Value)
-		if p.Lease != 0 {
-			b = appendInt(b, p.Lease)
-		}
-		return b
-	case o.Delete != nil:
-		b = append(b, opDelete|flag(o.Delete.Prev, flagPrev))
-		return appendBytes(appendBytes(b, o.Delete.Key), o.Delete.End)
-	case o.Range != nil:
-		return o.Range.appendTo(b)
-	}
-	return o.Txn.appendTo(append(b, opTxn))
-}
-
-func (r *Range) appendTo(b []byte) []byte {
-	bounds := [...]int64{int64(r.Sort), r.MinMod, r.MaxMod, r.MinCreate, r.MaxCreate}
-	b = append(b, opRange|flag(r.KeysOnly, flagKeysOnly)|flag(r.CountOnly, flagCountOnly)|flag(r.Descend, flagDescend)|
-		flag(bounds != [5]int64{}, flagBounds))
-	b = appendBytes(appendBytes(b, r.Key), r.End)
-	b = appendInt(appendInt(b, r.Revision), r.Limit)
-	if bounds != [5]int64{} {
-		for _, n := range bounds {
-			b = appendInt(b, n)
-		}
-	}
-	return b
-}
-
-// txn reads what Txn.appendTo wrote: the comparisons and both lists of operations.
-func (r *reader) txn(t *Txn) {
-	t.If = list(r, 5, func(c *Compare) {
-		c.Target, c.Relation = Target(r.byte()), Relation(r.byte())
-		c.Key, c.End = r.bytes(), r.bytes()
-		if c.Target == TargetValue {
-			c.Value = r.bytes()
-		} else {
-			c.Number = r.int()
-		}
-	})
-	t.Then = list(r, 3, r.op)
-	t.Else = list(r, 3, r.op)
-}
-
-// op reads an operation. A flag that its kind does not have makes it malformed.
-func (r *reader) op(o *Op) {
-	head := r.byte()
-	has := func(flag byte) bool { return head&flag != 0 }
-	if head&^opFlags[head&3] > opTxn {
-		r.bad = true // a new flag needs a new format, or replicas would diverge
-		return
-	}
-	switch head & 3 {
-	case opPut:
-		p := &Put{
-			Key: r.bytes(), Value: r.bytes(), Prev: has(flagPrev),
-			IgnoreValue: has(flagIgnoreValue), IgnoreLease: has(flagIgnoreLease),
-		}
-		if has(flagLease) {
-			p.Lease = r.int()
-		}
-		o.Put = p
-	case opDelete:
-		o.Delete = &Delete{Key: r.bytes(), End: r.bytes(), Prev: has(flagPrev)}
-	case opRange:
-		g := &Range{
-			Key: r.bytes(), End: r.bytes(), Revision: r.int(), Limit: r.int(),
-			KeysOnly: has(flagKeysOnly), CountOnly: has(flagCountOnly), Descend: has(flagDescend),
-		}
-		if has(flagBounds) {
-			sort := r.int()
-			if sort < 0 || sort > int64(SortValue) {
-				r.bad = true
-			}
-			g.Sort = Sort(sort)
-			g.MinMod, g.MaxMod, g.MinCreate, g.MaxCreate = r.int(), r.int(), r.int(), r.int()
-		}
-		o.Range = g
-	case opTxn:
-		o.Txn = &Txn{}
-		r.txn(o.Txn)
-	}
 }

@@ -5,21 +5,33 @@ import "fmt"
 // Limits of a command. They decide what an entry does, so all replicas must agree on them. Changing one needs a new command
 // format.
 const (
-	// MaxCommand bounds an encoded command, in bytes. It is etcd's bound of a request.
+	// MaxCommand bounds an encoded command without Command.Large, in bytes. It is etcd's bound of a request.
 	MaxCommand = 3 << 19
 	// MaxNamespace bounds the name of a namespace, in bytes.
 	MaxNamespace = 1 << 10
 	// MaxKey bounds a key, in bytes.
 	MaxKey = 8 << 10
-	// MaxOps bounds the comparisons of a transaction, and the operations that it runs, nested ones included.
+	// MaxValue bounds a value, in bytes.
+	MaxValue = MaxCommand
+	// MaxOps bounds how deep transactions nest. Without Command.Large it also bounds the comparisons of a transaction, and the
+	// operations that it runs, nested ones included.
 	MaxOps = 128
 	// maxTree bounds the comparisons and operations in all branches of a transaction together.
 	maxTree = 8 * MaxOps
+
+	// MaxLargeCommand bounds an encoded command with Command.Large, in bytes. One of more than 2 MiB is compressed, and may have
+	// had 32 MiB before.
+	MaxLargeCommand = 4<<20 - 64<<10
+	// MaxLargeOps bounds the comparisons and operations in all branches of such a command together.
+	MaxLargeOps = 1 << 20
 )
 
 // Command is what an entry of the log does. Exactly one of the fields after Namespace is set.
 type Command struct {
-	ID        RequestID
+	ID RequestID
+	// Large lifts the limits of the command, see Large commands in the package's documentation. Earlier releases stop at such a
+	// command with ErrNewer, and cannot open the machine after it.
+	Large     bool
 	Namespace string // not for Marker and Jump, which concern the whole shard
 
 	Txn     *Txn
@@ -32,6 +44,7 @@ type Command struct {
 	Marker  uint64 // an epoch, see Machine.Epoch
 	Jump    int64  // all namespaces skip this many revisions, and earlier ones count as compacted
 	Restore *Restore
+	Resume  bool // takes the next step of a long deletion, if the namespace is busy with one; it needs Large
 }
 
 // RequestID makes a command take effect once, however often it is in the log. A duplicate changes nothing, and gets the answer
@@ -80,7 +93,7 @@ func (c *Command) Check() error {
 	set := 0
 	for _, is := range [...]bool{
 		c.Txn != nil, c.Compact != 0, c.Grant != nil, c.Revoke != 0, c.Expire != nil, c.Guard != nil, c.Drop, c.Marker != 0,
-		c.Jump != 0, c.Restore != nil,
+		c.Jump != 0, c.Restore != nil, c.Resume,
 	} {
 		if is {
 			set++
@@ -105,7 +118,9 @@ func (c *Command) Check() error {
 	case c.Restore != nil:
 		return c.Restore.check(c.Namespace)
 	case c.Txn != nil:
-		return c.Txn.check()
+		return c.Txn.check(c.Large)
+	case c.Resume && !c.Large:
+		return fmt.Errorf("step of a deletion that is not large: %w", ErrBadCommand)
 	case c.Expire != nil && c.Expire.Lease == 0:
 		return fmt.Errorf("expiry of no lease: %w", ErrBadCommand)
 	}

@@ -60,7 +60,7 @@ func (m *Machine) drop(sp *space) {
 }
 
 // Collect frees up to items items left by compactions and dropped namespaces, and reports whether more remain. No read can see
-// its effect, so each replica calls it when it has time. Its changes go into the next batch.
+// its effect, so each replica calls it when it has time. Its changes go into the next batch. It pauses at a busy namespace.
 //
 // After Open it also reads all keys once, a few times items in each call, to find the deleted ones. Until then reads may be slower.
 func (m *Machine) Collect(items int) (more bool, err error) {
@@ -75,6 +75,9 @@ func (m *Machine) Collect(items int) (more bool, err error) {
 		if sp.gone || sp.isCollected() {
 			m.collecting = m.collecting[1:]
 			continue
+		}
+		if sp.deletion != nil {
+			return false, nil // after a jump it could pass events that are yet to be written
 		}
 		n, err := m.collect(sp, items)
 		if err != nil {
@@ -139,6 +142,9 @@ func (m *Machine) collect(sp *space, items int) (int, error) {
 			gone = append(gone, appendEventKey(nil, atEvent, sp.id, e.before))
 			if e.beforeFar {
 				gone = append(gone, appendEventKey(nil, atValue, sp.id, e.before))
+			}
+			if e.beforeSplit {
+				gone = append(gone, restKey(sp.id, e.before))
 			}
 		}
 		if !e.deleted || e.Mod == sp.compacted {

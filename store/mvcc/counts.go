@@ -183,10 +183,8 @@ func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int
 		return 0, err
 	}
 	if at == now {
-		for i := range own {
-			if within(own[i].KV.Key, from, end) {
-				n += own[i].births()
-			}
+		if len(own) > 0 {
+			n += m.ownBirths(sp, from, end)
 		}
 		return n, nil
 	}
@@ -200,6 +198,21 @@ func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int
 	}
 	births, err := m.births(sp, from, end, at)
 	return n - births, err
+}
+
+// ownBirths returns the keys that the running transaction has created in a range, minus those that it has deleted.
+func (m *Machine) ownBirths(sp *space, from, end []byte) (n int64) {
+	start := currentKey(sp, from)
+	block, at := m.layers[0].seek(start)
+	for c := (cursor{m.layers[0], block, at}); ; c.at++ {
+		it := c.item()
+		if it == nil || !bytes.HasPrefix(it.key, start[:spaceKey]) || !within(it.key[spaceKey:], from, end) {
+			return n
+		}
+		var v version
+		_ = v.decodeCurrent(it.value) // the transaction has just encoded it
+		n += births(v.deleted, v.Create == v.Mod)
+	}
 }
 
 // present returns the number of keys in a range now, without the changes of the running transaction.
@@ -261,4 +274,4 @@ func births(deleted, first bool) int64 {
 	return 0
 }
 
-func (e *Event) births() int64 { return births(e.Deleted, e.KV.Version == 1) }
+func (e *Event) births() int64 { return births(e.Deleted, e.KV.Create == e.KV.Mod) }

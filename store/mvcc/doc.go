@@ -39,6 +39,21 @@
 // boundaries of counts) may differ between replicas, and must not affect any result. For the same reason the limits of a command
 // are part of its format.
 //
+// # Large commands
+//
+// A command with Command.Large has a newer format, and higher limits: MaxLargeCommand, MaxLargeOps, and ranges of any size. A
+// proposer sets it only if the command needs it and all replicas know it. From the first such command on the stored state has a
+// newer format too. So an earlier release stops with ErrNewer, at the entry or at a snapshot, and cannot diverge.
+//
+// Such a command keeps its entry short, and its memory small, in two ways:
+//
+//   - It omits responses beyond 2 MiB. The proposer reads them afterwards, in pages, from the revisions before and after the
+//     transaction (Result.Complete). So a duplicate has the whole answer too.
+//   - A delete of more than a few thousand keys only counts them, takes its revision, and records the range. So does the end of
+//     such a lease. From then on the delete is certain, and the namespace is busy (Machine.Busy): it refuses commands with ErrBusy,
+//     and the caller makes reads wait. Each Command.Resume removes the next keys, and writes their events. Entries of other
+//     namespaces run between these steps, and after a crash the steps go on.
+//
 // # The cost of a range
 //
 // Counts divide a namespace into intervals of about 100 live keys (counts.go). They give the number of keys in a range, and let a

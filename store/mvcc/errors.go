@@ -35,6 +35,9 @@ var (
 	// was the command's first attempt, it did not run, and the client retries with Result.Index as RequestID.Known. Otherwise
 	// the outcome is unknown.
 	ErrClientForgotten = errors.New("shard no longer knows what this client did")
+	// ErrBusy refuses a command while its namespace is busy, see Machine.Busy. The refusal is not remembered, so the command may
+	// be sent again with the same RequestID.
+	ErrBusy = errors.New("namespace is busy with a long deletion")
 )
 
 // ErrNewer is returned by Apply and by decoders for data of a newer release. A replica that cannot read an entry must stop
@@ -49,7 +52,7 @@ var codes = [...]error{
 	nil, ErrBadCommand, ErrTooLarge, ErrTooManyOps, ErrDuplicateKey, ErrEmptyKey, ErrKeyNotFound, ErrValueProvided,
 	ErrLeaseProvided, ErrCompacted, ErrFutureRevision, ErrLeaseNotFound, ErrLeaseExists, ErrTooManyLeases, ErrLeaseFull,
 	ErrBadTTL, ErrStaleExpiry, ErrTokenLost, ErrGuarded, ErrTooManyGuards, ErrAnswered, ErrAnswerLost,
-	ErrClientForgotten, ErrNoSpace,
+	ErrClientForgotten, ErrNoSpace, ErrBusy,
 }
 
 // IsRefusal reports whether err refuses a command or a read, as every replica would. Other errors come from this replica's

@@ -13,28 +13,31 @@ import (
 //	c ID KEY                  the current version of a key, or its deletion until that is compacted
 //	e ID REVISION SUB         an event; SUB counts those of a revision
 //	v ID REVISION SUB         the value of an event, if it is long
+//	v ID REVISION SUB +       the rest of a value that is longer than valuePart
 //	l ID LEASE                a lease
 //	k ID LEASE KEY            a key that goes with the lease
 //	b ID KEY                  how many keys there are from KEY up to the next such key, see counts
 //	g ID PREFIX               the lock that guards a prefix
+//	u ID                      a long deletion that is unfinished, see deletion
 //	d ID                      a namespace that was dropped, and has to be collected
 //	r CLIENT                  what a client asked for, see client
 //	a CLIENT SEQ              an answer that is too long to lie there
 //
 // Keys that begin with t are left to the driver, which keeps the ages of leases there.
 const (
-	atHeader  = 'h'
-	atSpace   = 'n'
-	atCurrent = 'c'
-	atEvent   = 'e'
-	atValue   = 'v'
-	atLease   = 'l'
-	atLeased  = 'k'
-	atCount   = 'b'
-	atGuard   = 'g'
-	atDropped = 'd'
-	atClient  = 'r'
-	atAnswer  = 'a'
+	atHeader   = 'h'
+	atSpace    = 'n'
+	atCurrent  = 'c'
+	atEvent    = 'e'
+	atValue    = 'v'
+	atLease    = 'l'
+	atLeased   = 'k'
+	atCount    = 'b'
+	atGuard    = 'g'
+	atDeletion = 'u'
+	atDropped  = 'd'
+	atClient   = 'r'
+	atAnswer   = 'a'
 )
 
 // spaceKey is the number of bytes in front of KEY, REVISION, LEASE and PREFIX.
@@ -84,6 +87,12 @@ func (v *version) live() bool { return v.Mod != 0 && !v.deleted }
 // longer value is stored once, apart, where scans of events such as Collect do not read it.
 const inlineValue = 256
 
+// valuePart is the most bytes of a value that lie under one key once a large command was applied, since a storage may bound its
+// values. The rest lies under restKey.
+const valuePart = 960 << 10
+
+func restKey(id uint32, p place) []byte { return append(appendEventKey(nil, atValue, id, p), '+') }
+
 const (
 	flagDeleted = 1 << iota
 	flagHasLease
@@ -91,6 +100,7 @@ const (
 	flagBefore      // event: it has a previous event
 	flagBeforeEnded // event: the previous one is a deletion
 	flagBeforeFar   // event: the previous one has a value under atValue
+	flagBeforeSplit // event: that value may have a rest
 )
 
 // versionHead is how many bytes the flags and numbers of a version take at most.
@@ -171,11 +181,12 @@ type event struct {
 	before      place // the key's previous event; zero if there is none
 	beforeEnded bool  // that one is a deletion
 	beforeFar   bool  // that one has a value under atValue
+	beforeSplit bool  // that value may have a rest
 }
 
 func (e *event) appendTo(b []byte) []byte {
 	b = append(b, e.flags()|flag(e.before.revision != 0, flagBefore)|flag(e.beforeEnded, flagBeforeEnded)|
-		flag(e.beforeFar, flagBeforeFar))
+		flag(e.beforeFar, flagBeforeFar)|flag(e.beforeSplit, flagBeforeSplit))
 	if e.before.revision != 0 {
 		b = binary.AppendUvarint(b, uint64(e.Mod-e.before.revision))
 		b = binary.AppendUvarint(b, uint64(e.before.sub))
@@ -190,7 +201,7 @@ func (e *event) appendTo(b []byte) []byte {
 func (e *event) decode(b []byte, p place) error {
 	r := reader{b: b}
 	head := r.byte()
-	*e = event{beforeEnded: head&flagBeforeEnded != 0, beforeFar: head&flagBeforeFar != 0}
+	*e = event{beforeEnded: head&flagBeforeEnded != 0, beforeFar: head&flagBeforeFar != 0, beforeSplit: head&flagBeforeSplit != 0}
 	e.at, e.Mod, e.deleted = p, p.revision, head&flagDeleted != 0
 	if head&flagBefore != 0 {
 		e.before = place{e.Mod - int64(r.uint()), uint32(r.uint())}

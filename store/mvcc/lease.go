@@ -5,13 +5,15 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 )
 
 const (
 	// MaxLeases bounds the leases of a namespace.
 	MaxLeases = 100_000
-	// MaxLeaseKeys bounds the keys of a lease, since they are all deleted at once. Together they have at most 16 MiB.
+	// MaxLeaseKeys bounds the keys of a lease, since they are all deleted at once. Together they have at most 16 MiB. Both
+	// bounds end when the machine applies its first command with Command.Large.
 	MaxLeaseKeys = 50_000
 )
 
@@ -90,15 +92,25 @@ func (m *Machine) LeaseKeys(ns string, id int64) ([][]byte, error) {
 	if _, err := m.Lease(ns, id); err != nil {
 		return nil, err
 	}
-	return m.leasedKeys(m.spaces[ns].id, id)
+	return m.leasedKeys(m.spaces[ns].id, id, nil, math.MaxInt)
 }
 
-// leasedKeys returns the keys of a lease, with the changes of the command under way.
-func (m *Machine) leasedKeys(id uint32, lease int64) (keys [][]byte, err error) {
+// LeaseKeysFrom is LeaseKeys in pages. A page has the keys that are not below from, and ends with the one that takes it beyond
+// size bytes.
+func (m *Machine) LeaseKeysFrom(ns string, id int64, from []byte, size int) ([][]byte, error) {
+	if _, err := m.Lease(ns, id); err != nil {
+		return nil, err
+	}
+	return m.leasedKeys(m.spaces[ns].id, id, from, size)
+}
+
+// leasedKeys returns a page of the keys of a lease, with the changes of the command under way.
+func (m *Machine) leasedKeys(id uint32, lease int64, from []byte, size int) (keys [][]byte, err error) {
 	prefix := appendLeaseKey(nil, atLeased, id, lease)
-	err = m.walk(true, prefix, prefix, func(key, _ []byte) bool {
+	err = m.walk(true, prefix, slices.Concat(prefix, from), func(key, _ []byte) bool {
 		keys = append(keys, bytes.Clone(key[len(prefix):]))
-		return true
+		size -= len(key) - len(prefix)
+		return size >= 0
 	})
 	return keys, err
 }
@@ -137,12 +149,31 @@ func (c *change) end(id int64) ([]Event, error) {
 	if l == nil {
 		return nil, refuse(ErrLeaseNotFound, "lease %d", id)
 	}
-	keys, err := m.leasedKeys(c.sp.id, id)
+	if c.sp.deletion != nil {
+		return nil, refusal{ErrBusy}
+	}
+	if m.header.large && l.size+l.keys*keyWork > m.stepWork {
+		c.begin(span{[]byte{0}, []byte{0}}, l.keys).lease = id
+	} else if _, err := c.removeLeased(id, nil, math.MaxInt); err != nil {
+		return nil, err
+	}
+	events := c.commit()
+	l.gone = true
+	delete(c.sp.leases, id)
+	m.touch(l, &l.dirty)
+	c.noteLease(l)
+	return events, nil
+}
+
+// removeLeased deletes keys of a lease that ends, starting at from, until c.removed exceeds most. It returns the key at which to
+// go on, or nil if none is left.
+func (c *change) removeLeased(id int64, from []byte, most int) (next []byte, err error) {
+	keys, err := c.m.leasedKeys(c.sp.id, id, from, most)
 	if err != nil {
 		return nil, err
 	}
 	for _, key := range keys {
-		old, err := m.current(append(appendSpace(make([]byte, 0, spaceKey+len(key)), atCurrent, c.sp.id), key...))
+		old, err := c.m.current(currentKey(c.sp, key))
 		if err != nil {
 			return nil, err
 		}
@@ -152,13 +183,11 @@ func (c *change) end(id int64) ([]Event, error) {
 		if err := c.remove(&old); err != nil {
 			return nil, err
 		}
+		if c.removed += len(key) + keyWork; c.removed > most {
+			return After(key), nil
+		}
 	}
-	events := c.commit()
-	l.gone = true
-	delete(c.sp.leases, id)
-	m.touch(l, &l.dirty)
-	c.noteLease(l)
-	return events, nil
+	return nil, nil
 }
 
 // noteLease adds a granted or ended lease to the result.
@@ -195,18 +224,18 @@ func (c *change) moveLease(key []byte, from, to int64) error {
 		if l == nil {
 			return refuse(ErrLeaseNotFound, "lease %d", to)
 		}
-		if l.keys >= MaxLeaseKeys || l.size >= maxWork {
+		if !c.m.header.large && (l.keys >= MaxLeaseKeys || l.size >= maxWork) {
 			return refuse(ErrLeaseFull, "lease %d", to)
 		}
 		c.leased = append(c.leased, leased{l, 1, len(key)})
 		c.m.layers[0].put(c.leasedKey(to, key), []byte{1})
 	}
 	if from != 0 {
-		l := c.lease(from)
-		if l == nil {
+		if l := c.lease(from); l != nil {
+			c.leased = append(c.leased, leased{l, -1, -len(key)})
+		} else if d := c.sp.deletion; d == nil || d.lease != from { // a lease ends before the steps that delete its keys
 			return fmt.Errorf("key %q has lease %d, which does not exist: %w", key, from, ErrCorrupt)
 		}
-		c.leased = append(c.leased, leased{l, -1, -len(key)})
 		c.m.layers[0].put(c.leasedKey(from, key), nil)
 	}
 	return nil

@@ -20,7 +20,7 @@ type Storage interface {
 type Change struct{ Key, Value []byte }
 
 // Batch is a set of changes that must be written atomically, after the earlier batches. No key is in it twice. It is small
-// unless many keys were deleted at once. Then it can reach about 50 MiB and 700,000 changes.
+// unless many keys were changed at once. Then it can reach about 50 MiB and 700,000 changes.
 type Batch struct {
 	Changes []Change
 	Index   uint64 // of the last entry in it
@@ -60,6 +60,7 @@ type Machine struct {
 	// The constants of these names, and maxStep; tests lower them.
 	maxCount, manyDeleted, deletedPerKey int64
 	maxSparse, reviewKeys                int
+	stepWork, largeAnswer                int
 }
 
 // record is state that is kept decoded in memory. It is encoded once for each batch, however often it changed.
@@ -85,6 +86,7 @@ func Open(s Storage) (*Machine, error) {
 		layers:  []*table{{}, {}},
 
 		maxCount: maxCount, manyDeleted: manyDeleted, deletedPerKey: deletedPerKey, maxSparse: maxSparse, reviewKeys: maxStep,
+		stepWork: stepWork, largeAnswer: largeAnswer,
 	}
 	if err := m.load(); err != nil {
 		return nil, fmt.Errorf("open ordered namespaces: %w", err)
@@ -115,6 +117,9 @@ func (m *Machine) Applied() uint64 { return m.header.applied }
 // Epoch returns the highest epoch that a Command.Marker has named.
 func (m *Machine) Epoch() uint64 { return m.header.epoch }
 
+// Large reports whether a command with Command.Large was applied, so that earlier releases cannot open the machine.
+func (m *Machine) Large() bool { return m.header.large }
+
 // Apply applies the entry with the next index. A machine that has applied nothing accepts any first index. An empty entry,
 // which a leader writes at the start of its term, does nothing. A malformed or refused command only advances the index, and
 // Result.Err says why. The machine keeps no reference to entry.
@@ -134,7 +139,10 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 		case err != nil:
 			res.Err = err
 		default:
+			large := m.header.large
+			m.header.large = large || c.Large
 			if res, err = m.once(&c, index, term); err != nil {
+				m.header.large = large
 				m.layers[0].reset()
 				return Result{}, fmt.Errorf("apply entry %d: %w", index, err)
 			}

@@ -3,7 +3,6 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
 )
 
@@ -28,7 +27,7 @@ func (m *Machine) read(sp *space, r *Range, own *change) (RangeResult, bool, err
 			at = r.Revision
 		}
 	}
-	p := page{m: m, sp: sp, r: r, at: at, res: &res, limit: MaxPageKeys, room: MaxPageBytes}
+	p := page{m: m, sp: sp, r: r, at: at, res: &res, limit: MaxPageKeys, room: MaxPageBytes, uncounted: r.Uncounted}
 	if r.Limit > 0 && r.Limit < MaxPageKeys {
 		p.limit = int(r.Limit)
 	}
@@ -259,82 +258,4 @@ func (r *Range) compare(a, b version) int {
 		order = -order
 	}
 	return order
-}
-
-// History returns the events from revision from on, in order, and the revision at which to continue. It ends with the revision
-// in which it reaches limit events or 1 MiB, and never splits one. It returns ErrCompacted if from is compacted.
-func (m *Machine) History(ns string, from int64, limit int) (events []Event, next int64, err error) {
-	sp := m.space(ns)
-	if from < sp.compacted {
-		return nil, 0, fmt.Errorf("changes from revision %d on, and %d is the first: %w", from, sp.compacted, ErrCompacted)
-	}
-	if from > sp.revision {
-		return nil, from, nil
-	}
-	var memory slab
-	var found []event
-	size := 0
-	next = sp.revision + 1
-	start := appendEventKey(make([]byte, 0, eventKey), atEvent, sp.id, place{revision: from})
-	var fault error
-	err = m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
-		p, err := cutPlace(key)
-		if err != nil {
-			fault = err
-			return false
-		}
-		if (len(found) >= limit || size >= MaxPageBytes) && len(found) > 0 && found[len(found)-1].Mod != p.revision {
-			next = p.revision
-			return false
-		}
-		var e event
-		if fault = e.decode(memory.copy(value), p); fault != nil {
-			return false
-		}
-		found = append(found, e)
-		size += len(e.Key) + e.size
-		return true
-	})
-	if err = firstError(err, fault); err != nil || len(found) == 0 {
-		return nil, next, err
-	}
-	events = make([]Event, len(found))
-	previous := 0
-	for i := range found {
-		e := &found[i]
-		if i > 0 && found[i-1].Mod != e.Mod {
-			previous = 0
-		}
-		if events[i], err = m.tell(sp, e, &previous); err != nil {
-			return nil, 0, err
-		}
-	}
-	return events, next, nil
-}
-
-// tell converts a stored event, and adds Event.Prev as change.write did. previous counts the revision's bytes against
-// maxPrevious.
-func (m *Machine) tell(sp *space, e *event, previous *int) (Event, error) {
-	if err := m.fetch(sp.id, &e.version); err != nil {
-		return Event{}, err
-	}
-	told := Event{Deleted: e.deleted, KV: e.KV}
-	if len(told.KV.Value) == 0 {
-		told.KV.Value = nil
-	}
-	if e.before.revision == 0 || e.beforeEnded {
-		return told, nil
-	}
-	before, found, err := m.event(sp.id, e.before)
-	if err != nil || !found {
-		return told, err
-	}
-	if before.size > inlineValue {
-		if *previous += before.size; *previous > maxPrevious {
-			return told, nil
-		}
-	}
-	err = m.fetch(sp.id, &before.version)
-	told.Prev = &before.KV
-	return told, err
 }

@@ -24,8 +24,9 @@ func flag(is bool, f byte) byte {
 type reader struct {
 	b    []byte
 	bad  bool
-	ops  int  // list items still allowed, which also bounds nesting; 0: no bound
-	full bool // ops was exceeded
+	ops  int  // list items still allowed; 0: no bound
+	deep int  // nested transactions that are being read
+	full bool // ops was exceeded, or transactions nest too deep
 }
 
 // end returns an error unless all bytes were read, and none was malformed. It is for encodings that others have sent.

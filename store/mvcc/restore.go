@@ -86,7 +86,7 @@ func (r *Restore) check(ns string) error {
 	}
 	for i := range r.Keys {
 		k := &r.Keys[i]
-		err := checkKeys(k.Key, nil)
+		err := firstError(checkKeys(k.Key, nil), checkValue(k.Value))
 		if err == nil && k.Lease.ID != 0 {
 			err = k.Lease.check()
 		}

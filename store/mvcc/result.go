@@ -13,7 +13,7 @@ type KV struct {
 type Event struct {
 	Deleted bool
 	KV      KV
-	Prev    *KV // the version before: nil if there was none, or if it is compacted
+	Prev    *KV // the version before: nil if there was none, if it is compacted, or if the revision is large
 }
 
 // Result is what an entry did.
@@ -45,6 +45,7 @@ type Response struct {
 	Deleted int64        // how many keys a delete removed
 	Range   *RangeResult // of a range
 	Txn     *TxnResult   // of a nested transaction
+	Omitted bool         // Prev or Range is left out, and Result.Complete reads it
 }
 
 // TxnResult is the answer of a nested transaction.
@@ -53,7 +54,7 @@ type TxnResult struct {
 	Responses []Response
 }
 
-// Limits of a page. A range inside a transaction has no next page, so a transaction that reads more fails with ErrTooLarge.
+// Limits of a page. A range inside a transaction has no next page, so a transaction that reads more needs Command.Large.
 const (
 	MaxPageKeys  = 10_000
 	MaxPageBytes = 1 << 20 // keys and values; the first key is returned whatever its size
@@ -61,7 +62,7 @@ const (
 
 // RangeResult is a page of keys.
 //
-// More means that the range has further keys. To read the next page, start at the last key plus a zero byte, and pass Revision,
+// More means that the range has further keys. To read the next page, start [After] the last key, and pass Revision,
 // so that all pages form one consistent view. With Descend, make the last key the End instead. A range that is not sorted by key
 // has no next page. To get more than MaxPageKeys of it, read by key and sort.
 type RangeResult struct {

@@ -5,11 +5,19 @@ import (
 	"fmt"
 )
 
-const resultFormat = 1
+// The formats of a result. Only one with an omitted response has the second, so older releases read all others.
+const (
+	wholeFormat  = 1
+	resultFormat = 2
+)
 
 // AppendTo appends the encoding of r to b, without its Events. Of Err it keeps only the code.
 func (r *Result) AppendTo(b []byte) []byte {
-	b = append(b, resultFormat, code(r.Err)<<1|flag(r.Succeeded, 1))
+	format := byte(wholeFormat)
+	if omits(r.Responses) {
+		format = resultFormat
+	}
+	b = append(b, format, code(r.Err)<<1|flag(r.Succeeded, 1))
 	b = binary.AppendUvarint(b, r.Index)
 	b = appendInt(appendInt(b, r.Revision), r.Lease)
 	return appendResponses(b, r.Responses)
@@ -103,6 +111,7 @@ const (
 	hasRange
 	hasTxn
 	txnSucceeded
+	isOmitted
 )
 
 func appendResponses(b []byte, rs []Response) []byte {
@@ -110,7 +119,7 @@ func appendResponses(b []byte, rs []Response) []byte {
 	for i := range rs {
 		r := &rs[i]
 		b = append(b, flag(len(r.Prev) > 0, hasPrev)|flag(r.Deleted != 0, hasDeleted)|flag(r.Range != nil, hasRange)|
-			flag(r.Txn != nil, hasTxn)|flag(r.Txn != nil && r.Txn.Succeeded, txnSucceeded))
+			flag(r.Txn != nil, hasTxn)|flag(r.Txn != nil && r.Txn.Succeeded, txnSucceeded)|flag(r.Omitted, isOmitted))
 		if len(r.Prev) > 0 {
 			b = appendKVs(b, r.Prev)
 		}
@@ -131,10 +140,11 @@ func appendResponses(b []byte, rs []Response) []byte {
 func (r *reader) response(depth int) func(*Response) {
 	return func(s *Response) {
 		head := r.byte()
-		if head >= txnSucceeded<<1 || depth > MaxOps {
+		if head >= isOmitted<<1 || depth > MaxOps {
 			r.bad = true
 			return
 		}
+		s.Omitted = head&isOmitted != 0
 		if head&hasPrev != 0 {
 			s.Prev = r.kvs()
 		}

@@ -6,8 +6,12 @@ import (
 	"slices"
 )
 
-// saveFormat is the format of all stored state. It is the header's first byte.
-const saveFormat = 1
+// The format of all stored state is the header's first byte. It stays firstSaved until a command with Command.Large is applied.
+// So an older release opens the state as long as it could have applied all entries, and no longer.
+const (
+	firstSaved = 1
+	saveFormat = 2
+)
 
 // header is what a machine knows beside its namespaces and clients.
 type header struct {
@@ -15,6 +19,7 @@ type header struct {
 	spaces         uint32 // the highest ID of a namespace
 	jumped         int64  // sum of all Command.Jump; a new namespace starts above it
 	forgotten      uint64 // last index of the client that was forgotten last, see Machine.once
+	large          bool   // a command with Command.Large was applied
 }
 
 func (h *header) first() int64 { return 1 + h.jumped }
@@ -28,7 +33,10 @@ func (h *header) compacted() int64 {
 }
 
 func (h *header) save() (key, value []byte) {
-	b := binary.AppendUvarint([]byte{saveFormat}, h.applied)
+	b := binary.AppendUvarint([]byte{firstSaved}, h.applied)
+	if h.large {
+		b[0] = saveFormat
+	}
 	b = binary.AppendUvarint(b, h.epoch)
 	b = binary.AppendUvarint(b, uint64(h.spaces))
 	b = binary.AppendUvarint(b, uint64(h.jumped))
@@ -40,10 +48,11 @@ func (h *header) load(b []byte) error {
 		return fmt.Errorf("format %d: %w", b[0], ErrNewer)
 	}
 	r := reader{b: b}
-	if r.byte() != saveFormat {
+	if r.byte() < firstSaved {
 		return fmt.Errorf("header: %w", ErrCorrupt)
 	}
 	*h = header{applied: r.uint(), epoch: r.uint(), spaces: uint32(r.uint()), jumped: int64(r.uint()), forgotten: r.uint()}
+	h.large = b[0] == saveFormat
 	return r.whole("header")
 }
 
@@ -68,6 +77,8 @@ type space struct {
 	leases map[int64]*lease // by ID
 	guards []guard          // sorted by prefix
 	counts []*count         // sorted by their first keys
+
+	deletion *deletion // the long one that is under way; nil: none
 
 	// These two are caches, and are not saved.
 	holders map[string]holder // the holder of each lock
@@ -163,7 +174,8 @@ func (m *Machine) load() error {
 			return nil
 		}
 	}
-	err = firstError(m.each(atLease, of(loadLease)), m.each(atCount, of(loadCount)), m.each(atGuard, of(loadGuard)))
+	err = firstError(m.each(atLease, of(loadLease)), m.each(atCount, of(loadCount)), m.each(atGuard, of(loadGuard)),
+		m.each(atDeletion, of(loadDeletion)))
 	if err != nil {
 		return err
 	}

@@ -473,7 +473,7 @@ func (m *Machine) check() error {
 			}
 		}
 		for id, l := range sp.leases {
-			listed, err := m.leasedKeys(sp.id, id)
+			listed, err := m.LeaseKeys(ns, id)
 			if err != nil {
 				return err
 			}

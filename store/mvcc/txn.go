@@ -26,6 +26,8 @@ type Put struct {
 	Prev        bool  // the answer has the key as it was before
 	IgnoreValue bool  // keep the value; the key must exist
 	IgnoreLease bool  // keep the lease; the key must exist
+	// Versions is by how much the key's version rises, as after so many puts; 0: by 1. More than 1 needs Command.Large.
+	Versions int64
 }
 
 // Delete removes the keys from Key to End, see Range.
@@ -44,6 +46,9 @@ type Range struct {
 	CountOnly bool  // nothing but the count
 	Sort      Sort
 	Descend   bool
+	// Uncounted saves the time to count the keys beyond the page, so Count is not valid if More is set. It is not for a range in a
+	// transaction, and earlier releases refuse it.
+	Uncounted bool
 
 	// Keys with revisions outside these bounds are left out, but still counted. 0 means no bound.
 	MinMod, MaxMod, MinCreate, MaxCreate int64

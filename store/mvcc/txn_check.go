@@ -3,10 +3,12 @@ package mvcc
 import (
 	"bytes"
 	"fmt"
+	"slices"
+	"sort"
 )
 
 // check is Command.Check for a whole transaction.
-func (t *Txn) check() error {
+func (t *Txn) check(large bool) error {
 	if len(t.Leases) > MaxOps {
 		return fmt.Errorf("%d leases: %w", len(t.Leases), ErrTooManyOps)
 	}
@@ -22,25 +24,35 @@ func (t *Txn) check() error {
 		return fmt.Errorf("token without a lock: %w", ErrBadCommand)
 	}
 	if len(t.If) == 0 && len(t.Then) == 1 && len(t.Else) == 0 && t.Then[0].Txn == nil {
-		return t.Then[0].check() // the common case: a single operation conflicts with nothing
+		return t.Then[0].check(large) // the common case: a single operation conflicts with nothing
 	}
-	left := maxTree
-	ops, err := t.measure(&left)
+	left := treeLimit(large)
+	ops, err := t.measure(large, &left, 0)
 	if err != nil {
 		return err
 	}
-	if ops > MaxOps {
+	if ops > MaxOps && !large {
 		return fmt.Errorf("%d operations: %w", ops, ErrTooManyOps)
 	}
-	_, err = t.writes()
-	return err
+	return new(writes).add(t)
 }
 
-// measure checks each operation, and returns the count that MaxOps limits. left counts down from maxTree over all branches,
+// treeLimit returns how many comparisons and operations all branches of a transaction may have together.
+func treeLimit(large bool) int {
+	if large {
+		return MaxLargeOps
+	}
+	return maxTree
+}
+
+// measure checks each operation, and returns the count that MaxOps limits. left counts down from treeLimit over all branches,
 // nested ones included.
-func (t *Txn) measure(left *int) (int, error) {
+func (t *Txn) measure(large bool, left *int, depth int) (int, error) {
+	if depth > MaxOps {
+		return 0, fmt.Errorf("transactions nested more than %d deep: %w", MaxOps, ErrTooManyOps)
+	}
 	if *left -= len(t.If) + len(t.Then) + len(t.Else); *left < 0 {
-		return 0, fmt.Errorf("more than %d comparisons and operations: %w", maxTree, ErrTooManyOps)
+		return 0, fmt.Errorf("more than %d comparisons and operations: %w", treeLimit(large), ErrTooManyOps)
 	}
 	most := len(t.If)
 	for i := range t.If {
@@ -51,11 +63,11 @@ func (t *Txn) measure(left *int) (int, error) {
 	for _, ops := range [2][]Op{t.Then, t.Else} {
 		sum := len(ops)
 		for i := range ops {
-			if err := ops[i].check(); err != nil {
+			if err := ops[i].check(large); err != nil {
 				return 0, err
 			}
 			if ops[i].Txn != nil {
-				n, err := ops[i].Txn.measure(left)
+				n, err := ops[i].Txn.measure(large, left, depth+1)
 				if err != nil {
 					return 0, err
 				}
@@ -67,7 +79,7 @@ func (t *Txn) measure(left *int) (int, error) {
 	return most, nil
 }
 
-func (o *Op) check() error {
+func (o *Op) check(large bool) error {
 	set := 0
 	for _, is := range [...]bool{o.Put != nil, o.Delete != nil, o.Range != nil, o.Txn != nil} {
 		if is {
@@ -78,9 +90,11 @@ func (o *Op) check() error {
 	case set != 1:
 		return fmt.Errorf("operation does %d things, want 1: %w", set, ErrBadCommand)
 	case o.Put != nil:
-		return o.Put.check()
+		return o.Put.check(large)
 	case o.Delete != nil:
 		return checkKeys(o.Delete.Key, o.Delete.End)
+	case o.Range != nil && o.Range.Uncounted:
+		return fmt.Errorf("uncounted range in a transaction: %w", ErrBadCommand)
 	case o.Range != nil:
 		return o.Range.check()
 	case len(o.Txn.Leases) > 0 || o.Txn.Token != nil:
@@ -89,14 +103,25 @@ func (o *Op) check() error {
 	return nil
 }
 
-func (p *Put) check() error {
+func (p *Put) check(large bool) error {
 	switch {
 	case p.IgnoreValue && len(p.Value) > 0:
 		return ErrValueProvided
 	case p.IgnoreLease && p.Lease != 0:
 		return ErrLeaseProvided
+	case p.Versions < 0:
+		return fmt.Errorf("put of %d versions: %w", p.Versions, ErrBadCommand)
+	case p.Versions > MaxLargeOps || p.Versions > 1 && !large:
+		return fmt.Errorf("put of %d versions: %w", p.Versions, ErrTooManyOps)
 	}
-	return checkKeys(p.Key, nil)
+	return firstError(checkKeys(p.Key, nil), checkValue(p.Value))
+}
+
+func checkValue(value []byte) error {
+	if len(value) > MaxValue {
+		return fmt.Errorf("value of %d bytes, of at most %d: %w", len(value), MaxValue, ErrTooLarge)
+	}
+	return nil
 }
 
 func (r *Range) check() error {
@@ -125,76 +150,71 @@ func checkKeys(key, end []byte) error {
 
 // writes holds the keys that operations may change. As in etcd, a transaction may not change a key twice, since the order of
 // its operations would then matter.
-type writes struct {
-	puts    [][]byte
-	deletes []*Delete
+type writes struct{ puts, deletes []write }
+
+// write is a put or a delete, and the index of the operation that has it in the list that is being checked.
+type write struct {
+	span
+	op int
 }
 
-// writes returns what either branch may change, or ErrDuplicateKey if one branch changes a key twice. Deletes may overlap.
-func (t *Txn) writes() (both writes, err error) {
+// add appends what either branch of t may change. It returns ErrDuplicateKey if one branch changes a key twice. Deletes may
+// overlap.
+func (w *writes) add(t *Txn) error {
 	for _, ops := range [2][]Op{t.Then, t.Else} {
-		var list writes
+		firstPut, firstDelete, writers := len(w.puts), len(w.deletes), 0
 		for i := range ops {
-			var one writes
+			puts, deletes := len(w.puts), len(w.deletes)
 			switch o := &ops[i]; {
 			case o.Put != nil:
-				one.puts = [][]byte{o.Put.Key}
+				w.puts = append(w.puts, write{span: span{key: o.Put.Key}})
 			case o.Delete != nil:
-				one.deletes = []*Delete{o.Delete}
+				w.deletes = append(w.deletes, write{span: span{o.Delete.Key, o.Delete.End}})
 			case o.Txn != nil:
-				if one, err = o.Txn.writes(); err != nil {
-					return writes{}, err
+				if err := w.add(o.Txn); err != nil {
+					return err
 				}
 			}
-			if list.meet(one) || one.overlap(list.deletes) {
-				return writes{}, ErrDuplicateKey
+			for _, added := range [2][]write{w.puts[puts:], w.deletes[deletes:]} {
+				for k := range added {
+					added[k].op = i
+				}
 			}
-			list.add(one)
-		}
-		both.add(list)
-	}
-	return both, nil
-}
-
-// meet reports whether a key that w puts is put or deleted by o too.
-func (w writes) meet(o writes) bool {
-	for _, key := range w.puts {
-		for _, other := range o.puts {
-			if bytes.Equal(key, other) {
-				return true
+			if len(w.puts) > puts || len(w.deletes) > deletes {
+				writers++
 			}
 		}
+		if writers > 1 && conflict(w.puts[firstPut:], w.deletes[firstDelete:]) {
+			return ErrDuplicateKey
+		}
 	}
-	return w.overlap(o.deletes)
+	return nil
 }
 
-// overlap reports whether a key that w puts is in the range of one of these deletes.
-func (w writes) overlap(deletes []*Delete) bool {
+// conflict reports whether one operation puts a key that another one puts or deletes. It sorts puts.
+func conflict(puts, deletes []write) bool {
+	slices.SortFunc(puts, func(a, b write) int { return bytes.Compare(a.key, b.key) })
+	other := make([]int, len(puts)) // for each put, the index of the next one of another operation
+	for i := len(puts) - 1; i >= 0; i-- {
+		switch {
+		case i+1 == len(puts):
+			other[i] = i + 1
+		case puts[i].op == puts[i+1].op:
+			other[i] = other[i+1]
+		case bytes.Equal(puts[i].key, puts[i+1].key):
+			return true
+		default:
+			other[i] = i + 1
+		}
+	}
 	for _, d := range deletes {
-		for _, key := range w.puts {
-			if within(key, d.Key, d.End) {
-				return true
-			}
+		i := sort.Search(len(puts), func(i int) bool { return bytes.Compare(puts[i].key, d.key) >= 0 })
+		if i < len(puts) && puts[i].op == d.op {
+			i = other[i]
+		}
+		if i < len(puts) && within(puts[i].key, d.key, d.end) {
+			return true
 		}
 	}
 	return false
 }
-
-func (w *writes) add(o writes) {
-	w.puts = append(w.puts, o.puts...)
-	w.deletes = append(w.deletes, o.deletes...)
-}
-
-// within reports whether key lies in the range from from to end, see Range.
-func within(key, from, end []byte) bool {
-	switch {
-	case len(end) == 0:
-		return bytes.Equal(key, from)
-	case isOpen(end):
-		return bytes.Compare(key, from) >= 0
-	}
-	return bytes.Compare(key, from) >= 0 && bytes.Compare(key, end) < 0
-}
-
-// isOpen reports whether a range with this end has all keys from its first on.
-func isOpen(end []byte) bool { return len(end) == 1 && end[0] == 0 }

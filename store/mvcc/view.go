@@ -149,6 +149,11 @@ func (m *Machine) fetch(id uint32, v *version) error {
 		return nil
 	}
 	b, err := m.get(appendEventKey(make([]byte, 0, eventKey), atValue, id, v.at))
+	if err == nil && len(b) == valuePart && v.size > valuePart {
+		var rest []byte
+		rest, err = m.get(restKey(id, v.at))
+		b = append(b[:valuePart:valuePart], rest...)
+	}
 	if err == nil && len(b) != v.size {
 		err = fmt.Errorf("value of revision %d has %d bytes of %d: %w", v.Mod, len(b), v.size, ErrCorrupt)
 	}

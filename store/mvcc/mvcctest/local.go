@@ -74,7 +74,16 @@ func (l *Local) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.apply(c)
+	c.Large = true
+	res, err := l.apply(c)
+	if err != nil {
+		return res, err
+	}
+	err = res.Complete(c.Txn, func(list []mvcc.Range) ([]mvcc.RangeResult, error) {
+		page, err := l.machine.Range(c.Namespace, list[0])
+		return []mvcc.RangeResult{page}, err
+	})
+	return res, err
 }
 
 // term is that of all entries.
@@ -98,6 +107,9 @@ func (l *Local) apply(c mvcc.Command) (mvcc.Result, error) {
 		for _, granted := range c.Txn.Leases {
 			l.start(c.Namespace, granted.ID)
 		}
+	}
+	for resume := (mvcc.Command{Namespace: c.Namespace, Large: true, Resume: true}); l.machine.Busy(c.Namespace) && err == nil; {
+		_, err = l.machine.Apply(l.machine.Applied()+1, term, resume.AppendTo(nil))
 	}
 	for more := c.Compact != 0 || c.Drop; more && err == nil; {
 		more, err = l.machine.Collect(math.MaxInt)

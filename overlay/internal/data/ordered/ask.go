@@ -44,13 +44,18 @@ var _ service.Service = (*Logs)(nil)
 // suspect: the next member checks it, and starts an election if it is really gone. After a round without success ask backs off
 // and starts over, until ctx ends.
 func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op wire.LogOp, body []byte) (out []byte, refused, err error) {
+	return lg.askLong(ctx, verb, key, id, wire.LogRequest{Op: op, Body: body}, 0)
+}
+
+// askLong is ask for a request that takes the replicas the time work to carry out.
+func (lg *Logs) askLong(ctx context.Context, verb, key string, id store.ShardID, req wire.LogRequest, work time.Duration) (out []byte, refused, err error) {
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	c, err := lg.kv.ConfigOf(ctx, id)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s %q: %w", verb, key, err)
 	}
-	req := wire.LogRequest{Op: op, Body: body}
+	op := req.Op
 	local := op == wire.LogLocal                     // any member may answer
 	to, leads, tried := lg.first(id, c, local, &req) // leads: to is taken for the leader
 	at := latencyKey{id, op == wire.LogDo}
@@ -60,7 +65,7 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 		if err := ctx.Err(); err != nil {
 			return nil, nil, lg.noLeader(ctx, verb, key, c, why)
 		}
-		began, travel := time.Now(), lg.travel(c, op, leads)
+		began, travel := time.Now(), lg.travel(c, op, leads)+work
 		r, err := lg.askOne(ctx, patience+travel, to, id, c, &req)
 		next, found := store.Voter{}, false
 		switch {
@@ -274,76 +279,6 @@ func (lg *Logs) noLeader(ctx context.Context, verb, key string, c store.Config, 
 		return err
 	}
 	return mesh.QuorumTimeout(ctx, verb, key, text)
-}
-
-// Do implements service.Service.
-func (lg *Logs) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
-	if err := c.Check(); err != nil {
-		return mvcc.Result{Err: err}, nil
-	}
-	id, err := lg.kv.OrderedShard(ctx, c.Namespace)
-	if err != nil {
-		return mvcc.Result{}, err
-	}
-	return lg.doAt(ctx, id, c.Namespace, c)
-}
-
-// doAt runs a command at a shard. ns only appears in errors, since not every command belongs to a namespace.
-func (lg *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Command) (mvcc.Result, error) {
-	for again := true; ; again = false {
-		end := lg.number(id, &c.ID)
-		command := c.AppendTo(nil)
-		if len(command) > maxEntry && (c.Restore == nil || len(command) > maxEntry+restoreRoom) {
-			end(0)
-			return mvcc.Result{Err: mvcc.ErrTooLarge}, nil
-		}
-		body, refused, err := lg.ask(ctx, "change", ns, id, wire.LogDo, command)
-		r := mvcc.Result{Err: refused}
-		if err == nil && refused == nil {
-			r, err = mvcc.DecodeResult(body)
-		}
-		end(r.Index)
-		// The shard remembers a bounded number of sessions. A session without an earlier answer cannot have been forgotten, so
-		// it retries once, with the index of this answer as proof.
-		if again && c.ID.Known == 0 && errors.Is(r.Err, mvcc.ErrClientForgotten) {
-			continue
-		}
-		if errors.Is(r.Err, mvcc.ErrNoSpace) {
-			r.Err = lg.noRoom(ctx, id, &c)
-		}
-		return r, err
-	}
-}
-
-// number gives a command its mvcc.RequestID. When the caller stops retrying, it calls end with the index of the answer, or with
-// 0 if there was none.
-func (lg *Logs) number(id store.ShardID, to *mvcc.RequestID) (end func(index uint64)) {
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	// The shard remembers a bounded number of answers for each session. A session whose oldest open command is that far behind
-	// takes no new ones, so another session is used.
-	list := lg.sessions[id]
-	i := slices.IndexFunc(list, func(s *session) bool { return len(s.open) == 0 || s.seq-s.open[0] < mvcc.MaxRequests-1 })
-	if i < 0 {
-		i, list = len(list), append(list, newSession())
-		lg.sessions[id] = list
-	}
-	s := list[i]
-	for _, other := range list {
-		s.known = max(s.known, other.known)
-	}
-	s.seq++
-	seq := s.seq
-	s.open = append(s.open, seq)
-	*to = mvcc.RequestID{Client: s.client, Seq: seq, Done: s.open[0], Known: s.known}
-	return func(index uint64) {
-		lg.mu.Lock()
-		defer lg.mu.Unlock()
-		s.known = max(s.known, index)
-		if i, ok := slices.BinarySearch(s.open, seq); ok {
-			s.open = slices.Delete(s.open, i, i+1)
-		}
-	}
 }
 
 // castLater sends a message in the background, to a peer that has to be dialled first.

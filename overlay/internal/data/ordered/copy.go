@@ -389,7 +389,7 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	}
 	writes := []disk.Write{g.storage.encodeHead(h)}
 	for _, e := range s.Entries { // the leader may have sent entries after the snapshot already
-		writes = append(writes, encodeEntry(e))
+		writes = appendEntry(writes, e)
 	}
 	if err := g.storage.write(ctx, writes); err != nil {
 		return err

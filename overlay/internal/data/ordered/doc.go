@@ -12,15 +12,16 @@
 //
 //	logs.go, group.go          which logs run here; the loop of one log
 //	work.go, saving.go         saving, sending and applying entries; disk writes in flight
-//	storage.go                 the layout on disk
-//	ask.go, detour.go          the client side: finding the leader, retries, routing around a cut link
+//	storage.go, entries.go     the layout on disk
+//	do.go, ask.go, detour.go   the client side: numbering commands, finding the leader, routing around a cut link
+//	large.go, deletion.go      commands that need the newer format; the steps of a long deletion
 //	serve.go                   the server side
 //	elect.go, leading.go       elections; a leader's timers
 //	callers.go, resign.go      transferring the lead: to the busiest caller; before a stop or a move
 //	compact.go                 compacting past revisions
 //	sending.go                 telling callers that large entries are on their way over a slow line
 //	read.go                    linearizable reads
-//	lease.go, ages*.go         lease timers; lease ages, which survive a change of leader
+//	lease*.go, ages*.go        lease timers and calls; lease ages, which survive a change of leader
 //	watch.go, follow.go        watches; long polls for changes, which tail.go shares among watches
 //	lock.go, turn.go           locks; waking the next waiter
 //	deferred.go                commands that wait to share a write
@@ -51,6 +52,17 @@
 //   - Before a group reloads from disk, it waits for all writes in flight (group.abandon).
 //   - Each caller gets an answer: the result of its entry, or errMoved if this member loses the lead. It then retries at the
 //     next leader, with the same number.
+//
+// # Large commands
+//
+// A command that exceeds the limits of earlier releases is sent as a large one (mvcc.Command.Large), if no member runs such a
+// release. Otherwise the refusal names those members. A member that is away and was not seen since this peer started counts as
+// upgraded. If it is not, it stops at the entry, and logs why. Once a log has applied a large command, it does not move to older
+// peers.
+//
+// The caller's peer reads what a large answer omits (Logs.complete). The leader proposes the steps of a long deletion, one at a time,
+// so that the entries of other namespaces come between them. Reads, writes and watches of the busy namespace wait meanwhile, but
+// renewals of its leases do not.
 //
 // # Elections
 //

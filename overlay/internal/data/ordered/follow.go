@@ -3,7 +3,6 @@ package ordered
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"time"
 
@@ -23,8 +22,10 @@ const (
 	touchEvery = time.Second
 	// lagTime bounds each of the two calls that show whether a member lags, beyond their round trips.
 	lagTime = time.Second
-	// followEvents is the approximate number of events in a reply. A revision is never split.
+	// followEvents is the approximate number of events in a reply.
 	followEvents = 1000
+	// followBytes is the size beyond which a revision comes in parts.
+	followBytes = 2 << 20
 )
 
 // follower reads the changes of a namespace from any member, by long polls. It asks by revision, and all members have the same
@@ -132,17 +133,34 @@ func (f *follower) ended(ctx context.Context, err error) error {
 }
 
 // ask polls the current member for changes. It also returns the revision to ask for next.
+//
+// A long revision comes in parts. The reply with such a part has, in place of the next revision, minus the number of the next
+// event. The request for the next part has that number after the revision.
 func (f *follower) ask(ctx context.Context, c store.Config) ([]mvcc.Event, int64, error) {
-	body, err := f.logs.poll(ctx, f.at, f.shard, c, wire.LogRequest{Body: appendNumbers(appendName(nil, f.ns), f.from)})
-	if err != nil {
-		return nil, 0, err
+	var events []mvcc.Event
+	for at := []int64{f.from}; ; {
+		body, err := f.logs.poll(ctx, f.at, f.shard, c, wire.LogRequest{Op: wire.LogChanges, Body: appendNumbers(appendName(nil, f.ns), at...)})
+		if err != nil {
+			return nil, 0, err
+		}
+		var next int64
+		if body, err = cutNumbers(body, &next); err != nil {
+			return nil, 0, err
+		}
+		part, err := mvcc.DecodeEvents(body)
+		if err != nil || len(part) == 0 && (next < 0 || events != nil) {
+			return nil, 0, cmp.Or(err, errMoved)
+		}
+		if events == nil {
+			events = part
+		} else {
+			events = append(events, part...)
+		}
+		if next >= 0 {
+			return events, next, nil
+		}
+		at = []int64{part[0].KV.Mod, -next}
 	}
-	var next int64
-	if body, err = cutNumbers(body, &next); err != nil {
-		return nil, 0, err
-	}
-	events, err := mvcc.DecodeEvents(body)
-	return events, next, err
 }
 
 // poll makes a long poll: the member answers when something has happened, or after followWait. It fails earlier if the
@@ -222,33 +240,50 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 		return g.serveTurn(ctx, req.Body)
 	}
 	ns, rest, err := cutName(req.Body)
-	if g == nil || err != nil || len(rest) != 8 {
+	var from, skip int64
+	if err == nil {
+		rest, err = cutNumbers(rest, &from)
+	}
+	if err == nil && len(rest) > 0 {
+		_, err = cutNumbers(rest, &skip)
+	}
+	if g == nil || err != nil {
 		return wire.LogReply{Status: wire.LogElsewhere}
 	}
-	from := int64(binary.BigEndian.Uint64(rest))
+	size := followBytes
+	if req.Op != wire.LogChanges { // a peer of an earlier release needs whole revisions
+		size = 8 * maxReply // the machine overrates the size of short events
+	}
 	end := time.Now().Add(followWait)
 	for waits := true; ; {
-		events, next, news, err := g.changes(ns, from)
+		events, next, news, err := g.changes(ns, from, skip, size)
 		switch {
 		case err != nil:
 			return refused(err)
 		case len(events) > 0 || !waits:
-			return wire.LogReply{Body: mvcc.AppendEvents(appendNumbers(nil, max(next, from)), events)}
+			body := mvcc.AppendEvents(appendNumbers(nil, next), events)
+			if req.Op != wire.LogChanges && (next < 0 || len(body) > maxReply) {
+				return refused(mvcc.ErrCompacted) // so its watches end, and their clients read the keys again
+			}
+			return wire.LogReply{Body: body}
 		}
 		waits = g.await(ctx, news, end)
 	}
 }
 
-// changes returns changes starting at revision from, the next revision, and a channel that is closed when there are more.
-func (g *group) changes(ns string, from int64) (events []mvcc.Event, next int64, news <-chan struct{}, err error) {
+// changes returns a page of mvcc.Machine.Changes, where to go on (see follower.ask), and a channel that is closed when there are
+// more.
+func (g *group) changes(ns string, from, skip int64, size int) (events []mvcc.Event, next int64, news <-chan struct{}, err error) {
 	g.state.RLock()
 	defer g.state.RUnlock()
-	if g.machine == nil {
+	if g.machine == nil || g.machine.Busy(ns) {
 		return nil, from, g.news, nil
 	}
 	if s, _ := g.machine.Status(ns); from > s.Revision {
 		return nil, from, g.news, nil
 	}
-	events, next, err = g.machine.History(ns, from, followEvents)
+	if events, next, skip, err = g.machine.Changes(ns, from, skip, followEvents, size); skip > 0 {
+		next = -skip
+	}
 	return events, next, g.news, err
 }

@@ -57,7 +57,7 @@ func (g *group) force(ctx context.Context, c store.Config, s raftlog.Saved, appl
 	writes := []disk.Write{g.storage.encodeHead(&s.Head)}
 	for _, e := range s.Entries {
 		if e.Index > s.Head.Commit {
-			writes = append(writes, encodeEntry(e))
+			writes = appendEntry(writes, e)
 		}
 	}
 	return s, g.storage.write(ctx, writes)

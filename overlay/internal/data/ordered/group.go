@@ -33,7 +33,7 @@ const (
 	// keeps failing, since each attempt reads the whole log.
 	reopenAfter    = time.Second
 	maxReopenAfter = 10 * time.Second
-	// maxEntry bounds a command, in bytes: an entry must fit into one batch of the disk.
+	// maxEntry bounds a command that is not large, in bytes: earlier releases write an entry in one batch of the disk.
 	maxEntry = maxBatch - 31<<10
 	// maxInbox bounds the Raft messages that wait for the loop. More are dropped, and Raft resends them.
 	maxInbox = 4096
@@ -70,6 +70,9 @@ type group struct {
 	epoch  atomic.Uint64               // the highest epoch that an applied marker names, see wantsMarker
 	saving atomic.Int64                // when the oldest write in flight began, in Unix nanoseconds; 0: there is none
 
+	deleting atomic.Bool            // whether a namespace was busy after the last entry
+	unfit    atomic.Pointer[string] // the older peers of which checkNewMembers has last warned
+
 	// election is closed when the running runElection ends; nil: none runs. mu guards it. That goroutine owns the two fields below.
 	election   chan struct{}
 	campaigned time.Time     // when this member last campaigned
@@ -95,6 +98,7 @@ type group struct {
 	// proposed has the entries that proposeAll is about to append to the log. Their callers are in waiting.
 	proposed [][]byte
 	deferred []proposal // proposed with the next command, see deferProposal
+	resuming resuming
 	reads    reads
 	leases   leases // only at a leader
 	ages     ages   // at every member
@@ -122,8 +126,8 @@ type group struct {
 	ensurePause  time.Duration // its backoff; 0: it has nothing to do
 
 	// Cutting the log, and compacting the namespaces.
-	bytes     uint64   // approximate size of the entries in the log
-	large     []uint64 // indexes of entries whose slots are emptied when they leave the log, see note
+	bytes     uint64       // approximate size of the entries in the log
+	large     []largeEntry // entries whose slots are emptied when they leave the log, see note
 	history   history
 	written   uint64    // bytes of all commands applied since the group started
 	garbage   bool      // Machine.Collect may have work
@@ -428,7 +432,7 @@ func (g *group) pause() time.Duration {
 		next = min(next, g.ensurePause-time.Since(g.ensured))
 	}
 	if g.log.Leads() {
-		next = min(next, g.tickDue(), g.leases.next(), g.stallDue(), g.deferredDue(), g.history.due(g.written))
+		next = min(next, g.tickDue(), g.leases.next(), g.stallDue(), g.deferredDue(), g.resumeDue(), g.history.due(g.written))
 	}
 	return max(next, time.Millisecond)
 }

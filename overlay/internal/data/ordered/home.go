@@ -39,7 +39,16 @@ func NewHome(d *disk.Store, id store.ShardID, c store.Config, revision int64) (*
 
 // apply applies a command as the next entry. No log is written.
 func (h *Home) apply(c mvcc.Command) (mvcc.Result, error) {
-	r, err := h.machine.Apply(h.machine.Applied()+1, max(h.term, 1), c.AppendTo(nil))
+	command := c.AppendTo(nil)
+	if len(command) > maxCommand(&c) {
+		c.Large = true
+		command = c.AppendTo(nil)
+	}
+	r, err := h.machine.Apply(h.machine.Applied()+1, max(h.term, 1), command)
+	if err == nil && !c.Large && needsLarge(r.Err) {
+		c.Large = true
+		return h.apply(c)
+	}
 	if err = errors.Join(err, r.Err); err != nil {
 		return r, fmt.Errorf("restore %q: %w", c.Namespace, err)
 	}

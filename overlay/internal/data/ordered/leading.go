@@ -30,6 +30,9 @@ func (g *group) due() error {
 	if err := errors.Join(g.handOver(), g.yield(), g.followCallers(), g.pledge(), g.expireLeases()); err != nil {
 		return err
 	}
+	if g.resumeDue() <= 0 {
+		g.resume()
+	}
 	if g.history.due(g.written) <= 0 {
 		if err := g.compactRevisions(); err != nil {
 			return err
@@ -138,7 +141,7 @@ const (
 // askOthersPause is the backoff from which on a member that has won no election asks the others to hold one.
 const askOthersPause = 16 * minEnsurePause
 
-// ensureLeader starts an election in an idle log that needs a leader, to write a marker or to expire leases.
+// ensureLeader starts an election in an idle log that needs a leader, to write a marker, to expire leases or to finish a deletion.
 func (g *group) ensureLeader() {
 	c := g.log.Config()
 	if !c.IsMember(g.logs.mesh.Self) || !g.wantsMarker(c) && (g.leader.Load() != nil || !g.mayHoldLeases()) {

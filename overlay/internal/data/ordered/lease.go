@@ -126,6 +126,18 @@ func (l *leases) note(list []mvcc.LeaseChange) {
 	}
 }
 
+// putOff handles a command that a busy namespace has refused. If it is an expiry, the leader proposes it again in a second.
+func (l *leases) putOff(command []byte) {
+	c, err := mvcc.DecodeCommand(command)
+	if err != nil || c.Expire == nil {
+		return
+	}
+	if clock := l.clocks[leaseKey{c.Namespace, c.Expire.Lease}]; clock != nil && clock.ending {
+		clock.ending, clock.ends = false, time.Now().Add(time.Second)
+		heap.Fix(&l.order, clock.at)
+	}
+}
+
 // next returns the time until the next lease ends, at most an hour.
 func (l *leases) next() time.Duration {
 	if len(l.order) == 0 {
@@ -186,11 +198,11 @@ func (g *group) expireLeases() error {
 	return nil
 }
 
-// holdsLeases reports whether there are leases. They expire only while the log has a leader.
+// holdsLeases reports whether there are leases, or a long deletion. Either ends only while the log has a leader.
 func (g *group) holdsLeases() bool {
 	g.state.RLock()
 	defer g.state.RUnlock()
-	return g.machine != nil && g.machine.HasLeases()
+	return g.machine != nil && (g.machine.HasLeases() || len(g.machine.BusyNamespaces()) > 0)
 }
 
 // mayHoldLeases reports whether there are leases, or unapplied entries that may grant some.

@@ -40,11 +40,14 @@ type prepared struct {
 
 // Prepare makes peers copy a shard's snapshot before they become members. A joint configuration commits nothing until a
 // majority of the new members has caught up, so writes would otherwise wait. Prepare fails if a snapshot is not ready when ctx
-// ends. The copying continues, and a later call finds it.
+// ends. The copying continues, and a later call finds it. It also fails if a peer's release could not open the snapshot.
 func (lg *Logs) Prepare(ctx context.Context, id store.ShardID, c store.Config, peers []store.Voter) error {
 	g := lg.group(id)
-	if !id.HasLog(lg.mesh.Ring.Shards) || g == nil || g.isSmall() {
+	if !id.HasLog(lg.mesh.Ring.Shards) || g == nil {
 		return nil
+	}
+	if err := g.checkNewMembers(ctx, peers); err != nil || g.isSmall() {
+		return err
 	}
 	lg.mu.Lock()
 	since, waits := lg.waits[id]

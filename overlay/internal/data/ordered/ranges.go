@@ -1,6 +1,7 @@
 package ordered
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,16 +23,20 @@ var errBadRanges = errors.New("malformed list of ranges or pages")
 
 // Ranges reads a page of each of the first ranges of a list, all at one revision, in one call to the leader. It reads at least one
 // range, and no more than fit into the size of a page. It returns mvcc.ErrNewer if the leader is of an earlier release.
+// With revision 0 each range keeps its own.
 func (lg *Logs) Ranges(ctx context.Context, ns string, revision int64, list []mvcc.Range) (pages []mvcc.RangeResult, err error) {
 	var body, one []byte
 	asked := 0
 	for ; asked < min(len(list), maxRanges) && len(body) < maxRangesBytes; asked++ {
 		r := list[asked]
-		r.Revision = revision
+		r.Revision = cmp.Or(revision, r.Revision)
 		one = r.AppendTo(one[:0])
 		body = appendItem(body, one)
 	}
 	b, err := lg.request(ctx, "read", ns, wire.LogRanges, body)
+	if errors.Is(err, mvcc.ErrBadCommand) { // the code of an unknown request
+		return nil, mvcc.ErrNewer
+	}
 	for err == nil && len(b) > 0 {
 		if one, b, err = cutItem(b); err == nil {
 			var page mvcc.RangeResult

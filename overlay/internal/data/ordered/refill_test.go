@@ -7,7 +7,6 @@ import (
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
 	"github.com/chorus-net/chorus/store/mvcc"
-	"github.com/chorus-net/chorus/store/raftlog"
 )
 
 // A replica with a damaged value goes on with its log, which has all that it has confirmed. Otherwise two such replicas of three
@@ -52,7 +51,7 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 			g.rest(t)
 		} else {
 			want = want[:1]
-			writes = append(writes, disk.Write{Key: encodeEntry(raftlog.Entry{Index: index}).Key, Value: []byte("damaged")})
+			writes = append(writes, disk.Write{Key: pieceKey(index, 0), Value: []byte("damaged")})
 		}
 		before := g.log.Head()
 		if err := g.storage.put(t.Context(), writes); err != nil {

@@ -32,7 +32,7 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 	if s != nil {
 		h = &s.Head
 		for _, e := range s.Entries {
-			writes = append(writes, encodeEntry(e))
+			writes = appendEntry(writes, e)
 			g.note(e)
 		}
 	}

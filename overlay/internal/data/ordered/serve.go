@@ -18,7 +18,10 @@ import (
 )
 
 // MaxCall bounds a request about a log, in bytes.
-const MaxCall = mvcc.MaxCommand + 4<<10
+const MaxCall = mvcc.MaxLargeCommand + 4<<10
+
+// maxReply bounds the body of a reply, in bytes, so that it fits into a message between peers.
+const maxReply = 4<<20 - 4<<10
 
 // busyPause is the backoff when the leader is busy.
 const busyPause = 20 * time.Millisecond
@@ -121,6 +124,9 @@ func (g *group) serveAsLeader(ctx context.Context, req *wire.LogRequest) (wire.L
 func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, error) {
 	c, err := mvcc.DecodeCommand(command)
 	if err == nil {
+		command, err = g.admitLarge(ctx, &c, command)
+	}
+	if err == nil {
 		err = g.admit(ctx, &c)
 	}
 	if errors.Is(err, raftlog.ErrBusy) {
@@ -139,7 +145,15 @@ func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, erro
 	if err = cmp.Or(a.err, err); err != nil {
 		return wire.LogReply{}, err
 	}
-	return wire.LogReply{Body: a.result.AppendTo(nil)}, nil
+	if errors.Is(a.result.Err, mvcc.ErrBusy) { // a long deletion came first
+		return wire.LogReply{}, raftlog.ErrBusy
+	}
+	body := a.result.AppendTo(nil)
+	if len(body) > maxReply {
+		a.result.Omit()
+		body = a.result.AppendTo(nil)
+	}
+	return wire.LogReply{Body: body}, nil
 }
 
 // refused returns the reply for an mvcc error. Any other error, such as one of this replica's disk, sends the caller to another
@@ -153,16 +167,15 @@ func refused(err error) wire.LogReply {
 }
 
 // answer serves a request that only reads the state machine.
-func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
+func (g *group) answer(ctx context.Context, req *wire.LogRequest) wire.LogReply {
 	ns, rest, err := cutName(req.Body)
 	if err != nil {
 		return refused(mvcc.ErrBadCommand)
 	}
-	g.state.RLock()
-	defer g.state.RUnlock()
-	if g.machine == nil {
+	if g.lockIdle(ctx, ns) != nil {
 		return wire.LogReply{Status: wire.LogElsewhere}
 	}
+	defer g.state.RUnlock()
 	switch req.Op {
 	case wire.LogRange, wire.LogLocal:
 		r, err := mvcc.DecodeRange(rest)
@@ -179,14 +192,9 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 		s, _ := g.machine.Status(ns)
 		return wire.LogReply{Body: appendNumbers(nil, s.Revision, s.Compacted, s.Keys, s.Bytes)}
 	case wire.LogLeases:
-		var ids []int64
-		g.machine.Leases(func(of string, l mvcc.Lease) bool {
-			if of == ns {
-				ids = append(ids, l.ID)
-			}
-			return len(ids) < maxListedLeases
-		})
-		return wire.LogReply{Body: appendNumbers(nil, ids...)}
+		return g.leaseIDs(ns)
+	case wire.LogLeaseKeys:
+		return g.leaseKeys(ns, rest)
 	case wire.LogExport:
 		return g.export(ns, rest)
 	case wire.LogHeld:
@@ -199,97 +207,6 @@ func (g *group) answer(_ context.Context, req *wire.LogRequest) wire.LogReply {
 		return refused(mvcc.ErrNewer)
 	}
 }
-
-// maxListedLeases bounds the leases in one reply.
-const maxListedLeases = 64 << 10
-
-// ofLease renews a lease, or reports its remaining time. The caller has confirmed that this member leads.
-func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
-	ns, rest, err := cutName(req.Body)
-	if err != nil || len(rest) != 8 {
-		return refused(mvcc.ErrBadCommand), nil
-	}
-	key := leaseKey{ns, int64(binary.BigEndian.Uint64(rest))}
-	type found struct {
-		ttl, left int64
-		noticed   chan answer // answers when the renewal's notice is applied; nil: none is needed
-		err       error
-	}
-	to := make(chan found, 1)
-	g.do(func() {
-		c := g.leases.clocks[key]
-		switch {
-		case g.log == nil || !g.log.Leads():
-			to <- found{err: errMoved}
-		case !g.leases.known:
-			to <- found{err: raftlog.ErrBusy}
-		case c == nil || !g.hasLease(c):
-			to <- found{err: mvcc.ErrLeaseNotFound}
-		case req.Op == wire.LogRenew && c.ending:
-			to <- found{err: raftlog.ErrBusy} // its expiry is in the log, so retry until that is applied
-		default:
-			var noticed chan answer
-			if req.Op == wire.LogRenew {
-				noticed = g.renew(c)
-			}
-			left := max(int64(time.Until(c.ends)/time.Second), 0)
-			if c.ending {
-				left = 0
-			}
-			to <- found{ttl: int64(c.ttl / time.Second), left: left, noticed: noticed}
-		}
-	})
-	var f found
-	select {
-	case f = <-to:
-	case <-ctx.Done():
-		return wire.LogReply{}, ctx.Err()
-	}
-	if f.noticed != nil {
-		select {
-		case a := <-f.noticed:
-			f.err = a.err
-		case <-ctx.Done():
-			f.err = ctx.Err()
-		}
-	}
-	if errors.Is(f.err, mvcc.ErrLeaseNotFound) {
-		return refused(f.err), nil
-	} else if f.err != nil {
-		return wire.LogReply{}, f.err
-	}
-	body := appendNumbers(nil, f.ttl, f.left)
-	if req.Op == wire.LogLease {
-		return g.withKeys(body, key)
-	}
-	return wire.LogReply{Body: body}, nil
-}
-
-// withKeys appends the index of a lease's grant, and its keys, to a reply.
-func (g *group) withKeys(body []byte, key leaseKey) (wire.LogReply, error) {
-	g.state.RLock()
-	defer g.state.RUnlock()
-	l, err := g.machine.Lease(key.namespace, key.id)
-	if err != nil {
-		return refused(err), nil
-	}
-	keys, err := g.machine.LeaseKeys(key.namespace, key.id)
-	if err != nil {
-		return wire.LogReply{}, err
-	}
-	body = appendNumbers(body, int64(l.Granted))
-	for _, k := range keys {
-		if len(body) > maxLeaseKeys {
-			break
-		}
-		body = binary.AppendUvarint(body, uint64(len(k)))
-		body = append(body, k...)
-	}
-	return wire.LogReply{Body: body}, nil
-}
-
-// maxLeaseKeys bounds the keys of a lease that one answer lists, in bytes.
-const maxLeaseKeys = 512 << 10
 
 // Register adds the calls of other peers that this part serves.
 func (lg *Logs) Register(add rpc.Add) {

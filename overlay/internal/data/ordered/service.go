@@ -2,7 +2,6 @@ package ordered
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 
 	"github.com/chorus-net/chorus/internal/wire"
@@ -48,38 +47,4 @@ func (lg *Logs) Renew(ctx context.Context, ns string, lease int64) (ttl int64, e
 		_, err = cutNumbers(b, &ttl)
 	}
 	return ttl, err
-}
-
-// TimeToLive implements service.Service.
-func (lg *Logs) TimeToLive(ctx context.Context, ns string, lease int64) (l mvcc.Lease, remaining int64, keys [][]byte, err error) {
-	b, err := lg.request(ctx, "lease of", ns, wire.LogLease, appendNumbers(nil, lease))
-	if err != nil {
-		return l, 0, nil, err
-	}
-	var granted int64
-	if b, err = cutNumbers(b, &l.TTL, &remaining, &granted); err != nil {
-		return l, 0, nil, err
-	}
-	for len(b) > 0 {
-		n, k := binary.Uvarint(b)
-		if k <= 0 || n > uint64(len(b)-k) {
-			return l, 0, nil, errors.New("malformed keys of a lease")
-		}
-		keys = append(keys, b[k:k+int(n)])
-		b = b[k+int(n):]
-	}
-	l.ID, l.Granted, l.Keys = lease, uint64(granted), len(keys)
-	return l, remaining, keys, nil
-}
-
-// Leases implements service.Service.
-func (lg *Logs) Leases(ctx context.Context, ns string) (ids []int64, err error) {
-	b, err := lg.request(ctx, "leases of", ns, wire.LogLeases, nil)
-	for err == nil && len(b) > 0 {
-		var id int64
-		if b, err = cutNumbers(b, &id); err == nil {
-			ids = append(ids, id)
-		}
-	}
-	return ids, err
 }

@@ -19,6 +19,7 @@ import (
 //
 //	h                       the head of the log, and the generation of the state
 //	l<slot, 2 bytes>        an entry, at its index modulo slots. New entries overwrite old ones, which saves deletes
+//	l<slot><number, 1 byte> a further piece of an entry that exceeds one batch, see entries.go
 //	s<generation, 1 byte>…  the state of the namespaces (package mvcc), and the ages of its leases. A snapshot
 //	                        from another replica is written as the next generation, beside this one
 //	r<number, 4 bytes>      parts of the redo log of a write that exceeds one batch
@@ -63,14 +64,7 @@ func (s *storage) load(ctx context.Context) (saved raftlog.Saved, err error) {
 	if found, err := s.readHead(headKey, h); err != nil || !found {
 		return saved, err
 	}
-	err = s.disk.WalkValues(s.shard, []byte(entryKey), nil, func(_, v []byte) bool {
-		if e := decodeEntry(v); e.Index > h.StartIndex && e.Index <= h.Last {
-			e.Data = slices.Clone(e.Data)
-			saved.Entries = append(saved.Entries, e)
-		}
-		return true
-	})
-	slices.SortFunc(saved.Entries, func(a, b raftlog.Entry) int { return int(int64(a.Index - b.Index)) })
+	saved.Entries, err = s.readEntries(ctx, h)
 	return saved, err
 }
 
@@ -111,20 +105,6 @@ func (s *storage) encodeHead(h *raftlog.Head) disk.Write {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
 	return disk.Write{Key: []byte(headKey), Value: b}
-}
-
-func encodeEntry(e raftlog.Entry) disk.Write {
-	b := make([]byte, 0, 16+len(e.Data))
-	b = binary.BigEndian.AppendUint64(b, e.Index)
-	b = binary.BigEndian.AppendUint64(b, e.Term)
-	return disk.Write{Key: binary.BigEndian.AppendUint16([]byte(entryKey), uint16(e.Index%slots)), Value: append(b, e.Data...)}
-}
-
-func decodeEntry(b []byte) raftlog.Entry {
-	if len(b) < 16 {
-		return raftlog.Entry{}
-	}
-	return raftlog.Entry{Index: binary.BigEndian.Uint64(b), Term: binary.BigEndian.Uint64(b[8:]), Data: b[16:]}
 }
 
 // stateWrite converts a change of the state machine to a write in generation gen.

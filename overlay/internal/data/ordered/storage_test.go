@@ -35,7 +35,7 @@ func TestGolden(t *testing.T) {
 		key, value string
 	}{
 		{"head", w, "68", "0103" + "0000000000000001" + "0000000000000002" + "0000000000000003" + "0000000000000004" + "0000000000000005" + "0000000000000006" + "0000000000000007"},
-		{"entry", encodeEntry(raftlog.Entry{Index: slots + 5, Term: 2, Data: []byte("x")}), "6c0005", "0000000000004005" + "0000000000000002" + "78"},
+		{"entry", appendEntry(nil, raftlog.Entry{Index: slots + 5, Term: 2, Data: []byte("x")})[0], "6c0005", "0000000000004005" + "0000000000000002" + "78"},
 		{"state", stateWrite(3, mvcc.Change{Key: []byte("k"), Value: []byte("v")}), "73036b", "76"},
 	} {
 		if key, value := hex.EncodeToString(tt.w.Key), hex.EncodeToString(tt.w.Value); key != tt.key || value != tt.value {
@@ -51,7 +51,7 @@ func TestLoad(t *testing.T) {
 	writes := []disk.Write{s.encodeHead(&want.Head)}
 	for i := want.Head.StartIndex - 3; i <= want.Head.Last+1; i++ { // some before the start, and one that no longer counts
 		e := raftlog.Entry{Index: i, Term: 4, Data: fmt.Append(nil, i)}
-		writes = append(writes, encodeEntry(e))
+		writes = appendEntry(writes, e)
 		if i > want.Head.StartIndex && i <= want.Head.Last {
 			want.Entries = append(want.Entries, e)
 		}

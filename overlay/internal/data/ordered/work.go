@@ -42,7 +42,7 @@ func (g *group) work(ctx context.Context) error {
 	if w.Save != nil && len(w.Save.Entries) > 0 {
 		g.ticks = calmTicks
 	}
-	if err := g.apply(w.Committed); err != nil {
+	if err := g.applyAll(ctx, w.Committed); err != nil {
 		return err
 	}
 	g.reads.confirm(w.Reads)
@@ -70,16 +70,27 @@ func (g *group) applied() uint64 {
 	return g.machine.Applied()
 }
 
-// apply applies committed entries to the state machine, and answers their callers. An entry is its caller's tag in 8 bytes,
-// followed by an mvcc command. The first entry of a term is empty.
-func (g *group) apply(entries []raftlog.Entry) error {
-	if len(entries) == 0 {
-		return nil
+// maxUnsaved is how many bytes of changes the state machine may have in memory before further entries wait for the disk. The steps
+// of a long deletion are short entries, so a member that catches up gets hundreds at once.
+const maxUnsaved = 16 << 20
+
+// applyAll applies committed entries, and saves the state between them if it grows beyond maxUnsaved.
+func (g *group) applyAll(ctx context.Context, entries []raftlog.Entry) (err error) {
+	for len(entries) > 0 && err == nil {
+		if entries, err = g.apply(entries); err == nil && len(entries) > 0 && g.logs.ownRoom().writes {
+			err = errors.Join(g.save(ctx, nil), g.settle(ctx, true))
+		}
 	}
+	return err
+}
+
+// apply applies entries to the state machine until it has maxUnsaved, answers their callers, and returns the other entries. An
+// entry is its caller's tag in 8 bytes, followed by an mvcc command. The first entry of a term is empty.
+func (g *group) apply(entries []raftlog.Entry) (rest []raftlog.Entry, err error) {
 	if g.unsaved.IsZero() {
 		g.unsaved = time.Now()
 	}
-	changed := false
+	changed := g.busy() != "" // reads wait for the end of a deletion
 	g.state.Lock()
 	defer func() {
 		if changed {
@@ -88,7 +99,11 @@ func (g *group) apply(entries []raftlog.Entry) error {
 		}
 		g.state.Unlock()
 	}()
-	for _, e := range entries {
+	for i, e := range entries {
+		if i > 0 && g.machine.UnsavedBytes() > maxUnsaved {
+			rest = entries[i:]
+			break
+		}
 		// Entries of other leaders have tags too, but match no caller here.
 		tag, command := uint64(0), e.Data
 		if len(e.Data) >= 8 {
@@ -97,7 +112,10 @@ func (g *group) apply(entries []raftlog.Entry) error {
 		g.written += uint64(len(command))
 		r, err := g.machine.Apply(e.Index, e.Term, command)
 		if err != nil {
-			return err
+			return nil, err
+		}
+		if errors.Is(r.Err, mvcc.ErrBusy) && tag == 0 {
+			g.leases.putOff(command)
 		}
 		g.leases.note(r.Leases)
 		g.ages.note(e, command, &r)
@@ -109,12 +127,13 @@ func (g *group) apply(entries []raftlog.Entry) error {
 		}
 	}
 	g.storage.disk.Charge(g.id, g.machine.Size())
+	g.deleting.Store(g.busy() != "")
 	g.garbage = true // one of the entries may have been a compaction
 	if epoch := g.machine.Epoch(); epoch > g.epoch.Load() {
 		g.epoch.Store(epoch)
 		g.logs.Marked(g.id)
 	}
-	return nil
+	return rest, nil
 }
 
 // propose queues a command for proposeAll, if this member leads. The channel must have room for the answer.
@@ -182,8 +201,14 @@ func (g *group) isFull() bool {
 func (g *group) note(e raftlog.Entry) {
 	g.bytes += uint64(len(e.Data)) + 64
 	if len(e.Data) >= 1<<10 {
-		g.large = append(g.large, e.Index)
+		g.large = append(g.large, largeEntry{e.Index, piecesOf(e)})
 	}
+}
+
+// largeEntry is an entry that note has listed.
+type largeEntry struct {
+	index  uint64
+	pieces int
 }
 
 // compact cuts the log when it reaches twice keepEntries or keepBytes. It drops only entries whose effects are on disk. A
@@ -207,11 +232,11 @@ func (g *group) compact(ctx context.Context) error {
 	g.head = nil // an older head would name entries that are gone
 	g.bytes = g.bytes * (last - upTo) / count
 	writes := []disk.Write{g.storage.encodeHead(h)}
-	for len(g.large) > 0 && g.large[0] <= upTo {
-		if g.large[0]+slots > last { // else a newer entry has taken its slot already
-			writes = append(writes, disk.Write{Key: encodeEntry(raftlog.Entry{Index: g.large[0]}).Key})
+	for ; len(g.large) > 0 && g.large[0].index <= upTo; g.large = g.large[1:] {
+		e := g.large[0]
+		for piece := 0; piece < e.pieces && e.index+slots > last; piece++ { // unless a newer entry has taken its slot
+			writes = append(writes, disk.Write{Key: pieceKey(e.index, piece)})
 		}
-		g.large = g.large[1:]
 	}
 	return g.write(ctx, writes, &pending{})
 }

@@ -48,6 +48,7 @@ var own = []struct {
 	{mvcc.ErrBadCommand, codes.InvalidArgument},
 	{mvcc.ErrTooManyLeases, codes.ResourceExhausted},
 	{mvcc.ErrLeaseFull, codes.ResourceExhausted},
+	{&client.Error{Code: client.CodeValueTooLarge}, codes.ResourceExhausted},
 	{mvcc.ErrTokenLost, codes.FailedPrecondition},
 	{mvcc.ErrGuarded, codes.FailedPrecondition},
 	{&client.Error{Code: client.CodeWrongClass}, codes.FailedPrecondition},
@@ -65,6 +66,9 @@ func reply(err error) error {
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return status.FromContextError(err).Err()
+	}
+	if e := (*client.Error)(nil); errors.As(err, &e) && e.Code == client.CodeNotAvailable { // it names older peers
+		return status.Error(codes.FailedPrecondition, "etcdserver: "+e.Error())
 	}
 	for _, k := range known {
 		if errors.Is(err, k.ours) {

@@ -1,7 +1,9 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -18,7 +20,7 @@ type kvServer struct {
 var _ pb.KVServer = kvServer{}
 
 func (s kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
-	if err := checkPut(r); err != nil {
+	if err := cmp.Or(checkPut(r), checkSize(r)); err != nil {
 		return nil, err
 	}
 	res, err := s.change(ctx, mvcc.Op{Put: putOf(r)})
@@ -29,7 +31,7 @@ func (s kvServer) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, e
 }
 
 func (s kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	if err := checkDelete(r); err != nil {
+	if err := cmp.Or(checkDelete(r), checkSize(r)); err != nil {
 		return nil, err
 	}
 	res, err := s.change(ctx, mvcc.Op{Delete: deleteOf(r)})
@@ -43,7 +45,14 @@ func (s kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, e
 	if err := checkTxn(r, mvcc.MaxOps); err != nil {
 		return nil, err
 	}
-	res, err := s.do(ctx, mvcc.Command{Txn: txnOf(r)})
+	c := mvcc.Command{Txn: txnOf(r)}
+	if err := checkSize(r); err != nil && !isReadOnly(r) {
+		if c.Namespace, c.Large = s.Namespace, true; errors.Is(c.Check(), mvcc.ErrDuplicateKey) { // etcd finds that first
+			err = rpctypes.ErrGRPCDuplicateKey
+		}
+		return nil, err
+	}
+	res, err := s.do(ctx, c)
 	if err != nil {
 		return nil, err
 	}

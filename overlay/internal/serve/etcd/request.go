@@ -1,8 +1,12 @@
 package etcd
 
 import (
+	"slices"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -38,6 +42,24 @@ func checkDelete(r *pb.DeleteRangeRequest) error {
 		return rpctypes.ErrGRPCEmptyKey
 	}
 	return nil
+}
+
+// entryHead is what etcd adds to a request to make an entry of its log, in bytes, without the tag and length of the request: a header
+// with an ID of 63 bits. The ID is random, so half of etcd's members take a byte less.
+const entryHead = 13
+
+// checkSize refuses a write whose entry would exceed etcd's default limit.
+func checkSize(r proto.Message) error {
+	if entryHead+1+protowire.SizeBytes(proto.Size(r)) > mvcc.MaxCommand {
+		return rpctypes.ErrGRPCRequestTooLarge
+	}
+	return nil
+}
+
+// isReadOnly reports whether etcd serves a transaction without an entry, so that only maxMessage bounds it.
+func isReadOnly(r *pb.TxnRequest) bool {
+	writes := func(op *pb.RequestOp) bool { return op.GetRequestRange() == nil }
+	return !slices.ContainsFunc(r.Success, writes) && !slices.ContainsFunc(r.Failure, writes)
 }
 
 // checkTxn validates a transaction. A nested one may have as many operations as its parents leave, which also bounds the depth.
