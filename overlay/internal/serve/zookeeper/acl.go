@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"regexp"
@@ -47,25 +48,28 @@ type entry struct {
 // accessList says who may do what with a node. nil stands for openList.
 type accessList []entry
 
-var openList = accessList{{allPermissions, anyone}}
+var (
+	openList  = accessList{{allPermissions, anyone}}
+	openBytes = openList.encode()[1:] // as clients send it
+)
 
 // entryHead is the size of an encoded entry without its two texts, in bytes.
 const entryHead = 12
 
 // accessList reads a list, and returns codeInvalidACL for an empty one.
 func (d *decoder) accessList() (accessList, error) {
+	if rest, open := bytes.CutPrefix(d.b, openBytes); open && d.err == nil {
+		d.b = rest
+		return nil, nil
+	}
 	list := make(accessList, d.count(entryHead))
 	for i := range list {
 		list[i] = entry{permission(d.int()), identity{d.string(), d.string()}}
 	}
-	switch {
-	case len(list) == 0:
+	if len(list) == 0 {
 		return nil, firstOf(d.err, codeInvalidACL)
-	case slices.Equal(list, openList):
-		return nil, d.err
-	default:
-		return list, d.err
 	}
+	return list, d.err
 }
 
 // accessList writes a list, or openList if it gets no entries.

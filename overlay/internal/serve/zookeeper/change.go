@@ -39,7 +39,7 @@ func (c *conn) change(ctx context.Context, ws []write) (results []done, revision
 		if try > 2 && !sleep(ctx, rand.N(min(time.Millisecond<<min(try, 6), 50*time.Millisecond))) {
 			return nil, 0, ctx.Err()
 		}
-		if try >= 2 && ws[0].op == opSetACL {
+		if try >= 2 && ws[0].op == opSetACL && ws[0].list != nil {
 			c.announce(ctx, ws[0].path)
 		}
 		results, revision, err = c.try(ctx, ws, try == 0, nil)

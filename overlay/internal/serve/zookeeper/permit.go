@@ -27,6 +27,9 @@ type listDraft struct {
 	put    []byte // the value that the transaction gives that key; nil: none
 }
 
+// unlisted is the list of an open node that has no key for it. Plans share it, since they never change a listDraft.
+var unlisted = new(listDraft)
+
 // permit returns codeNoAuth unless the client has a permission at a node.
 func (p *plan) permit(path string, wanted permission) error {
 	l, err := p.listOf(path)
@@ -68,7 +71,7 @@ func (d *draft) wasMarked() bool { return len(d.kv.Value) > 0 && d.kv.Value[0] =
 // takeAsOpen spares the comparison of a node's list. The caller requires that the node has no mark, which says the same.
 func (p *plan) takeAsOpen(path string) {
 	if p.lists[path] == nil {
-		p.lists[path] = &listDraft{}
+		p.lists[path] = unlisted
 	}
 }
 
@@ -114,14 +117,14 @@ func (p *plan) permitWrite(w *write, d *draft) error {
 // newList returns the list that a write gives to its node. The protocol cannot say why a list is refused, so the log does.
 func (p *plan) newList(w *write) (*listDraft, error) {
 	if w.list == nil {
-		return &listDraft{}, nil
+		return unlisted, nil
 	}
 	list, fault := p.who.resolve(w.list)
 	if fault != "" {
 		return nil, p.refuseList(fault, "correct the list in the client; the schemes are world, auth, digest, ip and x509")
 	}
 	if list == nil {
-		return &listDraft{}, nil
+		return unlisted, nil
 	}
 	l := &listDraft{list: list, stored: true, put: list.encode()}
 	first := p.size == 0

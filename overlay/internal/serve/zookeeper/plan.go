@@ -308,7 +308,7 @@ func (p *plan) delete(w *write) error {
 		return err
 	}
 	d.is, d.put = false, false
-	p.lists[w.path] = &listDraft{}
+	p.lists[w.path] = unlisted
 	p.family(parent).deleted++
 	return nil
 }

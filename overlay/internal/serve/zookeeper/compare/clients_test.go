@@ -79,7 +79,6 @@ func TestKazoo(t *testing.T) {
 		"test_partitioner", "test_party", "test_queue", "test_watchers",
 		"-TestReconfig", "-TestReadOnlyMode", // peers join and leave by themselves, and none serves alone
 		"-test_update_host_list", "-test_request_queuing_session_expired", "-test_request_queuing_session_recovered", // these stop servers
-		"-test_connection_dropped", // writes 1000 KiB, which is more than a node takes
 	}
 	cmd := exec.Command(python, args...)
 	cmd.Env = append(os.Environ(), "ZOOKEEPER_VERSION=3.9.0")
