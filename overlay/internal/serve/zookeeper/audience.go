@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -45,38 +46,53 @@ func (w *watches[C]) noteList(e *mvcc.Event) {
 	}
 }
 
-// mayHear reports whether the client may be told of an event. A deletion is judged by the list as it was before.
-func (c *conn) mayHear(n notice) (bool, error) {
-	if n.audience == nil {
-		return true, nil
+// listRevision returns the revision whose list says who is told of an event. A deletion is judged by the list as it was before.
+func (n *notice) listRevision() int64 {
+	if n.deletion {
+		return n.zxid - 1
 	}
-	list := n.audience.list.Load()
-	if list == nil {
-		v := view{server: c.server, revision: n.zxid}
-		if n.deletion {
-			v.revision--
+	return n.zxid
+}
+
+// readLists gives the audiences of some notices the lists that they lack.
+func (c *conn) readLists(notices []notice) error {
+	var lacking map[int64][]*notice // by listRevision
+	for i := range notices {
+		if n := &notices[i]; n.audience != nil && n.audience.list.Load() == nil {
+			if lacking == nil {
+				lacking = map[int64][]*notice{}
+			}
+			lacking[n.listRevision()] = append(lacking[n.listRevision()], n)
 		}
-		read, err := v.list(c.ctx, n.path)
-		if err != nil {
-			return false, err
-		}
-		list = &read
-		n.audience.list.Store(list)
 	}
-	return c.who.may(*list, mayRead), nil
+	for revision, notices := range lacking {
+		v, ranges := view{server: c.server, revision: revision}, make([]mvcc.Range, len(notices))
+		for i, n := range notices {
+			ranges[i] = readList(n.path)
+		}
+		v.expect(ranges)
+		for _, n := range notices {
+			if n.audience.list.Load() != nil { // notices can share an audience
+				continue
+			}
+			list, err := v.list(c.ctx, n.path)
+			if err != nil {
+				return err
+			}
+			n.audience.list.Store(&list)
+		}
+	}
+	return nil
 }
 
 // audible returns the notices that the client may be told. It reuses the slice.
 func (c *conn) audible(notices []notice) ([]notice, error) {
-	left := notices[:0]
-	for _, n := range notices {
-		may, err := c.mayHear(n)
-		if err != nil {
+	for some := range slices.Chunk(notices, window) {
+		if err := c.readLists(some); err != nil {
 			return nil, err
 		}
-		if may {
-			left = append(left, n)
-		}
 	}
-	return left, nil
+	return slices.DeleteFunc(notices, func(n notice) bool {
+		return n.audience != nil && !c.who.may(*n.audience.list.Load(), mayRead)
+	}), nil
 }
