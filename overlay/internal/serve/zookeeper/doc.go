@@ -67,8 +67,9 @@
 // order. They then share a zxid. If a client sends more than one transaction takes, several are under way
 // at once (batch.go).
 //
-// A transaction has at most 128 operations: a multi can create or delete about 60 nodes. It also has to fit
-// into an entry of the log, so a node takes about 900 KiB of data.
+// A request has up to 1 MiB, so a multi has up to some 50,000 writes. It is still one transaction, which
+// the namespace takes as a large command (see store/mvcc) unless a replica is of an earlier release. A plan
+// takes time linear in the number of its writes, and reads the nodes for a thousand of them in one call.
 //
 // # Access lists
 //

@@ -218,7 +218,7 @@ func counterKey(path string, counter byte) []byte {
 }
 
 // createdKey returns one of the keys that count a node's created children. A transaction can put a key only once, so it uses
-// another stripe for each child of the same node.
+// several stripes for several children of the same node, see appendCreated.
 func createdKey(path string, stripe int) []byte {
 	key := counterKey(path, countCreated)
 	if stripe > 0 {

@@ -373,9 +373,7 @@ func (p *plan) ops() []mvcc.Op {
 		if up := p.nodes[path]; up != nil && (!up.is || up.anew() && f.created == 0) { // its counters are deleted above
 			continue
 		}
-		for i := range f.created {
-			ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: createdKey(path, i)}})
-		}
+		ops = appendCreated(ops, path, f.created)
 		if f.deleted > 0 {
 			ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: counterKey(path, countDeleted)}})
 		}

@@ -63,6 +63,18 @@ func (p *plan) count(f *family) error {
 	return nil
 }
 
+// appendCreated appends the puts that count n new children of a node. The first key rises by one, see sequence. Up to
+// mvcc.MaxOps children have a key each, which replicas of earlier releases can apply too. For more the second key rises by the rest.
+func appendCreated(ops []mvcc.Op, path string, n int) []mvcc.Op {
+	if n > mvcc.MaxOps {
+		return append(appendCreated(ops, path, 1), mvcc.Op{Put: &mvcc.Put{Key: createdKey(path, 1), Versions: int64(n - 1)}})
+	}
+	for i := range n {
+		ops = append(ops, mvcc.Op{Put: &mvcc.Put{Key: createdKey(path, i)}})
+	}
+	return ops
+}
+
 // remember updates the hints after a successful transaction. late is how many numbers others took before this plan's sequential
 // node.
 func (p *plan) remember(revision int64, late int) {
