@@ -49,7 +49,7 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	server, err := etcd.Serve(l, etcd.Config{
 		Service: keys, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
 		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
-		TrustedNetworks: c.TrustedNetworks,
+		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory,
 	})
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	server, err := zookeeper.Serve(l, zookeeper.Config{
 		SuperToken: c.SuperToken, Older: n.withoutAccessLists,
 		Service: keys, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
-		TrustedNetworks: c.TrustedNetworks, Ranges: n.ordered.Ranges,
+		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory, Ranges: n.ordered.Ranges,
 	})
 	if err != nil {
 		return nil, err

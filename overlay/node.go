@@ -10,6 +10,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
@@ -66,6 +67,8 @@ type Node struct {
 	tables    *table.Tables
 	streams   *stream.Catalog
 	stream    *stream.Driver
+
+	clientMemory *port.Budget // shared by the ports for etcd and ZooKeeper
 
 	cfg    Config
 	end    once

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -35,7 +36,7 @@ import (
 
 // newParts makes the parts of a peer. Each gets those that it builds on, which come before it. Nothing is opened or started.
 func newParts(cfg Config, meter *report.Meter) *Node {
-	n := &Node{cfg: cfg, calls: new(calls.Switch)}
+	n := &Node{cfg: cfg, calls: new(calls.Switch), clientMemory: port.NewBudget(port.PeerLimits())}
 	n.mesh = mesh.New(cfg.Name, cfg.now, cfg.Logger)
 	n.mesh.Zone = cfg.Zone
 	n.replica = replica.New(n.mesh, cfg.policy(), cfg.data())

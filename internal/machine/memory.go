@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +22,16 @@ func Memory() int64 {
 		return limit
 	}
 	return total
+}
+
+// Usable returns how many bytes the process should use at most. That is Memory, unless the program has set a lower limit for Go's
+// runtime, as `peer run --memory` does. Then limited is true.
+func Usable() (bytes int64, limited bool) {
+	bytes, limit := Memory(), debug.SetMemoryLimit(-1)
+	if bytes == 0 || limit < bytes {
+		return limit, limit < math.MaxInt64
+	}
+	return bytes, false
 }
 
 // hierarchy is the place where control groups of one version are mounted, and the name of the file with the

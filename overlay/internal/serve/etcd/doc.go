@@ -14,12 +14,13 @@
 //
 //	mux.go, gateway.go       routing a connection to its server; turning JSON into gRPC calls
 //	access.go                who may call, and which errors clients see
+//	call.go, call_http.go    the memory of a call: reading its request, and sending its answer
 //	kv.go, range.go          writes; reads, which may take many pages of the namespace
 //	request.go, response.go  translation to mvcc commands, and back
 //	lease.go                 leases
 //	lock.go, election.go     the queues of locks and elections
 //	watch.go                 a client's watch requests, and sending its events
-//	stream.go                one client's watches, and its send queue
+//	stream.go, catchup.go    one client's watches, and its send queue; serving those that are behind
 //	feed.go, index.go        following the namespace for all watches; finding the watches of a key
 //
 // For a put over JSON, the gateway calls the gRPC server of this process. That checks the token, and validates the request as
@@ -33,6 +34,16 @@
 // One listener serves both protocols. A connection that begins with HTTP/2 speaks gRPC, and any other JSON. Package port
 // decides who is served. With a token, clients log in as any user with the token as the password, or send "Authorization:
 // Bearer TOKEN".
+//
+// # Memory
+//
+// Each call has one claim on the budget of the peer (see package port), also if it passes the HTTP server and then the gRPC server.
+// With two, it could wait for itself.
+//
+//   - A request is claimed by its length, before it is read. Until then flow control keeps it at the client.
+//   - A range is claimed by an estimate from its first page, and a transaction by one from the first keys of its ranges.
+//   - A large answer stays claimed until its last piece is written. gRPC tells that by freeing the pieces.
+//   - A stream of watches claims its queue. The feed never waits for that: the watch falls behind, and its stream waits.
 //
 // # Watches
 //

@@ -5,11 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	etcdgw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
@@ -29,7 +32,13 @@ type gateway struct {
 	http.Handler
 	calls *bufconn.Listener // the server's end of that connection
 	conn  *grpc.ClientConn
+	// requests has the *call of each request under way, by the number that the gateway sends along, see Server.countHTTP.
+	requests sync.Map
+	numbers  atomic.Uint64
 }
+
+// asJSON writes messages as etcd does.
+var asJSON = protojson.MarshalOptions{UseProtoNames: true}
 
 // maxBody bounds the body of a request. Its keys and values are in base64, so it is larger than that of a gRPC call.
 const maxBody = 2 * maxMessage
@@ -38,12 +47,13 @@ func (s *Server) newGateway(ctx context.Context) (*gateway, error) {
 	calls := bufconn.Listen(64 << 10)
 	conn, err := grpc.NewClient("passthrough:///etcd", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return calls.DialContext(ctx) }),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(2*maxResponse)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
+		grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(connWindow))
 	if err != nil {
 		return nil, err
 	}
 	api := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{Marshaler: &runtime.JSONPb{
-		MarshalOptions:   protojson.MarshalOptions{UseProtoNames: true},
+		MarshalOptions:   asJSON,
 		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
 	}}))
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
@@ -62,7 +72,7 @@ func (s *Server) newGateway(ctx context.Context) (*gateway, error) {
 		answer(w, http.StatusOK, map[string]string{"etcdserver": version.Version, "etcdcluster": version.Cluster(version.Version), "storage": version.Cluster(version.Version)})
 	})
 	browsers := http.NewCrossOriginProtection()
-	return &gateway{calls: calls, conn: conn, Handler: s.guarded(s.withGRPC(browsers.Handler(s.named(mux))))}, nil
+	return &gateway{calls: calls, conn: conn, Handler: s.guarded(s.countHTTP(s.withGRPC(browsers.Handler(s.named(mux)))))}, nil
 }
 
 // remoteAddr is the key of a connection's address in the contexts of its requests.

@@ -164,6 +164,7 @@ func search(tree []node, key string, fn func(*watch)) {
 type matches struct {
 	watches []*watch // in the order in which they were met
 	events  map[*watch][]*change
+	size    int // about how much memory they take, in bytes
 }
 
 // matchAll returns the events for each watch, skipping revisions up to above.
@@ -181,11 +182,13 @@ func matchAll(x *index, events []mvcc.Event, above int64) matches {
 			}
 			if c == nil {
 				c = newChange(e)
+				m.size += c.size
 			}
 			if _, met := m.events[w]; !met {
 				m.watches = append(m.watches, w)
 			}
 			m.events[w] = append(m.events[w], c)
+			m.size += 8
 		})
 	}
 	return m

@@ -82,6 +82,9 @@ func (s *Server) change(ctx context.Context, op mvcc.Op) (mvcc.Result, error) {
 // do carries out a command. The error is a gRPC status.
 func (s *Server) do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	c.Namespace = s.Namespace
+	if err := s.expect(ctx, c.Txn); err != nil {
+		return mvcc.Result{}, reply(err)
+	}
 	res, err := s.Service.Do(ctx, c)
 	if err == nil {
 		err = res.Err

@@ -68,6 +68,7 @@ func (m *listenerMux) serve() error {
 		}
 		pause = 5 * time.Millisecond
 		c := &clientConn{Conn: conn, known: m.strangers.Add(conn)}
+		c.open, c.closed = context.WithCancel(context.Background())
 		m.deciding.Go(func() { m.admit(c) })
 	}
 }
@@ -123,11 +124,15 @@ type clientConn struct {
 	first  []byte
 	http   bool   // the client also offers HTTP/1.1 in the TLS handshake
 	known  func() // removes the connection from listenerMux.strangers
+
+	open   context.Context // ends with Close
+	closed context.CancelFunc
 }
 
 // Close implements net.Conn.
 func (c *clientConn) Close() error {
 	c.known()
+	c.closed()
 	return c.Conn.Close()
 }
 

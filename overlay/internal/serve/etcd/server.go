@@ -43,6 +43,7 @@ type Config struct {
 	Token           string
 	ClientCAs       *x509.CertPool
 	TrustedNetworks string
+	Budget          *port.Budget // the memory for large requests and answers; nil: one of its own
 	// Term returns the Raft term that responses show; nil: 1. No client needs it.
 	Term   func() uint64
 	Log    *slog.Logger     // nil: none
@@ -90,6 +91,9 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Budget == nil {
+		c.Budget = port.NewBudget(port.PeerLimits())
+	}
 	if c.Name == "" {
 		c.Name = c.Peer
 	}
@@ -112,6 +116,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	s.gateway = gateway
 	s.http = &http.Server{
 		Handler: c.Panics.Handler("etcd", s.gateway), ReadHeaderTimeout: headerTimeout, IdleTimeout: pingIdle, MaxHeaderBytes: 64 << 10,
+		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: connWindow / streamWindow / 2, MaxReceiveBufferPerStream: streamWindow, MaxReceiveBufferPerConnection: connWindow},
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, remoteAddr{}, c.RemoteAddr())
@@ -140,11 +145,12 @@ func (s *Server) register() {
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(math.MaxInt32), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingIdle, Timeout: pingTimeout}),
-		grpc.WaitForHandlers(true), grpc.UnaryInterceptor(s.checkCall), grpc.StreamInterceptor(s.checkStream),
+		grpc.WaitForHandlers(true), grpc.UnaryInterceptor(s.checkCall), grpc.ChainStreamInterceptor(s.checkStream, s.countStream),
+		grpc.ForceServerCodecV2(newCodec()), grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
 	)
-	pb.RegisterKVServer(s.grpc, kvServer{Server: s})
+	pb.RegisterKVServer(counting{s}, kvServer{Server: s})
 	pb.RegisterWatchServer(s.grpc, watchServer{Server: s})
-	pb.RegisterLeaseServer(s.grpc, leaseServer{Server: s})
+	pb.RegisterLeaseServer(counting{s}, leaseServer{Server: s})
 	pb.RegisterClusterServer(s.grpc, clusterServer{Server: s})
 	pb.RegisterMaintenanceServer(s.grpc, maintenanceServer{Server: s})
 	pb.RegisterAuthServer(s.grpc, authServer{Server: s})

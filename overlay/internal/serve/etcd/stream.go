@@ -2,12 +2,12 @@ package etcd
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
@@ -51,6 +51,7 @@ type stream struct {
 	ctx         context.Context // ends with the call; its cause is what the client is told
 	end         context.CancelCauseFunc
 	readers     sync.WaitGroup // the goroutine in catchUp, if there is one
+	claim       *port.Claim    // has the queue, the message that is being sent, and the events that catchUp holds
 
 	nextID  int64 // guarded by feed.mu, as the next two
 	watches map[int64]*watch
@@ -64,6 +65,11 @@ type stream struct {
 	reading bool               // catchUp runs
 	filled  chan struct{}      // the queue has messages
 	taken   chan struct{}      // the queue has room again
+
+	sending      int           // size of the message that was taken last, until the next take
+	queued, sent uint64        // how many messages so far
+	drained      chan struct{} // sent has risen
+	need         int           // bytes that catchUp claims before it reads
 }
 
 // maxQueue is the size at which a queue is full, in bytes. The last message may exceed it by a few MiB.
@@ -71,6 +77,7 @@ const maxQueue = 1 << 20
 
 func newStream(ctx context.Context, f *feed) *stream {
 	st := &stream{feed: f, watches: map[int64]*watch{}, filled: make(chan struct{}, 1), taken: make(chan struct{}, 1)}
+	st.claim, st.drained = callOf(ctx).claim, make(chan struct{}, 1)
 	st.ctx, st.end = context.WithCancelCause(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -94,22 +101,34 @@ func (st *stream) close() {
 		st.feed.remove(w)
 	}
 	st.readers.Wait()
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	st.claim.Add(-st.size - st.sending)
 }
 
-// offer queues changes, if there is room.
+// offer queues a message, if the queue and the budget have room. Otherwise catchUp will need as much.
 func (st *stream) offer(m message) bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if st.size >= maxQueue {
+	if size := m.size(); st.size >= maxQueue || !st.claim.Fits(size) {
+		st.need = max(st.need, size)
 		return false
 	}
 	st.push(m)
 	return true
 }
 
-// wait queues a message when there is room.
+// wait queues a message when the queue has room. The message is small, or its memory is claimed already.
 func (st *stream) wait(m message) error {
-	return st.await(func() bool { return st.offer(m) })
+	return st.await(func() bool {
+		st.mu.Lock()
+		defer st.mu.Unlock()
+		if st.size >= maxQueue {
+			return false
+		}
+		st.push(m)
+		return true
+	})
 }
 
 // await calls try until it reports that it has found room in the queue.
@@ -131,7 +150,10 @@ func (st *stream) push(m message) {
 		return
 	}
 	st.queue = append(st.queue, m)
-	st.size += m.size()
+	size := m.size()
+	st.size += size
+	st.queued++
+	st.claim.Add(size)
 	signal(st.filled)
 }
 
@@ -152,17 +174,24 @@ func signal(c chan struct{}) {
 	}
 }
 
-// take returns the next message.
+// take returns the next message. The caller has sent the one before.
 func (st *stream) take() (message, error) {
 	for {
 		st.mu.Lock()
+		if st.sending > 0 {
+			st.claim.Add(-st.sending)
+			st.sending = 0
+			st.sent++
+			signal(st.drained)
+		}
 		if len(st.queue) > 0 {
 			m := st.queue[0]
 			st.queue[0] = message{}
 			if st.queue = st.queue[1:]; len(st.queue) == 0 {
 				st.queue = nil
 			}
-			st.size -= m.size()
+			st.sending = m.size()
+			st.size -= st.sending
 			more := len(st.queue) > 0
 			st.mu.Unlock()
 			signal(st.taken)
@@ -178,123 +207,6 @@ func (st *stream) take() (message, error) {
 			return message{}, context.Cause(st.ctx)
 		}
 	}
-}
-
-// fallBehind hands a watch to catchUp. The caller holds the feed's lock.
-func (st *stream) fallBehind(w *watch) {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	st.late = append(st.late, w)
-	if !st.reading && st.ctx.Err() == nil {
-		st.reading = true
-		st.readers.Go(st.catchUp)
-	}
-}
-
-// catchUp serves the watches that are behind, until none is. Each round follows the namespace from the lowest revision that
-// they need. It ends at the feed's revision, or when more watches fall behind.
-func (st *stream) catchUp() {
-	var late []*watch
-	for {
-		// From here on interrupt ends this round, whatever gather finds.
-		ctx, stop := context.WithCancel(st.ctx)
-		st.mu.Lock()
-		st.stop = stop
-		st.mu.Unlock()
-		if late = st.gather(late); late == nil {
-			stop()
-			return
-		}
-		from := late[0].next
-		for _, w := range late {
-			from = min(from, w.next)
-		}
-		index := index{}
-		for _, w := range late {
-			index.add(w)
-		}
-		err := follow(ctx, st.feed.server, from, func(events []mvcc.Event, upTo int64) bool {
-			m := matchAll(&index, events, 0)
-			for _, w := range m.watches {
-				if st.wait(message{watch: w, changes: m.events[w], revision: upTo}) != nil {
-					return false
-				}
-			}
-			for _, w := range late {
-				w.next = max(w.next, upTo+1)
-			}
-			return !st.handBack(upTo)
-		})
-		if errors.Is(err, mvcc.ErrCompacted) {
-			err = st.dropCompacted(late)
-		}
-		if err != nil && ctx.Err() == nil {
-			pause(ctx)
-		}
-		stop()
-	}
-}
-
-// gather returns the watches that are still behind, including new ones, and hands the others back to the feed. If there are
-// none it returns nil, and catchUp ends.
-func (st *stream) gather(late []*watch) []*watch {
-	f := st.feed
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	var still []*watch
-	for _, w := range append(late, st.late...) {
-		switch {
-		case w.gone.Load():
-		case w.next > f.told:
-			w.behind = false
-			f.index.add(w)
-		default:
-			still = append(still, w)
-		}
-	}
-	st.late = nil
-	if len(still) == 0 || st.ctx.Err() != nil {
-		st.reading = false
-		still = nil
-		if st.wanted {
-			st.tellProgress()
-		}
-	}
-	return still
-}
-
-// handBack reports whether it is time for gather: the reader has come as far as the feed, or others have fallen behind.
-func (st *stream) handBack(upTo int64) bool {
-	st.feed.mu.Lock()
-	defer st.feed.mu.Unlock()
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return upTo >= st.feed.told || len(st.late) > 0
-}
-
-// interrupt ends the present round of catchUp, after watches were dropped.
-func (st *stream) interrupt() {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	if st.stop != nil {
-		st.stop()
-	}
-}
-
-// dropCompacted ends the watches whose next events were compacted.
-func (st *stream) dropCompacted(late []*watch) error {
-	status, err := st.feed.server.Service.Status(st.ctx, st.feed.server.Namespace)
-	if err != nil {
-		return err
-	}
-	for _, w := range late {
-		if w.next < status.Compacted && st.feed.remove(w) {
-			st.tellCompacted(w, &status)
-		}
-	}
-	return nil
 }
 
 // tellCompacted cancels a watch with the compacted revision. It does not wait for room, since there is at most one such message

@@ -50,6 +50,7 @@ type conn struct {
 	opened  time.Time // does not change
 	takenAt time.Time // when the last request was taken up
 	traffic traffic
+	memory  memory
 
 	// These are under the lock of the feed.
 	watched map[string]watchKind // by path
@@ -75,6 +76,7 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 		opened: time.Now(),
 	}
 	c.who = newPrincipal(n.RemoteAddr(), caller)
+	defer c.claimMemory()()
 	in := bufio.NewReader(n)
 	first, err := in.Peek(4)
 	if err != nil {
@@ -96,7 +98,7 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 		return err
 	}
 	if c.allowed {
-		known()
+		c.known()
 	}
 	s.feed.join(c)
 	defer s.feed.leave(c)
@@ -118,24 +120,33 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 var errLongRequest = errors.New("request is too long")
 
 func readFrame(r io.Reader) ([]byte, error) {
+	n, err := readLength(r)
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, n)
+	_, err = io.ReadFull(r, b)
+	return b, err
+}
+
+// readLength reads the length that a request begins with.
+func readLength(r io.Reader) (int, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return nil, err
+		return 0, err
 	}
 	n := int32(binary.BigEndian.Uint32(head[:]))
 	if n < 0 || n > maxFrame {
-		return nil, fmt.Errorf("%w: %d bytes, of at most %d", errLongRequest, uint32(n), maxFrame)
+		return 0, fmt.Errorf("%w: %d bytes, of at most %d", errLongRequest, uint32(n), maxFrame)
 	}
-	b := make([]byte, n)
-	_, err := io.ReadFull(r, b)
-	return b, err
+	return int(n), nil
 }
 
 // receive reads requests until the connection ends, or the client is silent for its session timeout. Idle clients send pings.
 func (c *conn) receive(in *bufio.Reader) error {
 	for {
 		_ = c.net.SetReadDeadline(time.Now().Add(c.session.timeout))
-		frame, err := readFrame(in)
+		frame, err := c.readRequest(in)
 		if errors.Is(err, errLongRequest) {
 			c.warn("closed the connection of a ZooKeeper client", err)
 		}
@@ -161,6 +172,7 @@ func (c *conn) receive(in *bufio.Reader) error {
 // took counts a request as taken from the queue.
 func (c *conn) took(frame []byte) {
 	c.queued.Add(-int64(len(frame)))
+	c.memory.took(frame)
 	select {
 	case c.room <- struct{}{}:
 	default:
@@ -268,6 +280,7 @@ func (c *conn) run() (err error) {
 		err := c.renew()
 		if err == nil {
 			next, err = c.serve(frame)
+			c.memory.answered()
 		}
 		if err != nil {
 			return errors.Join(err, c.flush())
@@ -336,6 +349,7 @@ func (c *conn) tell(upTo int64) error {
 		if err := c.sendNotice(n); err != nil {
 			return err
 		}
+		c.memory.claim.Add(-n.memory())
 	}
 	return nil
 }

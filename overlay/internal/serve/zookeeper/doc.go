@@ -14,6 +14,7 @@
 // # A request
 //
 //	server.go, conn.go         accept a client, read its requests, answer them in turn
+//	memory.go                  claim the memory of large requests, answers and queued events
 //	refuse.go                  answer a client that cannot authenticate
 //	protocol.go, codec.go      the numbers and the encoding of requests and answers
 //	session.go                 sessions and their leases

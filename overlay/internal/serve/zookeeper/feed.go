@@ -224,6 +224,7 @@ func (c *conn) notify(n notice) {
 		return
 	}
 	c.notices = append(c.notices, n)
+	c.memory.claim.Add(n.memory())
 	select {
 	case c.news <- struct{}{}:
 	default:

@@ -36,6 +36,7 @@ type Config struct {
 	// Ranges reads the first ranges of a list at a revision, at least one, in one call. mvcc.ErrNewer means that it cannot now.
 	// Without it, each range takes a call of Service.
 	Ranges func(ctx context.Context, ns string, revision int64, list []mvcc.Range) ([]mvcc.RangeResult, error)
+	Budget *port.Budget // the memory for large requests and answers; nil: one of its own
 
 	sweepEvery time.Duration // how often expired nodes are looked for; 0: sweepEvery
 }
@@ -64,6 +65,9 @@ type Server struct {
 func Serve(l net.Listener, c Config) (*Server, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Budget == nil {
+		c.Budget = port.NewBudget(port.PeerLimits())
 	}
 	if c.sweepEvery == 0 {
 		c.sweepEvery = sweepEvery

@@ -18,10 +18,11 @@ type view struct {
 	least    int64      // the first read must not be older
 	strict   bool       // the first read is linearizable
 	ahead    *ahead
+	memory   *memory // counts what is read for an answer; may be nil
 }
 
-// read returns a page of a range.
-func (v *view) read(ctx context.Context, r mvcc.Range) (mvcc.RangeResult, error) {
+// page returns a page of a range, without counting its memory. See read.
+func (v *view) page(ctx context.Context, r mvcc.Range) (mvcc.RangeResult, error) {
 	s := v.server
 	r.Revision = v.revision
 	if v.revision == 0 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -114,7 +115,8 @@ func (s *Steps) newPart(engine, text string) (*sql.Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sql.Part{SQL: text, Engine: engine, Folder: folder, Memory: max(peerMemory()/8, 256<<20), Tables: make(map[string][]string), Functions: make(map[string]sql.Function)}, nil
+	memory, _ := machine.Usable()
+	return &sql.Part{SQL: text, Engine: engine, Folder: folder, Memory: max(memory/8, 256<<20), Tables: make(map[string][]string), Functions: make(map[string]sql.Function)}, nil
 }
 
 // emitFile emits a file in chunks. keyOf returns the key of a chunk.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"runtime/debug"
 	"syscall"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
@@ -47,15 +46,13 @@ type Bounds struct {
 }
 
 // memoryOfTask estimates the bytes that a task needs for its Sorter, its part and its functions. Running tasks may use a quarter of
-// peerMemory, and further ones wait. That cannot deadlock, because a running task waits for no other.
+// the peer's memory, and further ones wait. That cannot deadlock, because a running task waits for no other.
 const memoryOfTask = 128 << 20
-
-// peerMemory returns how many bytes this peer may use: what the machine has, unless the program has set a lower limit for Go's runtime.
-func peerMemory() int64 { return min(machine.Memory(), debug.SetMemoryLimit(-1)) }
 
 // New returns what runs jobs of steps at a peer.
 func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
-	tasks := min(max(peerMemory()/4/memoryOfTask, 1), 1024)
+	memory, _ := machine.Usable()
+	tasks := min(max(memory/4/memoryOfTask, 1), 1024)
 	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
 	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: job.Durable, blocks: blocks}
 }
