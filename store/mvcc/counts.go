@@ -188,16 +188,17 @@ func (m *Machine) count(sp *space, from, end []byte, at int64, own []Event) (int
 		}
 		return n, nil
 	}
-	if sp.revision-at > 8*n+1000 { // scanning the keys is cheaper
-		n = 0
-		err := m.scan(sp, from, end, at, maxStep, func(*version) (bool, error) {
-			n++
-			return true, nil
-		})
-		return n, err
+	if most := 8*n + 64; sp.revision-at <= most {
+		if births, all, err := m.births(sp, from, end, at, most); all || err != nil {
+			return n - births, err
+		}
 	}
-	births, err := m.births(sp, from, end, at)
-	return n - births, err
+	n = 0
+	err = m.scan(sp, from, end, at, maxStep, func(*version) (bool, error) {
+		n++
+		return true, nil
+	})
+	return n, err
 }
 
 // ownBirths returns the keys that the running transaction has created in a range, minus those that it has deleted.
@@ -252,15 +253,17 @@ func (m *Machine) countPart(sp *space, i int, from, end []byte) (n int64, err er
 	return n, err
 }
 
-// births returns the keys created in a range since a revision, minus those deleted.
-func (m *Machine) births(sp *space, from, end []byte, since int64) (n int64, err error) {
+// births returns the keys created in a range since a revision, minus those deleted. It gives up after most events, and
+// reports whether it has read all.
+func (m *Machine) births(sp *space, from, end []byte, since, most int64) (n int64, all bool, err error) {
 	err = m.eventsSince(sp, since, func(e *event) bool {
 		if within(e.Key, from, end) {
 			n += births(e.deleted, e.before.revision == 0 || e.beforeEnded) // a restored key can be created at any version
 		}
-		return true
+		most--
+		return most >= 0
 	})
-	return n, err
+	return n, most >= 0, err
 }
 
 // births returns 1 for an event that creates a key, -1 for a deletion, and otherwise 0.

@@ -100,6 +100,7 @@ func TestLastKeyIsCheap(t *testing.T) {
 	b.txn(del(entry(100, false), "q0"))
 	b.save()
 	b.cheap("after a large delete", last, 100, entry(99, false))
+	b.cheap("another range, before that delete", Range{Key: []byte("a"), End: []byte("b"), CountOnly: true, Revision: past.Revision}, 1, "")
 	if n := len(b.m.spaces["ns"].counts); n > 6 {
 		t.Errorf("%d counts are left for 102 keys", n)
 	}
