@@ -43,7 +43,8 @@ func (n *Node) ReadRegister(ctx context.Context, key string) (Register, error) {
 	return n.calls.ReadRegister(ctx, key)
 }
 
-// Put stores value, of at most 512 KiB, under key: "name" or "namespace/name". When it returns without an error, as
+// Put stores value under key: "name" or "namespace/name". It has at most 512 KiB, or 1.5 MiB in an ordered namespace.
+// When it returns without an error, as
 // many voters of the key's shard as the level asks for have the record on stable storage. The receipt names them.
 // PutStream takes larger values.
 //

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sort"
 	"strconv"
 	"sync"
 	"testing"
@@ -238,7 +237,7 @@ func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
 	}
 }
 
-// A key whose value is as large as an entry can be comes back both ways, although a restore has more to say about it.
+// A key whose value is as large as it can be comes back both ways, although a restore has more to say about it.
 func TestOrderedBackupOfLargeValues(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -254,11 +253,10 @@ func TestOrderedBackupOfLargeValues(t *testing.T) {
 		r, err := first.ordered.Do(ctx, mvcc.Command{Namespace: "bank", Txn: &mvcc.Txn{Then: []mvcc.Op{{Put: &mvcc.Put{Key: []byte("large"), Value: make([]byte, size)}}}}})
 		return errors.Join(err, r.Err)
 	}
-	size := sort.Search(mvcc.MaxCommand, func(n int) bool { return n > 900<<10 && put(n) != nil }) - 1
+	const size = mvcc.MaxValue
 	if err := put(size); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d bytes", size)
 	for _, n := range nodes {
 		file, _ := backUp(t, n, client.BackupOptions{})
 		if _, err := n.Delete(ctx, "bank/large"); err != nil {

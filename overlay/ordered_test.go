@@ -345,13 +345,13 @@ func testOrderedLargeValues(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	value := bytes.Repeat([]byte("x"), 512<<10)
-	for i := range 6 {
+	value := bytes.Repeat([]byte("x"), 3<<19)
+	for i := range 3 {
 		if _, err := nodes[i%3].Put(ctx, fmt.Sprint("bank/", i), value); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i := range 6 {
+	for i := range 3 {
 		if e, err := w.Next(ctx); err != nil || e.Key != fmt.Sprint("bank/", i) {
 			t.Errorf("%+v, %v", e, err)
 		}
@@ -362,7 +362,16 @@ func testOrderedLargeValues(t *testing.T) {
 	if _, err := first.Put(ctx, "bank/large", append(value, 'x')); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a value that is too large: %v", err)
 	}
-	two := Txn{Then: []Step{{Do: "put", Key: "bank/a", Value: value}, {Do: "put", Key: "bank/b", Value: value}}}
+	half := value[:len(value)/2-len("bank/a")]
+	two := Txn{Then: []Step{{Do: "put", Key: "bank/a", Value: half}, {Do: "put", Key: "bank/b", Value: half}}}
+	if _, err := first.control.Client().Txn(ctx, two); err != nil {
+		t.Errorf("the largest transaction: %v", err)
+	}
+	reads := Txn{Then: []Step{{Do: "get", Key: "bank/0"}, {Do: "get", Key: "bank/1"}, {Do: "get", Key: "bank/2"}}}
+	if r, err := nodes[1].Txn(ctx, reads); err != nil || len(r.Records) != 3 || !bytes.Equal(r.Records[2].Value, value) {
+		t.Errorf("a transaction reads %d values, error %v", len(r.Records), err)
+	}
+	two.Then[1].Key += "x"
 	if _, err := first.Txn(ctx, two); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a transaction that is too large: %v", err)
 	}

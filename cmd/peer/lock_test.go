@@ -63,8 +63,8 @@ func TestOrderedCommands(t *testing.T) {
 		p.run(strings.Fields(args)...).fails(client.CodeWrongClass, "fix: ")
 	}
 	big := filepath.Join(t.TempDir(), "big")
-	writeTestFile(t, big, strings.Repeat("x", 512<<10+1))
-	p.run("put", "bank/big", "--file", big).fails(client.CodeValueTooLarge, "524288")
+	writeTestFile(t, big, strings.Repeat("x", 3<<19+1))
+	p.run("put", "bank/big", "--file", big).fails(client.CodeValueTooLarge, "1572864")
 	for args, want := range map[string]string{
 		"txn":                        "needs a step",
 		"txn put bank/x":             "needs 1 more",

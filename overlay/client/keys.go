@@ -10,7 +10,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// Put stores value under key, at most 512 KiB under at most 1,024 bytes. The
+// Put stores value under key, at most 512 KiB (1.5 MiB in an ordered namespace) under at most 1,024 bytes. The
 // receipt names the replicas that had stored it before Put returned. ErrQuorum
 // means that fewer answered than asked for; the value may then become visible,
 // or not.

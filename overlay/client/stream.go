@@ -113,7 +113,7 @@ func (c *Client) PutStream(ctx context.Context, key string, r io.Reader, opts ..
 	var begun Begun
 	// A peer of an earlier release answers without a document. It is asked for each chunk.
 	if _, err := c.call(ctx, wire.MethodCtlBegin, doc, nil, &begun); err != nil && !errors.Is(err, wire.ErrNoDocument) {
-		return Receipt{}, err
+		return c.putUnchunked(ctx, key, io.MultiReader(bytes.NewReader(head), r), err, opts)
 	}
 	part := doc
 	part.New = begun.New
@@ -189,4 +189,27 @@ func NewStream(ctx context.Context, r Record) *Stream {
 	value := r.Value
 	r.Value = nil
 	return &Stream{Reader: chunk.NewBytesReader(ctx, value), Record: r}
+}
+
+// orderedValue is the most bytes of a value in an ordered namespace.
+const orderedValue = 3 << 19
+
+// putUnchunked stores a value in one piece after the peer has refused its chunks, as it does for an ordered namespace. It returns
+// that refusal if the value is too large for this too.
+func (c *Client) putUnchunked(ctx context.Context, key string, r io.Reader, refusal error, opts []PutOption) (Receipt, error) {
+	if !errors.Is(refusal, ErrTooLarge) || NewPutOptions(opts...).Size > orderedValue {
+		return Receipt{}, refusal
+	}
+	value, whole, err := chunk.Head(r, orderedValue)
+	if err != nil {
+		return Receipt{}, fmt.Errorf("put %q: %w", key, err)
+	}
+	if !whole {
+		return Receipt{}, refusal
+	}
+	receipt, err := c.Put(ctx, key, value, opts...)
+	if errors.Is(err, ErrTooLarge) {
+		err = refusal
+	}
+	return receipt, err
 }

@@ -42,7 +42,7 @@ func (lg *Logs) Put(ctx context.Context, key string, value []byte, opts ...clien
 	if err != nil {
 		return client.Receipt{}, err
 	}
-	if len(value) > store.MaxValue {
+	if len(value) > mvcc.MaxValue {
 		return client.Receipt{}, TooLarge(key)
 	}
 	o, err := lg.putOptions(ctx, ns, client.NewPutOptions(opts...), len(value))
@@ -61,7 +61,7 @@ func (lg *Logs) Put(ctx context.Context, key string, value []byte, opts ...clien
 func TooLarge(key string) error {
 	return &client.Error{
 		Code:    client.CodeValueTooLarge,
-		Message: fmt.Sprintf("put %q: the value has more than %d bytes, the limit in an ordered namespace", key, store.MaxValue),
+		Message: fmt.Sprintf("put %q: the value has more than %d bytes, the limit in an ordered namespace", key, mvcc.MaxValue),
 		Fix:     "put it into a namespace of class eventual, which takes values of just under 4 GiB, and its key here",
 	}
 }

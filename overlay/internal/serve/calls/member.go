@@ -20,6 +20,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/mvcc"
 )
 
 // Member carries out calls at a member of the ring, by the peer's own parts. It has keys of ordered namespaces served by their
@@ -108,7 +109,7 @@ func (m Member) PutStream(ctx context.Context, key string, r io.Reader, opts ...
 		return m.Blobs.PutStream(ctx, key, r, opts...)
 	}
 	var value bytes.Buffer
-	if _, err := value.ReadFrom(io.LimitReader(r, store.MaxValue+1)); err != nil {
+	if _, err := value.ReadFrom(io.LimitReader(r, mvcc.MaxValue+1)); err != nil {
 		return client.Receipt{}, err
 	}
 	return m.putOrdered(ctx, key, value.Bytes(), opts)

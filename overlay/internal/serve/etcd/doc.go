@@ -20,6 +20,7 @@
 //	lease.go                 leases
 //	lock.go, election.go     the queues of locks and elections
 //	watch.go                 a client's watch requests, and sending its events
+//	prev.go                  the previous versions that the events of a long revision lack
 //	stream.go, catchup.go    one client's watches, and its send queue; serving those that are behind
 //	feed.go, index.go        following the namespace for all watches; finding the watches of a key
 //

@@ -45,7 +45,7 @@ func checkDelete(r *pb.DeleteRangeRequest) error {
 }
 
 // entryHead is what etcd adds to a request to make an entry of its log, in bytes, without the tag and length of the request: a header
-// with an ID of 63 bits. The ID is random, so half of etcd's members take a byte less.
+// with an ID of 9 bytes. That ID depends on the member, so half of etcd's members take a byte less, and a few take more.
 const entryHead = 13
 
 // checkSize refuses a write whose entry would exceed etcd's default limit.

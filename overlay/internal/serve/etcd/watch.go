@@ -48,6 +48,9 @@ func (s watchServer) Watch(client watchStream) (err error) {
 	for {
 		m, err := st.take()
 		if err == nil {
+			err = s.addPrev(st.ctx, &m)
+		}
+		if err == nil {
 			err = send(client, &m, s.header)
 		}
 		if errors.Is(err, context.Canceled) {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"hash/crc32"
+	"math"
 	"net"
 	"net/url"
 	"testing"
@@ -75,7 +77,7 @@ func start(t *testing.T) *pair {
 
 func dial(t *testing.T, addr string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,6 +99,8 @@ func answer(m proto.Message, err error) string {
 func anonymous(m protoreflect.Message) {
 	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
+		case field.Kind() == protoreflect.BytesKind && !field.IsList() && len(v.Bytes()) > 100: // long ones take time to print
+			m.Set(field, protoreflect.ValueOfBytes(fmt.Appendf(nil, "%d bytes with checksum %x", len(v.Bytes()), crc32.ChecksumIEEE(v.Bytes()))))
 		case field.Message() == nil || field.IsMap():
 		case field.IsList():
 			for i := range v.List().Len() {
@@ -122,7 +126,7 @@ func both[Q, R proto.Message](t *testing.T, p *pair, what string, q Q, call func
 	wanted := answer(want, err)
 	got, err := call(p.ours, ctx, q)
 	if diff := cmp.Diff(wanted, answer(got, err)); diff != "" {
-		t.Fatalf("%s %s\n-etcd +ours:\n%s", what, prototext.Format(q), diff)
+		t.Fatalf("%s %.2000s\n-etcd +ours:\n%s", what, prototext.Format(q), diff)
 	}
 	return want
 }
