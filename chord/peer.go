@@ -54,6 +54,8 @@ type Peer struct {
 	Level uint32
 	// Short says that the peer is short of room, and should get no further shards. The core does not interpret it.
 	Short bool
+	// Ports says where the peer serves the clients of other systems, in an encoding that the core does not interpret.
+	Ports string
 	// Addrs are the peer's addresses as multiaddr strings. The core does not interpret them.
 	Addrs []string
 	// Record is the signed record from which this Peer was read, so that it can be passed on. It is

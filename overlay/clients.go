@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/serve/directory"
 	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
 	"github.com/chorus-net/chorus/overlay/internal/serve/zookeeper"
 )
@@ -33,13 +34,20 @@ type ClientsConfig struct {
 	// SuperToken is a password, 16 bytes or more, that exempts a client of ZooKeeper from all access lists. Empty: there is none.
 	// ServeEtcd refuses it, since no list applies to the clients of etcd.
 	SuperToken string
+	// Advertise has the addresses at which the member list names this port, with commas between them: "db1.example.com:2379".
+	// An address without a port gets that of the listener. If it is empty, each client is told the address of this machine that
+	// it most likely reaches. Set it behind a NAT or a proxy.
+	Advertise string
 }
 
 // ServeEtcd serves an ordered namespace to clients of etcd on l: the v3 API over gRPC and JSON. It goes on until the
 // returned server or the node is closed, and closes l then. If l can be reached from other machines, it needs a token, TLS or
 // trusted networks; ClientsConfig says who is served.
+//
+// Open l in Config.Serve, or after Join. Clients that connect earlier would wait for this node, while others could serve them.
 func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
-	if err := n.mayServe("etcd", c); err != nil {
+	cluster, err := n.newPort("etcd", l, c)
+	if err != nil {
 		return nil, err
 	}
 	if c.SuperToken != "" {
@@ -47,31 +55,34 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	}
 	l, keys := n.report.Meter.Clients("etcd", l, n.ordered)
 	server, err := etcd.Serve(l, etcd.Config{
-		Service: keys, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
+		Service: keys, Cluster: cluster, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
 		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
 		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory,
 	})
 	if err != nil {
 		return nil, err
 	}
+	cluster.Start(server.Done())
 	n.mesh.CloseWith(server, server.Done())
 	return server, nil
 }
 
 // ServeZooKeeper is ServeEtcd for clients of ZooKeeper. A session goes on at another peer that serves the namespace.
 func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error) {
-	if err := n.mayServe("zookeeper", c); err != nil {
+	cluster, err := n.newPort("zookeeper", l, c)
+	if err != nil {
 		return nil, err
 	}
 	l, keys := n.report.Meter.Clients("zookeeper", l, n.ordered)
 	server, err := zookeeper.Serve(l, zookeeper.Config{
 		SuperToken: c.SuperToken, Older: n.withoutAccessLists,
-		Service: keys, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
+		Service: keys, Cluster: cluster, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
 		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory, Ranges: n.ordered.Ranges,
 	})
 	if err != nil {
 		return nil, err
 	}
+	cluster.Start(server.Done())
 	n.mesh.CloseWith(server, server.Done())
 	return server, nil
 }
@@ -86,15 +97,17 @@ func (n *Node) withoutAccessLists() (names []string) {
 	return names
 }
 
-func (n *Node) mayServe(what string, c ClientsConfig) error {
+// newPort returns the entry of a listener in the directory, or the reason why this node cannot serve it.
+func (n *Node) newPort(what string, l net.Listener, c ClientsConfig) (*directory.Port, error) {
 	if n.access.IsGuest() {
-		return &client.Error{
+		return nil, &client.Error{
 			Code: client.CodeRefused, Message: "a guest does not serve clients of other systems",
 			Fix: fmt.Sprintf("let a member do it: peer run --%s %s=ADDR", what, c.Namespace),
 		}
 	}
 	if !n.Alive() {
-		return client.ErrClosed
+		return nil, client.ErrClosed
 	}
-	return nil
+	closed := c.Token == "" && c.ClientCAs == nil && c.TrustedNetworks == "" && (c.TLS == nil || c.TLS.ClientAuth == tls.NoClientCert && c.TLS.GetConfigForClient == nil)
+	return n.directory.NewPort(directory.Config{Protocol: what, Namespace: c.Namespace, Addr: l.Addr(), TLS: c.TLS, LoopbackOnly: closed, Advertise: c.Advertise})
 }

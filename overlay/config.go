@@ -125,6 +125,10 @@ type Config struct {
 	MaxFiles int
 	// Metrics makes libp2p, Kademlia, puts and gets keep metrics for Node.Metrics; default: they do not.
 	Metrics bool
+	// Serve, if set, is the place to call Node.ServeEtcd and Node.ServeZooKeeper. Join calls it as soon as the peer can serve such
+	// clients, and may then wait some seconds more for the peer's share of the keys. Other methods of the node have to wait for
+	// Join. If Serve returns an error, so does Join.
+	Serve func(*Node) error
 	// Logger receives what happens; default: nothing.
 	Logger *slog.Logger
 
@@ -152,6 +156,9 @@ type Network interface {
 const maxSeatAfter = 30 * 24 * time.Hour
 
 func (c Config) withDefaults() Config {
+	if c.Serve == nil {
+		c.Serve = func(*Node) error { return nil }
+	}
 	if c.Ring == "" && c.Create {
 		c.Ring = "chorus"
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/calls"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
+	"github.com/chorus-net/chorus/overlay/internal/serve/directory"
 	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 	"github.com/chorus-net/chorus/overlay/internal/serve/ipfs"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
@@ -63,6 +64,7 @@ type Node struct {
 	guest     *guest.Guest
 	backup    *backup.Backups
 	control   *control.Server
+	directory *directory.Directory
 	ipfs      *ipfs.Facade
 	tables    *table.Tables
 	streams   *stream.Catalog
@@ -160,6 +162,9 @@ func (n *Node) join(ctx context.Context) error {
 	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.clone, n.rollback, n.report, n.tables, n.stream} {
 		part.Start()
 	}
+	if err := n.cfg.Serve(n); err != nil {
+		return err
+	}
 	done = n.mesh.Progress.Wait(n.mesh.Log, "this peer's share of the keys")
 	n.placement.WaitSeated(ctx)
 	done()
@@ -196,6 +201,9 @@ func (n *Node) joinAsGuest(ctx context.Context, contacts []bootstrap.Contact) er
 	}
 	n.mesh.Start()
 	n.mesh.Loop(n.guest.Run, n.access.Gossip.Run)
+	if err := n.cfg.Serve(n); err != nil {
+		return err
+	}
 	return n.openControl()
 }
 
@@ -338,6 +346,7 @@ func (n *Node) peersChanged(v *chord.View) {
 	lost, found, back := n.mesh.Seen.Update(v)
 	n.ring.Healer.Update(lost, found, back)
 	n.job.SetPeers(v)
+	n.directory.Kick()
 	for _, id := range lost {
 		n.job.PeerDown(id)
 		n.ordered.PeerDown(id)

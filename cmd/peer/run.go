@@ -12,6 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -111,6 +112,7 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 		}
 		clients = append(clients, list...)
 	}
+	f.config.Serve = clients.start
 
 	web, err := f.http.listen()
 	if err != nil {
@@ -124,7 +126,10 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := web.start(node, f.config.Logger); err != nil {
+	if err = web.start(node, f.config.Logger); err == nil && metrics != nil {
+		err = metrics.serve(node.Metrics())
+	}
+	if err != nil {
 		return errors.Join(err, stopInTime(node))
 	}
 	announce(ctx, c, node)
@@ -132,12 +137,9 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 		c.Note("%s", text)
 	}
 	if metrics != nil {
-		metrics.serve(node.Metrics())
 		c.Note("metrics: %s", metrics.url())
 	}
-	if err := serveClients(ctx, c, node, clients); err != nil {
-		return errors.Join(err, stopInTime(node))
-	}
+	clients.note(ctx, c, node)
 	tellManager(c, daemon.SdNotifyReady)
 	if len(f.config.Peers) > 0 {
 		noteRisks(ctx, c, node)
@@ -153,6 +155,15 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	}
 	tellManager(c, daemon.SdNotifyStopping)
 	return stopInTime(node)
+}
+
+// openPort begins to listen on a port that was reserved while the peer started. Starting can take seconds, and meanwhile it is
+// better to refuse clients, which then go to another peer.
+func openPort(flag string, p *port.Reserved) error {
+	if err := p.Open(); err != nil {
+		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--%s: %v", flag, err), Fix: "give each flag a port of its own, or stop the other program"}
+	}
+	return nil
 }
 
 // votesTime is how long after joining a peer waits before it tells of risks. Servers with little to copy have their votes by then.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type clientsFlags struct {
 	token      string   // path of the file with the token that clients must know
 	cert, key  string   // paths of the certificate and its key
 	clientCA   string   // path of the authorities whose certificates let clients in
+	advertise  []string // HOST:PORT or NS=HOST:PORT, for the member list
 	trusted    []string // networks whose callers need neither token nor certificate
 	super      string   // path of the file with the token that is exempt from ZooKeeper's access lists
 }
@@ -31,6 +33,7 @@ type clientsFlags struct {
 // register adds the flags to a command.
 func (f *clientsFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.namespaces, f.system, nil, "serve an ordered namespace to clients of "+f.system+", as `NS=host:port`; the default host is loopback; may be repeated")
+	flags.StringSliceVar(&f.advertise, f.system+"-advertise", nil, "address at which the member list names this peer to clients of "+f.system+", as `[NS=]host[:port]`; by default one of this machine's; may be repeated")
 	flags.StringVar(&f.token, f.system+"-token", "", "`file` with the token that clients of "+f.system+" send as the password of any user; callers beyond loopback need it, a certificate of --"+f.system+"-client-ca, or a trusted network")
 	flags.StringVar(&f.cert, f.system+"-cert", "", "`file` with a certificate in PEM, which enables TLS for clients of "+f.system+"; it encrypts, and lets nobody in")
 	flags.StringVar(&f.key, f.system+"-key", "", "`file` with the private key of --"+f.system+"-cert")
@@ -45,13 +48,13 @@ func (f *clientsFlags) register(flags *pflag.FlagSet) {
 type clientsServer struct {
 	system   string
 	config   overlay.ClientsConfig
-	listener net.Listener
+	listener *port.Reserved
 }
 
 // clientsServers are closed with the node. Before they serve, close closes their listeners.
 type clientsServers []clientsServer
 
-// listen opens the addresses.
+// listen reserves the addresses.
 func (f *clientsFlags) listen() (servers clientsServers, err error) {
 	if len(f.namespaces) == 0 {
 		return nil, nil
@@ -88,7 +91,38 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 		}
 		servers = append(servers, s)
 	}
+	if err := f.addAdvertised(servers); err != nil {
+		servers.close()
+		return nil, err
+	}
 	return servers, nil
+}
+
+// addAdvertised gives each server its addresses for the member list. One without a namespace is for all servers.
+func (f *clientsFlags) addAdvertised(servers clientsServers) error {
+	for _, one := range f.advertise {
+		at, used := strings.LastIndex(one, "="), 0
+		for i := range servers {
+			c := &servers[i].config
+			if at >= 0 && one[:at] != c.Namespace {
+				continue
+			}
+			if used++; c.Advertise != "" {
+				c.Advertise += ","
+			}
+			c.Advertise += cmp.Or(one[at+1:], " ") // an empty address is an error
+			if _, err := port.ParseAdvertise(c.Advertise, f.system, c.TLS != nil, servers[i].listener.Addr()); err != nil {
+				return cli.Usage("peer run", "--%s-advertise: %v", f.system, err)
+			}
+		}
+		if _, _, err := net.SplitHostPort(one[strings.LastIndex(strings.TrimSuffix(one, "/"), "/")+1:]); err == nil && at < 0 && used > 1 {
+			return cli.Usage("peer run", "--%s-advertise %s: several namespaces cannot share a port; write NS=%[2]s, or leave the port out", f.system, one)
+		}
+		if used == 0 {
+			return cli.Usage("peer run", "--%s-advertise %s: no --%[1]s serves that namespace", f.system, one)
+		}
+	}
+	return nil
 }
 
 func (s *clientsServer) listen(flag string, expected int) (err error) {
@@ -101,7 +135,7 @@ func (s *clientsServer) listen(flag string, expected int) (err error) {
 	if host == "" {
 		host = "127.0.0.1"
 	}
-	s.listener, err = net.Listen("tcp", net.JoinHostPort(host, number))
+	s.listener, err = port.Reserve(net.JoinHostPort(host, number))
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--%s: %v", s.system, err), Fix: "take another port, or stop the other program"}
@@ -116,22 +150,34 @@ func (s *clientsServer) listen(flag string, expected int) (err error) {
 	return nil
 }
 
-// serveClients starts the servers, and prints their addresses.
-func serveClients(ctx context.Context, c *cli.Console, node *overlay.Node, servers clientsServers) error {
-	for _, s := range servers {
-		ns, serve := s.config.Namespace, node.ServeEtcd
-		if s.system == "zookeeper" {
-			serve = node.ServeZooKeeper
-		}
-		if _, err := serve(s.listener, s.config); err != nil {
+// start opens the ports, and starts their servers.
+func (s clientsServers) start(node *overlay.Node) error {
+	for _, one := range s {
+		if err := openPort(one.system, one.listener); err != nil {
 			return err
 		}
-		c.Note("%s: clients at %s get namespace %s", s.system, s.listener.Addr(), ns)
-		if has, err := node.Namespace(ctx, ns); err == nil && has.Class != client.ClassOrdered {
-			c.Note("%s: namespace %s is not ordered, so calls fail until it is: peer ns set %s --class ordered", s.system, ns, ns)
+		serve := node.ServeEtcd
+		if one.system == "zookeeper" {
+			serve = node.ServeZooKeeper
+		}
+		if _, err := serve(one.listener, one.config); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// note prints the addresses of the servers, and which of their namespaces are not ordered.
+func (s clientsServers) note(ctx context.Context, c *cli.Console, node *overlay.Node) {
+	for _, one := range s {
+		c.Note("%s: clients at %s get namespace %s", one.system, one.listener.Addr(), one.config.Namespace)
+	}
+	for _, one := range s {
+		ns := one.config.Namespace
+		if has, err := node.Namespace(ctx, ns); err == nil && has.Class != client.ClassOrdered {
+			c.Note("%s: namespace %s is not ordered, so calls fail until it is: peer ns set %s --class ordered", one.system, ns, ns)
+		}
+	}
 }
 
 func (s clientsServers) close() {

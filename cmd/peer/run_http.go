@@ -53,13 +53,13 @@ func (f *httpFlags) register(flags *pflag.FlagSet) {
 type httpServers struct {
 	config    overlay.HTTPConfig // of listeners
 	tls       *tls.Config        // nil: connections are not encrypted
-	listeners []net.Listener     // of TCP
+	listeners []*port.Reserved   // of TCP
 	socket    bool               // the socket in the home is wanted
 	running   []*http.Server
 	notes     []string // where they are, for people
 }
 
-// listen opens the addresses. The socket in the home has to wait until the home is locked.
+// listen reserves the addresses. The socket in the home has to wait until the home is locked.
 func (f *httpFlags) listen() (s *httpServers, err error) {
 	s = &httpServers{config: overlay.HTTPConfig{Tokens: make(map[string]string), Hosts: f.hosts}}
 	for _, text := range f.tokens {
@@ -104,7 +104,7 @@ func (s *httpServers) listen(at string) error {
 	if host == "" {
 		host = "127.0.0.1"
 	}
-	l, err := net.Listen("tcp", net.JoinHostPort(host, number))
+	l, err := port.Reserve(net.JoinHostPort(host, number))
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--http: %v", err), Fix: "take another port, or stop the other program"}
@@ -126,6 +126,9 @@ func (s *httpServers) start(node *overlay.Node, log *slog.Logger) error {
 		log.Warn("clients will refuse the server's certificate", "protocol", "http", "reason", err, "fix", "renew --http-cert and restart the peer")
 	}
 	for _, l := range s.listeners {
+		if err := openPort("http", l); err != nil {
+			return err
+		}
 		s.serve(l, api, s.tls, log)
 		scheme := "http"
 		if s.tls != nil {

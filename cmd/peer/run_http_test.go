@@ -94,7 +94,7 @@ func TestHTTPVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &httpServers{listeners: []net.Listener{l}}
+	s := &httpServers{}
 	defer s.close()
 	s.serve(l, http.NotFoundHandler(), &tls.Config{Certificates: other.TLS.Certificates, MinVersion: tls.VersionTLS12}, slog.New(slog.DiscardHandler))
 	client := other.Client()

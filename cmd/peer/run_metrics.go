@@ -16,12 +16,12 @@ import (
 
 // metricsServer serves a peer's metrics over HTTP. A nil server serves none, and may be closed.
 type metricsServer struct {
-	listener net.Listener
+	listener *port.Reserved
 	token    string // that readers must send; "" if they need none
 	server   *http.Server
 }
 
-// listenMetrics opens the address for metrics. Without a host that is on the loopback interface, because
+// listenMetrics reserves the address for metrics. Without a host that is on the loopback interface, because
 // metrics tell what a peer does. Any other interface needs a file with a token. If addr is "" it returns
 // nil.
 func listenMetrics(addr, tokenFile string) (*metricsServer, error) {
@@ -41,7 +41,7 @@ func listenMetrics(addr, tokenFile string) (*metricsServer, error) {
 	if host == "" {
 		host = "127.0.0.1"
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, number))
+	listener, err := port.Reserve(net.JoinHostPort(host, number))
 	if err == nil && token == "" && !port.IsLoopback(listener.Addr()) {
 		return nil, errors.Join(&client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("--metrics %s: whoever reaches that address could read what this peer does", addr),
@@ -64,13 +64,17 @@ func listenMetrics(addr, tokenFile string) (*metricsServer, error) {
 func (m *metricsServer) url() string { return "http://" + m.listener.Addr().String() + "/metrics" }
 
 // serve starts to answer requests in the background, until close.
-func (m *metricsServer) serve(metrics http.Handler) {
+func (m *metricsServer) serve(metrics http.Handler) error {
+	if err := openPort("metrics", m.listener); err != nil {
+		return err
+	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", m.guarded(metrics))
 	m.server = &http.Server{
 		Handler: mux, ReadTimeout: 5 * time.Second, WriteTimeout: 30 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 	}
 	go m.server.Serve(m.listener) //nolint:errcheck // it ends with close
+	return nil
 }
 
 // guarded returns a handler that passes requests with the right token to h. It compares hashes in constant

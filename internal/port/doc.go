@@ -1,7 +1,8 @@
 // Package port decides who may use a port that a peer opens for the clients of etcd or ZooKeeper, and how much memory they get.
 //
 // It owns the TLS handshake, the check of client certificates and addresses, the log lines about refused callers, and
-// the reading of certificate files. It does not check the token, since each protocol carries that in its own way.
+// the reading of certificate files. It also reserves an address until the peer can serve it (Reserved),
+// and reads the addresses that a port advertises. It does not check the token, since each protocol carries that in its own way.
 //
 //	guard, err := port.NewGuard(listener.Addr(), port.Config{Protocol: "etcd", TLS: config, ClientCAs: pool, Log: log})
 //	caller, err := guard.Admit(ctx, tls.Server(conn, guard.TLS()))

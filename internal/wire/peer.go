@@ -54,7 +54,7 @@ func SignPeer(p chord.Peer, credential []byte, sign func(domain string, data []b
 	}
 	m := pb.PeerRecord{
 		Format: peerFormat, Incarnation: p.Incarnation, Seq: p.Seq, Gaps: gaps(p.Indexes),
-		Weight: p.Weight, Credential: credential, Name: p.Name, Zone: p.Zone, Level: p.Level, Short: p.Short,
+		Weight: p.Weight, Credential: credential, Name: p.Name, Zone: p.Zone, Level: p.Level, Short: p.Short, Ports: []byte(p.Ports),
 	}
 	m.Endpoints, m.Addrs = splitEndpoints(addrs)
 	// The ID of an Ed25519 key follows from the key, which is shorter.
@@ -120,7 +120,7 @@ func openPeer(b []byte) (chord.Peer, *pb.SignedPeer, error) {
 	}
 	p := chord.Peer{
 		ID: chord.PeerID(id), Incarnation: m.Incarnation, Seq: m.Seq, Indexes: sums(m.Gaps),
-		Weight: m.Weight, Addrs: addrs, Name: m.Name, Zone: m.Zone, Level: m.Level, Short: m.Short, Record: b,
+		Weight: m.Weight, Addrs: addrs, Name: m.Name, Zone: m.Zone, Level: m.Level, Short: m.Short, Ports: string(m.Ports), Record: b,
 	}
 	return p, &signed, nil
 }

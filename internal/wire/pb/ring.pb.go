@@ -110,7 +110,9 @@ type PeerRecord struct {
 	// Level says which additions to the protocol the peer knows.
 	Level uint32 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`
 	// Short says that the peer is short of room.
-	Short         bool `protobuf:"varint,15,opt,name=short,proto3" json:"short,omitempty"`
+	Short bool `protobuf:"varint,15,opt,name=short,proto3" json:"short,omitempty"`
+	// Ports is an encoded Ports; empty until the peer has served such clients since its start.
+	Ports         []byte `protobuf:"bytes,16,opt,name=ports,proto3" json:"ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -243,6 +245,155 @@ func (x *PeerRecord) GetShort() bool {
 	return false
 }
 
+func (x *PeerRecord) GetPorts() []byte {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+// Ports says where a peer serves the clients of etcd and ZooKeeper.
+type Ports struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Format is 1.
+	Format uint32 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
+	// Machine is equal for peers that share a loopback interface.
+	Machine       uint64  `protobuf:"fixed64,2,opt,name=machine,proto3" json:"machine,omitempty"`
+	Ports         []*Port `protobuf:"bytes,3,rep,name=ports,proto3" json:"ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ports) Reset() {
+	*x = Ports{}
+	mi := &file_chorus_v1_ring_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ports) ProtoMessage() {}
+
+func (x *Ports) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_ring_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ports.ProtoReflect.Descriptor instead.
+func (*Ports) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Ports) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
+	}
+	return 0
+}
+
+func (x *Ports) GetMachine() uint64 {
+	if x != nil {
+		return x.Machine
+	}
+	return 0
+}
+
+func (x *Ports) GetPorts() []*Port {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
+// Port is where a peer serves one namespace in one protocol.
+type Port struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Protocol  string                 `protobuf:"bytes,1,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Tls       bool                   `protobuf:"varint,3,opt,name=tls,proto3" json:"tls,omitempty"`
+	// Given says that the operator has named the addresses.
+	Given bool `protobuf:"varint,4,opt,name=given,proto3" json:"given,omitempty"`
+	// Addrs have the form host:port.
+	Addrs         []string `protobuf:"bytes,5,rep,name=addrs,proto3" json:"addrs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Port) Reset() {
+	*x = Port{}
+	mi := &file_chorus_v1_ring_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Port) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Port) ProtoMessage() {}
+
+func (x *Port) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_ring_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Port.ProtoReflect.Descriptor instead.
+func (*Port) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Port) GetProtocol() string {
+	if x != nil {
+		return x.Protocol
+	}
+	return ""
+}
+
+func (x *Port) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Port) GetTls() bool {
+	if x != nil {
+		return x.Tls
+	}
+	return false
+}
+
+func (x *Port) GetGiven() bool {
+	if x != nil {
+		return x.Given
+	}
+	return false
+}
+
+func (x *Port) GetAddrs() []string {
+	if x != nil {
+		return x.Addrs
+	}
+	return nil
+}
+
 // SignedPeer is a peer record with its signature.
 type SignedPeer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -256,7 +407,7 @@ type SignedPeer struct {
 
 func (x *SignedPeer) Reset() {
 	*x = SignedPeer{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[1]
+	mi := &file_chorus_v1_ring_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +419,7 @@ func (x *SignedPeer) String() string {
 func (*SignedPeer) ProtoMessage() {}
 
 func (x *SignedPeer) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[1]
+	mi := &file_chorus_v1_ring_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +432,7 @@ func (x *SignedPeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedPeer.ProtoReflect.Descriptor instead.
 func (*SignedPeer) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{1}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SignedPeer) GetRecord() []byte {
@@ -309,7 +460,7 @@ type Peers struct {
 
 func (x *Peers) Reset() {
 	*x = Peers{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[2]
+	mi := &file_chorus_v1_ring_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -321,7 +472,7 @@ func (x *Peers) String() string {
 func (*Peers) ProtoMessage() {}
 
 func (x *Peers) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[2]
+	mi := &file_chorus_v1_ring_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -334,7 +485,7 @@ func (x *Peers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peers.ProtoReflect.Descriptor instead.
 func (*Peers) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{2}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Peers) GetPeers() [][]byte {
@@ -386,7 +537,7 @@ type RingMessage struct {
 
 func (x *RingMessage) Reset() {
 	*x = RingMessage{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[3]
+	mi := &file_chorus_v1_ring_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -398,7 +549,7 @@ func (x *RingMessage) String() string {
 func (*RingMessage) ProtoMessage() {}
 
 func (x *RingMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[3]
+	mi := &file_chorus_v1_ring_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -411,7 +562,7 @@ func (x *RingMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage.ProtoReflect.Descriptor instead.
 func (*RingMessage) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RingMessage) GetKind() RingKind {
@@ -614,7 +765,7 @@ type RingMessage_Want struct {
 
 func (x *RingMessage_Want) Reset() {
 	*x = RingMessage_Want{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[4]
+	mi := &file_chorus_v1_ring_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -626,7 +777,7 @@ func (x *RingMessage_Want) String() string {
 func (*RingMessage_Want) ProtoMessage() {}
 
 func (x *RingMessage_Want) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[4]
+	mi := &file_chorus_v1_ring_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -639,7 +790,7 @@ func (x *RingMessage_Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage_Want.ProtoReflect.Descriptor instead.
 func (*RingMessage_Want) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3, 0}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *RingMessage_Want) GetIndex() uint32 {
@@ -673,7 +824,7 @@ type RingMessage_Note struct {
 
 func (x *RingMessage_Note) Reset() {
 	*x = RingMessage_Note{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[5]
+	mi := &file_chorus_v1_ring_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +836,7 @@ func (x *RingMessage_Note) String() string {
 func (*RingMessage_Note) ProtoMessage() {}
 
 func (x *RingMessage_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[5]
+	mi := &file_chorus_v1_ring_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +849,7 @@ func (x *RingMessage_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage_Note.ProtoReflect.Descriptor instead.
 func (*RingMessage_Note) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3, 1}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5, 1}
 }
 
 func (x *RingMessage_Note) GetYours() uint32 {
@@ -731,7 +882,7 @@ type RingMessage_State struct {
 
 func (x *RingMessage_State) Reset() {
 	*x = RingMessage_State{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[6]
+	mi := &file_chorus_v1_ring_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +894,7 @@ func (x *RingMessage_State) String() string {
 func (*RingMessage_State) ProtoMessage() {}
 
 func (x *RingMessage_State) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[6]
+	mi := &file_chorus_v1_ring_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +907,7 @@ func (x *RingMessage_State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage_State.ProtoReflect.Descriptor instead.
 func (*RingMessage_State) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3, 2}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5, 2}
 }
 
 func (x *RingMessage_State) GetIndex() uint32 {
@@ -818,7 +969,7 @@ type RingMessage_Found struct {
 
 func (x *RingMessage_Found) Reset() {
 	*x = RingMessage_Found{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[7]
+	mi := &file_chorus_v1_ring_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +981,7 @@ func (x *RingMessage_Found) String() string {
 func (*RingMessage_Found) ProtoMessage() {}
 
 func (x *RingMessage_Found) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[7]
+	mi := &file_chorus_v1_ring_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +994,7 @@ func (x *RingMessage_Found) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage_Found.ProtoReflect.Descriptor instead.
 func (*RingMessage_Found) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3, 3}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5, 3}
 }
 
 func (x *RingMessage_Found) GetDone() bool {
@@ -873,7 +1024,7 @@ type RingMessage_News struct {
 
 func (x *RingMessage_News) Reset() {
 	*x = RingMessage_News{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[8]
+	mi := &file_chorus_v1_ring_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1036,7 @@ func (x *RingMessage_News) String() string {
 func (*RingMessage_News) ProtoMessage() {}
 
 func (x *RingMessage_News) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[8]
+	mi := &file_chorus_v1_ring_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1049,7 @@ func (x *RingMessage_News) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage_News.ProtoReflect.Descriptor instead.
 func (*RingMessage_News) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3, 4}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5, 4}
 }
 
 func (x *RingMessage_News) GetKind() uint32 {
@@ -948,7 +1099,7 @@ type RingMessage_Event struct {
 
 func (x *RingMessage_Event) Reset() {
 	*x = RingMessage_Event{}
-	mi := &file_chorus_v1_ring_proto_msgTypes[9]
+	mi := &file_chorus_v1_ring_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1111,7 @@ func (x *RingMessage_Event) String() string {
 func (*RingMessage_Event) ProtoMessage() {}
 
 func (x *RingMessage_Event) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_ring_proto_msgTypes[9]
+	mi := &file_chorus_v1_ring_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1124,7 @@ func (x *RingMessage_Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RingMessage_Event.ProtoReflect.Descriptor instead.
 func (*RingMessage_Event) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{3, 5}
+	return file_chorus_v1_ring_proto_rawDescGZIP(), []int{5, 5}
 }
 
 func (x *RingMessage_Event) GetKind() uint32 {
@@ -1008,7 +1159,7 @@ var File_chorus_v1_ring_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_ring_proto_rawDesc = "" +
 	"\n" +
-	"\x14chorus/v1/ring.proto\x12\tchorus.v1\"\xd4\x02\n" +
+	"\x14chorus/v1/ring.proto\x12\tchorus.v1\"\xea\x02\n" +
 	"\n" +
 	"PeerRecord\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x0e\n" +
@@ -1027,7 +1178,18 @@ const file_chorus_v1_ring_proto_rawDesc = "" +
 	"\tendpoints\x18\f \x03(\fR\tendpoints\x12\x12\n" +
 	"\x04zone\x18\r \x01(\tR\x04zone\x12\x14\n" +
 	"\x05level\x18\x0e \x01(\rR\x05level\x12\x14\n" +
-	"\x05short\x18\x0f \x01(\bR\x05shortJ\x04\b\a\x10\b\"B\n" +
+	"\x05short\x18\x0f \x01(\bR\x05short\x12\x14\n" +
+	"\x05ports\x18\x10 \x01(\fR\x05portsJ\x04\b\a\x10\b\"`\n" +
+	"\x05Ports\x12\x16\n" +
+	"\x06format\x18\x01 \x01(\rR\x06format\x12\x18\n" +
+	"\amachine\x18\x02 \x01(\x06R\amachine\x12%\n" +
+	"\x05ports\x18\x03 \x03(\v2\x0f.chorus.v1.PortR\x05ports\"~\n" +
+	"\x04Port\x12\x1a\n" +
+	"\bprotocol\x18\x01 \x01(\tR\bprotocol\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x10\n" +
+	"\x03tls\x18\x03 \x01(\bR\x03tls\x12\x14\n" +
+	"\x05given\x18\x04 \x01(\bR\x05given\x12\x14\n" +
+	"\x05addrs\x18\x05 \x03(\tR\x05addrs\"B\n" +
 	"\n" +
 	"SignedPeer\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x12\x1c\n" +
@@ -1113,33 +1275,36 @@ func file_chorus_v1_ring_proto_rawDescGZIP() []byte {
 }
 
 var file_chorus_v1_ring_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chorus_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_chorus_v1_ring_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_chorus_v1_ring_proto_goTypes = []any{
 	(RingKind)(0),             // 0: chorus.v1.RingKind
 	(*PeerRecord)(nil),        // 1: chorus.v1.PeerRecord
-	(*SignedPeer)(nil),        // 2: chorus.v1.SignedPeer
-	(*Peers)(nil),             // 3: chorus.v1.Peers
-	(*RingMessage)(nil),       // 4: chorus.v1.RingMessage
-	(*RingMessage_Want)(nil),  // 5: chorus.v1.RingMessage.Want
-	(*RingMessage_Note)(nil),  // 6: chorus.v1.RingMessage.Note
-	(*RingMessage_State)(nil), // 7: chorus.v1.RingMessage.State
-	(*RingMessage_Found)(nil), // 8: chorus.v1.RingMessage.Found
-	(*RingMessage_News)(nil),  // 9: chorus.v1.RingMessage.News
-	(*RingMessage_Event)(nil), // 10: chorus.v1.RingMessage.Event
+	(*Ports)(nil),             // 2: chorus.v1.Ports
+	(*Port)(nil),              // 3: chorus.v1.Port
+	(*SignedPeer)(nil),        // 4: chorus.v1.SignedPeer
+	(*Peers)(nil),             // 5: chorus.v1.Peers
+	(*RingMessage)(nil),       // 6: chorus.v1.RingMessage
+	(*RingMessage_Want)(nil),  // 7: chorus.v1.RingMessage.Want
+	(*RingMessage_Note)(nil),  // 8: chorus.v1.RingMessage.Note
+	(*RingMessage_State)(nil), // 9: chorus.v1.RingMessage.State
+	(*RingMessage_Found)(nil), // 10: chorus.v1.RingMessage.Found
+	(*RingMessage_News)(nil),  // 11: chorus.v1.RingMessage.News
+	(*RingMessage_Event)(nil), // 12: chorus.v1.RingMessage.Event
 }
 var file_chorus_v1_ring_proto_depIdxs = []int32{
-	0,  // 0: chorus.v1.RingMessage.kind:type_name -> chorus.v1.RingKind
-	5,  // 1: chorus.v1.RingMessage.wants:type_name -> chorus.v1.RingMessage.Want
-	6,  // 2: chorus.v1.RingMessage.notes:type_name -> chorus.v1.RingMessage.Note
-	7,  // 3: chorus.v1.RingMessage.states:type_name -> chorus.v1.RingMessage.State
-	8,  // 4: chorus.v1.RingMessage.found:type_name -> chorus.v1.RingMessage.Found
-	10, // 5: chorus.v1.RingMessage.events:type_name -> chorus.v1.RingMessage.Event
-	9,  // 6: chorus.v1.RingMessage.news:type_name -> chorus.v1.RingMessage.News
-	7,  // [7:7] is the sub-list for method output_type
-	7,  // [7:7] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	3,  // 0: chorus.v1.Ports.ports:type_name -> chorus.v1.Port
+	0,  // 1: chorus.v1.RingMessage.kind:type_name -> chorus.v1.RingKind
+	7,  // 2: chorus.v1.RingMessage.wants:type_name -> chorus.v1.RingMessage.Want
+	8,  // 3: chorus.v1.RingMessage.notes:type_name -> chorus.v1.RingMessage.Note
+	9,  // 4: chorus.v1.RingMessage.states:type_name -> chorus.v1.RingMessage.State
+	10, // 5: chorus.v1.RingMessage.found:type_name -> chorus.v1.RingMessage.Found
+	12, // 6: chorus.v1.RingMessage.events:type_name -> chorus.v1.RingMessage.Event
+	11, // 7: chorus.v1.RingMessage.news:type_name -> chorus.v1.RingMessage.News
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_ring_proto_init() }
@@ -1153,7 +1318,7 @@ func file_chorus_v1_ring_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_ring_proto_rawDesc), len(file_chorus_v1_ring_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

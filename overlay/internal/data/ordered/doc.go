@@ -28,6 +28,7 @@
 //	copy.go, backlog.go        snapshots for a lagging replica; the entries that it misses meanwhile
 //	prepare.go, refill.go      snapshots for a future member, and for a damaged replica
 //	health.go, glance.go       health probes; local status
+//	progress.go                whether a log has a leader, and how far it has come, for the servers of clients
 //	full.go, growth.go         refusing writes for lack of space; rooms.go caches the voters' free space
 //	export.go, hold.go         reading a backup; protecting what it has yet to read
 //	stage.go, restore.go       restoring keys with their metadata, or by plain puts beside an older release

@@ -212,14 +212,3 @@ func (g *group) probe(ctx context.Context, p *probe, ns string) wire.ReplicaStat
 	}
 	return wire.ReplicaWhole
 }
-
-// LastIndex asks a member for the index of its last entry. ok is false if the member does not answer in time.
-func (lg *Logs) LastIndex(ctx context.Context, id store.ShardID, member store.Voter) (index uint64, ok bool) {
-	r, err := lg.askOne(ctx, mesh.OpTimeout, member, id, lg.replica.Shards.Config(id), &wire.LogRequest{Op: wire.LogEnd})
-	if err != nil || r.Status != wire.LogOK {
-		return 0, false
-	}
-	var term, last int64
-	_, err = cutNumbers(r.Body, &term, &last)
-	return uint64(last), err == nil
-}

@@ -32,23 +32,29 @@ var free = map[string]bool{
 	pb.Auth_AuthStatus_FullMethodName:          true,
 }
 
-func (s *Server) checkCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (any, error) {
-	if err := s.admit(ctx, info.FullMethod); err != nil {
-		return nil, err
-	}
-	var response any
-	err := s.caught(func() (err error) {
+func (s *Server) checkCall(ctx context.Context, r any, info *grpc.UnaryServerInfo, call grpc.UnaryHandler) (response any, err error) {
+	err = s.handle(ctx, "unary", info.FullMethod, func(ctx context.Context) (err error) {
 		response, err = call(ctx, r)
 		return err
 	})
-	return response, s.outcome(ctx, err, info.FullMethod)
+	return response, err
 }
 
 func (s *Server) checkStream(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, call grpc.StreamHandler) error {
-	if err := s.admit(stream.Context(), info.FullMethod); err != nil {
-		return err
+	return s.handle(stream.Context(), kindOf(info), info.FullMethod, func(ctx context.Context) error {
+		return call(server, ledStream{stream, ctx})
+	})
+}
+
+// handle does what all calls and streams have in common.
+func (s *Server) handle(ctx context.Context, kind, method string, serve func(context.Context) error) error {
+	end := s.counts.begin(kind, method)
+	err := s.admit(ctx, method)
+	if err == nil {
+		err = s.outcome(ctx, s.caught(func() error { return s.led(ctx, method, serve) }), method)
 	}
-	return s.outcome(stream.Context(), s.caught(func() error { return call(server, stream) }), info.FullMethod)
+	end(err)
+	return err
 }
 
 // caught calls serve, and returns its panic as an error.

@@ -1,6 +1,7 @@
 // Package etcd serves an ordered namespace to the clients of etcd: the v3 API over gRPC and JSON.
 //
-// It reaches the namespace only through service.Service. It owns the translation, its clients' watches, and who may connect.
+// It reaches the namespace through service.Service, and learns of other peers and the leader from members.Cluster.
+// It owns the translation, its clients' watches, and who may connect.
 // Keys, leases and locks belong to store/mvcc.
 //
 //	listener, err := net.Listen("tcp", "127.0.0.1:2379")
@@ -15,6 +16,9 @@
 //	mux.go, gateway.go       routing a connection to its server; turning JSON into gRPC calls
 //	access.go                who may call, and which errors clients see
 //	call.go, call_http.go    the memory of a call: reading its request, and sending its answer
+//	leader.go                calls and streams that require a leader
+//	cluster.go               the member list and the status
+//	probes.go, metrics.go    the HTTP paths for probes and Prometheus
 //	kv.go, range.go          writes; reads, which may take many pages of the namespace
 //	request.go, response.go  translation to mvcc commands, and back
 //	lease.go                 leases

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/serve/members"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
@@ -29,6 +30,7 @@ var known = []struct{ ours, etcds error }{
 	{mvcc.ErrBadTTL, rpctypes.ErrGRPCLeaseTTLTooLarge},
 	{mvcc.ErrCorrupt, rpctypes.ErrGRPCCorrupt},
 	{client.ErrClosed, rpctypes.ErrGRPCStopped},
+	{members.ErrNoLeader, rpctypes.ErrGRPCNoLeader},
 	// Not ErrGRPCNoLeader, which would end all of the client's watches.
 	{client.ErrQuorum, rpctypes.ErrGRPCTimeout},
 	{&client.Error{Code: client.CodeNoAnswer}, rpctypes.ErrGRPCTimeout},

@@ -40,8 +40,6 @@ const (
 	maxWatches = 200_000
 	// idle is how long a feed keeps reading without watches, since the next one may come soon.
 	idle = 30 * time.Second
-	// leaderless is how long the namespace may be unreachable before the streams that require a leader end.
-	leaderless = 5 * time.Second
 )
 
 // change is an event in etcd's form. All watches share it, so it must not be modified.
@@ -185,14 +183,12 @@ func (f *feed) wait() {
 
 // read delivers events until ctx ends. After an error it resumes where it was.
 func (f *feed) read(ctx context.Context) {
-	lost := time.Time{} // since when the namespace has not answered; zero: it answers
 	// missed is set when undelivered events were compacted.
 	for missed := false; ctx.Err() == nil; {
 		f.mu.Lock()
 		from := f.told + 1
 		f.mu.Unlock()
 		err := f.follow(ctx, from, missed, func(events []mvcc.Event, upTo int64) bool {
-			lost = time.Time{}
 			f.tell(ctx, events, upTo)
 			return true
 		})
@@ -201,11 +197,6 @@ func (f *feed) read(ctx context.Context) {
 			continue
 		}
 		f.server.Log.Debug("following the namespace for etcd clients", "err", err)
-		if lost.IsZero() {
-			lost = time.Now()
-		} else if time.Since(lost) > leaderless {
-			f.endLeaderless()
-		}
 		pause(ctx)
 	}
 }
@@ -219,7 +210,7 @@ func (f *feed) follow(ctx context.Context, from int64, missed bool, fn func(even
 	defer follower.Close()
 	// A follower notices if the namespace is created again while it runs. The status shows whether that happened before.
 	moved, err := f.settle(ctx, missed)
-	if err != nil || moved || !fn(nil, from-1) { // fn learns that the namespace answers, even if nothing changes
+	if err != nil || moved {
 		return err
 	}
 	return each(ctx, follower, fn)
@@ -314,15 +305,4 @@ func (f *feed) settle(ctx context.Context, missed bool) (moved bool, err error) 
 		}
 	}
 	return true, nil
-}
-
-// endLeaderless ends the streams whose clients want to know when there is no leader.
-func (f *feed) endLeaderless() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for st := range f.streams {
-		if st.needsLeader {
-			st.end(rpctypes.ErrGRPCNoLeader)
-		}
-	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	etcdgw "go.etcd.io/etcd/api/v3/etcdserverpb/gw"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"go.etcd.io/etcd/api/v3/version"
 	electiongw "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb/gw"
 	lockgw "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb/gw"
 	"google.golang.org/grpc"
@@ -55,7 +54,7 @@ func (s *Server) newGateway(ctx context.Context) (*gateway, error) {
 	api := runtime.NewServeMux(runtime.WithMarshalerOption(runtime.MIMEWildcard, &runtime.HTTPBodyMarshaler{Marshaler: &runtime.JSONPb{
 		MarshalOptions:   asJSON,
 		UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true},
-	}}))
+	}}), runtime.WithMetadata(tellLocalAddr))
 	for _, register := range []func(context.Context, *runtime.ServeMux, *grpc.ClientConn) error{
 		etcdgw.RegisterKVHandler, etcdgw.RegisterWatchHandler, etcdgw.RegisterLeaseHandler, etcdgw.RegisterClusterHandler,
 		etcdgw.RegisterMaintenanceHandler, etcdgw.RegisterAuthHandler, lockgw.RegisterLockHandler, electiongw.RegisterElectionHandler,
@@ -67,10 +66,15 @@ func (s *Server) newGateway(ctx context.Context) (*gateway, error) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/v3/", http.MaxBytesHandler(api, maxBody))
-	mux.HandleFunc("GET /health", s.health)
-	mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) {
-		answer(w, http.StatusOK, map[string]string{"etcdserver": version.Version, "etcdcluster": version.Cluster(version.Version), "storage": version.Cluster(version.Version)})
-	})
+	for _, prefix := range []string{"/v3beta/", "/v3alpha/"} { // of etcd before 3.4
+		mux.HandleFunc(prefix, func(w http.ResponseWriter, r *http.Request) {
+			r = r.Clone(r.Context())
+			r.URL.Path, r.URL.RawPath = "/v3/"+strings.TrimPrefix(r.URL.Path, prefix), ""
+			mux.ServeHTTP(w, r)
+		})
+	}
+	mux.HandleFunc("GET /metrics", s.metrics)
+	s.handleProbes(mux)
 	browsers := http.NewCrossOriginProtection()
 	return &gateway{calls: calls, conn: conn, Handler: s.guarded(s.countHTTP(s.withGRPC(browsers.Handler(s.named(mux)))))}, nil
 }
@@ -155,19 +159,6 @@ func (s *Server) named(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-// health answers probes as etcd does. It needs no token, but shows the reason for a failure only with one.
-func (s *Server) health(w http.ResponseWriter, r *http.Request) {
-	if _, err := s.Service.Status(r.Context(), s.Namespace); err != nil {
-		reason := "the namespace does not answer; send the token to see why"
-		if s.Token == "" || s.showsToken(r) {
-			reason = err.Error()
-		}
-		answer(w, http.StatusServiceUnavailable, map[string]string{"health": "false", "reason": reason})
-		return
-	}
-	answer(w, http.StatusOK, map[string]string{"health": "true", "reason": ""})
 }
 
 func answer(w http.ResponseWriter, status int, body any) {

@@ -46,13 +46,17 @@ func (s leaseServer) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) 
 // LeaseKeepAlive answers requests in order. A missing lease gets a TTL of 0, and no error.
 func (s leaseServer) LeaseKeepAlive(stream grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]) error {
 	ctx := stream.Context()
+	// Recv does not return when the leader is lost, so another goroutine calls it.
+	requests, ended := make(chan *pb.LeaseKeepAliveRequest), make(chan error, 1)
+	s.running.Go(func() { ended <- forward(stream, requests) })
 	for {
-		r, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
+		var r *pb.LeaseKeepAliveRequest
+		select {
+		case r = <-requests:
+		case err := <-ended:
+			return reply(err)
+		case <-ctx.Done():
+			return reply(ctx.Err())
 		}
 		// The revision is taken first: the lease existed at this one, and perhaps at no later one.
 		revision, err := s.recent(ctx)
@@ -68,6 +72,24 @@ func (s leaseServer) LeaseKeepAlive(stream grpc.BidiStreamingServer[pb.LeaseKeep
 		}
 		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: s.header(revision), ID: r.ID, TTL: ttl}); err != nil {
 			return err
+		}
+	}
+}
+
+// forward passes the requests of a stream on. It returns nil when the client has no more.
+func forward(stream grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse], to chan<- *pb.LeaseKeepAliveRequest) error {
+	for {
+		r, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case to <- r:
+		case <-stream.Context().Done():
+			return stream.Context().Err()
 		}
 	}
 }

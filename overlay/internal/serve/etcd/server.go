@@ -2,12 +2,9 @@ package etcd
 
 import (
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"net"
@@ -27,6 +24,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/port"
+	"github.com/chorus-net/chorus/overlay/internal/serve/members"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
@@ -43,11 +41,10 @@ type Config struct {
 	Token           string
 	ClientCAs       *x509.CertPool
 	TrustedNetworks string
-	Budget          *port.Budget // the memory for large requests and answers; nil: one of its own
-	// Term returns the Raft term that responses show; nil: 1. No client needs it.
-	Term   func() uint64
-	Log    *slog.Logger     // nil: none
-	Panics *panics.Reporter // nil: they are not caught
+	Budget          *port.Budget     // the memory for large requests and answers; nil: one of its own
+	Cluster         members.Cluster  // nil: members.Alone
+	Log             *slog.Logger     // nil: none
+	Panics          *panics.Reporter // nil: they are not caught
 
 	notices time.Duration // the interval of progress notifications; 0: noticeEvery
 }
@@ -58,6 +55,7 @@ type Server struct {
 	cluster, member uint64       // IDs that responses show
 	revision        atomic.Int64 // the highest that any response had, see recent
 
+	counts  callCounts
 	feed    *feed
 	grpc    *grpc.Server
 	http    *http.Server
@@ -100,11 +98,12 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	if c.notices == 0 {
 		c.notices = noticeEvery
 	}
-	if c.Term == nil {
-		c.Term = func() uint64 { return 1 }
+	member := members.ID(c.Ring, c.Namespace, c.Peer)
+	if c.Cluster == nil {
+		c.Cluster = members.Alone{Member: members.Member{ID: member, Name: c.Name, TLS: c.TLS != nil}}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Server{Config: c, cluster: identify(c.Ring, c.Namespace), member: identify(c.Ring, c.Namespace, c.Peer), stop: stop}
+	s := &Server{Config: c, cluster: members.ID(c.Ring, c.Namespace), member: member, stop: stop}
 	s.feed = newFeed(ctx, s)
 	s.register()
 	s.mux = newListenerMux(netutil.LimitListener(l, maxConns), guard)
@@ -176,18 +175,10 @@ func (s *Server) Close() error {
 // Done returns a channel that is closed when the server begins to end.
 func (s *Server) Done() <-chan struct{} { return s.feed.ctx.Done() }
 
-// identify hashes names to an ID. It is never 0, which etcd takes for none.
-func identify(names ...string) uint64 {
-	h := sha256.New()
-	for _, name := range names {
-		fmt.Fprintf(h, "%d:%s", len(name), name)
-	}
-	return max(binary.BigEndian.Uint64(h.Sum(nil)), 1)
-}
-
-// header is that of a response which shows the namespace at a revision.
+// header is that of a response which shows the namespace at a revision. Its term is always 1, and only Status tells the log's.
+// Peers learn of a term at different times, and a client may take one that shows a lower term than another for outdated.
 func (s *Server) header(revision int64) *pb.ResponseHeader {
-	return &pb.ResponseHeader{ClusterId: s.cluster, MemberId: s.member, Revision: revision, RaftTerm: s.Term()}
+	return &pb.ResponseHeader{ClusterId: s.cluster, MemberId: s.member, Revision: revision, RaftTerm: 1}
 }
 
 // saw records a revision that a client has seen.

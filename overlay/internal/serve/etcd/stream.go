@@ -46,12 +46,11 @@ type message struct {
 // stream holds one client's watches, and its bounded send queue. Waiters for locks have one too, without a client. One
 // goroutine calls take, and any may call the other methods.
 type stream struct {
-	feed        *feed
-	needsLeader bool            // it ends if the namespace has had no leader for a while
-	ctx         context.Context // ends with the call; its cause is what the client is told
-	end         context.CancelCauseFunc
-	readers     sync.WaitGroup // the goroutine in catchUp, if there is one
-	claim       *port.Claim    // has the queue, the message that is being sent, and the events that catchUp holds
+	feed    *feed
+	ctx     context.Context // ends with the call; its cause is what the client is told
+	end     context.CancelCauseFunc
+	readers sync.WaitGroup // the goroutine in catchUp, if there is one
+	claim   *port.Claim    // has the queue, the message that is being sent, and the events that catchUp holds
 
 	nextID  int64 // guarded by feed.mu, as the next two
 	watches map[int64]*watch

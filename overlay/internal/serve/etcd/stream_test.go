@@ -57,13 +57,13 @@ func (f cutFollower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 
 // feedOf returns a feed without a listener, for tests in virtual time.
 func feedOf(ctx context.Context, s service.Service) *feed {
-	server := &Server{Config: Config{Service: s, Namespace: "app", Term: func() uint64 { return 1 }, Log: slog.New(slog.DiscardHandler)}}
+	server := &Server{Config: Config{Service: s, Namespace: "app", Log: slog.New(slog.DiscardHandler)}}
 	server.feed = newFeed(ctx, server)
 	return server.feed
 }
 
-// A stream that requires a leader ends if there is none for a while, and not because of two short failures.
-func TestLeaderless(t *testing.T) {
+// A stream goes on after its follower has failed.
+func TestFollowerFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		local := mvcctest.New()
 		defer local.Close()
@@ -71,7 +71,6 @@ func TestLeaderless(t *testing.T) {
 		s := &cut{local, make(chan struct{})}
 		f := feedOf(ctx, s)
 		st := newStream(ctx, f)
-		st.needsLeader = true
 		w := &watch{stream: st, key: []byte("key"), next: 1}
 		now, err := f.present(ctx)
 		check(t, err)

@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -37,8 +36,6 @@ func (s watchServer) Watch(client watchStream) (err error) {
 	st := newStream(client.Context(), s.feed)
 	defer st.close()
 	defer s.Panics.Catch("etcd", &err)
-	leader := metadata.ValueFromIncomingContext(client.Context(), rpctypes.MetadataRequireLeaderKey)
-	st.needsLeader = len(leader) > 0 && leader[0] == rpctypes.MetadataHasLeader
 	s.running.Go(func() {
 		// A client that only closes its sending side, as the JSON gateway does, still gets events.
 		if err := s.caught(func() error { return s.receive(st, client) }); !errors.Is(err, io.EOF) {

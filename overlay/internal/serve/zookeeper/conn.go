@@ -94,6 +94,13 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 	if caller.Refusal != nil {
 		return errors.Join(caller.Refusal, c.refuse(frame, in))
 	}
+	// Without a leader ZooKeeper closes its connections, so that their sessions go on at other servers before they expire.
+	led, done, err := s.Cluster.RequireLeader(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	defer context.AfterFunc(led, cancel)()
 	if err := c.connect(frame); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/internal/port"
+	"github.com/chorus-net/chorus/overlay/internal/serve/members"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
@@ -22,6 +23,7 @@ import (
 type Config struct {
 	Service   service.Service
 	Namespace string
+	Cluster   members.Cluster  // nil: members.Alone
 	TLS       *tls.Config      // nil: connections are not encrypted
 	Log       *slog.Logger     // nil: none
 	Panics    *panics.Reporter // nil: they are not caught
@@ -68,6 +70,9 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	}
 	if c.Budget == nil {
 		c.Budget = port.NewBudget(port.PeerLimits())
+	}
+	if c.Cluster == nil {
+		c.Cluster = members.Alone{Member: members.Member{TLS: c.TLS != nil}}
 	}
 	if c.sweepEvery == 0 {
 		c.sweepEvery = sweepEvery

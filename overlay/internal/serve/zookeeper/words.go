@@ -17,6 +17,8 @@ import (
 // version is the ZooKeeper release whose protocol this server speaks. Monitoring tools expect a date after it.
 const version = "3.9.0-chorus, built on 01/01/1970 00:00 GMT"
 
+const notServing = "This ZooKeeper instance is not currently serving requests\n"
+
 // constantAnswers are those that tell nothing about the namespace.
 var constantAnswers = map[string]string{"ruok": "imok", "isro": "rw", "envi": "Environment:\nzookeeper.version=" + version + "\n"}
 
@@ -55,13 +57,18 @@ func (s *Server) word(ctx context.Context, word string, caller port.Caller) (ans
 	case !caller.Trusted && !caller.Loopback:
 		return word + " is refused: ask over loopback, or with a certificate of an authority in --zookeeper-client-ca\n", true
 	}
+	ctx, done, err := s.Cluster.RequireLeader(ctx)
+	if err != nil {
+		return notServing, true
+	}
+	defer done()
 	status, err := s.Service.Status(ctx, s.Namespace)
 	var nodes int64
 	if err == nil {
 		nodes, err = (&view{server: s}).descendants(ctx, "/")
 	}
 	if err != nil {
-		return "This ZooKeeper instance is not currently serving requests\n", true
+		return notServing, true
 	}
 	var b strings.Builder
 	reports[word](s, &b, &standing{status.Revision, nodes + 1})
