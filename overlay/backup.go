@@ -19,6 +19,11 @@ func (n *Node) Restore(ctx context.Context, r io.ReadSeeker, o client.RestoreOpt
 	return n.control.Client().Restore(ctx, r, o)
 }
 
+// Import fills an empty namespace with the keys of another store, with their revisions: see [client.Client.Import].
+func (n *Node) Import(ctx context.Context, in client.Import) (revision int64, err error) {
+	return n.control.Client().Import(ctx, in)
+}
+
 // RestoreSpec says how a new home is made of a backup.
 type RestoreSpec struct {
 	client.RestoreOptions // Merge is not for new homes

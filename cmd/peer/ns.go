@@ -110,7 +110,11 @@ them within 5 s; a peer that cannot read them uses the last ones that it has
 read. Existing keys keep their time to live.
 
 --n is the number of replicas of each key. It can be set only before the first
-key, and never changes. With --n 1 a key is lost with its peer.`,
+key, and never changes. With --n 1 a key is lost with its peer.
+
+--history says how long an ordered namespace keeps past revisions, for watches
+and for clients of etcd. auto is 10 minutes, 100,000 revisions or 256 MiB of
+writes, whichever ends first. manual keeps them until a client compacts.`,
 		Example: "  peer ns set sessions --ttl 24h\n  peer ns set ledger --w all --r one\n  peer ns set vault --n 5",
 		Args:    cobra.ExactArgs(1),
 	}

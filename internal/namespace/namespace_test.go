@@ -30,7 +30,7 @@ func sample(t *testing.T) client.Namespace {
 		case *bool:
 			*v = true
 		case *string:
-			*v = "eventual"
+			*v = map[string]string{"class": "eventual", "history": "24h"}[s.Name]
 		default:
 			t.Fatalf("%s: add a sample of type %T", s.Heading(), v)
 		}
@@ -94,6 +94,19 @@ func TestChangeKeepsTheRest(t *testing.T) {
 	}
 	if changed, err = Change([]byte(`{"form`), client.Namespace{TTL: 1}, "ttl"); err != nil || string(changed) != `{"format":1,"ttl_ms":1}` {
 		t.Errorf("a damaged record became %s, %v", changed, err)
+	}
+}
+
+func TestParseHistory(t *testing.T) {
+	for text, want := range map[string]History{"": {Auto: true}, "auto": {Auto: true}, "manual": {}, "90m": {Age: 90 * time.Minute}, "500": {Revisions: 500}} {
+		if got, err := ParseHistory(text); err != nil || got != want {
+			t.Errorf("%q: %+v, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{"0", "0s", "-5", "5ms", "1.5", "always", "1GiB"} {
+		if got, err := ParseHistory(text); err == nil {
+			t.Errorf("%q is taken for %+v", text, got)
+		}
 	}
 }
 

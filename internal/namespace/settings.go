@@ -97,6 +97,15 @@ var Settings = []Setting{
 			return nil
 		},
 	},
+	{
+		Name: "history", Key: "history", Unset: client.HistoryAuto,
+		Usage: "past revisions that an ordered namespace keeps: auto, manual (until a client compacts), a time such as 24h, or a number",
+		Field: func(ns *client.Namespace) any { return &ns.History },
+		Check: func(ns client.Namespace) error {
+			_, err := ParseHistory(ns.History)
+			return err
+		},
+	},
 }
 
 // checkLevel returns an error if there is no such consistency level.

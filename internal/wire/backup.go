@@ -163,6 +163,11 @@ type (
 		Merge bool `json:"merge,omitempty"` // otherwise keys will be added one by one
 		Tree  bool `json:"tree,omitempty"`  // the counters of a tree of ZooKeeper without nodes may be replaced
 	}
+	// ControlImport is the request of each step of an import, whose body is an mvcc.Command with a Restore, and the answer.
+	ControlImport struct {
+		Run      uint64 `json:"run,omitempty"`
+		Revision int64  `json:"revision,omitempty"` // in the answer to the last step: at which the namespace continues
+	}
 	// ControlBackupOrdered asks for the next page of an ordered namespace, and is the answer, too. The body of the answer
 	// is one block of the backup file.
 	ControlBackupOrdered struct {

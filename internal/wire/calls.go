@@ -122,4 +122,5 @@ var (
 	MethodCtlRestoreBegin   = row(184, "restorebegin", rpc.RoleControl, small, plainLimit, once, GuestRefuses)      // prepare an ordered namespace
 	MethodCtlRestoreKeys    = row(185, "restorekeys", rpc.RoleControl, oneBlock, plainLimit, once, GuestRefuses)    // bring a block of its keys
 	MethodCtlRestorePublish = row(186, "restorepublish", rpc.RoleControl, small, plainLimit, once, GuestRefuses)    // make them visible
+	MethodCtlImport         = row(212, "import", rpc.RoleControl, oneBlock, plainLimit, once, GuestRefuses)         // one step of bringing in keys with their revisions
 )

@@ -33,10 +33,22 @@ type Namespace struct {
 	// Replicas is the number of voters of each key. It can be set, to 1 to 7, while
 	// the namespace has no keys and the number of the ring, for good; 0 leaves it.
 	Replicas int `json:"replicas"`
+	// History says how long an ordered namespace keeps past revisions: HistoryAuto, HistoryManual, a time such as "24h", or a
+	// number of revisions such as "500000". Empty is HistoryAuto, unless the first change comes from a client of etcd, which
+	// sets HistoryManual.
+	History string `json:"history,omitempty"`
 	// Version is that of the settings; empty: they were never set.
 	Version string `json:"version,omitempty"`
 	// The documentation of package internal/namespace says how to add a setting.
 }
+
+// The values of Namespace.History that are words.
+const (
+	// HistoryAuto keeps a revision for 10 minutes, 100,000 revisions or 256 MiB of writes, whichever ends first.
+	HistoryAuto = "auto"
+	// HistoryManual keeps all revisions until a client compacts them, as etcd does by default.
+	HistoryManual = "manual"
+)
 
 // Namespace returns the settings of a namespace, as a quorum has them.
 func (c *Client) Namespace(ctx context.Context, name string) (Namespace, error) {

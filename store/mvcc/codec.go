@@ -41,6 +41,7 @@ const (
 	kindJump
 	kindRestore
 	kindResume
+	kindImport // only in largeFormat
 )
 
 // formatOf returns the format of a kind of command.
@@ -144,6 +145,8 @@ func (c *Command) kind() byte {
 		return kindMarker
 	case c.Jump != 0:
 		return kindJump
+	case c.Restore != nil && c.Restore.imports():
+		return kindImport
 	case c.Restore != nil:
 		return kindRestore
 	case c.Resume:
@@ -227,6 +230,8 @@ func (r *reader) fields(c *Command, kind byte) {
 		c.Jump = r.int()
 	case kindRestore:
 		c.Restore = r.restore()
+	case kindImport:
+		c.Restore = r.imported()
 	case kindResume:
 		c.Resume = true
 	default:

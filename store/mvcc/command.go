@@ -62,7 +62,7 @@ type RequestID struct {
 type Lease struct {
 	ID      int64  // above 0
 	TTL     int64  // seconds, from 1 to MaxTTL
-	Granted uint64 // index of the entry that granted it; set by the machine
+	Granted uint64 // index of the entry that granted it, or 0 while an import hides it; set by the machine
 	Keys    int    // number of attached keys; set by the machine
 }
 
@@ -115,6 +115,8 @@ func (c *Command) Check() error {
 		return c.Grant.check()
 	case c.Guard != nil:
 		return c.Guard.check()
+	case c.Restore != nil && c.Restore.imports() && !c.Large:
+		return fmt.Errorf("step of an import that is not large: %w", ErrBadCommand)
 	case c.Restore != nil:
 		return c.Restore.check(c.Namespace)
 	case c.Txn != nil:

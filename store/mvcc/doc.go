@@ -4,7 +4,7 @@
 //   - commands and their versioned encoding, see [Command];
 //   - keys, with all their versions since the last compaction, see [Machine.Range] and [Machine.History];
 //   - leases, but not their timers; fencing tokens and guards;
-//   - restoring keys from a backup, see [Restore];
+//   - restoring keys from a backup, and importing those of another store, see [Restore];
 //   - deduplication of retried commands, see [RequestID].
 //
 // The log, the disk and access control belong to the driver under overlay/internal.

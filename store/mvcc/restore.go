@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Restore is one step of restoring a namespace from a backup.
+// Restore is one step of restoring a namespace from a backup, or of importing the keys of another store with their revisions.
 //
 // With a Stage the keys are collected in a hidden namespace, and RestorePublish swaps that in. So readers see all keys or none.
 // Without a Stage, missing keys go straight into the namespace.
@@ -22,7 +22,8 @@ type Restore struct {
 	// Revision is, for RestoreBegin, the lowest revision at which the namespace may continue. For RestorePublish it is the
 	// revision that the real namespace must still have.
 	Revision int64
-	Keys     []RestoredKey // of RestoreKeys, at most MaxRestoredKeys
+	Keys     []RestoredKey // of RestoreKeys and RestoreImport, at most MaxRestoredKeys
+	Leases   []Lease       // of a RestoreImport without keys, at most MaxRestoredKeys
 }
 
 // RestoreStep says what a Restore does.
@@ -39,17 +40,29 @@ const (
 	RestorePublish
 	// RestoreAbandon drops the stage, if it is there.
 	RestoreAbandon
+	// RestoreImport adds leases to the stage, or keys with the revisions that they have. None may be above the revision of
+	// RestoreBegin. Each key comes once, and after its lease. This step and the next need Command.Large.
+	RestoreImport
+	// RestorePublishImport is RestorePublish after RestoreImport. The namespace continues at the revision of RestoreBegin,
+	// unless it has come that far by itself. The time of the leases begins now.
+	RestorePublishImport
 )
 
 // MaxRestoredKeys bounds the keys of one Restore.
 const MaxRestoredKeys = 2048
 
-// RestoredKey is a key as a backup has it. It gets a new mod revision.
+// RestoredKey is a key as a backup has it. RestoreKeys gives it a new mod revision.
+//
+// For RestoreImport all numbers stay as they are, only the ID of Lease counts, and Version 0 is a deletion. Deletions at the
+// stage's revision make the history whole from that revision on.
 type RestoredKey struct {
 	Key, Value []byte
 	Create     int64 // its create revision; 0: that of the restore
 	Version    int64 // its version; 0: 1
 	Lease      Lease // it is granted unless the namespace has one with this ID; ID 0: none
+
+	Mod int64  // for RestoreImport: its mod revision
+	Sub uint32 // for RestoreImport: its place among the changes of that revision
 }
 
 // Restored returns the outcome of a RestoreKeys: how many keys were put or had this value already, how many have another value,
@@ -76,13 +89,15 @@ func (r *Restore) stageName(ns string) string {
 
 func (r *Restore) check(ns string) error {
 	switch {
-	case r.Step < RestoreBegin || r.Step > RestoreAbandon, r.Stage == 0 && r.Step > RestoreKeys,
-		r.Revision < 0 || r.Revision > maxJump<<20, r.Step != RestoreKeys && len(r.Keys) > 0:
+	case r.Step < RestoreBegin || r.Step > RestorePublishImport, r.Stage == 0 && r.Step > RestoreKeys,
+		r.Revision < 0 || r.Revision > maxJump<<20, r.Step != RestoreKeys && r.Step != RestoreImport && len(r.Keys) > 0:
 		return fmt.Errorf("step %d of a restore: %w", r.Step, ErrBadCommand)
 	case len(ns)+maxStageName > MaxNamespace:
 		return fmt.Errorf("namespace of %d bytes: %w", len(ns), ErrTooLarge)
-	case len(r.Keys) > MaxRestoredKeys:
-		return fmt.Errorf("restore of %d keys: %w", len(r.Keys), ErrTooManyOps)
+	case len(r.Keys)+len(r.Leases) > MaxRestoredKeys:
+		return fmt.Errorf("restore of %d keys and leases: %w", len(r.Keys)+len(r.Leases), ErrTooManyOps)
+	case r.imports() || len(r.Leases) > 0:
+		return r.checkImport()
 	}
 	for i := range r.Keys {
 		k := &r.Keys[i]
@@ -101,6 +116,9 @@ func (r *Restore) check(ns string) error {
 }
 
 func (r *Restore) appendTo(b []byte) []byte {
+	if r.imports() {
+		return r.appendImport(b)
+	}
 	b = appendInt(binary.AppendUvarint(append(b, byte(r.Step)), r.Stage), r.Revision)
 	b = binary.AppendUvarint(b, uint64(len(r.Keys)))
 	for i := range r.Keys {
@@ -116,7 +134,7 @@ func (r *Restore) appendTo(b []byte) []byte {
 // restore reads what Restore.appendTo wrote.
 func (r *reader) restore() *Restore {
 	out := &Restore{Step: RestoreStep(r.byte()), Stage: r.uint(), Revision: r.int()}
-	r.ops = MaxRestoredKeys + 1
+	r.ops, r.bad = MaxRestoredKeys+1, r.bad || out.imports()
 	out.Keys = list(r, 5, func(k *RestoredKey) {
 		k.Key, k.Value, k.Create, k.Version = r.bytes(), r.bytes(), r.int(), r.int()
 		if k.Lease.ID = r.int(); k.Lease.ID != 0 {
@@ -157,11 +175,18 @@ func (c *change) restore(r *Restore) (res Result, err error) {
 			res.Events = events
 		}
 	case RestorePublish:
-		res.Succeeded = target.revision == r.Revision && c.publish(target)
+		// The revision is above the next one that a watch waits for.
+		res.Succeeded = target.revision == r.Revision && c.publish(target, max(c.sp.revision, target.revision+1)+1)
+	case RestoreImport:
+		if err := firstError(c.importLeases(r.Leases), c.importKeys(r.Keys)); err != nil {
+			return Result{}, err
+		}
+	case RestorePublishImport:
+		res.Succeeded = target.revision == r.Revision && c.publishImport(target)
 	case RestoreAbandon:
 		m.drop(c.sp)
 	}
-	res.Skipped = r.Step == RestoreBegin || r.Step == RestorePublish
+	res.Skipped = r.Step == RestoreBegin || r.Step == RestorePublish || r.Step == RestorePublishImport
 	return res, nil
 }
 
@@ -222,8 +247,8 @@ func (c *change) restoreKey(key []byte, old *version, k *RestoredKey) error {
 	return nil
 }
 
-// publish replaces a namespace by its stage. It reports false if that would lose a guard or a leased key.
-func (c *change) publish(target *space) bool {
+// publish replaces a namespace by its stage, at a revision or above. It reports false if that would lose a guard or a leased key.
+func (c *change) publish(target *space, revision int64) bool {
 	m, stage := c.m, c.sp
 	if len(target.guards) > 0 {
 		return false
@@ -240,6 +265,10 @@ func (c *change) publish(target *space) bool {
 	stage.dirty = false
 	delete(m.spaces, stage.name)
 	for _, id := range slices.Sorted(maps.Keys(stage.leases)) { // the driver's lease timers are keyed by namespace
+		if l := stage.leases[id]; l.granted == 0 { // see importLeases
+			l.granted = m.header.applied + 1
+			m.touch(l, &l.dirty)
+		}
 		l := stage.leases[id].public()
 		c.leases = append(c.leases, LeaseChange{Namespace: stage.name, Lease: l, Ended: true}, LeaseChange{Namespace: target.name, Lease: l})
 	}
@@ -254,6 +283,7 @@ func (c *change) publish(target *space) bool {
 		stage.grant(&l)
 		m.touch(&l, &l.dirty)
 	}
-	m.raise(stage, max(stage.revision, target.revision+1)+1) // above the next revision that a watch waits for
+	m.raise(stage, revision)
+	m.touch(stage, &stage.dirty)
 	return true
 }

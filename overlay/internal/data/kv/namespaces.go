@@ -64,6 +64,9 @@ func (kv *Store) SetNamespace(ctx context.Context, ns client.Namespace) (client.
 	if ns.Class != "" {
 		names = append(names, "class")
 	}
+	if ns.History != "" {
+		names = append(names, "history")
+	}
 	return kv.ChangeNamespace(ctx, ns, names...)
 }
 
@@ -108,6 +111,12 @@ func (kv *Store) ApplySettings(ctx context.Context, initial []byte, ns client.Na
 			}
 		}
 	}
+	if !want.ordered && ns.History != "" && slices.Contains(settings, "history") {
+		return client.Receipt{}, &client.Error{
+			Code: client.CodeWrongClass, Message: fmt.Sprintf("set namespace %q: it is not ordered, and so keeps no history", ns.Name),
+			Fix: "add --class ordered (before its first key)",
+		}
+	}
 	if want != has.choice() {
 		if err := kv.setReplicas(ctx, ns.Name, want); err != nil {
 			return client.Receipt{}, err
@@ -138,6 +147,19 @@ func (kv *Store) ApplySettings(ctx context.Context, initial []byte, ns client.Na
 	r.Key = ns.Name
 	_, err = kv.Settings.read(ctx, ns.Name)
 	return r, err
+}
+
+// KeepHistory has an ordered namespace keep its history until a client compacts it, as the clients of etcd expect. It leaves a
+// namespace alone whose history was set.
+func (kv *Store) KeepHistory(ctx context.Context, name string) error {
+	ns, err := kv.Settings.read(ctx, name)
+	if err != nil || ns.History != "" {
+		return err
+	}
+	if _, err = kv.ChangeNamespace(ctx, client.Namespace{Name: name, History: client.HistoryManual}, "history"); err == nil {
+		kv.mesh.Log.Info("a namespace for etcd keeps its history until a client compacts it; peer ns set --history changes that", "namespace", name)
+	}
+	return err
 }
 
 // refusedSettings adds the name of the namespace to the error of a setting. It keeps the error's code, if

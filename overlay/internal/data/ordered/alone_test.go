@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -30,6 +31,7 @@ func alone(t *testing.T, others ...store.Voter) *group {
 	saved := map[store.ShardID]store.State{s.shard: {Config: store.Config{Epoch: 1, Voters: append(others, m.Self)}}}
 	local := &replica.Local{Disk: s.disk, Shards: replica.NewShards(m.Self, s.disk, m.Ring.Shards, saved)}
 	g := newGroup(New(m, local, nil, nil), s.shard)
+	g.logs.settings = func(context.Context, string) (client.Namespace, error) { return client.Namespace{}, nil }
 	if err := g.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -42,6 +44,13 @@ func (g *group) until(t *testing.T, what string, holds func() bool) {
 	wait.For(t, what, func() bool {
 		if holds() {
 			return true
+		}
+		g.mu.Lock()
+		list := g.inbox
+		g.inbox = nil
+		g.mu.Unlock()
+		for _, fn := range list {
+			fn()
 		}
 		if err := g.step(t.Context()); err != nil {
 			t.Fatal(err)

@@ -1,42 +1,35 @@
 package ordered
 
 import (
-	"maps"
+	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
 
-// A history knows the revisions of the last time that is too long ago, as if it had all of them from each time.
-func TestHistory(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	keep := Keep{Age: time.Minute, Written: 1000, Every: time.Second}
-	var h history
-	type all struct {
-		at        time.Time
-		written   uint64
-		revisions map[string]int64
-	}
-	var list []all
-	now, written, revisions := time.Now(), uint64(0), map[string]int64{"idle": 7}
-	old := map[string]int64{}
-	for range 500 {
-		now = now.Add(time.Duration(random.IntN(20)) * time.Second)
-		written += uint64(random.IntN(300))
-		revisions[string(rune('a'+random.IntN(4)))]++
-		for len(list) > 0 && (now.Sub(list[0].at) >= keep.Age || written-list[0].written >= keep.Written) {
-			old, list = list[0].revisions, list[1:]
-		}
-		h.begin(now, written, keep)
-		for ns, revision := range revisions {
-			h.see(ns, revision)
-		}
-		list = append(list, all{now, written, maps.Clone(revisions)})
-		if !maps.Equal(h.old, old) {
-			t.Fatalf("old are %v, want %v", h.old, old)
-		}
-		if n := len(h.list[len(h.list)-1].revisions); n > 1 && len(list) > 1 {
-			t.Fatalf("one namespace has changed, and %d are remembered", n)
+// A trail never compacts a revision early, is late by a few steps at most, and stays short however long it keeps revisions.
+func TestTrail(t *testing.T) {
+	for _, keep := range []Keep{
+		{Age: 3 * time.Hour, Revisions: math.MaxInt64, Written: math.MaxInt64},
+		{Age: math.MaxInt64, Revisions: math.MaxInt64, Written: 300_000},
+		{Age: math.MaxInt64, Revisions: math.MaxInt64, Written: math.MaxInt64},
+	} {
+		random := rand.New(rand.NewPCG(1, 2))
+		var sparse, all trail
+		now := past{at: time.Now()}
+		for range 3000 {
+			now = past{now.at.Add(time.Duration(1+random.IntN(20)) * time.Second), now.written + uint64(1+random.IntN(400)), now.revision + 1}
+			sparse.add(now, keep)
+			all.samples = append(all.samples, now)
+			got, want := max(sparse.horizon(now, keep), 0), max(all.horizon(now, keep), 0)
+			if got > want || got < want-40 {
+				t.Fatalf("%+v: compacts to %d of %d, want %d", keep, got, now.revision, want)
+			}
+			sparse.samples = slices.DeleteFunc(sparse.samples, func(p past) bool { return p.revision < got })
+			if len(sparse.samples) > 3*trailSteps {
+				t.Fatalf("%+v: %d samples", keep, len(sparse.samples))
+			}
 		}
 	}
 }
@@ -57,5 +50,5 @@ func TestCompactsAfterLastWrite(t *testing.T) {
 		return s.Compacted
 	}
 	g.until(t, "old revisions are compacted", func() bool { return compacted() >= puts-10 })
-	g.until(t, "it rests", func() bool { return g.pause() > time.Minute })
+	g.until(t, "it rests", func() bool { return g.pause() > time.Minute && !g.history.reading })
 }

@@ -18,7 +18,7 @@
 //	serve.go                   the server side
 //	elect.go, leading.go       elections; a leader's timers
 //	callers.go, resign.go      transferring the lead: to the busiest caller; before a stop or a move
-//	compact.go                 compacting past revisions
+//	compact.go                 compacting past revisions, by the setting of each namespace
 //	sending.go                 telling callers that large entries are on their way over a slow line
 //	read.go                    linearizable reads
 //	lease*.go, ages*.go        lease timers and calls; lease ages, which survive a change of leader
@@ -31,7 +31,7 @@
 //	progress.go                whether a log has a leader, and how far it has come, for the servers of clients
 //	full.go, growth.go         refusing writes for lack of space; rooms.go caches the voters' free space
 //	export.go, hold.go         reading a backup; protecting what it has yet to read
-//	stage.go, restore.go       restoring keys with their metadata, or by plain puts beside an older release
+//	stage.go, restore.go       restoring and importing keys with their metadata, or by plain puts beside an older release
 //	force.go                   forced recovery without a majority
 //
 // # A change

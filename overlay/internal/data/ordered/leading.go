@@ -34,9 +34,7 @@ func (g *group) due() error {
 		g.resume()
 	}
 	if g.history.due(g.written) <= 0 {
-		if err := g.compactRevisions(); err != nil {
-			return err
-		}
+		g.sampleRevisions()
 	}
 	return g.reads.begin(g.log)
 }

@@ -154,6 +154,9 @@ func (g *group) loadLeases() {
 	g.state.RLock()
 	defer g.state.RUnlock()
 	g.machine.Leases(func(ns string, l mvcc.Lease) bool {
+		if l.Granted == 0 {
+			return true // its time begins when its import is published
+		}
 		g.leases.start(ns, l)
 		c := g.leases.clocks[leaseKey{ns, l.ID}]
 		c.ends, c.unheard = time.Now().Add(g.ages.left(c.leaseKey, l)), true

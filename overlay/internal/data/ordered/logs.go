@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
@@ -30,7 +31,9 @@ type Logs struct {
 	// Synced, if set, is called after each write of a log, before the write counts. Tests block in it to act as a slow disk.
 	Synced atomic.Pointer[func()]
 
-	Keep Keep // of past revisions; it does not change once the peer runs
+	Keep Keep // of past revisions, for client.HistoryAuto; it does not change once the peer runs
+	// settings returns the settings of a namespace. Tests without a ring answer in its place.
+	settings func(context.Context, string) (client.Namespace, error)
 
 	tails  tails  // of the namespaces that are watched here
 	routes routes // to members that do not answer directly
@@ -64,6 +67,7 @@ func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),
 		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), latencies: make(map[latencyKey]time.Duration), refreshes: make(map[store.ShardID]bool), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
 	}
+	lg.settings = func(ctx context.Context, ns string) (client.Namespace, error) { return kv.Settings.Get(ctx, ns) }
 	local.ConfigSaved = lg.configSaved
 	return lg
 }

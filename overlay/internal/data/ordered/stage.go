@@ -135,7 +135,21 @@ func (lg *Logs) Abandon(ctx context.Context, ns string, stage uint64) error {
 }
 
 func (lg *Logs) restoreStep(ctx context.Context, ns string, step mvcc.Restore) (mvcc.Result, error) {
-	r, err := lg.Do(ctx, mvcc.Command{Namespace: ns, Restore: &step})
+	return lg.doRestore(ctx, mvcc.Command{Namespace: ns, Restore: &step})
+}
+
+// ImportStep runs one step of an import. A refusal is an error, which has client.CodeNotAvailable if a member of the namespace's
+// shard runs an older release.
+func (lg *Logs) ImportStep(ctx context.Context, ns string, step mvcc.Restore) (mvcc.Result, error) {
+	return lg.doRestore(ctx, mvcc.Command{Large: true, Namespace: ns, Restore: &step})
+}
+
+func (lg *Logs) doRestore(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
+	ns := c.Namespace
+	r, err := lg.Do(ctx, c)
+	if e := (*client.Error)(nil); c.Large && errors.As(r.Err, &e) && e.Code == client.CodeNotAvailable {
+		return r, &client.Error{Code: e.Code, Message: fmt.Sprintf("restore %q: a replica runs an older release, which cannot keep the revisions", ns), Fix: e.Fix}
+	}
 	if errors.Is(r.Err, mvcc.ErrKeyNotFound) {
 		return r, &client.Error{
 			Code: client.CodeConflict, Message: fmt.Sprintf("restore %q: another restore of this namespace has begun", ns),

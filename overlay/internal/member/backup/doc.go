@@ -46,7 +46,8 @@
 // only if they have no value, and so are keys of ordered namespaces. Durable jobs are left out.
 //
 // The keys of an ordered namespace that is vacant go into a hidden stage first (stage.go). One entry of the
-// log makes them visible, after all plain keys are stored. Tables and trees come back only that way.
+// log makes them visible, after all plain keys are stored. Tables and trees come back only that way. So does an
+// import (import.go), whose keys come from another store and keep their revisions.
 //
 // # Making a new home
 //

@@ -39,6 +39,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		lines   []wire.Link
 		own     *wire.Layout
 		risks   []client.Check
+		history []client.Check
 		failed  [3]error
 		wg      sync.WaitGroup
 		silence = time.Second // a peer that stands still must not delay the status for longer
@@ -58,6 +59,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		}
 	})
 	wg.Go(func() { lines = rp.lines(ctx) })
+	wg.Go(func() { history = rp.examineHistory(ctx) })
 	wg.Go(func() { own = rp.ownLayout(ctx) })
 	wg.Go(func() { risks, failed[2] = rp.Risks(ctx, client.RiskSpec{}) })
 	visits := rp.visitPeers(ctx)
@@ -90,7 +92,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		}
 		speed = append(speed, Fine("speed", "no peer's disk, network or answers are much slower than the others' (measured by %d peers)", told))
 	}
-	checks = slices.Concat(checks, speed, risks)
+	checks = slices.Concat(checks, speed, risks, history)
 	suggestLeave(checks, survey, rp.mesh.Ring.Replicas)
 	sortChecks(checks)
 	rp.nameRemedies(checks)
@@ -100,7 +102,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
-	"ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
+	"history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 
 // sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.

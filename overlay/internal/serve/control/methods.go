@@ -98,5 +98,6 @@ func (d *Handlers) backupMethods() []method {
 		answers(d, wire.MethodCtlRestoreBegin, forward(backups.BeginNamespace)),
 		answers(d, wire.MethodCtlRestoreKeys, d.restoreKeys),
 		answers(d, wire.MethodCtlRestorePublish, forward(backups.PublishNamespace)),
+		answers(d, wire.MethodCtlImport, d.importStep),
 	}
 }

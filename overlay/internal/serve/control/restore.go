@@ -75,3 +75,9 @@ func (d *Handlers) restoreKeys(ctx context.Context, in wire.ControlRestoreNamesp
 	done, err := d.server.backups.RestoreKeys(ctx, in, body)
 	return done, nil, err
 }
+
+// importStep carries out one step of an import.
+func (d *Handlers) importStep(ctx context.Context, in wire.ControlImport, body []byte) (any, []byte, error) {
+	out, err := d.server.backups.Import(ctx, in, body)
+	return out, nil, err
+}
