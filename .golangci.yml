@@ -125,6 +125,14 @@ linters:
               desc: Badger belongs to store/disk
             - pkg: github.com/ipfs/go-ds-badger
               desc: Badger belongs to store/disk
+        bbolt:
+          list-mode: lax
+          files:
+            - $all
+            - "!**/internal/etcdsnap/*.go"
+          deny:
+            - pkg: go.etcd.io/bbolt
+              desc: the files of etcd belong to internal/etcdsnap
         raft:
           list-mode: lax
           files:

@@ -1,14 +1,17 @@
 package overlay
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/directory"
 	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
 	"github.com/chorus-net/chorus/overlay/internal/serve/zookeeper"
@@ -38,6 +41,9 @@ type ClientsConfig struct {
 	// An address without a port gets that of the listener. If it is empty, each client is told the address of this machine that
 	// it most likely reaches. Set it behind a NAT or a proxy.
 	Advertise string
+	// ProgressInterval is how often an idle watch of an etcd client gets a progress notification, if it has asked for them. It
+	// is at least 100 ms; 0: 10 minutes. ZooKeeper has none.
+	ProgressInterval time.Duration
 }
 
 // ServeEtcd serves an ordered namespace to clients of etcd on l: the v3 API over gRPC and JSON. It goes on until the
@@ -53,11 +59,17 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	if c.SuperToken != "" {
 		return nil, &client.Error{Code: client.CodeUsage, Message: "clients of etcd have no access lists, and so no super token", Fix: "leave ClientsConfig.SuperToken empty"}
 	}
+	if c.ProgressInterval != 0 && c.ProgressInterval < etcd.MinNotices {
+		return nil, mesh.Usage("a progress interval of %v is too short: want %v or more", c.ProgressInterval, etcd.MinNotices)
+	}
 	l, keys := n.report.Meter.Clients("etcd", l, n.ordered)
 	server, err := etcd.Serve(l, etcd.Config{
 		Service: keys, Cluster: cluster, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
 		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
 		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory,
+
+		Exporter: n.ordered, Notices: c.ProgressInterval,
+		Began: func(ctx context.Context) error { return n.kv.KeepHistory(ctx, c.Namespace) },
 	})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,43 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
+// TestRestoreEtcd brings a snapshot of etcd into a namespace, after all that must be refused.
+func TestRestoreEtcd(t *testing.T) {
+	t.Parallel()
+	const file = "../../internal/etcdsnap/testdata/etcd-3.4.db"
+	p, dir := startPeers(t, "ada")[0], t.TempDir()
+	whole, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeTestFile(t, filepath.Join(dir, "db"), string(whole[:10000]))
+	p.run("restore", "--namespace", "app", filepath.Join(dir, "db")).fails(client.CodeBadBackup, "cut short")
+	p.run("restore", "--namespace", "app", dir).fails(client.CodeBadBackup, "is a folder", filepath.Join(dir, "db"))
+	p.run("restore", file).fails(client.CodeUsage, "snapshot of etcd", "--namespace")
+	p.run("restore", "--namespace", "app", "--merge", file).fails(client.CodeUsage, "--dry-run")
+	p.run("restore", "--namespace", "a/b", file).fails(client.CodeUsage, "'/'")
+	p.ok("backup", filepath.Join(dir, "ring"))
+	p.run("restore", "--namespace", "app", filepath.Join(dir, "ring")).fails(client.CodeUsage, "backup of a ring")
+	var doc etcdRestoreDoc
+	if p.doc(&doc, "restore", "--namespace", "app", "--dry-run", file); !doc.DryRun || doc.Snapshot.Keys != 2 || doc.Snapshot.Revision != 9 {
+		t.Errorf("dry run: %+v", doc)
+	}
+	if out := p.ok("ns", "ls"); strings.Contains(out, "app") {
+		t.Errorf("before the restore:\n%s", out)
+	}
+
+	out := p.ok("restore", "--namespace", "app", file)
+	for _, want := range []string{"restored 2 keys and 2 leases of revision 9 into namespace app", "4 earlier changes", "1 user and 1 role"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is missing:\n%s", want, out)
+		}
+	}
+	if got := p.ok("get", "app/a") + p.ok("ns", "show", "app"); !regexp.MustCompile(`(?s)^3.*history\W+manual`).MatchString(got) {
+		t.Errorf("after the restore: %s", got)
+	}
+	p.run("restore", "--namespace", "app", "--dry-run", file).fails(client.CodeConflict, "has keys", "app/a")
+}
+
 // TestBackup makes a backup, harms copies of it, and brings it back into the ring and into a new home.
 func TestBackup(t *testing.T) {
 	t.Parallel()

@@ -82,7 +82,7 @@ func isZero(value string) bool { return slices.Contains([]string{"", "0", "0s", 
 func idleRules() []idleFlags {
 	return []idleFlags{
 		without("peer run", "metrics", "metrics-token"),
-		without("peer run", "etcd", "etcd-advertise", "etcd-token", "etcd-cert", "etcd-key", "etcd-client-ca", "etcd-trusted-networks"),
+		without("peer run", "etcd", "etcd-advertise", "etcd-token", "etcd-cert", "etcd-key", "etcd-client-ca", "etcd-trusted-networks", "etcd-progress-interval"),
 		without("peer run", "zookeeper", "zookeeper-advertise", "zookeeper-token", "zookeeper-super-token", "zookeeper-cert", "zookeeper-key", "zookeeper-client-ca", "zookeeper-trusted-networks"),
 		without("peer run", "http", "http-token", "http-host", "http-cert", "http-key"),
 		while("peer run", "http", []string{httpSocket}, "http-host", "http-cert", "http-key"),

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/etcdsnap"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -28,7 +29,7 @@ func restoreCommand(c *cli.Console) *cobra.Command {
 	var r restoreArgs
 	cmd := &cobra.Command{
 		Use:   "restore {FILE | -}",
-		Short: "Restore a backup into the running ring, or into a new home",
+		Short: "Restore a backup into the running ring or a new home, or a snapshot of etcd",
 		Long: `Restore what peer backup wrote. The file is checked to its end before anything
 is stored.
 
@@ -44,8 +45,13 @@ peers are all lost: the command refuses if one of them answers. You may start
 homes that you find later: their peers join, and add what they have that is
 newer. The peer gets a new ID, unless --identity gives it the ID of the peer
 that made the backup. With --new-ring NAME the keys go into a new ring of that
-name, which is independent of the old one.`,
-		Example: "  peer restore ring-monday --merge --prefix photos/\n  peer restore ring-monday --home /srv/chorus",
+name, which is independent of the old one.
+
+With --namespace NS the file is a snapshot of etcd 3.4 or later, or its file
+member/snap/db. Its keys go into that namespace of the running ring, with their
+revisions, versions and leases. The namespace must have no keys, and gets all
+of them or none. Earlier versions of keys, users and roles are left out.`,
+		Example: "  peer restore ring-monday --merge --prefix photos/\n  peer restore ring-monday --home /srv/chorus\n  peer restore snapshot.db --namespace app",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r.file = args[0]
@@ -55,6 +61,7 @@ name, which is independent of the old one.`,
 	flags := cmd.Flags()
 	flags.BoolVar(&r.dry, "dry-run", false, "check the file and show what it has, without restoring it")
 	flags.StringVar(&r.prefix, "prefix", "", "restore only keys and registers that begin with `P`, and the tables and streams that it names")
+	flags.StringVar(&r.namespace, "namespace", "", "restore a snapshot of etcd into the namespace `NS`")
 	flags.BoolVar(&r.merge, "merge", false, "add to a running ring that has keys of its own")
 	flags.StringVar(&r.ring, "new-ring", "", "in a new home: put the keys into a new, independent ring of this `name`")
 	flags.BoolVar(&r.identity, "identity", false, "in a new home: take the ID of the peer that made the backup; its own home must be lost for good")
@@ -64,17 +71,31 @@ name, which is independent of the old one.`,
 
 // restoreArgs are the arguments of `peer restore`.
 type restoreArgs struct {
-	file, prefix, ring, secret string
-	dry, merge, identity       bool
+	file, prefix, ring, secret, namespace string
+	dry, merge, identity                  bool
 }
 
 // restore restores a backup: into the ring if a peer runs in the home, or otherwise into a new home.
 func restore(ctx context.Context, c *cli.Console, r restoreArgs) error {
+	if r.namespace != "" {
+		if r.prefix != "" || r.ring != "" || r.secret != "" || r.merge || r.identity {
+			return cli.Usage("peer restore", "--namespace is for a snapshot of etcd, which is restored whole into a running ring; it goes only with --dry-run")
+		}
+		if err := refuseFolder(r.file); err != nil {
+			return err
+		}
+	}
 	in, err := openTwice(c, r.file)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+	if r.namespace != "" {
+		return restoreEtcd(ctx, c, in, r.namespace, r.dry)
+	}
+	if etcdsnap.Is(in) {
+		return cli.Usage("peer restore", "the file is a snapshot of etcd: name the namespace for its keys with --namespace")
+	}
 	o := client.RestoreOptions{
 		Passphrase: oldPassphrase(c, r.secret, r.file == "-"), Prefix: r.prefix, Merge: r.merge, Progress: backupProgress(c, "restore"),
 	}

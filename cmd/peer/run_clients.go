@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -28,6 +29,8 @@ type clientsFlags struct {
 	advertise  []string // HOST:PORT or NS=HOST:PORT, for the member list
 	trusted    []string // networks whose callers need neither token nor certificate
 	super      string   // path of the file with the token that is exempt from ZooKeeper's access lists
+
+	progress time.Duration // between progress notifications; only for etcd
 }
 
 // register adds the flags to a command.
@@ -41,6 +44,9 @@ func (f *clientsFlags) register(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&f.trusted, f.system+"-trusted-networks", nil, "`networks`, such as 10.0.0.0/8,fd00::/8, whose clients of "+f.system+" need neither token nor certificate; may be repeated")
 	if f.system == "zookeeper" {
 		flags.StringVar(&f.super, "zookeeper-super-token", "", "`file` with a password, for any user, that exempts a client of zookeeper from all access lists")
+	}
+	if f.system == "etcd" {
+		flags.DurationVar(&f.progress, "etcd-progress-interval", 10*time.Minute, "how often an idle watch of a client of etcd gets a progress notification, if it has asked for them; 100ms or more")
 	}
 }
 
@@ -62,6 +68,9 @@ func (f *clientsFlags) listen() (servers clientsServers, err error) {
 	config := overlay.ClientsConfig{TrustedNetworks: strings.Join(f.trusted, ",")}
 	if _, err := port.ParseNetworks(config.TrustedNetworks); err != nil {
 		return nil, cli.Usage("peer run", "--%s-trusted-networks: %v", f.system, err)
+	}
+	if config.ProgressInterval = f.progress; f.system == "etcd" && f.progress < 100*time.Millisecond {
+		return nil, cli.Usage("peer run", "--etcd-progress-interval %v: want 100ms or more", f.progress)
 	}
 	if config.Token, err = readToken("--"+f.system+"-token", f.token); err != nil {
 		return nil, err

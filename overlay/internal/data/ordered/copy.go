@@ -140,10 +140,7 @@ func (lg *Logs) spoolSize(number uint64) (size int64, ok bool) {
 
 // tempFile returns an unlinked file, which the system frees when it is closed.
 func (lg *Logs) tempFile() (*os.File, error) {
-	folder := "" // the system's folder for temporary files, for a peer without a home on disk
-	if home := lg.mesh.Home; home != nil && !home.InMemory() {
-		folder = home.Dir()
-	}
+	folder, _ := lg.Scratch()
 	f, err := os.CreateTemp(folder, ".copy-*")
 	if err != nil {
 		return nil, err

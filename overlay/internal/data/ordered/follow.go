@@ -260,7 +260,7 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 		switch {
 		case err != nil:
 			return refused(err)
-		case len(events) > 0 || !waits:
+		case len(events) > 0 || next > from || !waits:
 			body := mvcc.AppendEvents(appendNumbers(nil, next), events)
 			if req.Op != wire.LogChanges && (next < 0 || len(body) > maxReply) {
 				return refused(mvcc.ErrCompacted) // so its watches end, and their clients read the keys again

@@ -104,6 +104,15 @@ func (lg *Logs) measureRoom() room {
 	return room{r, r.Disk > 0 || lg.replica.Disk.TakesBatches()}
 }
 
+// Scratch returns the folder for temporary files, and how many bytes its disk takes until only the reserve is free. A peer
+// without a home on disk uses the system's folder, "".
+func (lg *Logs) Scratch() (folder string, room int64) {
+	if home := lg.mesh.Home; home != nil && !home.InMemory() {
+		folder = home.Dir()
+	}
+	return folder, lg.replica.Disk.Room().Disk
+}
+
 // roomOf returns a voter's cached room, without waiting. If that is older than maxAge, it asks the voter, and returns a channel
 // that is closed when the request ends. Otherwise the channel is nil.
 func (lg *Logs) roomOf(v store.Voter, maxAge time.Duration) (room, <-chan struct{}) {

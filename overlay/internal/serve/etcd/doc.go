@@ -9,7 +9,7 @@
 //	defer server.Close()
 //
 // Semantics, errors and limits are etcd's, since its clients rely on them. What the ring does by itself is refused as "not
-// capable": changes of members, snapshots, defragmentation, users and roles.
+// capable": changes of members, defragmentation, users and roles.
 //
 // # A call
 //
@@ -23,6 +23,7 @@
 //	request.go, response.go  translation to mvcc commands, and back
 //	lease.go                 leases
 //	lock.go, election.go     the queues of locks and elections
+//	snapshot.go              the namespace as a file for etcd's tools
 //	watch.go                 a client's watch requests, and sending its events
 //	prev.go                  the previous versions that the events of a long revision lack
 //	stream.go, catchup.go    one client's watches, and its send queue; serving those that are behind

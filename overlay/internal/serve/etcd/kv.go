@@ -92,6 +92,6 @@ func (s *Server) do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	if err != nil {
 		return mvcc.Result{}, reply(err)
 	}
-	s.saw(res.Revision)
+	s.changed(ctx, res.Revision)
 	return res, nil
 }

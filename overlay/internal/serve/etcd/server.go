@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -46,7 +47,12 @@ type Config struct {
 	Log             *slog.Logger     // nil: none
 	Panics          *panics.Reporter // nil: they are not caught
 
-	notices time.Duration // the interval of progress notifications; 0: noticeEvery
+	Exporter Exporter      // nil: snapshots are refused
+	Notices  time.Duration // the interval of progress notifications; 0: noticeEvery
+	// Began, if set, is called once if a client of this server makes the first change of the namespace, before it is answered.
+	Began func(context.Context) error
+
+	snapshotStall time.Duration // 0: the constant of this name
 }
 
 // Server serves one namespace on one listener. Its methods may be called from any goroutine.
@@ -54,6 +60,9 @@ type Server struct {
 	Config
 	cluster, member uint64       // IDs that responses show
 	revision        atomic.Int64 // the highest that any response had, see recent
+
+	snapshots snapshots
+	began     sync.Once // of Config.Began
 
 	counts  callCounts
 	feed    *feed
@@ -66,6 +75,9 @@ type Server struct {
 	end     sync.Once      // of Close
 	endErr  error
 }
+
+// beganTimeout bounds Config.Began.
+const beganTimeout = 5 * time.Second
 
 // maxConns bounds the connections of a server. More clients wait until others have gone.
 const maxConns = 10_000
@@ -95,9 +107,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	if c.Name == "" {
 		c.Name = c.Peer
 	}
-	if c.notices == 0 {
-		c.notices = noticeEvery
-	}
+	c.Notices, c.snapshotStall = cmp.Or(c.Notices, noticeEvery), cmp.Or(c.snapshotStall, snapshotStall)
 	member := members.ID(c.Ring, c.Namespace, c.Peer)
 	if c.Cluster == nil {
 		c.Cluster = members.Alone{Member: members.Member{ID: member, Name: c.Name, TLS: c.TLS != nil}}
@@ -105,6 +115,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Server{Config: c, cluster: members.ID(c.Ring, c.Namespace), member: member, stop: stop}
 	s.feed = newFeed(ctx, s)
+	s.snapshots.making = make(chan struct{}, 1)
 	s.register()
 	s.mux = newListenerMux(netutil.LimitListener(l, maxConns), guard)
 	gateway, err := s.newGateway(ctx)
@@ -179,6 +190,20 @@ func (s *Server) Done() <-chan struct{} { return s.feed.ctx.Done() }
 // Peers learn of a term at different times, and a client may take one that shows a lower term than another for outdated.
 func (s *Server) header(revision int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: s.cluster, MemberId: s.member, Revision: revision, RaftTerm: 1}
+}
+
+// changed records the revision that a command has returned.
+func (s *Server) changed(ctx context.Context, revision int64) {
+	if s.saw(revision); revision != 2 || s.Began == nil {
+		return
+	}
+	s.began.Do(func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), beganTimeout)
+		defer cancel()
+		if err := s.Began(ctx); err != nil {
+			s.Log.Warn("a new namespace for etcd keeps only a short history; peer ns set --history manual changes that", "namespace", s.Namespace, "err", err)
+		}
+	})
 }
 
 // saw records a revision that a client has seen.

@@ -30,6 +30,9 @@ type watchStream = grpc.BidiStreamingServer[pb.WatchRequest, pb.WatchResponse]
 // noticeEvery is how often an idle watch gets a progress notification, if it has asked for them.
 const noticeEvery = 10 * time.Minute
 
+// MinNotices is the shortest Config.Notices that an operator may set, as in etcd.
+const MinNotices = 100 * time.Millisecond
+
 // Watch serves a stream of watches. This goroutine sends what is in the queue of the stream, and another one reads the client's
 // requests.
 func (s watchServer) Watch(client watchStream) (err error) {
@@ -152,7 +155,7 @@ func (s watchServer) cancel(st *stream, id int64) error {
 
 // notices sends progress notifications to idle watches, until the stream ends.
 func (st *stream) notices() {
-	every := st.feed.server.notices
+	every := st.feed.server.Notices
 	timer := time.NewTicker(every + rand.N(every/10)) // jitter
 	defer timer.Stop()
 	for {

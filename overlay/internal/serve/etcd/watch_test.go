@@ -243,7 +243,7 @@ func TestWatchRequests(t *testing.T) {
 
 // A quiet watch that has asked for it is told its progress from time to time.
 func TestNotices(t *testing.T) {
-	_, addr := serve(t, Config{Service: newLocal(t), notices: 10 * time.Millisecond})
+	_, addr := serve(t, Config{Service: newLocal(t), Notices: 10 * time.Millisecond})
 	c := dial(t, clientv3.Config{Endpoints: []string{addr}})
 	watch := c.Watch(t.Context(), "quiet", clientv3.WithProgressNotify())
 	_, err := c.Put(t.Context(), "other", "")

@@ -45,6 +45,14 @@ func start(t *testing.T) *pair {
 	}
 	t.Cleanup(func() { server.Close(); local.Close() })
 
+	config := etcdConfig(t)
+	embedEtcd(t, config)
+	return &pair{ours: dial(t, l.Addr().String()), etcds: dial(t, config.ListenClientUrls[0].Host)}
+}
+
+// etcdConfig returns the configuration of an etcd of its own.
+func etcdConfig(t *testing.T) *embed.Config {
+	t.Helper()
 	config := embed.NewConfig()
 	config.Dir = t.TempDir()
 	config.LogLevel, config.LogOutputs = "panic", []string{"/dev/null"}
@@ -62,6 +70,11 @@ func start(t *testing.T) *pair {
 	config.ListenPeerUrls, config.AdvertisePeerUrls = free[:1], free[:1]
 	config.ListenClientUrls, config.AdvertiseClientUrls = free[1:], free[1:]
 	config.InitialCluster = config.InitialClusterFromName(config.Name)
+	return config
+}
+
+func embedEtcd(t *testing.T, config *embed.Config) *embed.Etcd {
+	t.Helper()
 	real, err := embed.StartEtcd(config)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +85,7 @@ func start(t *testing.T) *pair {
 	case <-time.After(time.Minute):
 		wait.Expired(t, "etcd does not start")
 	}
-	return &pair{ours: dial(t, l.Addr().String()), etcds: dial(t, free[1].Host)}
+	return real
 }
 
 func dial(t *testing.T, addr string) *grpc.ClientConn {
