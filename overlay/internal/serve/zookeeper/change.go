@@ -150,11 +150,12 @@ func (p *plan) addAll(ws []write) (results []done, err error) {
 
 // explain logs the reason for a refusal that comes from a limit, since the client gets only a code.
 func (c *conn) explain(err error) {
-	switch {
-	case errors.Is(err, mvcc.ErrTooLarge), errors.Is(err, mvcc.ErrTooManyOps):
-		c.warn("refused a large write of a ZooKeeper client", err)
-	case errors.Is(err, mvcc.ErrLeaseFull):
-		c.warn("refused an ephemeral node, since its ZooKeeper session has too many", err)
+	if errors.Is(err, mvcc.ErrTooLarge) || errors.Is(err, mvcc.ErrTooManyOps) || errors.Is(err, mvcc.ErrLeaseFull) {
+		fix := "send smaller requests"
+		if known := new(client.Error); errors.As(err, &known) && known.Fix != "" {
+			fix = known.Fix
+		}
+		c.warn("write is beyond a limit", err, fix)
 	}
 }
 

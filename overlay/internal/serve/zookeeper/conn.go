@@ -155,7 +155,7 @@ func (c *conn) receive(in *bufio.Reader) error {
 		_ = c.net.SetReadDeadline(time.Now().Add(c.session.timeout))
 		frame, err := c.readRequest(in)
 		if errors.Is(err, errLongRequest) {
-			c.warn("closed the connection of a ZooKeeper client", err)
+			c.warn("connection is closed", err, "store less in a node, or split the multi")
 		}
 		if err != nil {
 			return err

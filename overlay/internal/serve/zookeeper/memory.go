@@ -17,6 +17,8 @@ const (
 	requestCopies, answerCopies = 4, 3
 	// itemOverhead is about how many bytes a key or an event takes beside its text.
 	itemOverhead = 48
+	// partMemory is about how many bytes one part of a multi takes until it is answered: its plan, and the result.
+	partMemory = 2 << 10
 )
 
 // memory is a connection's claim on the budget of the peer (see package port). Requests, answers and events share one claim. With
@@ -77,6 +79,19 @@ func (m *memory) took(frame []byte) {
 		delete(m.frames, &frame[0])
 		m.serving += requestCopies * len(frame)
 	}
+}
+
+// claimParts waits for the memory of a long multi, whose plan is many times larger than the request.
+func (m *memory) claimParts(ctx context.Context, parts int) error {
+	size := parts * partMemory
+	if size <= port.Small {
+		return nil
+	}
+	err := m.claim.Grow(ctx, size)
+	if err == nil {
+		m.serving += size
+	}
+	return err
 }
 
 // answered gives back the memory of the requests that were taken, and of their answers.

@@ -40,7 +40,7 @@ func (c *conn) serve(frame []byte) (next []byte, err error) {
 		err = codeMarshalling
 	}
 	if errors.Is(err, errLongAnswer) {
-		c.warn("refused a large read of a ZooKeeper client", err)
+		c.warn("read is refused", err, "read fewer nodes at once, or spread the children over several parents")
 	}
 	if err := c.reply(h.xid, max(revision, c.seen), err, e.b); err != nil {
 		return nil, err

@@ -60,7 +60,6 @@ type Server struct {
 	strangers service.Strangers
 	traffic   traffic
 	hints     hints
-	warned    sync.Map // when each message of conn.warn was last logged
 }
 
 // Serve serves c.Namespace on l until Close, which closes l too. It refuses a listener beyond loopback that port.NewGuard refuses.
@@ -139,17 +138,9 @@ func (s *Server) accept() {
 	}
 }
 
-// warnEvery is the least time between two equal warnings, since clients repeat what was refused.
-const warnEvery = 10 * time.Second
-
 // warn logs what the protocol cannot tell the client. Any goroutine may call it.
-func (c *conn) warn(message string, err error) {
-	s := c.server
-	if last, ok := s.warned.Load(message); ok && time.Since(last.(time.Time)) < warnEvery {
-		return
-	}
-	s.warned.Store(message, time.Now())
-	s.Log.Warn(message, "namespace", s.Namespace, "client", c.net.RemoteAddr().String(), "err", err)
+func (c *conn) warn(message string, err error, fix string) {
+	c.server.guard.Warn(message, c.net.RemoteAddr(), err.Error(), fix)
 }
 
 // sleep waits for d, and reports false if ctx ends first.

@@ -100,6 +100,9 @@ func (c *conn) multi(d *decoder, e *encoder) (int64, error) {
 	if d.err != nil {
 		return 0, d.err
 	}
+	if err := c.memory.claimParts(c.ctx, len(ws)); err != nil {
+		return 0, err
+	}
 	var results []done
 	var revision int64
 	var err error

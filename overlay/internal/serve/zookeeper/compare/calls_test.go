@@ -154,7 +154,8 @@ func startBoth(t *testing.T) [2]*server {
 // The same calls have the same answers, and the same watches tell the same events.
 func TestCalls(t *testing.T) {
 	servers := startBoth(t)
-	g := &generator{Rand: seeded.Rand(t)}
+	status, _ := word(servers[0].addr, "srvr")
+	g := &generator{Rand: seeded.Rand(t), recent: !regexp.MustCompile(`version: 3\.[0-8]\.`).MatchString(status)}
 	clients := make([]*twins, 3)
 	for i := range clients {
 		clients[i] = g.connect(t, servers[0], servers[1])

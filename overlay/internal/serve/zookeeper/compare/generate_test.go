@@ -12,6 +12,7 @@ const base = "/compare"
 type generator struct {
 	*rand.Rand
 	clients int
+	recent  bool // ZooKeeper is of release 3.9 or later
 }
 
 func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
@@ -94,6 +95,9 @@ func (g *generator) request() request {
 		if once {
 			kind = int32(1 + g.IntN(3))
 		}
+		if g.recent {
+			kind = int32(1 + g.IntN(5))
+		}
 		return request{opRemoveWatch, []any{path, kind}}
 	case 8:
 		return request{opEphemerals, []any{path}}
@@ -105,7 +109,7 @@ func (g *generator) request() request {
 		q := request{op: opMulti}
 		for range g.IntN(5) {
 			part := g.write()
-			if part.op == opCreate2 { // ZooKeeper has answered it without the stat before release 3.9
+			if part.op == opCreate2 && !g.recent { // ZooKeeper has answered it without the stat before release 3.9
 				part.op = opCreate
 			}
 			if g.oneIn(5) {
