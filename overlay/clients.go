@@ -89,7 +89,7 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	server, err := zookeeper.Serve(l, zookeeper.Config{
 		SuperToken: c.SuperToken, Older: n.withoutAccessLists,
 		Service: keys, Cluster: cluster, Namespace: c.Namespace, TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
-		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory, Ranges: n.ordered.Ranges,
+		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory, Ranges: n.ordered.Ranges, Advertised: c.Advertise != "",
 	})
 	if err != nil {
 		return nil, err

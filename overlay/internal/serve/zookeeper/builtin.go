@@ -22,9 +22,11 @@ func isBuiltin(path string) bool {
 }
 
 // builtin returns a built-in node that has no key.
-func (s *Server) builtin(string) node {
+func (v *view) builtin(path string) node {
 	n := root
-	n.data = []byte{}
+	if n.data = []byte{}; path == configPath && v.local != nil {
+		n.data = append(n.data, v.server.config(v.local)...)
+	}
 	return n
 }
 

@@ -54,6 +54,7 @@ type conn struct {
 
 	// These are under the lock of the feed.
 	watched map[string]watchKind // by path
+	config  string               // the list of peers, to find out when it changes
 	notices []notice             // events that were not sent yet, by rising zxid
 }
 

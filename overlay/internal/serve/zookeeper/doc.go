@@ -20,6 +20,7 @@
 //	session.go                 sessions and their leases
 //	request.go, view.go        reads
 //	builtin.go                 /zookeeper and its children, which exist without keys
+//	config.go                  the list of peers in /zookeeper/config, and its watches
 //	ahead.go                   reading many nodes in one call
 //	batch.go                   writes that a client sends without waiting for answers
 //	write.go                   decoding and answering writes

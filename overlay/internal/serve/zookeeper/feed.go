@@ -55,6 +55,7 @@ func (f *feed) join(c *conn) {
 		f.server.running.Go(func() { f.run(ctx) })
 	}
 	f.conns[c] = struct{}{}
+	c.config = f.server.config(c.net.LocalAddr())
 }
 
 // leave ends all watches of a connection.

@@ -143,7 +143,7 @@ func (c *conn) look(path string, kinds watchKind, kept error, fn func(v *view) e
 	var added watchKind
 	for {
 		// Without watches, any replica that is new enough will do. With them, the view is at the feed's revision.
-		v := view{server: c.server, who: &c.who, least: c.seen, memory: &c.memory}
+		v := view{server: c.server, who: &c.who, local: c.net.LocalAddr(), least: c.seen, memory: &c.memory}
 		if kinds != 0 || c.watches() {
 			var refused error
 			told, err := c.server.feed.at(c.ctx, c.seen, func() {

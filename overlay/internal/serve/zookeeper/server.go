@@ -35,6 +35,8 @@ type Config struct {
 	SuperToken string
 	// Older returns the names of the ring's peers whose release knows no access lists. nil: there are none.
 	Older func() []string
+	// Advertised says that the operator has set this peer's address for clients. See Server.config.
+	Advertised bool
 	// Ranges reads the first ranges of a list at a revision, at least one, in one call. mvcc.ErrNewer means that it cannot now.
 	// Without it, each range takes a call of Service.
 	Ranges func(ctx context.Context, ns string, revision int64, list []mvcc.Range) ([]mvcc.RangeResult, error)
@@ -91,6 +93,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	s.feed = newFeed(s)
 	s.running.Go(s.accept)
 	s.running.Go(s.sweep)
+	s.running.Go(s.followConfig)
 	return s, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -14,6 +15,7 @@ import (
 type view struct {
 	server   *Server
 	who      *principal // the client, if the view answers its reads
+	local    net.Addr   // where that client's connection ends
 	revision int64      // 0: that of the first read, which is then kept here
 	least    int64      // the first read must not be older
 	strict   bool       // the first read is linearizable
@@ -65,7 +67,7 @@ func (v *view) node(ctx context.Context, path string) (node, mvcc.KV, error) {
 		return node{}, kv, err
 	}
 	if kv.Version == 0 && isBuiltin(path) {
-		return v.server.builtin(path), kv, nil
+		return v.builtin(path), kv, nil
 	}
 	if kv.Version == 0 {
 		return node{}, kv, codeNoNode

@@ -74,6 +74,7 @@ func (c *conn) setWatches(d *decoder, persistent bool) (int64, error) {
 				}
 			}
 		}
+		c.recheckConfig()
 	})
 	if err := firstOf(err, refused); err != nil {
 		return told, err
