@@ -196,11 +196,15 @@ func readAtGuest(r *ring) {
 	guest.Flags = nil // it has no listeners
 	wait.NoError(r.t, guest.Start("--join", invitation))
 	r.logs = append(r.logs, guest.Process)
+	unreadable := []string{"HTTP", "etcd", "ZooKeeper", "metrics", "a lock", "durable jobs"}
+	for _, k := range recentKinds {
+		unreadable = append(unreadable, k.name)
+	}
 	for _, s := range r.members {
 		s.Kill()
 		r.callAt(r.others(s))
 		r.goesOn()
-		r.check(guest, r.account(), "HTTP", "etcd", "ZooKeeper", "metrics", "a lock", "durable jobs")
+		r.check(guest, r.account(), unreadable...)
 		r.restart(s)
 		r.well()
 	}
@@ -399,13 +403,25 @@ func useLastRelease(t *testing.T, s *site) {
 	}
 }
 
-// upgrade replaces the peers of the last release one by one.
+// upgrade replaces the peers of the last release one by one. Until then a large value is refused with the name of a peer that is in the way.
 func upgrade(r *ring) {
 	for _, s := range r.members[:2] {
+		wait.Until(r.t, "the refusal names "+s.Name, func() error {
+			err := call(r.t.Context(), callTime, r.members[2], putLargeEtcd, 2)
+			if err == nil {
+				r.t.Fatalf("a large value was taken while %s is of the last release", s.Name)
+			} else if strings.Contains(err.Error(), s.Name) {
+				return nil
+			}
+			return err
+		})
 		s.Must("wait", "--timeout", wait.Patience.String())
 		r.shutDown(s)
 		s.Binary, s.Flags = binary, s.flags(true)
 		r.restart(s)
 		r.goesOn()
 	}
+	r.stop()
+	r.addKinds(recentKinds)
+	r.start()
 }

@@ -17,9 +17,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -50,9 +47,11 @@ var orderedNamespaces = []string{"bank", "brief", "locks", "etcd", "zoo"}
 // streamQuery returns each event once, so that the stream's output can be compared with its input.
 const streamQuery = "select n from visits where window(1 second) is not null"
 
-// newKinds returns all kinds of state.
+// The pauses between the items of a kind.
+const quick, slow = 150 * time.Millisecond, 3 * time.Second
+
+// newKinds returns the kinds of state that the last release has, too.
 func newKinds() []kind {
-	const quick, slow = 150 * time.Millisecond, 3 * time.Second
 	jobs, deleted := new(durableJobs), new(deletedKeys)
 	return []kind{
 		{"plain keys", quick, putKey("plain/"), checkKeys("plain/")},
@@ -72,6 +71,18 @@ func newKinds() []kind {
 		{"metrics", slow, scrape, scrape},
 	}
 }
+
+// recentKinds need all peers to be of today's release. All are written through the ports for etcd and ZooKeeper.
+var recentKinds = []kind{
+	{"large values of etcd", slow, putLargeEtcd, checkLargeEtcd},
+	{"members of etcd", slow, listMembers, listMembers},
+	{"snapshots of etcd", slow, saveSnapshot, func(context.Context, caller, int) error { return nil }}, // a snapshot leaves no state
+	{"large multis", slow, createFamily, checkFamilies},
+	{"access lists", slow, createGuarded, checkGuarded},
+}
+
+// costly reports whether item n of a recent kind is a large one. Few are, so that thin lines and slow backups keep up with the workload.
+func costly(n int) bool { return n%10 == 2 }
 
 // name returns the last part of the key of item n. It is the item's value, too.
 func name(n int) string { return fmt.Sprintf("%06d", n) }
@@ -301,76 +312,6 @@ func scrape(ctx context.Context, at caller, _ int) error {
 		return wrongf("the metrics lack those of the ring")
 	}
 	return err
-}
-
-func putEtcd(ctx context.Context, at caller, n int) error {
-	_, err := at.etcd.Put(ctx, &etcdserverpb.PutRequest{Key: []byte("items/" + name(n)), Value: []byte(name(n))})
-	return err
-}
-
-// checkEtcd also checks that the items are in the order of their creation.
-func checkEtcd(ctx context.Context, at caller, n int) error {
-	resp, err := at.etcd.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("items/"), RangeEnd: []byte("items0")})
-	if err != nil {
-		return err
-	}
-	var values []string
-	for i, kv := range resp.Kvs {
-		if i > 0 && kv.CreateRevision <= resp.Kvs[i-1].CreateRevision {
-			return wrongf("%s was not created after the item before it", kv.Key)
-		}
-		values = append(values, string(kv.Value))
-	}
-	return hasAll(values, n)
-}
-
-// createNode creates a sequential node, and counts it in the version of its parent. So item n is the child with the number n-1.
-func createNode(ctx context.Context, at caller, n int) error {
-	return at.zookeeper(ctx, func(c *zk.Conn) error {
-		anybody := zk.WorldACL(zk.PermAll)
-		if n == 1 {
-			if _, err := c.Create("/items", nil, 0, anybody); err != nil && !errors.Is(err, zk.ErrNodeExists) {
-				return err
-			}
-		}
-		if _, err := c.Sync("/items"); err != nil { // a session need not see the writes of another one without it
-			return err
-		}
-		_, stat, err := c.Exists("/items")
-		switch {
-		case err != nil || int(stat.Version) >= n:
-			return err
-		case int(stat.Version) != n-1:
-			return wrongf("the parent has version %d before item %d", stat.Version, n)
-		}
-		_, err = c.Multi(
-			&zk.SetDataRequest{Path: "/items", Version: stat.Version},
-			&zk.CreateRequest{Path: "/items/n", Data: []byte(name(n)), Acl: anybody, Flags: zk.FlagSequence})
-		return err
-	})
-}
-
-func checkNodes(ctx context.Context, at caller, n int) error {
-	return at.zookeeper(ctx, func(c *zk.Conn) error {
-		if _, err := c.Sync("/items"); err != nil {
-			return err
-		}
-		children, stat, err := c.Children("/items")
-		if errors.Is(err, zk.ErrNoNode) {
-			return wrongf("the parent is lost")
-		} else if err != nil {
-			return err
-		}
-		if int(stat.Version) != len(children) || int(stat.Cversion) != len(children) {
-			return wrongf("the parent of %d children has version %d, and %d changes of children", len(children), stat.Version, stat.Cversion)
-		}
-		for i, child := range children {
-			number, _ := strconv.Atoi(strings.TrimPrefix(child, "n"))
-			children[i] = name(number + 1)
-		}
-		slices.Sort(children)
-		return hasAll(children, n)
-	})
 }
 
 // appendEvent appends one event for each item. With some KiB of padding a table is compacted every few seconds.

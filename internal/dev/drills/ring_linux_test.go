@@ -80,6 +80,9 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 	if d.peers >= 3 {
 		r.peers.Settle()
 	}
+	if first.Binary == binary {
+		r.addKinds(recentKinds)
+	}
 	r.start()
 	wait.Until(t, "the stream starts", func() error { return runStream(first, streamQuery) })
 	r.goesOn()

@@ -76,8 +76,10 @@ type site struct {
 	httpAddr, metricsAddr, etcdAddr, zkAddr string
 	zone                                    string // empty: none
 
-	web  *http.Client
-	etcd etcdserverpb.KVClient
+	web         *http.Client
+	etcd        etcdserverpb.KVClient
+	cluster     etcdserverpb.ClusterClient
+	maintenance etcdserverpb.MaintenanceClient
 
 	mu      sync.Mutex
 	control *client.Client
@@ -101,7 +103,7 @@ func newSite(t *testing.T, p *proctest.Peer, files secrets) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.etcd = etcdserverpb.NewKVClient(conn)
+	s.etcd, s.cluster, s.maintenance = etcdserverpb.NewKVClient(conn), etcdserverpb.NewClusterClient(conn), etcdserverpb.NewMaintenanceClient(conn)
 	t.Cleanup(func() {
 		conn.Close()
 		s.web.CloseIdleConnections()

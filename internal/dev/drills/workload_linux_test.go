@@ -41,8 +41,16 @@ type failure struct {
 }
 
 func newWorkload(t *testing.T) *workload {
-	kinds := newKinds()
-	return &workload{t: t, kinds: kinds, acked: make(account, len(kinds)), lastErr: make([]error, len(kinds))}
+	w := &workload{t: t}
+	w.addKinds(newKinds())
+	return w
+}
+
+// addKinds adds kinds to a workload that does not run.
+func (w *workload) addKinds(kinds []kind) {
+	w.kinds = append(w.kinds, kinds...)
+	w.acked = append(w.acked, make(account, len(kinds))...)
+	w.lastErr = append(w.lastErr, make([]error, len(kinds))...)
 }
 
 // start starts a writer for each kind, which goes on after the last acknowledged item.
