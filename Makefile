@@ -11,6 +11,7 @@
 #   make api                  compare the Go API and the JSON keys with those of RELEASES, by apidiff
 #   make bench-peers          beside etcd, NATS and kad-dht      make powerloss            cut the power under a store
 #   make etcd                 an ordered namespace beside etcd        make robustness           and under its own tests
+#   make programs             Kubernetes, Patroni, ClickHouse and others on a ring whose peers are killed; needs root      make programs PROGRAMS=patroni
 #   make packages             archives for SYSTEMS, debs and rpms, in bin/packages       make install-test      installs them
 #   make page                 test `peer page` in Chromium with axe-core, from npm, and take the README's picture of it
 #   make build                bin/peer            make demo                     five peers in one process
@@ -49,7 +50,7 @@ TEST       = $(GO) run github.com/chorus-net/chorus/internal/dev/testrun $(GO) t
 TRIM      ?= -trimpath
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
 
-.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade api kills powerloss etcd robustness zookeeper bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
+.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade api kills powerloss etcd robustness zookeeper programs bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
@@ -226,6 +227,12 @@ etcd:
 # Debian's packages of them; says which are not installed, and skips those tests.
 zookeeper:
 	$(GO) test ./overlay/internal/serve/zookeeper/compare -count=1 -timeout 0 -v -installed
+
+# Real programs against three servers that are killed in turn, in network namespaces. PROGRAMS is a pattern of their names.
+# Needs Linux and root; says which programs are not installed and how to get them, and skips those.
+PROGRAMS ?= .
+programs:
+	$(GO) test ./internal/dev/compat -count=1 -timeout 0 -v -programs '$(PROGRAMS)'
 
 # Three peers beside three synced servers of ZooKeeper, with ZooKeeper's Java client, in turns. For a quiet machine.
 bench-zookeeper:

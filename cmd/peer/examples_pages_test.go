@@ -4,6 +4,7 @@ package main
 // in a folder with the files of testdata/examples/PAGE.
 type examplePage struct {
 	ownRing bool                   // the page starts its first peer itself, or needs none
+	runBy   string                 // the make target that runs the page's commands, in place of TestExamples
 	env     []string               // further variables of the shell
 	fill    []string               // pairs of a placeholder and what stands for it
 	notes   map[string]exampleNote // by the beginning of an example; the longest counts
@@ -100,6 +101,7 @@ var examplePages = map[string]examplePage{
 		"peer put films/one": {before: "head -c 3000000 /dev/urandom > one.mkv"},
 		"peer watch":         {before: "peer put songs/aria la", runsOn: true, prints: `put songs/aria`},
 	}},
+	"kubernetes.md": {runBy: "programs"},
 	"mapreduce.md": {notes: map[string]exampleNote{
 		"peer mapreduce --map words.wasm --reduce sum.wasm 'docs/*.md' --out": {prints: `\d+ rows from \d+ inputs(?s:.*)heaviest key: the,`},
 		"grep":                  {prints: `peer,\d+`},

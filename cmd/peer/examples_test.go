@@ -78,6 +78,10 @@ type exampleStep struct {
 
 // plan returns the examples that can run. It fails the test for a note that no example has.
 func (r *pageReader) plan(examples []example) (steps []exampleStep) {
+	if r.page.runBy != "" {
+		r.t.Log("make " + r.page.runBy + " runs this page")
+		return nil
+	}
 	unused, textBlock := maps.Clone(r.page.notes), 0
 	for _, e := range examples {
 		if e.block == textBlock {

@@ -117,6 +117,14 @@ func (m *Network) Public(name string) string {
 	return ns
 }
 
+// Host adds a host with an address of the caller's choice, such as 10.0.0.1/24, to the bridge. It reaches the hosts of its subnet.
+func (m *Network) Host(name, addr string) string {
+	m.t.Helper()
+	ns := m.Add(name)
+	m.Link(ns, addr, m.prefix+"net", "")
+	return ns
+}
+
 // Office adds a host at 192.168.SUBNET.2 behind a router of its own, which gives each connection a port
 // of the router's public address: its own or, with random, one that nobody can foretell.
 func (m *Network) Office(name string, subnet int, random bool) string {
