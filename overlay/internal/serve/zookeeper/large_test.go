@@ -86,6 +86,9 @@ func TestLongestRequest(t *testing.T) {
 		t.Errorf("the node has %d bytes, want %d", len(got), len(data))
 	}
 
+	if testing.Short() {
+		return
+	}
 	// The answer to a multiRead is whole, or an error.
 	_, err = back.call(opMultiRead, multiReadBody(slices.Repeat([]string{"/a"}, maxAnswer>>20+1)))
 	refused(t, err, codeBadArguments)
