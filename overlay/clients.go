@@ -62,6 +62,7 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 	if c.ProgressInterval != 0 && c.ProgressInterval < etcd.MinNotices {
 		return nil, mesh.Usage("a progress interval of %v is too short: want %v or more", c.ProgressInterval, etcd.MinNotices)
 	}
+	n.report.Meter.ClientMemory(n.clientMemory)
 	l, keys := n.report.Meter.Clients("etcd", l, n.ordered)
 	server, err := etcd.Serve(l, etcd.Config{
 		Service: keys, Cluster: cluster, Namespace: c.Namespace, Ring: n.mesh.Ring.ID.String(), Peer: n.ID(), Name: n.Name(),
@@ -85,6 +86,7 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	if err != nil {
 		return nil, err
 	}
+	n.report.Meter.ClientMemory(n.clientMemory)
 	l, keys := n.report.Meter.Clients("zookeeper", l, n.ordered)
 	server, err := zookeeper.Serve(l, zookeeper.Config{
 		SuperToken: c.SuperToken, Older: n.withoutAccessLists,

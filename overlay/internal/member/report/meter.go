@@ -2,11 +2,13 @@ package report
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -20,6 +22,8 @@ type Meter struct {
 	connections *prometheus.GaugeVec     // of these clients
 	backups     *prometheus.CounterVec   // backups and restores that have ended
 	backedUp    prometheus.Gauge         // when the last backup succeeded
+
+	clientMemory atomic.Pointer[port.Budget] // nil until a port for clients is open
 }
 
 // NewMeter returns a Meter. It must be made before the host, since libp2p registers its metrics with it.
@@ -54,6 +58,7 @@ func NewMeter() (*Meter, error) {
 		Name: "chorus_backup_success_timestamp_seconds", Help: "When the last backup at this peer succeeded. 0: none has since the peer was started.",
 	})
 	m.registry.MustRegister(m.operations, m.clients, m.connections, m.backups, m.backedUp)
+	m.registerClientMemory()
 	return m, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
 )
@@ -19,6 +20,33 @@ func (m *Meter) Clients(protocol string, l net.Listener, s service.Service) (net
 		return l, s
 	}
 	return countingListener{l, m.connections.WithLabelValues(protocol)}, countingService{s, m.clients, protocol}
+}
+
+// ClientMemory has the metrics show the budget of the ports for clients. A nil Meter does nothing.
+func (m *Meter) ClientMemory(b *port.Budget) {
+	if m != nil {
+		m.clientMemory.Store(b)
+	}
+}
+
+func (m *Meter) registerClientMemory() {
+	use := func() port.Use {
+		if b := m.clientMemory.Load(); b != nil {
+			return b.Use()
+		}
+		return port.Use{}
+	}
+	m.registry.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chorus_client_memory_bytes", Help: "Memory for the large requests, answers and queued events of clients of etcd and ZooKeeper.",
+		}, func() float64 { return float64(use().Bytes) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chorus_client_memory_waiting", Help: "Calls of clients of etcd and ZooKeeper that wait for memory.",
+		}, func() float64 { return float64(use().Waiting) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "chorus_client_stuck_total", Help: "Clients of etcd and ZooKeeper that were disconnected, since they were stuck while others needed their memory.",
+		}, func() float64 { return float64(use().Cut) }),
+	)
 }
 
 type countingListener struct {

@@ -88,22 +88,32 @@ func (w *countedWriter) WriteHeader(status int) {
 }
 
 func (w *countedWriter) Write(b []byte) (int, error) {
+	err := w.write(b)
+	switch {
+	case err == nil:
+		return len(b), nil
+	case w.call.json:
+		// The client must not take a part for the whole. The gateway would also print the error, past the peer's log.
+		panic(http.ErrAbortHandler)
+	}
+	return 0, err
+}
+
+func (w *countedWriter) write(b []byte) error {
 	c := w.call
 	to := c.claim.Writer(w.ResponseWriter)
 	if c.json && !w.failed {
 		if keys := c.keys.Swap(nil); keys != nil {
 			w.Header().Del("Content-Length")
-			if err := writeRange(to, b, *keys); err != nil {
-				panic(http.ErrAbortHandler) // the client must not take a part for the whole
-			}
-			return len(b), nil
+			return writeRange(to, b, *keys)
 		}
 	}
 	if len(b) > smallMessage {
 		c.claim.Add(2 * len(b)) // the message, and its JSON
 		defer c.claim.Add(-2 * len(b))
 	}
-	return to.Write(b)
+	_, err := to.Write(b)
+	return err
 }
 
 // Flush implements http.Flusher, which streams need.
