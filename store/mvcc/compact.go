@@ -64,9 +64,7 @@ func (m *Machine) drop(sp *space) {
 //
 // After Open it also reads all keys once, a few times items in each call, to find the deleted ones. Until then reads may be slower.
 func (m *Machine) Collect(items int) (more bool, err error) {
-	if more, err = m.survey(4 * min(items, math.MaxInt32/4)); err != nil {
-		return false, err
-	}
+	more = m.survey(4 * min(items, math.MaxInt32/4))
 	for len(m.collecting) > 0 {
 		if items <= 0 {
 			return true, nil

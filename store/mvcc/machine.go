@@ -151,7 +151,7 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 	res.Index = index
 	m.header.applied = index
 	m.changed = true
-	_, _ = m.tidy(maxStep + 4*len(res.Events)) // the entry is applied, and reads report a storage that fails
+	m.tidy(maxStep + 4*len(res.Events))
 	return res, nil
 }
 

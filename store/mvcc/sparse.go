@@ -52,7 +52,7 @@ func (s *space) changed(e *Event, at place) {
 	i := c.live.search(e.KV.Key)
 	found := i < len(c.live) && bytes.Equal(c.live[i].Key, e.KV.Key)
 	if e.Deleted {
-		if c.lastDeleted = at.revision; found {
+		if c.lastDeleted = max(c.lastDeleted, at.revision); found {
 			c.live = slices.Delete(c.live, i, i+1)
 		}
 		return
@@ -81,16 +81,14 @@ func (m *Machine) queue(c *count) {
 
 // tidy reviews the counts that are due, until it has read about so many keys, and returns how many are left of that number. It
 // runs between commands, because it reads storage, and a storage error must not interrupt a command halfway. No result depends
-// on it.
-func (m *Machine) tidy(keys int) (left int, err error) {
-	for keys > 0 && len(m.due) > 0 && err == nil {
+// on it, so it passes over a count that cannot be read: one damaged key must not stop the whole machine. Reads report the damage.
+func (m *Machine) tidy(keys int) (left int) {
+	for keys > 0 && len(m.due) > 0 {
 		last := len(m.due) - 1
 		c := m.due[last]
 		m.due[last], m.due = nil, m.due[:last]
 		if c.due = false; !c.gone && !c.space.gone {
-			var read int
-			read, err = m.review(c)
-			keys -= read + 1
+			keys -= m.review(c) + 1
 		}
 	}
 	for _, sp := range m.unsummed {
@@ -100,14 +98,14 @@ func (m *Machine) tidy(keys int) (left int, err error) {
 	if m.grown > m.maxSparse/4 {
 		m.shed()
 	}
-	return keys, err
+	return keys
 }
 
 // survey is tidy, and also reviews the counts that Open has loaded. It reports whether more remain.
-func (m *Machine) survey(keys int) (more bool, err error) {
+func (m *Machine) survey(keys int) (more bool) {
 	for {
-		if keys, err = m.tidy(keys); err != nil || keys <= 0 || len(m.unseen) == 0 {
-			return len(m.due)+len(m.unseen) > 0, err
+		if keys = m.tidy(keys); keys <= 0 || len(m.unseen) == 0 {
+			return len(m.due)+len(m.unseen) > 0
 		}
 		m.queue(m.unseen[0])
 		if m.unseen = m.unseen[1:]; len(m.unseen) == 0 {
@@ -119,15 +117,15 @@ func (m *Machine) survey(keys int) (more bool, err error) {
 // review decides whether a count is sparse, and splits or merges it if its size calls for that. It reads a bounded number of
 // keys, and returns that number. If the interval has more, the rest becomes a count of its own, and is due. If storage fails,
 // nothing changes.
-func (m *Machine) review(c *count) (read int, err error) {
+func (m *Machine) review(c *count) (read int) {
 	sp := c.space
 	if c.sparse && c.keys > m.maxCount {
 		m.split(c, c.live)
-		return 0, nil
+		return 0
 	}
 	live, deleted, rest, err := m.stored(c, m.reviewKeys)
 	if read = len(live) + int(deleted); err != nil {
-		return read, err
+		return read
 	}
 	if rest == nil || deleted > c.deleted {
 		c.deleted = deleted
@@ -141,7 +139,7 @@ func (m *Machine) review(c *count) (read int, err error) {
 	switch {
 	case c.keys > m.maxCount:
 		m.split(c, live)
-		return read, nil
+		return read
 	case deleted < m.sparseAt(c):
 		c.sparse, c.live = false, nil
 	case !c.sparse:
@@ -156,7 +154,7 @@ func (m *Machine) review(c *count) (read int, err error) {
 	i := sp.block(c.from)
 	m.merge(sp, i+1)
 	m.merge(sp, i)
-	return read, nil
+	return read
 }
 
 // stored reads up to most keys of a count's interval. It returns the live ones, the number of the others, and the key at which

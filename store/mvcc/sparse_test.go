@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -167,6 +168,18 @@ func TestSparseCountsAreBounded(t *testing.T) {
 		t.Errorf("sparse counts have %d bytes, and the bound is %d", size, b.m.maxSparse)
 	}
 	b.cheap("the queue", queue, 5, entry(manyKeys-5, false))
+}
+
+// A damaged key fails the reads that come to it, and neither the survey after a restart nor other reads.
+func TestSurveyPassesDamage(t *testing.T) {
+	b := newRealBench(t)
+	b.fill(500, -1, false)
+	b.disk.table.put(currentKey(b.m.spaces["ns"], []byte(entry(1, false))), []byte{})
+	b.restart()
+	if _, err := b.m.Range("ns", queue); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("a range with the damaged key: %v", err)
+	}
+	b.cheap("other keys", Range{Key: []byte(entry(400, false)), End: queue.End}, 100, entry(400, false))
 }
 
 // TestTwin has too few keys for counts to split and merge often. Here they do, and reads still answer as the twin does.
