@@ -70,6 +70,9 @@ func (s *Server) list(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespons
 		response.Header = s.header(res.Revision)
 		return response, nil
 	}
+	if c.claim == nil { // its HTTP request has ended, so nobody would add the keys to the response
+		return nil, context.Canceled
+	}
 	var keys [][]byte
 	size, working := 0, pageMemory(&q, &res)
 	response := &pb.RangeResponse{Header: s.header(res.Revision), Count: res.Count}
