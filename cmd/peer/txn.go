@@ -63,7 +63,7 @@ func readTxn(c *cli.Console, args []string) (t client.Txn, err error) {
 	if len(args) != 1 || args[0] != "-" {
 		return parseTxn(args)
 	}
-	text, err := cli.ReadAll(c.In, "standard input", 2<<20)
+	text, err := cli.ReadAll(c.In, "standard input", 3<<20) // 1.5 MiB, also in base64
 	if err != nil {
 		return t, err
 	}

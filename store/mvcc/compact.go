@@ -60,7 +60,7 @@ func (m *Machine) drop(sp *space) {
 }
 
 // Collect frees up to items items left by compactions and dropped namespaces, and reports whether more remain. No read can see
-// its effect, so each replica calls it when it has time. Its changes go into the next batch. It pauses at a busy namespace.
+// its effect, so each replica calls it when it has time. Its changes go into the next batch.
 //
 // After Open it also reads all keys once, a few times items in each call, to find the deleted ones. Until then reads may be slower.
 func (m *Machine) Collect(items int) (more bool, err error) {
@@ -74,8 +74,8 @@ func (m *Machine) Collect(items int) (more bool, err error) {
 			m.collecting = m.collecting[1:]
 			continue
 		}
-		if sp.deletion != nil {
-			return false, nil // after a jump it could pass events that are yet to be written
+		if sp.deletion != nil && sp.deletion.revision <= sp.compacted {
+			return more, nil // after a jump it would pass events that are yet to be written
 		}
 		n, err := m.collect(sp, items)
 		if err != nil {

@@ -16,7 +16,7 @@ func (m *Machine) Export(ns string, from []byte, revision int64, size int) (Rang
 	if len(from) == 0 {
 		r.Key = []byte{0}
 	}
-	if err := r.check(); err != nil {
+	if err := r.checkPage(); err != nil {
 		return RangeResult{}, err
 	}
 	if err := sp.has(r.Revision); err != nil {

@@ -349,6 +349,28 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
+// A forced recovery between the steps of a deletion leaves neither keys nor garbage.
+func TestJumpInDeletion(t *testing.T) {
+	b := newBench(t)
+	b.txn(put("a", "1"), put("b", "2"), put("c", "3"))
+	b.m.stepWork = 0
+	b.do(Command{Large: true, Txn: &Txn{Then: []Op{del("a", "z")}}})
+	b.do(Command{Jump: 10})
+	for more := true; more; {
+		more = b.m.Busy("ns")
+		if _, err := b.m.Collect(100); err != nil {
+			t.Fatal(err)
+		}
+		b.do(Command{Large: true, Resume: true})
+	}
+	b.save()
+	left := 0
+	_ = b.disk.Walk([]byte{atEvent}, []byte{atEvent}, func(_, _ []byte) bool { left++; return true })
+	if s, _ := b.m.Status("ns"); s.Keys != 0 || s.Revision != 13 || left != 0 {
+		t.Errorf("%d events are left, and the status is %+v", left, s)
+	}
+}
+
 // A page of changes counts the previous values too, or it might not fit into a message.
 func TestChangesOfLongValues(t *testing.T) {
 	b := newBench(t)
@@ -404,5 +426,10 @@ func TestAfter(t *testing.T) {
 		if got := After([]byte(key)); string(got) != want {
 			t.Errorf("a key of %d bytes is followed by one of %d, want %d", len(key), len(got), len(want))
 		}
+	}
+	b := newBench(t)
+	b.txn(put(long+"ab", ""), put("l", ""))
+	if page := b.get(Range{Key: []byte(long + "ab\x00"), End: []byte{0}}); len(page.KVs) != 1 {
+		t.Errorf("the page after the longest key has %d keys", len(page.KVs))
 	}
 }

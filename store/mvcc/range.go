@@ -8,7 +8,7 @@ import (
 
 // Range returns a page of keys. A namespace that was never changed is empty, at revision 1.
 func (m *Machine) Range(ns string, r Range) (RangeResult, error) {
-	if err := r.check(); err != nil {
+	if err := r.checkPage(); err != nil {
 		return RangeResult{}, err
 	}
 	res, _, err := m.read(m.space(ns), &r, nil)

@@ -70,7 +70,7 @@ func DecodeRange(b []byte) (Range, error) {
 	if err := r.end("range"); err != nil {
 		return Range{}, err
 	}
-	return *o.Range, o.Range.check()
+	return *o.Range, o.Range.checkPage()
 }
 
 // AppendEvents appends the encoding of events to b.

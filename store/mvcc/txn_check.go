@@ -131,6 +131,15 @@ func (r *Range) check() error {
 	return checkKeys(r.Key, r.End)
 }
 
+// checkPage is check for a range outside a transaction, which may begin at the longest key plus a byte, as the page after it does.
+func (r *Range) checkPage() error {
+	page := *r
+	if len(r.End) > 0 && len(r.Key) == MaxKey+1 {
+		page.Key = r.Key[:MaxKey]
+	}
+	return page.check()
+}
+
 func (q *Compare) check() error {
 	if q.Target > TargetLease || q.Relation > NotEqual {
 		return fmt.Errorf("comparison of %d by %d: %w", q.Target, q.Relation, ErrBadCommand)

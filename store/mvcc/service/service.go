@@ -21,11 +21,22 @@ type Service interface {
 
 	// Renew restarts a lease's time to live, and returns it in seconds.
 	Renew(ctx context.Context, ns string, lease int64) (ttl int64, err error)
-	// TimeToLive returns a lease, how many seconds remain, and all its keys.
+	// TimeToLive returns a lease, how many seconds remain, and all its keys, unless ctx is from WithFirstKeys.
 	TimeToLive(ctx context.Context, ns string, lease int64) (l mvcc.Lease, remaining int64, keys [][]byte, err error)
 	// Leases returns the IDs of all leases, sorted.
 	Leases(ctx context.Context, ns string) ([]int64, error)
 }
+
+type firstKeys struct{}
+
+// WithFirstKeys returns a context under which TimeToLive may return only the first keys of a lease, and count only those. That
+// saves a caller who needs none of them the time to read very many.
+func WithFirstKeys(ctx context.Context) context.Context {
+	return context.WithValue(ctx, firstKeys{}, true)
+}
+
+// NeedsAllKeys reports whether TimeToLive must return all keys under ctx.
+func NeedsAllKeys(ctx context.Context) bool { return ctx.Value(firstKeys{}) == nil }
 
 // Follower yields the changes of a namespace, each once and in order. Only Close may be called concurrently.
 type Follower interface {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
 const (
@@ -35,7 +36,7 @@ func (lg *Logs) Export(ctx context.Context, ns string, from []byte, revision int
 // Expiry returns the latest time at which the keys of a lease expire. It returns the zero time if the lease has ended, or
 // belongs to a lock or a ZooKeeper session, whose keys last only as long as their program.
 func (lg *Logs) Expiry(ctx context.Context, ns string, lease int64) (time.Time, error) {
-	_, left, keys, err := lg.TimeToLive(ctx, ns, lease)
+	_, left, keys, err := lg.TimeToLive(service.WithFirstKeys(ctx), ns, lease)
 	if errors.Is(err, mvcc.ErrLeaseNotFound) || slices.ContainsFunc(keys, func(key []byte) bool { return namesLease(key, lease) }) {
 		return time.Time{}, nil
 	}

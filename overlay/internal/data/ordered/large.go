@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
@@ -161,8 +162,12 @@ func (g *group) checkNewMembers(ctx context.Context, peers []store.Voter) error 
 	return fmt.Errorf("the log needs a newer release at %s", names)
 }
 
-// maxAnswer bounds the keys and values that complete reads, in bytes. It is the most that gRPC sends.
-const maxAnswer = math.MaxInt32
+// maxAnswer returns how many bytes of keys and values complete reads at most. The caller has them in memory about three times, and
+// gRPC sends no more than 2 GiB.
+func maxAnswer() int64 {
+	memory, _ := machine.Usable()
+	return min(memory/4, math.MaxInt32)
+}
 
 // complete reads what the result of a transaction omits.
 func (lg *Logs) complete(ctx context.Context, c *mvcc.Command, r *mvcc.Result) error {
@@ -174,10 +179,10 @@ func (lg *Logs) complete(ctx context.Context, c *mvcc.Command, r *mvcc.Result) e
 				size += keySize(page.KVs[i].Key, page.KVs[i].Value)
 			}
 		}
-		if size > maxAnswer {
+		if most := maxAnswer(); size > most {
 			return nil, &client.Error{
-				Code: client.CodeValueTooLarge, Fix: "read the keys in pages",
-				Message: fmt.Sprintf("transaction in %q was carried out, but its answer exceeds 2 GiB", c.Namespace),
+				Code: client.CodeValueTooLarge, Fix: "read the keys in pages, or raise --memory",
+				Message: fmt.Sprintf("transaction in %q was carried out, but its answer exceeds the %d MiB that this peer can hold", c.Namespace, most>>20),
 			}
 		}
 		return pages, err

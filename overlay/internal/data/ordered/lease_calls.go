@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/mvcc/service"
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
@@ -32,7 +33,7 @@ func (lg *Logs) TimeToLive(ctx context.Context, ns string, lease int64) (l mvcc.
 		for key := []byte(nil); len(b) > 0 && err == nil; keys = append(keys, key) {
 			key, b, err = cutItem(b)
 		}
-		if err != nil || len(page) <= leaseKeyBytes || mvcc.After(keys[len(keys)-1]) == nil {
+		if err != nil || len(page) <= leaseKeyBytes || !service.NeedsAllKeys(ctx) || mvcc.After(keys[len(keys)-1]) == nil {
 			break
 		}
 		page, err = lg.request(ctx, "lease of", ns, wire.LogLeaseKeys, append(appendNumbers(nil, lease), mvcc.After(keys[len(keys)-1])...))

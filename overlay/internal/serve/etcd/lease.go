@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
 // leaseServer is etcd's service for leases.
@@ -100,6 +101,9 @@ func (s leaseServer) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveR
 		return nil, err
 	}
 	response := &pb.LeaseTimeToLiveResponse{Header: s.header(revision), ID: r.ID}
+	if !r.Keys {
+		ctx = service.WithFirstKeys(ctx)
+	}
 	lease, remaining, keys, err := s.Service.TimeToLive(ctx, s.Namespace, r.ID)
 	switch {
 	case errors.Is(err, mvcc.ErrLeaseNotFound):

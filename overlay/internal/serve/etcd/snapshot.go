@@ -21,6 +21,7 @@ import (
 	"github.com/chorus-net/chorus/internal/etcdsnap"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
 // Exporter is what a Server needs for snapshots beside its Service.
@@ -198,7 +199,7 @@ func (s *Server) snapshotLeases(ctx context.Context, used map[int64]bool) ([]mvc
 	for reader := range leaseReaders {
 		readers.Go(func() {
 			for i := reader; i < len(ids) && errs[reader] == nil; i += leaseReaders {
-				l, _, _, err := s.Service.TimeToLive(ctx, s.Namespace, ids[i])
+				l, _, _, err := s.Service.TimeToLive(service.WithFirstKeys(ctx), s.Namespace, ids[i])
 				if leases[i] = (mvcc.Lease{ID: ids[i], TTL: max(l.TTL, 1)}); !errors.Is(err, mvcc.ErrLeaseNotFound) {
 					errs[reader] = err
 				}
