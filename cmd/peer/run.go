@@ -12,7 +12,6 @@ import (
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
-	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -155,15 +154,6 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	}
 	tellManager(c, daemon.SdNotifyStopping)
 	return stopInTime(node)
-}
-
-// openPort begins to listen on a port that was reserved while the peer started. Starting can take seconds, and meanwhile it is
-// better to refuse clients, which then go to another peer.
-func openPort(flag string, p *port.Reserved) error {
-	if err := p.Open(); err != nil {
-		return &client.Error{Code: client.CodePortInUse, Message: fmt.Sprintf("--%s: %v", flag, err), Fix: "give each flag a port of its own, or stop the other program"}
-	}
-	return nil
 }
 
 // votesTime is how long after joining a peer waits before it tells of risks. Servers with little to copy have their votes by then.
