@@ -110,6 +110,9 @@ func testMemberListFollowsPeers(t *testing.T) {
 	a = restart(a)
 	pa = portAt(t, a, "etcd", nil)
 	wait.NoError(t, lists(pa, "a1", "(b1)", "(c1)"))
+	if _, _, err := pa.RequireLeader(t.Context()); !errors.Is(err, members.ErrNoLeader) {
+		t.Errorf("a peer that starts alone: %v", err)
+	}
 
 	// A peer that comes back has some time to open its port. One that announces none, as an older one, goes then.
 	b, c = restart(b), restart(c)
@@ -122,6 +125,30 @@ func testMemberListFollowsPeers(t *testing.T) {
 	expect(pa, "a1", "b1", "c1")
 	wait.Until(t, "the peer has left", func() error { return c.Leave(t.Context()) })
 	expect(pa, "a1", "b1")
+}
+
+// A peer without a replica stays in the list for a while when it is down, and then goes.
+func TestMemberListDropsAbsent(t *testing.T) { onlyVirtual(t, testMemberListDropsAbsent) }
+
+func testMemberListDropsAbsent(t *testing.T) {
+	s := bankOnSites(t, memnet.Line{}, 4)
+	id, err := s.all[0].kv.OrderedShard(t.Context(), "bank")
+	wait.NoError(t, err)
+	spare := -1
+	wait.For(t, "a peer without a replica", func() bool {
+		c := s.all[0].replica.Shards.Config(id)
+		spare = slices.IndexFunc(s.all, func(n *Node) bool { return !c.IsMember(n.mesh.Self) })
+		return c.Stable() && len(c.Voters) == 3
+	})
+	gone, stays := s.all[spare], s.all[(spare+1)%4]
+	portAt(t, gone, "etcd", nil)
+	p := portAt(t, stays, "etcd", nil)
+	wait.Until(t, "both members", func() error { return lists(p, stays.Name(), gone.Name()) })
+	gone.Kill()
+	time.Sleep(9 * time.Minute)
+	wait.NoError(t, lists(p, stays.Name(), "("+gone.Name()+")"))
+	time.Sleep(time.Minute)
+	wait.Within(time.Hour).Until(t, "one member", func() error { return lists(p, stays.Name()) })
 }
 
 // A failover ends nothing that requires a leader, also on a far line. Being cut off does, until the link is back.

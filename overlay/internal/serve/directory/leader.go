@@ -22,9 +22,11 @@ const (
 	validTime = 2 * probeEvery
 	// minorityTime is how long reads may fail while most replicas are away. It is as long as etcd waits before it ends streams.
 	minorityTime = 3 * time.Second
+	// firstTime replaces it until a leader has answered for the first time, since no stream would end.
+	firstTime = 500 * time.Millisecond
 	// silentTime is how long reads may fail while most replicas seem to be there.
 	silentTime = 2 * mesh.OpTimeout
-	// tick is the step in which these two are counted, and the pause after a read that has failed.
+	// tick is the step in which these three are counted, and the pause after a read that has failed.
 	tick = 100 * time.Millisecond
 )
 
@@ -101,7 +103,7 @@ func (m *monitor) doubt() {
 
 // run reads once, and then whenever that is needed, until ctx ends.
 func (m *monitor) run(ctx context.Context) {
-	for m.find(ctx) {
+	for first := true; m.find(ctx, first); first = false {
 		select {
 		case <-m.wake:
 			continue
@@ -132,7 +134,7 @@ func (m *monitor) isIdle() bool {
 
 // find returns true when a leader has answered, and false when ctx ends. Meanwhile it decides that there is none, if that takes
 // too long.
-func (m *monitor) find(ctx context.Context) bool {
+func (m *monitor) find(ctx context.Context, first bool) bool {
 	var failures atomic.Int32
 	found := make(chan struct{})
 	if !m.dir.mesh.Group.Start(func() {
@@ -153,8 +155,12 @@ func (m *monitor) find(ctx context.Context) bool {
 			return true
 		case <-time.After(tick):
 		}
+		limit := minorityTime
+		if first && m.replicas().Epoch > 0 {
+			limit = firstTime
+		}
 		// A read does not fail while bytes arrive over a slow line.
-		if trip := m.trip(); waited > minorityTime+10*trip && !m.hasMajority() || waited > silentTime+20*trip && failures.Load() >= 2 {
+		if trip := m.trip(); waited > limit+10*trip && !m.hasMajority() || waited > silentTime+20*trip && failures.Load() >= 2 {
 			m.decide(false)
 		}
 	}
