@@ -35,7 +35,7 @@ type Summary struct {
 	} `json:"left_out"`
 }
 
-// Snapshot is a file that was checked. It takes about 50 bytes of memory for each key.
+// Snapshot is a file that was checked. It keeps a hash of each key in memory.
 type Snapshot struct {
 	Summary
 	leases []mvcc.Lease
