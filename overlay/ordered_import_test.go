@@ -104,7 +104,11 @@ func testImportIsWholeOrNothing(t *testing.T) {
 		}
 		wait.For(t, "the hidden keys are gone", func() bool { return n.replica.Disk.Totals().Bytes < 50<<10 })
 	}
-	fails(ringWithQuotas(t, 500<<10)[0], nil, &client.Error{Code: client.CodeQuotaExceeded}, 0)
+	small := ringWithQuotas(t, 500<<10)[0]
+	fails(small, func() error { // steps that are under way together may all find room
+		wait.For(t, "the first steps are charged", func() bool { return small.replica.Disk.Totals().Bytes > 400<<10 })
+		return nil
+	}, &client.Error{Code: client.CodeQuotaExceeded}, 0)
 	n, broken := ringWithQuotas(t, 0)[0], errors.New("the source breaks off")
 	fails(n, func() error { return broken }, broken, 0)
 	fails(n, func() error { _, err := n.Put(ctx, "app/early", nil); return err }, &client.Error{Code: client.CodeConflict}, 1)
