@@ -138,9 +138,6 @@ func appendLife(b []byte, v *version) []byte {
 	return b
 }
 
-// currentDeleted reports whether b, under atCurrent, is a deletion.
-func currentDeleted(b []byte) bool { return len(b) > 0 && b[0]&flagDeleted != 0 }
-
 // decodeCurrent reads what appendCurrent wrote. The value aliases b; the key is left to the caller.
 func (v *version) decodeCurrent(b []byte) error {
 	r := reader{b: b}

@@ -37,6 +37,9 @@ type call struct {
 	json  bool // it has read the request, too
 	// keys are those of a large range, as encoded RangeResponses that have nothing else. Protocol buffers merge such parts.
 	keys atomic.Pointer[[][]byte]
+	// unflushed counts the messages of a stream that the gateway has yet to write as JSON, and flushed is signalled when it falls.
+	unflushed atomic.Int64
+	flushed   chan struct{}
 }
 
 type callKey struct{}
@@ -210,11 +213,13 @@ type countedStream struct {
 
 func (s countedStream) Context() context.Context { return s.ctx }
 
-// SendMsg returns only when a large message is written. gRPC alone would return when it has queued it.
+// SendMsg returns only when a large message is written. gRPC alone would return when it has queued it, and the
+// gateway's copies would then be in memory before they are counted.
 func (s countedStream) SendMsg(m any) error {
 	c := s.call
 	c.writing(true)
 	defer c.writing(false)
+	c.unflushed.Add(1)
 	message, ok := m.(proto.Message)
 	if !ok || proto.Size(message) <= smallMessage {
 		return s.ServerStream.SendMsg(m)
@@ -231,10 +236,15 @@ func (s countedStream) SendMsg(m any) error {
 	}
 	select {
 	case <-written:
-		return nil
 	case <-s.ctx.Done():
-		return reply(s.ctx.Err())
 	}
+	for c.json && c.unflushed.Load() > 0 && s.ctx.Err() == nil {
+		select {
+		case <-c.flushed:
+		case <-s.ctx.Done():
+		}
+	}
+	return reply(s.ctx.Err())
 }
 
 // delivery is an encoded message in pieces. It poses as their pool, to which gRPC returns each when it has written it.

@@ -24,7 +24,7 @@ const requestNumber = "chorus-request"
 func (s *Server) countHTTP(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := s.newCall(r.Context().Value(remoteAddr{}).(clientAddr).conn)
-		c.http, c.json = true, !isGRPC(r)
+		c.http, c.json, c.flushed = true, !isGRPC(r), make(chan struct{}, 1)
 		defer c.claim.End()
 		ctx := context.WithValue(r.Context(), callKey{}, c)
 		r = r.Clone(ctx)
@@ -116,11 +116,13 @@ func (w *countedWriter) write(b []byte) error {
 	return err
 }
 
-// Flush implements http.Flusher, which streams need.
+// Flush implements http.Flusher. The gateway calls it after each message of a stream.
 func (w *countedWriter) Flush() {
 	w.call.claim.Writing(true)
 	defer w.call.claim.Writing(false)
 	_ = http.NewResponseController(w.ResponseWriter).Flush() // an error also ends the request's context
+	w.call.unflushed.Add(-1)
+	signal(w.call.flushed)
 }
 
 // Unwrap is for http.ResponseController.

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -272,7 +273,7 @@ func TestUnreadList(t *testing.T) {
 
 // Watchers that do not read hold little, and one that reads gets all.
 func TestUnreadWatchersAreBounded(t *testing.T) {
-	const watchers, events = 40, 40
+	const watchers, events = 40, 14
 	for name, ask := range unreading {
 		t.Run(name, func(t *testing.T) {
 			if testing.Short() {
@@ -294,7 +295,7 @@ func TestUnreadWatchersAreBounded(t *testing.T) {
 				return nil
 			})
 			reader := dial(t, clientv3.Config{Endpoints: []string{addr}}).Watch(t.Context(), "k", clientv3.WithPrefix(), clientv3.WithRev(2))
-			fill(t, s.Service, events, 100_000)
+			fill(t, s.Service, events, 300_000) // none is small
 			for next := int64(2); next < 2+events; {
 				res, open := <-reader
 				if !open || res.Err() != nil {
@@ -307,9 +308,9 @@ func TestUnreadWatchersAreBounded(t *testing.T) {
 					next++
 				}
 			}
-			// A full queue for each would be more than 1 MiB. Copies for sending can take a small claim to four times its size.
+			// A full queue for each would be 40 MiB. The budget and one page take less than 20 MiB, with all copies for JSON.
 			use := s.Budget.Use()
-			if t.Logf("%+v", use); use.Peak == 0 || use.Peak > watchers*mib {
+			if t.Logf("%+v", use); use.Peak == 0 || use.Peak > 35*mib {
 				t.Errorf("%+v", use)
 			}
 			for _, disconnect := range disconnects {
@@ -317,5 +318,22 @@ func TestUnreadWatchersAreBounded(t *testing.T) {
 			}
 			awaitUse(t, s.Budget, "all memory to be given back", func(use port.Use) bool { return use.Bytes == 0 })
 		})
+	}
+}
+
+// A large message of a stream waits until the gateway has written it. The next ones must still come.
+func TestLargeEventsAsJSON(t *testing.T) {
+	s, addr := serve(t, Config{Service: newLocal(t)})
+	res, err := web(t, nil).Post("http://"+addr+"/v3/watch", "", strings.NewReader(`{"create_request": {"key": "azAwMDAwMA==", "start_revision": "2"}}`))
+	check(t, err)
+	defer res.Body.Close()
+	lines := bufio.NewReader(res.Body)
+	for _, size := range []int{1, 300_000, 300_000, 1, 300_000, 1} {
+		_, err := lines.ReadString('\n') // the confirmation, and then the event before
+		check(t, err)
+		fill(t, s.Service, 1, size)
+	}
+	if line, err := lines.ReadString('\n'); err != nil || !strings.Contains(strings.ReplaceAll(line, " ", ""), `"mod_revision":"7"`) {
+		t.Errorf("the last event: %.300s, %v", line, err)
 	}
 }
