@@ -80,11 +80,15 @@ func (lg *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err 
 	if err = clientError("transaction in", ns, errors.Join(err, r.Err)); err != nil {
 		return client.TxnResult{}, err
 	}
-	done := client.TxnResult{Succeeded: r.Succeeded, Version: strconv.FormatInt(r.Revision, 10), Records: []client.Record{}}
-	keys := gets[0]
-	if !r.Succeeded {
-		keys = gets[1]
+	if r.Succeeded {
+		return resultOf(&r, gets[0]), nil
 	}
+	return resultOf(&r, gets[1]), nil
+}
+
+// resultOf converts a result to the client's form. keys are those that the branch which ran has read.
+func resultOf(r *mvcc.Result, keys []string) client.TxnResult {
+	done := client.TxnResult{Succeeded: r.Succeeded, Version: strconv.FormatInt(r.Revision, 10), Records: []client.Record{}}
 	for _, one := range r.Responses {
 		if one.Range == nil || len(keys) == 0 {
 			continue
@@ -95,7 +99,7 @@ func (lg *Logs) Txn(ctx context.Context, t client.Txn) (_ client.TxnResult, err 
 		}
 		done.Records, keys = append(done.Records, rec), keys[1:]
 	}
-	return done, nil
+	return done
 }
 
 // condition adds a client's condition to t, as a comparison.
