@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -80,10 +81,30 @@ func TestGoldenFilesOnlyGrow(t *testing.T) {
 		for _, name := range names {
 			now := lines(os.DirFS(checkout), name)
 			for _, line := range lines(old, name) {
-				if !slices.Contains(now, line) {
+				grown := func(newer string) bool { return strings.HasSuffix(name, "registry.txt") && takesMore(line, newer) }
+				if !slices.Contains(now, line) && !slices.ContainsFunc(now, grown) {
 					t.Errorf("%s has lost the line %.200q", name, line)
 				}
 			}
+		}
+	}
+}
+
+// takesMore reports whether two rows of the registry of calls differ only in that the newer one allows a larger request.
+func takesMore(old, newer string) bool {
+	a, b := strings.Fields(old), strings.Fields(newer)
+	if len(a) != 4 || len(b) != 4 || !slices.Equal(a[:3], b[:3]) {
+		return false
+	}
+	was, errWas := strconv.Atoi(a[3])
+	is, errIs := strconv.Atoi(b[3])
+	return errWas == nil && errIs == nil && is > was
+}
+
+func TestOnlyLargerRequestsAreNoBreak(t *testing.T) {
+	for newer, want := range map[string]bool{"42 log member 200": true, "42 log member 99": false, "42 log control 200": false, "43 log member 200": false} {
+		if got := takesMore("42 log member 100", newer); got != want {
+			t.Errorf("%s: %t", newer, got)
 		}
 	}
 }
