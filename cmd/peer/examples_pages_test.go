@@ -33,6 +33,7 @@ var (
 var neverRun = map[string]string{
 	`\bsudo `:    "it changes the system; make install-test tries the packages and the service",
 	`^podman `:   "it needs a container engine; TestServiceStartsPeer checks the image's command",
+	`^go test `:  "it tests or measures in a checkout",
 	`^make `:     "it builds, tests or measures in a checkout, for minutes",
 	`^\.ci/run `: "it runs this test",
 }
