@@ -39,6 +39,19 @@ func remember(n *Node, founders []*Node) {
 	n.placement.Kick()
 }
 
+// allSeeAll waits until each peer has all others in its view.
+func allSeeAll(t *testing.T, nodes []*Node) {
+	t.Helper()
+	wait.Until(t, "all see all", func() error {
+		for _, n := range nodes {
+			if n.mesh.View().Len() != len(nodes) {
+				return fmt.Errorf("%s sees %d peers", n.Name(), n.mesh.View().Len())
+			}
+		}
+		return nil
+	})
+}
+
 // Newcomers who hold copies, and have no votes for a day, are no trouble: a wait ends, and nothing
 // is said to move or to lack copies.
 func TestNewcomersAreWell(t *testing.T) {
@@ -58,6 +71,7 @@ func TestNewcomersAreWell(t *testing.T) {
 			for range ring.newcomers {
 				nodes = append(nodes, joinTest(t, nodes[0], cfg))
 			}
+			allSeeAll(t, nodes)
 			for i, n := range nodes {
 				var last client.Health
 				wait.Until(t, n.Name()+" waited", func() (err error) {
@@ -94,14 +108,7 @@ func TestBankAmongNewcomers(t *testing.T) {
 					remember(n, nil)
 					nodes = append(nodes, n)
 				}
-				wait.Until(t, "all see all", func() error {
-					for _, n := range nodes {
-						if n.mesh.View().Len() != len(nodes) {
-							return fmt.Errorf("%s sees %d peers", n.Name(), n.mesh.View().Len())
-						}
-					}
-					return nil
-				})
+				allSeeAll(t, nodes)
 				giver := nodes[0]
 				if by == "newcomer" {
 					giver = nodes[len(nodes)-1]
