@@ -162,11 +162,11 @@ func (g *group) checkNewMembers(ctx context.Context, peers []store.Voter) error 
 	return fmt.Errorf("the log needs a newer release at %s", names)
 }
 
-// maxAnswer returns how many bytes of keys and values complete reads at most. The caller has them in memory about three times, and
+// maxAnswer returns how many bytes of keys and values complete reads at most. That is as much as a port allows for a list, and
 // gRPC sends no more than 2 GiB.
 func maxAnswer() int64 {
 	memory, _ := machine.Usable()
-	return min(memory/4, math.MaxInt32)
+	return min(memory/2, math.MaxInt32)
 }
 
 // complete reads what the result of a transaction omits.
@@ -181,7 +181,7 @@ func (lg *Logs) complete(ctx context.Context, c *mvcc.Command, r *mvcc.Result) e
 		}
 		if most := maxAnswer(); size > most {
 			return nil, &client.Error{
-				Code: client.CodeValueTooLarge, Fix: "read the keys in pages, or raise --memory",
+				Code: client.CodeValueTooLarge, Fix: "read the keys in pages, delete without asking for the previous values, or raise --memory",
 				Message: fmt.Sprintf("transaction in %q was carried out, but its answer exceeds the %d MiB that this peer can hold", c.Namespace, most>>20),
 			}
 		}

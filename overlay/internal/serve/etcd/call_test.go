@@ -217,9 +217,13 @@ func TestListTooLargeForThePeer(t *testing.T) {
 
 // serveNarrow serves a namespace with a budget of 2 MiB to clients that soon count as stuck.
 func serveNarrow(t *testing.T) (*Server, string) {
+	return serveLimited(t, newLocal(t), port.Limits{Size: 2 * mib, Largest: 100 * mib, Patience: 100 * time.Millisecond})
+}
+
+// serveLimited serves a namespace within limits, over connections with small buffers.
+func serveLimited(t *testing.T, namespace service.Service, limits port.Limits) (*Server, string) {
 	l := porttest.ListenNarrow(t)
-	budget := port.NewBudget(port.Limits{Size: 2 * mib, Largest: 100 * mib, Patience: 100 * time.Millisecond})
-	s, err := Serve(l, Config{Service: newLocal(t), Namespace: "app", Budget: budget})
+	s, err := Serve(l, Config{Service: namespace, Namespace: "app", Budget: port.NewBudget(limits)})
 	check(t, err)
 	t.Cleanup(func() { s.Close() })
 	return s, l.Addr().String()

@@ -50,6 +50,7 @@
 //   - A range is claimed by an estimate from its first page, and a transaction by one from the first keys of its ranges.
 //   - A large answer stays claimed until its last piece is written. gRPC tells that by freeing the pieces.
 //   - A stream of watches claims its queue. The feed never waits for that: the watch falls behind, and its stream waits.
+//   - The previous versions that a long revision lacks are claimed before they are read, and until they are sent.
 //
 // # Watches
 //

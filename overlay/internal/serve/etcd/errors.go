@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -79,8 +80,16 @@ func reply(err error) error {
 	}
 	for _, o := range own {
 		if errors.Is(err, o.err) {
-			return status.Error(o.code, err.Error())
+			return status.Error(o.code, withFix(err))
 		}
 	}
 	return status.Error(codes.Unavailable, "etcdserver: "+err.Error())
+}
+
+// withFix returns the text of an error with its remedy, for which etcd's protocol has no field.
+func withFix(err error) string {
+	if e := (*client.Error)(nil); errors.As(err, &e) && e.Fix != "" && !strings.Contains(err.Error(), e.Fix) {
+		return err.Error() + ": " + e.Fix
+	}
+	return err.Error()
 }

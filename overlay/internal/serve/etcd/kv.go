@@ -7,6 +7,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -34,11 +36,45 @@ func (s kvServer) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*p
 	if err := cmp.Or(checkDelete(r), checkSize(r)); err != nil {
 		return nil, err
 	}
-	res, err := s.change(ctx, mvcc.Op{Delete: deleteOf(r)})
+	d := deleteOf(r)
+	if err := s.checkPrev(ctx, d); err != nil {
+		return nil, reply(err)
+	}
+	res, err := s.change(ctx, mvcc.Op{Delete: d})
 	if err != nil {
 		return nil, err
 	}
 	return deleteResponse(s.header(res.Revision), &res.Responses[0]), nil
+}
+
+// checkPrev refuses a delete whose answer would be too large for this peer, while the keys are still there. It reads them to find
+// out, since an estimate could refuse one that fits.
+func (s *Server) checkPrev(ctx context.Context, d *mvcc.Delete) error {
+	if !d.Prev || len(d.End) == 0 {
+		return nil
+	}
+	claim, r := callOf(ctx).claim, mvcc.Range{Key: d.Key, End: d.End}
+	before := claim.Size()
+	defer func() { claim.Add(before - claim.Size()) }()
+	page, err := s.first(ctx, r, false, func(res *mvcc.RangeResult) int { return pageMemory(&r, res) })
+	if err != nil {
+		return err
+	}
+	size := 0
+	_, err = s.pages(ctx, r, page, true, func(kvs []mvcc.KV) error {
+		for i := range kvs {
+			size += len(kvs[i].Key) + len(kvs[i].Value) + mvcc.KeyOverhead // as the namespace counts an answer
+		}
+		if size > s.Budget.Largest {
+			return status.Errorf(codes.ResourceExhausted, "nothing was deleted, since the response needs more than %d MiB of the peer's memory: "+
+				"delete without prev_kv, or in smaller ranges, or raise --memory", s.Budget.Largest>>20)
+		}
+		return nil
+	})
+	if errors.Is(err, mvcc.ErrCompacted) { // that is no reason to refuse the delete
+		return nil
+	}
+	return err
 }
 
 func (s kvServer) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -13,12 +14,37 @@ import (
 
 // addPrev reads the previous versions that the changes of a message lack, if its watch asks for them. A follower leaves them out of
 // a long revision, so that only such watches pay for them, each when its client reads. As in etcd, a version that is compacted by
-// then stays missing.
-func (s *Server) addPrev(ctx context.Context, m *message) error {
+// then stays missing. It returns how many bytes it has added to the stream's claim, which the caller gives back.
+//
+// The size of the versions is not known before they are read. So it first waits for the most that they can need, or for its turn to
+// exceed the budget, and a stream that waits holds none of them.
+func (s *Server) addPrev(st *stream, m *message) (claimed int, err error) {
+	lacking := m.lackingPrev()
+	if len(lacking) == 0 {
+		return 0, nil
+	}
+	most := int(min(int64(len(lacking))*copies*mvcc.MaxValue, int64(s.Budget.Size)))
+	if err := st.claim.Grow(st.ctx, most); err != nil {
+		return 0, cmp.Or(context.Cause(st.ctx), err)
+	}
+	err = s.readAllPrev(st.ctx, lacking)
+	for _, c := range lacking {
+		if prev := c.withPrev.PrevKv; prev != nil {
+			claimed += 256 + len(prev.Key) + len(prev.Value)
+		}
+	}
+	if callOf(st.ctx).json { // the gateway makes its copies before it can count them
+		claimed *= copies
+	}
+	st.claim.Add(claimed - most)
+	return claimed, err
+}
+
+// lackingPrev returns the changes that lack a previous version for the watch. It replaces them by copies, which may be modified.
+func (m *message) lackingPrev() (lacking []*change) {
 	if m.watch == nil || !m.watch.prev {
 		return nil
 	}
-	var lacking []*change
 	for i, c := range m.changes {
 		if e := c.withPrev; e.PrevKv != nil || e.Type == mvccpb.Event_PUT && e.Kv.CreateRevision == e.Kv.ModRevision {
 			continue
@@ -29,7 +55,12 @@ func (s *Server) addPrev(ctx context.Context, m *message) error {
 		own := *c // other watches share the change
 		m.changes[i], lacking = &own, append(lacking, &own)
 	}
-	// Other keys may lie between those of the changes, so a read grows only while it finds what it is for.
+	return lacking
+}
+
+// readAllPrev reads the previous versions of changes. Other keys may lie between theirs, so a read grows only while it finds what
+// it is for.
+func (s *Server) readAllPrev(ctx context.Context, lacking []*change) error {
 	for most := 1; len(lacking) > 0; {
 		n := 1
 		for n < min(most, len(lacking)) && lacking[n].revision == lacking[0].revision && bytes.Compare(lacking[n-1].key(), lacking[n].key()) < 0 {

@@ -99,9 +99,25 @@ func checkOp(op *pb.RequestOp, operations int) error {
 
 // The functions below translate requests that were checked.
 
+// boundsOf returns bounds of at most mvcc.MaxKey bytes that select the same keys of a namespace, which has no longer ones.
+func boundsOf(key, end []byte) (from, to []byte) {
+	if len(key) > mvcc.MaxKey {
+		if key = mvcc.After(key[:mvcc.MaxKey]); key == nil || len(end) == 0 {
+			return []byte{1}, []byte{1} // an empty range
+		}
+	}
+	if len(end) > mvcc.MaxKey {
+		if end = mvcc.After(end[:mvcc.MaxKey]); end == nil {
+			end = []byte{0}
+		}
+	}
+	return key, end
+}
+
 func rangeOf(r *pb.RangeRequest) mvcc.Range {
+	key, end := boundsOf(r.Key, r.RangeEnd)
 	return mvcc.Range{
-		Key: r.Key, End: r.RangeEnd, Revision: max(r.Revision, 0), Limit: max(r.Limit, 0), KeysOnly: r.KeysOnly, CountOnly: r.CountOnly,
+		Key: key, End: end, Revision: max(r.Revision, 0), Limit: max(r.Limit, 0), KeysOnly: r.KeysOnly, CountOnly: r.CountOnly,
 		Sort: mvcc.Sort(r.SortTarget), Descend: r.SortOrder == pb.RangeRequest_DESCEND,
 		MinMod: r.MinModRevision, MaxMod: r.MaxModRevision, MinCreate: r.MinCreateRevision, MaxCreate: r.MaxCreateRevision,
 	}
@@ -114,7 +130,8 @@ func putOf(r *pb.PutRequest) *mvcc.Put {
 }
 
 func deleteOf(r *pb.DeleteRangeRequest) *mvcc.Delete {
-	return &mvcc.Delete{Key: r.Key, End: r.RangeEnd, Prev: r.PrevKv}
+	key, end := boundsOf(r.Key, r.RangeEnd)
+	return &mvcc.Delete{Key: key, End: end, Prev: r.PrevKv}
 }
 
 func txnOf(r *pb.TxnRequest) *mvcc.Txn {
@@ -144,8 +161,9 @@ func opsOf(requests []*pb.RequestOp) []mvcc.Op {
 }
 
 func compareOf(c *pb.Compare) mvcc.Compare {
+	key, end := boundsOf(c.Key, c.RangeEnd)
 	return mvcc.Compare{
-		Key: c.Key, End: c.RangeEnd, Number: numberOf(c), Value: c.GetValue(),
+		Key: key, End: end, Number: numberOf(c), Value: c.GetValue(),
 		// Unknown numbers stay unknown: the machine refuses them.
 		Target: mvcc.Target(min(uint32(c.Target), 255)), Relation: mvcc.Relation(min(uint32(c.Result), 255)),
 	}

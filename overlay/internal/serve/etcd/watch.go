@@ -46,13 +46,7 @@ func (s watchServer) Watch(client watchStream) (err error) {
 		}
 	})
 	for {
-		m, err := st.take()
-		if err == nil {
-			err = s.addPrev(st.ctx, &m)
-		}
-		if err == nil {
-			err = send(client, &m, s.header)
-		}
+		err := s.sendNext(st, client)
 		if errors.Is(err, context.Canceled) {
 			return rpctypes.ErrGRPCWatchCanceled
 		}
@@ -60,6 +54,20 @@ func (s watchServer) Watch(client watchStream) (err error) {
 			return reply(err)
 		}
 	}
+}
+
+// sendNext sends the next message of the queue.
+func (s watchServer) sendNext(st *stream, client watchStream) error {
+	m, err := st.take()
+	if err != nil {
+		return err
+	}
+	claimed, err := s.addPrev(st, &m)
+	defer st.claim.Add(-claimed)
+	if err != nil {
+		return err
+	}
+	return send(client, &m, s.header)
 }
 
 // receive carries out the requests of a client, until the client has no more.
@@ -115,9 +123,8 @@ func (s watchServer) create(st *stream, r *pb.WatchCreateRequest) error {
 		err = rpctypes.ErrCompacted
 	case len(w.end) > 0 && !bytes.Equal(w.end, []byte{0}) && bytes.Compare(w.key, w.end) >= 0:
 		err = errEmptyRange
-	case max(len(w.key), len(w.end)) > mvcc.MaxKey:
-		err = rpctypes.ErrRequestTooLarge
 	default:
+		w.key, w.end = boundsOf(w.key, w.end)
 		err = s.feed.reserve(w)
 	}
 	if created.WatchId = w.id; err != nil {

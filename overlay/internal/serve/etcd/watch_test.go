@@ -209,10 +209,9 @@ func TestWatchRequests(t *testing.T) {
 		t.Errorf("%v, want watch 7", res)
 	}
 	for reason, r := range map[string]*pb.WatchCreateRequest{
-		errDuplicateID.Error():             {Key: []byte("a"), WatchId: 7},
-		errEmptyRange.Error():              {Key: []byte("b"), RangeEnd: []byte("a")},
-		"etcdserver: request is too large": {Key: make([]byte, mvcc.MaxKey+1)},
-		rpctypes.ErrCompacted.Error():      {Key: []byte("b"), StartRevision: -1},
+		errDuplicateID.Error():        {Key: []byte("a"), WatchId: 7},
+		errEmptyRange.Error():         {Key: []byte("b"), RangeEnd: []byte("a")},
+		rpctypes.ErrCompacted.Error(): {Key: []byte("b"), StartRevision: -1},
 	} {
 		check(t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}}))
 		if res := receive(t, stream); !res.Canceled || res.CancelReason != reason || res.WatchId != allWatches {
