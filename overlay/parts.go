@@ -85,8 +85,9 @@ func (n *Node) connectUpward(meter *report.Meter) {
 
 	n.placement.AnnounceShort = n.ring.AnnounceShort // the peer's record says whether it takes further shards
 
-	// The reporter counts operations, knows which peers are away and what they hold, and shows how far a leave is.
+	// The reporter counts operations, knows which peers are away and what they hold, shows how far a leave is, and checks the ports.
 	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting
+	n.report.Ports = n.directory.Ports
 	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 
 	// A table keeps what streams and backups need, and the owner of a durable MapReduce job drives its steps.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -136,7 +137,7 @@ func completeFrom(c *cli.Console, ask completionSource) cobra.CompletionFunc {
 		}
 		var offered []cobra.Completion
 		for _, w := range words {
-			if strings.HasPrefix(w, typed) && cli.Visible(w) == w && len(offered) < maxCompletions {
+			if strings.HasPrefix(w, typed) && utf8.ValidString(w) && cli.Visible(w) == w && len(offered) < maxCompletions {
 				offered = append(offered, w)
 			}
 		}

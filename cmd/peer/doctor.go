@@ -25,6 +25,9 @@ disks, slow peers, slow connections, and keys that get most of the calls. It
 looks back 2 to 15 minutes, until it has enough samples. A remedy that has to be
 carried out at another peer begins with the name of that peer.
 
+It checks the ports for clients of etcd and ZooKeeper, too: their namespaces
+must be ordered, and their certificates valid.
+
 The command also says what the loss of each zone would stop, or of a host with
 several peers, and whether the ring has too few shards for its peers.
 

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -21,9 +22,10 @@ func lsCommand(c *cli.Console) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls [PREFIX]",
 		Short: "List keys",
-		Long: `List keys, one per line. Keys with control characters, such as line breaks, and
-keys that begin with a double quote are printed as quoted Go strings: "a\nb".
-With -o json all keys are printed as they are.
+		Long: `List keys, one per line. Keys with control characters, such as line breaks, keys
+that are not UTF-8, and keys that begin with a double quote are printed as
+quoted Go strings: "a\nb". With -o json all keys in UTF-8 are printed as they
+are. Only clients of etcd can put others, whose bytes are then in key_base64.
 
 With --registers the command lists the registers that have a value, as peer put
 --if-version sets them. -o json adds their values, versions and times of expiry.`,
@@ -80,6 +82,7 @@ func printKey(c *cli.Console, out *bufio.Writer, key string) error {
 		return err
 	}
 	return json.NewEncoder(out).Encode(struct {
-		Key string `json:"key"`
-	}{key})
+		Key    string `json:"key"`
+		Base64 string `json:"key_base64,omitempty"`
+	}{key, wire.Key(key).Base64()})
 }

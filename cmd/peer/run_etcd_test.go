@@ -79,6 +79,13 @@ func TestRunEtcd(t *testing.T) {
 	if got := s.ok("get", "app/foo"); strings.TrimSpace(got) != "bar" {
 		t.Errorf("app/foo is %q, want bar", got)
 	}
+	put("/w==", secret) // the byte 0xff
+	if got := s.ok("ls", "app/"); got != "app/foo\n\"app/\\xff\"\n" {
+		t.Errorf("ls prints %q", got)
+	}
+	if got := s.ok("ls", "app/", "-o", "json"); !strings.HasPrefix(got, `{"key":"app/foo"}`) || !strings.Contains(got, `"key_base64":"YXBwL/8="`) {
+		t.Errorf("ls prints %q as JSON", got)
+	}
 }
 
 // The authorities of client certificates and the trusted networks come from a flag or the config file, and a refused client is named in the log.

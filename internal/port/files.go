@@ -73,6 +73,27 @@ func readPEM(path string) ([]byte, error) {
 
 // CheckDates returns an error if a certificate of a server has expired, or is not valid yet. config may be nil.
 func CheckDates(config *tls.Config) error {
+	for _, leaf := range leaves(config) {
+		if err := checkDates(leaf, time.Now()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckRenewal returns an error if a certificate of a server has less than 30 days left, and less than a quarter of its
+// lifetime. So one that lives for days and is renewed in time passes. config may be nil.
+func CheckRenewal(config *tls.Config) error {
+	for _, c := range leaves(config) {
+		if time.Until(c.NotAfter) < min(30*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4) {
+			return fmt.Errorf("certificate %.200q expires at %s", c.Subject, c.NotAfter.Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
+// leaves returns the certificates of a server, without their chains.
+func leaves(config *tls.Config) (all []*x509.Certificate) {
 	if config == nil {
 		return nil
 	}
@@ -81,14 +102,11 @@ func CheckDates(config *tls.Config) error {
 		if leaf == nil && len(c.Certificate) > 0 {
 			leaf, _ = x509.ParseCertificate(c.Certificate[0]) // the handshake reports a damaged one
 		}
-		if leaf == nil {
-			continue
-		}
-		if err := checkDates(leaf, time.Now()); err != nil {
-			return err
+		if leaf != nil {
+			all = append(all, leaf)
 		}
 	}
-	return nil
+	return all
 }
 
 func checkDates(c *x509.Certificate, now time.Time) error {

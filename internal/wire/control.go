@@ -112,8 +112,10 @@ type (
 	// ControlList asks for a page of keys.
 	ControlList struct {
 		Prefix string `json:"prefix,omitempty"`
-		After  string `json:"after,omitempty"`
+		After  Key    `json:"after,omitempty"`
 		Limit  int    `json:"limit"`
+		// Exact asks MethodCtlList to answer with a list of Key. Earlier releases know only strings.
+		Exact bool `json:"exact,omitempty"`
 	}
 	// ControlChange changes some fields of an object. Names lists their JSON names, and To holds the new
 	// values.

@@ -18,8 +18,9 @@ const (
 
 // Check is one thing that the doctor looked at.
 type Check struct {
-	// Name is peers, reach, clock, disk, ring, keys, ordered, tables, streams, zones, hosts, shards, pass, voters, inviter, names, panics or limits, and of a
-	// guest role, too. Checks of speed are sync, link, answers, relay, hotkey, memory, load, tasks and release; speed stands for them if the peers are alike.
+	// Name is peers, reach, clock, disk, ring, keys, ordered, tables, streams, ports, history, zones, hosts, shards, pass, voters, inviter, names, panics
+	// or limits, and of a guest role, too. Checks of speed are sync, link, answers, relay, hotkey, memory, load, tasks and release;
+	// speed stands for them if the peers are alike.
 	Name   string     `json:"name"`
 	State  CheckState `json:"state"`
 	Detail string     `json:"detail"`

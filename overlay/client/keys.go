@@ -106,16 +106,21 @@ func (c *Client) Get(ctx context.Context, key string, opts ...GetOption) (Record
 }
 
 // List returns up to limit keys that begin with prefix and sort behind after,
-// in order. Fewer than limit means that there are no more.
+// in order. Fewer than limit means that there are no more. Keys that clients
+// of etcd have put may have any bytes, and so may after.
 func (c *Client) List(ctx context.Context, prefix, after string, limit int) ([]string, error) {
-	for _, text := range []string{prefix, after} {
-		if err := checkKey(text); err != nil {
-			return nil, err
-		}
+	if err := checkKey(prefix); err != nil {
+		return nil, err
 	}
-	var keys []string
-	_, err := c.call(ctx, wire.MethodCtlList, wire.ControlList{Prefix: prefix, After: after, Limit: limit}, nil, &keys)
-	return keys, err
+	var exact []wire.Key
+	if _, err := c.call(ctx, wire.MethodCtlList, wire.ControlList{Prefix: prefix, After: wire.Key(after), Limit: limit, Exact: true}, nil, &exact); err != nil {
+		return nil, err
+	}
+	keys := make([]string, len(exact))
+	for i, key := range exact {
+		keys[i] = string(key)
+	}
+	return keys, nil
 }
 
 // checkKey refuses what a document cannot carry as it is. What else makes a

@@ -67,7 +67,7 @@ func (c *Client) Namespaces(ctx context.Context, after string, limit int) ([]Nam
 		return nil, err
 	}
 	var list []Namespace
-	_, err := c.call(ctx, wire.MethodCtlNamespaces, wire.ControlList{After: after, Limit: limit}, nil, &list)
+	_, err := c.call(ctx, wire.MethodCtlNamespaces, wire.ControlList{After: wire.Key(after), Limit: limit}, nil, &list)
 	return list, err
 }
 

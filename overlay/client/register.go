@@ -135,7 +135,7 @@ func (c *Client) Registers(ctx context.Context, prefix, after string, limit int)
 		}
 	}
 	var list []Register
-	_, err := c.call(ctx, wire.MethodCtlRegisters, wire.ControlList{Prefix: prefix, After: after, Limit: limit}, nil, &list)
+	_, err := c.call(ctx, wire.MethodCtlRegisters, wire.ControlList{Prefix: prefix, After: wire.Key(after), Limit: limit}, nil, &list)
 	return list, err
 }
 

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
+	"fmt"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/wire"
@@ -29,6 +31,8 @@ type Event struct {
 	// Register is how the register is, where registers are watched; the two above are
 	// then not set.
 	Register *Register `json:"register,omitempty"`
+	// KeyBase64 is Key in base64 if that is not UTF-8, as a key of a client of etcd may be. JSON changes such a Key.
+	KeyBase64 string `json:"key_base64,omitempty"`
 }
 
 // WatchSpec says what is watched.
@@ -106,6 +110,13 @@ func (w *Watch) Next(ctx context.Context) (Event, error) {
 		}
 	}
 	e := w.events[0]
+	if e.KeyBase64 != "" {
+		key, err := base64.StdEncoding.DecodeString(e.KeyBase64)
+		if err != nil {
+			return Event{}, fmt.Errorf("watch: key %.40q: %w", e.Key, err)
+		}
+		e.Key = string(key)
+	}
 	if w.events = w.events[1:]; len(w.events) == 0 {
 		w.cursor = w.next
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Visible returns s with control characters written as escapes, such as \x1b. Names and errors may come
@@ -64,7 +65,7 @@ func OneLine(s string) string { return Visible(strings.Join(strings.Fields(s), "
 // Quoted returns a key as it is shown to people: on one line, and without control characters. A key that
 // begins with a quote is always shown in quotes, so that no two keys look the same.
 func Quoted(key string) string {
-	if strings.HasPrefix(key, `"`) || strings.ContainsFunc(key, unicode.IsControl) {
+	if strings.HasPrefix(key, `"`) || strings.ContainsFunc(key, unicode.IsControl) || !utf8.ValidString(key) {
 		return strconv.Quote(key)
 	}
 	return key

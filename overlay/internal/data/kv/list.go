@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"unicode/utf8"
 
 	"github.com/chorus-net/chorus/store"
 )
@@ -26,7 +27,7 @@ func (kv *Store) ListPlain(ctx context.Context, prefix, after string, limit int)
 		limit = DefaultPage
 	}
 	limit = min(limit, store.MaxPage)
-	iter := kv.iteratorFor("", prefix, after, limit)
+	iter := kv.iteratorFor("", prefix, plainStart(after), limit)
 	keys = make([]string, 0, min(limit, DefaultPage))
 	for len(keys) < limit {
 		e, ok, err := iter.Next(ctx)
@@ -36,7 +37,23 @@ func (kv *Store) ListPlain(ctx context.Context, prefix, after string, limit int)
 		if !ok {
 			break
 		}
-		keys = append(keys, e.Key)
+		if e.Key > after {
+			keys = append(keys, e.Key)
+		}
 	}
 	return keys, iter.banks.Ordered(), nil
+}
+
+// plainStart returns the longest start of a key that a scan of plain keys takes. A page may end at a key that a client of etcd
+// has put, which may be longer, and need not be UTF-8.
+func plainStart(key string) string {
+	end := 0
+	for end < len(key) {
+		r, size := utf8.DecodeRuneInString(key[end:])
+		if r == utf8.RuneError && size == 1 || end+size > store.MaxKey {
+			break
+		}
+		end += size
+	}
+	return key[:end]
 }

@@ -46,6 +46,15 @@ func (lg *Logs) shortage(voters []store.Voter, toDisk, toQuota int64) (s shortag
 
 func (s shortage) any() bool { return len(s.disk)+len(s.quota) > 0 }
 
+// Full reports whether the leader of a shard would refuse a put of the largest size for lack of room. The last bytes of a quota
+// are seldom filled, so smaller puts may still fit. Full asks the voters, so all peers come to the same answer.
+func (lg *Logs) Full(ctx context.Context, id store.ShardID) bool {
+	const largest = mvcc.MaxValue + mvcc.MaxKey + mvcc.KeyOverhead
+	voters := lg.replica.Shards.Config(id).Voters
+	lg.refreshRooms(ctx, voters, roomFresh)
+	return lg.shortage(voters, largest, largest).refuses
+}
+
 // admit decides whether the leader may propose a command. It returns mvcc.ErrNoSpace if too few voters have room, and
 // raftlog.ErrBusy if this member is transferring the lead to one with more free space.
 func (g *group) admit(ctx context.Context, c *mvcc.Command) error {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -91,7 +92,7 @@ func (w *Watch) readExisting(ctx context.Context, lg *Logs, revision int64) erro
 			return err
 		}
 		for _, kv := range page.KVs {
-			w.events = append(w.events, client.Event{Kind: client.EventPut, Key: w.ns + "/" + string(kv.Key), Version: strconv.FormatInt(kv.Mod, 10)})
+			w.events = append(w.events, eventOf(w.ns, &mvcc.Event{KV: kv}))
 		}
 		if !page.More {
 			return nil
@@ -170,7 +171,8 @@ func eventOf(ns string, e *mvcc.Event) client.Event {
 	if e.Deleted {
 		kind = client.EventDelete
 	}
-	return client.Event{Kind: kind, Key: ns + "/" + string(e.KV.Key), Version: strconv.FormatInt(e.KV.Mod, 10)}
+	key := ns + "/" + string(e.KV.Key)
+	return client.Event{Kind: kind, Key: key, KeyBase64: wire.Key(key).Base64(), Version: strconv.FormatInt(e.KV.Mod, 10)}
 }
 
 // Cursor implements control.Watch. In the middle of a transaction it is that transaction's revision, so a resumed watch sees

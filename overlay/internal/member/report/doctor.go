@@ -40,6 +40,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		own     *wire.Layout
 		risks   []client.Check
 		history []client.Check
+		ports   []client.Check
 		failed  [3]error
 		wg      sync.WaitGroup
 		silence = time.Second // a peer that stands still must not delay the status for longer
@@ -60,6 +61,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	})
 	wg.Go(func() { lines = rp.lines(ctx) })
 	wg.Go(func() { history = rp.examineHistory(ctx) })
+	wg.Go(func() { ports = rp.examinePorts(ctx) })
 	wg.Go(func() { own = rp.ownLayout(ctx) })
 	wg.Go(func() { risks, failed[2] = rp.Risks(ctx, client.RiskSpec{}) })
 	visits := rp.visitPeers(ctx)
@@ -77,6 +79,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 		rp.checkIdentity(),
 		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	)
+	checks = append(checks, ports...)
 	checks = append(checks, rp.checkOthers(checks, visits)...)
 	checks = append(checks, checkKinds(health, survey)...)
 	places.inBank = rp.namespacesOfBanks(ctx, places.runs)
@@ -102,7 +105,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", KindKeys, KindOrdered, KindTables, KindStreams,
-	"history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
+	"ports", "history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 
 // sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.

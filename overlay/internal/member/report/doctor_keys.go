@@ -66,7 +66,7 @@ func checkQuota(kept, quota int64, usedUp bool) (check client.Check, short bool)
 		return here(Odd("disk", "give this peer a larger --quota, or delete keys", "%.1f MiB of a quota of %.1f MiB are used; new keys are refused when it is full",
 			float64(kept)/mebibyte, float64(quota)/mebibyte), ""), true
 	default:
-		return here(Broken("disk", "give this peer a larger --quota, or delete keys, which frees their space after 10 minutes",
+		return here(Broken("disk", "give this peer a larger --quota, or delete keys: ordered keys free their space at once, and plain keys after 10 minutes",
 			"%.1f MiB are kept, and the quota is %.1f MiB: new keys are refused", float64(kept)/mebibyte, float64(quota)/mebibyte), ""), true
 	}
 }

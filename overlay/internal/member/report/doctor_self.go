@@ -62,17 +62,18 @@ func (rp *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte
 		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()), rp.withRoom(rp.checkDisk()), rp.CheckPass(nil), rp.checkIdentity(),
 		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	}
-	var all []wire.Finding
-	for _, c := range append(checks, rp.examineSpeed()...) {
-		if c.State != client.CheckOK {
-			all = append(all, findingOf(c))
-		}
-	}
-	told := wire.PeerFindings{Findings: all}
+	checks = append(checks, rp.examineSpeed()...)
+	var told wire.PeerFindings
 	var wg sync.WaitGroup
+	wg.Go(func() { checks = append(checks, rp.examinePorts(ctx)...) })
 	wg.Go(func() { told.Layout = rp.ownLayout(ctx) })
 	told.Links = rp.lines(ctx)
 	wg.Wait()
+	for _, c := range checks {
+		if c.State != client.CheckOK {
+			told.Findings = append(told.Findings, findingOf(c))
+		}
+	}
 	return wire.AppendFindings(nil, told), nil
 }
 

@@ -36,6 +36,8 @@ type Reporter struct {
 	Meter *Meter // nil if Config.Metrics is off
 	// Leaving returns what a leave of this peer waits for, or "". It may be nil.
 	Leaving func() string
+	// Ports returns the ports at which this peer serves clients. It may be nil.
+	Ports func() []Port
 
 	missed missedPeers
 	idle   idleStreams

@@ -32,14 +32,12 @@ func (d *Handlers) keyMethods() []method {
 			return c.Delete(ctx, in.Key, putOptions(in)...)
 		}))),
 		answers(d, wire.MethodCtlDelPrefix, inTime(forward(d.deletePrefix))),
-		answers(d, wire.MethodCtlList, inTime(forward(func(ctx context.Context, in wire.ControlList) (any, error) {
-			return c.List(ctx, in.Prefix, in.After, in.Limit)
-		}))),
+		answers(d, wire.MethodCtlList, inTime(forward(d.list))),
 		answers(d, wire.MethodCtlSwap, inTime(d.swap)),
 		answers(d, wire.MethodCtlRegister, inTime(d.readRegister)),
 		answers(d, wire.MethodCtlSetRegister, inTime(d.setRegister)),
 		answers(d, wire.MethodCtlRegisters, inTime(forward(func(ctx context.Context, in wire.ControlList) (any, error) {
-			return c.Registers(ctx, in.Prefix, in.After, in.Limit)
+			return c.Registers(ctx, in.Prefix, string(in.After), in.Limit)
 		}))),
 		answers(d, wire.MethodCtlCount, inTime(forward(func(ctx context.Context, in wire.ControlCount) (any, error) {
 			sum, err := c.Count(ctx, in.Key, in.By)
@@ -85,6 +83,19 @@ func (d *Handlers) get(ctx context.Context, in wire.ControlGet, _ []byte) (any, 
 	value := record.Value
 	record.Value = nil
 	return record, value, err
+}
+
+// list answers with a page of keys.
+func (d *Handlers) list(ctx context.Context, in wire.ControlList) (any, error) {
+	keys, err := d.server.calls.List(ctx, in.Prefix, string(in.After), in.Limit)
+	if err != nil || !in.Exact {
+		return keys, err
+	}
+	exact := make([]wire.Key, len(keys))
+	for i, key := range keys {
+		exact[i] = wire.Key(key)
+	}
+	return exact, nil
 }
 
 // deletePrefix deletes one page of the keys with a prefix.

@@ -19,7 +19,7 @@ func (d *Handlers) methods() []method {
 			return c.Namespace(ctx, in.ID)
 		})),
 		answers(d, wire.MethodCtlNamespaces, forward(func(ctx context.Context, in wire.ControlList) (any, error) {
-			return c.Namespaces(ctx, in.After, in.Limit)
+			return c.Namespaces(ctx, string(in.After), in.Limit)
 		})),
 		answers(d, wire.MethodCtlSetNamespace, forward(c.SetNamespace)),
 		answers(d, wire.MethodCtlChangeNamespace, forward(func(ctx context.Context, in wire.ControlChange[client.Namespace]) (any, error) {

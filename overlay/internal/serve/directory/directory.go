@@ -11,6 +11,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -40,6 +41,16 @@ func New(mesh *mesh.Peer, local *replica.Local, ring *ring.Membership, kv *kv.St
 
 // Kick has the lists updated. It is called when the view of the ring has changed, and every few seconds.
 func (d *Directory) Kick() { mesh.Signal(d.wake) }
+
+// Ports returns the ports that have started, for the doctor.
+func (d *Directory) Ports() (all []report.Port) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, p := range d.ports {
+		all = append(all, report.Port{Protocol: p.config.Protocol, Namespace: p.config.Namespace, TLS: p.config.TLS})
+	}
+	return all
+}
 
 // add begins to announce a port, and returns the function that ends that.
 func (d *Directory) add(p *Port) (remove func()) {

@@ -137,3 +137,12 @@ func (p *Port) Replica() (mvcc.Status, bool) {
 	}
 	return mvcc.Status{}, false
 }
+
+// Full implements members.Cluster.
+func (p *Port) Full(ctx context.Context) bool {
+	if !p.isLost() {
+		_ = p.findShard(ctx) // the caller learns of an error by its own read
+	}
+	id := p.shard.Load()
+	return id != nil && p.dir.logs.Full(ctx, *id)
+}

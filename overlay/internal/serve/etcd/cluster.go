@@ -104,6 +104,9 @@ func (s maintenanceServer) Status(ctx context.Context, _ *pb.StatusRequest) (*pb
 	if response.Header.RaftTerm = at.Term; at.Leader == 0 {
 		response.Errors = []string{rpctypes.ErrNoLeader.Error()}
 	}
+	for _, alarm := range s.alarms(ctx) {
+		response.Errors = append(response.Errors, alarm.String())
+	}
 	return response, nil
 }
 
@@ -135,7 +138,15 @@ func (s *Server) standing(ctx context.Context, local net.Addr) (at standing, err
 	return at, nil
 }
 
-// Alarm lists no alarms, and has none to clear: a full namespace takes writes again once there is room.
+// alarms returns NOSPACE while the namespace is full. It names this member, since the full replicas need not be members.
+func (s *Server) alarms(ctx context.Context) []*pb.AlarmMember {
+	if !s.Cluster.Full(ctx) {
+		return nil
+	}
+	return []*pb.AlarmMember{{MemberID: s.member, Alarm: pb.AlarmType_NOSPACE}}
+}
+
+// Alarm lists the alarms. A client can neither raise nor clear one: NOSPACE ends by itself once there is room.
 func (s maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
 	if r.Action == pb.AlarmRequest_ACTIVATE {
 		return nil, rpctypes.ErrGRPCNotCapable
@@ -144,5 +155,12 @@ func (s maintenanceServer) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.A
 	if err != nil {
 		return nil, err
 	}
-	return &pb.AlarmResponse{Header: s.header(revision)}, nil
+	response := &pb.AlarmResponse{Header: s.header(revision)}
+	if r.Alarm != pb.AlarmType_CORRUPT {
+		response.Alarms = s.alarms(ctx)
+	}
+	if r.Action == pb.AlarmRequest_DEACTIVATE && len(response.Alarms) > 0 {
+		return nil, rpctypes.ErrGRPCNoSpace
+	}
+	return response, nil
 }

@@ -107,7 +107,7 @@ func (s *Server) probing(probes []probe) http.HandlerFunc {
 	}
 }
 
-// health answers /health. Its parameter exclude names alarms, and there are none.
+// health answers /health. As in etcd, it is the only probe that heeds NOSPACE, unless its parameter exclude names that alarm.
 func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	check := s.readLeader
 	if r.URL.Query().Get("serializable") == "true" {
@@ -115,6 +115,10 @@ func (s *Server) health(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := check(r.Context()); err != nil {
 		answer(w, http.StatusServiceUnavailable, map[string]string{"health": "false", "reason": s.reason(r, err)})
+		return
+	}
+	if !slices.Contains(r.URL.Query()["exclude"], "NOSPACE") && s.Cluster.Full(r.Context()) {
+		answer(w, http.StatusServiceUnavailable, map[string]string{"health": "false", "reason": "ALARM NOSPACE"})
 		return
 	}
 	answer(w, http.StatusOK, map[string]string{"health": "true", "reason": ""})

@@ -3,12 +3,15 @@ package httpapi
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/chorus-net/chorus/internal/units"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -20,6 +23,9 @@ const (
 	// defaultKeys and maxKeys bound a page of a listing.
 	defaultKeys = 1000
 	maxKeys     = 4096
+	// binaryMark begins the next of a page whose last key is not UTF-8. That key follows in base64. No key begins so, since
+	// namespaces with '_' belong to the system.
+	binaryMark = "_base64/"
 )
 
 var keyRoutes = map[string]route{
@@ -193,7 +199,15 @@ func listKeys(w http.ResponseWriter, r request) error {
 	if err != nil {
 		return err
 	}
-	keys, err := r.api.calls.List(r.Context(), r.query.Get("prefix"), r.query.Get("after"), limit)
+	after := r.query.Get("after")
+	if text, ok := strings.CutPrefix(after, binaryMark); ok {
+		key, err := base64.RawURLEncoding.DecodeString(text)
+		if err != nil {
+			return usage("send next of the page before, unchanged", "after: %.40q", after)
+		}
+		after = string(key)
+	}
+	keys, err := r.api.calls.List(r.Context(), r.query.Get("prefix"), after, limit)
 	if err != nil {
 		return err
 	}
@@ -201,11 +215,19 @@ func listKeys(w http.ResponseWriter, r request) error {
 		keys = []string{}
 	}
 	doc := struct {
-		Keys []string `json:"keys"`
-		Next string   `json:"next,omitempty"` // what after has to be for the next page
+		Keys  []string `json:"keys"`
+		Exact [][]byte `json:"keys_base64,omitempty"` // all keys again, if one is not UTF-8
+		Next  string   `json:"next,omitempty"`        // what after has to be for the next page
 	}{Keys: keys}
+	if slices.ContainsFunc(keys, func(key string) bool { return !utf8.ValidString(key) }) {
+		for _, key := range keys {
+			doc.Exact = append(doc.Exact, []byte(key))
+		}
+	}
 	if len(keys) == limit {
-		doc.Next = keys[limit-1]
+		if doc.Next = keys[limit-1]; !utf8.ValidString(doc.Next) {
+			doc.Next = binaryMark + base64.RawURLEncoding.EncodeToString([]byte(doc.Next))
+		}
 	}
 	return writeJSON(w, http.StatusOK, doc)
 }

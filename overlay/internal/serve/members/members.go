@@ -28,6 +28,8 @@ type Cluster interface {
 	Log(ctx context.Context) Log
 	// Replica returns the size of this peer's replica, which may be stale. It asks nobody. ok is false if the peer has none.
 	Replica() (s mvcc.Status, ok bool)
+	// Full reports whether too few replicas have room for a write of the largest size. It needs no leader.
+	Full(ctx context.Context) bool
 }
 
 // Member is a peer that serves the namespace.
@@ -81,3 +83,6 @@ func (a Alone) Log(context.Context) Log { return Log{Leader: a.Member.ID, Term: 
 
 // Replica implements Cluster.
 func (Alone) Replica() (mvcc.Status, bool) { return mvcc.Status{}, false }
+
+// Full implements Cluster.
+func (Alone) Full(context.Context) bool { return false }
