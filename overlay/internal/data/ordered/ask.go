@@ -49,6 +49,11 @@ func (lg *Logs) ask(ctx context.Context, verb, key string, id store.ShardID, op 
 
 // askLong is ask for a request that takes the replicas the time work to carry out.
 func (lg *Logs) askLong(ctx context.Context, verb, key string, id store.ShardID, req wire.LogRequest, work time.Duration) (out []byte, refused, err error) {
+	if _, ok := ctx.Deadline(); !ok && work > 0 {
+		var stop context.CancelFunc
+		ctx, stop = rpc.WithPatience(ctx, mesh.OpTimeout+work)
+		defer stop()
+	}
 	ctx, cancel := bounded(ctx)
 	defer cancel()
 	c, err := lg.kv.ConfigOf(ctx, id)

@@ -67,7 +67,7 @@ func (g *group) followCallers() error {
 		g.wanted = "" // the callers have gone, or are too few
 		return nil
 	}
-	if !g.transferring.IsZero() || now.Sub(g.chosen) < minTenure || !g.log.Config().Stable() || !g.leases.canTransfer() {
+	if !g.transferring.IsZero() || now.Sub(g.chosen) < minTenure || !g.log.Config().Stable() || !g.leasesCanTransfer() {
 		return nil
 	}
 	if len(g.backlog.copiers) > 0 {

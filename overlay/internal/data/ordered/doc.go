@@ -7,7 +7,7 @@
 // [Logs] is the entry point, and any goroutine may call it. It finds the leader of any shard, and has a group for each shard of
 // which this peer is a member.
 //
-// A group is this peer's replica of one log. Its loop is the only goroutine that touches the log and the leases, and that
+// A group is this peer's replica of one log. Its loop is the only goroutine that touches the log, and that
 // writes to the disk. Other goroutines pass it functions with group.do. They may read the state machine under group.state.
 //
 //	logs.go, group.go          which logs run here; the loop of one log
@@ -20,6 +20,7 @@
 //	callers.go, resign.go      transferring the lead: to the busiest caller; before a stop or a move
 //	compact.go                 compacting past revisions, by the setting of each namespace
 //	sending.go                 telling callers that large entries are on their way over a slow line
+//	busy.go                    renewals and callers of a leader whose loop is busy
 //	read.go                    linearizable reads
 //	lease*.go, ages*.go        lease timers and calls; lease ages, which survive a change of leader
 //	watch.go, follow.go        watches; long polls for changes, which tail.go shares among watches
@@ -115,6 +116,17 @@
 //   - A lease that the last leader may have renewed gets its full time.
 //   - Any other lease gets the time that it has left, but at least a minute, or its full time if that is shorter. Its owner
 //     could not renew it while there was no leader.
+//
+// # A busy leader
+//
+// The loop may take seconds to apply and save a large entry, at the leader and at the followers. That must cost nobody a lease:
+//
+//   - A renewal that waits for 100 ms bypasses the loops (group.serveRenewal). The leader asks the voters who leads, and restarts
+//     the timer if a majority names it. A later leader then starts its own timers later, so the lease lives as long as confirmed.
+//   - Rounds of more than 500 ms and long deletions do not count against a lease, up to a minute between two renewals. Its owner
+//     may need a read or a write before it can renew.
+//   - The leader reports progress to its callers, so they neither suspect it nor give up.
+//   - A write that has ended is no stall, even if the loop has not seen that yet. A large write gets time for its size.
 //
 // # Full disks and quotas
 //

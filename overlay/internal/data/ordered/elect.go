@@ -191,8 +191,8 @@ func (g *group) isLed(c store.Config) bool {
 	return led.Load()
 }
 
-// isStalled reports whether a write of this log has been in flight for longer than stalled.
+// isStalled reports whether a write of this log has been in flight for longer than stalled, and than its size explains.
 func (g *group) isStalled() bool {
-	since := g.saving.Load()
-	return since != 0 && time.Since(time.Unix(0, since)) > stalled
+	p := g.unfinished()
+	return p != nil && time.Since(p.began) > stalled+p.extra
 }

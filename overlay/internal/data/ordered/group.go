@@ -68,7 +68,7 @@ type group struct {
 	leader atomic.Pointer[store.Voter] // nil: not known
 	leads  atomic.Bool                 // whether this member is the leader
 	epoch  atomic.Uint64               // the highest epoch that an applied marker names, see wantsMarker
-	saving atomic.Int64                // when the oldest write in flight began, in Unix nanoseconds; 0: there is none
+	saving atomic.Pointer[[]*pending]  // the writes in flight, of which some may have ended; nil: there are none
 
 	deleting atomic.Bool            // whether a namespace was busy after the last entry
 	unfit    atomic.Pointer[string] // the older peers of which checkNewMembers has last warned
@@ -79,6 +79,12 @@ type group struct {
 	patience   time.Duration // the current timeout for a leader, see aliveTime
 
 	sending sending
+	rounds  rounds
+	poll    poll
+
+	// timers guards leases, which only a leader has. Other goroutines than the loop only renew them.
+	timers sync.Mutex
+	leases leases
 
 	// All fields from here on belong to the loop.
 
@@ -100,8 +106,7 @@ type group struct {
 	deferred []proposal // proposed with the next command, see deferProposal
 	resuming resuming
 	reads    reads
-	leases   leases // only at a leader
-	ages     ages   // at every member
+	ages     ages // at every member
 
 	// Writing to disk.
 	head    *raftlog.Head // an unsaved head with a newer term or commit index; nil: none
@@ -153,7 +158,7 @@ var errMoved = errors.New("the leader of the log has changed")
 func newGroup(lg *Logs, id store.ShardID) *group {
 	return &group{
 		logs: lg, id: id, storage: storage{disk: lg.replica.Disk, shard: id}, wake: make(chan struct{}, 1), news: make(chan struct{}),
-		waiting: make(map[uint64]chan<- answer), leases: newLeases(),
+		waiting: make(map[uint64]chan<- answer), leases: newLeases(), poll: poll{turn: make(chan struct{}, 1)},
 		tag: rand.Uint64(), // entries tagged by an earlier process may still be applied here
 	}
 }
@@ -181,6 +186,7 @@ func (g *group) run(ctx context.Context) {
 		case <-g.wake:
 		case <-timer.C:
 		}
+		g.beginRound()
 		if g.log == nil && !g.aside && !time.Now().Before(g.reopen) {
 			if err := g.open(ctx); err != nil {
 				g.fail(err)
@@ -199,6 +205,7 @@ func (g *group) run(ctx context.Context) {
 			}
 		}
 		g.publishHealth()
+		g.endRound()
 		timer.Reset(g.pause())
 	}
 }
@@ -381,6 +388,7 @@ func (g *group) step(ctx context.Context) error {
 		if !g.log.HasWork() {
 			break
 		}
+		g.noteLeader() // before it answers a new leader, a member must stop naming the old one, see ledAfter
 		if err := g.work(ctx); err != nil {
 			return err
 		}
@@ -432,7 +440,7 @@ func (g *group) pause() time.Duration {
 		next = min(next, g.ensurePause-time.Since(g.ensured))
 	}
 	if g.log.Leads() {
-		next = min(next, g.tickDue(), g.leases.next(), g.stallDue(), g.deferredDue(), g.resumeDue(), g.history.due(g.written))
+		next = min(next, g.tickDue(), g.expiryDue(), g.stallDue(), g.deferredDue(), g.resumeDue(), g.history.due(g.written))
 	}
 	return max(next, time.Millisecond)
 }

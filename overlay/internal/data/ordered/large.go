@@ -38,11 +38,15 @@ func workOf(c *mvcc.Command, size int) time.Duration {
 	if !c.Large {
 		return 0
 	}
-	work := time.Duration(size) * time.Second / (2 << 20)
-	if c.Txn != nil {
-		work += time.Duration(len(c.Txn.If)+len(c.Txn.Then)+len(c.Txn.Else)) * 50 * time.Microsecond
+	if c.Txn == nil {
+		return timeFor(size, 0)
 	}
-	return work
+	return timeFor(size, len(c.Txn.If)+len(c.Txn.Then)+len(c.Txn.Else))
+}
+
+// timeFor returns a generous estimate of the time for so many bytes in so many keys.
+func timeFor(size, keys int) time.Duration {
+	return time.Duration(size)*time.Second/(2<<20) + time.Duration(keys)*50*time.Microsecond
 }
 
 // older returns the members of a configuration that cannot apply large commands.

@@ -200,7 +200,9 @@ func (g *group) noteLeader() {
 		g.candidate = false
 	} else if was && !leads {
 		g.failAll(errMoved)
+		g.timers.Lock()
 		g.leases.clear()
+		g.timers.Unlock()
 		g.marker, g.history, g.transferring, g.late, g.wanted = 0, history{}, time.Time{}, nil, ""
 	}
 	var v store.Voter

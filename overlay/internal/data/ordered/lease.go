@@ -2,6 +2,7 @@ package ordered
 
 import (
 	"container/heap"
+	"errors"
 	"time"
 
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -27,6 +28,7 @@ type leases struct {
 	pledged bool // this leader has proposed its pledge, see ages
 	clocks  map[leaseKey]*leaseClock
 	order   leaseHeap
+	busy    time.Duration // the sum of the long rounds and deletions, see endRound
 }
 
 // leaseClock is the timer of one lease.
@@ -37,7 +39,11 @@ type leaseClock struct {
 	ends    time.Time
 	ending  bool // its expiry is in the log, so renewals are no longer confirmed
 	unheard bool // it has not been renewed under this leader
+	direct  bool // its renewal needs no notice, see ages
 	at      int  // its place in leases.order
+
+	busy  time.Duration // leases.busy when ends was last set
+	added time.Duration // by extend, since the last renewal
 }
 
 func newLeases() leases { return leases{clocks: make(map[leaseKey]*leaseClock)} }
@@ -65,15 +71,24 @@ func (l *leases) start(ns string, lease mvcc.Lease) {
 }
 
 func (l *leases) renew(c *leaseClock) {
-	c.ends, c.unheard = time.Now().Add(c.ttl), false
+	c.ends, c.unheard, c.busy, c.added = time.Now().Add(c.ttl), false, l.busy, 0
 	heap.Fix(&l.order, c.at)
 }
 
+// extend gives a lease back the time for which the leader has been busy, up to maxBusy. It reports whether there was any.
+func (l *leases) extend(c *leaseClock) bool {
+	more := min(l.busy-c.busy, maxBusy-c.added)
+	c.ends, c.busy, c.added = c.ends.Add(more), l.busy, c.added+more
+	heap.Fix(&l.order, c.at)
+	return more > 0
+}
+
 // renew restarts the timer of a lease. If the ages need a notice, it proposes one and returns a channel. The renewal may then
-// be confirmed only after an answer without an error. Otherwise it returns nil.
+// be confirmed only after an answer without an error. Otherwise it returns nil. The caller holds the lock of the timers.
 func (g *group) renew(c *leaseClock) (noticed chan answer) {
 	g.leases.renew(c)
-	if notice := g.ages.notice(c.leaseKey); notice != nil {
+	notice := g.ages.notice(c.leaseKey)
+	if c.direct = notice == nil; !c.direct {
 		noticed = make(chan answer, 1)
 		if g.logs.ownRoom().writes {
 			g.propose(notice, noticed)
@@ -103,6 +118,12 @@ func (l *leases) canTransfer() bool {
 	return true
 }
 
+func (g *group) leasesCanTransfer() bool {
+	g.timers.Lock()
+	defer g.timers.Unlock()
+	return g.leases.canTransfer()
+}
+
 // drop forgets a lease that has ended.
 func (l *leases) drop(key leaseKey) {
 	if c := l.clocks[key]; c != nil {
@@ -122,6 +143,21 @@ func (l *leases) note(list []mvcc.LeaseChange) {
 			l.drop(leaseKey{c.Namespace, c.ID})
 		} else {
 			l.start(c.Namespace, c.Lease)
+		}
+	}
+}
+
+// noteLeases updates the timers for an entry that was applied, after the ages.
+func (g *group) noteLeases(tag uint64, command []byte, r *mvcc.Result) {
+	g.timers.Lock()
+	defer g.timers.Unlock()
+	if errors.Is(r.Err, mvcc.ErrBusy) && tag == 0 {
+		g.leases.putOff(command)
+	}
+	g.leases.note(r.Leases)
+	for _, l := range r.Leases {
+		if c := g.leases.clocks[leaseKey{l.Namespace, l.ID}]; c != nil {
+			c.direct = g.ages.of[c.leaseKey] == nil
 		}
 	}
 }
@@ -146,6 +182,13 @@ func (l *leases) next() time.Duration {
 	return min(time.Until(l.order[0].ends), time.Hour)
 }
 
+// expiryDue returns the time until expireLeases must run.
+func (g *group) expiryDue() time.Duration {
+	g.timers.Lock()
+	defer g.timers.Unlock()
+	return g.leases.next()
+}
+
 // loadLeases sets all timers once this leader has applied an entry of its own term, and so knows every lease.
 func (g *group) loadLeases() {
 	if !g.log.IsCurrent() {
@@ -160,6 +203,7 @@ func (g *group) loadLeases() {
 		g.leases.start(ns, l)
 		c := g.leases.clocks[leaseKey{ns, l.ID}]
 		c.ends, c.unheard = time.Now().Add(g.ages.left(c.leaseKey, l)), true
+		c.direct = g.ages.of[c.leaseKey] == nil
 		heap.Fix(&g.leases.order, c.at)
 		return true
 	})
@@ -168,6 +212,8 @@ func (g *group) loadLeases() {
 
 // expireLeases proposes the expiry of leases whose time is over. Such an entry is valid only in this leader's term.
 func (g *group) expireLeases() error {
+	g.timers.Lock()
+	defer g.timers.Unlock()
 	if !g.leases.known {
 		if g.loadLeases(); !g.leases.known {
 			return nil
@@ -185,6 +231,9 @@ func (g *group) expireLeases() error {
 		if c.ending { // the entry stays in the log while this member leads, so it is not proposed again
 			c.ends = time.Now().Add(time.Hour)
 			heap.Fix(&g.leases.order, c.at)
+			continue
+		}
+		if a := g.ages.of[c.leaseKey]; (a == nil || !a.ofKey) && g.leases.extend(c) { // nobody renews the time of a key
 			continue
 		}
 		e := mvcc.Command{Namespace: c.namespace, Expire: &mvcc.Expiry{Lease: c.id, Granted: c.granted, Term: g.log.Term()}}

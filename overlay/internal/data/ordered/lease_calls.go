@@ -83,13 +83,21 @@ func (g *group) leaseIDs(ns string) wire.LogReply {
 	return wire.LogReply{Body: body}
 }
 
-// ofLease renews a lease, or reports its remaining time. The caller has confirmed that this member leads.
-func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
+// leaseOf returns the lease that a request names. ok is false if the request is malformed.
+func leaseOf(req *wire.LogRequest) (key leaseKey, ok bool) {
 	ns, rest, err := cutName(req.Body)
 	if err != nil || len(rest) != 8 {
+		return key, false
+	}
+	return leaseKey{ns, int64(binary.BigEndian.Uint64(rest))}, true
+}
+
+// ofLease renews a lease, or reports its remaining time. The caller has confirmed that this member leads.
+func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
+	key, ok := leaseOf(req)
+	if !ok {
 		return refused(mvcc.ErrBadCommand), nil
 	}
-	key := leaseKey{ns, int64(binary.BigEndian.Uint64(rest))}
 	type found struct {
 		ttl, left int64
 		noticed   chan answer // answers when the renewal's notice is applied; nil: none is needed
@@ -97,6 +105,8 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 	}
 	to := make(chan found, 1)
 	g.do(func() {
+		g.timers.Lock()
+		defer g.timers.Unlock()
 		c := g.leases.clocks[key]
 		switch {
 		case g.log == nil || !g.log.Leads():

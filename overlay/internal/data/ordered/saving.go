@@ -20,6 +20,7 @@ type pending struct {
 	saves []*raftlog.Save // reported to Group.Saved afterwards, in order; may be empty
 	batch *mvcc.Batch     // reported to Machine.Saved afterwards; may be nil
 	began time.Time
+	extra time.Duration // how much longer than others it may take, if it needs several batches
 	done  chan struct{} // closed when the write has ended and err is set
 	err   error
 }
@@ -96,16 +97,20 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 		if err := g.settle(ctx, true); err != nil {
 			return err
 		}
-		g.saving.Store(p.began.UnixNano())
+		size := 0
+		for _, w := range writes {
+			size += sizeOf(w)
+		}
+		p.extra = timeFor(size, len(writes))
+		g.saving.Store(&[]*pending{p})
 		p.err = g.storage.write(ctx, writes)
 		g.synced()
 		close(p.done)
 		g.pending = append(g.pending, p)
 		return g.settle(ctx, true)
 	}
-	if len(g.pending) == 0 {
-		g.saving.Store(p.began.UnixNano())
-	}
+	saving := append(slices.Clone(g.pending), p)
+	g.saving.Store(&saving)
 	t, err := g.storage.queue(ctx, writes)
 	if err != nil {
 		return err
@@ -120,6 +125,26 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 		return client.ErrClosed
 	}
 	g.pending = append(g.pending, p)
+	return nil
+}
+
+// unfinished returns the oldest write that is not on disk, or nil. Any goroutine may call it. A busy loop settles writes long after
+// they have ended.
+func (g *group) unfinished() *pending {
+	saving := g.saving.Load()
+	if saving == nil {
+		return nil
+	}
+	for _, p := range *saving {
+		select {
+		case <-p.done:
+			if p.err != nil {
+				return p
+			}
+		default:
+			return p
+		}
+	}
 	return nil
 }
 
@@ -150,9 +175,8 @@ func (g *group) settle(ctx context.Context, all bool) error {
 		if p.err != nil {
 			return p.err
 		}
-		g.pending = g.pending[1:]
-		if g.saving.Store(0); len(g.pending) > 0 {
-			g.saving.Store(g.pending[0].began.UnixNano())
+		if g.pending = g.pending[1:]; len(g.pending) == 0 {
+			g.saving.Store(nil)
 		}
 		if p.batch != nil {
 			g.state.Lock()
@@ -183,5 +207,5 @@ func (g *group) abandon() {
 		<-p.done
 	}
 	g.pending = nil
-	g.saving.Store(0)
+	g.saving.Store(nil)
 }

@@ -76,6 +76,7 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 		case <-ctx.Done():
 		}
 	}
+	defer g.whenSlow(ctx, g.reportProgress).Stop()
 	for ctx.Err() == nil {
 		// A leader whose disk takes nothing cannot write the marker that a move needs.
 		if !g.leads.Load() || req.Op == wire.LogAlive && (g.isStalled() || !c.Stable() && !lg.ownRoom().writes) {
@@ -104,11 +105,20 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 	return wire.LogReply{Status: wire.LogElsewhere}
 }
 
-// serveAsLeader makes one attempt at a request. A read first waits until a majority has confirmed this leader.
+// serveAsLeader makes one attempt at a request.
 func (g *group) serveAsLeader(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
-	if req.Op == wire.LogDo {
+	switch req.Op {
+	case wire.LogDo:
 		return g.change(ctx, req.Body)
+	case wire.LogRenew:
+		return g.serveRenewal(ctx, req)
+	default:
+		return g.serveRead(ctx, req)
 	}
+}
+
+// serveRead answers a request that needs no entry, once a majority has confirmed this leader.
+func (g *group) serveRead(ctx context.Context, req *wire.LogRequest) (wire.LogReply, error) {
 	to := make(chan error, 1)
 	g.do(func() { g.read(to) })
 	if failed, err := awaitFollowers(ctx, &g.sending, to); failed != nil || err != nil {

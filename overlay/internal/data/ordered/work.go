@@ -114,11 +114,8 @@ func (g *group) apply(entries []raftlog.Entry) (rest []raftlog.Entry, err error)
 		if err != nil {
 			return nil, err
 		}
-		if errors.Is(r.Err, mvcc.ErrBusy) && tag == 0 {
-			g.leases.putOff(command)
-		}
-		g.leases.note(r.Leases)
 		g.ages.note(e, command, &r)
+		g.noteLeases(tag, command, &r)
 		changed = changed || len(r.Events) > 0 || r.Skipped
 		g.turns.told(r.Events)
 		if to, ok := g.waiting[tag]; ok {
