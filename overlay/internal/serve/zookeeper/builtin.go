@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"context"
+	"hash/crc32"
 	"strings"
 )
 
@@ -26,6 +27,8 @@ func (v *view) builtin(path string) node {
 	n := root
 	if n.data = []byte{}; path == configPath && v.local != nil {
 		n.data = append(n.data, v.server.config(v.local)...)
+		// Recipes ignore an event unless mzxid has changed. The list has no zxid, so a checksum stands in, which is 0 for no data.
+		n.kept, n.modified = true, int64(crc32.ChecksumIEEE(n.data))
 	}
 	return n
 }

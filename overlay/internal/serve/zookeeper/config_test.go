@@ -56,6 +56,14 @@ func TestConfigNode(t *testing.T) {
 		t.Errorf("got %q with %+v, error %v; want %q", data, stat, err, want)
 	}
 
+	// Recipes take a node for unchanged while its mzxid is the same.
+	_, two, err := c.Get(configPath)
+	check(t, err)
+	cluster.set(members.Member{ID: 4 << 33, Addrs: []string{"[2001:db8::4]:2181"}})
+	if _, other, err := c.Get(configPath); err != nil || other.Mzxid == two.Mzxid {
+		t.Errorf("got %+v after %+v, error %v", other, two, err)
+	}
+
 	// Curator keeps its addresses, and with them its chroot, unless the operator has set those of the peers.
 	plain, _ := connect(t, start(t, 1, Config{Cluster: cluster})...)
 	if data, _, err := plain.Get(configPath); err != nil || !strings.HasSuffix(string(data), "]:2181:0:participant\nversion=0") {

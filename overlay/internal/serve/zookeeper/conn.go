@@ -8,10 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/chorus-net/chorus/store/mvcc"
 )
 
 const (
@@ -26,11 +25,10 @@ const (
 )
 
 // conn is a client's connection, with its session. One goroutine reads requests (receive). Another answers them in order, and
-// sends events in between (run). The second one owns all fields without another note.
+// sends events in between (run). A third answers pings (keepAlive). The second one owns all fields without another note.
 type conn struct {
 	server  *Server
 	net     net.Conn
-	out     *bufio.Writer   // flushed when there is nothing to do, or when an answer would wait for a write
 	ctx     context.Context //nolint:containedctx // ends with the connection
 	end     context.CancelFunc
 	session session       // does not change after connect
@@ -40,12 +38,20 @@ type conn struct {
 	allowed bool          // the client has shown the token, or needs none
 	who     principal     // its identities
 	known   func()        // removes the connection from Server.strangers
-	renewed time.Time     // when the session's lease was renewed last
 	seen    int64         // the highest revision that the client has seen; it must never see an older state
 	frames  chan []byte   // requests that were read; closed when receive has ended
 	queued  atomic.Int64  // the bytes of the requests in frames
 	room    chan struct{} // signalled when a request is taken from frames
 	news    chan struct{} // signalled when there may be notices
+
+	// These are shared with keepAlive.
+	renewed  atomic.Int64  // when the session's lease was renewed last, as the time after opened
+	pings    atomic.Int64  // that wait for an answer
+	alive    chan struct{} // signalled when there is a ping, or a renewal is late
+	failed   chan error    // gets the error with which keepAlive has ended
+	sending  sync.Mutex    // guards the two fields below
+	out      *bufio.Writer // flushed when there is nothing to do, or when an answer would wait for a write
+	answered int64         // the zxid of the last answer
 
 	opened  time.Time // does not change
 	takenAt time.Time // when the last request was taken up
@@ -58,7 +64,7 @@ type conn struct {
 	notices []notice             // events that were not sent yet, by rising zxid
 }
 
-// serve serves a client, and returns when both goroutines of the connection have ended. It calls known once the client is
+// serve serves a client, and returns when all goroutines of the connection have ended. It calls known once the client is
 // authenticated.
 func (s *Server) serve(n net.Conn, known func()) (err error) {
 	defer n.Close()
@@ -74,7 +80,7 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 	c := &conn{
 		server: s, net: n, out: bufio.NewWriter(n), ctx: ctx, end: cancel, allowed: caller.Trusted, known: known, batch: maxBatch,
 		frames: make(chan []byte, maxQueued), room: make(chan struct{}, 1), news: make(chan struct{}, 1), watched: map[string]watchKind{},
-		opened: time.Now(),
+		alive: make(chan struct{}, 1), failed: make(chan error, 1), opened: time.Now(),
 	}
 	c.who = newPrincipal(n.RemoteAddr(), caller)
 	defer c.claimMemory()()
@@ -115,12 +121,18 @@ func (s *Server) serve(n net.Conn, known func()) (err error) {
 		reading <- c.receive(in)
 		close(c.frames)
 	})
+	s.running.Go(func() {
+		c.failed <- c.keepAlive()
+		close(c.failed)
+	})
 	err = c.run()
 	if !c.allowed && c.began {
 		c.abandon()
 	}
 	cancel()
 	for range c.frames { // let the reader end
+	}
+	for range c.failed { // wait for keepAlive
 	}
 	return errors.Join(err, <-reading)
 }
@@ -160,6 +172,9 @@ func (c *conn) receive(in *bufio.Reader) error {
 		}
 		if err != nil {
 			return err
+		}
+		if c.heard(frame) {
+			continue
 		}
 		c.queued.Add(int64(len(frame)))
 		select {
@@ -225,7 +240,8 @@ func (c *conn) connect(frame []byte) error {
 	} else if h.seen > revision {
 		return fmt.Errorf("client has seen revision %d, and %d is the last: %w", h.seen, revision, errLostState)
 	}
-	c.seen, c.renewed = revision, time.Now()
+	c.seen, c.answered = revision, revision
+	c.renewed.Store(int64(time.Since(c.opened)))
 	return firstOf(c.greet(h.hasReadOnly), err)
 }
 
@@ -243,7 +259,14 @@ func (c *conn) greet(hasReadOnly bool) error {
 }
 
 // send queues a message, whose length goes before it. flush sends what is queued.
-func (c *conn) send(parts ...[]byte) error {
+func (c *conn) send(b []byte) error {
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	return c.put(b)
+}
+
+// put is send for a caller that holds the lock.
+func (c *conn) put(parts ...[]byte) error {
 	var head [4]byte
 	n := 0
 	for _, b := range parts {
@@ -260,7 +283,11 @@ func (c *conn) send(parts ...[]byte) error {
 	return err
 }
 
-func (c *conn) flush() error { return c.out.Flush() }
+func (c *conn) flush() error {
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	return c.out.Flush()
+}
 
 // run answers requests and sends events until the connection ends. A panic ends it too, which tells the client that the
 // outcome is unknown.
@@ -309,6 +336,8 @@ func (c *conn) wait() ([]byte, error) {
 		case frame, open = <-c.frames:
 		case <-c.news:
 			return nil, c.tell(0)
+		case err := <-c.failed:
+			return nil, err
 		case <-c.ctx.Done():
 			return nil, c.ctx.Err()
 		}
@@ -318,22 +347,6 @@ func (c *conn) wait() ([]byte, error) {
 	}
 	c.took(frame)
 	return frame, nil
-}
-
-// renew renews the session's lease if that is due, see renewals. Each request calls it.
-func (c *conn) renew() error {
-	now := time.Now()
-	if now.Sub(c.renewed) < c.session.timeout/renewals {
-		return nil
-	}
-	if _, err := c.server.Service.Renew(c.ctx, c.server.Namespace, c.session.id); err != nil {
-		if errors.Is(err, mvcc.ErrLeaseNotFound) {
-			return errExpired
-		}
-		return err
-	}
-	c.renewed = now
-	return nil
 }
 
 // tell sends the queued events through revision upTo, or all if that is 0. An answer at a revision must follow the events
@@ -381,7 +394,7 @@ func (c *conn) sendNotice(n notice) error {
 // is returned, and ends the connection.
 func (c *conn) reply(xid int32, revision int64, err error, body []byte) error {
 	c.seen = max(c.seen, revision)
-	c.countAnswer(xid)
+	c.countSent(xid, c.seen, c.takenAt)
 	result := codeOK
 	if err != nil && !errors.As(err, &result) {
 		return err
@@ -392,5 +405,8 @@ func (c *conn) reply(xid int32, revision int64, err error, body []byte) error {
 	if e.int(int32(result)); result != codeOK {
 		body = nil
 	}
-	return c.send(e.b, body)
+	c.sending.Lock()
+	defer c.sending.Unlock()
+	c.answered = c.seen
+	return c.put(e.b, body)
 }

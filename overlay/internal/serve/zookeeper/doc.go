@@ -18,6 +18,7 @@
 //	refuse.go                  answer a client that cannot authenticate
 //	protocol.go, codec.go      the numbers and the encoding of requests and answers
 //	session.go                 sessions and their leases
+//	ping.go                    answering pings and renewing the lease, also during a long request
 //	request.go, view.go        reads
 //	builtin.go                 /zookeeper and its children, which exist without keys
 //	config.go                  the list of peers in /zookeeper/config, and its watches
@@ -36,8 +37,8 @@
 //	sweep.go                   deleting empty containers and expired nodes
 //	words.go, traffic.go       the four-letter commands, and their figures
 //
-// A connection has two goroutines: one reads requests into a bounded queue, and the other does all else.
-// Take a create. The second goroutine decodes it and looks which of the requests behind it are writes too.
+// A connection has three goroutines: one reads requests into a bounded queue, one answers pings, and one does all else.
+// Take a create. That last goroutine decodes it and looks which of the requests behind it are writes too.
 // It plans them as one transaction, and sends that to the namespace. If the transaction did not hold, since
 // a node was not as the plan took it to be, it plans anew. Then it waits until the feed has reached the
 // revision of the change, sends the events that the client has by then, and last the answer.
@@ -103,7 +104,8 @@
 //     try, and never makes a wrong change. So each comparison must name the node itself: one that was
 //     deleted and created again can have the same version.
 //   - A node whose list is not the open one is marked. Both change in one transaction.
-//   - Answers have the order of the requests, and the zxid in them never falls.
+//   - Answers have the order of the requests, except for those to pings. The zxid in them never falls.
+//   - A ping is answered only while the session's lease was renewed recently.
 //   - The event of a change is sent before any answer that shows the change.
 //   - Writes of a session take effect only while it belongs to the connection that sent them.
 package zookeeper

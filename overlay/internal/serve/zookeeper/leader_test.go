@@ -31,6 +31,7 @@ func TestNoLeader(t *testing.T) {
 	r := dial(t, addr)
 	r.timeout = int32(maxTimeout.Milliseconds())
 	r.hello(0, 0, nil)
+	wantWord(t, addr, "isro", "rw")
 	lose()
 	r.ended()
 
@@ -38,10 +39,16 @@ func TestNoLeader(t *testing.T) {
 	r.send(make([]byte, 29)) // asks for a session
 	r.ended()
 
-	r = dial(t, addr)
-	_, err := io.WriteString(r.net, "srvr")
+	wantWord(t, addr, "srvr", notServing)
+	wantWord(t, addr, "isro", "null")
+}
+
+func wantWord(t *testing.T, addr, word, want string) {
+	t.Helper()
+	r := dial(t, addr)
+	_, err := io.WriteString(r.net, word)
 	check(t, err)
-	if answer, err := io.ReadAll(r.in); err != nil || string(answer) != notServing {
-		t.Errorf("srvr answers %q, error %v", answer, err)
+	if answer, err := io.ReadAll(r.in); err != nil || string(answer) != want {
+		t.Errorf("%s answers %q, error %v", word, answer, err)
 	}
 }

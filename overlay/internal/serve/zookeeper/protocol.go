@@ -59,6 +59,7 @@ const (
 	codeSessionMoved      code  = -118
 	codeNoWatcher         code  = -121
 	xidNotification       int32 = -1
+	xidPing               int32 = -2
 )
 
 var codeNames = map[code]string{

@@ -33,6 +33,10 @@ func (f *figures) mean() time.Duration { return f.sum / time.Duration(max(f.sent
 // countRequest counts a request that the connection takes up.
 func (c *conn) countRequest(op opcode) {
 	c.takenAt = time.Now()
+	c.countReceived(op)
+}
+
+func (c *conn) countReceived(op opcode) {
 	for _, t := range [...]*traffic{&c.traffic, &c.server.traffic} {
 		t.mu.Lock()
 		t.received, t.op = t.received+1, op
@@ -40,10 +44,10 @@ func (c *conn) countRequest(op opcode) {
 	}
 }
 
-// countAnswer counts an answer. The time of a pipelined write begins when the last request of its batch was taken up.
-func (c *conn) countAnswer(xid int32) {
+// countSent counts an answer. The time of a pipelined write begins when the last request of its batch was taken up.
+func (c *conn) countSent(xid int32, zxid int64, began time.Time) {
 	now := time.Now()
-	took := now.Sub(c.takenAt)
+	took := now.Sub(began)
 	for _, t := range [...]*traffic{&c.traffic, &c.server.traffic} {
 		t.mu.Lock()
 		if t.sent == 0 || took < t.least {
@@ -52,7 +56,7 @@ func (c *conn) countAnswer(xid int32) {
 		if xid >= 0 {
 			t.xid = xid
 		}
-		t.sent, t.zxid, t.answered = t.sent+1, c.seen, now
+		t.sent, t.zxid, t.answered = t.sent+1, zxid, now
 		t.last, t.most, t.sum = took, max(t.most, took), t.sum+took
 		t.mu.Unlock()
 	}

@@ -19,7 +19,7 @@ const version = "3.9.0-chorus, built on 01/01/1970 00:00 GMT"
 
 const notServing = "This ZooKeeper instance is not currently serving requests\n"
 
-// constantAnswers are those that tell nothing about the namespace.
+// constantAnswers are those that tell nothing about the namespace, except that it is served.
 var constantAnswers = map[string]string{"ruok": "imok", "isro": "rw", "envi": "Environment:\nzookeeper.version=" + version + "\n"}
 
 // reports are the commands that tell figures. Each fails if the namespace does not answer.
@@ -52,6 +52,8 @@ func (s *Server) word(ctx context.Context, word string, caller port.Caller) (ans
 		return "", false
 	case caller.Refusal != nil:
 		return fmt.Sprintf("%s is refused: %v\n", word, caller.Refusal), true
+	case word == "isro" && !s.isServing(ctx):
+		return "null", true
 	case constant:
 		return answer, true
 	case !caller.Trusted && !caller.Loopback:
@@ -73,6 +75,19 @@ func (s *Server) word(ctx context.Context, word string, caller port.Caller) (ans
 	var b strings.Builder
 	reports[word](s, &b, &standing{status.Revision, nodes + 1})
 	return b.String(), true
+}
+
+// isServing reports whether the namespace is ordered and has a leader. At a replica it does not wait for a long deletion.
+func (s *Server) isServing(ctx context.Context) bool {
+	ctx, done, err := s.Cluster.RequireLeader(ctx)
+	if err != nil {
+		return false
+	}
+	defer done()
+	if _, ok := s.Cluster.Replica(); !ok {
+		_, err = s.Service.Status(ctx, s.Namespace)
+	}
+	return err == nil
 }
 
 // summary writes the answer to srvr, or with the clients that to stat.
