@@ -118,3 +118,15 @@ func testImportIsWholeOrNothing(t *testing.T) {
 		t.Errorf("into a namespace with plain keys: %v", err)
 	}
 }
+
+// A dry run finds out that an import exceeds the quota, and says how much it needs.
+func TestImportDryRun(t *testing.T) { virtual(t, testImportDryRun) }
+
+func testImportDryRun(t *testing.T) {
+	n := ringWithQuotas(t, 2<<20)[0]
+	valueOf(n.Import(t.Context(), client.Import{Namespace: "app", DryRun: true, Bytes: 1 << 20}))(t)
+	_, err := n.Import(t.Context(), client.Import{Namespace: "app", DryRun: true, Bytes: 3 << 20})
+	if !errors.Is(err, &client.Error{Code: client.CodeQuotaExceeded}) || !strings.Contains(client.AsError(err).Fix, "3 MiB") {
+		t.Errorf("beyond the quota: %v", err)
+	}
+}

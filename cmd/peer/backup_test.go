@@ -30,7 +30,7 @@ func TestRestoreEtcd(t *testing.T) {
 	p.ok("backup", filepath.Join(dir, "ring"))
 	p.run("restore", "--namespace", "app", filepath.Join(dir, "ring")).fails(client.CodeUsage, "backup of a ring")
 	var doc etcdRestoreDoc
-	if p.doc(&doc, "restore", "--namespace", "app", "--dry-run", file); !doc.DryRun || doc.Snapshot.Keys != 2 || doc.Snapshot.Revision != 9 {
+	if p.doc(&doc, "restore", "--namespace", "app", "--dry-run", file); !doc.DryRun || doc.Snapshot.Keys != 2 || doc.Snapshot.Revision != 9 || !strings.Contains(doc.Unchecked, "quotas") {
 		t.Errorf("dry run: %+v", doc)
 	}
 	if out := p.ok("ns", "ls"); strings.Contains(out, "app") {
@@ -87,7 +87,7 @@ func TestBackup(t *testing.T) {
 	p.ok("del", "photos/1")
 	p.run("restore", file).fails(client.CodeRingInUse, "--merge")
 	var doc restoreDoc
-	if p.doc(&doc, "restore", "--dry-run", file); !doc.DryRun || doc.Keys != 2 || doc.Into != "ring" {
+	if p.doc(&doc, "restore", "--dry-run", file); !doc.DryRun || doc.Keys != 2 || doc.Into != "ring" || doc.Unchecked == "" {
 		t.Errorf("dry run: %+v", doc)
 	}
 	if p.doc(&doc, "restore", "--merge", file); doc.Restored.Keys != 1 || doc.Restored.Kept != 1 {
@@ -98,6 +98,7 @@ func TestBackup(t *testing.T) {
 	}
 
 	writeTestFile(t, secret, "open sesame\n")
+	writeTestFile(t, filepath.Join(p.home, "config.toml"), "[run]\n")
 	p.ok("backup", "--encrypt", "--passphrase-file", secret, "--force", file)
 	p.run("backup", "--check", file).fails(client.CodeBadBackup, "encrypted", "--passphrase-file")
 	p.ok("backup", "--check", "--passphrase-file", secret, file)
@@ -108,6 +109,9 @@ func TestBackup(t *testing.T) {
 	s := &shell{t: t, home: filepath.Join(dir, "new")}
 	if p.doc(&doc, "restore", "--home", s.home, "--passphrase-file", secret, file); doc.Into != "home" || doc.Restored.Keys != 2 {
 		t.Errorf("restored %+v", doc)
+	}
+	if len(doc.LeftAlone) != 1 || doc.LeftAlone[0].Name != "config.toml" {
+		t.Errorf("left alone: %+v", doc.LeftAlone)
 	}
 	n := s.start()
 	if got := n.ok("get", "greeting"); got != "hi" {

@@ -114,7 +114,8 @@ key, and never changes. With --n 1 a key is lost with its peer.
 
 --history says how long an ordered namespace keeps past revisions, for watches
 and for clients of etcd. auto is 10 minutes, 100,000 revisions or 256 MiB of
-writes, whichever ends first. manual keeps them until a client compacts.`,
+writes, whichever ends first. manual keeps them until a client compacts. A time
+needs its unit, as in 24h or 7d: a bare number counts revisions.`,
 		Example: "  peer ns set sessions --ttl 24h\n  peer ns set ledger --w all --r one\n  peer ns set vault --n 5",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -145,11 +146,17 @@ writes, whichever ends first. manual keeps them until a client compacts.`,
 			if err != nil {
 				return err
 			}
+			if h, err := namespace.ParseHistory(ns.History); err == nil && h.Revisions > 0 && h.Revisions < fewRevisions {
+				c.Warn("--history %[1]d keeps %[2]s, not hours; for hours write --history %[1]dh", h.Revisions, cli.Count(int(h.Revisions), "revision"))
+			}
 			return printReceipt(c, "set", receipt)
 		})
 	}
 	return cmd
 }
+
+// fewRevisions is the --history below which the user may mean hours, as etcd's --auto-compaction-retention does.
+const fewRevisions = 1000
 
 // settingFlag adds the flag of a setting. to points to the field that the flag sets. An int64 is a number
 // of bytes.

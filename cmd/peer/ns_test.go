@@ -110,3 +110,15 @@ func TestSettingFlags(t *testing.T) {
 		t.Error(level, ttl, count, bytes, on, text, err)
 	}
 }
+
+// --history takes days as --ttl does, and warns of a number that users of etcd mean as hours.
+func TestHistoryUnits(t *testing.T) {
+	t.Parallel()
+	p := startPeers(t, "ada")[0]
+	p.ok("ns", "set", "app", "--class", "ordered")
+	for history, warns := range map[string]bool{"7d": false, "500000": false, "24": true} {
+		if r := p.run("ns", "set", "app", "--history", history); r.code != 0 || strings.Contains(r.err, "revisions, not hours") != warns {
+			t.Errorf("--history %s exits with %d: %s", history, r.code, r.err)
+		}
+	}
+}

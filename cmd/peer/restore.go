@@ -18,10 +18,17 @@ import (
 // restoreDoc is the output of `peer restore`: what it did, or would do.
 type restoreDoc struct {
 	client.BackupSummary
-	Into     string          `json:"into"` // "home" or "ring"
-	Home     string          `json:"home"`
-	DryRun   bool            `json:"dry_run,omitempty"`
-	Restored client.Restored `json:"restored"`
+	Into      string          `json:"into"` // "home" or "ring"
+	Home      string          `json:"home"`
+	DryRun    bool            `json:"dry_run,omitempty"`
+	Restored  client.Restored `json:"restored"`
+	Unchecked string          `json:"unchecked,omitempty"` // what a dry run has not checked
+}
+
+// unchecked says what a dry run does not check, by restoreDoc.Into.
+var unchecked = map[string]string{
+	"ring": "the ring's room, releases and keys; a table, a stream or a tree of ZooKeeper is left alone if its namespace is in use",
+	"home": "whether the home is new and has room, and whether a peer of the old ring answers",
 }
 
 // restoreCommand returns the command `peer restore`.
@@ -114,6 +121,7 @@ func restore(ctx context.Context, c *cli.Console, r restoreArgs) error {
 	}
 	switch {
 	case r.dry:
+		doc.Unchecked = unchecked[doc.Into]
 		if doc.BackupSummary, err = client.CheckBackup(ctx, in, o); len(doc.Flaws) > 0 {
 			err = nil // a restore would bring back the rest
 		}
@@ -145,11 +153,15 @@ func printRestored(c *cli.Console, out io.Writer, r restoreArgs, doc restoreDoc)
 	}
 	if doc.DryRun {
 		_ = printBackup(c, out, r.file, map[bool]string{true: "whole:", false: "not whole:"}[len(doc.Flaws) == 0], doc.BackupSummary)
-		fmt.Fprintf(out, "it would be restored into %s %s\n", map[string]string{"ring": "the running ring of", "home": "the new home"}[doc.Into], c.Home)
+		fmt.Fprintf(out, "a restore would go into %s %s\n", map[string]string{"ring": "the running ring of", "home": "the new home"}[doc.Into], c.Home)
+		fmt.Fprintf(out, "not checked: %s\n", doc.Unchecked)
 		return
 	}
-	d := doc.Restored
-	fmt.Fprintf(out, "restored %s and %s\n", cli.Count(int(d.Keys), "key"), cli.Count(int(d.Registers), "register"))
+	d, counting := doc.Restored, ""
+	if r.merge && d.Keys > 0 {
+		counting = ", counting the keys that the ring still had unchanged"
+	}
+	fmt.Fprintf(out, "restored %s and %s%s\n", cli.Count(int(d.Keys), "key"), cli.Count(int(d.Registers), "register"), counting)
 	if d.Tables+d.Streams > 0 {
 		fmt.Fprintf(out, "among them %s and %s\n", cli.Count(int(d.Tables), "table"), cli.Count(int(d.Streams), "stream"))
 	}

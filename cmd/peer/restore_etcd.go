@@ -23,6 +23,8 @@ type etcdRestoreDoc struct {
 	Namespace string           `json:"namespace"`
 	Revision  int64            `json:"revision,omitempty"` // at which the namespace continues
 	DryRun    bool             `json:"dry_run,omitempty"`
+	Needs     int64            `json:"quota_bytes"`         // what the keys take of each replica's quota
+	Unchecked string           `json:"unchecked,omitempty"` // what a dry run could not check
 }
 
 // refuseFolder returns an error if a path is a folder. It names the database if that is a folder of etcd.
@@ -54,23 +56,34 @@ func restoreEtcd(ctx context.Context, c *cli.Console, file *os.File, ns string, 
 		return err
 	}
 	defer snapshot.Close()
-	doc := etcdRestoreDoc{Snapshot: snapshot.Summary, Namespace: ns, DryRun: dry}
+	in := snapshot.Import(ns)
+	doc := etcdRestoreDoc{Snapshot: snapshot.Summary, Namespace: ns, DryRun: dry, Needs: in.Bytes}
 	cl, err := c.Dial(ctx)
 	switch {
 	case err == nil:
 		defer cl.Close()
-		in := snapshot.Import(ns)
 		in.DryRun, in.Events = dry, withProgress(c, in, snapshot.Keys)
 		doc.Revision, err = cl.Import(ctx, in)
 		c.Progress("")
+		if dry && err == nil {
+			doc.Unchecked, err = uncheckedReplicas(ctx, cl, ns)
+		}
 	case dry && errors.Is(err, client.ErrNoPeer):
-		c.Note("no peer runs in %s, so only the file was checked", c.Home)
-		err = nil
+		doc.Unchecked, err = "anything but the file, since no peer runs in "+c.Home, nil
 	}
 	if err != nil {
 		return err
 	}
 	return c.Print(doc, func(out io.Writer) { printEtcdRestored(c, out, doc) })
+}
+
+// uncheckedReplicas says what the dry run of an import has not checked, if anything.
+func uncheckedReplicas(ctx context.Context, cl *client.Client, ns string) (string, error) {
+	settings, err := cl.Namespace(ctx, ns)
+	if err != nil || settings.Class == client.ClassOrdered {
+		return "", err
+	}
+	return "the quotas, disks and releases of the replicas, which are chosen by: peer ns set " + ns + " --class ordered", nil
 }
 
 // withProgress returns the events of an import, and shows how many of them were read.
@@ -109,6 +122,12 @@ func printEtcdRestored(c *cli.Console, out io.Writer, doc etcdRestoreDoc) {
 	}
 	if s.LeftOut.Leases > 0 {
 		fmt.Fprintf(out, "the snapshot lacks the lease of %s; such keys never expire\n", cli.Count(int(s.LeftOut.Leases), "key"))
+	}
+	if doc.DryRun {
+		fmt.Fprintf(out, "the keys need %v at each replica\n", cli.ByteCount(doc.Needs))
+	}
+	if doc.Unchecked != "" {
+		fmt.Fprintf(out, "not checked: %s\n", doc.Unchecked)
 	}
 	if !s.Hashed {
 		c.Note("the file has no hash, so damage inside a value would not show; that of etcdctl snapshot save has one")

@@ -100,7 +100,7 @@ func (s *Snapshot) Close() {
 
 // Import returns the keys and leases for a namespace. They can be read until Close.
 func (s *Snapshot) Import(ns string) client.Import {
-	return client.Import{Namespace: ns, Revision: s.Revision, Leases: s.leases, Events: s.Events()}
+	return client.Import{Namespace: ns, Revision: s.Revision, Leases: s.leases, Events: s.Events(), Bytes: s.Bytes + s.Keys*mvcc.KeyOverhead}
 }
 
 // Events yields the last change of each key that exists, and the deletions of the last revision, in the order of revisions.

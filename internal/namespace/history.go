@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/units"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -26,9 +27,9 @@ func ParseHistory(text string) (History, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 {
 		return History{Revisions: n}, nil
 	}
-	if d, err := time.ParseDuration(text); err == nil && d >= time.Second {
+	if d, err := units.ParseDuration(text); err == nil && d >= time.Second {
 		return History{Age: d}, nil
 	}
-	return History{}, fmt.Errorf("%.40q: want %s, %s (until a client compacts), a time of 1s or more such as 24h, or a number of revisions above 0",
+	return History{}, fmt.Errorf("%.40q: want %s, %s (until a client compacts), a time of 1s or more such as 24h or 7d, or a number of revisions above 0",
 		text, client.HistoryAuto, client.HistoryManual)
 }

@@ -167,6 +167,9 @@ type (
 	ControlImport struct {
 		Run      uint64 `json:"run,omitempty"`
 		Revision int64  `json:"revision,omitempty"` // in the answer to the last step: at which the namespace continues
+		// Check names a namespace. The request then has no run and no body, and only asks whether the replicas would take Bytes.
+		Check string `json:"check,omitempty"`
+		Bytes int64  `json:"bytes,omitempty"`
 	}
 	// ControlBackupOrdered asks for the next page of an ordered namespace, and is the answer, too. The body of the answer
 	// is one block of the backup file.

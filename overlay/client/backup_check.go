@@ -15,7 +15,7 @@ import (
 
 // BackupNote names something that is not whole in a backup, or that a restore has left out.
 type BackupNote struct {
-	Kind    string `json:"kind"` // "table", "stream", "tree" (of ZooKeeper), "namespace" or "value"
+	Kind    string `json:"kind"` // "table", "stream", "tree" (of ZooKeeper), "namespace", "value" or "file" (of the home)
 	Name    string `json:"name"`
 	Problem string `json:"problem"`
 	Fix     string `json:"fix,omitempty"`

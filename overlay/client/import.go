@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -19,8 +20,11 @@ type Import struct {
 	// Events yields the last change of each key that exists, and the deletions of Revision, in the order of their revisions.
 	// nil: there are none.
 	Events iter.Seq2[mvcc.Event, error]
-	// DryRun only checks that the namespace has no keys.
+	// DryRun only checks that the namespace has no keys. If it is ordered already, it also checks that its replicas run a release
+	// with imports, and have room for Bytes.
 	DryRun bool
+	// Bytes is what quotas will count: the keys, their values, and mvcc.KeyOverhead for each. 0: it is not known.
+	Bytes int64
 }
 
 // importBytes is about how many bytes of keys and values one step of an import has.
@@ -40,8 +44,14 @@ func (c *Client) Import(ctx context.Context, in Import) (revision int64, err err
 			Fix: "another namespace; or stop its clients, and delete its keys",
 		}
 	}
+	if err == nil && in.DryRun {
+		_, err = c.call(ctx, wire.MethodCtlImport, wire.ControlImport{Check: in.Namespace, Bytes: in.Bytes}, nil, nil)
+		if errors.Is(err, &Error{Code: CodeWrongClass}) { // its replicas are not chosen yet
+			return 0, nil
+		}
+	}
 	if err != nil || in.DryRun {
-		return 0, err
+		return 0, in.explain(err)
 	}
 	r := &restoreRun{c: c, slots: make(chan struct{}, restoreBlocks)}
 	if r.run, r.ctx, err = c.beginRun(ctx, true, true); err != nil {
@@ -52,7 +62,21 @@ func (c *Client) Import(ctx context.Context, in Import) (revision int64, err err
 	if err = cmp.Or(r.wait(), err); err == nil {
 		_, err = c.call(r.ctx, wire.MethodCtlImport, out, in.step(mvcc.Restore{Step: mvcc.RestorePublishImport}), &out)
 	}
-	return out.Revision, r.run.end(r.ctx, count, err)
+	return out.Revision, in.explain(r.run.end(r.ctx, count, err))
+}
+
+// explain adds the size of the whole import to an error about room, which the peer has made for one step.
+func (in *Import) explain(err error) error {
+	var e *Error
+	if in.Bytes == 0 || !errors.As(err, &e) || e.Code != CodeQuotaExceeded && e.Code != CodeDiskFull {
+		return err
+	}
+	told := *e
+	size := fmt.Sprintf("%d MiB", (in.Bytes-1)>>20+1)
+	if told.Message = "the keys need " + size + " at each replica: " + e.Message; e.Code == CodeQuotaExceeded {
+		told.Fix = "give these peers a --quota that leaves " + size + " free, then the same command"
+	}
+	return &told
 }
 
 // step encodes a step. The peer chooses the stage.

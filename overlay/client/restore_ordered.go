@@ -183,7 +183,9 @@ func (r *restoreRun) whyLeft(s *restoreSpace) (BackupNote, error) {
 	const elsewhere = "; or peer restore FILE --home NEW --new-ring NAME (to read it there)"
 	note := BackupNote{Kind: s.kind(), Name: s.Name}
 	if s.Table == nil {
-		note.Problem, note.Fix = "the namespace has nodes, sessions or other keys", "delete them and stop its clients, then the same command"+elsewhere
+		note.Problem = "the namespace has nodes, sessions or other keys"
+		note.Fix = "delete the nodes with a client of ZooKeeper (deleteall in zkCli.sh) and other keys with peer del KEY, stop all clients, " +
+			"then the same command" + elsewhere
 		if s.older != "" {
 			note.Problem, note.Fix = s.older+", and cannot restore the versions of nodes", "update all peers, then the same command with --merge"
 		}

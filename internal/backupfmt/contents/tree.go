@@ -16,6 +16,8 @@ const (
 	TreeNodes = "zk/n"
 	// TreeCounters begins the keys whose versions count what happened to a node. Those of the root stay when all nodes are deleted.
 	TreeCounters = "zk/c"
+	// TreeSessions begins the key of a session, which ends with the ID of its lease in 16 hex digits.
+	TreeSessions = "zk/s/"
 	// createdCounter ends the first of the keys that count the children that were created in a node.
 	createdCounter = "\x00+"
 	// sequenceDigits is the length of the number that ends the name of a sequential node.

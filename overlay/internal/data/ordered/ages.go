@@ -1,9 +1,7 @@
 package ordered
 
 import (
-	"bytes"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -113,11 +111,6 @@ func isOfKey(lease int64, events []mvcc.Event) bool {
 		}
 	}
 	return false
-}
-
-// namesLease reports whether a key ends with the ID of its lease in hex digits, as the keys of locks and of ZooKeeper's sessions do.
-func namesLease(key []byte, lease int64) bool {
-	return bytes.HasSuffix(key, strconv.AppendInt(nil, lease, 16))
 }
 
 // left returns how much time a new leader gives a lease.

@@ -32,6 +32,8 @@
 //	progress.go                whether a log has a leader, and how far it has come, for the servers of clients
 //	full.go, growth.go         refusing writes for lack of space; rooms.go caches the voters' free space
 //	export.go, hold.go         reading a backup; protecting what it has yet to read
+//	lease_use.go               which keys of a lease a backup leaves out
+//	rescue.go                  reading this peer's replica without a leader
 //	stage.go, restore.go       restoring and importing keys with their metadata, or by plain puts beside an older release
 //	force.go                   forced recovery without a majority
 //

@@ -2,15 +2,12 @@ package ordered
 
 import (
 	"context"
-	"errors"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store/mvcc"
-	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
 const (
@@ -31,16 +28,6 @@ func (lg *Logs) Export(ctx context.Context, ns string, from []byte, revision int
 		return page, clientError("back up", ns, err)
 	}
 	return mvcc.DecodeRangeResult(b)
-}
-
-// Expiry returns the latest time at which the keys of a lease expire. It returns the zero time if the lease has ended, or
-// belongs to a lock or a ZooKeeper session, whose keys last only as long as their program.
-func (lg *Logs) Expiry(ctx context.Context, ns string, lease int64) (time.Time, error) {
-	_, left, keys, err := lg.TimeToLive(service.WithFirstKeys(ctx), ns, lease)
-	if errors.Is(err, mvcc.ErrLeaseNotFound) || slices.ContainsFunc(keys, func(key []byte) bool { return namesLease(key, lease) }) {
-		return time.Time{}, nil
-	}
-	return time.Now().Add(time.Duration(left+1) * time.Second), err // left is rounded down
 }
 
 // export answers Export.

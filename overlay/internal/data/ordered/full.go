@@ -191,11 +191,16 @@ func (lg *Logs) names(voters []store.Voter) string {
 // noRoom returns the user's error for a command that the leader refused for lack of space. It names the full peers, which the
 // leader's reply does not.
 func (lg *Logs) noRoom(ctx context.Context, id store.ShardID, c *mvcc.Command) error {
-	voters, adds := lg.replica.Shards.Config(id).Voters, growth(c, nil)
+	return lg.noRoomFor(ctx, id, c.Namespace, growth(c, nil))
+}
+
+// noRoomFor is noRoom for a write that adds so many bytes.
+func (lg *Logs) noRoomFor(ctx context.Context, id store.ShardID, ns string, adds int64) error {
+	voters := lg.replica.Shards.Config(id).Voters
 	lg.refreshRooms(ctx, voters, roomFresh)
 	s := lg.shortage(voters, adds, adds)
 	e := &client.Error{Code: client.CodeDiskFull, Fix: diskFix, Err: mvcc.ErrNoSpace}
-	e.Message = fmt.Sprintf("write to namespace %q: %d of %d replicas need room", c.Namespace, store.Majority(len(voters)), len(voters))
+	e.Message = fmt.Sprintf("write to namespace %q: %d of %d replicas need room", ns, store.Majority(len(voters)), len(voters))
 	if len(s.disk) > 0 {
 		e.Message += "; the disk is full at " + lg.names(s.disk)
 	}

@@ -146,12 +146,8 @@ func (g *group) checkNewMembers(ctx context.Context, peers []store.Voter) error 
 	if len(older) == 0 {
 		return nil
 	}
-	open := make(chan struct{})
-	g.do(func() { close(open) }) // the group may have just started
-	select {
-	case <-open:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := g.opened(ctx); err != nil {
+		return err
 	}
 	g.state.RLock()
 	large := g.machine != nil && g.machine.Large()

@@ -36,6 +36,7 @@ type leaseClock struct {
 	leaseKey
 	granted uint64 // index of the entry that granted it
 	ttl     time.Duration
+	beyond  int64 // seconds of its time to live that ttlOf has cut off
 	ends    time.Time
 	ending  bool // its expiry is in the log, so renewals are no longer confirmed
 	unheard bool // it has not been renewed under this leader
@@ -67,6 +68,7 @@ func (l *leases) start(ns string, lease mvcc.Lease) {
 		heap.Push(&l.order, c)
 	}
 	c.granted, c.ttl, c.ending = lease.Granted, ttl, false
+	c.beyond = lease.TTL - int64(ttl/time.Second)
 	l.renew(c)
 }
 

@@ -122,11 +122,11 @@ func (g *group) ofLease(ctx context.Context, req *wire.LogRequest) (wire.LogRepl
 			if req.Op == wire.LogRenew {
 				noticed = g.renew(c)
 			}
-			left := max(int64(time.Until(c.ends)/time.Second), 0)
+			left := max(int64(time.Until(c.ends)/time.Second), 0) + c.beyond
 			if c.ending {
 				left = 0
 			}
-			to <- found{ttl: int64(c.ttl / time.Second), left: left, noticed: noticed}
+			to <- found{ttl: int64(c.ttl/time.Second) + c.beyond, left: left, noticed: noticed}
 		}
 	})
 	var f found

@@ -144,6 +144,29 @@ func (lg *Logs) ImportStep(ctx context.Context, ns string, step mvcc.Restore) (m
 	return lg.doRestore(ctx, mvcc.Command{Large: true, Namespace: ns, Restore: &step})
 }
 
+// CanImport returns the error with which the replicas of a namespace would refuse an import that is charged so many bytes.
+func (lg *Logs) CanImport(ctx context.Context, ns string, bytes int64) error {
+	id, err := lg.kv.OrderedShard(ctx, ns)
+	if err != nil {
+		return err
+	}
+	if _, err := lg.Status(ctx, ns); err != nil { // this also fetches the newest configuration
+		return err
+	}
+	c, err := lg.kv.ConfigOf(ctx, id)
+	if err != nil {
+		return err
+	}
+	if older := lg.older(c); len(older) > 0 {
+		return lg.refusedBy(older, ns, "a restore that keeps the revisions", nil)
+	}
+	lg.refreshRooms(ctx, c.Voters, roomFresh)
+	if lg.shortage(c.Voters, bytes, bytes).refuses {
+		return lg.noRoomFor(ctx, id, ns, bytes)
+	}
+	return nil
+}
+
 func (lg *Logs) doRestore(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	ns := c.Namespace
 	r, err := lg.Do(ctx, c)

@@ -63,6 +63,12 @@ func RestoreHome(ctx context.Context, r io.ReadSeeker, spec HomeSpec) (sum clien
 	if err != nil {
 		return sum, done, errors.Join(access.HomeError(err), h.home.AbortRestore())
 	}
+	if _, has := h.files[bootstrap.ConfigFile]; has && (!spec.Identity || spec.NewRing != "") {
+		sum.LeftAlone = append(sum.LeftAlone, client.BackupNote{
+			Kind: "file", Name: bootstrap.ConfigFile, Problem: "it has the settings of the peer that made the backup, such as its ports, so the new home lacks it",
+			Fix: "write " + h.home.Path(bootstrap.ConfigFile) + " anew; only a restore with --identity and without --new-ring brings it back",
+		})
+	}
 	return sum, h.done, nil
 }
 

@@ -12,6 +12,9 @@ import (
 
 // Import carries out one step of client.Client.Import. The stage is that of the run, so it goes if the run ends early.
 func (bk *Backups) Import(ctx context.Context, in wire.ControlImport, body []byte) (out wire.ControlImport, err error) {
+	if in.Check != "" {
+		return out, bk.logs.CanImport(ctx, in.Check, in.Bytes)
+	}
 	r, err := bk.runs.get(in.Run)
 	if err != nil {
 		return out, err

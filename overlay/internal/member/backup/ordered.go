@@ -1,19 +1,20 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
@@ -99,16 +100,18 @@ func (bk *Backups) OrderedPage(ctx context.Context, in wire.ControlBackupOrdered
 // entriesOf encodes the keys of a page, and notes in next up to which it reaches, and how many it leaves out.
 func (bk *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.ControlBackupOrdered) (entries []byte, err error) {
 	var leases []int64
+	inTree := make(map[int64]bool)
 	for _, kv := range kvs {
 		if next.Full && kv.Lease != 0 {
 			leases = append(leases, kv.Lease)
+			inTree[kv.Lease] = inTree[kv.Lease] || bytes.HasPrefix(kv.Key, []byte(contents.TreePrefix))
 		}
 	}
 	slices.Sort(leases)
 	leases = slices.Compact(leases)
-	ends := make([]time.Time, len(leases))
+	uses := make([]ordered.LeaseUse, len(leases))
 	if err := bk.mesh.Each(ctx, len(leases), func(ctx context.Context, i int) (err error) {
-		ends[i], err = bk.logs.Expiry(ctx, next.Namespace, leases[i])
+		uses[i], err = bk.logs.UseOfLease(ctx, next.Namespace, leases[i], next.Revision, inTree[leases[i]])
 		return err
 	}); err != nil {
 		return nil, err
@@ -116,8 +119,8 @@ func (bk *Backups) entriesOf(ctx context.Context, kvs []mvcc.KV, next *wire.Cont
 	for _, kv := range kvs {
 		next.After = kv.Key
 		k := backupfmt.Key{Entry: backupfmt.Entry{Key: kv.Key, Value: kv.Value, Mod: kv.Mod}, Create: kv.Create, Version: kv.Version, Lease: kv.Lease}
-		if i, found := slices.BinarySearch(leases, kv.Lease); found && !ends[i].IsZero() {
-			k.Expires = ends[i].UnixMilli()
+		if i, found := slices.BinarySearch(leases, kv.Lease); found && uses[i].Keeps(&kv) {
+			k.Expires = uses[i].Ends.UnixMilli()
 		}
 		switch {
 		case k.Lease != 0 && k.Expires == 0:

@@ -24,6 +24,7 @@
 //	lease.go                 leases
 //	lock.go, election.go     the queues of locks and elections
 //	snapshot.go              the namespace as a file for etcd's tools
+//	snapshot_source.go       reading it through the leader, or from this peer's replica
 //	watch.go                 a client's watch requests, and sending its events
 //	prev.go                  the previous versions that the events of a long revision lack
 //	stream.go, catchup.go    one client's watches, and its send queue; serving those that are behind

@@ -20,8 +20,8 @@ import (
 
 	"github.com/chorus-net/chorus/internal/etcdsnap"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/serve/members"
 	"github.com/chorus-net/chorus/store/mvcc"
-	"github.com/chorus-net/chorus/store/mvcc/service"
 )
 
 // Exporter is what a Server needs for snapshots beside its Service.
@@ -29,6 +29,8 @@ type Exporter interface {
 	// Export returns a page of the keys from a key on, at a revision (0: the current one). The namespace does not compact that
 	// revision by itself while pages are read. If it is gone, the error has the code client.CodeLapsed.
 	Export(ctx context.Context, ns string, from []byte, revision int64) (mvcc.RangeResult, error)
+	// ReadReplica calls read with this peer's replica of the namespace, if it has one. It needs no leader.
+	ReadReplica(ctx context.Context, ns string, read func(*mvcc.Machine) error) (found bool, err error)
 	// Scratch returns a folder for temporary files, and how many bytes they may take.
 	Scratch() (folder string, room int64)
 }
@@ -89,7 +91,19 @@ type snapshot struct {
 	file     *io.SectionReader
 }
 
-// makeSnapshot waits for its turn, and writes the current revision into a file.
+// source is where a snapshot comes from: the leader, or this peer's replica.
+type source interface {
+	status(ctx context.Context) (mvcc.Status, error)
+	// page is Exporter.Export.
+	page(ctx context.Context, from []byte, revision int64) (mvcc.RangeResult, error)
+	// changes returns the events of a revision, and maybe of later ones. A restore and a forced recovery make revisions that have none.
+	changes(ctx context.Context, revision int64) ([]mvcc.Event, error)
+	leases(ctx context.Context) ([]int64, error)
+	lease(ctx context.Context, id int64) (mvcc.Lease, error)
+}
+
+// makeSnapshot waits for its turn, and writes the current revision into a file. Without a leader it takes this peer's replica, as
+// etcd does: that is how operators rescue the keys of a cluster that has lost its majority.
 func (s *Server) makeSnapshot(ctx context.Context) (*snapshot, error) {
 	select {
 	case s.snapshots.making <- struct{}{}:
@@ -97,8 +111,28 @@ func (s *Server) makeSnapshot(ctx context.Context) (*snapshot, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	led, done, err := s.Cluster.RequireLeader(ctx)
+	if err == nil {
+		defer done()
+		made, err := s.snapshotOf(led, fromLeader{s})
+		if err == nil || !errors.Is(context.Cause(led), members.ErrNoLeader) {
+			return made, err
+		}
+	} else if !errors.Is(err, members.ErrNoLeader) {
+		return nil, err
+	}
+	made, err := s.snapshotOf(ctx, fromReplica{s})
+	if err == nil {
+		s.Log.Warn("a snapshot is of this peer's replica, which may lack the last changes: this peer reaches no leader",
+			"namespace", s.Namespace, "revision", made.revision, "fix", "save one at each replica that runs, and use that with the highest revision")
+	}
+	return made, err
+}
+
+// snapshotOf writes the newest revision of a source into a file.
+func (s *Server) snapshotOf(ctx context.Context, src source) (*snapshot, error) {
 	for range snapshotTries {
-		now, err := s.current(ctx)
+		now, err := src.status(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +145,7 @@ func (s *Server) makeSnapshot(ctx context.Context) (*snapshot, error) {
 		if made.Writer, err = etcdsnap.NewWriter(folder, now.Revision); err != nil {
 			return nil, err
 		}
-		if err = s.fillSnapshot(ctx, made); err == nil {
+		if err = made.fill(ctx, src); err == nil {
 			return made, nil
 		}
 		made.Close()
@@ -122,10 +156,10 @@ func (s *Server) makeSnapshot(ctx context.Context) (*snapshot, error) {
 	return nil, status.Errorf(codes.Aborted, "the revision of the snapshot was compacted %d times while it was read: compact less often", snapshotTries)
 }
 
-// fillSnapshot reads the keys and leases. The changes of the last revision come from the history, which has their order and
+// fill reads the keys and leases. The changes of the last revision come from the history, which has their order and
 // the deletions.
-func (s *Server) fillSnapshot(ctx context.Context, made *snapshot) error {
-	page, err := s.Exporter.Export(ctx, s.Namespace, nil, made.revision) // which begins to hold the revision
+func (made *snapshot) fill(ctx context.Context, src source) error {
+	page, err := src.page(ctx, nil, made.revision) // which begins to hold the revision
 	if err != nil {
 		return err
 	}
@@ -134,7 +168,7 @@ func (s *Server) fillSnapshot(ctx context.Context, made *snapshot) error {
 		used[e.KV.Lease] = true
 		return made.Add(e)
 	}
-	if err := s.lastChanges(ctx, made.revision, add); err != nil {
+	if err := lastChanges(ctx, src, made.revision, add); err != nil {
 		return err
 	}
 	for {
@@ -149,31 +183,23 @@ func (s *Server) fillSnapshot(ctx context.Context, made *snapshot) error {
 			break
 		}
 		from := mvcc.After(page.KVs[len(page.KVs)-1].Key)
-		if page, err = s.Exporter.Export(ctx, s.Namespace, from, made.revision); err != nil {
+		if page, err = src.page(ctx, from, made.revision); err != nil {
 			return err
 		}
 	}
-	leases, err := s.snapshotLeases(ctx, used)
+	leases, err := snapshotLeases(ctx, src, used)
 	if err == nil {
 		made.file, err = made.Finish(ctx, leases)
 	}
 	return err
 }
 
-// lastChanges calls add with the events of a revision. A restore and a forced recovery make revisions that have none.
-func (s *Server) lastChanges(ctx context.Context, revision int64, add func(mvcc.Event) error) error {
+// lastChanges calls add with the events of a revision.
+func lastChanges(ctx context.Context, src source, revision int64, add func(mvcc.Event) error) error {
 	if revision == 1 {
 		return nil
 	}
-	f, err := s.Service.Follow(ctx, s.Namespace, revision)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	var events []mvcc.Event
-	for upTo := int64(0); err == nil && upTo < revision; {
-		events, upTo, err = f.Next(ctx)
-	}
+	events, err := src.changes(ctx, revision)
 	for i := 0; err == nil && i < len(events) && events[i].KV.Mod == revision; i++ {
 		err = add(events[i])
 	}
@@ -182,8 +208,8 @@ func (s *Server) lastChanges(ctx context.Context, revision int64, add func(mvcc.
 
 // snapshotLeases returns the leases that exist now, and those that are used, sorted. Leases have no history. One that has ended
 // since the snapshot's revision gets the shortest time to live, or its keys would stay for ever.
-func (s *Server) snapshotLeases(ctx context.Context, used map[int64]bool) ([]mvcc.Lease, error) {
-	ids, err := s.Service.Leases(ctx, s.Namespace)
+func snapshotLeases(ctx context.Context, src source, used map[int64]bool) ([]mvcc.Lease, error) {
+	ids, err := src.leases(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +225,7 @@ func (s *Server) snapshotLeases(ctx context.Context, used map[int64]bool) ([]mvc
 	for reader := range leaseReaders {
 		readers.Go(func() {
 			for i := reader; i < len(ids) && errs[reader] == nil; i += leaseReaders {
-				l, _, _, err := s.Service.TimeToLive(service.WithFirstKeys(ctx), s.Namespace, ids[i])
+				l, err := src.lease(ctx, ids[i])
 				if leases[i] = (mvcc.Lease{ID: ids[i], TTL: max(l.TTL, 1)}); !errors.Is(err, mvcc.ErrLeaseNotFound) {
 					errs[reader] = err
 				}

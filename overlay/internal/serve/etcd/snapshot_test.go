@@ -42,6 +42,10 @@ func (p *pager) Export(ctx context.Context, ns string, from []byte, revision int
 	return p.Range(ctx, ns, mvcc.Range{Key: from, End: []byte{0}, Revision: revision, Limit: 1}, false)
 }
 
+func (*pager) ReadReplica(context.Context, string, func(*mvcc.Machine) error) (bool, error) {
+	return false, nil
+}
+
 func (p *pager) Scratch() (string, int64) { return p.folder, p.room }
 
 func newPager(t *testing.T) *pager {
@@ -187,5 +191,15 @@ func TestSnapshotsThatNobodyReads(t *testing.T) {
 	wait.For(t, "the server gives up", func() bool { return s.snapshots.open.Load() == 0 })
 	if _, err := saveSnapshot(t, stream); status.Code(err) != codes.Aborted {
 		t.Errorf("a client that comes back: %v", err)
+	}
+}
+
+// A peer without a leader and a replica refuses, with a code after which clients do not try again.
+func TestSnapshotWithoutLeaderOrReplica(t *testing.T) {
+	p, cluster := newPager(t), newTrio()
+	cluster.lose()
+	_, addr := serve(t, Config{Service: p.Service, Exporter: p, Cluster: cluster})
+	if _, err := saveSnapshot(t, askSnapshot(t.Context(), t, addr)); status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "no leader") {
+		t.Error(err)
 	}
 }
