@@ -101,12 +101,16 @@ func (n *Node) ServeZooKeeper(l net.Listener, c ClientsConfig) (io.Closer, error
 	return server, nil
 }
 
-// withoutAccessLists returns the names of the peers whose release does not enforce ZooKeeper's access lists.
+// withoutAccessLists returns the names of the peers whose release does not enforce ZooKeeper's access lists. One that
+// is down counts while it is expected back.
 func (n *Node) withoutAccessLists() (names []string) {
 	for p := range n.mesh.View().All() {
 		if p.Level < wire.LevelClients {
 			names = append(names, n.mesh.DisplayName(p.ID))
 		}
+	}
+	for _, id := range n.report.Expected(n.mesh.AwayBelow(wire.LevelClients)) {
+		names = append(names, n.mesh.DisplayName(id))
 	}
 	return names
 }

@@ -353,6 +353,7 @@ func (n *Node) peersChanged(v *chord.View) {
 	}
 	n.mesh.SyncKademlia(v, found)
 	if len(found) > 0 {
+		mesh.Signal(n.mesh.Names.Wake)
 		// Whoever is back may hold what this peer missed, and the other way round.
 		n.repair.Returned(found)
 		n.placement.Met(found)

@@ -14,6 +14,7 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
@@ -129,6 +130,10 @@ func testOrderedLargeBesideOlderPeer(t *testing.T) {
 		}
 	}
 	mustPut(t, nodes[0], "bank/small", "fits")
+	resume := holdLogs(t, older)
+	mustPut(t, nodes[0], "bank/small", "is not applied")
+	doctorSays(t, nodes[0], "ordered", "is behind at "+name, "upgrade that peer")
+	resume()
 
 	setLevel(wire.Level)
 	_, err = nodes[0].Put(ctx, "bank/large", value)
@@ -142,4 +147,49 @@ func testOrderedLargeBesideOlderPeer(t *testing.T) {
 		err := nodes[0].ordered.Prepare(ctx, id, config, config.Voters)
 		return err != nil && strings.Contains(err.Error(), name)
 	})
+}
+
+// A member that is down keeps the level at which it was last seen, also after the others have restarted. Only an older one stops
+// large requests and access lists.
+func TestLevelOutlastsRestart(t *testing.T) {
+	t.Parallel()
+	for name, level := range map[string]uint32{"older": wire.LevelSites, "upgraded": wire.Level} {
+		t.Run(name, func(t *testing.T) { onlyVirtual(t, func(t *testing.T) { testLevelOutlastsRestart(t, level) }) })
+	}
+}
+
+func testLevelOutlastsRestart(t *testing.T, level uint32) {
+	ctx, nodes := t.Context(), ringWithQuotas(t, 0, 0, 0)
+	mustPut(t, nodes[0], "app/small", "fits")
+	down := nodes[2]
+	wait.NoError(t, down.ring.Publish(ctx, func(p *chord.Peer) { p.Level = level }))
+	saved := fmt.Sprintf(`"name":%q,"level":%d`, down.Name(), level)
+	for _, n := range nodes[:2] {
+		wait.Strict.For(t, "the level is on disk", func() bool {
+			b, _, err := n.replica.Disk.GetMeta(replica.MetaNames)
+			return err == nil && strings.Contains(string(b), saved)
+		})
+	}
+	wait.NoError(t, down.Close())
+	for i, n := range nodes[:2] {
+		wait.Strict.Until(t, "the peer is missed", func() error { return sees(2, nodes[:2]...) })
+		wait.NoError(t, n.Close())
+		nodes[i] = joinTest(t, nodes[1-i], Config{Name: n.Name(), Memory: n.cfg.Memory, Shards: 4})
+	}
+	var want []string
+	if level < wire.Level {
+		want = []string{down.Name()}
+	}
+	for _, n := range nodes[:2] {
+		wait.Strict.Until(t, "writes go on", func() error { return errorOf(n.Put(ctx, "app/small", nil)) })
+		_, err := n.Put(ctx, "app/large", make([]byte, 1<<20))
+		if want == nil {
+			wait.NoError(t, err)
+		} else if codeOf(err) != string(client.CodeNotAvailable) || !strings.Contains(err.Error(), down.Name()) {
+			t.Errorf("a large put at %s: %v", n.Name(), err)
+		}
+		if got := n.withoutAccessLists(); !slices.Equal(got, want) {
+			t.Errorf("%s refuses access lists for %q, want %q", n.Name(), got, want)
+		}
+	}
 }

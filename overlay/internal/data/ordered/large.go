@@ -54,13 +54,16 @@ func (lg *Logs) older(c store.Config) []store.Voter {
 	return slices.DeleteFunc(slices.Clone(c.Members()), func(v store.Voter) bool { return !lg.isOlder(v) })
 }
 
-// isOlder reports whether a peer's last record is that of an earlier release. It returns false if this peer has seen no record, so
-// that a member that is down does not stop large commands.
+// isOlder reports whether a peer's last record is that of an earlier release, also if that was seen before a restart. It
+// returns false if this peer has never seen a record.
 func (lg *Logs) isOlder(v store.Voter) bool {
 	view := lg.mesh.View()
 	p, present := view.Peer(v.Peer)
 	if !present {
 		p = lg.mesh.Seen.Lost(v.Peer, view).Peer
+	}
+	if p.Incarnation == 0 { // it has been down since this peer started
+		return lg.mesh.LastKnown(v.Peer).Level < wire.LevelClients
 	}
 	return p.Incarnation == v.Incarnation && p.Level < wire.LevelClients
 }
@@ -99,23 +102,26 @@ func (lg *Logs) doLarge(ctx context.Context, id store.ShardID, c mvcc.Command, l
 	older := lg.older(config)
 	if len(older) == 0 {
 		r, err = lg.doAt(ctx, id, c.Namespace, c)
-		if errors.Is(r.Err, mvcc.ErrTooLarge) || errors.Is(r.Err, mvcc.ErrBadCommand) { // the leader may know of newer members
-			older = lg.older(lg.replica.Shards.Config(id))
+		if !errors.Is(r.Err, mvcc.ErrBadCommand) || r.Index != 0 {
+			return r, err
+		}
+		// The leader has not proposed it. It knows of newer members, or of an older one that this peer has never seen.
+		config = lg.replica.Shards.Config(id)
+		if older = lg.older(config); len(older) == 0 {
+			older = slices.DeleteFunc(slices.Clone(config.Members()), lg.mesh.Present)
 		}
 	}
-	if len(older) > 0 {
-		r.Err = lg.refusedBy(older, c.Namespace, "a request of this size", limit)
-	}
+	r.Err = lg.refusedBy(older, c.Namespace, "a request of this size", limit)
 	return r, err
 }
 
 // admitLarge waits until the namespace of a command is not busy, and returns the encoding that the leader proposes. It refuses a
-// large command beside an older member. It makes a long deletion a large command if all peers of the ring know those, since it then
-// runs in steps.
+// large command beside an older member, as an older leader does. It makes a long deletion a large command if all peers of the ring
+// know those, since it then runs in steps.
 func (g *group) admitLarge(ctx context.Context, c *mvcc.Command, command []byte) ([]byte, error) {
 	lg := g.logs
 	if c.Large && len(lg.older(lg.replica.Shards.Config(g.id))) > 0 && !g.isRepeated(ctx, c.ID) {
-		return nil, mvcc.ErrTooLarge
+		return nil, mvcc.ErrBadCommand
 	}
 	if !g.deleting.Load() && !mayBeLong(c) { // the common case takes no lock
 		return command, nil

@@ -11,12 +11,13 @@ import (
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/jsonrest"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
 // MetaNames is the disk's name for the list of peers and their names. It includes peers that are
 // away and still voters of a shard, with the time since when they are. So after a restart an error
-// can still say which peer has to be started.
+// can still say which peer has to be started, and a peer of an earlier release still counts as one.
 const MetaNames = "ring/names"
 
 const namesEvery = 5 * time.Second // the list is saved this often, if it has changed
@@ -29,7 +30,7 @@ type namesJSON struct {
 
 // loadNames reads the list. The peer can do without it, so damage is only logged.
 func (l *Local) loadNames() {
-	l.mesh.Names.ByID = make(map[chord.PeerID]mesh.KnownPeer)
+	l.mesh.Names.ByID, l.mesh.Names.Wake = make(map[chord.PeerID]mesh.KnownPeer), make(chan struct{}, 1)
 	b, found, err := l.Disk.GetMeta(MetaNames)
 	var list namesJSON
 	if err == nil && found {
@@ -45,15 +46,26 @@ func (l *Local) loadNames() {
 	}
 }
 
-// keepNames saves the list whenever it has changed, until the context ends. Fields that a newer
-// release wrote stay as they are.
+// keepNames saves the list whenever it has changed, until the context ends. It saves a new level at once,
+// since peers restart in quick succession during an upgrade. Fields that a newer release wrote stay as they are.
 func (l *Local) keepNames(ctx context.Context) {
 	l.mesh.Names.Mu.Lock()
 	saved := sortedNames(l.mesh.Names.ByID) // as the disk has them
 	l.mesh.Names.Mu.Unlock()
 	l.noteNames()
 	failed := false // a full disk is logged once, and not every namesEvery
-	for mesh.Sleep(ctx, namesEvery) {
+	tick := time.NewTicker(namesEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-l.mesh.Names.Wake:
+			if !hasNewLevel(l.mesh, saved) {
+				continue
+			}
+		case <-ctx.Done():
+			return
+		}
 		peers := l.noteNames()
 		if slices.Equal(peers, saved) {
 			continue
@@ -75,6 +87,20 @@ func (l *Local) keepNames(ctx context.Context) {
 	}
 }
 
+// hasNewLevel reports whether a peer of the ring has another level than a saved list would give it after a restart.
+func hasNewLevel(m *mesh.Peer, saved []mesh.KnownPeer) bool {
+	for p := range m.View().All() {
+		level := uint32(wire.Level)
+		if i, listed := slices.BinarySearchFunc(saved, m.FormatID(p.ID), func(k mesh.KnownPeer, id string) int { return cmp.Compare(k.ID, id) }); listed {
+			level = saved[i].Level
+		}
+		if p.ID != m.Self.Peer && p.Level != level {
+			return true
+		}
+	}
+	return false
+}
+
 // noteNames makes the list anew and returns it in order: the other peers in the ring, and voters of
 // this peer's shards that are away.
 func (l *Local) noteNames() []mesh.KnownPeer {
@@ -82,7 +108,7 @@ func (l *Local) noteNames() []mesh.KnownPeer {
 	view := l.mesh.View()
 	for _, p := range view.Peers() {
 		if p.ID != l.mesh.Self.Peer && len(now) < mesh.MaxNames {
-			now[p.ID] = mesh.KnownPeer{ID: l.mesh.FormatID(p.ID), Name: p.Name, Zone: p.Zone}
+			now[p.ID] = mesh.KnownPeer{ID: l.mesh.FormatID(p.ID), Name: p.Name, Zone: p.Zone, Level: p.Level}
 		}
 	}
 	for id := range l.Shards.All() {

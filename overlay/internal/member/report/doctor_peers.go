@@ -117,6 +117,25 @@ func (rp *Reporter) Away() []mesh.SeenPeer {
 	return all[:min(len(all), maxVisited)]
 }
 
+// Expected returns those of some missing peers that may come back: they are Away, or share a shard with this peer. It changes ids.
+func (rp *Reporter) Expected(ids []chord.PeerID) []chord.PeerID {
+	if len(ids) == 0 {
+		return nil
+	}
+	expected := make(map[chord.PeerID]bool)
+	for _, p := range rp.Away() {
+		expected[p.ID] = true
+	}
+	for id := range rp.replica.Shards.All() {
+		if c := rp.replica.Shards.Config(id); c.IsMember(rp.mesh.Self) {
+			for _, v := range c.Members() {
+				expected[v.Peer] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(ids, func(id chord.PeerID) bool { return !expected[id] })
+}
+
 // VisitPeer asks one peer for its clock. In a closed ring it also asks for the digest of the peer's
 // revocations.
 func (rp *Reporter) VisitPeer(ctx context.Context, id chord.PeerID) Visit {

@@ -153,6 +153,10 @@ var (
 		client.CheckWarn, "the replica of %s is behind at %s",
 		"stop no other peer until peer wait returns. If the replica does not catch up, look at its disk, and at its network to the other replicas", false,
 	}
+	olderLog = logTrouble{
+		client.CheckWarn, "the replica of %s is behind at %s, where an older release runs",
+		"stop no other peer until peer wait returns. If the replica does not catch up, upgrade that peer: its release stops at the first request that it does not know", false,
+	}
 )
 
 // troubleOf returns what is wrong with a replica that is not well.
@@ -184,14 +188,22 @@ func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 			if state.Well() {
 				continue
 			}
-			t := troubleOf(state)
-			if len(lacking) > 0 && t.state != client.CheckFail {
-				t = noWholeMajority
+			add := func(t logTrouble) {
+				namespaces[t], peers[t] = append(namespaces[t], l.namespaces...), append(peers[t], rp.mesh.DisplayName(member))
 			}
-			namespaces[t], peers[t] = append(namespaces[t], l.namespaces...), append(peers[t], rp.mesh.DisplayName(member))
+			p, present := rp.mesh.View().Peer(member)
+			t, older := troubleOf(state), present && p.Level < wire.LevelClients && state == wire.ReplicaBehind
+			if older {
+				add(olderLog)
+			}
+			if len(lacking) > 0 && t.state != client.CheckFail {
+				add(noWholeMajority)
+			} else if !older {
+				add(t)
+			}
 		}
 	}
-	for _, t := range []logTrouble{pausedLog, noWholeMajority, noLeader, copyingLog, laggingLog} {
+	for _, t := range []logTrouble{pausedLog, noWholeMajority, noLeader, copyingLog, olderLog, laggingLog} {
 		if names := distinct(peers[t]); len(names) > 0 {
 			c := client.Check{Name: KindOrdered, State: t.state, Fix: t.fix, Peers: names}
 			c.Detail = fmt.Sprintf(t.detail, namespacesText(distinct(namespaces[t])), someOf(names))

@@ -54,7 +54,7 @@ func putKeys(t *testing.T, keys *kv.Store, names ...string) {
 
 // joins puts another peer into this peer's view of the ring. It stores nothing yet.
 func joins(rp *Reporter, id chord.PeerID) {
-	peers := append(rp.mesh.View().Peers(), chord.Peer{ID: id, Incarnation: 1, Weight: 1, Indexes: []uint32{2}})
+	peers := append(rp.mesh.View().Peers(), chord.Peer{ID: id, Incarnation: 1, Weight: 1, Level: wire.Level, Indexes: []uint32{2}})
 	rp.mesh.Current.Store(chord.NewView(rp.mesh.Self.Peer, peers))
 }
 
