@@ -109,6 +109,38 @@ func testLeaveHandsOverLogs(t *testing.T) {
 	}
 }
 
+// The quota of a peer that takes a log over has to hold the keys, and not their history. If it does not, the leave and the doctor
+// say so.
+func TestLeaveToSmallQuota(t *testing.T) { onlyVirtual(t, testLeaveToSmallQuota) }
+
+func testLeaveToSmallQuota(t *testing.T) {
+	const keys, size = 4, 500 << 10
+	ctx, nodes := t.Context(), ringWithQuotas(t, 0, 0, 0)
+	for i := range 3 * keys {
+		wait.NoError(t, errorOf(nodes[0].Put(ctx, fmt.Sprint("app/", i%keys), make([]byte, size))))
+	}
+	cfg := Config{Name: "heir", Memory: NewMemory(), Quota: 3 * size}
+	heir := joinTest(t, nodes[0], cfg)
+	wait.Strict.Until(t, "all see the new peer", func() error { return sees(4, append(nodes, heir)...) })
+	const why = "needs 2.0 MiB, and the quota has 1.5 MiB left"
+	short, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if err := nodes[1].Leave(short); err == nil || !strings.Contains(err.Error(), "no room at heir") || !strings.Contains(err.Error(), why) {
+		t.Fatalf("a leave beside a quota that is too small: %v", err)
+	}
+	doctorSays(t, nodes[0], "disk", "[heir]", why, "larger --quota")
+
+	wait.NoError(t, heir.Close())
+	cfg.Quota = 2 * keys * size
+	heir = joinTest(t, nodes[0], cfg)
+	wait.Strict.Until(t, "all see the peer again", func() error { return sees(4, append(nodes, heir)...) })
+	wait.NoError(t, nodes[1].Leave(ctx))
+	wait.Strict.For(t, "the keys are charged, and no more", func() bool { return heir.replica.Disk.Totals().Bytes/size == keys })
+	if heir.replica.Short.Load() {
+		t.Error("the history has made the peer short of room")
+	}
+}
+
 // A dead peer whose seats others have taken can still be forgotten, and then no peer warns of it.
 func TestForgetAfterReplacement(t *testing.T) {
 	t.Parallel()

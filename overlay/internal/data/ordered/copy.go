@@ -23,8 +23,8 @@ import (
 // A replica whose log ends before the leader's begins needs a snapshot, which this package also calls a copy:
 //
 //  1. Raft offers a snapshot without data. The replica finds that it lacks entries (raftlog.Fetch), and asks for the data.
-//  2. The other member writes its current state to an unlinked file. It answers with the snapshot's number and size, and the
-//     index and term of its last entry (spoolState).
+//  2. The other member writes its current state to an unlinked file. It answers with the snapshot's number and size, the
+//     index and term of its last entry, and how much of it counts against a quota (spoolState).
 //  3. The replica reads the file in parts, and stores them as the next generation of its state, beside the one in use.
 //  4. It hands the index to the log (raftlog.Group.Install). Unless the log has caught up by itself, it writes a head that
 //     names the new generation, and deletes the old one (install). A crash before that changes nothing.
@@ -40,6 +40,7 @@ const (
 type spool struct {
 	file        *os.File // unlinked, so closing it frees the space
 	size        int64    // in bytes
+	kept        int64    // the bytes that count against a quota, which history does not
 	index, term uint64   // of the last entry that the state has applied
 	expiry      *time.Timer
 	ready       chan struct{} // closed when the file is whole, or err is set
@@ -74,7 +75,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 			begun <- err
 			return
 		}
-		s.index = g.applied()
+		s.index, s.kept = g.applied(), g.machine.Size()
 		term, err := g.log.TermOf(s.index)
 		if err != nil {
 			begun <- err
@@ -189,7 +190,7 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 }
 
 // ServeCopy answers a replica that fetches a snapshot. A request with number 0 makes a new one, and gets its number, size,
-// index and term. Any other request gets the part at its offset. An offset at the end releases the snapshot.
+// index, term and kept bytes. Any other request gets the part at its offset. An offset at the end releases the snapshot.
 func (lg *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	id, err := lg.replica.ShardNamed(req)
 	if err != nil {
@@ -209,7 +210,7 @@ func (lg *Logs) ServeCopy(ctx context.Context, req *rpc.Request) ([]byte, error)
 		if err != nil {
 			return nil, err
 		}
-		return appendNumbers(nil, int64(number), s.size, int64(s.index), int64(s.term)), nil
+		return appendNumbers(nil, int64(number), s.size, int64(s.index), int64(s.term), s.kept), nil
 	}
 	lg.mu.Lock()
 	s := lg.spools[uint64(number)]
@@ -302,14 +303,16 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		return 0, 0, err
 	}
 	var number, size, i, t int64
-	if _, err := cutNumbers(b, &number, &size, &i, &t); err != nil {
+	if b, err = cutNumbers(b, &number, &size, &i, &t); err != nil {
 		return 0, 0, err
 	}
+	kept := size
+	_, _ = cutNumbers(b, &kept) // earlier releases do not send it
 	if uint64(i) < least {
 		_, _ = call(number, size)
 		return 0, 0, fmt.Errorf("it has applied %d entries of %d", i, least)
 	}
-	if err := g.checkRoomForCopy(size); err != nil {
+	if err := g.checkRoomForCopy(size, kept); err != nil {
 		_, _ = call(number, size)
 		return 0, 0, err
 	}
@@ -323,7 +326,7 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 			return 0, 0, fmt.Errorf("part at %d of %d: %w", offset, size, err)
 		}
 		offset += int64(len(part))
-		g.chargeCopy(offset)
+		g.chargeCopy(int64(float64(max(kept, 0)) * float64(offset) / float64(size)))
 		rest = append(rest, part...)
 		var writes []disk.Write
 		if writes, rest, err = cutChanges(gen, rest); err != nil {
@@ -398,6 +401,7 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	g.turns.wakeAll() // some of the keys may be gone
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
+	g.storage.disk.Charge(g.id, m.Size())
 	g.head, g.unsaved, g.large, g.bytes, g.saved = nil, time.Time{}, nil, 0, m.Applied()
 	for _, e := range s.Entries {
 		g.note(e)

@@ -103,7 +103,8 @@ func TestEntryComesWithCopy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := m.Apply(1, 1, nil); err != nil {
+	put := mvcc.Command{Namespace: "bank", Txn: &mvcc.Txn{Then: []mvcc.Op{{Put: &mvcc.Put{Key: []byte("ada")}}}}}
+	if _, err := m.Apply(1, 1, put.AppendTo(nil)); err != nil {
 		t.Fatal(err)
 	}
 	var writes []disk.Write
@@ -132,6 +133,9 @@ func TestEntryComesWithCopy(t *testing.T) {
 	g.logs.mesh.Group.Close() // there is nobody to send the answers to
 	if err := g.install(t.Context(), w.Save); err != nil {
 		t.Fatal(err)
+	}
+	if got := g.storage.disk.Bytes(g.id); got == 0 || got != m.Size() {
+		t.Errorf("the quota is charged %d bytes for a copy of %d", got, m.Size())
 	}
 	again := newGroup(g.logs, g.id)
 	if err := again.open(t.Context()); err != nil {

@@ -219,16 +219,6 @@ func (lg *Logs) noRoomFor(ctx context.Context, id store.ShardID, ns string, adds
 	return e
 }
 
-// checkRoomForCopy returns an error if a snapshot does not fit. A member may exceed its quota, since it must keep up with the
-// log.
-func (g *group) checkRoomForCopy(size int64) error {
-	r := g.logs.measureRoom()
-	if size > r.Disk && (size > smallState || !r.writes) || size > r.Quota && !g.isMember() {
-		return fmt.Errorf("a copy of %d bytes does not fit into this peer's disk or quota", size)
-	}
-	return nil
-}
-
 // chargeCopy charges the quota for a snapshot that this peer copies before it is a member. The state machine's own size
 // replaces the figure later.
 func (g *group) chargeCopy(bytes int64) {

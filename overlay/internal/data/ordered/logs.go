@@ -39,7 +39,8 @@ type Logs struct {
 	routes routes // to members that do not answer directly
 	holds  holds  // of backups
 
-	rooms rooms // of this peer and of other voters
+	rooms   rooms                   // of this peer and of other voters
+	refused atomic.Pointer[refusal] // the last one; nil: none
 
 	spooling chan struct{} // a semaphore that bounds spools
 

@@ -69,9 +69,10 @@ type Guest interface {
 	Refusal(verb, fix string) error
 }
 
-// Reporter asks all peers how much they keep.
+// Reporter asks all peers how much they keep, and one why a shard does not fit there.
 type Reporter interface {
 	Peers(ctx context.Context) ([]client.PeerHealth, error)
+	Misfit(ctx context.Context, id chord.PeerID) string
 }
 
 // New returns what takes the peer with these parts out of its ring.

@@ -148,6 +148,8 @@ func (f *fakes) Peers(context.Context) ([]client.PeerHealth, error) {
 	return []client.PeerHealth{{ID: f.Mesh.FormatID(other.Peer), PeerReport: &r}}, nil
 }
 
+func (f *fakes) Misfit(context.Context, chord.PeerID) string { return "" }
+
 func (f *fakes) Refusal(string, string) error { return errGuest }
 
 // codeOf returns the code of a client.Error, and "" for other errors.

@@ -22,6 +22,8 @@ const (
 	leastGain = 1 << 20
 	// leastFree is the free space below which a peer takes no copies, see disk.Options.Reserve.
 	leastFree = 128 << 20
+	// maxAsked bounds the peers that one look asks whether they have refused a copy.
+	maxAsked = 4
 )
 
 // progress tells a leave that is slow from one that is stuck. A leave makes progress when fewer shards than ever count on this
@@ -31,6 +33,7 @@ type progress struct {
 	fewest int                 // the lowest number of seats so far
 	leads  map[string]int64    // by peer ID, the most bytes that the peer has kept beyond those of this one
 	peers  []client.PeerHealth // what the peers answered last
+	misfit string              // a peer that has refused a copy, and why; "": none
 }
 
 // noteSeats takes in how many shards count on this peer.
@@ -64,6 +67,35 @@ func (p *progress) isFull(id string) bool {
 	})
 }
 
+// lacks reports whether a peer had no room for so many bytes when it answered last.
+func (p *progress) lacks(id string, bytes int64) bool {
+	return slices.ContainsFunc(p.peers, func(peer client.PeerHealth) bool {
+		r := peer.PeerReport
+		return peer.ID == id && r != nil && (r.Quota > 0 && r.Quota-r.Bytes < bytes || r.Free >= 0 && r.Free-leastFree < bytes)
+	})
+}
+
+// findMisfit returns a peer that has refused the copy of a log, and why. It asks only a few of those that lack room for one.
+func (l *Leaver) findMisfit(ctx context.Context, seats []store.ShardID, p *progress) string {
+	asked := 0
+	for _, peer := range l.mesh.View().Peers() {
+		largest := int64(0)
+		for _, id := range seats {
+			if id.HasLog(l.mesh.Ring.Shards) && !l.replica.Shards.Config(id).IsMember(store.Voter{Peer: peer.ID, Incarnation: peer.Incarnation}) {
+				largest = max(largest, l.replica.Disk.Bytes(id))
+			}
+		}
+		if largest == 0 || asked == maxAsked || !p.lacks(l.mesh.FormatID(peer.ID), largest) {
+			continue
+		}
+		asked++
+		if why := l.report.Misfit(ctx, peer.ID); why != "" {
+			return l.mesh.DisplayName(peer.ID) + ": " + why
+		}
+	}
+	return ""
+}
+
 // Waiting returns what a leave of this peer waits for, as a sentence for people. It returns "" if none is waiting.
 func (l *Leaver) Waiting() string {
 	text, _ := l.waiting.Load().(string)
@@ -76,6 +108,9 @@ func (l *Leaver) look(ctx context.Context, seats []store.ShardID, p *progress) {
 	l.repair.Kick()
 	if peers, err := l.report.Peers(ctx); err == nil {
 		p.notePeers(peers, l.replica.Disk.Totals().Bytes)
+	}
+	if misfit := l.findMisfit(ctx, seats, p); ctx.Err() == nil {
+		p.misfit = misfit
 	}
 	cause, _ := l.cause(seats, p)
 	l.waiting.Store(fmt.Sprintf("%d shards still count on this peer; %s", len(seats), cause))
@@ -120,11 +155,14 @@ func (l *Leaver) cause(seats []store.ShardID, p *progress) (cause, fix string) {
 		}
 	}
 	const longer = "peer doctor, then peer leave again with a longer --timeout"
+	const room = "free some disk space there, or raise the --quota there, then peer leave again"
 	switch {
 	case len(away) > 0:
 		return fmt.Sprintf("out of reach: %v", away), "peer forget " + strings.Join(away, " ") + " (only peers that will not come back; start the others), then peer leave again"
 	case len(full) > 0:
-		return "there is no room for them at " + mesh.JoinNames(full), "free some disk space there, or raise the --quota there, then peer leave again"
+		return "there is no room for them at " + mesh.JoinNames(full), room
+	case p.misfit != "":
+		return "there is no room at " + p.misfit, room
 	case len(copying) > 0:
 		return "they are being copied to " + mesh.JoinNames(copying), longer
 	case !slices.ContainsFunc(l.mesh.View().Peers(), stays):

@@ -125,7 +125,7 @@ func place(c client.Check) int {
 	return slices.Index(order, c.Name)
 }
 
-// checkOthers returns the findings about this peer's speed, and those of other peers about themselves. Equal findings are
+// checkOthers returns the findings about this peer's speed and copies, and those of other peers about themselves. Equal findings are
 // merged, with the names of all their peers. If own has the finding already, the names are added there.
 func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []client.Check) {
 	add := func(name string, c client.Check) {
@@ -149,7 +149,7 @@ func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []clien
 		addPlace(c, name)
 		all = append(all, c)
 	}
-	for _, c := range rp.examineSpeed() {
+	for _, c := range append(rp.checkMisfit(), rp.examineSpeed()...) {
 		add(rp.mesh.DisplayName(rp.mesh.Self.Peer), c)
 	}
 	for _, v := range visits {

@@ -1,10 +1,15 @@
 package report
 
 import (
+	"context"
 	"fmt"
 
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/placement"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
 // roomText says in words what a peer does about its room. It is empty if the peer is not short of it.
@@ -45,6 +50,38 @@ func (rp *Reporter) withRoom(c client.Check) client.Check {
 		}
 	}
 	return c
+}
+
+// The fixes for a copy that does not fit.
+const (
+	fixSmallQuota = "give this peer a larger --quota, or add a peer with room"
+	fixSmallDisk  = "free space on the disk, or add a peer with room"
+)
+
+// checkMisfit warns if a shard could not move here for lack of room.
+func (rp *Reporter) checkMisfit() []client.Check {
+	m := rp.logs.Misfit()
+	if m == nil {
+		return nil
+	}
+	fix := fixSmallDisk
+	if m.Quota {
+		fix = fixSmallQuota
+	}
+	return []client.Check{here(Odd("disk", fix, "%v", m), "")}
+}
+
+// Misfit asks a peer why a shard could not move to it. It returns "" if the peer has refused none, or does not answer.
+func (rp *Reporter) Misfit(ctx context.Context, id chord.PeerID) string {
+	ctx, cancel := context.WithTimeout(ctx, VisitTime)
+	defer cancel()
+	told, _ := mesh.Call(ctx, rp.mesh, id, rpc.Header{Method: wire.MethodFindings}, nil, wire.ParseFindings)
+	for _, f := range told.Findings {
+		if f.Fix == fixSmallQuota || f.Fix == fixSmallDisk {
+			return f.Detail
+		}
+	}
+	return ""
 }
 
 // shortage returns the value of the metric chorus_store_short_of_room.
