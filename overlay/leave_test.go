@@ -160,6 +160,7 @@ func TestForgetAfterReplacement(t *testing.T) {
 	for _, n := range nodes {
 		wait.For(t, "the doctor advises to forget it", func() bool { return warns(n) })
 	}
+	wait.Until(t, "the peer that is asked has dropped it", func() error { return sees(len(nodes), a) })
 	if f, err := a.Forget(t.Context(), client.ForgetSpec{Peer: "dot"}); err != nil || f.Shards != 0 || f.Told != len(nodes) {
 		t.Fatalf("%+v, %v", f, err)
 	}

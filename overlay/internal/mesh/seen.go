@@ -21,8 +21,11 @@ type PeersSeen struct {
 	Present map[chord.PeerID]SeenPeer
 	Former  map[chord.PeerID]SeenPeer // peers that dropped out, and may come back
 
-	retired map[chord.PeerID]bool // peers that the operator has forgotten, until they are back
+	retired map[chord.PeerID]time.Time // when the operator has forgotten peers, until they are back
 }
+
+// lingers is how long a dead peer may stay in this peer's view after another peer has dropped it.
+const lingers = time.Minute
 
 // SeenPeer is the last record of a peer, and since when it is missing from the view.
 type SeenPeer struct {
@@ -61,9 +64,11 @@ func (s *PeersSeen) Update(v *chord.View) (lost, found, back []chord.PeerID) {
 		// A new record may be that of a new start, between two looks.
 		if old, ok := s.Present[p.ID]; !ok || old.Seq != p.Seq {
 			found = append(found, p.ID)
+			delete(s.retired, p.ID)
+		} else if at, ok := s.retired[p.ID]; ok && time.Since(at) > lingers {
+			delete(s.retired, p.ID)
 		}
 		s.Present[p.ID] = SeenPeer{Peer: p}
-		delete(s.retired, p.ID)
 		if _, ok := s.Former[p.ID]; ok {
 			delete(s.Former, p.ID)
 			back = append(back, p.ID)
@@ -89,21 +94,23 @@ func (s *PeersSeen) Remember(p SeenPeer) {
 	s.Former[p.ID] = p
 }
 
-// Retire notes that the operator does not expect a peer back. Its addresses stay, since it may be back all the same.
+// Retire notes that the operator does not expect a peer back. Its addresses stay, since it may be back all the same. The peer
+// may still be in the view. The note lapses if the peer stays there, comes back, or has a new record.
 func (s *PeersSeen) Retire(id chord.PeerID) {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
 	if s.retired == nil || len(s.retired) >= 2*MaxFormer {
-		s.retired = make(map[chord.PeerID]bool)
+		s.retired = make(map[chord.PeerID]time.Time)
 	}
-	s.retired[id] = true
+	s.retired[id] = time.Now()
 }
 
-// IsRetired reports whether Retire was called for a peer since it was last in the view.
+// IsRetired reports whether the note of Retire still holds for a peer that is missing.
 func (s *PeersSeen) IsRetired(id chord.PeerID) bool {
 	s.Mu.Lock()
 	defer s.Mu.Unlock()
-	return s.retired[id]
+	_, ok := s.retired[id]
+	return ok
 }
 
 // Lost returns what is remembered of a peer, or zero. Gone is set if the given view, the newest one, lacks

@@ -3,6 +3,7 @@ package mesh
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chorus-net/chorus/chord"
 )
@@ -69,5 +70,32 @@ func TestFormerPeersAreBounded(t *testing.T) {
 	const some = 8
 	if len(s.Former) != MaxFormer || len(s.Some(some)) != some {
 		t.Errorf("%d former peers, %d of them", len(s.Former), len(s.Some(some)))
+	}
+}
+
+// A peer that is forgotten while it lingers in the view stays forgotten, unless it turns out to live.
+func TestRetireInView(t *testing.T) {
+	view := func(seq uint64) *chord.View {
+		return chord.NewView("me", []chord.Peer{{ID: "b", Incarnation: 1, Seq: seq, Indexes: []uint32{1}}})
+	}
+	for name, c := range map[string]struct {
+		age     time.Duration
+		seq     uint64
+		retired bool
+	}{
+		"lingers":    {0, 1, true},
+		"stays":      {2 * lingers, 1, false},
+		"new record": {0, 2, false},
+	} {
+		var s PeersSeen
+		s.Init()
+		s.Update(view(1))
+		s.Retire("b")
+		s.retired["b"] = s.retired["b"].Add(-c.age)
+		s.Update(view(c.seq))
+		s.Update(chord.NewView("me", nil))
+		if got := s.IsRetired("b"); got != c.retired {
+			t.Errorf("%s: retired is %v", name, got)
+		}
 	}
 }

@@ -59,19 +59,19 @@ func (pl *Placement) ForgetAll(ctx context.Context, spec client.ForgetAllSpec) (
 	for _, p := range named {
 		list = append(list, pl.forgetResult(p, spec.Force))
 	}
-	told, of := pl.broadcastForgotten(ctx)
+	told, of := pl.broadcastForgotten(ctx, voters)
 	for i := range list {
 		list[i].Told, list[i].Of = told, of
 	}
 	return list, nil
 }
 
-// retire ends the warnings about forgotten voters that are missing. The list of forgotten voters would not do: a voter leaves
+// retire ends the warnings about forgotten voters. The list of forgotten voters would not do: a voter leaves
 // it as soon as it has no seat.
 func (pl *Placement) retire(voters []store.Voter) {
 	view := pl.mesh.View()
 	for _, v := range voters {
-		if _, here := view.Peer(v.Peer); !here {
+		if p, here := view.Peer(v.Peer); !here || p.Incarnation == v.Incarnation { // this peer may be the last to drop it
 			pl.mesh.Seen.Retire(v.Peer)
 		}
 	}

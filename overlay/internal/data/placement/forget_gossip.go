@@ -14,8 +14,15 @@ import (
 )
 
 // broadcastForgotten tells all peers of the ring who is forgotten. It returns how many of them know
-// now, this one included, and how many there are.
-func (pl *Placement) broadcastForgotten(ctx context.Context) (told, of int) {
+// now, this one included, and how many there are. It names the given voters even if a round of repair has taken them off the list
+// meanwhile, as it does with those that have no seat.
+func (pl *Placement) broadcastForgotten(ctx context.Context, voters []store.Voter) (told, of int) {
+	list := pl.Forgotten.active()
+	for _, v := range voters {
+		if !slices.Contains(list.Voters, v) && len(list.Voters) < wire.MaxForgotten {
+			list.Voters = append(list.Voters, v)
+		}
+	}
 	pl.Kick()
 	told, of = 1, 1
 	for _, p := range pl.mesh.View().Peers() {
@@ -23,7 +30,7 @@ func (pl *Placement) broadcastForgotten(ctx context.Context) (told, of int) {
 			continue
 		}
 		of++
-		if err := pl.exchangeForgotten(ctx, p.ID); err != nil {
+		if err := pl.exchangeForgotten(ctx, p.ID, list); err != nil {
 			pl.mesh.Log.Info("tell who is forgotten", "peer", pl.mesh.FormatID(p.ID), "err", err)
 			continue
 		}
@@ -51,7 +58,7 @@ func (pl *Placement) GossipForgotten(ctx context.Context, peers []chord.PeerID) 
 	}
 	outside := pl.seatsOutside(left)
 	for _, peer := range peers {
-		if err := pl.exchangeForgotten(ctx, peer); err != nil {
+		if err := pl.exchangeForgotten(ctx, peer, pl.Forgotten.active()); err != nil {
 			pl.mesh.Log.Debug("tell who is forgotten", "peer", pl.mesh.FormatID(peer), "err", err)
 		} else if len(outside) > 0 {
 			_ = pl.kv.FetchConfigs(ctx, peer, outside) // which logs its error
@@ -73,10 +80,9 @@ func (pl *Placement) seatsOutside(forgotten []store.Voter) (ids []store.ShardID)
 
 // exchangeForgotten sends this peer's list of forgotten voters to another one, and takes in the list
 // of that peer.
-func (pl *Placement) exchangeForgotten(ctx context.Context, peer chord.PeerID) error {
+func (pl *Placement) exchangeForgotten(ctx context.Context, peer chord.PeerID, list wire.Forgotten) error {
 	ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
 	defer cancel()
-	list := pl.Forgotten.active()
 	theirs, err := mesh.Call(ctx, pl.mesh, peer, rpc.Header{Method: wire.MethodForget}, wire.AppendForgotten(nil, &list), wire.ParseForgotten)
 	if err != nil {
 		return err
