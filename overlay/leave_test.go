@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -139,6 +140,18 @@ func testLeaveToSmallQuota(t *testing.T) {
 	if heir.replica.Short.Load() {
 		t.Error("the history has made the peer short of room")
 	}
+}
+
+// A peer that has left serves calls until it is closed. It sees no ring any more, and waits for slow replicas all the same.
+func TestCallsDuringFarewell(t *testing.T) { onlyVirtual(t, testCallsDuringFarewell) }
+
+func testCallsDuringFarewell(t *testing.T) {
+	s := ringOnSites(t, memnet.Line{}, nil, 1, 1)
+	leaver := s.all[1]
+	valueOf(leaver.leave.HandOver(t.Context(), false))(t)
+	s.Link(0, 1, memnet.Line{Delay: 400 * time.Millisecond})
+	mustPut(t, leaver, "k", "v")
+	wantValues(t, leaver, map[string]string{"k": "v"})
 }
 
 // A dead peer whose seats others have taken can still be forgotten, and then no peer warns of it.

@@ -145,10 +145,10 @@ var errMissing = &rpc.Error{Code: rpc.CodeUnreachable, Message: "silent, and the
 
 // isMissing reports whether a peer is missing from the ring: either this peer sees the whole ring and the
 // other one is not in it, or it was there and has dropped out. In a large ring a peer may be there and
-// unknown here.
+// unknown here. The view of a peer that has left is empty, and says nothing of the others.
 func (kv *Store) isMissing(id chord.PeerID) bool {
 	v := kv.mesh.View()
-	if _, ok := v.Peer(id); ok {
+	if _, ok := v.Peer(id); ok || v.Len() == 0 {
 		return false
 	}
 	return v.Complete() || !kv.mesh.Seen.Lost(id, v).Gone.IsZero()
