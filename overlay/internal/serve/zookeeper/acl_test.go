@@ -25,7 +25,6 @@ var creator = entry{allPermissions, identity{scheme: schemeAuth}}
 func user(t *testing.T, addr, name string) (*raw, identity) {
 	t.Helper()
 	r := dial(t, addr)
-	r.timeout = int32(maxTimeout.Milliseconds())
 	r.hello(0, 0, nil)
 	return r, r.login(name, "secret")
 }

@@ -24,7 +24,6 @@ func patient(t *testing.T, addr string) *raw {
 	t.Helper()
 	r := dial(t, addr)
 	check(t, r.net.SetDeadline(time.Now().Add(5*bound)))
-	r.timeout = int32(maxTimeout.Milliseconds())
 	r.hello(0, 0, nil)
 	return r
 }

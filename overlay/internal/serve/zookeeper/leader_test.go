@@ -29,7 +29,6 @@ func TestNoLeader(t *testing.T) {
 	defer lose()
 	addr := start(t, 1, Config{Cluster: losing{led: led}})[0]
 	r := dial(t, addr)
-	r.timeout = int32(maxTimeout.Milliseconds())
 	r.hello(0, 0, nil)
 	wantWord(t, addr, "isro", "rw")
 	lose()

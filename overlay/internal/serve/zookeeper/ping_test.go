@@ -55,7 +55,6 @@ func TestPingsPassLongRequest(t *testing.T) {
 	check(t, err)
 	t.Cleanup(func() { _ = s.Close() })
 	r := dial(t, l.Addr().String())
-	r.timeout = int32(maxTimeout.Milliseconds())
 	r.hello(0, 0, nil)
 	var ping encoder
 	ping.int(xidPing)

@@ -56,7 +56,7 @@ func (r *raw) hello(seen, id int64, password []byte) bool {
 	var e encoder
 	e.int(0)
 	e.long(seen)
-	e.int(cmp.Or(r.timeout, 5000))
+	e.int(cmp.Or(r.timeout, int32(maxTimeout.Milliseconds()))) // it sends no pings, and the machine may be busy
 	e.long(id)
 	e.buffer(password)
 	e.bool(false)

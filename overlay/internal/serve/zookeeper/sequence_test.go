@@ -48,7 +48,6 @@ func TestSequenceOrder(t *testing.T) {
 	var clients sync.WaitGroup
 	for i := range 9 {
 		r := dial(t, addrs[i%3])
-		r.timeout = int32(maxTimeout.Milliseconds()) // the machine may be busy
 		r.hello(0, 0, nil)
 		clients.Go(func() {
 			var mine []string

@@ -15,7 +15,8 @@ import (
 func TestSessionMoves(t *testing.T) {
 	addrs := start(t, 2, Config{})
 	old := dial(t, addrs[0])
-	if !old.hello(0, 0, nil) || old.timeout != 5000 || len(old.password) != passwordSize {
+	old.timeout = 35_000
+	if !old.hello(0, 0, nil) || old.timeout != 35_000 || len(old.password) != passwordSize {
 		t.Fatalf("session %+v", old)
 	}
 	_, err := old.call(opCreate, createBody("/mine", 1))

@@ -217,7 +217,6 @@ func runTwin(t *testing.T, seed uint64) bool {
 	users := map[*raw]identity{}
 	begin := func(i int) *raw {
 		c := dial(t, addrs[i%2])
-		c.timeout = int32(maxTimeout.Milliseconds()) // the machine may be busy
 		c.hello(0, 0, nil)
 		users[c] = c.login(fmt.Sprint("user", i/2), "secret")
 		return c

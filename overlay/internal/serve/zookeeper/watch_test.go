@@ -130,7 +130,6 @@ func TestManyMissed(t *testing.T) {
 	local := mvcctest.New()
 	defer func() { _ = local.Close() }()
 	r := dial(t, start(t, 1, Config{Service: local})[0])
-	r.timeout = int32(maxTimeout.Milliseconds()) // the machine may be busy
 	r.hello(0, 0, nil)
 	r.create("/a")
 	status, err := local.Status(t.Context(), "app")

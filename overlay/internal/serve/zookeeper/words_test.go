@@ -12,7 +12,6 @@ import (
 func TestWordsAboutClients(t *testing.T) {
 	addr := start(t, 1, Config{})[0]
 	r := dial(t, addr)
-	r.timeout = int32(maxTimeout.Milliseconds())
 	r.hello(0, 0, nil)
 	r.create("/a")
 	check(t, r.read(opGetData, "/a", true))
