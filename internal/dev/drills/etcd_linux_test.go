@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
 )
 
 func putEtcd(ctx context.Context, at caller, n int) error {
@@ -82,6 +84,8 @@ func saveSnapshot(ctx context.Context, at caller, n int) error {
 	if err != nil {
 		return err
 	}
+	// A peer that takes the leader for lost would send its own replica, which may lack that key.
+	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 	stream, err := at.maintenance.Snapshot(ctx, &etcdserverpb.SnapshotRequest{})
 	var file []byte
 	for err == nil {
