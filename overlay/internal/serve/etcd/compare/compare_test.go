@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
@@ -57,16 +58,7 @@ func etcdConfig(t *testing.T) *embed.Config {
 	config.Dir = t.TempDir()
 	config.LogLevel, config.LogOutputs = "panic", []string{"/dev/null"}
 	config.UnsafeNoFsync = true
-	free := make([]url.URL, 2)
-	for i := range free {
-		probe, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		free[i] = url.URL{Scheme: "http", Host: probe.Addr().String()}
-		defer probe.Close()
-		probe.Close()
-	}
+	free := []url.URL{{Scheme: "http", Host: proctest.FreeAddr(t)}, {Scheme: "http", Host: proctest.FreeAddr(t)}}
 	config.ListenPeerUrls, config.AdvertisePeerUrls = free[:1], free[:1]
 	config.ListenClientUrls, config.AdvertiseClientUrls = free[1:], free[1:]
 	config.InitialCluster = config.InitialClusterFromName(config.Name)
