@@ -46,7 +46,7 @@ func TestReclaim(t *testing.T) {
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
 	away := cfg
-	away.Home = home
+	away.Home, away.markEvery = home, time.Hour // marks count as records
 	third := joinTest(t, first, away)
 	nodes := []*Node{first, second, third}
 	key := func(i int) string { return fmt.Sprintf("k/%d", i) }

@@ -18,6 +18,7 @@ import (
 func TestGrow(t *testing.T) {
 	long(t)
 	t.Parallel()
+	began := time.Now()
 	c, ctx := start(t, cluster.Settings{Peers: 1, Dir: t.TempDir(), Node: overlay.Config{ReplaceAfter: time.Second}})
 	first := c.Nodes()[0]
 	r, err := first.Put(ctx, "alone/0", []byte("value of alone/0"))
@@ -65,8 +66,13 @@ func TestGrow(t *testing.T) {
 			}
 			copies += s.Keys
 		}
-		if want := 3 * (keys + len(x.keys)); copies != want {
-			return fmt.Errorf("%d copies held by voters, want %d", copies, want)
+		// After a minute each peer adds one record of its own, which says how far its disk has come.
+		own := 0
+		if time.Since(began) >= time.Minute {
+			own = len(c.Live())
+		}
+		if want := 3 * (keys + len(x.keys)); copies < want || copies > want+3*own || copies%3 != 0 {
+			return fmt.Errorf("%d copies held by voters, want %d and those of up to %d records of the peers", copies, want, own)
 		}
 		return nil
 	})
