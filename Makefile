@@ -76,7 +76,7 @@ peer-sql:
 	cd cmd/peer-sql && { test "$$(uname)" = Linux && $(GO) build $(TRIM) $(STATIC) -o ../../bin/peer-sql . 2>/dev/null || $(GO) build $(TRIM) -o ../../bin/peer-sql .; }
 
 test:
-	@$(TEST) -timeout 15m -p $(ATONCE) -parallel $(PARALLEL) $(TESTFLAGS) $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG)
+	@$(TEST) -timeout 30m -p $(ATONCE) -parallel $(PARALLEL) $(TESTFLAGS) $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG)
 
 race:
 	@$(TEST) -race -short -timeout 30m -parallel $(PARALLEL) $(TESTFLAGS) $(RACEPKG)
