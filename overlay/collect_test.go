@@ -77,7 +77,7 @@ func TestChunksThatComeBackAreCollected(t *testing.T) {
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
 	away := cfg
-	away.Home = t.TempDir()
+	away.Home, away.markEvery = t.TempDir(), time.Hour // marks count as records
 	third := joinTest(t, first, away)
 	nodes := []*Node{first, second, third}
 	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })

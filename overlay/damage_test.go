@@ -229,7 +229,8 @@ func TestDamagedDelete(t *testing.T) {
 // deleted, and put right before anything there is settled.
 func TestDamageFoundByReclaim(t *testing.T) {
 	t.Parallel()
-	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour, ReclaimAfter: 300 * time.Millisecond})
+	// Marks would count as records.
+	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour, ReclaimAfter: 300 * time.Millisecond, markEvery: time.Hour})
 	put := func(key string) {
 		t.Helper()
 		if _, err := d.nodes[0].Put(t.Context(), key, damageValue(k), WithW(All)); err != nil {
