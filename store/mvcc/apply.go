@@ -297,6 +297,9 @@ func (c *change) put(p *Put, r *Response) error {
 // tell reports whether a change's event gets old as its Event.Prev, and if so fetches its value. Long values beyond maxPrevious
 // are left out.
 func (c *change) tell(old *version) (bool, error) {
+	if c.m.lean {
+		return false, nil
+	}
 	if old.size > inlineValue {
 		if c.previous += old.size; c.previous > maxPrevious {
 			return false, nil
@@ -316,9 +319,11 @@ func (c *change) write(key []byte, old, next *version, tells bool) {
 	at := m.memory.keep(appendEventKey(m.memory.take(eventKey), atEvent, c.sp.id, next.at))
 	b := m.memory.keep(e.appendTo(m.memory.take(versionHead + 20 + len(next.Key) + inline)))
 	m.layers[0].put(at, b)
-	// Events outlive the entry's bytes, so they must use the stored copy of the value.
+	// Events must use the stored value, since the caller may reuse the entry's bytes unless the machine is lean.
 	if next.size > inlineValue {
-		next.Value = m.memory.copy(next.Value)
+		if !m.lean {
+			next.Value = m.memory.copy(next.Value)
+		}
 		at = m.memory.keep(appendEventKey(m.memory.take(eventKey), atValue, c.sp.id, next.at))
 		first := next.Value
 		if m.header.large && next.size > valuePart {

@@ -51,6 +51,8 @@ type Machine struct {
 	changed bool              // whether the next batch has anything
 	dirty   []record          // to be encoded into the next batch
 
+	lean bool // see Lean
+
 	// The work of tidy.
 	due      []*count // to be reviewed
 	unseen   []*count // loaded by Open, and not reviewed since
@@ -111,6 +113,11 @@ func Peek(s Storage) (applied uint64, leases bool, err error) {
 	return m.header.applied, leases, err
 }
 
+// Lean saves Apply two costs. Apply leaves Event.Prev out, and so does not read the value that it replaces. History and Put.Prev
+// still return it. And Apply does not copy long values: Change.Value and the results of reads may alias the entry, so the caller
+// must never change an entry afterwards.
+func (m *Machine) Lean() { m.lean = true }
+
 // Applied returns the index of the last entry that was applied.
 func (m *Machine) Applied() uint64 { return m.header.applied }
 
@@ -122,7 +129,7 @@ func (m *Machine) Large() bool { return m.header.large }
 
 // Apply applies the entry with the next index. A machine that has applied nothing accepts any first index. An empty entry,
 // which a leader writes at the start of its term, does nothing. A malformed or refused command only advances the index, and
-// Result.Err says why. The machine keeps no reference to entry.
+// Result.Err says why. The machine keeps no reference to entry, unless it is Lean.
 //
 // An error means that the entry was not applied: storage failed, or the error is ErrNewer. Nothing has changed, and Apply may
 // be called again with the same entry.

@@ -366,6 +366,15 @@ func cutChanges(gen byte, b []byte) (writes []disk.Write, rest []byte, err error
 	}
 }
 
+// openMachine opens the state that is in use.
+func (g *group) openMachine() (*mvcc.Machine, error) {
+	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
+	if err == nil {
+		m.Lean() // entries never change, and watches read the history
+	}
+	return m, err
+}
+
 // install replaces the state with the snapshot that was fetched.
 func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	if err := g.settle(ctx, true); err != nil {
@@ -377,7 +386,7 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	}
 	g.storage.gen, g.copied = g.copied.gen, nil
 	g.backlog.clear() // it no longer joins up with the log
-	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
+	m, err := g.openMachine()
 	if err != nil {
 		return err
 	}

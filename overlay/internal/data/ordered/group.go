@@ -240,7 +240,7 @@ func (g *group) open(ctx context.Context) error {
 			return err
 		}
 	}
-	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
+	m, err := g.openMachine()
 	if err != nil {
 		return err
 	}
