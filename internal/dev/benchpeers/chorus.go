@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -44,6 +46,48 @@ func (o ordered) put(ctx context.Context, key string, value []byte) error {
 }
 
 func (o ordered) get(ctx context.Context, key string) error { return o.chorus.get(ctx, "ordered/"+key) }
+
+func (o ordered) load(ctx context.Context, keys []string, values [][]byte) error {
+	var t client.Txn
+	for i, key := range keys {
+		t.Then = append(t.Then, client.Step{Do: "put", Key: "ordered/" + key, Value: values[i]})
+	}
+	_, err := o.node.Txn(ctx, t)
+	return err
+}
+
+// scan takes two calls, since a list has no values.
+func (o ordered) scan(ctx context.Context, from, _ string, limit int) (int, error) {
+	keys, err := o.node.List(ctx, "ordered/"+recordPrefix, "ordered/"+from, limit)
+	if err != nil {
+		return 0, err
+	}
+	var t client.Txn
+	for _, key := range keys {
+		t.Then = append(t.Then, client.Step{Do: "get", Key: key})
+	}
+	r, err := o.node.Txn(ctx, t)
+	return len(r.Records), err
+}
+
+// load puts all keys at the same time, so that they share calls and syncs.
+func (c *chorus) load(ctx context.Context, keys []string, values [][]byte) error {
+	var all errgroup.Group
+	for i, key := range keys {
+		all.Go(func() error { return c.put(ctx, key, values[i]) })
+	}
+	return all.Wait()
+}
+
+// scan lists the keys, which asks all shards, and gets each.
+func (c *chorus) scan(ctx context.Context, from, _ string, limit int) (int, error) {
+	keys, err := c.node.List(ctx, recordPrefix, from, limit)
+	var all errgroup.Group
+	for _, key := range keys {
+		all.Go(func() error { return c.get(ctx, key) })
+	}
+	return len(keys), errors.Join(err, all.Wait())
+}
 
 func (c *chorus) put(ctx context.Context, key string, value []byte) error {
 	_, err := c.node.Put(ctx, key, value)
@@ -88,6 +132,24 @@ func startServing(ctx context.Context, dir string) (system, error) {
 	}
 	v := &serving{chorus: c}
 	return v, v.connect(l.Addr().String())
+}
+
+// startKeeping is startServing with a history that stays until a client compacts it, as in etcd.
+func startKeeping(ctx context.Context, dir string) (system, error) {
+	s, err := startServing(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.(*serving).node.ChangeNamespace(ctx, overlay.Namespace{Name: "ordered", History: client.HistoryManual}, "history")
+	return s, err
+}
+
+func (s *serving) load(ctx context.Context, keys []string, values [][]byte) error {
+	return s.etcdClients.load(ctx, keys, values)
+}
+
+func (s *serving) scan(ctx context.Context, from, end string, limit int) (int, error) {
+	return s.etcdClients.scan(ctx, from, end, limit)
 }
 
 func (s *serving) put(ctx context.Context, key string, value []byte) error {

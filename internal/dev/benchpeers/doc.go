@@ -21,6 +21,16 @@
 // something on a busy machine, too. With --parts a second table splits it by CPU profiles; parts.go says which
 // functions belong to which part.
 //
+// With --work it runs workloads on stores that are loaded first (workloads.go), and also reports memory and bytes written:
+//
+//	go run . --work all --rounds 5
+//	go run . --work update --only chorus-etcd --parts               what Kubernetes does most (updates.go)
+//	go run . --work ycsb-a,ycsb-b,ycsb-e --keys 100000              YCSB
+//	go run . --work 1k,16k,64k --only etcd,chorus,chorus-ordered    values that are overwritten
+//
+// Each store has a process that lives through all rounds (store.go), and they take turns (rivals.go). docs/figures.md has the
+// method, and says what differs between the systems.
+//
 // Scenarios take longer, and are left out unless they are named (scenarios.go):
 //
 //	go run . --only etcd-locks,chorus-locks,chorus-locks-etcd        one caller, and 16 that want the same lock

@@ -59,6 +59,7 @@ func startEtcd(ctx context.Context, dir string) (system, error) {
 		cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{local(ports[i])}, []url.URL{local(ports[i])}
 		cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{local(ports[members+i])}, []url.URL{local(ports[members+i])}
 		cfg.InitialCluster = all[1:]
+		cfg.QuotaBackendBytes = 8 << 30 // the most that etcd suggests
 		cfg.LogLevel, cfg.LogOutputs = "panic", []string{"/dev/null"}
 		member, err := embed.StartEtcd(cfg)
 		if err != nil {
@@ -108,6 +109,23 @@ func (c *etcdClients) get(ctx context.Context, key string) error {
 		err = errors.New("not found")
 	}
 	return err
+}
+
+func (c *etcdClients) load(ctx context.Context, keys []string, values [][]byte) error {
+	var puts []clientv3.Op
+	for i, key := range keys {
+		puts = append(puts, clientv3.OpPut(key, string(values[i])))
+	}
+	_, err := c.client().Txn(ctx).Then(puts...).Commit()
+	return err
+}
+
+func (c *etcdClients) scan(ctx context.Context, from, end string, limit int) (int, error) {
+	r, err := c.client().Get(ctx, from+"\x00", clientv3.WithRange(end), clientv3.WithLimit(int64(limit)))
+	if err != nil {
+		return 0, err
+	}
+	return len(r.Kvs), nil
 }
 
 func (c *etcdCluster) calls(context.Context) (uint64, error) { return 0, nil }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,7 @@ var contestants = []struct {
 	{"chorus", []int{1, 16, 64}, 100, startChorus(3)},
 	{"chorus-ordered", []int{1, 16, 64}, 100, startOrdered},
 	{"chorus-etcd", []int{1, 16, 64}, 100, startServing},
+	{"grpc-empty", []int{64}, 100, startEmpty},
 	{"chorus-socket", []int{64}, 100, startOverSocket},
 	{"chorus-http", []int{64}, 100, startOverHTTP},
 	{"etcd-http", []int{64}, 100, startGateway},
@@ -59,9 +61,14 @@ func names() []string {
 func main() {
 	rounds := flag.Int("rounds", 3, "how often each is measured")
 	duration := flag.Duration("duration", 2*time.Second, "how long each figure is measured for")
-	only := flag.String("only", strings.Join(names()[:len(contestants)], ","), "what to measure: "+strings.Join(names()[len(contestants):], ", ")+" too")
+	only := flag.String("only", "", "what to measure, of "+strings.Join(names(), ", ")+"; by default all before "+scenarios[0].name)
+	work := flag.String("work", "", "measure workloads instead of puts and gets: all, or some of "+strings.Join(workloadNames(), ", "))
+	flag.Uint64Var(&ycsbKeys, "keys", 1_000_000, "how many records the store of YCSB holds")
+	flag.IntVar(&ycsbBytes, "value-bytes", 100, "the size of these records")
 	draws := flag.Int("draws", 0, "measure tasks instead of keys: so many jobs of uneven ones")
 	child := flag.String("child", "", "measure this one and print figures as JSON, for the command itself")
+	set := flag.String("child-dataset", "", "what the child holds, for the command itself")
+	dir := flag.String("child-dir", "", "where it does so, for the command itself")
 	flag.IntVar(&onlyCallers, "callers", 0, "measure with so many callers alone")
 	flag.IntVar(&namespaces, "namespaces", 10_000, "how many ordered namespaces chorus-idle has")
 	flag.IntVar(&written, "written", 4096, "how many MiB etcd-room and chorus-room write")
@@ -71,13 +78,20 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	var err error
+	list := func(s string) []string { return strings.FieldsFunc(s, func(r rune) bool { return r == ',' }) }
 	switch {
+	case flag.NArg() > 0:
+		err = fmt.Errorf("%q is not a flag; a list has commas and no spaces", flag.Arg(0))
+	case *set != "":
+		err = runStore(ctx, *child, *set, *dir, cmp.Or(onlyCallers, 64), *duration)
 	case *child != "":
 		err = runChild(ctx, *child, *duration)
 	case *draws > 0:
 		err = compareFarms(ctx, *draws, os.Stdout)
+	case *work != "":
+		err = compareWork(ctx, list(*work), list(*only), *rounds)
 	default:
-		err = compare(ctx, strings.Split(*only, ","), *rounds, *duration)
+		err = compare(ctx, list(*only), *rounds, *duration)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "benchpeers:", err)
@@ -87,10 +101,11 @@ func main() {
 
 // compare measures the named ones in turns and prints what came of it.
 func compare(ctx context.Context, only []string, rounds int, duration time.Duration) error {
-	for _, name := range only {
-		if !slices.Contains(names(), name) {
-			return fmt.Errorf("%q is none of %s", name, strings.Join(names(), ", "))
-		}
+	if len(only) == 0 {
+		only = names()[:len(contestants)]
+	}
+	if err := checkNames(only, names()); err != nil {
+		return err
 	}
 	var all report
 	for round := range rounds {
@@ -105,6 +120,15 @@ func compare(ctx context.Context, only []string, rounds int, duration time.Durat
 	}
 	all.print(os.Stdout)
 	all.printParts(os.Stdout)
+	return nil
+}
+
+func checkNames(given, known []string) error {
+	for _, name := range given {
+		if !slices.Contains(known, name) {
+			return fmt.Errorf("%q is none of %s", name, strings.Join(known, ", "))
+		}
+	}
 	return nil
 }
 

@@ -10,8 +10,6 @@ import (
 	"runtime/pprof"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/chorus-net/chorus/internal/load"
 )
 
@@ -38,6 +36,18 @@ type figure struct {
 	MiB      float64 // on the disks of all peers
 	Failed   uint64
 	Parts    map[string]float64 // what each part of the work has of CPU; nil: nobody wanted to know
+
+	// Only workloads have the rest.
+	Heap, Mapped float64 // the most MiB of a peer: its own memory, and the files that it maps
+	Written      float64 // bytes for a write, to the disks of all peers
+	Compactions  uint64  // of the history
+	Unsupported  bool    // the system cannot do it
+}
+
+// figureOf returns the figure of a run that took the processor time busy.
+func figureOf(r load.Result, busy time.Duration) figure {
+	us := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
+	return figure{P50: us(r.P50), P99: us(r.P99), Most: us(r.Most), Rate: r.PerSecond(), CPU: us(busy) / float64(r.Ops+r.Failed), Failed: r.Failed}
 }
 
 // measure puts and gets. Gets read what the puts before them wrote.
@@ -84,10 +94,8 @@ func one(ctx context.Context, s system, name string, callers int, duration time.
 		busy = cpuTime()
 		return err
 	}, op)
-	busy = cpuTime() - busy
-	us := func(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
-	ops := float64(r.Ops + r.Failed)
-	f := figure{Callers: callers, P50: us(r.P50), P99: us(r.P99), Most: us(r.Most), Rate: r.PerSecond(), CPU: us(busy) / ops, Failed: r.Failed}
+	f := figureOf(r, cpuTime()-busy)
+	f.Callers = callers
 	if stop != nil {
 		var bad error
 		f.Parts, bad = stop(f.CPU)
@@ -97,7 +105,7 @@ func one(ctx context.Context, s system, name string, callers int, duration time.
 		return figure{}, 0, err
 	}
 	after, err := s.calls(ctx)
-	f.Calls = float64(after-before) / ops
+	f.Calls = float64(after-before) / float64(r.Ops+r.Failed)
 	return f, r.Next, err
 }
 
@@ -124,13 +132,4 @@ func startProfile(name string) (stop func(cpu float64) (map[string]float64, erro
 		}
 		return parts, err
 	}, nil
-}
-
-// cpuTime is what this process has used.
-func cpuTime() time.Duration {
-	var r unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &r); err != nil {
-		return 0
-	}
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }

@@ -20,6 +20,7 @@ import (
 type natsCluster struct {
 	servers []*server.Server
 	conns   []*nats.Conn
+	streams []jetstream.JetStream
 	buckets []jetstream.KeyValue
 	next    atomic.Uint64
 }
@@ -57,11 +58,9 @@ func startNATS(ctx context.Context, dir string) (system, error) {
 			if s.Name() != leader {
 				continue
 			}
-			conn, bucket, err := c.dial(ctx, i)
-			if err != nil {
+			if err := c.dial(ctx, i); err != nil {
 				return nil, err
 			}
-			c.conns, c.buckets = append(c.conns, conn), append(c.buckets, bucket)
 		}
 	}
 	return c, nil
@@ -103,17 +102,18 @@ func (c *natsCluster) tryBucket(ctx context.Context) (leader string, err error) 
 	return stream.CachedInfo().Cluster.Leader, nil
 }
 
-func (c *natsCluster) dial(ctx context.Context, i int) (*nats.Conn, jetstream.KeyValue, error) {
+func (c *natsCluster) dial(ctx context.Context, i int) error {
 	conn, err := nats.Connect(c.servers[i].ClientURL())
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	js, err := jetstream.New(conn)
+	js, err := jetstream.New(conn, jetstream.WithPublishAsyncTimeout(time.Minute))
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	bucket, err := js.KeyValue(ctx, bucketName)
-	return conn, bucket, err
+	c.conns, c.streams, c.buckets = append(c.conns, conn), append(c.streams, js), append(c.buckets, bucket)
+	return err
 }
 
 func (c *natsCluster) bucket() jetstream.KeyValue {
@@ -128,6 +128,29 @@ func (c *natsCluster) put(ctx context.Context, key string, value []byte) error {
 func (c *natsCluster) get(ctx context.Context, key string) error {
 	_, err := c.bucket().Get(ctx, key)
 	return err
+}
+
+// load publishes to the bucket's subjects, as a put does, but sends all before it waits.
+func (c *natsCluster) load(ctx context.Context, keys []string, values [][]byte) error {
+	js := c.streams[c.next.Add(1)%uint64(len(c.streams))]
+	var acks []jetstream.PubAckFuture
+	for i, key := range keys {
+		ack, err := js.PublishAsync("$KV."+bucketName+"."+key, values[i])
+		if err != nil {
+			return err
+		}
+		acks = append(acks, ack)
+	}
+	for _, ack := range acks {
+		select {
+		case <-ack.Ok():
+		case err := <-ack.Err():
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 func (c *natsCluster) calls(context.Context) (uint64, error) { return 0, nil }

@@ -35,6 +35,10 @@ const (
 var parts = []part{
 	{name: "callers", own: []string{"main.", module + "internal/load"}},
 	{name: "operation", own: []string{module + "overlay.", module + "overlay/client", module + "overlay/internal/serve/calls", module + "overlay/internal/data/kv", module + "overlay/internal/data/ordered"}},
+	{name: "etcd's client, gRPC", own: []string{"go.etcd.io/etcd/client", "google.golang.org/grpc", "golang.org/x/net/http2"}},
+	{name: "serving etcd", own: []string{module + "overlay/internal/serve/etcd", module + "internal/port"}},
+	{name: "Raft", own: []string{module + "store/raftlog", "go.etcd.io/raft"}},
+	{name: "state machine", own: []string{module + "store/mvcc"}},
 	{name: "wire encoding", own: []string{module + "internal/wire"}},
 	{name: "calls", own: []string{module + "internal/rpc", module + "internal/p2p", module + "overlay/internal/mesh"}},
 	{name: "TLS and sockets", own: []string{"crypto/", "net.", "github.com/libp2p/", "github.com/quic-go/", "github.com/flynn/noise"}},

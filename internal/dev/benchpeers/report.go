@@ -14,14 +14,19 @@ import (
 // report is all figures of all rounds.
 type report []figure
 
-// median returns the medians over the rounds of one line of the table.
-func (r report) median(system, op string, callers int) (figure, bool) {
-	var same []figure
+// rounds returns the figures of one line of the table.
+func (r report) rounds(system, op string, callers int) (same []figure) {
 	for _, f := range r {
 		if f.System == system && f.Op == op && f.Callers == callers {
 			same = append(same, f)
 		}
 	}
+	return same
+}
+
+// median returns the medians over the rounds of one line of the table, and the sums of its counts.
+func (r report) median(system, op string, callers int) (figure, bool) {
+	same := r.rounds(system, op, callers)
 	if len(same) == 0 {
 		return figure{}, false
 	}
@@ -30,7 +35,8 @@ func (r report) median(system, op string, callers int) (figure, bool) {
 		func(f *figure) *float64 { return &f.P50 }, func(f *figure) *float64 { return &f.P99 },
 		func(f *figure) *float64 { return &f.Rate }, func(f *figure) *float64 { return &f.CPU },
 		func(f *figure) *float64 { return &f.Calls }, func(f *figure) *float64 { return &f.Most },
-		func(f *figure) *float64 { return &f.MiB },
+		func(f *figure) *float64 { return &f.MiB }, func(f *figure) *float64 { return &f.Written },
+		func(f *figure) *float64 { return &f.Heap }, func(f *figure) *float64 { return &f.Mapped },
 	} {
 		var values []float64
 		for i := range same {
@@ -40,6 +46,7 @@ func (r report) median(system, op string, callers int) (figure, bool) {
 	}
 	for _, f := range same[1:] {
 		m.Failed += f.Failed
+		m.Compactions += f.Compactions
 	}
 	return m, true
 }
@@ -69,7 +76,9 @@ func p99(f figure) float64  { return f.P99 }
 func rate(f figure) float64 { return f.Rate }
 func cpu(f figure) float64  { return f.CPU }
 
-func calls(f figure) float64 { return f.Calls }
+func calls(f figure) float64        { return f.Calls }
+func heap(f figure) float64         { return f.Heap }
+func bytesOfWrite(f figure) float64 { return f.Written }
 
 // goal is a figure of Chorus, as a ratio to the same one of another, or by
 // itself if there is no other.
@@ -100,7 +109,8 @@ var goals = []goal{
 	{"chorus-ordered", "etcd", "put", 64, "rate", rate, "at least 3", atLeast(3)},
 	{"chorus-ordered", "etcd", "get", 64, "rate", rate, "at least 2", atLeast(2)},
 	{"chorus-etcd", "etcd", "put", 1, "p50", p50, "at most 1", atMost(1)},
-	{"chorus-etcd", "etcd", "put", 64, "rate", rate, "at least 1", atLeast(1)},
+	{"chorus-etcd", "etcd", "put", 64, "rate", rate, "at least 1.6", atLeast(1.6)},
+	{"chorus-etcd", "grpc-empty", "put", 64, "CPU", cpu, "", nil},
 	{"chorus-etcd", "etcd", "get", 64, "rate", rate, "at least 1", atLeast(1)},
 	{"chorus-http", "chorus-socket", "put", 64, "rate", rate, "at least 0.6", atLeast(0.6)},
 	{"chorus-http", "chorus-socket", "get", 64, "rate", rate, "at least 0.6", atLeast(0.6)},
@@ -125,6 +135,18 @@ var goals = []goal{
 	{"chorus-20", "kad-dht-20", "get", 1, "p50", p50, "", nil},
 	{"chorus-20", "", "put", 1, "calls", calls, "at most 6", atMost(6)},
 	{"chorus-20", "", "get", 1, "calls", calls, "at most 4", atMost(4)},
+	{"chorus-etcd", "etcd", "update", 64, "rate", rate, "at least 2.2", atLeast(2.2)},
+	{"chorus-etcd", "etcd", "update", 64, "bytes written", bytesOfWrite, "at most 1", atMost(1)},
+	{"chorus", "", "load-records", 64, "bytes written at a peer", func(f figure) float64 { return f.Written / replicas }, "at most 1200", atMost(1200)},
+	{"chorus", "etcd", "ycsb-a", 64, "rate", rate, "at least 5", atLeast(5)},
+	{"chorus", "nats", "ycsb-a", 64, "rate", rate, "at least 3.5", atLeast(3.5)},
+	{"chorus", "etcd", "ycsb-a", 64, "p99", p99, "at most 1", atMost(1)},
+	{"chorus", "nats", "ycsb-a", 64, "p99", p99, "at most 1", atMost(1)},
+	{"chorus", "etcd", "ycsb-b", 64, "rate", rate, "at least 5", atLeast(5)},
+	{"chorus", "nats", "ycsb-b", 64, "rate", rate, "at least 3.5", atLeast(3.5)},
+	{"chorus", "etcd", "ycsb-b", 64, "p99", p99, "at most 1", atMost(1)},
+	{"chorus", "nats", "ycsb-b", 64, "p99", p99, "at most 1", atMost(1)},
+	{"chorus", "", "16k", 64, "MiB a peer", heap, "at most 100", atMost(100)},
 }
 
 func atMost(n float64) func(float64) bool  { return func(x float64) bool { return x <= n } }
@@ -140,8 +162,13 @@ func (r report) print(to io.Writer) {
 			f.System, f.Op, f.Callers, f.P50, f.P99, f.Most, f.Rate, f.CPU, f.Calls, f.MiB, f.Failed)
 	}
 	w.Flush()
+	r.printGoals(to)
+}
+
+// printGoals writes the goals for which there are figures.
+func (r report) printGoals(to io.Writer) {
 	fmt.Fprintln(to)
-	w = tabwriter.NewWriter(to, 0, 0, 2, ' ', tabwriter.AlignRight)
+	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(w, "OF\tTO\tOP\tCALLERS\tFIGURE\tRATIO\tGOAL\t\t")
 	for _, g := range goals {
 		mine, ok := r.median(g.mine, g.op, g.callers)

@@ -30,8 +30,7 @@ const (
 
 // tidier has to be told to give room back.
 type tidier interface {
-	// compact drops the revisions before the last so many.
-	compact(ctx context.Context, keep int64) error
+	compactor
 	defragment(ctx context.Context) error
 }
 
@@ -175,7 +174,7 @@ func roomOf(dir string) (sum int64, err error) {
 	return sum, err
 }
 
-func (c *etcdCluster) compact(ctx context.Context, keep int64) error {
+func (c *etcdClients) compact(ctx context.Context, keep int64) error {
 	now, err := c.client().Get(ctx, "room-0")
 	if err != nil || now.Header.Revision <= keep {
 		return err
