@@ -116,7 +116,7 @@ func (c *committer) register(key, promise string) (reg store.Register, err error
 		return reg, err
 	}
 	if found {
-		v, err := openStored(b)
+		v, err := new(opener).open(key, b)
 		if err == nil {
 			reg, err = store.RegisterOf(v)
 		}

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"errors"
 	"fmt"
 	"runtime"
 	"time"
@@ -26,7 +25,8 @@ type committer struct {
 	changes []change       // changes[i] is what ops[i] does to the totals
 	index   map[string]int // the position in ops of the change to a key
 	reader  recordReader
-	growth  int64 // how many bytes the group adds to the records
+	packed  []byte // has the values of ops that are packed records
+	growth  int64  // how many bytes the group adds to the records
 
 	lastRoomCheck time.Time // when the file system was last found to have enough free space
 
@@ -47,6 +47,9 @@ type change struct {
 	old, now held       // the record on disk, and what replaces it
 	lost     bool       // the record on disk is damaged, so old is zero
 }
+
+// replaces reports whether the engine has a record at the key of the change.
+func (ch *change) replaces() bool { return ch.lost || !ch.old.version.IsZero() }
 
 // run commits group after group, until the queue is closed and empty. In between it tidies up, and opens an
 // engine again that did not open.
@@ -173,7 +176,7 @@ func (c *committer) commit() error {
 	for _, o := range c.ops {
 		size += o.size()
 	}
-	if err := c.engine.commit(c.ops); err != nil {
+	if err := c.write(); err != nil {
 		c.failed = true
 		for _, ch := range c.changes {
 			c.markForRecount(ch)
@@ -202,154 +205,24 @@ func (c *committer) commit() error {
 	return nil
 }
 
-// plan decides what each request of the group changes. It fills ops and changes, with one entry for each
-// key. Requests that need no write are answered here.
-func (c *committer) plan() {
-	clear(c.ops)
-	clear(c.changes)
-	clear(c.index)
-	c.ops, c.changes, c.growth = c.ops[:0], c.changes[:0], 0
-	room := c.room()
-	if c.s.filter.full() {
-		c.s.startLearning()
-	}
-	for _, r := range c.group {
-		if r.kind != barrier {
-			r.err = c.planOne(r, &room)
-		} else if r.until != nil {
-			<-r.until
+// write commits ops, and keeps the cache true.
+func (c *committer) write() error {
+	for i := range c.changes {
+		if c.changes[i].replaces() {
+			c.s.cache.begin(c.ops[i].key)
 		}
 	}
-}
-
-// planOne decides what one request changes, and returns the error that refuses it.
-func (c *committer) planOne(r *request, room *allowance) (err error) {
-	if r.kind == stepRegister {
-		return c.step(r, room)
-	}
-	if grows := r.kind == putRecord && !r.record.Tombstone() || r.kind == putBatch && !r.must; grows && room.full != nil {
-		return room.full
-	}
-	if err := room.admit(r); err != nil {
-		return err
-	}
-	switch r.kind {
-	case putRecord:
-		r.outcome, err = c.put(r)
-	case remove:
-		r.outcome, err = c.remove(r)
-	case putValue:
-		c.set(r.key, r.value, change{})
-	case eraseValue:
-		c.set(r.key, nil, change{})
-	case putBatch:
-		for _, o := range r.batch {
-			c.set(o.key, o.value, change{})
+	err := c.engine.commit(c.ops)
+	for i := range c.changes {
+		switch ch := &c.changes[i]; {
+		case !ch.replaces():
+		case err != nil || ch.now.version.IsZero():
+			c.s.cache.end(c.ops[i].key, nil)
+		default:
+			c.s.cache.end(c.ops[i].key, ch.view.Raw())
 		}
-	case stepRegister, barrier:
 	}
 	return err
-}
-
-// put plans to store a record, if it is newer than the one on disk.
-func (c *committer) put(r *request) (Outcome, error) {
-	ch, err := c.current(r)
-	if err != nil {
-		return Outcome{}, err
-	}
-	next := heldOf(r.record)
-	if next.version.Compare(ch.now.version) <= 0 {
-		return Outcome{Held: ch.now.version}, nil
-	}
-	grows := next.bytes - ch.now.bytes
-	// A tombstone is accepted over the quota, because deleting makes room, here or at other replicas.
-	if quota := c.s.opts.Quota; quota > 0 && grows > 0 && !next.tombstone && c.s.Totals().Bytes+c.growth+grows > quota {
-		return Outcome{}, fmt.Errorf("%w: %d bytes", ErrQuota, quota)
-	}
-	c.growth += grows
-	ch.view, ch.now = r.record, next
-	c.set(r.key, r.value, ch)
-	return Outcome{Stored: true, Held: next.version}, nil
-}
-
-// remove plans to remove a record, if it still has the version that the request names. With the zero
-// version it removes a damaged record.
-func (c *committer) remove(r *request) (Outcome, error) {
-	ch, err := c.current(r)
-	if err != nil {
-		return Outcome{}, err
-	}
-	unreadable := ch.lost && ch.now.version.IsZero()
-	if ch.now.version != r.version || r.version.IsZero() && !unreadable {
-		return Outcome{Held: ch.now.version}, nil
-	}
-	c.growth -= ch.now.bytes
-	ch.now = held{}
-	c.set(r.key, nil, ch)
-	return Outcome{Stored: true}, nil
-}
-
-// current returns what is on disk for the key of a request, as old, and what the group has made of it so
-// far, as now.
-func (c *committer) current(r *request) (change, error) {
-	if at, ok := c.index[r.key]; ok {
-		return c.changes[at], nil
-	}
-	c.reader.change, c.reader.needsView = change{record: true, shard: r.shard}, r.kind == remove
-	if c.s.filter.lacks(r.key) {
-		return c.reader.change, nil
-	}
-	if _, err := c.engine.view(r.key, c.reader.readFunc); errors.Is(err, ErrCorrupt) {
-		c.reader.change.lost = true // reader.read treats it the same way, if it is the record that is damaged
-	} else if err != nil {
-		return change{}, c.s.corruptKey(r.key, err)
-	}
-	ch := c.reader.change
-	if ch.lost {
-		c.s.damage.Add(1)
-	}
-	ch.now = ch.old
-	return ch, nil
-}
-
-// recordReader reads a record for current. The committer has one and uses it again, since a new closure for each
-// record would cost more than the reading.
-type recordReader struct {
-	change    change                  // the result
-	needsView bool                    // change.view is needed, because the request does not have the record
-	readFunc  func(held []byte) error // the method read, as an argument of engine.view
-}
-
-// read sets old, or lost if the record is damaged.
-func (l *recordReader) read(held []byte) error {
-	v, err := store.OpenRecord(held)
-	if err == nil {
-		err = v.Verify()
-	}
-	if err != nil {
-		l.change.lost = true // so any good copy may replace it
-		return nil           //nolint:nilerr // lost says it
-	}
-	l.change.old = heldOf(v)
-	if l.needsView {
-		l.change.view, err = store.OpenRecord(append([]byte(nil), held...))
-	}
-	return err
-}
-
-// set plans to write value at key, or to remove key if value is nil. It replaces an earlier change of the
-// group to the same key.
-func (c *committer) set(key string, value []byte, ch change) {
-	if at, ok := c.index[key]; ok {
-		c.ops[at].value, c.changes[at] = value, ch
-		return
-	}
-	if ch.record {
-		c.s.filter.add(key)
-	}
-	c.index[key] = len(c.ops)
-	c.ops = append(c.ops, op{key: key, value: value})
-	c.changes = append(c.changes, ch)
 }
 
 // updateTotals brings the totals up to date after a commit, and tells the listener.
@@ -382,6 +255,9 @@ func (c *committer) markForRecount(ch change) {
 // count counts the shards again whose totals may be wrong. After a failed commit they remain marked until
 // the engine has been opened again.
 func (c *committer) count() {
+	if len(c.recount) > 0 {
+		c.s.cache.clear() // it may have records that are damaged on disk, or that a failed commit has replaced after all
+	}
 	for shard := range c.recount {
 		t, err := countShard(c.engine, shard)
 		if err != nil {

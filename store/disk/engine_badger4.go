@@ -41,6 +41,11 @@ var _ engine = (*badger4Engine)(nil)
 // than 8 gain little, and each takes room on the disk, see needs.
 const compactFrom = 8
 
+// baseLevel is the size in bytes of the level into which level 0 is merged, which is a little more than that has. Records are
+// spread evenly, so each such merge writes the whole level anew. A smaller one would pass all of it on at once, and have the
+// next level written anew as well. A larger one takes more room on the disk, see needs.
+const baseLevel = 64 << 20
+
 // openBadger4 opens the engine in dir, with its journal beside it. verify has the files checked first.
 // Commits that are in the journal and not in Badger, as after a crash, are applied before it returns.
 func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
@@ -117,7 +122,7 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 // hasRoomToCompact reports whether the disk surely has room for a compaction of the tables in dir. If not, Badger opens without
 // its compactors, and settle has it opened again when there is room.
 func hasRoomToCompact(dir string, o Options) bool {
-	const most = 200 << 20 // that a compaction takes, about
+	const most = 250 << 20 // that a compaction takes, about
 	tables, err := allocated(dir)
 	return o.Reserve <= 0 || err != nil || checkSpace(dir, min(tables+openReserve, most)) == nil
 }
@@ -133,6 +138,7 @@ func badger4Options() badgerds.Options {
 		WithMemTableSize(memtable).
 		WithNumMemtables(2).
 		WithNumCompactors(0).
+		WithBaseLevelSize(baseLevel).
 		WithNumLevelZeroTables(compactFrom).
 		WithNumLevelZeroTablesStall(compactFrom + 4). // bounds what one compaction takes
 		WithValueThreshold(1 << 20).                  // every record lies in the tables

@@ -36,7 +36,7 @@ func TestFormat(t *testing.T) {
 	t.Run("newer", func(t *testing.T) {
 		h := newHome(t)
 		h.open().Close()
-		text := "format 3\nengine pebble\nshape round\n"
+		text := "format 4\nengine pebble\nshape round\n"
 		h.write(formatFile, text+checkWord+checkOf(text))
 		_, err := Open(t.Context(), h.dir, h.o)
 		if !errors.Is(err, ErrNewerFormat) || !strings.Contains(err.Error(), "run the newer program") {
@@ -93,7 +93,7 @@ func TestFormatGolden(t *testing.T) {
 	h := &home{t: t, dir: t.TempDir(), o: Options{}}
 	h.open().Close()
 	b, err := os.ReadFile(filepath.Join(h.dir, formatFile))
-	if want := "format 2\nengine badger4\nshards 256\ncheck a8efadb5\n"; err != nil || string(b) != want {
+	if want := "format 3\nengine badger4\nshards 256\ncheck 0afa2681\n"; err != nil || string(b) != want {
 		t.Fatalf("%q, %v; want %q", b, err, want)
 	}
 }
@@ -225,6 +225,7 @@ func TestFlippedRecord(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			s.cache.clear()
 			var corrupt *CorruptError
 			_, _, err = s.Get(shard, "ns", "k")
 			if !errors.As(err, &corrupt) || corrupt.Key != "ns/k" || !errors.Is(err, ErrCorrupt) {

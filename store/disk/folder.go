@@ -24,11 +24,11 @@ import (
 //	journal/   what Badger 4 may not have on disk yet, see journal.go
 //	annex/     large records, see valuelog.go
 //
-// Folders of format 1 have no journal and no value log.
+// Folders of format 1 have no journal and no value log. Those of format 2 have no packed records.
 const (
 	formatFile = "FORMAT"
 	lockFile   = "lock"
-	format     = 2
+	format     = 3
 )
 
 // folder is the locked folder of a store.

@@ -79,6 +79,7 @@ type loader struct {
 	runs    map[store.ShardID]*run
 	held    int    // size of all runs, in bytes
 	streams uint32 // number of the last stream
+	packed  []byte // memory for one record after the other
 }
 
 // run is a part of a shard's records that will become a table. For Badger it is a stream: the keys of one
@@ -160,7 +161,12 @@ func (l *loader) add(shard store.ShardID, key string, v store.View) error {
 		l.runs[shard] = r
 	}
 	before := r.kvs.LenNoPadding()
-	badger.KVToBuffer(&pb.KV{Key: []byte(key), Value: v.Raw(), Version: 1, StreamId: r.stream}, r.kvs)
+	value := v.Raw()
+	if packs(v) {
+		l.packed = appendPacked(l.packed[:0], v)
+		value = l.packed
+	}
+	badger.KVToBuffer(&pb.KV{Key: []byte(key), Value: value, Version: 1, StreamId: r.stream}, r.kvs)
 	l.held += r.kvs.LenNoPadding() - before
 	l.totals.apply([]change{{record: true, shard: shard, view: v, now: heldOf(v)}})
 	if r.kvs.LenNoPadding() >= tableRun {

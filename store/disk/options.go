@@ -36,7 +36,7 @@ type Options struct {
 	Quota int64
 	// Reserve is how many bytes must be free on the file system for a write to be accepted. The engine may
 	// need them while it reorganises its files, and Badger 4 stops the process if it runs out of space
-	// then. While much is written Badger 4 needs more, up to some 200 MiB, and writes are refused with less
+	// then. While much is written Badger 4 needs more, up to some 250 MiB, and writes are refused with less
 	// than that. 0 means 128 MiB, and a negative number no reserve.
 	Reserve int64
 	// Logger gets messages about work in the background. nil means slog.Default().
@@ -54,6 +54,9 @@ type Options struct {
 	// Segment is the size in bytes at which a file of large records is full, and the next is begun. One
 	// segment may be all garbage, and half of all others. 0 means 64 MiB.
 	Segment int64
+	// Cache is how many bytes of memory Badger4 uses for small records that are read or replaced often. 0 means 16 MiB, and
+	// a negative number none.
+	Cache int64
 
 	// counted has what the value logs counted when the engine was last closed, for when this Store opens it again.
 	counted *counts
@@ -97,6 +100,7 @@ func (o Options) withDefaults() Options {
 		o.Memory = NewMemoryDisk()
 	}
 	o.Segment = orDefault(o.Segment, segmentSize)
+	o.Cache = orDefault(o.Cache, defaultCache)
 	o.closeWithin = orDefault(o.closeWithin, closeTimeout)
 	if o.counted == nil {
 		o.counted = &counts{segments: make(map[string][]segment)}

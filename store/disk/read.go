@@ -37,15 +37,20 @@ func (s *Store) view(shard store.ShardID, ns, key string, fn func(store.View) er
 		return false, s.engineErr
 	}
 	name := recordKey(shard, ns, key)
+	v, seen, ok := s.cache.get(name)
+	if ok {
+		return true, fn(v)
+	}
 	var refused error
 	found, err := s.engine.view(name, func(b []byte) error {
-		v, err := openStored(b)
+		v, err := new(opener).open(name, b)
 		if err == nil && !v.Is(ns, key) {
 			err = errMisplaced
 		}
 		if err != nil {
 			return err
 		}
+		s.cache.add(name, v.Raw(), seen)
 		refused = fn(v)
 		return nil
 	})
@@ -147,6 +152,7 @@ func (s *Store) walk(shard store.ShardID, prefix, after string, fn func(string, 
 		}
 		return walkRecords(e, recordPrefix(shard, prefix), from, func(_ store.ShardID, full string, v store.View, err error) bool {
 			if err != nil {
+				s.cache.forget(recordPrefix(shard, full))
 				s.damage.Add(1)
 			}
 			return fn(full, v, err)
@@ -158,16 +164,18 @@ func (s *Store) walk(shard store.ShardID, prefix, after string, fn func(string, 
 // It starts with the first key that is not below from.
 func walkRecords(e engine, prefix, from string, fn func(store.ShardID, string, store.View, error) bool) error {
 	var bad error
+	var records opener
 	err := e.walk(prefix, from, func(k []byte, value func() ([]byte, error)) bool {
-		shard, full, err := recordName(string(k))
+		name := string(k)
+		shard, full, err := recordName(name)
 		if err != nil {
-			bad = &CorruptError{Key: string(k), Err: err}
+			bad = &CorruptError{Key: name, Err: err}
 			return false
 		}
 		var v store.View
 		b, err := value()
 		if err == nil {
-			v, err = openStored(b)
+			v, err = records.open(name, b)
 		}
 		if errors.Is(err, errUnopened) {
 			bad = err
@@ -188,15 +196,6 @@ func walkRecords(e engine, prefix, from string, fn func(store.ShardID, string, s
 
 // errMisplaced means that a key has the record of another key, which is a kind of damage.
 var errMisplaced = errors.New("record lies at the key of another")
-
-// openStored decodes a record and checks its checksum.
-func openStored(b []byte) (store.View, error) {
-	v, err := store.OpenRecord(b)
-	if err == nil {
-		err = v.Verify()
-	}
-	return v, err
-}
 
 // corruptKey makes a CorruptError of err if it says that the bytes at an engine's key are damaged. Other
 // errors are only classified.

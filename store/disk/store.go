@@ -27,6 +27,7 @@ type Store struct {
 	queue       *queue         // requests that wait for the committer
 	totals      totals         // what each shard holds, kept current with each write
 	filter      *keyFilter     // tells for most keys without a record that there is none
+	cache       *recordCache   // has the small records that are in use
 	needed      atomic.Int64   // how much room the engine needed when that was looked at last
 	crashed     atomic.Bool    // Crash was called
 	checking    atomic.Bool    // the engine is being opened again after a fault
@@ -79,7 +80,7 @@ func open(ctx context.Context, dir string, o Options) (_ *Store, err error) {
 	if err := s.checkSpace(min(s.opts.Reserve, openReserve)); err != nil {
 		return nil, err
 	}
-	s.filter = newKeyFilter(s.opts.Engine)
+	s.filter, s.cache = newKeyFilter(s.opts.Engine), newRecordCache(s.opts)
 	s.opts.filter = s.filter
 	if s.engine, err = openEngine(s.engineDir(), s.opts, true); err != nil {
 		return nil, err

@@ -513,7 +513,7 @@ func TestValueLogConcurrent(t *testing.T) {
 	})
 }
 
-// A folder of format 1 opens, with the large records in its engine, and is one of format 2 then.
+// A folder of format 1 opens, with the large records in its engine, and is one of format 3 then.
 func TestFormatOne(t *testing.T) {
 	diskEngines(t, func(t *testing.T, h *home) {
 		s := h.open()
@@ -532,7 +532,7 @@ func TestFormatOne(t *testing.T) {
 		}
 		s = h.open()
 		now, err := os.ReadFile(filepath.Join(h.dir, formatFile))
-		if err != nil || !strings.HasPrefix(string(now), "format 2\n") {
+		if err != nil || !strings.HasPrefix(string(now), "format 3\n") {
 			t.Fatalf("%q, %v", now, err)
 		}
 		h.want(s, full, largeValue(full, 1))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/machine"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store/disk"
@@ -18,6 +19,12 @@ import (
 const (
 	DamagedSuffix  = ".damaged"
 	OutdatedSuffix = ".outdated" // see package rollback
+)
+
+// The cache of records takes one part in cacheShare of the peer's memory, and at most maxCache bytes.
+const (
+	cacheShare = 64
+	maxCache   = 16 << 20
 )
 
 // OpenDisk opens this peer's data folder.
@@ -76,6 +83,9 @@ func (l *Local) WaitClosed(timeout time.Duration) {
 func (l *Local) openData(ctx context.Context, dir string) error {
 	o := l.DiskOptions
 	o.Shards, o.Listener, o.Times = l.mesh.Ring.Shards, l.Changes, l.mesh.Times
+	if usable, _ := machine.Usable(); o.Cache == 0 {
+		o.Cache = min(usable/cacheShare, maxCache)
+	}
 	d, err := disk.Open(ctx, dir, o)
 	if err != nil {
 		return err
