@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,11 +24,10 @@ type applier struct {
 	mu            sync.RWMutex
 	changed       *sync.Cond // uses mu; signalled when a field below has changed
 	queued        pending    // what is to be applied next
-	bytes         int        // size of queued, but for large plain values
-	large         int        // size of those
+	bytes         int        // size of the commits in queued
 	last          uint64     // number of the last commit in queued
 	applying      pending    // what is being applied now
-	applyingBytes int        // size of applying, but for large plain values
+	applyingBytes int        // size of the commits in applying
 	points        checkpoints
 	needed        uint64 // the journal is full until the engine has the commits up to this number on disk
 	err           error  // why applying failed; it does not start again
@@ -47,10 +47,6 @@ type applied interface {
 	tabled() (version uint64, err error)
 	// sync returns when all transactions are on disk.
 	sync() error
-	// backlog reports whether there is housekeeping that can wait until there is nothing to apply.
-	backlog() bool
-	// tidy does a part of it, and returns the version of the last transaction. The next sync does the rest.
-	tidy() (version uint64, err error)
 }
 
 const (
@@ -121,41 +117,34 @@ func (b *applier) commit(ops []op, flush func() error) error {
 
 // add queues changes that are in the journal to be applied. number is that of their frame.
 func (b *applier) add(ops []op, number uint64) {
-	bytes, large := sizes(ops)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range ops {
-		b.queued.set(o.key, o.value)
+		if !strings.HasPrefix(o.key, extentSpace) {
+			b.queued.set(o.key, o.value)
+		}
+		b.bytes += o.size()
 	}
-	b.bytes, b.large = b.bytes+bytes, b.large+large
 	b.last = number
 	b.pendingKeys.Store(int64(b.queued.len() + b.applying.len()))
 	signal(b.wake)
-	if b.bytes+b.large >= batchBytes {
+	if b.bytes >= batchBytes {
 		signal(b.hurry)
 	}
-}
-
-// sizes returns how many bytes changes add to a transaction, and how many their large plain values have, of
-// which only pointers go there.
-func sizes(ops []op) (bytes, large int) {
-	for _, o := range ops {
-		if bytes += o.size(); isLargePlain(o) {
-			bytes, large = bytes-len(o.value)+pointerSize, large+len(o.value)
-		}
-	}
-	return bytes, large
 }
 
 // waitForRoom waits until there is room for a commit: in the next batch, and in the journal.
 // For the latter the engine needs to have the commits up to number before on disk. It returns what the next
 // frame has to say: the number of the last commit that the engine has on disk, and the version of that.
 func (b *applier) waitForRoom(ops []op, before uint64) (durable, version uint64, err error) {
-	bytes, large := sizes(ops)
+	bytes := 0
+	for _, o := range ops {
+		bytes += o.size()
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	full := func() bool {
-		return b.queued.len() > 0 && (b.bytes+bytes > maxGroupBytes || b.large+large > maxGroupLarge || b.queued.len() >= maxApplied)
+		return b.queued.len() > 0 && (b.bytes+bytes > maxGroupBytes || b.queued.len() >= maxApplied)
 	}
 	for b.needed = before; b.err == nil && (b.points.durable.number < before || full()); {
 		b.waitForChange()
@@ -213,22 +202,7 @@ func (b *applier) list(prefix, from string) (ops []op) {
 // run applies what is queued, in batches, until wake is closed.
 func (b *applier) run() {
 	defer close(b.ended)
-	for {
-		var idle <-chan time.Time
-		if b.to.backlog() {
-			idle = time.After(idleBeforeTidy)
-		}
-		select {
-		case <-idle:
-			if !b.tidy() {
-				return
-			}
-			continue
-		case _, ok := <-b.wake:
-			if !ok {
-				return
-			}
-		}
+	for range b.wake {
 		select {
 		case <-b.hurry:
 		case <-time.After(batchDelay):
@@ -239,24 +213,12 @@ func (b *applier) run() {
 	}
 }
 
-// tidy has the engine do a part of its housekeeping, and reports whether that went well.
-func (b *applier) tidy() bool {
-	version, err := b.to.tidy()
-	b.mu.Lock()
-	if b.err = err; err == nil {
-		b.points.add(b.points.applied.number, version, 0)
-	}
-	b.changed.Broadcast()
-	b.mu.Unlock()
-	return err == nil && b.sync()
-}
-
 // applyQueued applies everything in queued as one batch, and reports whether all went well.
 func (b *applier) applyQueued() (ok bool) {
 	b.mu.Lock()
 	b.applying, b.queued = b.queued, newPending(b.queued.len())
-	last, bytes := b.last, b.bytes+b.large
-	b.applyingBytes, b.bytes, b.large = b.bytes, 0, 0
+	last, bytes := b.last, b.bytes
+	b.applyingBytes, b.bytes = b.bytes, 0
 	b.changed.Broadcast() // there is room
 	b.mu.Unlock()
 

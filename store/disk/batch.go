@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/chorus-net/chorus/store"
 )
 
-// MaxBatch is how many bytes the keys and values of a batch may have, with 64 more for each.
+// MaxBatch is how many bytes the keys and values of a batch may have, with 64 more for each. With the engines Badger4 and
+// Memory, values of 1 KiB and more count apart: each may be that large, and all together 8 MiB.
 const MaxBatch = maxGroupBytes
 
 // Write is a change of one plain value. Shards with a Raft log have plain values instead of records. This
@@ -18,28 +20,73 @@ const MaxBatch = maxGroupBytes
 type Write struct {
 	Key   []byte
 	Value []byte // nil removes the value
+	// Within, unless it is nil, says that the bytes of Value are a part of a value that an earlier batch has written. The store
+	// may then keep them once for both keys, which can still be changed and removed each by itself. It compares the bytes, so a
+	// wrong place does no harm. Value must not change until the batch is answered.
+	Within *Place
+}
+
+// Place is an offset in a plain value of the same shard.
+type Place struct {
+	Key    []byte
+	Offset int
+}
+
+// Fits reports whether writes are few and small enough for one batch. Other engines and values may allow more than MaxBatch.
+func (s *Store) Fits(writes []Write) bool {
+	size, apart := 0, 0
+	for _, w := range writes {
+		n := len(plainSpace) + 5 + 2*len(w.Key) + opOverhead
+		if w.Value != nil {
+			n += len(w.Value) + crc32.Size
+		}
+		if n > MaxBatch {
+			return false
+		}
+		size, apart = size+n, apart+s.apart(w)
+	}
+	return size-apart <= MaxBatch && apart <= maxGroupLarge && len(writes) <= maxGroupOps
+}
+
+// apart returns how many bytes of a write stay out of its transaction, since only a pointer to its value goes there.
+func (s *Store) apart(w Write) int {
+	if n := len(w.Value) + crc32.Size; n >= plainFrom && s.opts.Engine != Badger {
+		return n - pointerSize
+	}
+	return 0
 }
 
 // QueueBatch queues some writes, like Queue does with a record. Either all of them reach the disk or none.
 // must has the batch accepted although less than the reserve is free, as long as TakesBatches reports true. The quota refuses
 // no batch.
 func (s *Store) QueueBatch(shard store.ShardID, writes []Write, must bool) (Ticket, error) {
+	shares := func(w Write) bool { return w.Within != nil && len(w.Value) >= plainFrom && s.opts.Engine == Badger4 }
+	size, copied := 0, 0
+	for _, w := range writes {
+		if size += 2*len(w.Key) + len(w.Value); w.Value != nil && !shares(w) {
+			copied += len(w.Value) + crc32.Size
+		}
+	}
+	if !s.Fits(writes) {
+		return Ticket{}, fmt.Errorf("a batch of %d values and %d bytes: %w", len(writes), size, ErrTooLarge)
+	}
 	r := newRequest(putBatch, shard, "", nil)
-	r.must, r.batch = must, make([]op, len(writes))
-	size := 0
+	if copied > maxKeptBuffer {
+		r.value = buffers.get(copied)
+	}
+	r.must, r.batch, r.value = must, make([]op, len(writes)), slices.Grow(r.value, copied)
+	room := r.value
 	for i, w := range writes {
 		o := op{key: plainKey(shard, w.Key)}
-		if w.Value != nil {
-			o.value = make([]byte, len(w.Value), len(w.Value)+crc32.Size)
-			copy(o.value, w.Value)
-			o.value = binary.BigEndian.AppendUint32(o.value, crc32.Checksum(w.Value, castagnoli))
+		if shares(w) {
+			o.value, o.within = w.Value, &source{plainKey(shard, w.Within.Key), w.Within.Offset}
+		} else if w.Value != nil {
+			from := len(room)
+			room = binary.BigEndian.AppendUint32(append(room, w.Value...), crc32.Checksum(w.Value, castagnoli))
+			o.value = room[from:len(room):len(room)]
 		}
 		r.batch[i] = o
-		size += o.size()
-	}
-	if size > MaxBatch || len(writes) > maxGroupOps {
-		r.recycle()
-		return Ticket{}, fmt.Errorf("a batch of %d values and %d bytes: %w", len(writes), size, ErrTooLarge)
+		r.apart += s.apart(w)
 	}
 	return s.enqueue(r)
 }

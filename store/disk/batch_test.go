@@ -46,10 +46,10 @@ func TestBatches(t *testing.T) {
 					t.Errorf("a value that was removed: %v, %v", found, err)
 				}
 			}
-			write(Write{[]byte("gone"), []byte("x")}, Write{[]byte("k\x02"), []byte("one")}, Write{[]byte("k\x00"), []byte("below")}, Write{[]byte("l"), []byte("behind")})
-			write(Write{[]byte("gone"), nil}, Write{[]byte("k\x02"), []byte("two")}, Write{[]byte("k\x01"), []byte{}}, Write{[]byte("k\xff"), []byte("last")})
+			write(Write{Key: []byte("gone"), Value: []byte("x")}, Write{Key: []byte("k\x02"), Value: []byte("one")}, Write{Key: []byte("k\x00"), Value: []byte("below")}, Write{Key: []byte("l"), Value: []byte("behind")})
+			write(Write{Key: []byte("gone"), Value: nil}, Write{Key: []byte("k\x02"), Value: []byte("two")}, Write{Key: []byte("k\x01"), Value: []byte{}}, Write{Key: []byte("k\xff"), Value: []byte("last")})
 			check()
-			if _, err := s.QueueBatch(shard, []Write{{[]byte("large"), make([]byte, MaxBatch)}}, false); !errors.Is(err, ErrTooLarge) {
+			if _, err := s.QueueBatch(shard, []Write{{Key: []byte("large"), Value: make([]byte, MaxBatch)}}, false); !errors.Is(err, ErrTooLarge) {
 				t.Errorf("a batch that is too large: %v", err)
 			}
 			if err := s.Close(); err != nil {

@@ -60,7 +60,7 @@ func (c *checkpoints) look() bool {
 }
 
 // advance moves the durable checkpoint on after a batch, and reports whether all went well. It syncs the engine
-// only if the tables do not suffice: if the journal is full or nearly so, or if files can be removed after a sync.
+// only if the tables do not suffice: if the journal is full or nearly so.
 func (b *applier) advance() bool {
 	b.mu.Lock()
 	look := b.points.look() || b.needed > b.points.durable.number
@@ -72,9 +72,8 @@ func (b *applier) advance() bool {
 	if !b.reach(version, err) {
 		return false
 	}
-	backlog := b.to.backlog()
 	b.mu.RLock()
-	due := backlog || b.needed > b.points.durable.number || b.points.unsynced() >= b.syncBytes
+	due := b.needed > b.points.durable.number || b.points.unsynced() >= b.syncBytes
 	b.mu.RUnlock()
 	return !due || b.sync()
 }

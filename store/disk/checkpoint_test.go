@@ -38,8 +38,6 @@ func (e *tabling) apply(ops []op) (uint64, error) {
 }
 
 func (e *tabling) tabled() (uint64, error) { return e.inTables, nil }
-func (e *tabling) backlog() bool           { return false }
-func (e *tabling) tidy() (uint64, error)   { return e.version, nil }
 
 func (e *tabling) sync() error {
 	e.mu.Lock()

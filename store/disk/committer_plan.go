@@ -50,7 +50,9 @@ func (c *committer) planOne(r *request, room *allowance) (err error) {
 		c.set(r.key, nil, change{})
 	case putBatch:
 		for _, o := range r.batch {
-			c.set(o.key, o.value, change{})
+			if c.set(o.key, o.value, change{}); o.within != nil {
+				c.ops[c.index[o.key]].within = o.within
+			}
 		}
 	case stepRegister, barrier:
 	}
@@ -156,7 +158,7 @@ func (l *recordReader) read(held []byte) error {
 // group to the same key.
 func (c *committer) set(key string, value []byte, ch change) {
 	if at, ok := c.index[key]; ok {
-		c.ops[at].value, c.changes[at] = value, ch
+		c.ops[at], c.changes[at] = op{key: key, value: value}, ch
 		return
 	}
 	if ch.record {

@@ -59,7 +59,9 @@ func openEngine(dir string, o Options, verify bool) (engine, error) {
 	}
 	switch o.Engine {
 	case Badger4:
-		e, err = openBadger4(dir, o, verify)
+		if e, err = openBadger4(dir, o, verify); err == nil {
+			e, err = openPlain(e, filepath.Join(filepath.Dir(dir), plainDir), o)
+		}
 	case Badger:
 		e, err = openBadger(dir, o, verify)
 	case Memory:
@@ -79,6 +81,8 @@ type op struct {
 	value []byte
 	// replacesLarge says that the present value of key may lie in the value log, where it becomes garbage.
 	replacesLarge bool
+	// within, unless it is nil, says where the bytes of a large plain value may lie already. value then lacks its checksum.
+	within *source
 }
 
 // size returns how many bytes o adds to a transaction, at most.

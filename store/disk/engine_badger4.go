@@ -20,12 +20,11 @@ type badger4Engine struct {
 	// applier brings commits from the journal to Badger. It is nil where there is no journal, and Badger
 	// syncs by itself.
 	applier *applier
-	plain   *splitEngine // keeps large plain values; its engine is Badger alone
+	copied  *copies // the bytes of segments that the journal has; nil without a journal
 	// logSyncer completes Badger's own sync. It is nil with a journal, or if nothing is synced.
 	logSyncer  *logSyncer
 	log        memtableLog
 	snaps      snapshots[*badger.Txn]
-	version    uint64 // of Badger's last transaction; belongs to whoever commits to it
 	inTables   uint64 // version up to which the tables, and their names, are known to be on disk
 	compacting bool   // Badger was opened with its compactors
 	written    int    // bytes written since the tables were last counted
@@ -53,9 +52,11 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 		log     *journal
 		missing []frame
 		last    frame
+		copied  *copies
 	)
 	journaled := journaled && !o.noJournal
 	if journaled {
+		copied = &copies{dir: filepath.Dir(dir), noSync: o.NoSync, step: o.step}
 		if log, missing, last, err = recoverJournal(filepath.Dir(dir)); err != nil {
 			return nil, err
 		}
@@ -65,6 +66,9 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 				err = errors.Join(err, log.close())
 			}
 		}()
+		if err := copied.restore(missing); err != nil {
+			return nil, err
+		}
 	}
 	if verify {
 		learned, err := verifyBadger4(dir, last, o.filter)
@@ -82,7 +86,7 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &badger4Engine{compacting: len(tables) >= compactFrom && hasRoomToCompact(dir, o)}
+	e := &badger4Engine{copied: copied, compacting: len(tables) >= compactFrom && hasRoomToCompact(dir, o)}
 	opts := badger4Options()
 	opts.SyncWrites = !o.NoSync && !journaled
 	if e.compacting {
@@ -98,10 +102,6 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	}
 	e.snaps.begin = func() *badger.Txn { return e.DB.NewTransaction(false) }
 	version := e.publish()
-	if e.plain, err = openPlain(tables4{e}, filepath.Join(filepath.Dir(dir), plainDir), log != nil, o); err != nil {
-		e.snaps.clear()
-		return nil, errors.Join(err, e.Datastore.Close())
-	}
 	if log == nil {
 		if !o.NoSync {
 			e.logSyncer = &logSyncer{dir: dir, step: o.step}
@@ -113,7 +113,6 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	}
 	if e.applier, err = newApplier(log, missing, last, e); err != nil {
 		e.snaps.clear()
-		e.plain.valueLog.close()
 		return nil, errors.Join(err, e.Datastore.Close())
 	}
 	return e, nil
@@ -171,24 +170,46 @@ func (e *badger4Engine) commitWith(ops []op, flush func() error) error {
 	return e.commit(ops)
 }
 
-// apply implements applied. Without a journal it returns when everything is on disk.
+// copies implements parallelSyncer.
+func (e *badger4Engine) copies() *copies { return e.copied }
+
+// apply implements applied. Where there is a journal it syncs nothing, reorders ops, and makes several
+// transactions of them. Until it has returned, readers find these keys in the applier. Without a journal it returns
+// when everything is on disk.
 func (e *badger4Engine) apply(ops []op) (version uint64, err error) {
-	if err := e.plain.write(ops, 0); err != nil {
+	if e.copied == nil {
+		err = e.commitTxn(ops)
+	} else {
+		for piece := range pieces(ops) {
+			if err = e.commitTxn(piece); err != nil {
+				break
+			}
+		}
+	}
+	if err == nil && e.logSyncer != nil {
+		err = e.logSyncer.sync()
+	}
+	if err != nil {
 		return 0, err
 	}
-	return e.version, nil
+	return e.publish(), nil
+}
+
+// commitTxn gives Badger one transaction.
+func (e *badger4Engine) commitTxn(ops []op) error {
+	return e.log.write(ops, func() error { return commitTxn(e.Datastore, ops) })
 }
 
 // tabled implements applied. Badger has synced a table and its manifest before it lists the table. It makes tables of
-// whole transactions, in their order. The large plain values that these point to are synced here.
+// whole transactions, in their order. The segments that these point into are synced here.
 func (e *badger4Engine) tabled() (version uint64, err error) {
-	if err := e.plain.valueLog.flush(); err != nil {
+	if err := e.copied.sync(); err != nil {
 		return 0, err
 	}
 	for _, t := range e.DB.Tables() {
 		version = max(version, t.MaxVersion)
 	}
-	if version > e.inTables && e.plain.valueLog.sync {
+	if version > e.inTables && !e.copied.noSync {
 		if err := syncFolder(e.DB.Opts().Dir); err != nil {
 			return 0, err
 		}
@@ -199,23 +220,10 @@ func (e *badger4Engine) tabled() (version uint64, err error) {
 
 // sync implements applied.
 func (e *badger4Engine) sync() error {
-	return e.plain.sync(func() error {
-		if e.plain.valueLog.sync {
-			return syncLogs(e.DB.Opts().Dir)
-		}
-		return nil
-	})
-}
-
-// backlog implements applied.
-func (e *badger4Engine) backlog() bool { return len(e.plain.valueLog.dead()) > 0 || e.plain.backlog() }
-
-// tidy implements applied.
-func (e *badger4Engine) tidy() (version uint64, err error) {
-	if e.plain.backlog() {
-		err = e.plain.tidy(nil)
+	if err := e.copied.sync(); err != nil || e.copied.noSync {
+		return err
 	}
-	return e.version, err
+	return syncLogs(e.DB.Opts().Dir)
 }
 
 // publish lets all later readers see what is committed now. It returns the version of the last transaction.
@@ -235,40 +243,6 @@ func (e *badger4Engine) view(key string, fn func([]byte) error) (bool, error) {
 			return false, nil
 		}
 	}
-	return e.plain.view(key, fn)
-}
-
-// tables4 is Badger 4 alone, without what the journal and the value log have.
-type tables4 struct{ *badger4Engine }
-
-// commit implements engine.commit. Where there is a journal it syncs nothing, reorders ops, and makes several
-// transactions of them. Until it has returned, readers find these keys in the applier.
-func (e tables4) commit(ops []op) (err error) {
-	if !e.plain.lazy {
-		err = e.commitTxn(ops)
-	} else {
-		for piece := range pieces(ops) {
-			if err = e.commitTxn(piece); err != nil {
-				break
-			}
-		}
-	}
-	if err == nil && e.logSyncer != nil {
-		err = e.logSyncer.sync()
-	}
-	if err == nil {
-		e.version = e.publish()
-	}
-	return err
-}
-
-// commitTxn gives Badger one transaction.
-func (e tables4) commitTxn(ops []op) error {
-	return e.log.write(ops, func() error { return commitTxn(e.Datastore, ops) })
-}
-
-// view implements engine.view.
-func (e tables4) view(key string, fn func([]byte) error) (bool, error) {
 	sn := e.snaps.acquire()
 	defer e.snaps.release(sn)
 	item, err := sn.txn.Get([]byte(key))
@@ -294,13 +268,6 @@ func (e *badger4Engine) look(prefix, from string) (sn snapshot[*badger.Txn], ahe
 	return sn, ahead
 }
 
-// walk implements engine.walk.
-func (e tables4) walk(prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
-	sn := e.snaps.acquire()
-	defer e.snaps.release(sn)
-	return walkTables(sn.txn, prefix, from, fn)
-}
-
 // walkTables calls fn for the keys that Badger has, like engine.walk.
 func walkTables(txn *badger.Txn, prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
 	opts := badger.DefaultIteratorOptions
@@ -323,7 +290,6 @@ func walkTables(txn *badger.Txn, prefix, from string, fn func([]byte, func() ([]
 
 // walk implements engine.walk. It merges the keys of Badger with the changes that Badger does not have yet.
 func (e *badger4Engine) walk(prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
-	defer e.plain.valueLog.beginWalk()()
 	sn, ahead := e.look(prefix, from)
 	defer e.snaps.release(sn)
 	// pass calls fn for the pending changes up to key, or for all if key is nil. It reports whether key
@@ -339,11 +305,11 @@ func (e *badger4Engine) walk(prefix, from string, fn func([]byte, func() ([]byte
 		return same, true
 	}
 	ended := false
-	err := walkTables(sn.txn, prefix, from, e.plain.whole(func(key []byte, value func() ([]byte, error)) bool {
+	err := walkTables(sn.txn, prefix, from, func(key []byte, value func() ([]byte, error)) bool {
 		same, more := pass(key)
 		ended = !more || !same && !fn(key, value)
 		return !ended
-	}))
+	})
 	if err != nil || ended {
 		return err
 	}
@@ -390,26 +356,20 @@ func (e *badger4Engine) Sync(ctx context.Context, prefix ds.Key) error {
 	if e.applier == nil {
 		return e.Datastore.Sync(ctx, prefix)
 	}
-	return errors.Join(e.applier.drain(), syncLogs(e.DB.Opts().Dir)) // large plain values are in the journal
+	return errors.Join(e.applier.drain(), syncLogs(e.DB.Opts().Dir)) // what the segments lack is in the journal
 }
 
 // Close applies what is in the journal, closes Badger, and notes in the journal that Badger has everything.
 // The next opening then has nothing to apply.
 func (e *badger4Engine) Close() error {
-	defer e.plain.valueLog.close()
 	if e.applier == nil {
 		e.snaps.clear()
-		e.plain.valueLog.releaseAll()
 		return e.Datastore.Close()
 	}
-	err := errors.Join(e.applier.close(), e.plain.valueLog.flush())
-	e.plain.valueLog.releaseAll()
+	err := errors.Join(e.applier.close(), e.copied.sync())
 	e.snaps.clear()
 	if err = errors.Join(err, e.Datastore.Close()); err == nil {
 		err = e.applier.markClosed()
-	}
-	if err == nil {
-		e.plain.keep()
 	}
 	return errors.Join(err, e.applier.journal.close())
 }

@@ -3,6 +3,7 @@ package disk
 import (
 	"bytes"
 	"errors"
+	"hash/crc32"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,7 +25,7 @@ type splitEngine struct {
 	space    string      // the values of this key space lie in the value log,
 	from     int         // from this size on, in bytes
 	plain    bool        // it is for plain values, see engine_plain.go
-	lazy     bool        // values are synced by method sync, and not by each commit
+	journal  *copies     // of the engine below; nil if that has no journal
 	counts   *counts     // for the next opening
 	// pointed has the keys at which the engine may have a pointer, for plain values. Without it each change would have to look
 	// for one, since the writer of a plain value does not know what it replaces.
@@ -36,6 +37,8 @@ type splitEngine struct {
 	size     int // of ops, as op.size counts it
 	added    []keyedPointer
 	released []keyedPointer
+	source   keyedSource // the value in which find has looked last
+	compared []byte      // reused for what find reads
 
 	credit     int      // how many bytes may be moved now
 	collecting *segment // the segment that is being collected; nil if there is none
@@ -47,21 +50,6 @@ type keyedPointer struct {
 	pointer
 	key int
 }
-
-const (
-	// minMove is how much credit there must be for a commit to move anything, in bytes.
-	minMove = 64 << 10
-	// maxMove is how many bytes a commit may move.
-	maxMove = 1 << 20
-	// maxMoveEntries is how many entries of a segment a commit may look at.
-	maxMoveEntries = 256
-	// maxMoveOver is by how many bytes the pointers to moved values may take a transaction beyond maxGroupBytes.
-	// Their keys can be long. The value logs of records and of plain values may both add so much to one, and that stays
-	// below the limit of both Badgers, which is 15% of a memtable.
-	maxMoveOver = 64 << 10
-	// commitCredit is how much credit each commit adds, also one without large values.
-	commitCredit = 4 << 10
-)
 
 // errGone means that a key was removed while its value was being read.
 var errGone = errors.New("key is gone")
@@ -111,19 +99,34 @@ func (e *splitEngine) open(dir string, o Options) (err error) {
 		free, known := freeBytes(dir)
 		return !known || free >= min(o.Reserve/2, openReserve+bulkMargin)
 	}
-	if e.valueLog.empty() {
-		return nil
+	closed := uint32(0)
+	if p, ok := e.engine.(parallelSyncer); ok && p.copies() != nil {
+		e.journal = p.copies()
+		closed = e.journal.restored[e.kind()]
 	}
-	if counted != nil {
-		for _, was := range counted {
-			s := e.valueLog.segment(was.number)
-			s.live, s.size, s.stuck = was.live, was.size, was.stuck
+	for _, was := range counted {
+		s := e.valueLog.segment(was.number)
+		s.live, s.size, s.stuck = was.live, was.size, was.stuck
+	}
+	if counted == nil && !e.valueLog.empty() {
+		if err := e.count(); err != nil {
+			e.valueLog.close()
+			return err
 		}
-		e.valueLog.endCount()
-		return nil
 	}
+	if e.plain { // an entry without a value may lie after the last value that is live
+		for _, s := range e.valueLog.segments {
+			s.size, closed = max(s.size, s.fileSize), max(closed, s.number)
+		}
+	}
+	e.valueLog.endCount(closed)
+	return nil
+}
+
+// count finds what is live in each segment, by reading all pointers.
+func (e *splitEngine) count() error {
 	var bad error
-	err = e.engine.walk(e.space, "", func(key []byte, value func() ([]byte, error)) bool {
+	err := e.engine.walk(e.space, "", func(key []byte, value func() ([]byte, error)) bool {
 		b, err := value()
 		if p, ok := e.decode(b); ok {
 			e.valueLog.countPointer(p, len(key))
@@ -134,12 +137,7 @@ func (e *splitEngine) open(dir string, o Options) (err error) {
 		bad = err
 		return err == nil
 	})
-	if err = errors.Join(err, bad); err != nil {
-		e.valueLog.close()
-		return err
-	}
-	e.valueLog.endCount()
-	return nil
+	return errors.Join(err, bad)
 }
 
 // isLarge reports whether a change writes a value that belongs into the value log.
@@ -148,35 +146,36 @@ func (e *splitEngine) isLarge(o op) bool {
 }
 
 // commit implements engine.commit.
-func (e *splitEngine) commit(ops []op) error { return e.write(ops, 0) }
+func (e *splitEngine) commit(ops []op) error { return e.write(ops, 0, nil) }
 
-// backlog implements tidier.
-func (e *splitEngine) backlog() bool { return e.next() != nil && e.room() }
+// commitWith implements parallelSyncer.
+func (e *splitEngine) commitWith(ops []op, flush func() error) error { return e.write(ops, 0, flush) }
 
-// tidy implements tidier. It commits ops, and moves live values out of a segment that is mostly garbage.
-func (e *splitEngine) tidy(ops []op) error { return e.write(ops, maxMove) }
+// copies implements parallelSyncer.
+func (e *splitEngine) copies() *copies { return e.journal }
 
-// write commits ops, and moves up to credit bytes more than other commits do. In this order:
+// write commits ops, and moves up to credit bytes more than other commits do. flush is nil, or as for commitWith. In this order:
 //
-//  1. Large values are appended to the value log, and their changes write pointers instead.
+//  1. Large values are appended to the value log, unless it has their bytes, and their changes write pointers instead.
 //  2. Some live values are moved out of a segment that is mostly garbage.
 //  3. The changes are committed, and the value log is synced.
 //  4. The live bytes of the segments are brought up to date, and empty segments removed.
 //
 // After an error the values that were to be moved are still where they were, so the collector looks at them again.
-func (e *splitEngine) write(ops []op, credit int) (err error) {
-	collecting, scanned := e.collecting, e.scanned
+func (e *splitEngine) write(ops []op, credit int, flush func() error) (err error) {
+	a, collecting, scanned := e.valueLog, e.collecting, e.scanned
 	defer func() {
 		if err != nil {
 			e.collecting, e.scanned = collecting, scanned
 		}
+		clear(e.ops) // they may refer to large buffers
 	}()
-	clear(e.ops)
 	e.ops, e.size, e.added, e.released = append(e.ops[:0], ops...), 0, e.added[:0], e.released[:0]
-	large := !e.valueLog.empty()
+	a.extents, e.source = a.extents[:0], keyedSource{}
+	large := !a.empty()
 	for i := range e.ops {
 		o := &e.ops[i]
-		if large && (o.replacesLarge || e.plain && strings.HasPrefix(o.key, e.space) && !e.pointed.lacks(o.key)) {
+		if large && strings.HasPrefix(o.key, e.space) && (o.replacesLarge || e.plain && !e.pointed.lacks(o.key)) {
 			if p, ok, err := e.lookup(o.key); err != nil {
 				return err
 			} else if ok {
@@ -191,162 +190,79 @@ func (e *splitEngine) write(ops []op, credit int) (err error) {
 		e.size += o.size()
 	}
 	e.addCredit(credit)
-	appended := len(e.added)
 	if err := e.collect(); err != nil {
 		return err
 	}
-	moved := len(e.added) > appended
+	if err := a.writeOut(); err != nil {
+		return err
+	}
 	if !e.plain || len(e.added) > 0 {
-		if err := e.valueLog.step("commit"); err != nil {
+		if err := a.step("commit"); err != nil {
 			return err
 		}
 	}
-	if err := e.commitSynced(moved); err != nil {
+	if err := e.commitSynced(flush); err != nil {
 		return err
 	}
 	for _, p := range e.added {
-		e.valueLog.addLive(p.pointer, p.key)
+		a.addLive(p.pointer, p.key)
 	}
 	for _, p := range e.released {
-		e.valueLog.removeLive(p.pointer, p.key)
+		a.removeLive(p.pointer, p.key)
 	}
 	if e.collecting != nil && e.scanned >= e.collecting.size {
 		// Either everything was moved and the segment is removed below, or some value could not be read.
 		e.collecting.stuck, e.collecting = true, nil // or empty, and gone in a moment
 	}
-	if !e.lazy {
-		e.valueLog.removeEmpty()
+	if !a.settled {
+		a.settled = !a.removeEmpty() && e.next() == nil
 	}
 	return nil
 }
 
-// commitSynced commits the changes, and syncs the values that were appended to the value log. A pointer is never on
-// disk without its value, except as type parallelSyncer and engine_plain.go explain. moved says that some of the
-// values were in the value log before.
-func (e *splitEngine) commitSynced(moved bool) error {
-	if len(e.added) == 0 || e.lazy && !moved {
+// commitSynced commits the changes, and has what was appended to the value log on disk with them: see extent.go. It also calls
+// flush, unless that is nil.
+func (e *splitEngine) commitSynced(flush func() error) error {
+	syncs := false
+	for i := range e.valueLog.extents {
+		x := &e.valueLog.extents[i]
+		if e.journal != nil {
+			e.ops = append(e.ops, e.journal.describe(e.kind(), x))
+		}
+		syncs = syncs || !x.copied
+	}
+	if other := flush; syncs && other != nil {
+		flush = func() error { return errors.Join(other(), e.valueLog.flush()) }
+	} else if syncs {
+		flush = e.valueLog.flush
+	}
+	if flush == nil {
 		return e.engine.commit(e.ops)
 	}
-	if a, ok := e.engine.(parallelSyncer); ok && !e.plain {
-		return a.commitWith(e.ops, e.valueLog.flush)
+	if p, ok := e.engine.(parallelSyncer); ok {
+		return p.commitWith(e.ops, flush)
 	}
-	if err := e.valueLog.flush(); err != nil {
+	if err := flush(); err != nil {
 		return err
 	}
 	return e.engine.commit(e.ops)
 }
 
 // appendValue appends the value of a change to the value log, and lets the change write a pointer to it.
-func (e *splitEngine) appendValue(o *op) error {
-	p, err := e.valueLog.append(e.segmentFor(o.key), o.key, o.value)
+func (e *splitEngine) appendValue(o *op) (err error) {
+	var p pointer
+	if e.plain {
+		p, err = e.appendPlain(*o)
+		e.pointed.add(o.key)
+	} else {
+		p, err = e.valueLog.append(0, o.key, o.value, crc32.Checksum(o.value, castagnoli))
+	}
 	if err != nil {
 		return err
 	}
-	o.value = e.encode(p)
-	if e.plain {
-		e.pointed.add(o.key)
-	}
+	o.value, o.within = p.encode(), nil
 	e.added = append(e.added, keyedPointer{p, len(o.key)})
 	return nil
-}
-
-// addCredit raises the credit by the bytes that a commit appended and those that it made garbage.
-func (e *splitEngine) addCredit(credit int) {
-	for _, list := range [][]keyedPointer{e.added, e.released} {
-		for _, p := range list {
-			credit += int(p.length)
-		}
-	}
-	e.credit = min(e.credit+credit+commitCredit, maxMove)
-}
-
-// next returns the segment to collect, or nil. That is the one that was begun, or else the one with the
-// fewest live bytes of those that are at least half garbage. Plain values tend to go in the order in which they came, so
-// that a segment which has begun to lose them will be empty soon. These are collected only when half of
-// all of them is garbage.
-func (e *splitEngine) next() *segment {
-	a := e.valueLog
-	if e.collecting != nil && a.segments[e.collecting.number] == e.collecting && e.scanned < e.collecting.size {
-		return e.collecting
-	}
-	if e.plain && !a.mostlyGarbage() {
-		return nil
-	}
-	var best *segment
-	squeeze := !e.plain && e.counts.squeeze.Load()
-	for _, s := range a.segments {
-		due := s.live <= s.fileSize/2 || squeeze && s.size-s.live >= s.fileSize/16
-		if !a.isActive(s) && !s.stuck && s.live > 0 && due && (best == nil || s.live < best.live) {
-			best = s
-		}
-	}
-	return best
-}
-
-// collect moves live values out of the segment to collect, as far as there is credit. It appends each to
-// the value log again, and adds a change with the new pointer to the commit.
-func (e *splitEngine) collect() error {
-	if e.credit < minMove {
-		return nil
-	}
-	s := e.next()
-	if s == nil || !e.room() {
-		return nil
-	}
-	if s != e.collecting {
-		e.collecting, e.scanned = s, 0
-	}
-	planned := len(e.ops)
-	var changed map[string]bool // the keys of those ops, once they are asked for
-	for range maxMoveEntries {
-		if e.credit <= 0 || e.scanned >= s.size {
-			break
-		}
-		key, p, ok := e.valueLog.entry(s, e.scanned)
-		if !ok {
-			e.scanned = s.size // damaged: the entries after it cannot be found
-			break
-		}
-		if e.size+len(key)+pointerSize+1+opOverhead > maxGroupBytes+maxMoveOver {
-			break // the next commit goes on here
-		}
-		e.scanned = p.end()
-		held, ok, err := e.lookup(key)
-		if err != nil {
-			return err
-		}
-		if !ok || held.segment != p.segment || held.offset != p.offset {
-			continue
-		}
-		if changed == nil {
-			changed = keysOf(e.ops[:planned])
-		}
-		if changed[key] {
-			continue
-		}
-		value, err := e.valueLog.read(held, buffers.get(int(held.length)))
-		if err != nil {
-			continue // damaged: it stays here until another replica's copy replaces it
-		}
-		moved := op{key: key, value: value}
-		err = e.appendValue(&moved)
-		buffers.put(value)
-		if err != nil {
-			return err
-		}
-		e.ops, e.size, e.released = append(e.ops, moved), e.size+moved.size(), append(e.released, keyedPointer{held, len(key)})
-		e.credit -= int(held.length)
-	}
-	return nil
-}
-
-// keysOf returns the keys that some changes are to.
-func keysOf(ops []op) map[string]bool {
-	keys := make(map[string]bool, len(ops))
-	for _, o := range ops {
-		keys[o.key] = true
-	}
-	return keys
 }
 
 // lookup returns the pointer at a key. ok is false if there is none, or a small record.
@@ -404,7 +320,7 @@ func (e *splitEngine) view(key string, fn func([]byte) error) (bool, error) {
 	if !far || err != nil {
 		return found, err
 	}
-	b, err := e.resolve(key, p, buffers.get(int(p.length)))
+	b, err := e.resolve(key, p, buffers.get(int(p.length)+crc32.Size))
 	if errors.Is(err, errGone) {
 		return false, nil
 	}
@@ -477,4 +393,7 @@ func (e *splitEngine) Close() error {
 	return err
 }
 
-var _ engine = (*splitEngine)(nil)
+var (
+	_ engine         = (*splitEngine)(nil)
+	_ parallelSyncer = (*splitEngine)(nil)
+)

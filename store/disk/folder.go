@@ -23,8 +23,10 @@ import (
 //	<engine>/  the engine's own files
 //	journal/   what Badger 4 may not have on disk yet, see journal.go
 //	annex/     large records, see valuelog.go
+//	values/    large plain values, see engine_plain.go
 //
-// Folders of format 1 have no journal and no value log. Those of format 2 have no packed records.
+// Folders of format 1 have no journal and no value log. Those of format 2 have no packed records, no extents in the journal,
+// and no bare pointers.
 const (
 	formatFile = "FORMAT"
 	lockFile   = "lock"
@@ -149,6 +151,11 @@ func (d *folder) loadFormat(o Options) (Options, error) {
 	}
 	o.Engine, o.Shards = engine, shards
 	if err := o.validate(); err != nil || version == format {
+		return o, err
+	}
+	// With format 2 the pointers to plain values that were moved are in no journal. They must be on disk before the
+	// segments that they have left are removed, also if the older program was killed before its sync.
+	if err := syncLogs(filepath.Join(d.dir, string(engine))); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return o, err
 	}
 	return o, d.writeFormat(o) // so that an older program does not open the folder any more

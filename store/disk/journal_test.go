@@ -218,16 +218,14 @@ type unsyncable struct{ version uint64 }
 func (e *unsyncable) apply([]op) (uint64, error) { e.version++; return e.version, nil }
 func (e *unsyncable) tabled() (uint64, error)    { return 0, nil }
 func (e *unsyncable) sync() error                { return syscall.EIO }
-func (e *unsyncable) backlog() bool              { return false }
-func (e *unsyncable) tidy() (uint64, error)      { return e.version, nil }
 
 // failing is an engine that takes no commit. It says so when its channel is closed.
 type failing struct {
-	engine
+	applied
 	after chan struct{}
 }
 
-func (e failing) commit([]op) error { <-e.after; return syscall.EIO }
+func (e failing) apply([]op) (uint64, error) { <-e.after; return 0, syscall.EIO }
 
 // What cannot be synced is not taken for kept when the engine closes.
 func TestFailedSync(t *testing.T) {
@@ -281,13 +279,12 @@ func TestFailedApply(t *testing.T) {
 	if err := errors.Join(put(keys[1], 1), put(keys[2], 1), put(keys[3], 1)); err != nil {
 		t.Fatal(err)
 	}
-	e := s.engine.(*splitEngine).engine.(*badger4Engine)
-	b := e.applier
+	b := badger4Of(s.engine).applier
 	if err := b.drain(); err != nil {
 		t.Fatal(err)
 	}
 	fail := make(chan struct{})
-	e.plain.engine = failing{e.plain.engine, fail}
+	b.to = failing{b.to, fail}
 	if err := errors.Join(put(keys[0], 2), put(keys[2], 2)); err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +324,7 @@ func TestNoSyncGoesOn(t *testing.T) {
 	shard, one := record("k", 1, "one")
 	s := h.open()
 	h.apply(s, shard, one)
-	if err := s.engine.(*splitEngine).engine.(*badger4Engine).applier.drain(); err != nil {
+	if err := badger4Of(s.engine).applier.drain(); err != nil {
 		t.Fatal(err)
 	}
 	killed()

@@ -17,6 +17,7 @@ import (
 //	/o/<shard, 4 digits>/<key>        a plain value of a shard that has a Raft log
 //	/m/<name>                         named values, see PutMeta
 //	/s/<name>                         values of this package: incarnation, totals, commit
+//	/x/...                            in the journal only: what a commit appended to a segment, see extent.go
 const (
 	recordSpace  = "/r/"
 	stateSpace   = "/g/"
@@ -24,6 +25,7 @@ const (
 	plainSpace   = "/o/"
 	metaSpace    = "/m/"
 	systemSpace  = "/s/"
+	extentSpace  = "/x/"
 
 	incarnationKey = systemSpace + "incarnation"
 	totalsKey      = systemSpace + "totals"

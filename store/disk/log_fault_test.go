@@ -95,7 +95,7 @@ func TestHarmedLogIsMadeGood(t *testing.T) {
 		shard, b := record(fmt.Sprint("k/", i), 1, strings.Repeat(fmt.Sprint(i), 50))
 		live.apply(s, shard, b)
 	}
-	if err := s.engine.(*splitEngine).engine.(*badger4Engine).applier.drain(); err != nil { // Badger has them
+	if err := badger4Of(s.engine).applier.drain(); err != nil { // Badger has them
 		t.Fatal(err)
 	}
 	for _, at := range []int{30, 300, 2000} {

@@ -3,6 +3,7 @@ package disk
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -14,6 +15,14 @@ import (
 )
 
 const plainShard = 3
+
+// badger4Of returns the engine below the value logs.
+func badger4Of(e engine) *badger4Engine {
+	if split, ok := e.(*splitEngine); ok {
+		return badger4Of(split.engine)
+	}
+	return e.(*badger4Engine)
+}
 
 // writePlain writes a batch, of which a nil value removes its key.
 func (h *home) writePlain(s *Store, writes ...Write) {
@@ -84,7 +93,7 @@ func TestPlainValuesTwin(t *testing.T) {
 					if rng.IntN(4) == 0 {
 						value = nil
 					}
-					writes = append(writes, Write{[]byte(key), value})
+					writes = append(writes, Write{Key: []byte(key), Value: value})
 					if want[key] = value; value == nil {
 						delete(want, key)
 					}
@@ -125,7 +134,7 @@ func TestPlainValuesInTables(t *testing.T) {
 	h := &home{t: t, dir: t.TempDir(), o: Options{Engine: Badger4, Shards: testShards}}
 	s := h.open()
 	old, next := bytes.Repeat([]byte("old."), 1000), bytes.Repeat([]byte("new."), 1000)
-	b := s.engine.(*splitEngine).engine.(*badger4Engine)
+	b := badger4Of(s.engine)
 	if err := commitTxn(b.Datastore, []op{{key: plainKey(plainShard, []byte("a")), value: seal(old)}, {key: plainKey(plainShard, []byte("b")), value: seal(old)}}); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +143,7 @@ func TestPlainValuesInTables(t *testing.T) {
 	}
 	s = h.open()
 	h.wantPlain(s, map[string][]byte{"a": old, "b": old})
-	h.writePlain(s, Write{[]byte("b"), next})
+	h.writePlain(s, Write{Key: []byte("b"), Value: next})
 	h.wantPlain(s, map[string][]byte{"a": old, "b": next})
 }
 
@@ -143,18 +152,21 @@ func TestPlainValuesInTables(t *testing.T) {
 func TestPlainPointer(t *testing.T) {
 	t.Parallel()
 	e, p := &splitEngine{plain: true}, pointer{segment: 1, offset: 0x20304, length: 0x8001, sum: 0xa0b0c0d0}
-	b := e.encode(p)
-	if want := append(p.encode(), 0xa5); !bytes.Equal(b, want) {
-		t.Errorf("% x, want % x", b, want)
-	}
-	if got, ok := e.decode(b); !ok || got != p {
-		t.Errorf("%+v, %v", got, ok)
-	}
-	if _, err := unseal(b); err == nil {
-		t.Error("a pointer passes for a value")
-	}
-	if _, ok := e.decode(seal(b[:pointerSize+1-4])); ok {
-		t.Error("a value passes for a pointer")
+	for _, golden := range []string{
+		"a5" + "00000001" + "00020304" + "00008001" + "a0b0c0d0" + "aae269c1" + "a5", // of format 2
+		"a5" + "00000001" + "00020304" + "00008001" + "a0b0c0d0" + "551d963e",
+	} {
+		b, _ := hex.DecodeString(golden)
+		if got, ok := e.decode(b); !ok || got != p || !bytes.Equal(p.encode(), b[:pointerSize]) {
+			t.Errorf("%s is %+v, %v", golden, got, ok)
+		}
+		if _, err := unseal(b); err == nil {
+			t.Error("a pointer passes for a value")
+		}
+		if _, ok := e.decode(seal(b[:len(b)-4])); ok {
+			t.Error("a value passes for a pointer")
+		}
+		p.bare = true
 	}
 }
 
@@ -165,12 +177,12 @@ func TestPlainValuesGiveRoomBack(t *testing.T) {
 	s := h.open()
 	key := func(i int) []byte { return binary.BigEndian.AppendUint16([]byte("s"), uint16(i)) }
 	for i := range 200 {
-		h.writePlain(s, Write{key(i), bytes.Repeat([]byte{byte(i)}, 4<<10)})
+		h.writePlain(s, Write{Key: key(i), Value: bytes.Repeat([]byte{byte(i)}, 4<<10)})
 	}
 	want := map[string][]byte{string(key(7)): bytes.Repeat([]byte{7}, 4<<10)}
 	for i := range 200 {
 		if i != 7 {
-			h.writePlain(s, Write{key(i), nil})
+			h.writePlain(s, Write{Key: key(i), Value: nil})
 		}
 	}
 	for begun := time.Now(); h.plainBytes() > 3*64<<10; time.Sleep(time.Millisecond) {
@@ -209,16 +221,16 @@ func TestPlainValuesWithLongKeys(t *testing.T) {
 		names, err := filesIn(filepath.Join(h.dir, plainDir), "00000001.seg")
 		return err != nil || len(names) == 0
 	}
-	each(0, func(i int) Write { return Write{long(i), bytes.Repeat([]byte{byte(i)}, plainFrom)} })
+	each(0, func(i int) Write { return Write{Key: long(i), Value: bytes.Repeat([]byte{byte(i)}, plainFrom)} })
 	time.Sleep(10 * idleBeforeTidy)
 	if moved() {
 		t.Error("values were moved, and there is no garbage")
 	}
-	each(perBatch, func(i int) Write { return Write{long(i), nil} })
+	each(perBatch, func(i int) Write { return Write{Key: long(i), Value: nil} })
 	for round := range 8 {
 		var writes []Write
 		for i, size := 0, 0; size < MaxBatch-2<<10; i++ {
-			w := Write{fmt.Appendf(nil, "t%d/%d", round, i), make([]byte, plainFrom-100)}
+			w := Write{Key: fmt.Appendf(nil, "t%d/%d", round, i), Value: make([]byte, plainFrom-100)}
 			writes, want[string(w.Key)] = append(writes, w), w.Value
 			size += len(plainKey(plainShard, w.Key)) + len(w.Value) + 4 + opOverhead
 		}

@@ -36,11 +36,12 @@ type request struct {
 	kind    kind
 	shard   store.ShardID
 	key     string        // the engine's key, for kinds with a single one
-	value   []byte        // belongs to the request
+	value   []byte        // belongs to the request; of a batch it is empty, and the values lie in its capacity
 	record  store.View    // for putRecord; refers to value
 	version store.Version // for remove
 
 	batch []op // for putBatch
+	apart int  // how many bytes of its values go to a value log, and not into the transaction
 	must  bool // take the batch although the disk is nearly full
 
 	until <-chan struct{} // for a barrier: the committer waits until it is closed, see Store.Stall
@@ -163,7 +164,7 @@ func (q *queue) take(group []*request, patience time.Duration) ([]*request, bool
 			if r.large() {
 				size, large = size+opOverhead+len(r.key), large+len(r.value)
 			} else {
-				size += r.size()
+				size, large = size+r.size()-r.apart, large+r.apart
 			}
 			ops += max(len(r.batch), 1)
 			if (size > maxGroupBytes || large > maxGroupLarge || ops > maxGroupOps) && len(group) > 0 {

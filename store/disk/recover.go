@@ -30,6 +30,8 @@ type parallelSyncer interface {
 	// commitWith is engine.commit, and calls flush while the commit is synced. It succeeds only if both
 	// do.
 	commitWith(ops []op, flush func() error) error
+	// copies returns what the journal has of the segments, or nil if there is no journal.
+	copies() *copies
 }
 
 // recoverJournal opens the journal of the store in the folder dir, and removes its last frame if a large value
@@ -63,13 +65,18 @@ func recoverValues(dir string, f frame) (whole bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	values := make(map[string]pointer)
+	values := make(map[string]pointer) // of a frame of format 2, which describes no extents
+	var extents []described
 	for _, o := range ops {
 		if p, ok := decodePointer(o.value); ok && strings.HasPrefix(o.key, recordSpace) {
 			values[o.key] = p
+		} else if x, ok := parseExtent(o); ok {
+			extents = append(extents, x)
 		}
 	}
-	if len(values) == 0 {
+	if len(extents) > 0 {
+		clear(values)
+	} else if len(values) == 0 {
 		return true, nil
 	}
 	committed, err := readCommitted(dir)
@@ -82,6 +89,11 @@ func recoverValues(dir string, f frame) (whole bool, err error) {
 		}
 		if number := openNumber(o.value); number != 0 && number <= committed {
 			return true, nil
+		}
+	}
+	for _, x := range extents {
+		if whole, err = x.recover(dir); err != nil || !whole {
+			return false, err
 		}
 	}
 	for key, p := range values {

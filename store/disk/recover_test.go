@@ -83,7 +83,7 @@ func TestLostAbreast(t *testing.T) {
 	}{
 		"nothing":   {func(string, int64, int64) {}, true},
 		"beginning": {func(path string, head, _ int64) { unwritten(t, path, head, 100) }, false},
-		"mark":      {func(path string, head, _ int64) { unwritten(t, path, head, 8) }, true}, // can be told from the key
+		"mark":      {func(path string, head, _ int64) { unwritten(t, path, head, 8) }, false},
 		"middle":    {func(path string, head, end int64) { unwritten(t, path, (head+end)/2, 1) }, false},
 		"end": {func(path string, _, end int64) {
 			if err := os.Truncate(path, end-1); err != nil {
@@ -166,7 +166,7 @@ func TestFailedAbreast(t *testing.T) {
 		t.Fatalf("put: %v", err)
 	}
 	if journaled {
-		j := s.committer.engine.(*splitEngine).engine.(*badger4Engine).applier.journal
+		j := badger4Of(s.committer.engine).applier.journal
 		frame := newFrame(nil)
 		if err := j.append(frame, 0, 0, nil); !errors.Is(err, errJournal) {
 			t.Errorf("the journal goes on: %v", err)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 )
 
 // Large records lie in a value log: files of their own, beside the engine. The engine is an LSM tree, which
@@ -23,8 +23,8 @@ import (
 //
 // These invariants hold whenever the process dies or the power is lost:
 //
-//   - The value that a pointer on disk names is on disk, too. The exception is the last frame of a
-//     journal, which is synced at the same time as its values: see recover.go.
+//   - The value that a pointer on disk names is on disk too, in its segment or in the journal. The
+//     exception is the last frame of a journal, which is synced at the same time as its values: see extent.go.
 //   - A segment is removed only after the commit that removed the last pointer to it is synced, and
 //     after the walks that began before that have ended.
 //   - Bytes that no pointer names mean nothing. They were never acknowledged, or are garbage.
@@ -32,7 +32,8 @@ import (
 //     finds the value that it names, or nothing.
 //
 // An entry contains its key, so that the collection of a segment can look up whether a pointer to the entry
-// exists. Otherwise it would have to read all pointers.
+// exists. Otherwise it would have to read all pointers. A key that points into another key's value has an
+// entry without a value in the same segment.
 const (
 	// minLargeRecord is from how many bytes on a record lies in the value log.
 	minLargeRecord = 32 << 10
@@ -47,28 +48,28 @@ const (
 	entryMark   = "anx1"
 	entryHead   = 4 + 3*4
 	maxOpenFile = 256 // how many segments are kept open, as files
-
-	// reserveStep is how many bytes of disk space are reserved at a time for the segment that is written.
-	// Syncing takes a third less time when the blocks of the file are reserved before.
-	reserveStep = 8 << 20
-	// cannotReserve is the value of segment.reserved when the system could not reserve space. It is not asked again
-	// for that segment.
-	cannotReserve = math.MaxInt64
 )
 
 // pointer names a value in the value log: the number of its segment, its offset and length there in bytes, and
 // its CRC-32C.
 type pointer struct {
 	segment, offset, length, sum uint32
+	// bare says that the bytes are a plain value without the checksum that ends it. sum is that checksum.
+	bare bool
 }
 
-// encode returns the pointer as it is stored in the engine.
+// encode returns the pointer as it is stored in the engine. A bare one has its last checksum inverted, so that no plain
+// value looks like it.
 func (p pointer) encode() []byte {
 	b := append(make([]byte, 0, pointerSize), pointerMark)
 	for _, x := range [...]uint32{p.segment, p.offset, p.length, p.sum} {
 		b = binary.BigEndian.AppendUint32(b, x)
 	}
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	check := crc32.Checksum(b, castagnoli)
+	if p.bare {
+		check = ^check
+	}
+	return binary.BigEndian.AppendUint32(b, check)
 }
 
 // decodePointer reads a pointer. ok is false if b is a record itself, or a damaged pointer.
@@ -77,10 +78,11 @@ func decodePointer(b []byte) (p pointer, ok bool) {
 		return p, false
 	}
 	u := func(i int) uint32 { return binary.BigEndian.Uint32(b[1+4*i:]) }
-	if u(4) != crc32.Checksum(b[:pointerSize-4], castagnoli) {
+	check := crc32.Checksum(b[:pointerSize-4], castagnoli)
+	if u(4) != check && u(4) != ^check {
 		return p, false
 	}
-	return pointer{u(0), u(1), u(2), u(3)}, true
+	return pointer{u(0), u(1), u(2), u(3), u(4) != check}, true
 }
 
 // end returns the offset of the first byte after the value.
@@ -89,7 +91,7 @@ func (p pointer) end() int64 { return int64(p.offset) + int64(p.length) }
 // entrySize returns how many bytes the entry of a value takes in its segment. key is the length of its key.
 func (p pointer) entrySize(key int) int64 { return int64(entryHead+key) + int64(p.length) }
 
-// value log is the set of segments. One goroutine writes, and any may read.
+// valueLog is the set of segments. One goroutine writes, and any may read.
 type valueLog struct {
 	dir     string
 	sync    bool                    // false with Options.NoSync
@@ -97,12 +99,18 @@ type valueLog struct {
 	step    func(what string) error // Options.step, for tests
 
 	lastNumber uint32 // the highest number that a segment ever had
-	// active has the segments to which values are appended: active[1] those that are soon removed, and active[0]
+	// active has the segments to which values are appended: active[1] the entries of logs, and active[0]
 	// all others. If one is nil, the next append makes it. They are set with mu held, because keepOpen does not
 	// close their files.
 	active      [2]*segment
-	writeBuffer []byte // reused for the header and key of an entry that is written
-	readBuffer  []byte // reused for those of an entry that is read
+	extents     []extent // what the commit that is being written has appended
+	writeBuffer []byte   // reused for the header and key of an entry that is written
+	readBuffer  []byte   // reused for those of an entry that is read
+	// settled says that no segment is to be collected or removed. That holds until one loses a value or is full.
+	settled bool
+
+	// writing is the segment whose file is being written or synced, which keepOpen does not close either.
+	writing atomic.Pointer[segment]
 
 	mu        sync.RWMutex
 	segments  map[uint32]*segment // by number; each has a file, or had one that is missing
@@ -119,7 +127,7 @@ type segment struct {
 	fileSize int64    // size of the file
 	reserved int64    // offset up to which disk space is reserved, or cannotReserve
 	live     int64    // sum of the sizes of the entries whose values have a pointer
-	unsynced bool     // something was appended that is not synced yet
+	fresh    bool     // it was begun since the value log was opened, so it ends with a whole entry
 	stuck    bool     // collecting it left some value behind; it is not tried again before more of it is garbage
 	unneeded uint64   // walks from this number on began after the last live value had gone; 0: it is not known to have gone
 	file     *os.File // nil while it is closed
@@ -186,11 +194,14 @@ func (a *valueLog) countPointer(p pointer, key int) {
 // endCount is called after the last countPointer. Values will be appended to the newest segment, if it is whole and
 // not full. Segments that no pointer names are left for the first commit to remove: until the store is
 // open, nothing on disk may change.
-func (a *valueLog) endCount() {
+//
+// The segments up to the number closed take nothing more, and their numbers are not used again.
+func (a *valueLog) endCount(closed uint32) {
 	s := a.segments[a.lastNumber]
-	if s != nil && s.live > 0 && s.size < a.maxSize && s.size <= s.fileSize {
+	if s != nil && s.number > closed && s.live > 0 && s.size < a.maxSize && s.size <= s.fileSize {
 		a.active[0] = s
 	}
+	a.lastNumber = max(a.lastNumber, closed)
 }
 
 // empty reports whether there are no segments.
@@ -203,124 +214,6 @@ func (a *valueLog) empty() bool {
 // isActive reports whether values are appended to s.
 func (a *valueLog) isActive(s *segment) bool { return s == a.active[0] || s == a.active[1] }
 
-// append writes a value at the end of active[which]. If that is full, it begins another one. The value is on
-// disk after flush.
-func (a *valueLog) append(which int, key string, value []byte) (pointer, error) {
-	if s := a.active[which]; s != nil && s.size >= a.maxSize {
-		if err := a.flush(); err != nil {
-			return pointer{}, err
-		}
-		a.releaseReserved(s)
-		a.mu.Lock()
-		a.active[which] = nil
-		a.mu.Unlock()
-	}
-	if a.active[which] == nil {
-		if err := a.newSegment(which); err != nil {
-			return pointer{}, err
-		}
-	}
-	s := a.active[which]
-	f, err := a.file(s)
-	if err != nil {
-		return pointer{}, err
-	}
-	b := appendEntry(a.writeBuffer[:0], key, len(value))
-	a.writeBuffer, s.unsynced = b, true
-	at := s.size + int64(len(b))
-	if end := at + int64(len(value)); end > s.reserved {
-		from := max(s.reserved, s.size)
-		if s.reserved = max(end, min(from+reserveStep, a.maxSize)); !reserveAfter(f, from, s.reserved-from) {
-			a.releaseReserved(s) // the call may have reserved a part, which could be the last of the disk
-			s.reserved = cannotReserve
-		}
-	}
-	if _, err := f.WriteAt(b, s.size); err != nil {
-		return pointer{}, err
-	}
-	if err := a.step("append"); err != nil {
-		return pointer{}, err
-	}
-	if _, err := f.WriteAt(value, at); err != nil {
-		return pointer{}, err
-	}
-	s.size = at + int64(len(value))
-	s.fileSize = max(s.fileSize, s.size)
-	return pointer{s.number, uint32(at), uint32(len(value)), crc32.Checksum(value, castagnoli)}, nil
-}
-
-// releaseReserved releases the disk space that was reserved for a segment and is not used. Errors do not
-// matter, since they waste only this space. No other process may have the value log open.
-func (a *valueLog) releaseReserved(s *segment) {
-	if s == nil || s.reserved <= s.fileSize || s.reserved == cannotReserve {
-		return
-	}
-	if f, err := a.file(s); err == nil {
-		_ = f.Truncate(s.fileSize)
-	}
-	s.reserved = 0
-}
-
-// releaseAll is releaseReserved for the active segments.
-func (a *valueLog) releaseAll() {
-	for _, s := range a.active {
-		a.releaseReserved(s)
-	}
-}
-
-// appendEntry appends the header and the key of an entry to b. length is that of the value, which follows.
-func appendEntry(b []byte, key string, length int) []byte {
-	b = append(b, entryMark...)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(key)))
-	b = binary.BigEndian.AppendUint32(b, uint32(length))
-	b = binary.BigEndian.AppendUint32(b, entrySum(b, key))
-	return append(b, key...)
-}
-
-// newSegment makes a new segment active[which]. When it returns, the name of its file is on disk.
-func (a *valueLog) newSegment(which int) error {
-	if err := a.step("begin"); err != nil {
-		return err
-	}
-	number := a.lastNumber + 1
-	f, err := os.OpenFile(a.path(number), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	a.mu.Lock()
-	s := a.segment(number)
-	a.keepOpen(s, f)
-	a.active[which] = s
-	a.mu.Unlock()
-	if !a.sync {
-		return nil
-	}
-	return syncFolder(a.dir)
-}
-
-// flush returns when everything that was appended is on disk.
-func (a *valueLog) flush() error {
-	for _, s := range a.active {
-		if s == nil || !s.unsynced {
-			continue
-		}
-		if err := a.step("flush"); err != nil {
-			return err
-		}
-		if a.sync {
-			f, err := a.file(s)
-			if err == nil {
-				err = datasyncAsync(f)
-			}
-			if err != nil {
-				return fmt.Errorf("sync segment: %w", err)
-			}
-		}
-		s.unsynced = false
-	}
-	return nil
-}
-
 // addLive counts the entry of a pointer that was committed as live. key is the length of its key.
 func (a *valueLog) addLive(p pointer, key int) {
 	s := a.segments[p.segment]
@@ -330,7 +223,7 @@ func (a *valueLog) addLive(p pointer, key int) {
 // removeLive counts the entry of a pointer that was removed or replaced as garbage.
 func (a *valueLog) removeLive(p pointer, key int) {
 	if s := a.segments[p.segment]; s != nil {
-		s.live, s.stuck = s.live-p.entrySize(key), false
+		s.live, s.stuck, a.settled = s.live-p.entrySize(key), false, false
 	}
 }
 
@@ -379,22 +272,28 @@ func (a *valueLog) walked(s *segment) bool {
 	return false
 }
 
-// dead returns the segments that can be removed: they have no live values, and no walk reads them.
-func (a *valueLog) dead() (list []*segment) {
+// dead returns the segments that can be removed: they have no live values, and no walk reads them. more reports whether
+// others only wait for a walk to end.
+func (a *valueLog) dead() (list []*segment, more bool) {
 	for _, s := range a.segments {
-		if s.live <= 0 && (!a.isActive(s) || s.size >= a.maxSize/minActiveRemoved) && !a.walked(s) {
+		switch {
+		case s.live > 0 || a.isActive(s) && s.size < a.maxSize/minActiveRemoved:
+		case a.walked(s):
+			more = true
+		default:
 			list = append(list, s)
 		}
 	}
-	return list
+	return list, more
 }
 
 // removeEmpty removes the segments that are dead. If the file of one cannot be removed, that happens after
-// the value log is opened the next time.
-func (a *valueLog) removeEmpty() {
-	for _, s := range a.dead() {
+// the value log is opened the next time. It reports whether some are left for a later call.
+func (a *valueLog) removeEmpty() (more bool) {
+	list, more := a.dead()
+	for _, s := range list {
 		if a.step("remove") != nil {
-			return
+			return true
 		}
 		a.mu.Lock()
 		for i := range a.active {
@@ -407,4 +306,5 @@ func (a *valueLog) removeEmpty() {
 		a.mu.Unlock()
 		_ = os.Remove(a.path(s.number))
 	}
+	return more
 }

@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"sync"
@@ -55,9 +56,10 @@ func TestValueLogGivesBack(t *testing.T) {
 func TestValueLogClosesLate(t *testing.T) {
 	dir, o := t.TempDir(), Options{}.withDefaults()
 	appended := func(a *valueLog, key string) pointer {
-		p, err := a.append(0, key, make([]byte, minLargeRecord))
+		value := make([]byte, minLargeRecord)
+		p, err := a.append(0, key, value, crc32.Checksum(value, castagnoli))
 		if err == nil {
-			err = a.flush()
+			err = errors.Join(a.writeOut(), a.flush())
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -76,7 +78,7 @@ func TestValueLogClosesLate(t *testing.T) {
 	}
 	defer next.close()
 	next.countPointer(first, len("/r/a"))
-	next.endCount()
+	next.endCount(0)
 	second := appended(next, "/r/b")
 	old.close()
 	if second.segment != first.segment {

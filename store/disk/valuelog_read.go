@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 )
 
 // maxEntryKey is more than the length of any key in the engine, in bytes.
@@ -49,8 +50,8 @@ func (a *valueLog) read(p pointer, buf []byte) ([]byte, error) {
 	if s == nil {
 		return nil, errNoSegment
 	}
-	if cap(buf) < int(p.length) {
-		buf = make([]byte, p.length)
+	if cap(buf) < int(p.length)+crc32.Size {
+		buf = make([]byte, int(p.length)+crc32.Size)
 	}
 	buf = buf[:p.length]
 	switch _, err := a.readAt(s, buf, int64(p.offset)); {
@@ -59,12 +60,18 @@ func (a *valueLog) read(p pointer, buf []byte) ([]byte, error) {
 	case err != nil && !unreadable(err):
 		return nil, fmt.Errorf("%w: %w", errUnopened, err)
 	case err != nil:
-		return nil, fmt.Errorf("%w: read segment: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: read %s: %w", ErrCorrupt, a.name(p.segment), err)
 	case crc32.Checksum(buf, castagnoli) != p.sum:
-		return nil, fmt.Errorf("%w: checksum of a value in a segment", ErrCorrupt)
+		return nil, fmt.Errorf("%w: checksum of the value at %d in %s", ErrCorrupt, p.offset, a.name(p.segment))
+	}
+	if p.bare {
+		buf = binary.BigEndian.AppendUint32(buf, p.sum)
 	}
 	return buf, nil
 }
+
+// name returns the path of a segment within the store's folder.
+func (a *valueLog) name(number uint32) string { return segmentPath(filepath.Base(a.dir), number) }
 
 // readAt reads from a segment at an offset, like io.ReaderAt.
 func (a *valueLog) readAt(s *segment, b []byte, at int64) (int, error) {
@@ -113,7 +120,7 @@ func (a *valueLog) file(s *segment) (*os.File, error) {
 func (a *valueLog) keepOpen(s *segment, f *os.File) {
 	if a.openFiles >= maxOpenFile {
 		for _, other := range a.segments {
-			if other.file != nil && !a.isActive(other) {
+			if other.file != nil && !a.isActive(other) && other != a.writing.Load() {
 				a.closeFile(other)
 				break
 			}

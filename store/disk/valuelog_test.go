@@ -63,7 +63,7 @@ func TestValueLogGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.close()
-	if _, err := a.append(0, "/r/k", []byte("abc")); err != nil {
+	if _, err := a.append(0, "/r/k", []byte("abc"), 0); errors.Join(err, a.writeOut()) != nil {
 		t.Fatal(err)
 	}
 	b, err := os.ReadFile(a.path(1))
@@ -73,7 +73,7 @@ func TestValueLogGolden(t *testing.T) {
 }
 
 func FuzzDecodePointer(f *testing.F) {
-	f.Add(pointer{1, 2, 3, 4}.encode())
+	f.Add(pointer{1, 2, 3, 4, false}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if p, ok := decodePointer(b); ok && !bytes.Equal(p.encode(), b) {
 			t.Fatalf("%+v is not % x", p, b)

@@ -70,13 +70,12 @@ func TestWalkShowsOneMoment(t *testing.T) {
 	})
 	t.Run("plain", func(t *testing.T) {
 		h := valueLogHome(t, Badger4)
-		h.o.noJournal = true // so that the commit which empties a segment removes it
 		h.o.NoSync = true
 		s := h.open()
 		defer s.Close()
 		check(t, h.dir+"/"+plainDir, func(clock int) {
 			for i := range keys {
-				h.writePlain(s, Write{[]byte{byte(i)}, bytes.Repeat([]byte{byte(clock)}, 16*plainFrom)})
+				h.writePlain(s, Write{Key: []byte{byte(i)}, Value: bytes.Repeat([]byte{byte(clock)}, 16*plainFrom)})
 			}
 		}, func(each func(int) bool) error {
 			return s.WalkValues(plainShard, nil, nil, func(_, value []byte) bool { return each(int(value[0])) })
@@ -89,7 +88,7 @@ func TestCopyMakesWay(t *testing.T) {
 	h := valueLogHome(t, Badger4)
 	s := h.open()
 	defer s.Close()
-	h.writePlain(s, Write{[]byte("a"), nil}, Write{[]byte("b"), []byte{}}, Write{[]byte("c"), []byte{}})
+	h.writePlain(s, Write{Key: []byte("a")}, Write{Key: []byte("b"), Value: []byte{}}, Write{Key: []byte("c"), Value: []byte{}})
 	seen, reopened := 0, make(chan struct{})
 	err := s.CopyValues(plainShard, nil, func(_, _ []byte) bool {
 		if seen++; seen == 1 {

@@ -1,0 +1,145 @@
+package disk
+
+import "hash/crc32"
+
+const (
+	// minMove is how much credit there must be for a commit to move anything, in bytes.
+	minMove = 64 << 10
+	// maxMove is how many bytes a commit may move.
+	maxMove = 1 << 20
+	// maxMoveEntries is how many entries of a segment a commit may look at.
+	maxMoveEntries = 256
+	// maxMoveOver is by how many bytes the pointers to moved values may take a transaction beyond maxGroupBytes.
+	// Their keys can be long. The value logs of records and of plain values may both add so much to one, and that stays
+	// below the limit of both Badgers, which is 15% of a memtable.
+	maxMoveOver = 64 << 10
+	// commitCredit is how much credit each commit adds, also one without large values.
+	commitCredit = 4 << 10
+)
+
+// backlog implements tidier, for this value log and one below it.
+func (e *splitEngine) backlog() bool {
+	below, ok := e.engine.(tidier)
+	return e.isUntidy() || ok && below.backlog()
+}
+
+// isUntidy reports whether a segment is to be collected, or one of plain values to be removed.
+func (e *splitEngine) isUntidy() bool {
+	if e.plain && !e.valueLog.settled {
+		if list, _ := e.valueLog.dead(); len(list) > 0 {
+			return true
+		}
+	}
+	return e.next() != nil && e.room()
+}
+
+// tidy implements tidier. It commits ops, and moves live values out of a segment that is mostly garbage.
+func (e *splitEngine) tidy(ops []op) error {
+	if below, ok := e.engine.(tidier); ok && !e.isUntidy() {
+		return below.tidy(ops)
+	}
+	return e.write(ops, maxMove, nil)
+}
+
+// addCredit raises the credit by the bytes that a commit appended and those that it made garbage.
+func (e *splitEngine) addCredit(credit int) {
+	for _, list := range [][]keyedPointer{e.added, e.released} {
+		for _, p := range list {
+			credit += int(p.length)
+		}
+	}
+	e.credit = min(e.credit+credit+commitCredit, maxMove)
+}
+
+// next returns the segment to collect, or nil. That is the one that was begun, or else the one with the
+// fewest live bytes of those that are at least half garbage. Plain values tend to go in the order in which they came, so
+// that a segment which has begun to lose them will be empty soon. These are collected only when half of
+// all of them is garbage.
+func (e *splitEngine) next() *segment {
+	a := e.valueLog
+	squeeze := !e.plain && e.counts.squeeze.Load()
+	if a.settled && !squeeze {
+		return nil
+	}
+	if e.collecting != nil && a.segments[e.collecting.number] == e.collecting && e.scanned < e.collecting.size {
+		return e.collecting
+	}
+	if e.plain && !a.mostlyGarbage() {
+		return nil
+	}
+	var best *segment
+	for _, s := range a.segments {
+		due := s.live <= s.fileSize/2 || squeeze && s.size-s.live >= s.fileSize/16
+		if !a.isActive(s) && !s.stuck && s.live > 0 && due && (best == nil || s.live < best.live) {
+			best = s
+		}
+	}
+	return best
+}
+
+// collect moves live values out of the segment to collect, as far as there is credit. It appends each to
+// the value log again, and adds a change with the new pointer to the commit.
+func (e *splitEngine) collect() error {
+	if e.credit < minMove {
+		return nil
+	}
+	s := e.next()
+	if s == nil || e.valueLog.extentIn(s) != nil || !e.room() { // the pointers of this commit cannot be looked up yet
+		return nil
+	}
+	if s != e.collecting {
+		e.collecting, e.scanned, e.valueLog.settled = s, 0, false
+	}
+	planned := len(e.ops)
+	var changed map[string]bool // the keys of those ops, once they are asked for
+	for range maxMoveEntries {
+		if e.credit <= 0 || e.scanned >= s.size {
+			break
+		}
+		key, p, ok := e.valueLog.entry(s, e.scanned)
+		if !ok {
+			e.scanned = s.size // damaged: the entries after it cannot be found
+			break
+		}
+		if e.size+len(key)+pointerSize+opOverhead > maxGroupBytes+maxMoveOver {
+			break // the next commit goes on here
+		}
+		e.scanned = p.end()
+		held, ok, err := e.lookup(key)
+		if err != nil {
+			return err
+		}
+		if !ok || held.segment != p.segment {
+			continue
+		}
+		if changed == nil {
+			changed = keysOf(e.ops[:planned])
+		}
+		if changed[key] {
+			continue
+		}
+		changed[key] = true // the segment may have another entry of it
+		value, err := e.valueLog.read(held, buffers.get(int(held.length)+crc32.Size))
+		if err != nil {
+			continue // damaged: it stays here until another replica's copy replaces it
+		}
+		moved := op{key: key, value: value}
+		err = e.appendValue(&moved)
+		buffers.put(value)
+		if err != nil {
+			return err
+		}
+		e.ops, e.size, e.released = append(e.ops, moved), e.size+moved.size(), append(e.released, keyedPointer{held, len(key)})
+		e.credit -= int(held.length)
+	}
+	return nil
+}
+
+// keysOf returns the keys that some changes are to.
+func keysOf(ops []op) map[string]bool {
+	keys := make(map[string]bool, len(ops))
+	for _, o := range ops {
+		keys[o.key] = true
+	}
+	return keys
+}
