@@ -396,10 +396,8 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	if g.ages, err = loadAges(machineStorage{g.storage.disk, g.id, g.storage.gen}, m, h.StartTerm); err != nil {
 		return err
 	}
-	writes := []disk.Write{g.storage.encodeHead(h)}
-	for _, e := range s.Entries { // the leader may have sent entries after the snapshot already
-		writes = appendEntry(writes, e)
-	}
+	writes := g.storage.appendClear([]disk.Write{g.storage.encodeHead(h)})
+	writes = g.storage.appendEntries(writes, s.Entries) // the leader may have sent entries after the snapshot already
 	if err := g.storage.write(ctx, writes); err != nil {
 		return err
 	}
@@ -411,7 +409,7 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
 	g.storage.disk.Charge(g.id, m.Size())
-	g.head, g.unsaved, g.large, g.bytes, g.saved = nil, time.Time{}, nil, 0, m.Applied()
+	g.head, g.unsaved, g.bytes, g.saved = nil, time.Time{}, 0, m.Applied()
 	for _, e := range s.Entries {
 		g.note(e)
 	}

@@ -12,7 +12,8 @@
 //
 //	logs.go, group.go          which logs run here; the loop of one log
 //	work.go, saving.go         saving, sending and applying entries; disk writes in flight
-//	storage.go, entries.go     the layout on disk
+//	storage.go, entries.go     the layout on disk; runs of entries
+//	shared.go                  long values that the state shares with the log on disk
 //	do.go, ask.go, detour.go   the client side: numbering commands, finding the leader, routing around a cut link
 //	large.go, deletion.go      commands that need the newer format; the steps of a long deletion
 //	serve.go                   the server side

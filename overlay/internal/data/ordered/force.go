@@ -54,13 +54,11 @@ func (g *group) force(ctx context.Context, c store.Config, s raftlog.Saved, appl
 	if err != nil {
 		return s, err
 	}
-	writes := []disk.Write{g.storage.encodeHead(&s.Head)}
-	for _, e := range s.Entries {
-		if e.Index > s.Head.Commit {
-			writes = appendEntry(writes, e)
-		}
+	moved := s.Entries
+	for len(moved) > 0 && moved[0].Index <= s.Head.Commit {
+		moved = moved[1:]
 	}
-	return s, g.storage.write(ctx, writes)
+	return s, g.storage.write(ctx, g.storage.appendEntries([]disk.Write{g.storage.encodeHead(&s.Head)}, moved))
 }
 
 // reopenForced reopens the group, so that open calls force. It saves the commit index first, since force puts the jump after

@@ -131,8 +131,7 @@ type group struct {
 	ensurePause  time.Duration // its backoff; 0: it has nothing to do
 
 	// Cutting the log, and compacting the namespaces.
-	bytes     uint64       // approximate size of the entries in the log
-	large     []largeEntry // entries whose slots are emptied when they leave the log, see note
+	bytes     uint64 // approximate size of the entries in the log
 	history   history
 	written   uint64    // bytes of all commands applied since the group started
 	garbage   bool      // Machine.Collect may have work
@@ -265,7 +264,7 @@ func (g *group) open(ctx context.Context) error {
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
 	g.storage.disk.Charge(g.id, m.Size())
-	g.log, g.head, g.unsaved, g.copied, g.large, g.bytes, g.saved = log, nil, time.Time{}, nil, nil, 0, m.Applied()
+	g.log, g.head, g.unsaved, g.copied, g.bytes, g.saved = log, nil, time.Time{}, nil, 0, m.Applied()
 	g.garbage = true
 	g.backlog.clear()
 	log.SetArchive(&g.backlog)

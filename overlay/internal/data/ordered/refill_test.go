@@ -51,7 +51,7 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 			g.rest(t)
 		} else {
 			want = want[:1]
-			writes = append(writes, disk.Write{Key: pieceKey(index, 0), Value: []byte("damaged")})
+			writes = append(writes, disk.Write{Key: pieceKey(g.storage.runOf(index).slot, 0), Value: []byte("damaged")})
 		}
 		before := g.log.Head()
 		if err := g.storage.put(t.Context(), writes); err != nil {

@@ -20,7 +20,7 @@ type pending struct {
 	saves []*raftlog.Save // reported to Group.Saved afterwards, in order; may be empty
 	batch *mvcc.Batch     // reported to Machine.Saved afterwards; may be nil
 	began time.Time
-	extra time.Duration // how much longer than others it may take, if it needs several batches
+	extra time.Duration // how much longer than others it may take, if it is large
 	done  chan struct{} // closed when the write has ended and err is set
 	err   error
 }
@@ -32,8 +32,8 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 	h := g.head
 	if s != nil {
 		h = &s.Head
+		writes = g.storage.appendEntries(writes, s.Entries)
 		for _, e := range s.Entries {
-			writes = appendEntry(writes, e)
 			g.note(e)
 		}
 	}
@@ -49,10 +49,7 @@ func (g *group) save(ctx context.Context, s *raftlog.Save) error {
 		g.state.Lock()
 		batch := g.machine.Unsaved()
 		g.state.Unlock()
-		writes = slices.Grow(writes, len(batch.Changes))
-		for _, c := range slices.Concat(batch.Changes, g.ages.unsaved(batch.Index)) {
-			writes = append(writes, stateWrite(g.storage.gen, c))
-		}
+		writes = g.storage.appendState(writes, batch.Changes, g.ages.unsaved(batch.Index))
 		p.batch, g.unsaved = &batch, time.Time{}
 	}
 	if len(writes) == 0 { // only the head was waiting, and another write has taken it
@@ -93,15 +90,17 @@ func (g *group) isStateDue(after time.Duration) bool {
 // come between them.
 func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) error {
 	p.began, p.done = time.Now(), make(chan struct{})
-	if !fits(writes) {
+	size := 0
+	for _, w := range writes {
+		size += sizeOf(w)
+	}
+	if size > maxBatch || len(writes) >= maxWrites {
+		p.extra = timeFor(size, len(writes))
+	}
+	if !g.storage.disk.Fits(writes) {
 		if err := g.settle(ctx, true); err != nil {
 			return err
 		}
-		size := 0
-		for _, w := range writes {
-			size += sizeOf(w)
-		}
-		p.extra = timeFor(size, len(writes))
 		g.saving.Store(&[]*pending{p})
 		p.err = g.storage.write(ctx, writes)
 		g.synced()

@@ -18,8 +18,8 @@ import (
 // The layout of a shard's plain values on disk, by the first byte of their keys:
 //
 //	h                       the head of the log, and the generation of the state
-//	l<slot, 2 bytes>        an entry, at its index modulo slots. New entries overwrite old ones, which saves deletes
-//	l<slot><number, 1 byte> a further piece of an entry that exceeds one batch, see entries.go
+//	l<slot, 2 bytes>        a run of entries, see entries.go. New runs overwrite old ones, which saves deletes
+//	l<slot><number, 1 byte> a further piece of an entry that exceeds one value
 //	s<generation, 1 byte>…  the state of the namespaces (package mvcc), and the ages of its leases. A snapshot
 //	                        from another replica is written as the next generation, beside this one
 //	r<number, 4 bytes>      parts of the redo log of a write that exceeds one batch
@@ -33,7 +33,8 @@ const (
 	intentKey = "R"
 	lostKey   = "d"
 
-	headFormat = 1
+	// headFormat is 2 since entries lie in runs. In a log of format 1 each run has one entry.
+	headFormat = 2
 	slots      = 1 << 14
 	// keepEntries is how many applied entries stay in the log, for replicas that lag. The other slots are for unapplied
 	// entries.
@@ -41,7 +42,7 @@ const (
 	// keepBytes bounds the bytes of those entries.
 	keepBytes = 4 << 20
 
-	// maxBatch bounds a batch, in bytes. It leaves room for what the disk adds to keys and values.
+	// maxBatch is how many bytes any batch may have. It leaves room for what the disk adds to keys and values.
 	maxBatch = disk.MaxBatch - 64<<10
 
 	// queuePause is the backoff when the disk's queue is full.
@@ -52,11 +53,15 @@ const (
 type storage struct {
 	disk  *disk.Store
 	shard store.ShardID
-	gen   byte // generation of the state
+	gen   byte  // generation of the state
+	runs  []run // those on disk that reach beyond the start of the log, in order
+	// places has the places in the log of the long values that the state machine has yet to save, by their first bytes.
+	places map[*byte]*disk.Place
 }
 
 // load finishes a batch that a crash has interrupted, and reads the log.
 func (s *storage) load(ctx context.Context) (saved raftlog.Saved, err error) {
+	s.runs, s.places = nil, nil
 	if err := s.redo(ctx); err != nil {
 		return saved, err
 	}
@@ -75,7 +80,7 @@ func (s *storage) readHead(key string, h *raftlog.Head) (found bool, err error) 
 	if err != nil || !found {
 		return false, err
 	}
-	if len(b) != 2+7*8 || b[0] != headFormat {
+	if len(b) != 2+7*8 || b[0] < 1 || b[0] > headFormat {
 		return false, fmt.Errorf("log of shard %d begins with %x, which this release cannot read: run the one that wrote it", s.shard, b)
 	}
 	s.gen = b[1]
@@ -110,16 +115,7 @@ func (s *storage) encodeHead(h *raftlog.Head) disk.Write {
 // stateWrite converts a change of the state machine to a write in generation gen.
 func stateWrite(gen byte, c mvcc.Change) disk.Write {
 	key := make([]byte, 0, 2+len(c.Key))
-	return disk.Write{Key: append(append(key, stateKey...), append([]byte{gen}, c.Key...)...), Value: c.Value}
-}
-
-// fits reports whether one batch takes all writes.
-func fits(writes []disk.Write) bool {
-	size := 0
-	for _, w := range writes {
-		size += sizeOf(w)
-	}
-	return size <= maxBatch && len(writes) < maxWrites
+	return disk.Write{Key: append(append(append(key, stateKey...), gen), c.Key...), Value: c.Value}
 }
 
 // sizeOf estimates the bytes that the disk counts for a write. The disk stores keys as hex digits.
@@ -128,7 +124,7 @@ func sizeOf(w disk.Write) int { return 2*len(w.Key) + len(w.Value) + 96 }
 // write stores writes atomically, and returns when they are on disk. If they exceed one batch, it first records them as a redo
 // log, which load replays after a crash.
 func (s *storage) write(ctx context.Context, writes []disk.Write) error {
-	if fits(writes) {
+	if s.disk.Fits(writes) {
 		return s.put(ctx, writes)
 	}
 	if err := s.writeDown(ctx, writes); err != nil {
@@ -256,6 +252,9 @@ func (s *storage) queue(ctx context.Context, writes []disk.Write) (disk.Ticket, 
 
 // drop deletes all values whose keys begin with a prefix, damaged ones too.
 func (s *storage) drop(ctx context.Context, prefix []byte) error {
+	if len(prefix) == 0 {
+		s.runs = nil
+	}
 	for {
 		var writes []disk.Write
 		size := 0

@@ -27,15 +27,18 @@ func newStorage(t *testing.T) *storage {
 
 // Logs that were stored have to be read for ever.
 func TestGolden(t *testing.T) {
-	s := &storage{gen: 3}
+	s := newStorage(t)
+	s.gen = 3
+	run := []raftlog.Entry{{Index: slots + 6, Term: 2, Data: []byte("y")}, {Index: slots + 7, Term: 2}}
 	w := s.encodeHead(&raftlog.Head{Term: 1, Vote: 2, Commit: 3, StartIndex: 4, StartTerm: 5, Last: 6, Forces: 7})
 	for _, tt := range []struct {
 		name       string
 		w          disk.Write
 		key, value string
 	}{
-		{"head", w, "68", "0103" + "0000000000000001" + "0000000000000002" + "0000000000000003" + "0000000000000004" + "0000000000000005" + "0000000000000006" + "0000000000000007"},
-		{"entry", appendEntry(nil, raftlog.Entry{Index: slots + 5, Term: 2, Data: []byte("x")})[0], "6c0005", "0000000000004005" + "0000000000000002" + "78"},
+		{"head", w, "68", "0203" + "0000000000000001" + "0000000000000002" + "0000000000000003" + "0000000000000004" + "0000000000000005" + "0000000000000006" + "0000000000000007"},
+		{"entry", s.appendEntries(nil, []raftlog.Entry{{Index: slots + 5, Term: 2, Data: []byte("x")}})[0], "6c0005", "0000000000004005" + "0000000000000002" + "78"},
+		{"run", s.appendEntries(nil, run)[0], "6c0006", "8000000000004006" + "0000000000000002" + "0179" + "00"},
 		{"state", stateWrite(3, mvcc.Change{Key: []byte("k"), Value: []byte("v")}), "73036b", "76"},
 	} {
 		if key, value := hex.EncodeToString(tt.w.Key), hex.EncodeToString(tt.w.Value); key != tt.key || value != tt.value {
@@ -51,7 +54,7 @@ func TestLoad(t *testing.T) {
 	writes := []disk.Write{s.encodeHead(&want.Head)}
 	for i := want.Head.StartIndex - 3; i <= want.Head.Last+1; i++ { // some before the start, and one that no longer counts
 		e := raftlog.Entry{Index: i, Term: 4, Data: fmt.Append(nil, i)}
-		writes = appendEntry(writes, e)
+		writes = s.appendEntries(writes, []raftlog.Entry{e})
 		if i > want.Head.StartIndex && i <= want.Head.Last {
 			want.Entries = append(want.Entries, e)
 		}
@@ -88,10 +91,10 @@ func TestLargeChange(t *testing.T) {
 	s := newStorage(t)
 	var writes []disk.Write
 	for i := range byte(9) {
-		writes = append(writes, disk.Write{Key: []byte{'s', 0, i}, Value: bytes.Repeat([]byte{i}, maxBatch/4)})
+		writes = append(writes, disk.Write{Key: []byte{'s', 0, i}, Value: bytes.Repeat([]byte{i}, maxBatch)})
 	}
 	writes = append(writes, disk.Write{Key: []byte{'s', 0, 0}}, disk.Write{Key: []byte{'s', 0, 'e'}, Value: []byte{}})
-	if fits(writes) {
+	if s.disk.Fits(writes) {
 		t.Fatal("one batch takes all")
 	}
 	if err := s.writeDown(t.Context(), writes); err != nil {
@@ -110,7 +113,7 @@ func TestLargeChange(t *testing.T) {
 	}
 	want := map[string]int{"s\x00e": 0}
 	for i := range byte(8) {
-		want[string([]byte{'s', 0, i + 1})] = maxBatch / 4
+		want[string([]byte{'s', 0, i + 1})] = maxBatch
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -114,6 +114,7 @@ func (g *group) apply(entries []raftlog.Entry) (rest []raftlog.Entry, err error)
 		if err != nil {
 			return nil, err
 		}
+		g.storage.noteValues(e, r.Events)
 		g.ages.note(e, command, &r)
 		g.noteLeases(tag, command, &r)
 		changed = changed || len(r.Events) > 0 || r.Skipped
@@ -186,27 +187,15 @@ func (g *group) proposeOwn(c mvcc.Command) error {
 	return g.log.Propose(c.AppendTo(make([]byte, 8)))
 }
 
-// isFull reports whether the log must be cut before it takes more entries. Beyond slots entries it would overwrite its first
+// isFull reports whether the log must be cut before it takes more entries. Beyond slots entries it may overwrite its first
 // ones. The limit is lower than that, since a lagging member may cut its log later than the leader.
 func (g *group) isFull() bool {
 	start, last := g.log.Span()
 	return last-start+uint64(len(g.proposed)) > keepEntries+maxWaiting
 }
 
-// note accounts for an entry that is written to the log. Entries cut from the log stay in their slots on disk until they are
-// overwritten. That wastes too much for entries of 1 KiB and more, so note lists them for compact to delete.
-func (g *group) note(e raftlog.Entry) {
-	g.bytes += uint64(len(e.Data)) + 64
-	if len(e.Data) >= 1<<10 {
-		g.large = append(g.large, largeEntry{e.Index, piecesOf(e)})
-	}
-}
-
-// largeEntry is an entry that note has listed.
-type largeEntry struct {
-	index  uint64
-	pieces int
-}
+// note accounts for an entry that is written to the log.
+func (g *group) note(e raftlog.Entry) { g.bytes += uint64(len(e.Data)) + 64 }
 
 // compact cuts the log when it reaches twice keepEntries or keepBytes. It drops only entries whose effects are on disk. A
 // member that still needs them copies a snapshot.
@@ -228,14 +217,7 @@ func (g *group) compact(ctx context.Context) error {
 	}
 	g.head = nil // an older head would name entries that are gone
 	g.bytes = g.bytes * (last - upTo) / count
-	writes := []disk.Write{g.storage.encodeHead(h)}
-	for ; len(g.large) > 0 && g.large[0].index <= upTo; g.large = g.large[1:] {
-		e := g.large[0]
-		for piece := 0; piece < e.pieces && e.index+slots > last; piece++ { // unless a newer entry has taken its slot
-			writes = append(writes, disk.Write{Key: pieceKey(e.index, piece)})
-		}
-	}
-	return g.write(ctx, writes, &pending{})
+	return g.write(ctx, g.storage.appendCut([]disk.Write{g.storage.encodeHead(h)}, upTo), &pending{})
 }
 
 // send sends Raft messages without waiting. They may be lost: the leader resends unacknowledged entries with its next
