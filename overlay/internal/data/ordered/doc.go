@@ -26,7 +26,7 @@
 //	lease*.go, ages*.go        lease timers and calls; lease ages, which survive a change of leader
 //	watch.go, follow.go        watches; long polls for changes, which tail.go shares among watches
 //	lock.go, turn.go           locks; waking the next waiter
-//	deferred.go                commands that wait to share a write
+//	gather.go, deferred.go     commands that wait to share a round or a write
 //	copy.go, backlog.go        snapshots for a lagging replica; the entries that it misses meanwhile
 //	prepare.go, refill.go      snapshots for a future member, and for a damaged replica
 //	health.go, glance.go       health probes; local status
@@ -43,7 +43,7 @@
 //  1. Any peer accepts it (Logs.Do), and numbers the command, so that retries take effect once.
 //  2. The peer sends it to the shard's leader (Logs.ask). A follower redirects it.
 //  3. The leader appends it to its log and sends it to the followers (group.propose, group.work). Entries that arrive together
-//     share a message and a sync.
+//     share a message and a sync. With many callers and near members, new commands wait for the round before, for 5 ms at most.
 //  4. When a majority has it on disk, each member applies it (group.apply). The leader answers with the result.
 //
 // The state machine's changes reach the disk with a later write, or after 50 ms. Until then the log protects them.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -102,11 +103,12 @@ type group struct {
 	waiting map[uint64]chan<- answer // the callers of unapplied entries, by tag
 	tag     uint64                   // of the last entry that was proposed
 	// proposed has the entries that proposeAll is about to append to the log. Their callers are in waiting.
-	proposed [][]byte
-	deferred []proposal // proposed with the next command, see deferProposal
-	resuming resuming
-	reads    reads
-	ages     ages // at every member
+	proposed  [][]byte
+	gathering gathering
+	deferred  []proposal // proposed with the next command, see deferProposal
+	resuming  resuming
+	reads     reads
+	ages      ages // at every member
 
 	// Writing to disk.
 	head    *raftlog.Head // an unsaved head with a newer term or commit index; nil: none
@@ -184,6 +186,9 @@ func (g *group) run(ctx context.Context) {
 			return
 		case <-g.wake:
 		case <-timer.C:
+		}
+		if len(g.waiting) >= manyCallers {
+			runtime.Gosched() // so that callers who are about to come share this round
 		}
 		g.beginRound()
 		if g.log == nil && !g.aside && !time.Now().Before(g.reopen) {
@@ -307,7 +312,7 @@ func (g *group) failAll(err error) {
 	for _, p := range g.deferred {
 		p.to <- answer{err: err}
 	}
-	g.deferred, g.proposed = nil, nil
+	g.deferred, g.proposed, g.gathering = nil, nil, gathering{}
 	g.reads.fail(err)
 }
 
@@ -432,6 +437,9 @@ func (g *group) pause() time.Duration {
 		next = saveAfter - time.Since(g.unsaved)
 	}
 	next = min(next, g.backlog.due(), g.ages.due())
+	if len(g.pending) < g.mostPending() { // otherwise the end of a write wakes the loop
+		next = min(next, g.gatherDue())
+	}
 	if g.garbage {
 		next = min(next, collectPause)
 	}

@@ -153,15 +153,17 @@ func (g *group) propose(command []byte, to chan<- answer) {
 	entry := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(command)), tag)
 	g.proposed = append(g.proposed, append(entry, command...))
 	g.waiting[tag] = to
+	g.gathering.bytes += len(command)
 }
 
-// proposeAll appends the queued commands to the log together, so that they share messages.
+// proposeAll appends the queued commands to the log together, so that they share messages, unless the leader still gathers them.
 func (g *group) proposeAll() error {
-	if len(g.proposed) == 0 {
+	if g.gatherDue() > 0 {
 		return nil
 	}
 	list := g.proposed
 	g.proposed = nil
+	g.beginGathering()
 	taken, err := g.log.ProposeAll(list)
 	if errors.Is(err, raftlog.ErrNotLeader) {
 		err = errMoved
