@@ -3,6 +3,7 @@ package mvcc
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // The formats of a result. Only one with an omitted response has the second, so older releases read all others.
@@ -75,7 +76,14 @@ func DecodeRange(b []byte) (Range, error) {
 
 // AppendEvents appends the encoding of events to b.
 func AppendEvents(b []byte, events []Event) []byte {
-	b = binary.AppendUvarint(b, uint64(len(events)))
+	size := 0
+	for i := range events {
+		e := &events[i]
+		if size += len(e.KV.Key) + len(e.KV.Value) + kvNumbers; e.Prev != nil {
+			size += len(e.Prev.Key) + len(e.Prev.Value) + kvNumbers
+		}
+	}
+	b = binary.AppendUvarint(slices.Grow(b, size), uint64(len(events)))
 	for i := range events {
 		e := &events[i]
 		b = append(b, flag(e.Deleted, 1)|flag(e.Prev != nil, 2))
@@ -166,7 +174,11 @@ func (r *reader) page() RangeResult {
 }
 
 func appendKVs(b []byte, kvs []KV) []byte {
-	b = binary.AppendUvarint(b, uint64(len(kvs)))
+	size := 0
+	for i := range kvs {
+		size += len(kvs[i].Key) + len(kvs[i].Value) + kvNumbers
+	}
+	b = binary.AppendUvarint(slices.Grow(b, size), uint64(len(kvs)))
 	for i := range kvs {
 		b = appendKV(b, &kvs[i])
 	}
@@ -174,6 +186,10 @@ func appendKVs(b []byte, kvs []KV) []byte {
 }
 
 func (r *reader) kvs() []KV { return list(r, 6, r.kv) }
+
+// kvNumbers is about how many bytes the encoding of a key has beside its name and its value. Lists reserve their memory by it, since
+// one that grows is copied several times.
+const kvNumbers = 24
 
 func appendKV(b []byte, kv *KV) []byte {
 	b = appendBytes(appendBytes(b, kv.Key), kv.Value)

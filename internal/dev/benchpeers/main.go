@@ -72,7 +72,7 @@ func main() {
 	flag.IntVar(&onlyCallers, "callers", 0, "measure with so many callers alone")
 	flag.IntVar(&namespaces, "namespaces", 10_000, "how many ordered namespaces chorus-idle has")
 	flag.IntVar(&written, "written", 4096, "how many MiB etcd-room and chorus-room write")
-	flag.StringVar(&profiles, "profile", "", "a folder that gets a CPU profile of each figure")
+	flag.StringVar(&profiles, "profile", "", "a folder that gets a CPU profile of each figure, and one of the allocations so far")
 	flag.BoolVar(&byParts, "parts", false, "split the processor time of an operation of Chorus into parts")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

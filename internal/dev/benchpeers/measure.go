@@ -126,6 +126,8 @@ func startProfile(name string) (stop func(cpu float64) (map[string]float64, erro
 		pprof.StopCPUProfile()
 		if profiles != "" {
 			err = os.WriteFile(filepath.Join(profiles, name+".pprof"), b.Bytes(), 0o600)
+			var allocs bytes.Buffer // since the process began
+			err = errors.Join(err, pprof.Lookup("allocs").WriteTo(&allocs, 0), os.WriteFile(filepath.Join(profiles, name+".allocs"), allocs.Bytes(), 0o600))
 		}
 		if err == nil && byParts {
 			parts, err = splitCPU(b.Bytes(), cpu)

@@ -14,6 +14,9 @@ import (
 // maxReruns bounds how often Do runs a transaction that changes nothing.
 const maxReruns = 3
 
+// commandRest is about how many bytes a usual command has beside the keys and values that it puts.
+const commandRest = 192
+
 // Do implements service.Service. It first sends a command in the format that all releases know, unless that cannot work.
 func (lg *Logs) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 	large := c
@@ -51,7 +54,7 @@ func (lg *Logs) Do(ctx context.Context, c mvcc.Command) (mvcc.Result, error) {
 func (lg *Logs) doAt(ctx context.Context, id store.ShardID, ns string, c mvcc.Command) (mvcc.Result, error) {
 	for again := true; ; again = false {
 		end := lg.number(id, &c.ID)
-		command := c.AppendTo(nil)
+		command := c.AppendTo(make([]byte, 0, growth(&c, nil)+commandRest))
 		if len(command) > maxCommand(&c) {
 			end(0)
 			return mvcc.Result{Err: mvcc.ErrTooLarge}, nil

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -148,14 +149,20 @@ func (s *Server) receive(ctx context.Context, from requestStream, method string,
 		}
 	}
 	defer claim.Reading(false)
-	b := make([]byte, n)
-	for done := 0; done < n; done += readStep {
+	var b []byte
+	for len(b) < n {
 		claim.Reading(true)
-		step, err := from.Read(min(readStep, n-done))
+		step, err := from.Read(min(readStep, n-len(b)))
 		if err != nil {
 			return unread(ctx, err)
 		}
-		step.CopyTo(b[done:])
+		if len(step) == 1 && step.Len() == n { // the usual request needs no copy, since Unmarshal makes one
+			b = step[0].ReadOnlyData()
+			defer step.Free()
+			break
+		}
+		b = slices.Grow(b, n-len(b))
+		b = b[:len(b)+step.CopyTo(b[len(b):n])]
 		step.Free()
 	}
 	if err := proto.Unmarshal(b, r); err != nil {
@@ -291,10 +298,14 @@ func newCodec() codec { return codec{encoding.GetCodecV2(grpcproto.Name)} }
 
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(m any) (mem.BufferSlice, error) {
-	d, ok := m.(*delivery)
-	if !ok {
-		return c.CodecV2.Marshal(m)
+	switch m := m.(type) {
+	case *delivery:
+		m.Put(nil)
+		return m.pieces, nil
+	case proto.Message:
+		// For a message of more than 32 KiB, gRPC's own codec would clear and hold a buffer of 1 MiB.
+		b, err := proto.Marshal(m)
+		return mem.BufferSlice{mem.SliceBuffer(b)}, err
 	}
-	d.Put(nil)
-	return d.pieces, nil
+	return c.CodecV2.Marshal(m)
 }

@@ -82,6 +82,10 @@ const beganTimeout = 5 * time.Second
 // maxConns bounds the connections of a server. More clients wait until others have gone.
 const maxConns = 10_000
 
+// callWorkers is how many goroutines are kept for calls, since a new one has to grow its stack several times. Each stream holds one,
+// and an API server of Kubernetes has about a hundred. Further calls get new goroutines.
+const callWorkers = 256
+
 // Limits are etcd's defaults.
 const (
 	maxMessage    = mvcc.MaxCommand + 512<<10
@@ -121,6 +125,7 @@ func Serve(l net.Listener, c Config) (*Server, error) {
 	gateway, err := s.newGateway(ctx)
 	if err != nil {
 		stop()
+		s.grpc.Stop()
 		return nil, errors.Join(err, l.Close())
 	}
 	s.gateway = gateway
@@ -157,6 +162,7 @@ func (s *Server) register() {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingIdle, Timeout: pingTimeout}),
 		grpc.WaitForHandlers(true), grpc.UnaryInterceptor(s.checkCall), grpc.ChainStreamInterceptor(s.checkStream, s.countStream),
 		grpc.ForceServerCodecV2(newCodec()), grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connWindow),
+		grpc.NumStreamWorkers(callWorkers),
 	)
 	pb.RegisterKVServer(counting{s}, kvServer{Server: s})
 	pb.RegisterWatchServer(s.grpc, watchServer{Server: s})
