@@ -36,12 +36,16 @@ func TestOrderedDamageHeals(t *testing.T) {
 	var writes []disk.Write
 	wait.Strict.Until(t, "its state is on disk", func() error {
 		writes = nil
+		keys := 0
 		err := hurt.replica.Disk.WalkKeys(id, []byte("s"), nil, func(key []byte) bool {
 			writes = append(writes, disk.Write{Key: key, Value: []byte("damaged")})
+			if key[2] == 'c' {
+				keys++
+			}
 			return true
 		})
-		if err == nil && len(writes) < 20 { // each key has an event, too
-			err = fmt.Errorf("%d values", len(writes))
+		if err == nil && keys < 10 {
+			err = fmt.Errorf("%d keys", keys)
 		}
 		return err
 	})

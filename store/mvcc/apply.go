@@ -69,13 +69,7 @@ func refuse(err error, format string, args ...any) error {
 // commit makes the changes visible, and returns their events. It reads no storage, so it cannot fail halfway.
 func (c *change) commit() []Event {
 	m, sp := c.m, c.sp
-	written := m.layers[0]
-	for _, items := range written.blocks {
-		for _, it := range items {
-			m.layers[1].put(it.key, it.value)
-		}
-	}
-	written.reset()
+	c.flush()
 	for _, l := range c.leased {
 		l.lease.keys += l.by
 		l.lease.size += l.size
@@ -111,9 +105,30 @@ func (c *change) commit() []Event {
 		if e.Deleted {
 			sp.released(e.KV.Key)
 		}
-		sp.changed(e, place{c.revision, c.subs[i]})
+		sp.changed(e, place{c.revision, c.subs[i]}, m.inBlocks(sp))
 	}
 	return c.events
+}
+
+// flush moves the command's layer into the next one, and its events into the open block if they belong there.
+func (c *change) flush() {
+	m, sp := c.m, c.sp
+	for _, items := range m.layers[0].blocks {
+		for _, it := range items {
+			if it.key[0] == atEvent && isBlock(it.value) {
+				p, _ := cutPlace(it.key) // write has made the key
+				m.extend(sp, p, it.value)
+				continue
+			}
+			m.layers[1].put(it.key, it.value)
+			m.cacheChange(sp, it.key, it.value)
+		}
+	}
+	m.layers[0].reset()
+	if c.deletion != nil || sp.deletion != nil { // its events come out of order, and the blocks in memory must be the last ones
+		m.seal(sp)
+		sp.recent = nil
+	}
 }
 
 // transact runs a transaction: it checks the token, prepares the leases, chooses the branches, and runs them.
@@ -251,7 +266,7 @@ func (c *change) put(p *Put, r *Response) error {
 	m := c.m
 	key := m.memory.take(spaceKey + len(p.Key))
 	key = m.memory.keep(append(appendSpace(key, atCurrent, c.sp.id), p.Key...))
-	old, err := m.current(key)
+	old, err := m.current(c.sp, key)
 	if err != nil {
 		return err
 	}
@@ -312,13 +327,18 @@ func (c *change) tell(old *version) (bool, error) {
 // previous version, to which the event links. tells is the result of tell for it.
 func (c *change) write(key []byte, old, next *version, tells bool) {
 	m := c.m
-	next.at, next.size = place{c.revision, c.sub}, len(next.Value)
+	next.at, next.size, next.inBlock = place{c.revision, c.sub}, len(next.Value), m.inBlocks(c.sp)
 	e := event{version: *next, before: old.at, beforeEnded: old.deleted, beforeFar: old.size > inlineValue}
 	e.beforeSplit = m.header.large && old.size > valuePart
 	inline := min(next.size, inlineValue)
 	at := m.memory.keep(appendEventKey(m.memory.take(eventKey), atEvent, c.sp.id, next.at))
-	b := m.memory.keep(e.appendTo(m.memory.take(versionHead + 20 + len(next.Key) + inline)))
-	m.layers[0].put(at, b)
+	if next.inBlock {
+		m.layers[0].put(at, m.blockOf(&e, old))
+	} else {
+		m.layers[0].put(at, m.memory.keep(e.appendTo(m.memory.take(versionHead+20+len(next.Key)+inline))))
+	}
+	b := m.memory.keep(appendCurrent(m.memory.take(versionHead+inline), next))
+	m.layers[0].put(key, b)
 	// Events must use the stored value, since the caller may reuse the entry's bytes unless the machine is lean.
 	if next.size > inlineValue {
 		if !m.lean {
@@ -334,7 +354,6 @@ func (c *change) write(key []byte, old, next *version, tells bool) {
 	} else {
 		next.Value = b[len(b)-next.size:]
 	}
-	m.layers[0].put(key, m.memory.keep(appendCurrent(m.memory.take(versionHead+inline), next)))
 
 	told := Event{Deleted: next.deleted, KV: next.KV}
 	if len(told.KV.Value) == 0 {

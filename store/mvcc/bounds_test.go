@@ -237,7 +237,14 @@ func TestGuardBounds(t *testing.T) {
 
 // Damaged storage gives errors, or wrong answers, but no panic.
 func TestDamage(t *testing.T) {
+	t.Run("events", func(t *testing.T) { testDamage(t, 0) })
+	t.Run("blocks", func(t *testing.T) { testDamage(t, blockBytes) })
+}
+
+func testDamage(t *testing.T, blocks int) {
 	whole := newBench(t)
+	whole.blocks = blocks
+	whole.open()
 	whole.do(Command{Grant: &Lease{ID: 9, TTL: 60}})
 	whole.ask(RequestID{Client: 7, Seq: 2, Done: 1}, Op{Put: &Put{Key: []byte("a"), Value: []byte("1"), Lease: 9}}, put("b", strings.Repeat("z", 300)))
 	whole.txn(put("a", "2"), del("b", ""), put("c", strings.Repeat("z", 300)))
@@ -246,7 +253,7 @@ func TestDamage(t *testing.T) {
 	batch := whole.m.Unsaved()
 	failed := 0
 	for _, c := range batch.Changes {
-		for at := -1; at < min(len(c.Value), 30); at++ {
+		for at := -1; at < min(len(c.Value), 100); at++ {
 			for _, with := range []byte{0, 1, 0x7f, 0xff} {
 				d := &disk{}
 				d.write(batch)
@@ -262,6 +269,10 @@ func TestDamage(t *testing.T) {
 					failed++
 					continue
 				}
+				x := m.Expander()
+				d.Walk(nil, nil, func(key, value []byte) bool { return x.Expand(key, value, func(_, _ []byte) {}) == nil })
+				m.SetCacheLimit(1 << 20)
+				m.cacheAfter = 1
 				commands := []Command{
 					{ID: RequestID{Client: 7, Seq: 2}, Namespace: "ns", Txn: &Txn{Then: []Op{put("x", "")}}},
 					{Namespace: "ns", Txn: &Txn{Then: []Op{put("a", "3"), {Range: &Range{Key: []byte("a"), End: []byte("z"), Revision: 2}}}}},

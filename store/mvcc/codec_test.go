@@ -82,7 +82,14 @@ func TestGolden(t *testing.T) {
 
 // What lies on disks is read by every later release.
 func TestGoldenStorage(t *testing.T) {
+	t.Run("events", func(t *testing.T) { testGoldenStorage(t, 0, goldenStorage) })
+	t.Run("blocks", func(t *testing.T) { testGoldenStorage(t, blockBytes, goldenBlocks) })
+}
+
+func testGoldenStorage(t *testing.T, blocks int, golden string) {
 	b := newBench(t)
+	b.blocks = blocks
+	b.open()
 	b.do(Command{Grant: &Lease{ID: 9, TTL: 60}})
 	b.do(Command{ID: RequestID{Client: 7, Seq: 2, Done: 1}, Txn: &Txn{Then: []Op{
 		{Put: &Put{Key: []byte("a"), Value: []byte("1"), Lease: 9}},
@@ -99,11 +106,28 @@ func TestGoldenStorage(t *testing.T) {
 		value := strings.ReplaceAll(hex.EncodeToString(c.Value), strings.Repeat("7a", inlineValue+1), "...")
 		got.WriteString(string(c.Key[:1]) + " " + hex.EncodeToString(c.Key[1:]) + " " + value + "\n")
 	}
-	want := strings.TrimLeft(goldenStorage, "\n")
+	want := strings.TrimLeft(golden, "\n")
 	if got.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
 	}
 }
+
+const goldenBlocks = `
+b 00000001 01
+c 0000000161 800300010232
+c 0000000162 810301
+d 00000002 01
+e 00000001000000000000000300000001 81020007020001090161310002010704000101628102000300080801000102016132078202000001093103010529010101620784020100018102
+g 0000000170 4c
+h  03080302000000
+k 00000001000000000000000961 
+l 000000010000000000000009 3c010000
+l 000000020000000000000005 
+n 676f6e65 
+n 6e73 01030200000102
+r 0000000000000007 0201010101020003020000
+v 00000001000000000000000200000001 ...
+`
 
 const goldenStorage = `
 b 00000001 01

@@ -53,7 +53,8 @@ func (m *Machine) drop(sp *space) {
 		return
 	}
 	delete(m.spaces, sp.name)
-	sp.gone = true
+	m.unsealed -= len(sp.open.data)
+	sp.gone, sp.open = true, block{}
 	m.touch(sp, &sp.dirty)
 	m.dropped = append(m.dropped, &garbage{id: sp.id})
 	m.layers[1].put(appendSpace(nil, atDropped, sp.id), []byte{1})
@@ -98,73 +99,81 @@ func (m *Machine) Collect(items int) (more bool, err error) {
 
 // collect deletes versions that can no longer be read. It visits up to items events, through the compacted revision C:
 //
-//   - For each event it deletes the previous event of the same key.
+//   - For each event it deletes the previous event of the same key, unless that is in a block, and its long value.
 //   - It deletes a deletion below C. One at C stays until the next compaction, since History still returns it.
+//   - It deletes a block that ends below C.
 //
 // It returns the number of events visited, plus one.
 func (m *Machine) collect(sp *space, items int) (int, error) {
-	var found []event
-	end := place{sp.compacted, endSub}
-	start := appendEventKey(nil, atEvent, sp.id, sp.collected)
+	if sp.open.first.revision < sp.compacted {
+		m.seal(sp)
+	}
+	var gone [][]byte
+	var deletions []version
 	var fault error
-	err := m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
-		p, err := cutPlace(key)
-		if err == nil && p.revision > sp.compacted {
+	visited, end := 0, place{sp.compacted, endSub}
+	err := m.events(sp, sp.collected, func(e *event) bool {
+		if e.Mod > sp.compacted {
 			return false
 		}
-		if len(found) == items {
-			end = p
+		if visited == items {
+			end = e.at
 			return false
 		}
-		var e event
-		if err == nil {
-			err = e.decode(value, p)
+		visited++
+		if gone, fault = appendReplaced(gone, sp.id, e); e.Mod == sp.compacted {
+			return fault == nil
 		}
-		if fault = err; err != nil {
-			return false
+		if e.endsBlock || e.deleted && !e.inBlock {
+			gone = append(gone, appendEventKey(nil, atEvent, sp.id, e.at))
 		}
-		e.Key, e.Value = bytes.Clone(e.Key), nil
-		if !e.deleted {
-			e.Key = nil
+		if e.deleted {
+			deletions = append(deletions, detached(e.version))
 		}
-		found = append(found, e)
-		return true
+		return fault == nil
 	})
 	if err = firstError(err, fault); err != nil {
 		return 0, err
 	}
-	var gone [][]byte
-	for i := range found {
-		e := &found[i]
-		if e.before.revision != 0 && !e.beforeEnded {
-			gone = append(gone, appendEventKey(nil, atEvent, sp.id, e.before))
-			if e.beforeFar {
-				gone = append(gone, appendEventKey(nil, atValue, sp.id, e.before))
-			}
-			if e.beforeSplit {
-				gone = append(gone, restKey(sp.id, e.before))
-			}
-		}
-		if !e.deleted || e.Mod == sp.compacted {
-			continue
-		}
-		gone = append(gone, appendEventKey(nil, atEvent, sp.id, e.at))
-		key := append(appendSpace(nil, atCurrent, sp.id), e.Key...)
-		v, err := m.current(key)
+	for i := range deletions {
+		key := currentKey(sp, deletions[i].Key)
+		v, err := m.current(sp, key)
 		if err != nil {
 			return 0, err
 		}
-		if v.deleted && v.at == e.at {
+		if v.deleted && v.at == deletions[i].at {
 			gone = append(gone, key)
 		}
 	}
 	for _, key := range gone {
 		m.layers[1].put(key, nil)
+		m.cacheChange(sp, key, nil)
 	}
 	sp.collected = end
 	m.touch(sp, &sp.dirty)
 	m.changed = true
-	return len(found) + 1, nil
+	return visited + 1, nil
+}
+
+// appendReplaced appends the storage keys that only the version before e needs.
+func appendReplaced(keys [][]byte, id uint32, e *event) (_ [][]byte, err error) {
+	if e.before.revision == 0 || e.beforeEnded {
+		return keys, nil
+	}
+	var old version
+	if e.inBlock {
+		old, err = e.previous()
+	}
+	if !old.inBlock {
+		keys = append(keys, appendEventKey(nil, atEvent, id, e.before))
+	}
+	if e.beforeFar {
+		keys = append(keys, appendEventKey(nil, atValue, id, e.before))
+	}
+	if e.beforeSplit {
+		keys = append(keys, restKey(id, e.before))
+	}
+	return keys, err
 }
 
 // garbage is a dropped namespace whose data is still stored.

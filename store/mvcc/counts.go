@@ -27,6 +27,11 @@ type count struct {
 	sparse      bool
 	live        liveKeys // all keys of a sparse count
 	lastDeleted int64    // no key of a sparse count was deleted after this revision
+
+	// Nor are these, see cache_keys.go.
+	cached *cachedKeys // nil: its keys are not cached
+	misses int32       // lookups while they were not
+	period uint32      // the cache's period in which misses began
 }
 
 func (c *count) save() (key, value []byte) {
@@ -131,6 +136,7 @@ func (m *Machine) merge(sp *space, i int) {
 	before.deleted = min(before.deleted+c.deleted, math.MaxInt32)
 	before.live, before.lastDeleted = append(before.live, c.live...), max(before.lastDeleted, c.lastDeleted)
 	c.gone, c.live = true, nil
+	m.cache.joinKeys(before, c)
 	m.touch(before, &before.dirty)
 	m.touch(c, &c.dirty)
 	sp.counts = slices.Delete(sp.counts, i, i+1)
@@ -168,7 +174,9 @@ func (m *Machine) insert(c *count, parts ...*count) {
 	for _, p := range parts {
 		m.touch(p, &p.dirty)
 	}
-	sp.counts = slices.Insert(sp.counts, sp.block(c.from)+1, parts...)
+	i := sp.block(c.from)
+	sp.counts = slices.Insert(sp.counts, i+1, parts...)
+	m.cache.splitKeys(sp.counts[i : i+1+len(parts)])
 	m.moved(sp)
 }
 
@@ -256,7 +264,7 @@ func (m *Machine) countPart(sp *space, i int, from, end []byte) (n int64, err er
 // births returns the keys created in a range since a revision, minus those deleted. It gives up after most events, and
 // reports whether it has read all.
 func (m *Machine) births(sp *space, from, end []byte, since, most int64) (n int64, all bool, err error) {
-	err = m.eventsSince(sp, since, func(e *event) bool {
+	err = m.events(sp, place{revision: since + 1}, func(e *event) bool {
 		if within(e.Key, from, end) {
 			n += births(e.deleted, e.before.revision == 0 || e.beforeEnded) // a restored key can be created at any version
 		}

@@ -75,6 +75,11 @@ type bench struct {
 	m    *Machine
 	log  [][]byte // entry i has index i+1
 	real bool     // the machine has the real bounds, not small ones
+
+	// The settings that open gives a machine.
+	lean   bool
+	blocks int // the size of a full block; 0: it does not call UseBlocks
+	cache  int
 }
 
 func newBench(t testing.TB) *bench {
@@ -98,6 +103,14 @@ func (b *bench) open() {
 	}
 	if !b.real {
 		m.maxCount, m.manyDeleted, m.deletedPerKey, m.reviewKeys, m.maxSparse = 4, 1, 0, 6, 2000
+		m.cacheAfter = 2
+	}
+	if m.SetCacheLimit(b.cache); b.blocks > 0 {
+		m.UseBlocks()
+		m.blockBytes = b.blocks
+	}
+	if b.lean {
+		m.Lean()
 	}
 	b.m = m
 	for i := m.Applied(); i < uint64(len(b.log)); i++ {

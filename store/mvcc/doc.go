@@ -11,8 +11,8 @@
 //
 // # Duties of the caller
 //
-// A [Machine] has no lock. Apply, Unsaved, Saved and Collect need exclusive access. All other methods only read, and may run
-// concurrently.
+// A [Machine] has no lock. Apply, Unsaved, Saved and Collect need exclusive access. So do Lean, UseBlocks, SetCacheLimit,
+// AgeCache and NoteRead. All other methods only read, and may run concurrently.
 //
 //	m, err := mvcc.Open(storage)
 //	for each committed entry after m.Applied() {
@@ -35,9 +35,27 @@
 //
 // # Invariants
 //
-// Replicas agree because each result depends only on the entries. Caches and indexes (sparse counts, holders, the
-// boundaries of counts) may differ between replicas, and must not affect any result. For the same reason the limits of a command
-// are part of its format.
+// Replicas agree because each result depends only on the entries. Caches, indexes (sparse counts, holders, the
+// boundaries of counts) and the layout of the history may differ between replicas, and must not affect any result. For
+// the same reason the limits of a command are part of its format.
+//
+// # History in blocks
+//
+// After [Machine.UseBlocks] the events of a batch share stored values of about 8 KiB (blocks.go). Each event there carries the version
+// that it replaces, so nothing needs an old block, and Collect deletes it whole. Values of more than 256 bytes lie under keys of
+// their own in both layouts. A namespace may have single events from before its first block.
+//
+// A state with blocks has a newer format. An [Expander] translates it into one with single events, for a copy that any release reads.
+//
+// # The cache
+//
+// A machine caches nothing until [Machine.SetCacheLimit] allows it (cache.go). It then keeps
+//
+//   - all keys of each interval (see below) that commands or reads use often, without their long values;
+//   - the new blocks and long values of namespaces that are being read, and the long values of keys that are read often.
+//
+// Reads must not change the machine, so the driver tells it of a sample of them with [Machine.NoteRead]. The driver also calls
+// [Machine.AgeCache] now and then, which frees what is no longer used.
 //
 // # Large commands
 //

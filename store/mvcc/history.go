@@ -74,32 +74,23 @@ func (m *Machine) history(ns string, from place, limit, room int) (events []Even
 // storedEvents reads the events of a page of history, without their long values, and returns the place after them.
 func (m *Machine) storedEvents(sp *space, from place, limit, room int) (found []event, next place, err error) {
 	var memory slab
-	var fault error
 	size := 0
 	next = place{revision: sp.revision + 1}
-	start := appendEventKey(make([]byte, 0, eventKey), atEvent, sp.id, from)
-	err = m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
-		var p place
-		if p, fault = cutPlace(key); fault != nil {
-			return false
-		}
-		if n := len(found); n > 0 && found[n-1].Mod != p.revision && (n >= limit || size >= MaxPageBytes) {
-			next = place{revision: p.revision}
+	err = m.events(sp, from, func(e *event) bool {
+		if n := len(found); n > 0 && found[n-1].Mod != e.Mod && (n >= limit || size >= MaxPageBytes) {
+			next = place{revision: e.Mod}
 			return false
 		}
 		if size > room {
-			next = p
+			next = e.at
 			return false
 		}
-		var e event
-		if fault = e.decode(memory.copy(value), p); fault != nil {
-			return false
-		}
-		found = append(found, e)
+		e.Key, e.Value, e.replaced = memory.copy(e.Key), memory.copy(e.Value), memory.copy(e.replaced)
+		found = append(found, *e)
 		size += len(e.Key) + e.size + keyWork
 		return true
 	})
-	return found, next, firstError(err, fault)
+	return found, next, err
 }
 
 // tell converts a stored event, and adds Event.Prev as change.write did. previous counts the revision's bytes against
@@ -115,8 +106,8 @@ func (m *Machine) tell(sp *space, e *event, previous *int) (Event, error) {
 	if e.before.revision == 0 || e.beforeEnded {
 		return told, nil
 	}
-	before, found, err := m.event(sp.id, e.before)
-	if err != nil || !found {
+	before, err := m.replaced(sp, e)
+	if err != nil || !before.live() {
 		return told, err
 	}
 	if before.size > inlineValue {
@@ -124,7 +115,19 @@ func (m *Machine) tell(sp *space, e *event, previous *int) (Event, error) {
 			return told, nil
 		}
 	}
-	err = m.fetch(sp.id, &before.version)
+	err = m.fetch(sp.id, &before)
 	told.Prev = &before.KV
 	return told, err
+}
+
+// replaced returns the version before an event, or the zero version if that may be collected.
+func (m *Machine) replaced(sp *space, e *event) (version, error) {
+	switch {
+	case !e.inBlock:
+		before, _, err := m.event(sp.id, e.before)
+		return before.version, err
+	case e.Mod <= sp.compacted:
+		return version{}, nil
+	}
+	return e.previous()
 }

@@ -97,7 +97,7 @@ func (c *change) importKeys(keys []RestoredKey) error {
 			continue // nobody can read it, and collect would never come by
 		}
 		key := m.memory.keep(append(appendSpace(m.memory.take(spaceKey+len(k.Key)), atCurrent, c.sp.id), k.Key...))
-		old, err := m.current(key)
+		old, err := m.current(c.sp, key)
 		if err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (c *change) importKeys(keys []RestoredKey) error {
 	for i := range events {
 		if e := &events[i]; !e.Deleted {
 			m.counted(c.sp, e.KV.Key, 1)
-			c.sp.changed(e, place{e.KV.Mod, c.subs[i]})
+			c.sp.changed(e, place{e.KV.Mod, c.subs[i]}, false)
 		}
 	}
 	return nil

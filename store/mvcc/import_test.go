@@ -29,6 +29,8 @@ func (b *bench) collectAll() {
 func TestImport(t *testing.T) {
 	for _, saves := range []bool{false, true} {
 		b := newBench(t)
+		b.blocks = blockBytes // the stage must do without them
+		b.open()
 		step := func(r Restore) Result {
 			res := b.importStep(r)
 			if saves {

@@ -56,7 +56,9 @@ func TestLargeTwin(t *testing.T) {
 	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		b, w := newBench(t), newTwin()
 		g := commands{rt, w}
+		g.configure(b)
 		for range 25 {
+			g.vary(b, g.key())
 			c := g.command()
 			if g.chance("more keys", 30) {
 				c = Command{Namespace: "one", Txn: &Txn{}}
@@ -111,7 +113,10 @@ func (g commands) between(b *bench, ns string) {
 	case 1:
 		b.save()
 		work := b.m.stepWork
-		b.open()
+		if g.chance("copy", 50) {
+			b.expand()
+		}
+		g.configure(b)
 		b.m.stepWork = work
 	case 2:
 		if res := b.do(Command{ID: RequestID{Client: 2, Seq: 1}, Namespace: ns, Drop: true}); !errors.Is(res.Err, ErrBusy) || b.m.clients[2] != nil {

@@ -11,7 +11,7 @@ import (
 //	h                         the header, see header
 //	n NAME                    a namespace, see space
 //	c ID KEY                  the current version of a key, or its deletion until that is compacted
-//	e ID REVISION SUB         an event; SUB counts those of a revision
+//	e ID REVISION SUB         an event, or a block that ends with it (blocks.go); SUB counts those of a revision
 //	v ID REVISION SUB         the value of an event, if it is long
 //	v ID REVISION SUB +       the rest of a value that is longer than valuePart
 //	l ID LEASE                a lease
@@ -53,6 +53,10 @@ type place struct {
 	sub      uint32 // counts the events of the revision, from 0
 }
 
+func (p place) less(q place) bool {
+	return p.revision < q.revision || p.revision == q.revision && p.sub < q.sub
+}
+
 const eventKey = spaceKey + 8 + 4
 
 func appendEventKey(b []byte, kind byte, id uint32, p place) []byte {
@@ -78,6 +82,7 @@ type version struct {
 	at      place // of its event; at.revision is Mod
 	size    int   // of the value, in bytes
 	far     bool  // the value is stored under atValue, and fetch has not read it yet
+	inBlock bool  // its event was written to a block, which may be gone
 }
 
 // live reports whether the key exists at this version.
@@ -101,6 +106,7 @@ const (
 	flagBeforeEnded // event: the previous one is a deletion
 	flagBeforeFar   // event: the previous one has a value under atValue
 	flagBeforeSplit // event: that value may have a rest
+	flagInBlock     // current version: its event was written to a block
 )
 
 // versionHead is how many bytes the flags and numbers of a version take at most.
@@ -108,7 +114,7 @@ const versionHead = 1 + 5*binary.MaxVarintLen64
 
 // appendCurrent encodes a version as it is stored under atCurrent.
 func appendCurrent(b []byte, v *version) []byte {
-	b = append(b, v.flags())
+	b = append(b, v.flags()|flag(v.inBlock, flagInBlock))
 	b = binary.AppendUvarint(b, uint64(v.Mod))
 	b = binary.AppendUvarint(b, uint64(v.at.sub))
 	if v.deleted {
@@ -142,7 +148,7 @@ func appendLife(b []byte, v *version) []byte {
 func (v *version) decodeCurrent(b []byte) error {
 	r := reader{b: b}
 	head := r.byte()
-	*v = version{deleted: head&flagDeleted != 0}
+	*v = version{deleted: head&flagDeleted != 0, inBlock: head&flagInBlock != 0}
 	v.Mod = int64(r.uint())
 	v.at = place{v.Mod, uint32(r.uint())}
 	if !v.deleted {
@@ -179,6 +185,10 @@ type event struct {
 	beforeEnded bool  // that one is a deletion
 	beforeFar   bool  // that one has a value under atValue
 	beforeSplit bool  // that value may have a rest
+
+	// These are set only if it was read from a block.
+	replaced  []byte // see previous
+	endsBlock bool
 }
 
 func (e *event) appendTo(b []byte) []byte {

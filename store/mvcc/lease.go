@@ -173,7 +173,7 @@ func (c *change) removeLeased(id int64, from []byte, most int) (next []byte, err
 		return nil, err
 	}
 	for _, key := range keys {
-		old, err := c.m.current(currentKey(c.sp, key))
+		old, err := c.m.current(c.sp, currentKey(c.sp, key))
 		if err != nil {
 			return nil, err
 		}

@@ -51,7 +51,14 @@ type Machine struct {
 	changed bool              // whether the next batch has anything
 	dirty   []record          // to be encoded into the next batch
 
-	lean bool // see Lean
+	unsealed int    // bytes of the open blocks
+	scratch  []byte // room to encode an event
+
+	lean   bool // see Lean
+	blocks bool // see UseBlocks
+
+	cache    cache
+	applying bool // a command runs, so no other goroutine reads
 
 	// The work of tidy.
 	due      []*count // to be reviewed
@@ -62,7 +69,8 @@ type Machine struct {
 	// The constants of these names, and maxStep; tests lower them.
 	maxCount, manyDeleted, deletedPerKey int64
 	maxSparse, reviewKeys                int
-	stepWork, largeAnswer                int
+	stepWork, largeAnswer, blockBytes    int
+	cacheAfter                           int32
 }
 
 // record is state that is kept decoded in memory. It is encoded once for each batch, however often it changed.
@@ -88,7 +96,7 @@ func Open(s Storage) (*Machine, error) {
 		layers:  []*table{{}, {}},
 
 		maxCount: maxCount, manyDeleted: manyDeleted, deletedPerKey: deletedPerKey, maxSparse: maxSparse, reviewKeys: maxStep,
-		stepWork: stepWork, largeAnswer: largeAnswer,
+		stepWork: stepWork, largeAnswer: largeAnswer, blockBytes: blockBytes, cacheAfter: cacheAfter,
 	}
 	if err := m.load(); err != nil {
 		return nil, fmt.Errorf("open ordered namespaces: %w", err)
@@ -148,7 +156,9 @@ func (m *Machine) Apply(index, term uint64, entry []byte) (Result, error) {
 		default:
 			large := m.header.large
 			m.header.large = large || c.Large
-			if res, err = m.once(&c, index, term); err != nil {
+			m.applying = true
+			res, err = m.once(&c, index, term)
+			if m.applying = false; err != nil {
 				m.header.large = large
 				m.layers[0].reset()
 				return Result{}, fmt.Errorf("apply entry %d: %w", index, err)
@@ -170,6 +180,9 @@ func (m *Machine) Unsaved() Batch {
 	}
 	fresh := m.layers[1]
 	for i, r := range m.dirty {
+		if sp, ok := r.(*space); ok { // a namespace with an open block has changed
+			m.seal(sp)
+		}
 		key, value := r.save()
 		fresh.put(key, value)
 		m.dirty[i] = nil
@@ -204,7 +217,7 @@ func (m *Machine) Saved(b Batch) {
 
 // UnsavedBytes estimates the memory of the changes that Saved has not confirmed.
 func (m *Machine) UnsavedBytes() int {
-	n := 0
+	n := m.unsealed
 	for _, t := range m.layers {
 		n += t.bytes
 	}

@@ -140,12 +140,15 @@ func (g commands) command() Command {
 	return c
 }
 
-// A machine does what its twin does, whenever it is saved, collects, or starts again.
+// A machine does what its twin does, whenever it is saved, collects, starts again, or changes its layout or its cache.
 func TestTwin(t *testing.T) {
 	refused, done, failed, cached := map[byte]int{}, 0, 0, 0
+	met := coverage{}
 	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
 		b, w := newBench(t), newTwin()
 		g := commands{rt, w}
+		b.lean = g.chance("lean", 30)
+		g.configure(b)
 		var open []Command
 		var told []Result
 		var batches []Batch // on their way to the disk
@@ -209,7 +212,11 @@ func TestTwin(t *testing.T) {
 					rt.Fatal(err)
 				}
 				want := w.apply(c, index, 1)
-				clear(entry) // the machine may keep nothing of it
+				if b.lean {
+					want.Events = withoutPrev(want.Events)
+				} else {
+					clear(entry) // the machine may keep nothing of it
+				}
 				b.log[index-1] = c.AppendTo(nil)
 				if err := differ(got, want); err != nil {
 					rt.Fatalf("%+v: %v", c, err)
@@ -221,7 +228,11 @@ func TestTwin(t *testing.T) {
 					open, told = append(open, c), append(told, want)
 				}
 			}
+			if g.vary(b, g.key(), batches...) {
+				batches = nil
+			}
 			g.compare(b)
+			met.note(b)
 			for _, sp := range b.m.spaces {
 				for _, c := range sp.counts {
 					cached += len(c.live)
@@ -256,7 +267,85 @@ func TestTwin(t *testing.T) {
 	if cached == 0 {
 		t.Error("no sparse count had a key")
 	}
+	met.demand(t, "cached keys", "cached value", "cached block", "mixed layout", "compaction in a block")
 	t.Logf("%d commands done, with %d keys in sparse counts", done, cached)
+}
+
+func withoutPrev(events []Event) []Event {
+	events = slices.Clone(events)
+	for i := range events {
+		events[i].Prev = nil
+	}
+	return events
+}
+
+// configure opens the machine again, with or without blocks, and with any cache.
+func (g commands) configure(b *bench) {
+	b.blocks = rapid.SampledFrom([]int{blockBytes, 0, 100, 0, 1}).Draw(g.T, "block")
+	b.cache = g.cacheLimit()
+	b.open()
+}
+
+func (g commands) cacheLimit() int {
+	return rapid.SampledFrom([]int{1 << 20, 0, 3000, 1000, 1}).Draw(g.T, "cache")
+}
+
+// vary may do something that must change no result. It reports whether it has written the batches, and all later changes.
+func (g commands) vary(b *bench, key []byte, batches ...Batch) (saved bool) {
+	switch n := g.number("vary", 0, 29); {
+	case n < 8:
+		for _, ns := range b.m.Namespaces() {
+			b.m.NoteRead(ns, key)
+		}
+	case n == 8:
+		b.m.AgeCache()
+	case n == 9:
+		b.m.SetCacheLimit(g.cacheLimit())
+	case n < 12:
+		for _, batch := range batches {
+			b.disk.write(batch)
+		}
+		if b.save(); n == 11 {
+			b.expand()
+		}
+		g.configure(b)
+		return true
+	}
+	return false
+}
+
+// coverage counts the rarer states that a run has met.
+type coverage map[string]int
+
+func (c coverage) note(b *bench) {
+	c["cached value"] += len(b.m.cache.values)
+	for _, sp := range b.m.spaces {
+		c["cached block"] += len(sp.recent)
+		for _, count := range sp.counts {
+			if count.cached != nil {
+				c["cached keys"] += len(count.cached.keys)
+			}
+		}
+		single, inside := false, false
+		b.m.events(sp, place{}, func(e *event) bool {
+			if single = single || !e.inBlock; single && e.inBlock {
+				c["mixed layout"]++
+			}
+			if inside && !e.at.less(sp.collected) {
+				c["compaction in a block"]++
+			}
+			inside = e.inBlock && !e.endsBlock && e.at.less(sp.collected)
+			return true
+		})
+	}
+}
+
+func (c coverage) demand(t *testing.T, states ...string) {
+	for _, s := range states {
+		if c[s] == 0 {
+			t.Errorf("no run has met this state: %s", s)
+		}
+	}
 }
 
 // compare reads from both.
@@ -326,6 +415,15 @@ func (g commands) history(b *bench, ns string, from int64) {
 // room demands that storage has nothing superfluous, once all is collected.
 func (g commands) room(b *bench) {
 	g.Helper()
+	for _, sp := range b.m.spaces {
+		b.m.records(sp, place{}, func(last place, value []byte) bool {
+			if isBlock(value) && last.revision < sp.compacted {
+				g.Errorf("a block of revision %d is left, and %d is compacted", last.revision, sp.compacted)
+			}
+			return true
+		})
+	}
+	b.expand() // so that each event is a record
 	want := map[byte]int{atSpace: len(g.twin.spaces), atClient: len(b.m.clients)}
 	for _, s := range g.twin.spaces {
 		events, values := s.needed()

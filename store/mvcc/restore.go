@@ -207,7 +207,7 @@ func (c *change) restoreKeys(keys []RestoredKey) ([]Response, error) {
 	for i := range keys {
 		k := &keys[i]
 		key := m.memory.keep(append(appendSpace(m.memory.take(spaceKey+len(k.Key)), atCurrent, c.sp.id), k.Key...))
-		old, err := m.current(key)
+		old, err := m.current(c.sp, key)
 		if err == nil && old.live() {
 			err = m.fetch(c.sp.id, &old)
 		}

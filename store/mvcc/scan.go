@@ -20,9 +20,9 @@ const (
 // Keys and values stay valid afterwards. Values longer than inlineValue are left out until fetch is called.
 func (m *Machine) scan(sp *space, from, end []byte, at int64, first int, fn func(v *version) (bool, error)) error {
 	if len(end) == 0 {
-		v, err := m.current(currentKey(sp, from))
+		v, err := m.current(sp, currentKey(sp, from))
 		if err == nil && v.Mod > at {
-			v, err = m.back(sp.id, &v, at)
+			v, err = m.back(sp, &v, at)
 		}
 		if err == nil && v.live() {
 			_, err = fn(&v)
@@ -38,7 +38,7 @@ func (m *Machine) scan(sp *space, from, end []byte, at int64, first int, fn func
 			v := &s.chunk[i]
 			if v.Mod > at {
 				var err error
-				if *v, err = m.back(sp.id, v, at); err != nil {
+				if *v, err = m.back(sp, v, at); err != nil {
 					return err
 				}
 			}
@@ -61,23 +61,29 @@ func currentKey(sp *space, key []byte) []byte {
 // versions calls fn for the current versions of a range, deletions too, until fn returns false. Their memory is valid until fn
 // returns. As in walk, fn must not read from the machine.
 func (m *Machine) versions(own bool, sp *space, from, end []byte, fn func(v *version) bool) error {
+	var v version
+	var fault error
+	err := m.currents(own, sp, from, end, func(key, value []byte) bool {
+		fault = v.decodeCurrent(value)
+		v.Key = key
+		return fault == nil && fn(&v)
+	})
+	return firstError(err, fault)
+}
+
+// currents is versions for the keys and their encoded versions.
+func (m *Machine) currents(own bool, sp *space, from, end []byte, fn func(key, value []byte) bool) error {
 	// With a long prefix the storage engine does not search beyond the range, where it may have many keys to skip.
 	common := 0
 	for !isOpen(end) && common < min(len(from), len(end)) && from[common] == end[common] {
 		common++
 	}
 	start := currentKey(sp, from)
-	var v version
-	var fault error
-	err := m.walk(own, start[:spaceKey+common], start, func(key, value []byte) bool {
-		if !isOpen(end) && bytes.Compare(key[spaceKey:], end) >= 0 {
-			return false
-		}
-		fault = v.decodeCurrent(value)
-		v.Key = key[spaceKey:]
-		return fault == nil && fn(&v)
+	prefix := start[:spaceKey+common]
+	stored := func(fn func(key, value []byte) bool) error { return m.walkCached(sp, prefix, start, end, fn) }
+	return m.walkOver(stored, own, prefix, start, func(key, value []byte) bool {
+		return (isOpen(end) || bytes.Compare(key[spaceKey:], end) < 0) && fn(key[spaceKey:], value)
 	})
-	return firstError(err, fault)
 }
 
 // scanner collects the chunks of a scan. A chunk has a version of each key that may have been live at the scan's revision. That
@@ -171,7 +177,7 @@ func byKey(a, b version) int { return bytes.Compare(a.Key, b.Key) }
 func (s *scanner) readRecent(most int) error {
 	s.recentTried = true
 	var found liveKeys
-	err := s.m.eventsSince(s.sp, s.at, func(e *event) bool {
+	err := s.m.events(s.sp, place{revision: s.at + 1}, func(e *event) bool {
 		if e.deleted && within(e.Key, s.from, s.end) {
 			e.Key = s.memory.copy(e.Key)
 			found = append(found, e.version)
@@ -184,20 +190,4 @@ func (s *scanner) readRecent(most int) error {
 		s.recent, s.recentKnown = found, true
 	}
 	return err
-}
-
-// eventsSince calls fn for the events after a revision, without those of the running transaction, until fn returns false. Their
-// memory is valid until fn returns. As in walk, fn must not read from the machine.
-func (m *Machine) eventsSince(sp *space, revision int64, fn func(e *event) bool) error {
-	start := appendEventKey(make([]byte, 0, eventKey), atEvent, sp.id, place{revision: revision + 1})
-	var e event
-	var fault error
-	err := m.walk(false, start[:spaceKey], start, func(key, value []byte) bool {
-		var p place
-		if p, fault = cutPlace(key); fault == nil {
-			fault = e.decode(value, p)
-		}
-		return fault == nil && fn(&e)
-	})
-	return firstError(err, fault)
 }

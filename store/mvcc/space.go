@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// The format of all stored state is the header's first byte. It stays firstSaved until a command with Command.Large is applied.
-// So an older release opens the state as long as it could have applied all entries, and no longer.
+// The format of all stored state is the header's first byte. It is the lowest that fits. So an older release opens the state as long
+// as it could have applied all entries, and can read all records.
 const (
 	firstSaved = 1
-	saveFormat = 2
+	largeSaved = 2 // a command with Command.Large was applied
+	saveFormat = 3 // history may lie in blocks; a last byte says whether such a command was applied
 )
 
 // header is what a machine knows beside its namespaces and clients.
@@ -20,6 +21,7 @@ type header struct {
 	jumped         int64  // sum of all Command.Jump; a new namespace starts above it
 	forgotten      uint64 // last index of the client that was forgotten last, see Machine.once
 	large          bool   // a command with Command.Large was applied
+	blocks         bool   // a block was written
 }
 
 func (h *header) first() int64 { return 1 + h.jumped }
@@ -35,12 +37,16 @@ func (h *header) compacted() int64 {
 func (h *header) save() (key, value []byte) {
 	b := binary.AppendUvarint([]byte{firstSaved}, h.applied)
 	if h.large {
-		b[0] = saveFormat
+		b[0] = largeSaved
 	}
 	b = binary.AppendUvarint(b, h.epoch)
 	b = binary.AppendUvarint(b, uint64(h.spaces))
 	b = binary.AppendUvarint(b, uint64(h.jumped))
-	return []byte{atHeader}, binary.AppendUvarint(b, h.forgotten)
+	if b = binary.AppendUvarint(b, h.forgotten); h.blocks {
+		b[0] = saveFormat
+		b = appendBool(b, h.large)
+	}
+	return []byte{atHeader}, b
 }
 
 func (h *header) load(b []byte) error {
@@ -52,7 +58,8 @@ func (h *header) load(b []byte) error {
 		return fmt.Errorf("header: %w", ErrCorrupt)
 	}
 	*h = header{applied: r.uint(), epoch: r.uint(), spaces: uint32(r.uint()), jumped: int64(r.uint()), forgotten: r.uint()}
-	h.large = b[0] == saveFormat
+	h.blocks = b[0] == saveFormat
+	h.large = b[0] == largeSaved || h.blocks && r.bool()
 	return r.whole("header")
 }
 
@@ -79,8 +86,11 @@ type space struct {
 	counts []*count         // sorted by their first keys
 
 	deletion *deletion // the long one that is under way; nil: none
+	open     block     // the newest events, which are in no layer yet; without data if there are none
 
-	// These two are caches, and are not saved.
+	// These are caches, and are not saved.
+	recent  []*cachedBlock    // the newest blocks before open, without a gap
+	read    int               // above 0 while the namespace is being read, see NoteRead
 	holders map[string]holder // the holder of each lock
 	sums    []int64           // a Fenwick tree of the counts, from index 1; empty from a change of their boundaries until tidy
 

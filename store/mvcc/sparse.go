@@ -44,7 +44,7 @@ func detached(v version) version {
 func (v *version) memory() int { return 128 + len(v.Key) + len(v.Value) }
 
 // changed applies an event to the sparse count that covers its key, if there is one.
-func (s *space) changed(e *Event, at place) {
+func (s *space) changed(e *Event, at place, inBlock bool) {
 	c := s.counts[s.block(e.KV.Key)]
 	if !c.sparse {
 		return
@@ -57,7 +57,7 @@ func (s *space) changed(e *Event, at place) {
 		}
 		return
 	}
-	v := version{KV: e.KV, at: at, size: len(e.KV.Value)}
+	v := version{KV: e.KV, at: at, size: len(e.KV.Value), inBlock: inBlock}
 	if v.far = v.size > inlineValue; v.far {
 		v.Value = nil
 	}
@@ -95,6 +95,8 @@ func (m *Machine) tidy(keys int) (left int) {
 		sp.sum()
 	}
 	m.unsummed = nil
+	m.cacheWanted()
+	m.cache.trim()
 	if m.grown > m.maxSparse/4 {
 		m.shed()
 	}

@@ -199,7 +199,9 @@ func TestTwinWithManyKeys(t *testing.T) {
 			}
 			return &r
 		}
+		g.configure(b)
 		for range 60 {
+			g.vary(b, key())
 			b.m.maxCount = 8
 			var ops []Op
 			first := g.number("first", 0, 60)

@@ -433,6 +433,9 @@ func (m *Machine) check() error {
 	if m.layers[0].bytes != 0 {
 		return fmt.Errorf("%d bytes of a command that is over", m.layers[0].bytes)
 	}
+	if err := firstError(m.checkCache(), m.checkBlocks()); err != nil {
+		return err
+	}
 	for _, ns := range m.Namespaces() {
 		sp := m.spaces[ns]
 		keys, size := int64(0), int64(0)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // tables returns the layers, newest first. It includes that of the running command only if own is set.
@@ -33,6 +34,11 @@ func (m *Machine) get(key []byte) ([]byte, error) {
 
 // walk is Storage.Walk over what is in memory and in storage. fn must not read from the machine: storage may hold a lock.
 func (m *Machine) walk(own bool, prefix, from []byte, fn func(key, value []byte) bool) error {
+	return m.walkOver(func(fn func(key, value []byte) bool) error { return m.storage.Walk(prefix, from, fn) }, own, prefix, from, fn)
+}
+
+// walkOver is walk, where stored takes the place of the walk through storage.
+func (m *Machine) walkOver(stored func(fn func(key, value []byte) bool) error, own bool, prefix, from []byte, fn func(key, value []byte) bool) error {
 	var few [6]cursor
 	cursors := few[:0]
 	for _, t := range m.tables(own) {
@@ -43,7 +49,7 @@ func (m *Machine) walk(own bool, prefix, from []byte, fn func(key, value []byte)
 		}
 	}
 	if len(cursors) == 0 {
-		return m.storage.Walk(prefix, from, fn)
+		return stored(fn)
 	}
 	stopped := false
 	// merge calls fn for the items in memory through upTo, the current key in storage, or for all if upTo is nil. It reports
@@ -75,7 +81,7 @@ func (m *Machine) walk(own bool, prefix, from []byte, fn func(key, value []byte)
 		}
 		return covered
 	}
-	err := m.storage.Walk(prefix, from, func(key, value []byte) bool {
+	err := stored(func(key, value []byte) bool {
 		if !merge(key) && !stopped {
 			stopped = !fn(key, value)
 		}
@@ -100,8 +106,8 @@ func firstError(errs ...error) error {
 }
 
 // current returns the current version for a storage key, without its value if that is far. A key that never existed has Mod 0.
-func (m *Machine) current(key []byte) (version, error) {
-	b, err := m.get(key)
+func (m *Machine) current(sp *space, key []byte) (version, error) {
+	b, err := m.getCurrent(sp, key)
 	if err != nil || b == nil {
 		return version{}, err
 	}
@@ -111,7 +117,7 @@ func (m *Machine) current(key []byte) (version, error) {
 	return v, err
 }
 
-// event returns the event at p, or false if it was collected.
+// event returns the single event at p, or false if it was collected.
 func (m *Machine) event(id uint32, p place) (e event, found bool, err error) {
 	b, err := m.get(appendEventKey(make([]byte, 0, eventKey), atEvent, id, p))
 	if err != nil || b == nil {
@@ -123,10 +129,20 @@ func (m *Machine) event(id uint32, p place) (e event, found bool, err error) {
 
 // back returns the version that a key had at a revision, by following the links from v's event to earlier ones. The result is
 // not live if the key did not exist then.
-func (m *Machine) back(id uint32, v *version, at int64) (version, error) {
-	p := v.at
-	for {
-		e, found, err := m.event(id, p)
+func (m *Machine) back(sp *space, from *version, at int64) (version, error) {
+	v := *from
+	var blocks blockReader
+	for v.inBlock {
+		e, err := blocks.event(m, sp, v.at)
+		if err == nil {
+			v, err = e.previous()
+		}
+		if err != nil || v.Mod <= at {
+			return v, err
+		}
+	}
+	for p := v.at; ; {
+		e, found, err := m.event(sp.id, p)
 		switch {
 		case err != nil:
 			return version{}, err
@@ -146,6 +162,10 @@ func (m *Machine) back(id uint32, v *version, at int64) (version, error) {
 // fetch reads the value of v, if it is stored apart from the key.
 func (m *Machine) fetch(id uint32, v *version) error {
 	if !v.far {
+		return nil
+	}
+	if c := m.cache.values[valueID{id, v.at}]; c != nil {
+		v.Value, v.far = slices.Clip(c.data), false
 		return nil
 	}
 	b, err := m.get(appendEventKey(make([]byte, 0, eventKey), atValue, id, v.at))

@@ -82,8 +82,8 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 			return
 		}
 		s.term = term
-		started := make(chan struct{})
-		if !lg.mesh.Group.Start(func() { s.err = s.fill(g, g.storage.gen, started); close(s.ready) }) {
+		started, layout := make(chan struct{}), g.machine.Expander()
+		if !lg.mesh.Group.Start(func() { s.err = s.fill(g, g.storage.gen, layout, started); close(s.ready) }) {
 			begun <- errMoved
 			return
 		}
@@ -152,9 +152,10 @@ func (lg *Logs) tempFile() (*os.File, error) {
 	return f, nil
 }
 
-// fill writes a generation of the state to the file: for each key, both lengths as varints, the key and the value. It closes
-// started when its walk has begun. From then on the loop may change the state.
-func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
+// fill writes a generation of the state to the file: for each key, both lengths as varints, the key and the value. It expands
+// the blocks of history, so that all releases read the file. It closes started when its walk has begun. From then on the loop may
+// change the state.
+func (s *spool) fill(g *group, gen byte, layout *mvcc.Expander, started chan struct{}) error {
 	begin := func() {
 		if started != nil {
 			close(started)
@@ -168,23 +169,20 @@ func (s *spool) fill(g *group, gen byte, started chan struct{}) error {
 	}
 	s.file = f
 	out := bufio.NewWriterSize(f, 256<<10)
-	var failed error
+	var failed, full error
+	write := func(key, value []byte) {
+		head := binary.AppendUvarint(binary.AppendUvarint(out.AvailableBuffer(), uint64(len(key))), uint64(len(value)))
+		for _, part := range [3][]byte{head, key, value} {
+			_, full = out.Write(part) // after an error each write returns it, and so does Flush
+			s.size += int64(len(part))
+		}
+	}
 	err = g.storage.disk.CopyValues(g.id, []byte{stateKey[0], gen}, func(key, value []byte) bool {
-		key = key[2:]
 		begin()
-		if failed = g.logs.mesh.Ctx.Err(); failed != nil {
-			return false
+		if failed = g.logs.mesh.Ctx.Err(); failed == nil {
+			failed = layout.Expand(key[2:], value, write)
 		}
-		var head [2 * binary.MaxVarintLen64]byte
-		b := binary.AppendUvarint(head[:0], uint64(len(key)))
-		b = binary.AppendUvarint(b, uint64(len(value)))
-		for _, part := range [3][]byte{b, key, value} {
-			if _, failed = out.Write(part); failed != nil {
-				return false
-			}
-		}
-		s.size += int64(len(b) + len(key) + len(value))
-		return true
+		return failed == nil && full == nil
 	})
 	return errors.Join(err, failed, out.Flush())
 }
@@ -371,6 +369,7 @@ func (g *group) openMachine() (*mvcc.Machine, error) {
 	m, err := mvcc.Open(machineStorage{g.storage.disk, g.id, g.storage.gen})
 	if err == nil {
 		m.Lean() // entries never change, and watches read the history
+		m.UseBlocks()
 	}
 	return m, err
 }

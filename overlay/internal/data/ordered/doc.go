@@ -20,6 +20,7 @@
 //	elect.go, leading.go       elections; a leader's timers
 //	callers.go, resign.go      transferring the lead: to the busiest caller; before a stop or a move
 //	compact.go                 compacting past revisions, by the setting of each namespace
+//	memory.go                  the peer's budget for caches and for the entries of logs
 //	sending.go                 telling callers that large entries are on their way over a slow line
 //	busy.go                    renewals and callers of a leader whose loop is busy
 //	read.go                    linearizable reads
@@ -138,10 +139,17 @@
 // nothing more, it falls behind and catches up later. A leader with a full disk transfers the lead to a voter with room. If it
 // is idle, the others elect another one when the shard is to move.
 //
+// # Memory
+//
+// All logs of a peer share one budget, which follows the peer's memory. One part is for the caches of the state machines, and one for
+// the entries that logs keep for members that lag. Each group claims what it needs, and is sure of an equal part. A log whose share
+// is small is cut earlier, but a leader waits a while for a member that lacks the entries. An idle group empties its cache, and
+// gives its entries up if more than half of their part is taken.
+//
 // # Moves
 //
 // The voters of a log are those of the shard's configuration. For a joint configuration the leader writes a marker entry, and
 // package placement completes the move once that is applied. A replica that needs entries which were cut from the log copies a
 // snapshot. Until it has caught up, the snapshot's source keeps the entries that it cuts in a temporary file, up to the
-// snapshot's size plus 64 MiB.
+// snapshot's size plus 64 MiB. A snapshot has no blocks of history, so peers of all releases copy from each other.
 package ordered

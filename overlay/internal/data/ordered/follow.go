@@ -254,6 +254,7 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 	if req.Op != wire.LogChanges { // a peer of an earlier release needs whole revisions
 		size = 8 * maxReply // the machine overrates the size of short events
 	}
+	g.memory.noteRead(ns, nil)
 	end := time.Now().Add(followWait)
 	for waits := true; ; {
 		events, next, news, err := g.changes(ns, from, skip, size)

@@ -64,6 +64,7 @@ type group struct {
 	copies  copies        // revisions that backups read; has its own lock
 	health  health        // has its own lock
 	callers callers       // has its own lock
+	memory  memory        // has its own lock for reads
 
 	// The loop writes these, and any goroutine reads them.
 	leader atomic.Pointer[store.Voter] // nil: not known
@@ -203,6 +204,7 @@ func (g *group) run(ctx context.Context) {
 		for _, fn := range list {
 			fn()
 		}
+		g.tendMemory()
 		if g.log != nil {
 			if err := g.step(ctx); err != nil && ctx.Err() == nil {
 				g.fail(err)
@@ -210,7 +212,7 @@ func (g *group) run(ctx context.Context) {
 		}
 		g.publishHealth()
 		g.endRound()
-		timer.Reset(g.pause())
+		timer.Reset(min(g.pause(), g.memory.due()))
 	}
 }
 

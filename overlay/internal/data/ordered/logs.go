@@ -39,6 +39,8 @@ type Logs struct {
 	routes routes // to members that do not answer directly
 	holds  holds  // of backups
 
+	budget *budget // of memory
+
 	rooms   rooms                   // of this peer and of other voters
 	refused atomic.Pointer[refusal] // the last one; nil: none
 
@@ -64,7 +66,7 @@ type Logs struct {
 // New returns the part. Start begins its work.
 func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.Store) *Logs {
 	lg := &Logs{
-		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep,
+		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep, budget: newBudget(),
 		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),
 		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), latencies: make(map[latencyKey]time.Duration), refreshes: make(map[store.ShardID]bool), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
 	}

@@ -66,6 +66,7 @@ func (g *group) ranges(ns string, body []byte) wire.LogReply {
 		if err != nil {
 			return refused(err)
 		}
+		g.memory.noteRead(ns, r.Key)
 		page, err := g.machine.Range(ns, r)
 		if err != nil {
 			g.found(err)

@@ -192,6 +192,9 @@ func (g *group) answer(ctx context.Context, req *wire.LogRequest) wire.LogReply 
 		if err != nil {
 			return refused(err)
 		}
+		if req.Op == wire.LogRange { // a local read does not wake the loop, which tends the cache
+			g.memory.noteRead(ns, r.Key)
+		}
 		page, err := g.machine.Range(ns, r)
 		if err != nil {
 			g.found(err)

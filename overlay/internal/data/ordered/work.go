@@ -199,17 +199,17 @@ func (g *group) isFull() bool {
 // note accounts for an entry that is written to the log.
 func (g *group) note(e raftlog.Entry) { g.bytes += uint64(len(e.Data)) + 64 }
 
-// compact cuts the log when it reaches twice keepEntries or keepBytes. It drops only entries whose effects are on disk. A
+// compact cuts the log when it reaches twice keepEntries or bytesToKeep. It drops only entries whose effects are on disk. A
 // member that still needs them copies a snapshot.
 func (g *group) compact(ctx context.Context) error {
 	start, last := g.log.Span()
-	count := last - start
-	if count < 2*keepEntries && g.bytes < 2*keepBytes {
+	count, bytes := last-start, g.bytesToKeep()
+	if count < 2*keepEntries && g.bytes < 2*bytes {
 		return nil
 	}
-	keep := min(keepEntries, count*keepBytes/max(g.bytes, 1))
+	keep := min(keepEntries, count*bytes/max(g.bytes, 1))
 	upTo := min(last-min(keep, last), g.saved)
-	if upTo <= start {
+	if upTo <= start || g.waitsToCut(upTo, bytes) {
 		return nil
 	}
 	g.keepBacklog(upTo)
