@@ -32,7 +32,7 @@ type Place struct {
 	Offset int
 }
 
-// Fits reports whether writes are few and small enough for one batch. Other engines and values may allow more than MaxBatch.
+// Fits reports whether writes are few and small enough for one batch. See MaxBatch.
 func (s *Store) Fits(writes []Write) bool {
 	size, apart := 0, 0
 	for _, w := range writes {
@@ -60,6 +60,28 @@ func (s *Store) apart(w Write) int {
 // must has the batch accepted although less than the reserve is free, as long as TakesBatches reports true. The quota refuses
 // no batch.
 func (s *Store) QueueBatch(shard store.ShardID, writes []Write, must bool) (Ticket, error) {
+	return s.queueBatch(nil, shard, writes, must)
+}
+
+// Sequence is a series of batches of which each relies on those before it. Its zero value is ready for use, with one Store.
+type Sequence struct {
+	err error // why one of them has failed; belongs to the committer
+}
+
+// QueueNext is QueueBatch with must set, for the next batch of a sequence. The batch fails if an earlier one has, so that it can
+// be queued before their outcome is known.
+func (s *Store) QueueNext(seq *Sequence, shard store.ShardID, writes []Write) (Ticket, error) {
+	return s.queueBatch(seq, shard, writes, true)
+}
+
+// note ends a sequence, which may be nil, if err is the first error of its batches.
+func (q *Sequence) note(err error) {
+	if q != nil && q.err == nil && err != nil {
+		q.err = fmt.Errorf("an earlier batch has failed: %w", err)
+	}
+}
+
+func (s *Store) queueBatch(seq *Sequence, shard store.ShardID, writes []Write, must bool) (Ticket, error) {
 	shares := func(w Write) bool { return w.Within != nil && len(w.Value) >= plainFrom && s.opts.Engine == Badger4 }
 	size, copied := 0, 0
 	for _, w := range writes {
@@ -74,7 +96,7 @@ func (s *Store) QueueBatch(shard store.ShardID, writes []Write, must bool) (Tick
 	if copied > maxKeptBuffer {
 		r.value = buffers.get(copied)
 	}
-	r.must, r.batch, r.value = must, make([]op, len(writes)), slices.Grow(r.value, copied)
+	r.seq, r.must, r.batch, r.value = seq, must, make([]op, len(writes)), slices.Grow(r.value, copied)
 	room := r.value
 	for i, w := range writes {
 		o := op{key: plainKey(shard, w.Key)}

@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"syscall"
 	"testing"
 )
 
@@ -61,5 +62,35 @@ func TestBatches(t *testing.T) {
 			defer s.Close()
 			check()
 		})
+	}
+}
+
+// After a batch that has failed or was refused, no further one of its sequence is written, even if the disk would take it.
+func TestSequence(t *testing.T) {
+	for name, harm := range map[string]func(*MemoryDisk){
+		"failed":  func(m *MemoryDisk) { m.Fail(syscall.ENOSPC) },
+		"refused": func(m *MemoryDisk) { m.SetFree(1 << 20) },
+	} {
+		h := &home{t: t, o: Options{Engine: Memory, Memory: NewMemoryDisk()}}
+		s := h.open()
+		put := func(seq *Sequence, key string) error {
+			ticket, err := s.QueueNext(seq, plainShard, []Write{{Key: []byte(key), Value: []byte{}}})
+			if err == nil {
+				_, err = ticket.Wait(t.Context())
+			}
+			return err
+		}
+		var seq Sequence
+		harm(h.o.Memory)
+		first := put(&seq, "first")
+		h.o.Memory.Fail(nil)
+		h.o.Memory.SetFree(1 << 40)
+		if next := put(&seq, "next"); !errors.Is(first, ErrFull) || !errors.Is(next, ErrFull) {
+			t.Errorf("%s: %v, and then %v", name, first, next)
+		}
+		if err := put(new(Sequence), "other"); err != nil {
+			t.Errorf("%s: another sequence: %v", name, err)
+		}
+		h.wantPlain(s, map[string][]byte{"other": {}})
 	}
 }

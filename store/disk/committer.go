@@ -91,6 +91,7 @@ func (c *committer) run() {
 			if r.err == nil {
 				r.err = err
 			}
+			r.seq.note(r.err)
 			c.group[i] = nil
 			r.finish()
 		}

@@ -22,6 +22,7 @@ func (c *committer) plan() {
 	for _, r := range c.group {
 		if r.kind != barrier {
 			r.err = c.planOne(r, &room)
+			r.seq.note(r.err)
 		} else if r.until != nil {
 			<-r.until
 		}
@@ -32,6 +33,9 @@ func (c *committer) plan() {
 func (c *committer) planOne(r *request, room *allowance) (err error) {
 	if r.kind == stepRegister {
 		return c.step(r, room)
+	}
+	if r.seq != nil && r.seq.err != nil {
+		return r.seq.err
 	}
 	if grows := r.kind == putRecord && !r.record.Tombstone() || r.kind == putBatch && !r.must; grows && room.full != nil {
 		return room.full

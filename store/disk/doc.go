@@ -44,7 +44,8 @@
 //
 // When a commit fails, every write in its group fails. Reads go on. The next write opens the engine
 // anew before it tries, because an engine that failed half-way does not know its own files any
-// more. If Badger 4 fails behind the journal, the next write hears of it.
+// more. If Badger 4 fails behind the journal, the next write hears of it. The batches of a Sequence fail
+// with the first of them that does.
 //
 // # A full disk
 //
@@ -68,7 +69,7 @@
 //
 // What Badger has in tables is on disk. Open gives Badger again what came after that, which is up to
 // about 16 MiB. So whatever a loss of power leaves of its logs is made good. The logs are synced only if
-// tables do not come in time, or before a file of large plain values is removed (checkpoint.go). Badger
+// tables do not come in time (checkpoint.go). Badger
 // gets each batch sorted, in small transactions (pieces.go). Reads look at what Badger does not have yet.
 //
 // On other systems Badger syncs for itself, two files for each commit. On macOS a sync may leave
@@ -98,7 +99,8 @@
 //
 // They are synced before the pointer is committed or, where there is a journal, at the same time.
 // In that case Open takes back a last commit that lacks one of them, as nobody was told of it. The
-// kernel runs these syncs asynchronously, so that no processor of the Go runtime waits for them. Both
+// kernel runs these syncs asynchronously, so that no processor of the Go runtime waits for them. A commit
+// that appends little has it copied into the journal instead, and so waits for one sync (extent.go). Both
 // engines have the value log. It is this package's own, and lies in the folder annex. Badger has a value log
 // too, which these comments call its vlog. That would not do: it says nothing when a sync of it
 // fails, writes to mapped memory, and learns what is garbage only when tables are compacted, which
@@ -109,9 +111,9 @@
 // with it when nothing comes for 20 ms. So at most half of the value log is garbage, and
 // Options.Segment more. Files that nothing points to are removed at once. Store.Squeeze lowers the half to a sixteenth.
 //
-// Plain values of 1 KiB and more, which logs write and drop all the time, have a value log of their own behind the
-// journal of Badger 4. Commits do not wait for it, and the entries of logs have segments of their own, which are
-// removed as a whole: see engine_plain.go.
+// With Badger 4, plain values of 1 KiB and more have a value log of their own, which works in the same way. A value
+// may point into another one (Write.Within). So what a log has in an entry and in its state is written once: see
+// engine_plain.go.
 //
 // Format 2 of the folder has the value log and the journal. A folder of format 1 becomes one of format
 // 2 when it is opened, and keeps its large records where they are until they are written anew.

@@ -46,6 +46,7 @@ func openPlain(inner engine, dir string, o Options) (engine, error) {
 	if err := e.open(dir, o); err != nil {
 		return nil, errors.Join(err, inner.Close())
 	}
+	e.valueLog.background = true
 	return e, nil
 }
 

@@ -28,12 +28,24 @@ type extent struct {
 	segment  *segment
 	from     int64  // offset of its first entry
 	sum      uint32 // of its entries, see foldEntry
+	values   int    // how many of its entries have a value
 	gathered []byte // its last bytes, which writeOut writes
 	copied   bool   // the frame has it
 }
 
-// directBytes is from how many bytes on an extent is long. For fewer bytes a second sync costs more than a copy.
-const directBytes = 32 << 10
+const (
+	// directBytes is from how many bytes on an extent is long. For fewer bytes a second sync costs more than a copy.
+	directBytes = 32 << 10
+	// loneBytes takes its place for an extent with a single plain value. That is most likely the entry of one caller, who
+	// would wait longer for two syncs than for the copy. Many callers share the second sync.
+	loneBytes = 128 << 10
+)
+
+// isShort reports whether the frame gets a copy of the extent.
+func (x *extent) isShort(kind logKind) bool {
+	length := x.segment.size - x.from
+	return length == int64(len(x.gathered)) && (length < directBytes || kind == ofPlain && x.values == 1 && length < loneBytes)
+}
 
 // foldEntry adds an entry to the checksum of an extent. head is its header and key, and value the CRC-32C of its value.
 func foldEntry(sum uint32, head []byte, value uint32) uint32 {
@@ -91,8 +103,8 @@ type copies struct {
 func (c *copies) describe(kind logKind, x *extent) op {
 	key := append(append(make([]byte, 0, 16), extentSpace...), byte(kind))
 	key = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(key, x.segment.number), uint32(x.from))
-	length := x.segment.size - x.from
-	if x.copied = length < directBytes && length == int64(len(x.gathered)); !x.copied {
+	if x.copied = x.isShort(kind); !x.copied {
+		length := x.segment.size - x.from
 		return op{key: string(append(key, 's')), value: binary.BigEndian.AppendUint64(nil, uint64(length)<<32|uint64(x.sum))}
 	}
 	c.note(segmentName{kind, x.segment.number})

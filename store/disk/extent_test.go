@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 func journalHome(t *testing.T) *home {
@@ -56,6 +58,7 @@ func TestShortExtents(t *testing.T) {
 	s, run := h.open(), Write{Key: []byte("l"), Value: noise(1, 6000)}
 	h.writePlain(s, note(want, run)...)
 	h.writePlain(s, note(want, part("a", run, 10, 3000), Write{Key: []byte("b"), Value: noise(2, 3000)})...)
+	h.writePlain(s, note(want, Write{Key: []byte("l2"), Value: noise(3, 2*directBytes)})...) // of one caller
 	for range 2 {
 		h = h.killed(t)
 		h.cutSegments()
@@ -70,12 +73,11 @@ func TestCopyOfRemovedSegment(t *testing.T) {
 	h.o.Segment = 16 << 10
 	s := h.open()
 	h.writePlain(s, Write{Key: []byte("a"), Value: noise(1, 6000)})
-	if h.writePlain(s, Write{Key: []byte("a")}); h.plainBytes() > 0 {
-		t.Fatal("the segment is left")
-	}
+	h.writePlain(s, Write{Key: []byte("a")})
+	wait.Strict.For(t, "the segment is removed", func() bool { return h.plainBytes() == 0 })
 	h, want := h.killed(t), make(map[string][]byte)
 	s = h.open()
-	h.writePlain(s, note(want, Write{Key: []byte("b"), Value: noise(2, 2*directBytes)})...)
+	h.writePlain(s, note(want, Write{Key: []byte("b"), Value: noise(2, loneBytes)})...)
 	h = h.killed(t)
 	h.wantPlain(h.open(), want)
 }
@@ -113,14 +115,14 @@ func TestLongExtentLost(t *testing.T) {
 		return nil
 	}
 	s, before, after := h.open(), make(map[string][]byte), make(map[string][]byte)
-	run := Write{Key: []byte("l1"), Value: noise(1, 2*directBytes)}
+	run := Write{Key: []byte("l1"), Value: noise(1, loneBytes)}
 	h.writePlain(s, note(after, note(before, run)...)...)
 	from := h.plainBytes()
 	second.Store(true)
-	h.writePlain(s, note(after, Write{Key: []byte("l2"), Value: noise(2, 2*directBytes)}, Write{Key: run.Key}, part("a", run, 0, 2000))...)
-	for _, at := range []int64{from, from + directBytes, h.plainBytes() - 1} { // a header, a value, the key of the part
+	h.writePlain(s, note(after, Write{Key: []byte("l2"), Value: noise(2, loneBytes)}, Write{Key: run.Key}, part("a", run, 0, 2000))...)
+	for _, at := range []int64{from, from + directBytes, h.plainBytes() - 8} { // a header, a value, the key of the part
 		h := during.killed(t)
-		unwritten(t, segmentPath(filepath.Join(h.dir, plainDir), 1), at, 1)
+		unwritten(t, segmentPath(filepath.Join(h.dir, plainDir), 1), at, 8)
 		h.wantPlain(h.open(), before)
 	}
 	during.wantPlain(during.open(), after)

@@ -40,9 +40,10 @@ type request struct {
 	record  store.View    // for putRecord; refers to value
 	version store.Version // for remove
 
-	batch []op // for putBatch
-	apart int  // how many bytes of its values go to a value log, and not into the transaction
-	must  bool // take the batch although the disk is nearly full
+	batch []op      // for putBatch
+	seq   *Sequence // of the batch; may be nil
+	apart int       // how many bytes of its values go to a value log, and not into the transaction
+	must  bool      // take the batch although the disk is nearly full
 
 	until <-chan struct{} // for a barrier: the committer waits until it is closed, see Store.Stall
 

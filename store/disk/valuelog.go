@@ -109,6 +109,10 @@ type valueLog struct {
 	// settled says that no segment is to be collected or removed. That holds until one loses a value or is full.
 	settled bool
 
+	// background has files removed by the goroutines of removing. That takes milliseconds, for which no commit should wait if
+	// it happens all the time.
+	background bool
+	removing   sync.WaitGroup
 	// writing is the segment whose file is being written or synced, which keepOpen does not close either.
 	writing atomic.Pointer[segment]
 
@@ -304,7 +308,11 @@ func (a *valueLog) removeEmpty() (more bool) {
 		a.closeFile(s)
 		delete(a.segments, s.number)
 		a.mu.Unlock()
-		_ = os.Remove(a.path(s.number))
+		if remove := func() { _ = os.Remove(a.path(s.number)) }; a.background {
+			a.removing.Go(remove)
+		} else {
+			remove()
+		}
 	}
 	return more
 }

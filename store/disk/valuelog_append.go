@@ -16,7 +16,7 @@ const (
 	cannotReserve = math.MaxInt64
 
 	// gatherBelow is from how many bytes on a value is worth a write of its own. Smaller ones share one.
-	gatherBelow = 64 << 10
+	gatherBelow = loneBytes
 	// maxGathered is how many bytes wait for such a write.
 	maxGathered = 256 << 10
 )
@@ -66,7 +66,7 @@ func (a *valueLog) appendTo(s *segment, key string, value []byte, sum uint32) er
 		*x = extent{segment: s, from: s.size, gathered: x.gathered[:0]}
 	}
 	a.writeBuffer = appendEntry(a.writeBuffer[:0], key, len(value))
-	x.sum = foldEntry(x.sum, a.writeBuffer, sum)
+	x.sum, x.values = foldEntry(x.sum, a.writeBuffer, sum), x.values+min(len(value), 1)
 	x.gathered = append(x.gathered, a.writeBuffer...)
 	s.size += int64(len(a.writeBuffer))
 	gathers := len(value) < gatherBelow && len(x.gathered) < maxGathered
@@ -159,8 +159,9 @@ func (a *valueLog) releaseReserved(s *segment) {
 	s.reserved = 0
 }
 
-// releaseAll is releaseReserved for the active segments.
+// releaseAll is releaseReserved for the active segments. It also waits for the files that are being removed.
 func (a *valueLog) releaseAll() {
+	a.removing.Wait()
 	for _, s := range a.active {
 		a.releaseReserved(s)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -39,9 +40,8 @@ func TestWalkShowsOneMoment(t *testing.T) {
 		if err != nil || seen != keys {
 			t.Errorf("%d values, %v, want %d", seen, err, keys)
 		}
-		if put(4); segments() > before+1 {
-			t.Errorf("%d segments, and %d at first", segments(), before)
-		}
+		put(4)
+		wait.Strict.For(t, "the files are removed", func() bool { return segments() <= before+1 })
 	}
 	diskEngines(t, func(t *testing.T, h *home) {
 		h.o.NoSync = true

@@ -47,11 +47,12 @@
 //     share a message and a sync. With many callers and near members, new commands wait for the round before, for 5 ms at most.
 //  4. When a majority has it on disk, each member applies it (group.apply). The leader answers with the result.
 //
-// The state machine's changes reach the disk with a later write, or after 50 ms. Until then the log protects them.
+// The state machine's changes reach the disk with a later write, or after 50 ms. Until then the log protects them. A long value
+// stays where the log has written it, and the state points there.
 //
 // # Invariants
 //
-//   - The writes of a log reach the disk in the order in which the loop queued them.
+//   - The writes of a log reach the disk in the order in which the loop queued them. After one that has failed, none does.
 //   - The head on disk names the first and last entry of the log, and all entries between them are there. So a head is written
 //     with or after the entries that it names, and never after a newer head.
 //   - The log is never cut beyond the applied index of the state on disk. So a crash loses only what can be applied again.

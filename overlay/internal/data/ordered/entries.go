@@ -22,9 +22,10 @@ import (
 const (
 	runMark = 1 << 63
 	runHead = 16
-	// maxRun and maxRunBytes bound a run of several entries, and so what one damaged value costs.
+	// maxRun and maxRunBytes bound a run of several entries, and so what one damaged value costs. The disk takes a single value
+	// of more than 32 KiB for the entry of a lone caller, and writes it twice to save a sync.
 	maxRun      = 256
-	maxRunBytes = 256 << 10
+	maxRunBytes = 31 << 10
 	// longValue is from how many bytes on the disk keeps a value in a file of large values. Such a run is deleted when it leaves
 	// the log. Shorter ones stay until newer ones take their slots.
 	longValue = 1 << 10

@@ -110,7 +110,7 @@ func (g *group) write(ctx context.Context, writes []disk.Write, p *pending) erro
 	}
 	saving := append(slices.Clone(g.pending), p)
 	g.saving.Store(&saving)
-	t, err := g.storage.queue(ctx, writes)
+	t, err := g.storage.queue(ctx, g.storage.writes, writes)
 	if err != nil {
 		return err
 	}

@@ -55,13 +55,15 @@ type storage struct {
 	shard store.ShardID
 	gen   byte  // generation of the state
 	runs  []run // those on disk that reach beyond the start of the log, in order
+	// writes has the writes of the loop since the log was loaded. Several are in flight, and none may follow one that has failed.
+	writes *disk.Sequence
 	// places has the places in the log of the long values that the state machine has yet to save, by their first bytes.
 	places map[*byte]*disk.Place
 }
 
 // load finishes a batch that a crash has interrupted, and reads the log.
 func (s *storage) load(ctx context.Context) (saved raftlog.Saved, err error) {
-	s.runs, s.places = nil, nil
+	s.runs, s.places, s.writes = nil, nil, new(disk.Sequence)
 	if err := s.redo(ctx); err != nil {
 		return saved, err
 	}
@@ -233,7 +235,7 @@ func parsePart(b []byte) (writes []disk.Write, err error) {
 
 // put writes one batch, even if the disk is nearly full. Committed entries must be stored, and admit refuses proposals earlier.
 func (s *storage) put(ctx context.Context, writes []disk.Write) error {
-	t, err := s.queue(ctx, writes)
+	t, err := s.queue(ctx, new(disk.Sequence), writes)
 	if err == nil {
 		_, err = t.Wait(ctx)
 	}
@@ -241,9 +243,9 @@ func (s *storage) put(ctx context.Context, writes []disk.Write) error {
 }
 
 // queue queues one batch. It waits while the disk's queue is full, since a log that misses a write would have to reopen.
-func (s *storage) queue(ctx context.Context, writes []disk.Write) (disk.Ticket, error) {
+func (s *storage) queue(ctx context.Context, seq *disk.Sequence, writes []disk.Write) (disk.Ticket, error) {
 	for {
-		t, err := s.disk.QueueBatch(s.shard, writes, true)
+		t, err := s.disk.QueueNext(seq, s.shard, writes)
 		if !errors.Is(err, disk.ErrBusy) || !mesh.Sleep(ctx, queuePause) {
 			return t, err
 		}
