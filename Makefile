@@ -206,6 +206,7 @@ api:
 
 # Chorus beside etcd, NATS JetStream, kad-dht and the floor of a synced put, in one
 # run, with the ratios. PEERSFLAGS: --rounds 5 --duration 2s --only floor,chorus
+# With --work all it runs Kubernetes' update, YCSB and overwrites instead.
 bench-peers:
 	cd internal/dev/benchpeers && $(GO) run . $(PEERSFLAGS)
 

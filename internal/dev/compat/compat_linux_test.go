@@ -43,6 +43,7 @@ var programs = []struct {
 }{
 	{"kubernetes", kubernetesNeeds, testKubernetes},
 	{"kubernetes-move", append([]need{debian("etcd", "etcd-server")}, kubernetesNeeds...), testKubernetesMove},
+	{"kubernetes-cost", append([]need{debian("etcd", "etcd-server")}, kubernetesNeeds...), testKubernetesCost},
 	{"patroni-etcd", append([]need{debian(debianPython+"/etcd", "python3-etcd")}, patroniNeeds...), testPatroni("etcd", "etcd3: ")},
 	{"patroni-zookeeper", append([]need{kazooNeed}, patroniNeeds...), testPatroni("zookeeper", "zookeeper: ")},
 	{"clickhouse", []need{debian("clickhouse-server", "clickhouse-server")}, testClickHouse},

@@ -3,6 +3,7 @@
 //
 //	make programs                      # all that are installed; it says how to get the others
 //	make programs PROGRAMS=patroni     # those whose names match a pattern
+//	make programs PROGRAMS=cost        # what three peers use under Kubernetes, beside three members of etcd
 //
 // The tests take the programs' settings from docs/programs.md, and their commands from docs/kubernetes.md. So those pages say what
 // was run.
