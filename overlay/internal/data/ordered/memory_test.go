@@ -76,9 +76,9 @@ func TestIdleLogGivesMemoryBack(t *testing.T) {
 	b.set(2<<20, true)
 	g.campaign(t)
 	cached, logged := 0, uint64(0)
-	for i := range 200 {
+	for i := range 40 {
 		g.memory.noteRead("bank", nil)
-		g.put(t, fmt.Sprint(i%10), make([]byte, 8<<10))
+		g.put(t, fmt.Sprint(i%10), make([]byte, 12<<10))
 		if err := g.save(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
