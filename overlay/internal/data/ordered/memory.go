@@ -182,6 +182,18 @@ func (g *group) bytesToKeep() uint64 {
 	return uint64(max(given/2, leastKeep))
 }
 
+// recount corrects the size of a log that is short of memory. A cut estimates it as if all entries were alike, and so may miss a
+// large one that stays.
+func (g *group) recount() {
+	list, _ := g.log.Entries(g.applied()) // it fails only if there are none
+	estimate := g.bytes
+	g.bytes = 0
+	for _, e := range list {
+		g.note(e)
+	}
+	g.bytes = max(g.bytes, estimate)
+}
+
 // waitsToCut reports whether a leader that is short of memory puts off cutting its log through upTo, where it would keep so many
 // bytes. It does so for a while if a member that is in the ring lacks these entries, since a snapshot would cost more.
 func (g *group) waitsToCut(upTo, keep uint64) bool {

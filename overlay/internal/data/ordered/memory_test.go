@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/mvcc"
+	"github.com/chorus-net/chorus/store/raftlog"
 )
 
 func TestBudgetFollowsMemory(t *testing.T) {
@@ -97,6 +100,58 @@ func TestIdleLogGivesMemoryBack(t *testing.T) {
 	}
 	if page, err := g.machine.Range("bank", mvcc.Range{Key: []byte("0")}); err != nil || len(page.KVs) != 1 {
 		t.Errorf("%+v, %v", page, err)
+	}
+}
+
+// One large entry behind many small ones does not stay beyond a small share.
+func TestLargeEntryLeavesSmallShare(t *testing.T) {
+	g := alone(t)
+	g.logs.budget.set(1<<20, true)
+	g.campaign(t)
+	for range 20 {
+		g.put(t, "small", nil)
+	}
+	g.put(t, "large", make([]byte, 256<<10))
+	g.until(t, "the log is empty", func() bool { start, last := g.log.Span(); return start == last })
+}
+
+// A leader that is short of memory keeps entries for a member that is in the ring, up to a bound.
+func TestLeaderWaitsToCut(t *testing.T) {
+	voters := []store.Voter{{Peer: "a", Incarnation: 1}, {Peer: "b", Incarnation: 2}, {Peer: "c", Incarnation: 3}}
+	members := make(trio)
+	for _, v := range voters {
+		var err error
+		if members[v], err = raftlog.New(v, store.Config{Epoch: 1, Voters: voters}, raftlog.Saved{}, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g := &group{logs: alone(t).logs, log: members[voters[0]]}
+	if err := g.log.Campaign(); err != nil {
+		t.Fatal(err)
+	}
+	members.work(t, voters, true)
+	if err := g.log.Propose([]byte("lost on its way")); err != nil {
+		t.Fatal(err)
+	}
+	members.work(t, voters, false)
+	_, last := g.log.Span()
+	present := []chord.Peer{{ID: "b", Incarnation: 2, Indexes: []uint32{1}}}
+	for _, tt := range []struct {
+		name              string
+		ring              []chord.Peer
+		upTo, keep, bytes uint64
+		waits             bool
+	}{
+		{"a member lacks the entry", present, last, leastKeep, 2 * leastKeep, true},
+		{"it has the entry", present, last - 1, leastKeep, 2 * leastKeep, false},
+		{"it is away", nil, last, leastKeep, 2 * leastKeep, false},
+		{"it lacks too much", present, last, leastKeep, 2 * lagShares * leastKeep, false},
+		{"memory is not short", present, last, keepBytes, 2 * keepBytes, false},
+	} {
+		g.logs.mesh.Current.Store(chord.NewView("a", tt.ring))
+		if g.bytes = tt.bytes; g.waitsToCut(tt.upTo, tt.keep) != tt.waits {
+			t.Errorf("%s: want %t", tt.name, tt.waits)
+		}
 	}
 }
 

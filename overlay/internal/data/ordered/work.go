@@ -218,7 +218,9 @@ func (g *group) compact(ctx context.Context) error {
 		return err
 	}
 	g.head = nil // an older head would name entries that are gone
-	g.bytes = g.bytes * (last - upTo) / count
+	if g.bytes = g.bytes * (last - upTo) / count; bytes < keepBytes {
+		g.recount()
+	}
 	return g.write(ctx, g.storage.appendCut([]disk.Write{g.storage.encodeHead(h)}, upTo), &pending{})
 }
 
