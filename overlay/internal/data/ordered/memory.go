@@ -182,16 +182,20 @@ func (g *group) bytesToKeep() uint64 {
 	return uint64(max(given/2, leastKeep))
 }
 
-// recount corrects the size of a log that is short of memory. A cut estimates it as if all entries were alike, and so may miss a
-// large one that stays.
-func (g *group) recount() {
-	list, _ := g.log.Entries(g.applied()) // it fails only if there are none
-	estimate := g.bytes
-	g.bytes = 0
-	for _, e := range list {
-		g.note(e)
+// bytesAfter returns the size of the log after a cut through upTo. Unless memory is short it takes all entries for alike, and so
+// may miss a large one that stays.
+func (g *group) bytesAfter(upTo uint64, short bool) uint64 {
+	start, last := g.log.Span()
+	if short && upTo < last {
+		if cut, err := g.log.Entries(upTo); err == nil {
+			left := g.bytes
+			for _, e := range cut {
+				left -= min(entryBytes(e), left)
+			}
+			return left
+		}
 	}
-	g.bytes = max(g.bytes, estimate)
+	return g.bytes * (last - upTo) / (last - start)
 }
 
 // waitsToCut reports whether a leader that is short of memory puts off cutting its log through upTo, where it would keep so many

@@ -197,7 +197,9 @@ func (g *group) isFull() bool {
 }
 
 // note accounts for an entry that is written to the log.
-func (g *group) note(e raftlog.Entry) { g.bytes += uint64(len(e.Data)) + 64 }
+func (g *group) note(e raftlog.Entry) { g.bytes += entryBytes(e) }
+
+func entryBytes(e raftlog.Entry) uint64 { return uint64(len(e.Data)) + 64 }
 
 // compact cuts the log when it reaches twice keepEntries or bytesToKeep. It drops only entries whose effects are on disk. A
 // member that still needs them copies a snapshot.
@@ -212,15 +214,14 @@ func (g *group) compact(ctx context.Context) error {
 	if upTo <= start || g.waitsToCut(upTo, bytes) {
 		return nil
 	}
+	left := g.bytesAfter(upTo, bytes < keepBytes)
 	g.keepBacklog(upTo)
 	h, err := g.log.Compact(upTo)
 	if err != nil || h == nil {
 		return err
 	}
 	g.head = nil // an older head would name entries that are gone
-	if g.bytes = g.bytes * (last - upTo) / count; bytes < keepBytes {
-		g.recount()
-	}
+	g.bytes = left
 	return g.write(ctx, g.storage.appendCut([]disk.Write{g.storage.encodeHead(h)}, upTo), &pending{})
 }
 
