@@ -174,6 +174,7 @@ soak-drills: peer-sql
 
 soak-powerloss:
 	CHORUS_SEED=$(SEED) $(MAKE) powerloss LOSSES=$(call scaled,200)
+	cd internal/dev/powerloss && $(SOAK) -v . -run TestOrderedPowerLoss -peers 3 -losses $(call scaled,100)
 
 # Kills processes of a ring with -9, under load, and looks for what was acknowledged;
 # and others that own or run tasks, and looks for the results.
@@ -210,7 +211,7 @@ api:
 bench-peers:
 	cd internal/dev/benchpeers && $(GO) run . $(PEERSFLAGS)
 
-# Takes the power away under a store, LOSSES times for each engine. Needs Linux and
+# Takes the power away under a store and under an ordered namespace, LOSSES times each. Needs Linux and
 # the right to mount; says so where it is skipped.
 powerloss:
 	cd internal/dev/powerloss && $(TEST) -count=1 -timeout 0 -v . -losses $(LOSSES)

@@ -17,12 +17,24 @@ const pageSize = 4096
 type Disk struct {
 	mu    sync.Mutex
 	cut   bool
+	ended chan struct{} // closed when cut is set
 	root  *folder
 	last  uint64 // number of the last node
 	syncs int
 	deaf  func(name string) bool
 	slow  func(name string) time.Duration
+	cutAt func(step Step, name string) bool
 }
+
+// Step is something that happens to a file, at which the power may go.
+type Step int
+
+const (
+	// Syncing is the moment before a sync of the file takes effect.
+	Syncing Step = iota
+	// Removed is the moment after its removal, which is the last thing that reaches the disk.
+	Removed
+)
 
 // node is a *file or a *folder.
 type node interface{ number() uint64 }
@@ -30,6 +42,7 @@ type node interface{ number() uint64 }
 // folder is a folder: the names in it, and those that are durable.
 type folder struct {
 	ino          uint64
+	path         string // below the root, as it was made
 	now, durable map[string]node
 }
 
@@ -44,13 +57,16 @@ type file struct {
 	durable int            // length
 }
 
+// path returns the name that the file was made with, and its folders.
+func (f *file) path() string { return filepath.Join(f.in.path, f.name) }
+
 func (f *folder) number() uint64 { return f.ino }
 func (f *file) number() uint64   { return f.ino }
 
 // NewDisk returns a disk with a durable copy of what is in the folder from.
 func NewDisk(from string) (*Disk, error) {
-	d := new(Disk)
-	d.root = d.newFolder()
+	d := &Disk{ended: make(chan struct{})}
+	d.root = d.newFolder("")
 	return d, d.load(d.root, from)
 }
 
@@ -62,7 +78,7 @@ func (d *Disk) load(to *folder, from string) error {
 	for _, e := range entries {
 		path := filepath.Join(from, e.Name())
 		if e.IsDir() {
-			sub := d.newFolder()
+			sub := d.newFolder(filepath.Join(to.path, e.Name()))
 			to.now[e.Name()] = sub
 			if err := d.load(sub, path); err != nil {
 				return err
@@ -81,9 +97,9 @@ func (d *Disk) load(to *folder, from string) error {
 	return nil
 }
 
-func (d *Disk) newFolder() *folder {
+func (d *Disk) newFolder(path string) *folder {
 	d.last++
-	return &folder{ino: d.last, now: make(map[string]node), durable: make(map[string]node)}
+	return &folder{ino: d.last, path: path, now: make(map[string]node), durable: make(map[string]node)}
 }
 
 func (d *Disk) newFile(in *folder, name string) *file {
@@ -95,7 +111,25 @@ func (d *Disk) newFile(in *folder, name string) *file {
 func (d *Disk) Cut() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cut = true
+	d.end()
+}
+
+func (d *Disk) end() {
+	if !d.cut {
+		d.cut = true
+		close(d.ended)
+	}
+}
+
+// Ended is closed when the power has gone.
+func (d *Disk) Ended() <-chan struct{} { return d.ended }
+
+// CutAt has the power go at the first step for which at returns true. The name of a file includes its folders, here and below.
+// at must not call the disk.
+func (d *Disk) CutAt(at func(step Step, name string) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.cutAt = at
 }
 
 // Deafen has the disk acknowledge a sync of a file that was made with such a name, and do nothing: a
@@ -144,23 +178,38 @@ func (d *Disk) sync(n node) syscall.Errno {
 		slow := d.slow
 		d.mu.Unlock()
 		if slow != nil {
-			time.Sleep(slow(f.name))
+			time.Sleep(slow(f.path()))
 		}
 	}
 	return d.change(func() syscall.Errno {
 		d.syncs++
 		switch n := n.(type) {
 		case *file:
-			if d.deaf != nil && d.deaf(n.name) {
+			if d.cutAt != nil && d.cutAt(Syncing, n.path()) {
+				d.end()
+				return syscall.EIO
+			}
+			if d.deaf != nil && d.deaf(n.path()) {
 				return 0
 			}
 			clear(n.undo)
 			n.durable = len(n.now)
-			if n.in != nil && n.in.now[n.name] == n {
+			if n.in.now[n.name] == n {
 				n.in.durable[n.name] = n
 			}
 		case *folder:
 			n.durable = maps.Clone(n.now)
+		}
+		return 0
+	})
+}
+
+func (d *Disk) remove(from *folder, name string) syscall.Errno {
+	return d.change(func() syscall.Errno {
+		delete(from.now, name)
+		if d.cutAt != nil && d.cutAt(Removed, filepath.Join(from.path, name)) {
+			delete(from.durable, name)
+			d.end()
 		}
 		return 0
 	})

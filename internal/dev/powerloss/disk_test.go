@@ -58,7 +58,7 @@ func TestDiskForgets(t *testing.T) {
 	check("kept by chance", always, map[string]string{"f": "one"})
 	d.sync(f)
 	check("synced", never, map[string]string{"f": "one"})
-	d.root.now["sub"] = d.newFolder()
+	d.root.now["sub"] = d.newFolder("sub")
 	check("folder not synced", never, map[string]string{"f": "one"})
 	delete(d.root.now, "sub")
 
@@ -90,5 +90,24 @@ func TestDiskForgets(t *testing.T) {
 	d.Cut()
 	if d.sync(f) == 0 || d.sync(d.root) == 0 {
 		t.Error("a disk without power syncs")
+	}
+}
+
+// At a step of the caller's choice the power goes. A removal reaches the disk then, and a sync does not.
+func TestDiskIsCutAtSteps(t *testing.T) {
+	for step, want := range map[Step]int{Syncing: 1, Removed: 0} {
+		d, err := NewDisk(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		old, young := d.newFile(d.root, "old"), d.newFile(d.root, "young")
+		d.root.now["old"], d.root.now["young"] = old, young
+		d.sync(old)
+		d.CutAt(func(at Step, _ string) bool { return at == step })
+		d.remove(d.root, "old")
+		if errno, files := d.sync(young), restored(t, d, never); errno == 0 || len(files) != want {
+			t.Errorf("step %d: the sync returns %d, and the disk has %q", step, errno, files)
+		}
+		<-d.Ended()
 	}
 }

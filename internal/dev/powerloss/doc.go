@@ -14,6 +14,15 @@
 // less: that the name of a new file takes a sync of its folder, which Badger 4
 // leaves out after it has written a table.
 //
+// There are two workloads. One calls a store directly, with records and plain values of all sizes. The other is a whole peer with an
+// ordered namespace, whose segments are small, so that its log is cut and live values move all the time. Package updates writes to it
+// and checks it. For each kind of file a test shows that something is lost if the disk ignores the syncs of that kind.
+//
+// For a long run, and for one in which a third peer catches up by a copy while the power goes at all three:
+//
+//	go test . -timeout 0 -losses 200
+//	go test . -timeout 0 -losses 200 -run OrderedPowerLoss -peers 3
+//
 // The package is a module of its own, so that the product does not carry its
 // dependencies, and needs Linux, /dev/fuse and the right to mount; where those
 // are missing its tests are skipped and say so. Run them with make powerloss.

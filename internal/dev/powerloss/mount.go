@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -125,14 +126,11 @@ func (n *folderNode) Create(ctx context.Context, name string, _, _ uint32, out *
 }
 
 func (n *folderNode) Mkdir(ctx context.Context, name string, _ uint32, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return n.add(ctx, name, out, func() node { return n.disk.newFolder() })
+	return n.add(ctx, name, out, func() node { return n.disk.newFolder(filepath.Join(n.folder.path, name)) })
 }
 
 func (n *folderNode) Unlink(_ context.Context, name string) syscall.Errno {
-	return n.disk.change(func() syscall.Errno {
-		delete(n.folder.now, name)
-		return 0
-	})
+	return n.disk.remove(n.folder, name)
 }
 
 func (n *folderNode) Rmdir(ctx context.Context, name string) syscall.Errno {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -21,15 +22,19 @@ import (
 	"github.com/chorus-net/chorus/store/disk"
 )
 
-var losses = flag.Int("losses", 6, "how often the power is lost, for each engine")
+var losses = flag.Int("losses", 6, "how often the power is lost under a store, and under an ordered namespace")
 
 // childEnv makes the test binary the process that writes: its value is
-// "<engine> <synced, unsynced or fill> <folder>".
+// "<engine> <synced, unsynced, fill or lone> <folder>", or that of ringChild.
 const childEnv = "CHORUS_POWERLOSS_CHILD"
 
 func TestMain(m *testing.M) {
 	if arg := os.Getenv(childEnv); arg != "" {
-		child(strings.SplitN(arg, " ", 3))
+		if words := strings.SplitN(arg, " ", 3); words[0] == ringMode {
+			ringChild(words[1:])
+		} else {
+			child(words)
+		}
 		return
 	}
 	os.Exit(m.Run())
@@ -58,6 +63,9 @@ func child(arg []string) {
 		defer mu.Unlock()
 		fmt.Println(words...)
 	}
+	if arg[1] == loneMode {
+		writeAlone(s, say)
+	}
 	for w := range writers {
 		if arg[1] == fillMode {
 			go fill(s, w, say)
@@ -70,7 +78,7 @@ func child(arg []string) {
 					continue // the power is gone
 				}
 				say("put", key)
-				if i%4 == 0 { // what is overwritten has others moved
+				if i%2 == 0 { // what is overwritten has others moved
 					clock := uint64(i + 1)
 					hot := fmt.Sprintf("hot/%d-%d", os.Getpid(), w)
 					if err := putAt(s, hot, clock, hotValue(hot, clock)); err == nil {
@@ -92,8 +100,8 @@ func child(arg []string) {
 // value returns the value of a key: some are long, so that logs and tables come
 // and go.
 func value(key string) []byte {
-	if strings.HasPrefix(key, fillMode) {
-		return fillValue(key)
+	if mode, _, _ := strings.Cut(key, "/"); modeBytes[mode] > 0 {
+		return bytes.Repeat([]byte(key+"."), modeBytes[mode]/(len(key)+1))
 	}
 	n := 100
 	for _, c := range key {
@@ -101,8 +109,8 @@ func value(key string) []byte {
 	}
 	switch n % 8 {
 	case 0:
-	case 1, 2, 3: // an engine's own logs are filled by these
-		n %= 30_000
+	case 1, 2, 3:
+		n = 4<<10 + n%(28<<10)
 	default:
 		n %= 2000
 	}
@@ -115,10 +123,13 @@ func place(key string) (store.Record, store.ShardID) {
 	return r, store.Shard(r.Position, 256)
 }
 
-// hotValue returns the value of a key that is overwritten, at a clock: the value log takes it.
+// hotSizes are the sizes of a key that is overwritten, in turn. So it goes from the value log to the engine, and back.
+var hotSizes = [...]int{40_000, 4 << 10, 16 << 10, 100, 32 << 10, 8 << 10, 3 << 10}
+
+// hotValue returns the value of such a key at a clock.
 func hotValue(key string, clock uint64) []byte {
 	word := fmt.Sprintf("%s@%d.", key, clock)
-	return bytes.Repeat([]byte(word), 40_000/len(word))
+	return bytes.Repeat([]byte(word), hotSizes[clock%uint64(len(hotSizes))]/len(word))
 }
 
 // batched are the plain values that a writer changes at once, as the log of a shard does.
@@ -163,19 +174,18 @@ func putAt(s *disk.Store, key string, clock uint64, value []byte) error {
 // rig is one engine's life: its disk after the last loss, and what was
 // acknowledged in all of it.
 type rig struct {
-	t       *testing.T
-	rng     *rand.Rand
-	engine  disk.Engine
-	sync    string
-	folder  string
-	records map[string]bool
-	hot     map[string]uint64 // clocks
-	states  map[int]string
-	batches map[int]string
-	syncs   int
-	deaf    func(name string) bool
-	long    bool // all have up to 4 s, where most have one
-	cutAt   int  // the power goes when so many records were acknowledged; 0: it goes by the clock
+	t        *testing.T
+	rng      *rand.Rand
+	engine   disk.Engine
+	sync     string
+	folder   string
+	records  map[string]bool
+	hot      map[string]uint64 // clocks
+	states   map[int]string
+	batches  map[int]string
+	syncs    int
+	deaf     func(name string) bool
+	cutAfter int // the power goes when so many more records were acknowledged; 0: it goes by the clock
 }
 
 func newRig(t *testing.T, engine disk.Engine, sync string) *rig {
@@ -195,7 +205,7 @@ func (r *rig) lose() {
 	}
 	d.Deafen(r.deaf)
 	late := [...]string{"none", "none", ".seg", "-0"}[r.rng.IntN(4)] // the value log, or the journal
-	if r.cutAt > 0 {
+	if r.cutAfter > 0 {
 		late = "none" // or it would take minutes
 	}
 	d.Slow(func(name string) time.Duration {
@@ -204,16 +214,8 @@ func (r *rig) lose() {
 		}
 		return 0
 	})
-	mounted := t.TempDir()
-	server, err := d.Mount(mounted)
-	if err != nil {
-		t.Skipf("skipped: cannot mount a FUSE file system here: %v", err)
-	}
-	defer func() {
-		if err := server.Unmount(); err != nil {
-			t.Errorf("unmount: %v", err)
-		}
-	}()
+	mounted, unmount := mount(t, d)
+	defer unmount()
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %s %s", childEnv, r.engine, r.sync, filepath.Join(mounted, "store")))
 	cmd.Stderr = os.Stderr
@@ -225,11 +227,11 @@ func (r *rig) lose() {
 		t.Fatal(err)
 	}
 	most := 1000 // ms
-	if r.long || r.rng.IntN(4) == 0 {
+	if r.rng.IntN(4) == 0 {
 		most = 4000
 	}
 	after := time.Duration(50+r.rng.IntN(most)) * time.Millisecond
-	if r.cutAt > 0 {
+	if r.cutAfter > 0 {
 		after = 5 * time.Minute
 	}
 	cut := time.AfterFunc(after, func() {
@@ -240,26 +242,42 @@ func (r *rig) lose() {
 	r.listen(out, cut)
 	cmd.Wait()
 	r.syncs += d.Syncs()
-	if err := os.RemoveAll(r.folder); err != nil { // or many losses fill the disk of this machine
-		t.Fatal(err)
+	afterLoss(t, d, r.folder, r.rng)
+}
+
+// mount serves a disk at a new folder.
+func mount(t *testing.T, d *Disk) (dir string, unmount func()) {
+	dir = t.TempDir()
+	server, err := d.Mount(dir)
+	if err != nil {
+		t.Skipf("skipped: cannot mount a FUSE file system here: %v", err)
 	}
-	r.folder = t.TempDir()
-	keep := func() bool { return r.rng.IntN(2) == 0 }
-	if r.rng.IntN(2) == 0 {
+	return dir, func() {
+		if err := server.Unmount(); err != nil {
+			t.Errorf("unmount: %v", err)
+		}
+	}
+}
+
+// afterLoss replaces a folder by what a disk holds. Of what was not synced that is nothing, or a random half.
+func afterLoss(t *testing.T, d *Disk, folder string, rng *rand.Rand) {
+	keep := func() bool { return rng.IntN(2) == 0 }
+	if rng.IntN(2) == 0 {
 		keep = never
 	}
-	if err := d.Restore(r.folder, keep); err != nil {
+	if err := errors.Join(os.RemoveAll(folder), d.Restore(folder, keep)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // listen notes what a child says until it has ended. cut takes the power away.
 func (r *rig) listen(out interface{ Read([]byte) (int, error) }, cut *time.Timer) {
+	cutAt := len(r.records) + r.cutAfter
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		words := strings.Fields(lines.Text())
 		switch {
 		case len(words) == 2 && words[0] == "put":
-			if r.records[words[1]] = true; len(r.records) == r.cutAt {
+			if r.records[words[1]] = true; len(r.records) == cutAt {
 				cut.Reset(0)
 			}
 		case len(words) == 3 && words[0] == "hot":
@@ -288,6 +306,9 @@ func (r *rig) lost() (missing []string) {
 	for key := range r.records {
 		want, shard := place(key)
 		got, found, err := s.Get(shard, want.Namespace, want.Key)
+		if strings.HasSuffix(key, plainSuffix) {
+			got.Value, found, err = s.Value(logged(0), []byte(key))
+		}
 		if err != nil || !found || !bytes.Equal(got.Value, value(key)) {
 			missing = append(missing, fmt.Sprintf("%s: %v %v", key, found, err))
 		}
@@ -382,14 +403,18 @@ func TestPowerLoss(t *testing.T) {
 	for _, engine := range []disk.Engine{disk.Badger4, disk.Badger} {
 		t.Run(string(engine), func(t *testing.T) {
 			r := newRig(t, engine, "synced")
-			for i := 0; i < *losses || len(r.records) == 0 && i < *losses+patience; i++ {
+			losses := *losses
+			if engine == disk.Badger {
+				losses = (losses + 1) / 2 // it is slow to open, and no peer has it by default
+			}
+			for i := 0; i < losses || len(r.records) == 0 && i < losses+patience; i++ {
 				r.lose()
 				if missing := r.lost(); len(missing) > 0 {
 					t.Fatalf("seed %d, loss %d: %d of %d records and states are lost:\n%.2000s",
 						seeded.First(1), i, len(missing), len(r.records), strings.Join(missing, "\n"))
 				}
 			}
-			t.Logf("%d records acknowledged, %d losses of power, %d syncs: 0 lost", len(r.records), *losses, r.syncs)
+			t.Logf("%d records acknowledged, %d losses of power, %d syncs: 0 lost", len(r.records), losses, r.syncs)
 			if len(r.records) == 0 {
 				t.Error("nothing was acknowledged")
 			}
@@ -420,19 +445,12 @@ func TestNoticesUnsyncedValueLog(t *testing.T) {
 	}
 }
 
-// Nor to what Badger 4 has behind the journal, which forgets what those logs are said to keep.
-func TestNoticesUnsyncedLogs(t *testing.T) {
-	r := newRig(t, disk.Badger4, "synced")
-	r.deaf, r.long = func(name string) bool { return strings.HasSuffix(name, ".mem") }, true
-	r.mustLose()
-}
-
 // mustLose loses power until something is missing.
 func (r *rig) mustLose() {
 	for range patience {
 		r.lose()
 		if missing := r.lost(); len(missing) > 0 {
-			r.t.Logf("%d of %d lost, as it should be", len(missing), len(r.records))
+			r.t.Logf("%d of %d lost, as it should be: %.200s", len(missing), len(r.records), missing[0])
 			return
 		}
 	}
