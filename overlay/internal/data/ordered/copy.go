@@ -102,6 +102,7 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 		err = s.err
 	}
 	if err != nil {
+		g.found(err)
 		lg.dropSpool(number)
 		return 0, nil, err
 	}

@@ -260,6 +260,7 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 		events, next, news, err := g.changes(ns, from, skip, size)
 		switch {
 		case err != nil:
+			g.found(err)
 			return refused(err)
 		case len(events) > 0 || next > from || !waits:
 			body := mvcc.AppendEvents(appendNumbers(nil, next), events)
