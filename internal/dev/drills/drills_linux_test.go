@@ -196,7 +196,7 @@ func readAtGuest(r *ring) {
 	guest.Flags = nil // it has no listeners
 	wait.NoError(r.t, guest.Start("--join", invitation))
 	r.logs = append(r.logs, guest.Process)
-	unreadable := []string{"HTTP", "etcd", "ZooKeeper", "metrics", "a lock", "durable jobs"}
+	unreadable := []string{"HTTP", "etcd", "updates", "ZooKeeper", "metrics", "a lock", "durable jobs"}
 	for _, k := range recentKinds {
 		unreadable = append(unreadable, k.name)
 	}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
+	"strconv"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,6 +34,70 @@ func checkEtcd(ctx context.Context, at caller, n int) error {
 		values = append(values, string(kv.Value))
 	}
 	return hasAll(values, n)
+}
+
+// objects is how many keys the updates replace in turn.
+const objects = 8
+
+func objectKey(n int) []byte { return fmt.Append(nil, "objects/", n%objects) }
+
+// objectValue returns the value of item n, of 2 to 8 KiB. It begins with the item's name.
+func objectValue(n int) []byte { return append([]byte(name(n)), noise(n, 2<<10+n*997%(6<<10))...) }
+
+// readObject returns the item that the key of item n has at a revision, and the revision of its update. Both are 0 if there is none.
+func readObject(ctx context.Context, at caller, n int, revision int64) (item int, mod int64, err error) {
+	resp, err := at.etcd.Range(ctx, &etcdserverpb.RangeRequest{Key: objectKey(n), Revision: revision})
+	if err != nil || len(resp.Kvs) == 0 {
+		return 0, 0, err
+	}
+	kv := resp.Kvs[0]
+	if item, _ = strconv.Atoi(string(kv.Value[:min(len(kv.Value), len(name(0)))])); item%objects != n%objects || !bytes.Equal(kv.Value, objectValue(item)) {
+		return 0, 0, wrongf("%s has %d bytes that are not its own", kv.Key, len(kv.Value))
+	}
+	return item, kv.ModRevision, nil
+}
+
+// updateObject compares a revision and replaces a value, as Kubernetes does. Now and then it compacts the first quarter of the
+// revisions. A backup begins anew if its revision is compacted, so with a shorter history a slow one would never end.
+func updateObject(ctx context.Context, at caller, n int) error {
+	item, mod, err := readObject(ctx, at, n, 0)
+	if err != nil || item >= n {
+		return err
+	}
+	resp, err := at.etcd.Txn(ctx, &etcdserverpb.TxnRequest{
+		Compare: []*etcdserverpb.Compare{{Key: objectKey(n), Target: etcdserverpb.Compare_MOD, TargetUnion: &etcdserverpb.Compare_ModRevision{ModRevision: mod}}},
+		Success: []*etcdserverpb.RequestOp{{Request: &etcdserverpb.RequestOp_RequestPut{RequestPut: &etcdserverpb.PutRequest{Key: objectKey(n), Value: objectValue(n)}}}},
+	})
+	switch {
+	case err != nil:
+		return err
+	case !resp.Succeeded:
+		return errors.New("an earlier call has taken effect meanwhile")
+	case n%10 == 0:
+		if _, err = at.etcd.Compact(ctx, &etcdserverpb.CompactionRequest{Revision: resp.Header.Revision / 4}); errors.Is(err, rpctypes.ErrGRPCCompacted) {
+			return nil // a restore counts the earlier revisions as compacted
+		}
+	}
+	return err
+}
+
+// checkObjects checks the last update of each key, and the value that it has replaced, unless that is compacted.
+func checkObjects(ctx context.Context, at caller, n int) error {
+	for i := max(n-objects+1, 1); i <= n; i++ {
+		item, mod, err := readObject(ctx, at, i, 0)
+		if err != nil {
+			return err
+		} else if item < i {
+			return wrongf("item %d is lost, its key has item %d", i, item)
+		}
+		before, _, err := readObject(ctx, at, i, mod-1)
+		if err == nil && before != 0 && before != item-objects { // a restore brings back no earlier values
+			return wrongf("item %d has replaced item %d", item, before)
+		} else if err != nil && !errors.Is(err, rpctypes.ErrGRPCCompacted) {
+			return err
+		}
+	}
+	return nil
 }
 
 // largeEtcdValue returns the value of item n. That of a costly item is just below etcd's limit for a request.

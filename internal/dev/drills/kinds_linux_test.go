@@ -63,6 +63,7 @@ func newKinds() []kind {
 		{"a lock", 4 * quick, writeLocked, checkLocked},
 		{"HTTP", quick, putHTTP, checkHTTP},
 		{"etcd", quick, putEtcd, checkEtcd},
+		{"updates", 2 * quick, updateObject, checkObjects},
 		{"ZooKeeper", quick, createNode, checkNodes},
 		{"a table", quick, appendEvent("clicks", 8<<10), checkEvents},
 		{"a stream", quick, appendEvent("visits", 0), checkStream(false)},
