@@ -120,6 +120,8 @@ func TestUpgradeStreams(t *testing.T) {
 	ada.ok("stream", "stop", "stuck")
 	ada.signal(syscall.SIGKILL)
 
+	ada = (&shell{t: t, home: s.home}).start("--name", "ada") // without peer-sql it runs no stream
+	s = engineShell(t)
 	s.binary = old
-	s.start("--name", "ada").lists("stopped is stuck: the state of the stream is of another release")
+	s.start("--name", "bela", "--join", strings.TrimSpace(ada.ok("invite", "-q"))).lists("stopped is stuck: the state of the stream is of another release")
 }
