@@ -26,6 +26,7 @@ type committer struct {
 	index   map[string]int // the position in ops of the change to a key
 	reader  recordReader
 	packed  []byte // has the values of ops that are packed records
+	full    bool   // less than the reserve is free
 	growth  int64  // how many bytes the group adds to the records
 
 	lastRoomCheck time.Time // when the file system was last found to have enough free space
@@ -45,6 +46,7 @@ type change struct {
 	shard    store.ShardID
 	view     store.View // has the namespace and the key of the record
 	old, now held       // the record on disk, and what replaces it
+	at       pointer    // where the record on disk lies in the value log; zero if it does not, or that is not known
 	lost     bool       // the record on disk is damaged, so old is zero
 }
 
@@ -163,7 +165,9 @@ func (c *committer) commit() error {
 		return nil
 	}
 	for i, ch := range c.changes {
-		c.ops[i].replacesLarge = ch.lost || ch.old.bytes >= minLargeRecord
+		c.ops[i].replacesLarge = ch.lost || ch.old.bytes >= minMediumRecord
+		c.ops[i].replaced = ch.at
+		c.ops[i].medium = ch.now.bytes >= minMediumRecord && !c.full
 	}
 	if !c.totalsRemoved {
 		c.ops = append(c.ops, op{key: totalsKey})

@@ -16,6 +16,7 @@ func (c *committer) plan() {
 	clear(c.index)
 	c.ops, c.changes, c.packed, c.growth = c.ops[:0], c.changes[:0], c.packed[:0], 0
 	room := c.room()
+	c.full = room.full != nil
 	if c.s.filter.full() {
 		c.s.startLearning()
 	}
@@ -122,7 +123,13 @@ func (c *committer) current(r *request) (change, error) {
 		return ch, nil
 	}
 	c.reader.change, c.reader.key, c.reader.needsView = ch, r.key, r.kind == remove
-	if _, err := c.engine.view(r.key, c.reader.readFunc); errors.Is(err, ErrCorrupt) {
+	var err error
+	if e, ok := c.engine.(*splitEngine); ok {
+		c.reader.change.at, _, err = e.follow(r.key, c.reader.readFunc)
+	} else {
+		_, err = c.engine.view(r.key, c.reader.readFunc)
+	}
+	if errors.Is(err, ErrCorrupt) {
 		c.reader.change.lost = true // reader.read treats it the same way, if it is the record that is damaged
 	} else if err != nil {
 		return change{}, c.s.corruptKey(r.key, err)

@@ -22,8 +22,12 @@
 //	journal       has the commit on disk; the caller gets its answer now
 //	applier       brings it to Badger, with others, a moment later
 //
-// A read goes down the same way: it finds what the applier has not brought to Badger yet, or else what
-// Badger has, and splitEngine follows the pointers.
+// A read asks the cache of small records first (cache.go), and then goes down the same way: it finds what the applier has not
+// brought to Badger yet, or else what Badger has, and splitEngine follows the pointers.
+//
+// Records below 1 KiB are stored without what follows from their keys and versions (packed.go). Badger writes each to its log, to a
+// table, and a few times at each level that it sinks to. A level is ten times as large as the one above, so the bytes for a put grow
+// with the logarithm of the store.
 //
 // # One writer commits in groups
 //
@@ -95,7 +99,8 @@
 //
 // Records of 32 KiB and more are appended once to files beside the engine, the value log, and the
 // engine keeps a pointer. An LSM tree would write them to its log, to a table, and to another table
-// at each level that they sink to.
+// at each level that they sink to. Medium records, from 1 KiB on, lie there too if there is a journal and the reserve is
+// free. Badger needs several times their size in memory to build tables of them. Load puts them into tables all the same.
 //
 // They are synced before the pointer is committed or, where there is a journal, at the same time.
 // In that case Open takes back a last commit that lacks one of them, as nobody was told of it. The
@@ -108,22 +113,23 @@
 //
 // A file of the value log is collected when less than half of it is live. Commits carry the live
 // records elsewhere, as much as they wrote or made garbage of themselves, and the committer goes on
-// with it when nothing comes for 20 ms. So at most half of the value log is garbage, and
+// with it when nothing comes for 20 ms. Commits begin with a file only when half of all is garbage, so that
+// they have less to move. So at most half of the value log is garbage, and
 // Options.Segment more. Files that nothing points to are removed at once. Store.Squeeze lowers the half to a sixteenth.
 //
 // With Badger 4, plain values of 1 KiB and more have a value log of their own, which works in the same way. A value
 // may point into another one (Write.Within). So what a log has in an entry and in its state is written once: see
 // engine_plain.go.
 //
-// Format 2 of the folder has the value log and the journal. A folder of format 1 becomes one of format
-// 2 when it is opened, and keeps its large records where they are until they are written anew.
+// Format 2 of the folder has the value log and the journal, and format 3 packed records and extents. An older folder becomes
+// one of format 3 when it is opened. Its records stay where and as they are until they are written anew.
 //
 // # Damage
 //
 // Each record carries a checksum, and so do the values beside the records. A record that fails is a
 // CorruptError with its key from View, and is listed by Scan. It gives way to any good copy that is
 // applied, which may be older. Damage counts how often one was met, for those who rely on nothing
-// being lost.
+// being lost. A record in the cache is served from there until a scan finds that it is damaged on disk.
 //
 // Tables and logs are verified before an engine opens them, since neither Badger can be trusted
 // with damaged files. If one is damaged other than by a torn tail, Open returns ErrCorrupt. Of

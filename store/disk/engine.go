@@ -81,6 +81,10 @@ type op struct {
 	value []byte
 	// replacesLarge says that the present value of key may lie in the value log, where it becomes garbage.
 	replacesLarge bool
+	// replaced is the pointer to that value, if it is known. Otherwise it is zero, and the engine is asked.
+	replaced pointer
+	// medium says that the value is a medium record, for which the disk has room in the value log.
+	medium bool
 	// within, unless it is nil, says where the bytes of a large plain value may lie already. value then lacks its checksum.
 	within *source
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"hash/crc32"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -108,8 +109,10 @@ func (e *splitEngine) open(dir string, o Options) (err error) {
 		s := e.valueLog.segment(was.number)
 		s.live, s.size, s.stuck = was.live, was.size, was.stuck
 	}
-	if counted == nil && !e.valueLog.empty() {
-		if err := e.count(); err != nil {
+	// Pointers may be left of segments that were all lost. If they were not counted, new segments would get their numbers, and
+	// seem to lose a value whenever such a pointer is replaced. A filter that is complete has met none, see learnTable.
+	if counted == nil && (!e.valueLog.empty() || !e.plain && !o.filter.isComplete()) {
+		if err := e.count(o.filter); err != nil {
 			e.valueLog.close()
 			return err
 		}
@@ -123,8 +126,9 @@ func (e *splitEngine) open(dir string, o Options) (err error) {
 	return nil
 }
 
-// count finds what is live in each segment, by reading all pointers.
-func (e *splitEngine) count() error {
+// count finds what is live in each segment, by reading all pointers. The keys of records go into filter on the way, see
+// countsRecords.
+func (e *splitEngine) count(filter *keyFilter) error {
 	var bad error
 	err := e.engine.walk(e.space, "", func(key []byte, value func() ([]byte, error)) bool {
 		b, err := value()
@@ -134,15 +138,28 @@ func (e *splitEngine) count() error {
 				e.pointed.addBytes(key)
 			}
 		}
+		if !e.plain {
+			filter.addBytes(key)
+		}
 		bad = err
 		return err == nil
 	})
-	return errors.Join(err, bad)
+	if err = errors.Join(err, bad); err == nil && !e.plain {
+		filter.learnedAll()
+	}
+	return err
+}
+
+// countsRecords reports whether the opening of the store in dir will read the keys of all records, to count what is live
+// in their value log. The key filter learns them then, and need not read the tables before.
+func countsRecords(dir string) bool {
+	segments, _ := filesIn(filepath.Join(dir, valueLogDir), ".seg") // an error shows when the value log is opened
+	return len(segments) > 0
 }
 
 // isLarge reports whether a change writes a value that belongs into the value log.
 func (e *splitEngine) isLarge(o op) bool {
-	return len(o.value) >= e.from && strings.HasPrefix(o.key, e.space)
+	return (len(o.value) >= e.from || o.medium && e.journal != nil) && strings.HasPrefix(o.key, e.space)
 }
 
 // commit implements engine.commit.
@@ -175,7 +192,9 @@ func (e *splitEngine) write(ops []op, credit int, flush func() error) (err error
 	large := !a.empty()
 	for i := range e.ops {
 		o := &e.ops[i]
-		if large && strings.HasPrefix(o.key, e.space) && (o.replacesLarge || e.plain && !e.pointed.lacks(o.key)) {
+		if large && !e.plain && o.replaced != (pointer{}) {
+			e.released = append(e.released, keyedPointer{o.replaced, len(o.key)})
+		} else if large && strings.HasPrefix(o.key, e.space) && (o.replacesLarge || e.plain && !e.pointed.lacks(o.key)) {
 			if p, ok, err := e.lookup(o.key); err != nil {
 				return err
 			} else if ok {
@@ -190,7 +209,7 @@ func (e *splitEngine) write(ops []op, credit int, flush func() error) (err error
 		e.size += o.size()
 	}
 	e.addCredit(credit)
-	if err := e.collect(); err != nil {
+	if err := e.collect(credit > 0); err != nil {
 		return err
 	}
 	if err := a.writeOut(); err != nil {
@@ -209,6 +228,9 @@ func (e *splitEngine) write(ops []op, credit int, flush func() error) (err error
 	}
 	for _, p := range e.released {
 		a.removeLive(p.pointer, p.key)
+		if s := a.segments[p.segment]; s != nil && !e.plain {
+			s.gone.add(p.pointer)
+		}
 	}
 	if e.collecting != nil && e.scanned >= e.collecting.size {
 		// Either everything was moved and the segment is removed below, or some value could not be read.
@@ -309,26 +331,32 @@ func (e *splitEngine) view(key string, fn func([]byte) error) (bool, error) {
 	if !strings.HasPrefix(key, e.space) {
 		return e.engine.view(key, fn)
 	}
+	_, found, err := e.follow(key, fn)
+	return found, err
+}
+
+// follow is view for a key of the value log's space. It also returns the pointer that it has found, or zero.
+func (e *splitEngine) follow(key string, fn func([]byte) error) (_ pointer, found bool, err error) {
 	var p pointer
 	far := false
-	found, err := e.engine.view(key, func(b []byte) error {
+	found, err = e.engine.view(key, func(b []byte) error {
 		if p, far = e.decode(b); far {
 			return nil
 		}
 		return fn(b)
 	})
 	if !far || err != nil {
-		return found, err
+		return pointer{}, found, err
 	}
 	b, err := e.resolve(key, p, buffers.get(int(p.length)+crc32.Size))
 	if errors.Is(err, errGone) {
-		return false, nil
+		return pointer{}, false, nil
 	}
 	if err != nil {
-		return true, err
+		return p, true, err
 	}
 	defer buffers.put(b)
-	return true, fn(b)
+	return p, true, fn(b)
 }
 
 // walk implements engine.walk. A large value is read only if fn asks for it.

@@ -17,8 +17,8 @@ import (
 // false positives.
 //
 // The committer adds the key of each record that it writes, and asks the filter before it asks the engine. The
-// keys that were there before come from the tables, which are read when a store opens, see learnTable. After a
-// crash some may be elsewhere. Then another goroutine adds them all, see Store.learn, and complete is set when it
+// keys that were there before come from the tables, which are read when a store opens, see learnTable and countsRecords.
+// After a crash some may not be in tables. Then another goroutine adds them all, see Store.learn, and complete is set when it
 // has. It does the same when the filter is full, which begins anew (restart). Until then the filter answers for no
 // key. A store with more than maxFilterRecords records does without it.
 type keyFilter struct {
@@ -177,6 +177,13 @@ func (k *keyFilter) wanting() bool {
 	return !k.complete && !k.off
 }
 
+// isComplete reports whether the filter has all keys of the engine.
+func (k *keyFilter) isComplete() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.complete
+}
+
 // lacks reports whether there is certainly no record at a key.
 func (k *keyFilter) lacks(key string) bool {
 	h := maphash.String(k.seed, key)
@@ -186,7 +193,7 @@ func (k *keyFilter) lacks(key string) bool {
 }
 
 // learnTable adds the keys of the records in a table of Badger 4, whose checksums are right. It reports whether it saw
-// all keys.
+// all keys. It gives up at a pointer to the value log, which has to be counted.
 func (k *keyFilter) learnTable(t *table.Table) bool {
 	if k.closed() {
 		return false
@@ -195,6 +202,9 @@ func (k *keyFilter) learnTable(t *table.Table) bool {
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		if key := y.ParseKey(it.Key()); bytes.HasPrefix(key, []byte(recordSpace)) {
+			if len(it.Value().Value) == pointerSize { // each record is longer
+				return false
+			}
 			k.addBytes(key)
 		}
 		n++

@@ -27,8 +27,6 @@ import (
 const (
 	packedMark = 0xb1
 	packedHead = 24 // so many bytes lie at the same offsets in both forms
-	// maxPacked is from how many bytes on a record stays whole. Packing saves little of it, and a read would have to copy it.
-	maxPacked = 1 << 10
 
 	// These describe format 1 of a record, see package store.
 	wholeFormat = 1
@@ -45,7 +43,7 @@ var errPacked = fmt.Errorf("packed record: %w", ErrCorrupt)
 // packs reports whether a record is stored packed. One with a signature is not.
 func packs(v store.View) bool {
 	raw := v.Raw()
-	return len(raw) < maxPacked && raw[0] == wholeFormat && len(raw) == wholeHead+len(v.Namespace())+len(v.Key())+len(v.Value())
+	return len(raw) < minMediumRecord && raw[0] == wholeFormat && len(raw) == wholeHead+len(v.Namespace())+len(v.Key())+len(v.Value())
 }
 
 // appendPacked appends the packed form of a record to b.

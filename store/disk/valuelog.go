@@ -37,6 +37,9 @@ import (
 const (
 	// minLargeRecord is from how many bytes on a record lies in the value log.
 	minLargeRecord = 32 << 10
+	// minMediumRecord is from how many bytes on a smaller one does, too, if there is a journal and the reserve is free. Without a
+	// journal a lone caller would wait for a second sync. On a full disk, deletes and registers go on in the blocks of Badger's log.
+	minMediumRecord = 1 << 10
 	// segmentSize is Options.Segment where that is 0.
 	segmentSize = 64 << 20
 	// maxSegment is the largest Options.Segment: offsets have 32 bits.
@@ -132,6 +135,7 @@ type segment struct {
 	reserved int64    // offset up to which disk space is reserved, or cannotReserve
 	live     int64    // sum of the sizes of the entries whose values have a pointer
 	fresh    bool     // it was begun since the value log was opened, so it ends with a whole entry
+	gone     goneSet  // records that became garbage since the value log was opened
 	stuck    bool     // collecting it left some value behind; it is not tried again before more of it is garbage
 	unneeded uint64   // walks from this number on began after the last live value had gone; 0: it is not known to have gone
 	file     *os.File // nil while it is closed
@@ -235,15 +239,18 @@ func (a *valueLog) removeLive(p pointer, key int) {
 // it has 1/8 of its full size.
 const minActiveRemoved = 8
 
-// mostlyGarbage reports whether at least half of the segments that are not active is garbage.
-func (a *valueLog) mostlyGarbage() bool {
-	live, size := int64(0), int64(0)
+// mostlyGarbage reports whether the segments that are not active have at least as much garbage as live values. With all, the
+// live values of the active ones count, too.
+func (a *valueLog) mostlyGarbage(all bool) bool {
+	live, garbage := int64(0), int64(0)
 	for _, s := range a.segments {
 		if !a.isActive(s) {
-			live, size = live+s.live, size+s.fileSize
+			live, garbage = live+s.live, garbage+s.fileSize-s.live
+		} else if all {
+			live += s.live
 		}
 	}
-	return live <= size/2
+	return live <= garbage
 }
 
 // beginWalk keeps the segments that have live values until end is called. A walk shows the state as it was when it began,

@@ -7,8 +7,10 @@ const (
 	minMove = 64 << 10
 	// maxMove is how many bytes a commit may move.
 	maxMove = 1 << 20
-	// maxMoveEntries is how many entries of a segment a commit may look at.
+	// maxMoveEntries is how many entries of a segment a commit may look up in the engine. Instead of each it may pass
+	// lookupCost that are known to be garbage.
 	maxMoveEntries = 256
+	lookupCost     = 8
 	// maxMoveOver is by how many bytes the pointers to moved values may take a transaction beyond maxGroupBytes.
 	// Their keys can be long. The value logs of records and of plain values may both add so much to one, and that stays
 	// below the limit of both Badgers, which is 15% of a memtable.
@@ -64,7 +66,7 @@ func (e *splitEngine) next() *segment {
 	if e.collecting != nil && a.segments[e.collecting.number] == e.collecting && e.scanned < e.collecting.size {
 		return e.collecting
 	}
-	if e.plain && !a.mostlyGarbage() {
+	if e.plain && !a.mostlyGarbage(false) {
 		return nil
 	}
 	var best *segment
@@ -79,11 +81,17 @@ func (e *splitEngine) next() *segment {
 
 // collect moves live values out of the segment to collect, as far as there is credit. It appends each to
 // the value log again, and adds a change with the new pointer to the commit.
-func (e *splitEngine) collect() error {
+//
+// While records are being replaced, the longer a segment waits the less is left to move. So unless the store is idle, it begins
+// with one only when the value log has as much garbage as live records.
+func (e *splitEngine) collect(idle bool) error {
 	if e.credit < minMove {
 		return nil
 	}
 	s := e.next()
+	if s != e.collecting && !idle && !e.plain && !e.counts.squeeze.Load() && !e.valueLog.mostlyGarbage(true) {
+		return nil
+	}
 	if s == nil || e.valueLog.extentIn(s) != nil || !e.room() { // the pointers of this commit cannot be looked up yet
 		return nil
 	}
@@ -92,10 +100,7 @@ func (e *splitEngine) collect() error {
 	}
 	planned := len(e.ops)
 	var changed map[string]bool // the keys of those ops, once they are asked for
-	for range maxMoveEntries {
-		if e.credit <= 0 || e.scanned >= s.size {
-			break
-		}
+	for left := maxMoveEntries * lookupCost; left > 0 && e.credit > 0 && e.scanned < s.size; left-- {
 		key, p, ok := e.valueLog.entry(s, e.scanned)
 		if !ok {
 			e.scanned = s.size // damaged: the entries after it cannot be found
@@ -105,6 +110,10 @@ func (e *splitEngine) collect() error {
 			break // the next commit goes on here
 		}
 		e.scanned = p.end()
+		if s.gone.has(p) {
+			continue
+		}
+		left -= lookupCost - 1
 		held, ok, err := e.lookup(key)
 		if err != nil {
 			return err
@@ -133,6 +142,23 @@ func (e *splitEngine) collect() error {
 		e.credit -= int(held.length)
 	}
 	return nil
+}
+
+// goneSet has the records of a segment that are known to be garbage, so that its collection need not ask the engine for them. No
+// two records begin within the same minMediumRecord bytes, so there is one bit for so many.
+type goneSet []uint64
+
+func (g *goneSet) add(p pointer) {
+	bit := int(p.offset / minMediumRecord)
+	if more := bit/64 + 1 - len(*g); more > 0 {
+		*g = append(*g, make(goneSet, more)...)
+	}
+	(*g)[bit/64] |= 1 << (bit % 64)
+}
+
+func (g *goneSet) has(p pointer) bool {
+	bit := int(p.offset / minMediumRecord)
+	return bit/64 < len(*g) && (*g)[bit/64]>>(bit%64)&1 == 1
 }
 
 // keysOf returns the keys that some changes are to.

@@ -20,7 +20,11 @@ func TestValueLogMovesAgain(t *testing.T) {
 	defer e.Close()
 	put := func(i int) error {
 		name := fmt.Sprint(i)
-		return e.commit([]op{{key: recordKey(0, "k", name), value: []byte(largeValue(name, 1)), replacesLarge: true}})
+		ops := []op{{key: recordKey(0, "k", name), value: []byte(largeValue(name, 1)), replacesLarge: true}}
+		if i >= 5 {
+			return e.tidy(ops)
+		}
+		return e.commit(ops)
 	}
 	for i := range 5 {
 		if err := put(i); err != nil {

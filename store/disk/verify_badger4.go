@@ -22,11 +22,11 @@ import (
 // continue where those before it end is removed. Without a journal (last.number is 0) the logs themselves
 // have to be whole, but for a torn tail.
 //
-// It adds the keys in the tables to filter. learned reports whether these are all that Badger has, as after Close: there
-// are no logs then.
+// It adds the keys in the tables to filter, unless the value log will. learned reports whether it has added all that Badger has,
+// as after Close: there are no logs then.
 func verifyBadger4(dir string, last frame, filter *keyFilter) (learned bool, err error) {
 	newest := uint64(0) // version of the tables that the manifest lists
-	learned = true
+	learned = !countsRecords(filepath.Dir(dir))
 	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
@@ -45,7 +45,7 @@ func verifyBadger4(dir string, last frame, filter *keyFilter) (learned bool, err
 			if err := t.VerifyChecksum(); err != nil {
 				return err
 			}
-			learned = filter.learnTable(t) && learned
+			learned = learned && filter.learnTable(t)
 			return nil
 		})
 		if err != nil {
