@@ -86,7 +86,7 @@ func TestPowerLossAfterCheckpoints(t *testing.T) {
 
 // The rig notices if the files of any one kind are not synced before the journal forgets what they have.
 func TestNoticesUnsyncedCheckpoints(t *testing.T) {
-	for _, c := range [][2]string{{"badger4.sst", fillMode}, {"badger4", fillMode}, {"badger4.mem", loneMode}, {"values.seg", loneMode}} {
+	for _, c := range [][2]string{{"badger4.sst", fillMode}, {"badger4", fillMode}, {"badger4.mem", loneMode}, {"values.seg", loneMode}, {"annex.seg", loneMode}} {
 		kind, mode := c[0], c[1] // the file of Badger without an extension is its list of tables
 		t.Run(kind, func(t *testing.T) {
 			r := newRig(t, disk.Badger4, mode)
