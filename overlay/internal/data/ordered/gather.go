@@ -8,8 +8,8 @@ import (
 )
 
 // Each round of entries costs all members messages and a sync, however few entries it has. So a leader with many callers holds new
-// commands back until the round before is answered. That pays where processors or disks limit the rate. Where the line does, rounds
-// have to overlap, and nothing is held back.
+// commands back until the rounds before are answered, or until they are as many as those have. That pays where processors or disks
+// limit the rate. Where the line does, rounds have to overlap, and nothing is held back.
 const (
 	// manyCallers is from how many waiting callers on a leader gathers commands.
 	manyCallers = 8
@@ -40,7 +40,7 @@ func (g *group) gatherDue() time.Duration {
 	switch {
 	case len(g.proposed) == 0:
 		return time.Hour
-	case g.gathering.until.IsZero(), g.gathering.bytes >= gatherBytes, len(g.waiting) < manyCallers, len(g.waiting) == len(g.proposed):
+	case g.gathering.until.IsZero(), g.gathering.bytes >= gatherBytes, len(g.waiting) < manyCallers, 2*len(g.proposed) >= len(g.waiting):
 		return 0
 	}
 	return time.Until(g.gathering.until)

@@ -10,7 +10,8 @@ import (
 
 func TestGathering(t *testing.T) {
 	for name, tt := range map[string]struct {
-		first, size int           // callers of the round under way, and the bytes of the next command
+		first, more int           // callers of the round under way, and those of the next beyond one
+		size        int           // of each of the next commands
 		left        time.Duration // of gatherTime
 		waits       bool
 	}{
@@ -18,12 +19,13 @@ func TestGathering(t *testing.T) {
 		"few callers":    {first: manyCallers - 2, left: time.Hour},
 		"many callers":   {first: manyCallers, left: time.Hour, waits: true},
 		"a slow round":   {first: manyCallers, left: -time.Nanosecond},
+		"a second half":  {first: manyCallers, more: manyCallers - 1, left: time.Hour},
 		"enough to send": {first: manyCallers, size: gatherBytes, left: time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := alone(t)
 			g.campaign(t)
-			answers := make(chan answer, tt.first+1)
+			answers := make(chan answer, tt.first+1+tt.more)
 			round := func(callers, size int) {
 				for i := range callers {
 					put := mvcc.Op{Put: &mvcc.Put{Key: fmt.Append(nil, i), Value: make([]byte, size)}}
@@ -40,7 +42,7 @@ func TestGathering(t *testing.T) {
 			if !g.gathering.until.IsZero() {
 				g.gathering.until = time.Now().Add(tt.left) // so that the speed of the machine does not count
 			}
-			if round(1, tt.size); tt.waits != (len(g.proposed) > 0) {
+			if round(1+tt.more, tt.size); tt.waits != (len(g.proposed) > 0) {
 				t.Errorf("%d commands wait", len(g.proposed))
 			}
 			g.until(t, "all are answered", func() bool { return len(answers) == cap(answers) })
