@@ -110,8 +110,8 @@ func (e *splitEngine) open(dir string, o Options) (err error) {
 		s.live, s.size, s.stuck = was.live, was.size, was.stuck
 	}
 	// Pointers may be left of segments that were all lost. If they were not counted, new segments would get their numbers, and
-	// seem to lose a value whenever such a pointer is replaced. A filter that is complete has met none, see learnTable.
-	if counted == nil && (!e.valueLog.empty() || !e.plain && !o.filter.isComplete()) {
+	// seem to lose a value whenever such a pointer is replaced. A filter that is complete has met none of a record, see learnTable.
+	if counted == nil && (e.plain || !e.valueLog.empty() || !o.filter.isComplete()) {
 		if err := e.count(o.filter); err != nil {
 			e.valueLog.close()
 			return err

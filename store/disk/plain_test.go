@@ -193,6 +193,24 @@ func TestPlainValuesGiveRoomBack(t *testing.T) {
 	h.wantPlain(s, want)
 }
 
+// If all segments are lost, new ones do not get their numbers. A pointer that is left would count against the live values there.
+func TestPlainSegmentsAllLost(t *testing.T) {
+	t.Parallel()
+	h := &home{t: t, dir: t.TempDir(), o: Options{Engine: Badger4, Shards: testShards}}
+	s, value := h.open(), make([]byte, 4<<10)
+	h.writePlain(s, Write{Key: []byte("lost"), Value: value})
+	lost := segmentPath(filepath.Join(h.dir, plainDir), 1)
+	wait.NoError(t, s.Close())
+	wait.NoError(t, os.Remove(lost))
+	s = h.open()
+	h.writePlain(s, Write{Key: []byte("new"), Value: value})
+	if _, err := os.Stat(lost); err == nil {
+		t.Error("a new segment has the number of the lost one")
+	}
+	h.writePlain(s, Write{Key: []byte("lost")})
+	h.wantPlain(s, map[string][]byte{"new": value})
+}
+
 // Values with long keys are garbage only once they are replaced or removed. The collector then moves the others, also
 // beside batches of the largest size, and comes to an end.
 func TestPlainValuesWithLongKeys(t *testing.T) {
