@@ -140,6 +140,7 @@ type Config struct {
 	engine      stream.Engine    // answers the queries of streams; nil: peer-sql
 	noSocket    bool             // the home gets no control socket, on which virtual time would wait for ever
 	markEvery   time.Duration    // between records of how far the disk has come; zero: a minute
+	cache       int64            // disk.Options.Cache, for tests that damage the files of a running peer
 	segment     int64            // disk.Options.Segment, for tests; internal/dev/powerloss sets it and noSocket by their names
 	outdated    bool             // the data in the home are older than what the peer has confirmed
 	core        chord.Config     // of the ring, but for what follows from the fields above

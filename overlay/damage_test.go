@@ -21,7 +21,7 @@ func newDamageTrial(t *testing.T, cfg Config) (d *damageTest, k int, id store.Sh
 	d = &damageTest{t: t, cfg: cfg}
 	d.nodes = []*Node{joinTest(t, nil, d.cfg)}
 	d.nodes = append(d.nodes, joinTest(t, d.nodes[0], d.cfg))
-	d.cfg.Home, d.cfg.Engine, d.cfg.Weight = t.TempDir(), "badger4", 4*chord.DefaultWeight
+	d.cfg.Home, d.cfg.Engine, d.cfg.Weight, d.cfg.cache = t.TempDir(), "badger4", 4*chord.DefaultWeight, -1
 	d.nodes = append(d.nodes, joinTest(t, d.nodes[0], d.cfg))
 	d.alike("three replicas")
 	for ; ; k++ {

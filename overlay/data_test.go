@@ -29,7 +29,7 @@ func newDamageTest(t *testing.T, engine string) *damageTest {
 	d := &damageTest{t: t, cfg: Config{ReplaceAfter: time.Second, RepairEvery: time.Hour}}
 	d.nodes = []*Node{joinTest(t, nil, d.cfg)}
 	d.nodes = append(d.nodes, joinTest(t, d.nodes[0], d.cfg))
-	d.cfg.Home, d.cfg.Engine = t.TempDir(), engine
+	d.cfg.Home, d.cfg.Engine, d.cfg.cache = t.TempDir(), engine, -1
 	d.nodes = append(d.nodes, joinTest(t, d.nodes[0], d.cfg))
 	d.alike("three replicas")
 	for i := range 50 {

@@ -26,7 +26,7 @@ func (c Config) access() access.Config {
 
 // data returns how the peer opens its disk.
 func (c Config) data() disk.Options {
-	o := disk.Options{Engine: disk.Engine(c.Engine), Quota: c.Quota, Logger: c.Logger, Segment: c.segment}
+	o := disk.Options{Engine: disk.Engine(c.Engine), Quota: c.Quota, Logger: c.Logger, Segment: c.segment, Cache: c.cache}
 	if c.Memory != nil {
 		o.Memory = c.Memory.disk
 	}

@@ -30,6 +30,7 @@ type extent struct {
 	sum      uint32 // of its entries, see foldEntry
 	values   int    // how many of its entries have a value
 	gathered []byte // its last bytes, which writeOut writes
+	moved    int64  // how many of its bytes are records that the collection has moved
 	copied   bool   // the frame has it
 }
 
@@ -41,10 +42,10 @@ const (
 	loneBytes = 128 << 10
 )
 
-// isShort reports whether the frame gets a copy of the extent.
+// isShort reports whether the frame gets a copy of the extent. A few moved records do not make a lone caller wait for a second sync.
 func (x *extent) isShort(kind logKind) bool {
 	length := x.segment.size - x.from
-	return length == int64(len(x.gathered)) && (length < directBytes || kind == ofPlain && x.values == 1 && length < loneBytes)
+	return length == int64(len(x.gathered)) && length < loneBytes && (length-x.moved < directBytes || kind == ofPlain && x.values == 1)
 }
 
 // foldEntry adds an entry to the checksum of an extent. head is its header and key, and value the CRC-32C of its value.

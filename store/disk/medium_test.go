@@ -56,6 +56,17 @@ func TestMediumRecordTakesOneSync(t *testing.T) {
 	}
 }
 
+// A commit with one medium record that also moves some waits for one sync.
+func TestMovedRecordsAreCopied(t *testing.T) {
+	x := extent{segment: &segment{size: 96 << 10}, gathered: make([]byte, 96<<10)}
+	if x.isShort(ofRecords) {
+		t.Error("the journal gets a copy of 96 KiB of new records")
+	}
+	if x.moved = 80 << 10; !x.isShort(ofRecords) {
+		t.Error("moved records take a second sync")
+	}
+}
+
 // On a full disk a delete takes no room in the value log, however long its key is.
 func TestMediumRecordOnFullDisk(t *testing.T) {
 	t.Parallel()

@@ -140,6 +140,9 @@ func (e *splitEngine) collect(idle bool) error {
 		}
 		e.ops, e.size, e.released = append(e.ops, moved), e.size+moved.size(), append(e.released, keyedPointer{held, len(key)})
 		e.credit -= int(held.length)
+		if !e.plain {
+			e.valueLog.extentIn(e.valueLog.active[0]).moved += held.entrySize(len(key))
+		}
 	}
 	return nil
 }
