@@ -3,11 +3,11 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"sync"
@@ -54,7 +54,7 @@ const (
 
 // serveStore starts a system, and measures each workload whose name it reads from in. It writes a figure to out for each.
 func serveStore(ctx context.Context, r rival, d dataset, dir string, callers int, duration time.Duration, in io.Reader, out io.Writer) error {
-	rand.Read(randomBytes[:])
+	_, _ = rand.NewChaCha8([32]byte{}).Read(randomBytes[:]) // it cannot fail
 	starting, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 	system, err := r.start(starting, dir)

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 const (
@@ -87,9 +88,9 @@ func (u *updater) update(ctx context.Context, _ uint64) error {
 	if err := u.broken.Load(); err != nil {
 		return *err
 	}
-	i := rand.Uint64N(u.keys)
+	i := seeded.Shared.Uint64N(u.keys)
 	for !u.objects[i].TryLock() {
-		i = rand.Uint64N(u.keys)
+		i = seeded.Shared.Uint64N(u.keys)
 	}
 	o, key := &u.objects[i], u.key(i)
 	defer o.Unlock()

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
+
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 )
 
 // A dataset is what a store holds before it is measured. Its workloads share that store.
@@ -48,8 +49,8 @@ var randomBytes [2 << 20]byte
 
 // value returns a value of the dataset. The caller must not change it.
 func (d *dataset) value() []byte {
-	n := d.least + rand.IntN(d.most-d.least+1)
-	from := rand.IntN(len(randomBytes) - n)
+	n := d.least + seeded.Shared.IntN(d.most-d.least+1)
+	from := seeded.Shared.IntN(len(randomBytes) - n)
 	return randomBytes[from : from+n : from+n]
 }
 
@@ -69,15 +70,15 @@ func keyAt(position uint64) string { return fmt.Sprintf("%s%016x", recordPrefix,
 
 // prepareOverwrite replaces values, each as often as any other.
 func prepareOverwrite(_ context.Context, s *store) (operation, error) {
-	return func(ctx context.Context, _ uint64) error { return s.put(ctx, rand.Uint64N(s.keys)) }, nil
+	return func(ctx context.Context, _ uint64) error { return s.put(ctx, seeded.Shared.Uint64N(s.keys)) }, nil
 }
 
 // readsAndPuts is YCSB's workload A with 50 percent of reads, and B with 95. The other operations replace a record.
 func readsAndPuts(percent int) func(context.Context, *store) (operation, error) {
 	return func(_ context.Context, s *store) (operation, error) {
 		return func(ctx context.Context, _ uint64) error {
-			i := popular(rand.Float64(), s.keys)
-			if rand.IntN(100) < percent {
+			i := popular(seeded.Shared.Float64(), s.keys)
+			if seeded.Shared.IntN(100) < percent {
 				return s.system.get(ctx, s.key(i))
 			}
 			return s.put(ctx, i)
@@ -107,11 +108,11 @@ func prepareScans(_ context.Context, s *store) (operation, error) {
 	var added atomic.Uint64
 	width := ^uint64(0) / s.keys * scanRange
 	return func(ctx context.Context, _ uint64) error {
-		if rand.IntN(100) >= 95 {
+		if seeded.Shared.IntN(100) >= 95 {
 			return s.put(ctx, s.keys+added.Add(1))
 		}
-		from := min(scatter(popular(rand.Float64(), s.keys)), ^width)
-		want := 1 + rand.IntN(longestScan)
+		from := min(scatter(popular(seeded.Shared.Float64(), s.keys)), ^width)
+		want := 1 + seeded.Shared.IntN(longestScan)
 		got, err := sc.scan(ctx, keyAt(from), keyAt(from+width), want)
 		if err == nil && got != want {
 			err = fmt.Errorf("a scan has read %d records of %d", got, want)
