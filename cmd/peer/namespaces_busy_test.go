@@ -63,10 +63,7 @@ func TestBusyNamespaces(t *testing.T) {
 			t.Errorf("%s: the peer has more than twice its target", what)
 		}
 	}
-	creating := make(chan struct{}, 2) // each writes to all shards, and a peer refuses many such calls at once
 	each("create", 0, 1, func(ctx context.Context, c *client.Client, ns, _ int) error {
-		creating <- struct{}{}
-		defer func() { <-creating }()
 		_, err := c.ChangeNamespace(ctx, client.Namespace{Name: fmt.Sprint("ns", ns), Class: client.ClassOrdered}, "class")
 		return err
 	})

@@ -140,8 +140,19 @@ func (kv *Store) finishOrdered(name string, stalled ReplicaCount) {
 	})
 }
 
-// attempt does the work of setReplicas, as long as wanted is true of the register.
+// maxAttempts is how many attempts a peer makes at once. Each has up to MaxBatch fences under way, and all of them must fit into
+// the queue of one replica.
+const maxAttempts = maxQueued / MaxBatch
+
+// attempt does the work of setReplicas, as long as wanted is true of the register. It waits for its turn before it changes the
+// register, so that nobody takes a waiting attempt for an abandoned one.
 func (kv *Store) attempt(ctx context.Context, name string, want choice, wanted func(ReplicaCount) bool) error {
+	select {
+	case kv.attempts <- struct{}{}:
+		defer func() { <-kv.attempts }()
+	case <-ctx.Done():
+		return fmt.Errorf("set namespace %q: wait for other namespaces to be set: %w", name, kv.mesh.OrClosed(ctx.Err()))
+	}
 	for {
 		has, err := kv.Settings.readReplicas(ctx, name)
 		switch {

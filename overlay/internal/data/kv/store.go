@@ -25,11 +25,15 @@ type Store struct {
 	Owned    *owned
 	Metrics  metrics
 	sampling chan struct{} // has room for the one who takes samples
+	attempts chan struct{} // holds a token for each call of attempt that has its turn
 }
 
 // New returns a Store, which has to be opened.
 func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer) *Store {
-	return &Store{mesh: mesh, replica: replica, repair: repair, Metrics: unobserved{}, sampling: make(chan struct{}, 1)}
+	return &Store{
+		mesh: mesh, replica: replica, repair: repair, Metrics: unobserved{},
+		sampling: make(chan struct{}, 1), attempts: make(chan struct{}, maxAttempts),
+	}
 }
 
 // Open readies the Store. The disk is open by then.
