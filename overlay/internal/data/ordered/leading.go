@@ -3,6 +3,7 @@ package ordered
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/chorus-net/chorus/store"
@@ -169,6 +170,21 @@ func (g *group) ensureLeader() {
 			ctx, cancel := context.WithTimeout(g.logs.mesh.Ctx, pause)
 			defer cancel()
 			_, _ = g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // the next round tries again
+		}
+	})
+}
+
+// electForOlder starts an election when a member with a shorter log campaigns during a move, and no leader is known. A member of an
+// earlier release that lacks the marker only campaigns, and never asks the others as ensureLeader does. The move would wait until
+// somebody used the log.
+func (g *group) electForOlder() {
+	c := g.log.Config()
+	if c.Stable() || g.wantsMarker(c) || !slices.ContainsFunc(c.Next, g.logs.isOlder) {
+		return
+	}
+	g.logs.mesh.Group.Start(func() {
+		if !g.isLed(c) {
+			g.elect(0)
 		}
 	})
 }

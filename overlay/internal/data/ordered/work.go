@@ -52,6 +52,8 @@ func (g *group) work(ctx context.Context) error {
 	}
 	if l := g.leader.Load(); w.Ahead && l != nil && *l != g.logs.mesh.Self {
 		g.elect(l.Incarnation)
+	} else if w.Ahead && l == nil {
+		g.electForOlder()
 	}
 	switch {
 	case w.Fetch == nil:
