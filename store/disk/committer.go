@@ -97,6 +97,9 @@ func (c *committer) run() {
 			c.group[i] = nil
 			r.finish()
 		}
+		if c.full && len(c.ops) == 0 && c.backlog() {
+			c.tidy() // callers who try refused writes again may never leave the committer idle
+		}
 		if len(c.group) > 1 {
 			runtime.Gosched() // so that those who were just answered can join the next group
 		}

@@ -117,6 +117,9 @@
 // they have less to move. So at most half of the value log is garbage, and
 // Options.Segment more. Files that nothing points to are removed at once. Store.Squeeze lowers the half to a sixteenth.
 //
+// The file that is being appended to is sealed early, and so collected, if half of it and 4 MiB are garbage while the disk takes
+// less than 64 MiB more. So it is on any disk if three quarters and 16 MiB are garbage, and nothing comes for 20 ms.
+//
 // With Badger 4, plain values of 1 KiB and more have a value log of their own, which works in the same way. A value
 // may point into another one (Write.Within). So what a log has in an entry and in its state is written once: see
 // engine_plain.go.

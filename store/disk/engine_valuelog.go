@@ -71,6 +71,7 @@ type counts struct {
 	segments map[string][]segment
 	pointed  *keyFilter  // of the plain values
 	squeeze  atomic.Bool // see Store.Squeeze
+	short    atomic.Bool // the disk was short of room when that was looked at last, see shortMargin
 }
 
 // keep notes what is live, for the next opening.
@@ -189,6 +190,9 @@ func (e *splitEngine) write(ops []op, credit int, flush func() error) (err error
 	}()
 	e.ops, e.size, e.added, e.released = append(e.ops[:0], ops...), 0, e.added[:0], e.released[:0]
 	a.extents, e.source = a.extents[:0], keyedSource{}
+	if which := e.spent(credit > 0); which >= 0 {
+		a.seal(which)
+	}
 	large := !a.empty()
 	for i := range e.ops {
 		o := &e.ops[i]

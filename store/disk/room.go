@@ -15,6 +15,8 @@ const (
 	// bulkMargin is the difference in free space, and bulkHeadroom that in the engine's headroom, both in bytes.
 	bulkMargin   = 16 << 20
 	bulkHeadroom = 1 << 20
+	// A disk is short of room if it takes fewer than shortMargin bytes before writes are refused. Garbage is collected sooner then.
+	shortMargin = 64 << 20
 )
 
 // Room says how many more bytes a store takes. A field is math.MaxInt64 where there is no bound, or none is known.
@@ -68,6 +70,7 @@ func (s *Store) allowance(e engine) allowance {
 	needs, soon := e.needs()
 	s.needed.Store(needs)
 	free, known := s.Free()
+	s.opts.counted.short.Store(known && free-max(reserve, needs) < shortMargin)
 	if !known || free >= max(reserve, needs) {
 		return allowance{}
 	}

@@ -109,7 +109,7 @@ type valueLog struct {
 	extents     []extent // what the commit that is being written has appended
 	writeBuffer []byte   // reused for the header and key of an entry that is written
 	readBuffer  []byte   // reused for those of an entry that is read
-	// settled says that no segment is to be collected or removed. That holds until one loses a value or is full.
+	// settled says that no segment is to be collected or removed. That holds until one loses a value or is sealed.
 	settled bool
 
 	// background has files removed by the goroutines of removing. That takes milliseconds, for which no commit should wait if

@@ -25,10 +25,7 @@ const (
 // can be read after writeOut, and is on disk after flush.
 func (a *valueLog) append(which int, key string, value []byte, sum uint32) (pointer, error) {
 	if s := a.active[which]; s != nil && s.size >= a.maxSize {
-		a.releaseReserved(s)
-		a.mu.Lock()
-		a.active[which], a.settled = nil, false
-		a.mu.Unlock()
+		a.seal(which)
 	}
 	if a.active[which] == nil {
 		if err := a.newSegment(which); err != nil {
@@ -51,6 +48,14 @@ func (a *valueLog) append(which int, key string, value []byte, sum uint32) (poin
 		return pointer{}, err
 	}
 	return pointer{segment: s.number, offset: uint32(s.size) - uint32(len(value)), length: uint32(len(value)), sum: sum}, nil
+}
+
+// seal ends the appends of values to active[which], so that it can be collected.
+func (a *valueLog) seal(which int) {
+	a.releaseReserved(a.active[which])
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.active[which], a.settled = nil, false
 }
 
 // appendTo adds an entry to the end of a segment, and to the commit's extent there.

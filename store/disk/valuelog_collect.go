@@ -17,6 +17,10 @@ const (
 	maxMoveOver = 64 << 10
 	// commitCredit is how much credit each commit adds, also one without large values.
 	commitCredit = 4 << 10
+	// An active segment is sealed before it is full if it has so many bytes of garbage: shortGarbage on a disk that is short
+	// of room, and idleGarbage while nothing is written.
+	shortGarbage = 4 << 20
+	idleGarbage  = 16 << 20
 )
 
 // backlog implements tidier, for this value log and one below it.
@@ -32,7 +36,23 @@ func (e *splitEngine) isUntidy() bool {
 			return true
 		}
 	}
-	return e.next() != nil && e.room()
+	return e.next() != nil && e.room() || e.spent(true) >= 0
+}
+
+// spent returns the index of an active segment that is to be sealed for its garbage, or -1. A small disk would be full
+// before the segment is. Where there is room it has to be three quarters garbage, so that little is written again.
+func (e *splitEngine) spent(idle bool) int {
+	for which, s := range e.valueLog.active {
+		if s == nil {
+			continue
+		}
+		garbage := s.fileSize - s.live
+		due := e.counts.short.Load() && garbage >= max(shortGarbage, s.live) || idle && garbage >= max(idleGarbage, 3*s.live)
+		if due && e.room() {
+			return which
+		}
+	}
+	return -1
 }
 
 // tidy implements tidier. It commits ops, and moves live values out of a segment that is mostly garbage.
@@ -82,14 +102,15 @@ func (e *splitEngine) next() *segment {
 // collect moves live values out of the segment to collect, as far as there is credit. It appends each to
 // the value log again, and adds a change with the new pointer to the commit.
 //
-// While records are being replaced, the longer a segment waits the less is left to move. So unless the store is idle, it begins
-// with one only when the value log has as much garbage as live records.
+// While records are being replaced, the longer a segment waits the less is left to move. So unless the store is idle or
+// short of room, it begins with one only when the value log has as much garbage as live records.
 func (e *splitEngine) collect(idle bool) error {
 	if e.credit < minMove {
 		return nil
 	}
 	s := e.next()
-	if s != e.collecting && !idle && !e.plain && !e.counts.squeeze.Load() && !e.valueLog.mostlyGarbage(true) {
+	eager := idle || e.plain || e.counts.squeeze.Load() || e.counts.short.Load()
+	if s != e.collecting && !eager && !e.valueLog.mostlyGarbage(true) {
 		return nil
 	}
 	if s == nil || e.valueLog.extentIn(s) != nil || !e.room() { // the pointers of this commit cannot be looked up yet
