@@ -31,7 +31,7 @@ groups:
           summary: "no leader serves {{ $value }} logs of ordered namespaces at {{ $labels.instance }}"
           fix: "peer doctor names the namespaces"
       - alert: ChorusReplicaBehind
-        expr: sum without (state) (chorus_ordered_replicas{state=~"behind|copying|paused"}) > 0
+        expr: sum without (state) (chorus_ordered_replicas{state=~"behind|copying|paused|damaged"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -49,6 +49,7 @@ const (
 	ReplicaCopying    ReplicaState = 3 // it copies the state of another member
 	ReplicaPaused     ReplicaState = 4 // its disk has failed, and it takes no part
 	ReplicaLeaderless ReplicaState = 5 // no leader has served its read in time
+	ReplicaDamaged    ReplicaState = 6 // damaged data has stopped it, or it has found no intact state to copy
 )
 
 // Well reports whether the state needs nobody's attention.
@@ -169,7 +170,7 @@ func decodeLogReports(list []*pb.LogReport) (logs []LogReport, err error) {
 			return nil, malformed("peer report", fmt.Errorf("log %d with %d namespaces", l.Shard, len(l.Namespaces)))
 		}
 		report := LogReport{Shard: store.ShardID(l.Shard), State: ReplicaState(l.State), Index: l.Index, Namespaces: cloneNames(l.Namespaces)}
-		if report.State > ReplicaLeaderless {
+		if report.State > ReplicaDamaged {
 			report.State = ReplicaBehind
 		}
 		logs = append(logs, report)

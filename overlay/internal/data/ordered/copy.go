@@ -409,7 +409,7 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
 	g.storage.disk.Charge(g.id, m.Size())
-	g.head, g.unsaved, g.bytes, g.saved = nil, time.Time{}, 0, m.Applied()
+	g.head, g.unsaved, g.bytes, g.saved, g.unrepaired = nil, time.Time{}, 0, m.Applied(), false
 	for _, e := range s.Entries {
 		g.note(e)
 	}

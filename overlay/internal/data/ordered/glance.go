@@ -18,6 +18,7 @@ type Glance struct {
 	Used    bool         // the log has a namespace
 	Copying bool         // this replica is copying a snapshot
 	Paused  bool         // this replica's disk has failed
+	Damaged bool         // this replica has damaged data that it could not replace yet
 	// Copies and LeaderChanges count since the peer started.
 	Copies, LeaderChanges uint64
 }
@@ -29,7 +30,7 @@ func (lg *Logs) Glance() []Glance {
 	for i, g := range groups {
 		state := wire.ReplicaState(g.health.state.Load())
 		all[i] = Glance{
-			Shard: g.id, Copying: state == wire.ReplicaCopying, Paused: state == wire.ReplicaPaused,
+			Shard: g.id, Copying: state == wire.ReplicaCopying, Paused: state == wire.ReplicaPaused, Damaged: state == wire.ReplicaDamaged,
 			Used: g.health.used.Load(), Copies: g.health.copies.Load(), LeaderChanges: g.health.leaderChanges.Load(),
 		}
 		if l := g.leader.Load(); l != nil {

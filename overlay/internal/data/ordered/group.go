@@ -94,8 +94,11 @@ type group struct {
 	reopen  time.Time      // when to read the disk again after a failure
 	failing time.Duration  // the current backoff before reopen
 	damaged bool           // the disk has damaged data, which refill must replace
-	renewed time.Time      // when copyOther last began
+	renewed time.Time      // when copyOther last began or failed
 	told    store.Config   // the newest configuration that learn was given
+
+	corrupt    bool // the last failure was damage
+	unrepaired bool // copyOther has failed, and the damaged state is still in use
 
 	// While aside is set, this peer is not a member, and copying writes a snapshot to the disk. See prepare.go.
 	aside   bool
@@ -241,7 +244,7 @@ func (g *group) open(ctx context.Context) error {
 	// State without a head can only be an interrupted snapshot, whose keys an empty state machine must not see. MustForget
 	// means that a forced recovery has discarded this replica's entries. And the shard may have moved away while the disk failed.
 	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) || c.Stable() && !c.IsMember(g.logs.mesh.Self) {
-		saved = raftlog.Saved{}
+		saved, g.unrepaired = raftlog.Saved{}, false
 		if err := g.storage.drop(ctx, nil); err != nil {
 			return err
 		}
@@ -300,7 +303,7 @@ func (g *group) fail(err error) {
 		g.failing = min(max(2*g.failing, reopenAfter), maxReopenAfter)
 		g.damaged = g.damaged || isDamage(err) // it failed again, so the fault is not transient
 	}
-	g.log, g.reopen = nil, time.Now().Add(g.failing)
+	g.log, g.reopen, g.corrupt = nil, time.Now().Add(g.failing), isDamage(err)
 	g.noteLeader()
 	g.failAll(errMoved)
 }
@@ -411,6 +414,9 @@ func (g *group) step(ctx context.Context) error {
 	if g.backlog.due() <= 0 {
 		g.watchCopiers()
 	}
+	if g.renewDue() <= 0 {
+		g.copyOther(g.log.Head(), true)
+	}
 	if g.ages.due() <= 0 {
 		g.saveClock()
 	}
@@ -438,7 +444,7 @@ func (g *group) pause() time.Duration {
 	if !g.unsaved.IsZero() {
 		next = saveAfter - time.Since(g.unsaved)
 	}
-	next = min(next, g.backlog.due(), g.ages.due())
+	next = min(next, g.backlog.due(), g.ages.due(), g.renewDue())
 	if len(g.pending) < g.mostPending() { // otherwise the end of a write wakes the loop
 		next = min(next, g.gatherDue())
 	}

@@ -24,7 +24,7 @@ const (
 // health is the state of a group that any goroutine may read.
 type health struct {
 	// The loop writes these.
-	state         atomic.Uint32 // a wire.ReplicaState: copying, paused, or else whole
+	state         atomic.Uint32 // a wire.ReplicaState: damaged, copying, paused, or else whole
 	used          atomic.Bool   // the state machine has had a namespace
 	copies        atomic.Uint64 // snapshot copies begun
 	leaderChanges atomic.Uint64
@@ -49,8 +49,12 @@ type probe struct {
 func (g *group) publishHealth() {
 	h, state := &g.health, wire.ReplicaWhole
 	switch {
+	case g.unrepaired:
+		state = wire.ReplicaDamaged
 	case g.fetching != nil || g.copied != nil:
 		state = wire.ReplicaCopying
+	case g.log == nil && !g.aside && g.corrupt:
+		state = wire.ReplicaDamaged
 	case g.log == nil && !g.aside:
 		state = wire.ReplicaPaused
 	}

@@ -22,7 +22,8 @@ import (
 // no part until it has a snapshot that reaches the last index of its old log. A snapshot holds only committed entries, so it
 // covers each acknowledged entry that still matters.
 //
-// Neither case needs a majority: several damaged replicas can copy from one that is intact.
+// Neither case needs a majority: several damaged replicas can copy from one that is intact. A snapshot is a whole state, so
+// if each member has some damage, none can give one. The replica then reports that it is damaged, and keeps trying.
 
 // renewEvery is the least time between two such repairs while the log keeps running.
 const renewEvery = time.Minute
@@ -41,6 +42,14 @@ func (g *group) found(err error) {
 			}
 		})
 	}
+}
+
+// renewDue returns the time until a replica whose log runs repeats a repair that has failed.
+func (g *group) renewDue() time.Duration {
+	if !g.unrepaired || g.fetching != nil || g.copied != nil {
+		return time.Hour
+	}
+	return renewEvery - time.Since(g.renewed)
 }
 
 // refill starts to copy a snapshot if the disk is damaged, and reports whether it did. The loop then leaves the log closed
@@ -138,7 +147,7 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 		}
 		err = errors.Join(err, fmt.Errorf("copy from %s: %w", g.logs.mesh.FormatID(v.Peer), why))
 	}
-	return 0, 0, errors.Join(errors.New("no member has a copy"), err)
+	return 0, 0, errors.Join(errors.New("no other replica has given an intact copy"), err)
 }
 
 // refilled finishes copyOther. If there is a snapshot, the group reopens with it.
@@ -161,7 +170,8 @@ func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint
 	} else if g.log == nil {
 		g.reopen = time.Now().Add(maxReopenAfter)
 	}
-	if err != nil {
+	if g.unrepaired = err != nil; g.unrepaired {
+		g.renewed = time.Now() // a slow attempt must not follow the last one at once
 		g.logs.mesh.Log.Warn("copy the state of a damaged log", "shard", g.id, "err", err)
 	}
 }

@@ -3,7 +3,9 @@ package ordered
 import (
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -21,6 +23,43 @@ func TestDamagedValueKeepsLog(t *testing.T) {
 	if g.log == nil {
 		t.Error("it has stopped")
 	}
+}
+
+// wantState checks what the group reports of itself.
+func (g *group) wantState(t *testing.T, when string, want wire.ReplicaState) {
+	t.Helper()
+	g.publishHealth()
+	if got := g.describe(t.Context()).State; got != want {
+		t.Errorf("%s: state %d, want %d", when, got, want)
+	}
+}
+
+// A replica that finds no intact state to copy says that it is damaged, and tries again by itself, until its data is gone.
+func TestUnrepairedDamageIsReported(t *testing.T) {
+	g := alone(t)
+	g.campaign(t)
+	g.put(t, "a", nil)
+	g.found(mvcc.ErrCorrupt)
+	g.until(t, "the repair has failed", func() bool { return g.unrepaired })
+	g.put(t, "b", nil)
+	g.wantState(t, "after the repair", wire.ReplicaDamaged)
+	before := time.Now().Add(-2 * renewEvery)
+	g.renewed = before
+	g.until(t, "it has tried again", func() bool { return g.renewed.After(before) && g.fetching == nil })
+	g.wantState(t, "after the second repair", wire.ReplicaDamaged)
+	if err := g.forget(); err != nil {
+		t.Fatal(err)
+	}
+	g.wantState(t, "without data", wire.ReplicaUnused)
+}
+
+// A log that damage has stopped does not blame a full disk.
+func TestPauseTellsDamage(t *testing.T) {
+	g := alone(t)
+	g.fail(disk.ErrCorrupt)
+	g.wantState(t, "after a bad checksum", wire.ReplicaDamaged)
+	g.fail(disk.ErrFull)
+	g.wantState(t, "with a full disk", wire.ReplicaPaused)
 }
 
 // A copy takes the place of a damaged state. A log that is whole goes on behind the copy with all its entries, and one that is
@@ -58,8 +97,11 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		w := &fetching{}
-		g.fetching = w
+		g.fetching, g.unrepaired = w, true
 		g.refilled(w, g.config(), 1, index, term, whole, nil)
+		if g.unrepaired {
+			t.Errorf("whole %v: it still counts as damaged", whole)
+		}
 		again := newGroup(g.logs, g.id)
 		if err := again.open(t.Context()); err != nil {
 			t.Fatalf("whole %v: %v", whole, err)

@@ -201,7 +201,7 @@ func (j *journal) lookAtMajorities(now time.Time) {
 	j.blocked = blocked
 }
 
-// lookAtLogs notes new leaders, and replicas that copy another one or have paused.
+// lookAtLogs notes new leaders, and replicas that copy another one, have paused or are damaged.
 func (j *journal) lookAtLogs(now time.Time) {
 	logs := make(map[store.ShardID]ordered.Glance, len(j.logs))
 	for _, g := range j.reporter.logs.Glance() {
@@ -214,11 +214,15 @@ func (j *journal) lookAtLogs(now time.Time) {
 		}
 		logs[g.Shard] = g
 		switch {
+		case g.Damaged && !old.Damaged:
+			j.copies.note(now, shard, news{slog.LevelWarn, "this peer has damaged data of ordered namespaces", "fix", "peer doctor"})
 		case g.Paused && !old.Paused:
 			j.copies.note(now, shard, news{level: slog.LevelWarn, message: "this peer cannot store ordered namespaces: its disk fails or is full"})
 		case g.Copying && !old.Copying:
 			j.copies.note(now, shard, news{level: slog.LevelInfo, message: "copying ordered namespaces from another replica"})
-		case g.Paused || g.Copying:
+		case g.Paused || g.Copying || g.Damaged:
+		case old.Damaged:
+			j.copies.note(now, shard, news{level: slog.LevelInfo, message: "this peer has replaced its damaged data of ordered namespaces"})
 		case old.Copying || g.Copies > old.Copies:
 			j.copies.note(now, shard, news{level: slog.LevelInfo, message: "a copy of ordered namespaces from another replica has ended"})
 		case old.Paused:

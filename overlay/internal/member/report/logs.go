@@ -145,6 +145,11 @@ var (
 		client.CheckFail, "%s cannot be stored at %s, since the disk fails or is full",
 		"the log of the peer says why: free space, or repair the disk. The peer resumes as soon as it can write", true,
 	}
+	damagedLog = logTrouble{
+		client.CheckFail, "the data of %s is damaged on disk at %s, and no intact copy has replaced it yet",
+		"start the peers that are down: a damaged replica copies an intact one within about a minute. If all replicas are damaged, put the keys " +
+			"whose reads fail again, and compact the history: see Damage in docs/ordered.md. Remove no data folder, and check the disks", false,
+	}
 	copyingLog = logTrouble{
 		client.CheckWarn, "a copy of %s is still being made at %s",
 		"stop no other peer until peer wait returns. If the copy does not end, write less for a while, or give the peer a faster connection", false,
@@ -166,6 +171,8 @@ func troubleOf(state wire.ReplicaState) logTrouble {
 		return noLeader
 	case wire.ReplicaPaused:
 		return pausedLog
+	case wire.ReplicaDamaged:
+		return damagedLog
 	case wire.ReplicaCopying:
 		return copyingLog
 	default:
@@ -176,6 +183,7 @@ func troubleOf(state wire.ReplicaState) logTrouble {
 // logProblems returns one check for each trouble that logs have, however many logs and peers have it.
 func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 	namespaces, peers := make(map[logTrouble][]string), make(map[logTrouble][]string)
+	var damaged []string // shards, since a replica that cannot open its state knows no namespaces
 	for id, l := range s.logs {
 		c := s.Shards[id].Config // it has no voters if no member has a problem
 		if missing, _ := placement.MissingVoters(c, rp.mesh.Present); len(missing) > 0 {
@@ -187,6 +195,9 @@ func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 		for member, state := range l.members {
 			if state.Well() {
 				continue
+			}
+			if state == wire.ReplicaDamaged {
+				damaged = append(damaged, fmt.Sprint(int(id)))
 			}
 			add := func(t logTrouble) {
 				namespaces[t], peers[t] = append(namespaces[t], l.namespaces...), append(peers[t], rp.mesh.DisplayName(member))
@@ -203,10 +214,13 @@ func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 			}
 		}
 	}
-	for _, t := range []logTrouble{pausedLog, noWholeMajority, noLeader, copyingLog, olderLog, laggingLog} {
+	for _, t := range []logTrouble{damagedLog, pausedLog, noWholeMajority, noLeader, copyingLog, olderLog, laggingLog} {
 		if names := distinct(peers[t]); len(names) > 0 {
 			c := client.Check{Name: KindOrdered, State: t.state, Fix: t.fix, Peers: names}
 			c.Detail = fmt.Sprintf(t.detail, namespacesText(distinct(namespaces[t])), someOf(names))
+			if t == damagedLog {
+				c.Detail += " (shard " + someOf(distinct(damaged)) + ")"
+			}
 			if t.atPeers {
 				c = atPeers(c, "")
 			}

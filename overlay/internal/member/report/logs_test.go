@@ -41,6 +41,8 @@ func TestLogProblems(t *testing.T) {
 		{"an earlier release that is not", whole, older, 7, ""},
 		{"one finds no leader", whole, tells(wire.ReplicaLeaderless, 7), 0, "fail no leader"},
 		{"one cannot write", whole, tells(wire.ReplicaPaused, 7), 0, "fail cannot be stored"},
+		{"one is damaged", whole, tells(wire.ReplicaDamaged, 7), 0, `fail "app" is damaged on disk`},
+		{"two are damaged", tells(wire.ReplicaDamaged, 7), tells(wire.ReplicaDamaged, 7), 0, "fail (shard 3)"},
 		{"two are behind", tells(wire.ReplicaBehind, 1), tells(wire.ReplicaCopying, 0), 0, "fail cannot be written"},
 	} {
 		rp.lastIndex = func(context.Context, store.ShardID, store.Voter) (uint64, bool) { return tt.olderEnd, true }

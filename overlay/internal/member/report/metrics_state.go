@@ -33,7 +33,7 @@ var (
 // replicaStates are the values of the label of chorus_ordered_replicas.
 var replicaStates = map[wire.ReplicaState]string{
 	wire.ReplicaWhole: "whole", wire.ReplicaUnused: "unused", wire.ReplicaBehind: "behind", wire.ReplicaCopying: "copying",
-	wire.ReplicaPaused: "paused", wire.ReplicaLeaderless: "leaderless",
+	wire.ReplicaPaused: "paused", wire.ReplicaLeaderless: "leaderless", wire.ReplicaDamaged: "damaged",
 }
 
 // Describe implements prometheus.Collector.
