@@ -128,6 +128,26 @@ func TestFlippedWhileDown(t *testing.T) {
 	}
 }
 
+// Records whose file was deleted while a peer was down are fetched again, although nobody reads them.
+func TestSegmentGoneWhileDown(t *testing.T) {
+	t.Parallel()
+	d := newDamageTest(t, "badger4")
+	value := bytes.Repeat([]byte("large"), 8<<10)
+	if _, err := d.nodes[0].Put(t.Context(), "k/large", value); err != nil {
+		t.Fatal(err)
+	}
+	d.alike("three replicas of the large value")
+	d.restart(func(dir string) { wait.NoError(t, os.RemoveAll(filepath.Join(dir, "annex"))) })
+	shard := store.Shard(store.Route("k", "large"), d.last().mesh.Ring.Shards)
+	wait.Strict.Until(t, "fetched again", func() error {
+		r, _, err := d.last().replica.Disk.Get(shard, "k", "large") // which reports no damage to the peer
+		if err == nil && !bytes.Equal(r.Value, value) {
+			err = fmt.Errorf("a value of %d bytes", len(r.Value))
+		}
+		return err
+	})
+}
+
 // A bit that flips under a running peer is found by a read, which another
 // replica answers, and the record is put right.
 func TestFlippedWhileUp(t *testing.T) {

@@ -245,6 +245,7 @@ func (n *Node) openParts(ctx context.Context, contacts []bootstrap.Contact) (fir
 	if first, err = n.replica.Open(ctx, len(contacts) == 0, n.repair, n.configMoved, n.clone.Accepts); err != nil {
 		return false, err
 	}
+	n.repair.Open()
 	if err := n.placement.Open(); err != nil {
 		return false, err
 	}

@@ -137,7 +137,8 @@
 // Tables and logs are verified before an engine opens them, since neither Badger can be trusted
 // with damaged files. If one is damaged other than by a torn tail, Open returns ErrCorrupt. Of
 // Badger 4 that concerns what it had synced: the rest is in the journal. Files of the value log are not
-// verified, but for what the last commit has there: damage costs single records.
+// verified, but for what the last commit has there: damage costs single records. Open does notice pointers into
+// files that are gone or too short. It logs a warning, and Store.Missing names their shards.
 //
 // Files whose end was cut off look like those of a process that died while it wrote. So the number
 // of the last commit that is known to be synced lies beside the engine's files (COMMITTED), and

@@ -28,6 +28,7 @@ type splitEngine struct {
 	plain    bool        // it is for plain values, see engine_plain.go
 	journal  *copies     // of the engine below; nil if that has no journal
 	counts   *counts     // for the next opening
+	missing  missing     // what count has found
 	// pointed has the keys at which the engine may have a pointer, for plain values. Without it each change would have to look
 	// for one, since the writer of a plain value does not know what it replaces.
 	pointed *keyFilter
@@ -135,6 +136,7 @@ func (e *splitEngine) count(filter *keyFilter) error {
 		b, err := value()
 		if p, ok := e.decode(b); ok {
 			e.valueLog.countPointer(p, len(key))
+			e.checkPointer(key, p)
 			if e.plain {
 				e.pointed.addBytes(key)
 			}

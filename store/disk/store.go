@@ -36,6 +36,8 @@ type Store struct {
 	stopped     chan struct{}  // closed when the committer has ended
 	learning    sync.WaitGroup // of the goroutines that run learn
 
+	missingRecords, missingValues []store.ShardID // see Missing
+
 	// mu is held for reading while the engine is read, so that it is not closed in the middle and its
 	// memory maps do not go away. It guards nothing else: a writer of mu waits for all reads, see exclude.
 	mu        sync.RWMutex
@@ -89,6 +91,7 @@ func open(ctx context.Context, dir string, o Options) (_ *Store, err error) {
 	if err != nil {
 		return nil, errors.Join(err, closeEngine(s.engine))
 	}
+	s.noteMissing()
 	s.committer = &committer{s: s, engine: s.engine, number: number, index: make(map[string]int), recount: make(map[store.ShardID]bool)}
 	s.commits.Store(number)
 	s.committer.reader.readFunc = s.committer.reader.read

@@ -249,6 +249,7 @@ func (g *group) open(ctx context.Context) error {
 			return err
 		}
 	}
+	g.checkFiles(saved.Head)
 	m, err := g.openMachine()
 	if err != nil {
 		return err

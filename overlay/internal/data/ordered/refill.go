@@ -52,6 +52,14 @@ func (g *group) renewDue() time.Duration {
 	return renewEvery - time.Since(g.renewed)
 }
 
+// checkFiles has a snapshot copied if the disk missed values of the shard when it opened, unless that was tried before. h is
+// the head of the log that is being opened.
+func (g *group) checkFiles(h raftlog.Head) {
+	if _, shards := g.storage.disk.Missing(); slices.Contains(shards, g.id) && g.renewed.IsZero() && h != (raftlog.Head{}) {
+		g.found(disk.ErrCorrupt)
+	}
+}
+
 // refill starts to copy a snapshot if the disk is damaged, and reports whether it did. The loop then leaves the log closed
 // until the copy has ended.
 func (g *group) refill(ctx context.Context, c store.Config) (bool, error) {

@@ -60,6 +60,14 @@ func (d *damage) restored(found uint64) {
 	}
 }
 
+// Open takes in which shards the disk has found to lack records. Their keys are reported when they are read or compared.
+func (p *Repairer) Open() {
+	shards, _ := p.replica.Disk.Missing()
+	for _, id := range shards {
+		p.Damage(id)
+	}
+}
+
 // Damage takes in that records of a shard cannot be read. They are fetched from other voters: at
 // once, or after a pause if that was tried a short time ago.
 func (p *Repairer) Damage(id store.ShardID, keys ...string) {
@@ -97,7 +105,7 @@ func (p *Repairer) IsDamaged(id store.ShardID) bool {
 }
 
 // IsRestoring reports whether this replica must not answer for a key: its record was damaged, and
-// not all other voters that can be reached have been asked for theirs yet. The first copy that
+// too few other voters have been asked for theirs yet, see restore. The first copy that
 // arrives may be older than the record that was lost.
 func (p *Repairer) IsRestoring(id store.ShardID, ns, name string) bool {
 	if p.damagedCount.Load() == 0 {
@@ -130,6 +138,8 @@ func (p *Repairer) dueToRestore() map[store.ShardID]uint64 {
 // voters have been asked for all keys, which may take several calls.
 func (p *Repairer) RestoreDamaged(ctx context.Context) {
 	damaged := p.dueToRestore()
+	p.logDamage()
+	defer p.logDamage()
 	for _, id := range slices.Sorted(maps.Keys(damaged)) {
 		p.mu.Lock()
 		d := p.damaged[id]
@@ -158,9 +168,28 @@ func (p *Repairer) RestoreDamaged(ctx context.Context) {
 	}
 }
 
+// logDamage logs that shards are damaged, at most once in restoreMax, and then that none is any more.
+func (p *Repairer) logDamage() {
+	p.mu.Lock()
+	shards := len(p.damaged)
+	begins, ends := shards > 0 && !p.warned && time.Since(p.warnedAt) > restoreMax, shards == 0 && p.warned
+	if begins {
+		p.warned, p.warnedAt = true, time.Now()
+	} else if ends {
+		p.warned = false
+	}
+	p.mu.Unlock()
+	if begins {
+		p.mesh.Log.Warn("records are damaged on disk: fetching them from other replicas", "shards", shards)
+	} else if ends {
+		p.mesh.Log.Info("damaged shards have all that their other replicas hold")
+	}
+}
+
 // restore goes on with a pass: it pulls what the other voters hold of a shard, for compareTimeout at the
-// most. asked reports whether all that can be reached have answered for all keys. The error is about any
-// voter, so that the shard stays damaged as long as one is away.
+// most. asked reports whether all that can be reached have answered for all keys, and are so many that one of
+// them has each write that a majority acknowledged. The error is about any voter, so that the shard stays damaged
+// as long as one is away.
 func (p *Repairer) restore(ctx context.Context, id store.ShardID, now *pass) (asked bool, err error) {
 	c := p.replica.Shards.Config(id)
 	if !c.IsMember(p.mesh.Self) {
@@ -177,9 +206,16 @@ func (p *Repairer) restore(ctx context.Context, id store.ShardID, now *pass) (as
 		if now.upTo[v], now.asked[v] = upTo, bad == nil; bad != nil {
 			err = errors.Join(err, fmt.Errorf("pull from %s: %w", p.mesh.FormatID(v.Peer), bad))
 			// A voter that is out of the ring, or suspected to be down, cannot be asked. The key may be
-			// served without it.
+			// served without it, if enough others answer.
 			asked = asked && (!p.mesh.Present(v) || p.mesh.View().Suspect(v.Peer))
 		}
 	}
-	return asked, err
+	// A lost record may have been here and at only len(c.Voters)/2 others. Fewer than that may be left out.
+	unasked := 0
+	for _, v := range c.Voters {
+		if v != p.mesh.Self && !now.asked[v] {
+			unasked++
+		}
+	}
+	return asked && (unasked == 0 || unasked < len(c.Voters)/2), err
 }

@@ -46,7 +46,9 @@
 //
 // A record that fails its checksum is reported by whoever reads it (Repairer.Damage). The shard is then compared
 // key by key with all its other voters, since more of its records may be damaged. Until all that can be reached
-// have answered, this peer refuses reads of the keys in question (package replica, Damage). In a large shard that
+// have answered, this peer refuses reads of the keys in question (package replica, Damage). They must also be so
+// many that one of them has each write that a majority acknowledged: both others of three voters, or three of five.
+// Shards whose files the disk misses when it opens count as damaged from the start. In a large shard the comparison
 // takes several attempts, each of which goes on where the one before was cut off. If a record stays damaged, the
 // pause between two attempts grows to a minute.
 //

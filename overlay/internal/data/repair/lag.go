@@ -88,6 +88,9 @@ func (p *Repairer) Returned(peers []chord.PeerID) {
 				continue
 			}
 			compare = true
+			p.mu.Lock()
+			delete(p.restoreAfter, id) // a damaged shard may have waited for this voter
+			p.mu.Unlock()
 			if c.IsVoter(p.mesh.Self) {
 				p.Lags.Note(id, v, Lag{Any: true})
 			}

@@ -68,6 +68,8 @@ type Repairer struct {
 	cut          map[transfer]string              // of transfers that were cut off: the last full key that they covered
 	damaged      map[store.ShardID]*damage        // shards with records that cannot be read
 	restoreAfter map[store.ShardID]restoreBackoff // when a damaged shard is restored next
+	warned       bool                             // the log tells of damage, and not yet of its end
+	warnedAt     time.Time                        // when it last told of damage
 }
 
 var _ replica.Syncer = (*Repairer)(nil)

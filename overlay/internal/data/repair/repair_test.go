@@ -342,3 +342,32 @@ func TestRoundLearnsConfigurations(t *testing.T) {
 		}
 	}
 }
+
+// A replica does not answer for a damaged key while the voters that are away may be the only ones with its last write.
+func TestRestoreNeedsEnoughVoters(t *testing.T) {
+	for _, tt := range []struct {
+		here, away int
+		answers    bool
+	}{{1, 0, true}, {2, 1, false}, {3, 0, true}, {4, 1, true}, {3, 2, false}} {
+		peers := newTestPeers(t, tt.here)
+		c := store.Config{Epoch: 1}
+		for _, p := range peers {
+			c.Voters = append(c.Voters, p.mesh.Self)
+		}
+		for range tt.away {
+			c.Voters = append(c.Voters, newTestPeer(t, 1).mesh.Self) // in nobody's view, and without a known address
+		}
+		learn(t, c, peers...)
+		a := peers[0]
+		a.Damage(0, "k/1")
+		a.RestoreDamaged(t.Context())
+		if answers := !a.IsRestoring(0, "k", "1"); answers != tt.answers {
+			t.Errorf("%d voters here and %d away: it answers: %t", tt.here, tt.away, answers)
+		}
+		learn(t, store.Config{Epoch: 3, Voters: c.Voters[:tt.here]}, peers...)
+		clear(a.restoreAfter)
+		if a.RestoreDamaged(t.Context()); a.IsDamaged(0) {
+			t.Errorf("%d voters: the shard is still damaged after %d others have lost their seats", tt.here, tt.away)
+		}
+	}
+}
