@@ -35,3 +35,21 @@ func TestMissingValues(t *testing.T) {
 		}
 	}
 }
+
+// Open names the shard of a record whose file was cut short.
+func TestMissingRecords(t *testing.T) {
+	diskEngines(t, func(t *testing.T, h *home) {
+		s := h.open()
+		h.putLarge(s, "k/0", 1)
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Truncate(h.segments()[0], 1000); err != nil {
+			t.Fatal(err)
+		}
+		records, values := h.open().Missing()
+		if want := []store.ShardID{shardFor("k/0")}; !slices.Equal(records, want) || len(values) > 0 {
+			t.Errorf("records of %v and values of %v are missing, want records of %v", records, values, want)
+		}
+	})
+}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -421,12 +420,8 @@ func TestValueLogHarmed(t *testing.T) {
 					harm(t, path)
 				}
 				s = h.open()
-				missing, _ := s.Missing()
 				for i := range keys {
 					full := fmt.Sprint("k/", i)
-					if slices.Contains(missing, shardFor(full)) == (what == "flipped") {
-						t.Errorf("%s is in shard %d, and Open misses records of %v", full, shardFor(full), missing)
-					}
 					var corrupt *CorruptError
 					_, _, err := s.Get(shardFor(full), "k", fmt.Sprint(i))
 					if what == "flipped" && err == nil { // between the flips
