@@ -104,7 +104,7 @@ fuzz: properties
 # The packages that have property tests.
 CHECKS ?= 100
 properties:
-	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./overlay/internal/serve/etcd ./overlay/internal/serve/zookeeper
+	RAPID_CHECKS=$(CHECKS) $(SOAK) ./bootstrap/pass ./chord ./store ./store/disk ./store/mvcc ./compute/shuffle ./internal/codec ./overlay/internal/serve/etcd ./overlay/internal/serve/zookeeper
 
 # The tests with random inputs and faults, at length. `make soak-NAME` runs one piece. The others go on when one has failed.
 PIECES ?= properties ring store tasks mutants disk cluster ordered backups jobs floods datastore manual spellings damages kills powerloss drills
