@@ -35,10 +35,12 @@ linters:
             - "**/store/mvcc/*.go"
             - "**/compute/*.go"
             - "**/compute/window/*.go"
+            - "**/internal/tasklog/*.go"
             - "!$test"
           allow:
             - $gostd
             - github.com/chorus-net/chorus/chord$
+            - github.com/chorus-net/chorus/internal/tasklog$
         # ...and of that only of what computes: no I/O, no concurrency, no log.
         cores-pure:
           list-mode: lax

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
@@ -47,6 +48,13 @@ func FromContext(ctx context.Context) *Node {
 	n, _ := ctx.Value(nodeKey{}).(*Node)
 	return n
 }
+
+// Log returns the log of the task that was called with ctx, which `peer job logs` and [Node.Logs] show, also while the task runs.
+// Its last line is the task's progress in `peer job show`. Of each attempt the first 16 KiB and the last 48 KiB are kept. Any
+// goroutine may write to it, and a write never fails or waits. Outside a task it is [io.Discard].
+//
+//	fmt.Fprintf(overlay.Log(ctx), "frame %d of %d\n", i, n)
+func Log(ctx context.Context) io.Writer { return worker.Log(ctx) }
 
 // Function is a Go function that tasks may run, typed for the caller.
 type Function[In, Out any] struct{ task typed.Task[In, Out] }

@@ -5,7 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/tasklog"
 )
 
 // run lets the child run a module that it has loaded.
@@ -14,6 +17,11 @@ func (c *child) run(ctx context.Context, hash [hashSize]byte, req *Request, limi
 		result Result
 		done   doneFrame
 	)
+	log := tasklog.Log{Limit: int(limits.Log)}
+	logs := io.Writer(&log)
+	if req.Log != nil {
+		logs = io.MultiWriter(&log, req.Log)
+	}
 	began := time.Now()
 	late := failure(KindTime, "it ran for more than %v", limits.Time)
 	// The module's calls to the store end only with the child. If they ended with ctx, the module could see
@@ -24,22 +32,22 @@ func (c *child) run(ctx context.Context, hash [hashSize]byte, req *Request, limi
 		c.seq++
 		frame := runFrame{
 			seq: c.seq, hash: hash, seed: req.Seed,
-			memory: limits.Memory, output: limits.Output, log: limits.Log, parts: req.Parts,
+			memory: limits.Memory, output: limits.Output, parts: req.Parts,
 		}
 		if err := writeFrame(c.in, frameRun, frame.encode(), req.Input); err != nil {
 			return err
 		}
 		for {
-			kind, body, err := readFrame(c.answers, maxAnswer+int(max(limits.Output, limits.Log)))
+			kind, body, err := readFrame(c.answers, maxAnswer+int(max(limits.Output, maxLogFrame)))
 			if err != nil {
 				return err
 			}
 			switch kind {
 			case frameLog:
-				if len(body) < 4 || binary.LittleEndian.Uint32(body) != c.seq || int64(len(result.Log)+len(body)-4) > limits.Log {
+				if len(body) < 4 || binary.LittleEndian.Uint32(body) != c.seq {
 					return errors.New("unexpected log")
 				}
-				result.Log = append(result.Log, body[4:]...)
+				_, _ = logs.Write(body[4:]) // a log that cannot be written does not end the run
 			case frameAsk:
 				if err := c.serve(asked, req.Store, body); err != nil {
 					return err
@@ -53,8 +61,9 @@ func (c *child) run(ctx context.Context, hash [hashSize]byte, req *Request, limi
 		}
 	})
 	result.Elapsed = time.Since(began)
+	result.Log, result.LogDropped = log.Bytes(), log.Dropped()
 	if err == nil {
-		result.Memory, result.LogDropped, result.Warm = int64(done.memory), int64(done.dropped), done.warm
+		result.Memory, result.Warm = int64(done.memory), done.warm
 		result.Spawned = done.spawned
 		err = done.err()
 	}

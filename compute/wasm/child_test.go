@@ -198,7 +198,7 @@ func TestLyingChild(t *testing.T) {
 		"unknown outcome":      frame(frameDone, (&doneFrame{seq: 1, outcome: 200}).encode()),
 		"too much output":      frame(frameDone, (&doneFrame{seq: 1}).encode(), make([]byte, 101)),
 		"text without an end":  frame(frameDone, seq, []byte{1}, make([]byte, 20), []byte{0xff, 0xff, 0, 0}),
-		"too much log":         frame(frameLog, seq, make([]byte, 101)),
+		"too much log":         frame(frameLog, seq, make([]byte, maxAnswer+maxLogFrame+1)),
 		"log of another run":   frame(frameLog, []byte{9, 0, 0, 0}, []byte("x")),
 		"short log":            frame(frameLog, []byte{1}),
 		"other run's question": frame(frameAsk, (&askFrame{seq: 7, ask: askGet}).encode()),

@@ -84,8 +84,8 @@
 // its tables, which are the host's memory, may grow by 2^20 elements in all, and the
 // child's data segment is limited by the kernel (Linux), so that stacks and
 // compilation are bounded too. Where the system has no memory left, the kernel ends the child and not its
-// parent (Linux), and memory within the limit that the system refuses is no fault of the module. Output: one byte over the limit ends the run. Log: what
-// is over the limit is dropped and counted. Compilation has its own time limit, since
+// parent (Linux), and memory within the limit that the system refuses is no fault of the module. Output: one byte over the limit ends the run. Log: its
+// beginning and its end are kept, and the rest is dropped and counted. Compilation has its own time limit, since
 // a module is compiled once and run many times.
 //
 // A child inherits no environment, no descriptors but its two pipes, and the

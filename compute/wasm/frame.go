@@ -14,7 +14,7 @@ import (
 // The parent sends one request at a time, and each answer has the number of its request. While a module
 // runs, the child may ask the parent in turn, also one question at a time.
 const (
-	protocolVersion = 2 // guards against a program file that was replaced while the parent runs
+	protocolVersion = 3 // guards against a program file that was replaced while the parent runs
 	frameHeader     = 5
 	hashSize        = 32
 	seedSize        = 32

@@ -12,12 +12,11 @@ type runFrame struct {
 	seed   [seedSize]byte
 	memory int64 // limits in bytes
 	output int64
-	log    int64
 	parts  [][]byte // outputs of parts, if the run is to join them
 }
 
 // runFrameSize is the size of the frame without parts and input.
-const runFrameSize = 4 + hashSize + seedSize + 3*8
+const runFrameSize = 4 + hashSize + seedSize + 2*8
 
 // encode returns the frame without the input.
 func (f *runFrame) encode() []byte {
@@ -27,7 +26,6 @@ func (f *runFrame) encode() []byte {
 	b = append(b, f.seed[:]...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(f.memory))
 	b = binary.LittleEndian.AppendUint64(b, uint64(f.output))
-	b = binary.LittleEndian.AppendUint64(b, uint64(f.log))
 	return appendBlobs(b, f.parts)
 }
 
@@ -42,8 +40,7 @@ func (f *runFrame) decode(b []byte) (input []byte, err error) {
 	b = b[copy(f.seed[:], b):]
 	f.memory = int64(binary.LittleEndian.Uint64(b))
 	f.output = int64(binary.LittleEndian.Uint64(b[8:]))
-	f.log = int64(binary.LittleEndian.Uint64(b[16:]))
-	f.parts, input, err = cutBlobs(b[24:])
+	f.parts, input, err = cutBlobs(b[16:])
 	return input, err
 }
 
@@ -54,14 +51,13 @@ type doneFrame struct {
 	exit    uint32   // exit code of the module
 	warm    bool     // an instance was ready for the run
 	memory  uint64   // the largest size of the module's memory, in bytes
-	dropped uint64   // bytes of log that were over the limit
 	text    string   // explanation of a failure
 	spawned [][]byte // inputs of the parts into which the run divided its task
 }
 
 const (
 	// doneFrameSize is the size of the frame without text, parts and output.
-	doneFrameSize = 4 + 1 + 4 + 1 + 8 + 8 + 4
+	doneFrameSize = 4 + 1 + 4 + 1 + 8 + 4
 	// maxText is how many bytes the text may have.
 	maxText = 8 << 10
 )
@@ -94,7 +90,6 @@ func (f *doneFrame) encode() []byte {
 		b[len(b)-1] = 1
 	}
 	b = binary.LittleEndian.AppendUint64(b, f.memory)
-	b = binary.LittleEndian.AppendUint64(b, f.dropped)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(text)))
 	b = append(b, text...)
 	return appendBlobs(b, f.spawned)
@@ -110,8 +105,7 @@ func (f *doneFrame) decode(b []byte) (output []byte, err error) {
 	f.exit = binary.LittleEndian.Uint32(b[5:])
 	f.warm = b[9] == 1
 	f.memory = binary.LittleEndian.Uint64(b[10:])
-	f.dropped = binary.LittleEndian.Uint64(b[18:])
-	size := binary.LittleEndian.Uint32(b[26:])
+	size := binary.LittleEndian.Uint32(b[18:])
 	if b[9] > 1 {
 		return nil, fmt.Errorf("unknown mark %d", b[9])
 	}

@@ -18,7 +18,7 @@ func TestFramesRoundTrip(t *testing.T) {
 		}
 	}
 	run := runFrame{
-		seq: 7, hash: [32]byte{1, 2}, seed: [32]byte{3}, memory: 1 << 33, output: 5, log: 6,
+		seq: 7, hash: [32]byte{1, 2}, seed: [32]byte{3}, memory: 1 << 33, output: 5,
 		parts: [][]byte{[]byte("one"), {}, []byte("three")},
 	}
 	var gotRun runFrame
@@ -26,7 +26,7 @@ func TestFramesRoundTrip(t *testing.T) {
 	same(gotRun, run, rest, err)
 
 	done := doneFrame{
-		seq: 9, outcome: outcomeOf(KindExit), exit: 3, warm: true, memory: 1 << 40, dropped: 11, text: "why", spawned: [][]byte{[]byte("part")},
+		seq: 9, outcome: outcomeOf(KindExit), exit: 3, warm: true, memory: 1 << 40, text: "why", spawned: [][]byte{[]byte("part")},
 	}
 	var gotDone doneFrame
 	rest, err = gotDone.decode(append(done.encode(), "rest"...))

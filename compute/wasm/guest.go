@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 
 	"github.com/tetratelabs/wazero/sys"
 )
@@ -141,24 +142,22 @@ func (o *output) Write(p []byte) (int, error) {
 }
 
 // logStream sends what a module logs to the parent at once, so that a run that is killed leaves its log.
-// What is over the limit is counted and dropped.
+// The parent decides what is kept.
 type logStream struct {
 	sandbox *sandbox
 	seq     uint32 // number of the run
-	room    int    // how many bytes may follow
-	dropped uint64
 }
+
+// maxLogFrame is the most bytes of log in one frame.
+const maxLogFrame = 32 << 10
 
 // Write implements io.Writer. It never returns an error to the module. If the pipe is broken, it ends the
 // process.
 func (l *logStream) Write(p []byte) (int, error) {
-	kept := p[:min(len(p), l.room)]
-	l.room -= len(kept)
-	l.dropped += uint64(len(p) - len(kept))
-	if len(kept) > 0 {
+	for part := range slices.Chunk(p, maxLogFrame) {
 		var seq [4]byte
 		binary.LittleEndian.PutUint32(seq[:], l.seq)
-		if err := l.sandbox.answer(frameLog, seq[:], kept); err != nil {
+		if err := l.sandbox.answer(frameLog, seq[:], part); err != nil {
 			os.Exit(1)
 		}
 	}

@@ -18,7 +18,7 @@ type Limits struct {
 	Time   time.Duration
 	Memory int64 // of the module's linear memory, in bytes; at most 4 GiB
 	Output int64 // in bytes
-	Log    int64 // in bytes; the rest is dropped, and the run goes on
+	Log    int64 // in bytes; the middle of a longer log is dropped, and the run goes on
 }
 
 // Config has the settings of a pool. A zero field means its default.

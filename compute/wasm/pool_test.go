@@ -204,7 +204,10 @@ func TestLog(t *testing.T) {
 			limits := Limits{Time: 2 * time.Second, Log: 1000}
 			result, err := p.Run(context.Background(), Request{Module: test.module, Limits: limits})
 			wantKind(t, err, KindTime)
-			if len(result.Log) != test.want || !strings.HasPrefix(string(result.Log), test.starts) {
+			if cut := test.want == int(limits.Log); cut != (result.LogDropped > 0) || cut != strings.Contains(string(result.Log), "bytes left out") {
+				t.Errorf("%d bytes were dropped of the log %q", result.LogDropped, result.Log)
+			}
+			if len(result.Log) > test.want || len(result.Log) < test.want*9/10 || !strings.HasPrefix(string(result.Log), test.starts) {
 				t.Errorf("a killed run left a log of %d bytes, want %d: %.20q", len(result.Log), test.want, result.Log)
 			}
 		})

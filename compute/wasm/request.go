@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"time"
 )
 
@@ -35,6 +36,8 @@ type Request struct {
 	Limits Limits
 	// Store carries out the module's calls to the store. nil means that the module may not use it.
 	Store Store
+	// Log, if not nil, gets all that the module logs while it runs, on the goroutine that called Run. Its errors are ignored.
+	Log io.Writer
 }
 
 // Store is the store as far as a module may use it. The module may ask for any key, so the store has to
@@ -52,7 +55,7 @@ type Result struct {
 	// Spawned has the inputs of the parts into which the run divided its task. If there are any, Output is
 	// for the run that joins them.
 	Spawned    [][]byte
-	Log        []byte
+	Log        []byte        // beyond Limits.Log: its beginning and its end, and between them a line that says how much is missing
 	LogDropped int64         // bytes of log that were over the limit
 	Memory     int64         // the largest size of the module's memory, in bytes
 	Warm       bool          // the reactor was ready from an earlier run

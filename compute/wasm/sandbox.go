@@ -198,7 +198,7 @@ func (s *sandbox) run(ctx context.Context, body []byte) error {
 	if !ok {
 		return fmt.Errorf("module %x is not loaded", frame.hash[:8])
 	}
-	log := &logStream{sandbox: s, seq: frame.seq, room: int(frame.log)}
+	log := &logStream{sandbox: s, seq: frame.seq}
 	s.seq, s.guest = frame.seq, newGuest(&frame, input, log)
 	g := s.guest
 	if l.warm != nil && !l.warm.suits(uint64(frame.memory)) {
@@ -213,7 +213,7 @@ func (s *sandbox) run(ctx context.Context, body []byte) error {
 		err = i.call(ctx)
 		ended = err != nil || i.module.IsClosed()
 	}
-	done := doneFrame{seq: frame.seq, warm: warm, memory: i.memory.peak, dropped: log.dropped}
+	done := doneFrame{seq: frame.seq, warm: warm, memory: i.memory.peak}
 	var out []byte
 	var f *Error
 	if errors.As(g.explain(err, &i.memory), &f) {

@@ -14,7 +14,9 @@ import (
 // attempt is one attempt at a task that a worker runs, or is about to run. The lock of the pool guards the
 // fields below report.
 type attempt struct {
+	pool   *Pool
 	task   compute.Task
+	log    sharedLog
 	ctx    context.Context         // ends when the attempt is to stop
 	cancel context.CancelCauseFunc // ends ctx, with the reason
 	report func(compute.Result)    // called once with the result
@@ -26,7 +28,20 @@ type attempt struct {
 	ending    bool        // ctx was ended
 	reported  bool        // the result was handed to report, or is of no use to anybody
 	abandoned bool        // its function ignored the end of ctx, and another goroutine has taken over its worker
+	wait      waiting
 }
+
+// attemptKey is the key under which the context of an attempt has that attempt.
+type attemptKey struct{}
+
+// attemptOf returns the attempt that was called with ctx, nil if there is none.
+func attemptOf(ctx context.Context) *attempt {
+	a, _ := ctx.Value(attemptKey{}).(*attempt)
+	return a
+}
+
+// ref returns the name by which the scheduler knows the attempt.
+func (a *attempt) ref() compute.Ref { return compute.Ref{Task: a.task.ID, Attempt: a.task.Attempt} }
 
 // key returns the key of the attempt in Pool.active.
 func (a *attempt) key() key { return key{a.task.ID, a.task.Attempt} }
@@ -35,6 +50,7 @@ func (a *attempt) key() key { return key{a.task.ID, a.task.Attempt} }
 func (a *attempt) send(r compute.Result) {
 	r.Task, r.Attempt, r.Elapsed = a.task.ID, a.task.Attempt, a.elapsed
 	r.Started, r.Worker = a.started, uint16(a.worker)
+	r.Log = a.log.end(r.Log)
 	a.report(r)
 }
 

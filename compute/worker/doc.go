@@ -25,4 +25,13 @@
 // left behind on its goroutine, and its slot goes to a new one. That goroutine
 // lives until the function returns: Go cannot end it. Functions are trusted; what
 // is not should be a module.
+//
+// # Logs and waits
+//
+// A function finds its attempt in its context. [Log] returns the attempt's log, which goes into the result, and which Pool.Logs shows
+// until then. [Wait] gives the worker up while the function waits for other tasks. The function stays on its goroutine, and a new
+// goroutine becomes the worker. The scheduler counts the workers, so it says when the function may go on:
+//
+//	Config.Waits: func(ref compute.Ref) { core.Waits(now, ref, pool.Idle(ref)) } // on the scheduler's goroutine
+//	pool.Resume(ref)                                                             // for each of Output.Resume
 package worker

@@ -37,6 +37,9 @@ type Config struct {
 	// Code, if not nil, returns the Result.Code for an error that a function returned, or that has ended
 	// it.
 	Code func(error) string
+	// Waits, if not nil, is called when an attempt begins or ceases to wait for other tasks, see [Wait]. It hands what Pool.Idle says
+	// by then to the scheduler, and may block. If it is nil, a waiting task keeps its worker.
+	Waits func(compute.Ref)
 }
 
 // withDefaults returns a copy in which each zero field has its default.
@@ -86,6 +89,7 @@ func (e *endError) Unwrap() error { return e.is }
 // Stats counts what a pool has done.
 type Stats struct {
 	Running   int    // attempts that workers have now
+	Waiting   int    // attempts that wait for other tasks
 	Ran       uint64 // attempts that were reported
 	Panics    uint64 // functions that have panicked
 	Abandoned int    // functions that still run although their time is over
@@ -101,6 +105,8 @@ type Pool struct {
 	closed    bool
 	active    map[key]*attempt // attempts that were started and not reported
 	abandoned int              // functions that still run although their time is over
+	waiting   int              // attempts that wait for other tasks
+	detached  int              // of active, attempts that have waited: they run on goroutines of their own
 	ran       uint64
 	panics    uint64
 }
@@ -127,14 +133,15 @@ func New(cfg Config) *Pool {
 // is reported.
 func (p *Pool) Start(t compute.Task, report func(compute.Result)) {
 	ctx, cancel := context.WithCancelCause(p.cfg.Base)
-	a := &attempt{task: t, ctx: ctx, cancel: cancel, report: report}
+	a := &attempt{pool: p, task: t, cancel: cancel, report: report}
+	a.ctx = context.WithValue(ctx, attemptKey{}, a)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case p.closed:
 		cancel(errClosed)
 		return
-	case len(p.active) < p.cfg.Slots && p.active[a.key()] == nil:
+	case len(p.active)-p.detached < p.cfg.Slots && p.active[a.key()] == nil:
 		p.active[a.key()] = a
 		p.work <- a // has room: there are no more attempts than slots
 		return
@@ -188,11 +195,11 @@ func (p *Pool) Close() error {
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Stats{Running: len(p.active), Ran: p.ran, Panics: p.panics, Abandoned: p.abandoned}
+	return Stats{Running: max(len(p.active)-p.waiting, 0), Waiting: p.waiting, Ran: p.ran, Panics: p.panics, Abandoned: p.abandoned}
 }
 
-// slot is one worker. It runs attempts until the pool is closed, or until one of them was abandoned: then
-// another goroutine has already taken over as this worker, also in the wait group.
+// slot is one worker. It runs attempts until the pool is closed, or until one of them was abandoned or has waited:
+// then another goroutine has already taken over as this worker, and the wait group no longer counts this one.
 func (p *Pool) slot(number int) {
 	var current *attempt
 	abandoned := false
@@ -273,7 +280,10 @@ func (p *Pool) finish(a *attempt, r compute.Result) bool {
 	if !silent {
 		a.send(r)
 	}
-	return true
+	if a.wait.detached {
+		p.wg.Done()
+	}
+	return !a.wait.detached
 }
 
 // reported removes an attempt from the pool. It returns true if nobody wants its result, since the pool is
@@ -284,6 +294,9 @@ func (p *Pool) reported(a *attempt) (silent bool) {
 	a.timer.Stop()
 	a.cancel(errStopped)
 	delete(p.active, a.key())
+	if a.wait.detached {
+		p.detached--
+	}
 	p.ran++
 	return p.closed
 }
@@ -310,7 +323,7 @@ func (p *Pool) abandon(a *attempt) {
 	closed := p.closed
 	p.mu.Unlock()
 	// Close waits for the workers. This one will not end by itself.
-	if closed {
+	if closed || a.wait.detached {
 		p.wg.Done()
 	} else {
 		go p.slot(a.worker)

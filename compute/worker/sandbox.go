@@ -42,9 +42,13 @@ func (s *Sandbox) RunModule(ctx context.Context, t *compute.Task) compute.Result
 		Parts:  t.Parts,
 		Seed:   seed(t),
 		Store:  store,
+		Log:    Log(ctx),
 		Limits: wasm.Limits{Time: t.Limits.Time, Memory: t.Limits.Memory, Output: t.Limits.Output},
 	})
-	r := compute.Result{Output: out.Output, Fork: out.Spawned, Log: out.Log}
+	r := compute.Result{Output: out.Output, Fork: out.Spawned}
+	if !InTask(ctx) {
+		r.Log = out.Log // no pool has kept it
+	}
 	if err != nil {
 		r.Err, r.Crashed = errorText(err), elsewhere(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
+	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -76,7 +77,7 @@ func (d *Driver) StoreModule(ctx context.Context, code client.Code) (compute.Cod
 // RunModule runs a module in this peer's sandbox, for a task of a function that has it as a part.
 func (d *Driver) RunModule(ctx context.Context, code compute.Code, input []byte) (wasm.Result, error) {
 	r := d.moduleRequest(code)
-	r.Input, r.Seed = input, sha256.Sum256(input)
+	r.Input, r.Seed, r.Log = input, sha256.Sum256(input), worker.Log(ctx)
 	return d.Workers.Sandbox.Run(ctx, r)
 }
 

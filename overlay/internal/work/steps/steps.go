@@ -87,12 +87,11 @@ func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case s.room <- struct{}{}:
-		defer func() { <-s.room }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	release, err := worker.Hold(ctx, s.room)
+	if err != nil {
+		return nil, err
 	}
+	defer release()
 	var r result
 	if t.Map != nil {
 		r, err = s.runMap(ctx, &t, &f)
