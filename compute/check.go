@@ -9,7 +9,7 @@ import (
 // check reports the first invariant of the scheduler that does not hold, nil if all do. Tests and
 // simulations call it after every step.
 func (s *Scheduler) check() error {
-	for _, f := range []func() error{s.checkOwner, s.checkHolder, s.checkQueue, s.checkPeers, s.checkTimers} {
+	for _, f := range []func() error{s.checkOwner, s.checkHolder, s.checkQueue, s.checkFit, s.checkPeers, s.checkTimers} {
 		if err := f(); err != nil {
 			return err
 		}
@@ -271,6 +271,28 @@ func (s *Scheduler) checkQueue() error {
 	}
 	if n != q.n {
 		return fmt.Errorf("queue of %d, counted %d", q.n, n)
+	}
+	return nil
+}
+
+// checkFit checks that the running tasks take no more than this peer has, and that no task waits which could
+// start.
+func (s *Scheduler) checkFit() error {
+	m := &s.holder.queue.means
+	for key, h := range s.holder.running {
+		listed := slices.ContainsFunc(s.fit.runs, func(r largeRun) bool { return r.run == key })
+		if listed != (m.takes(h.task.Code.Cap()) != nil) {
+			return fmt.Errorf("run of %s, listed as large: %v", h.task.Code.Cap(), listed)
+		}
+	}
+	if len(s.fit.runs) == 0 && !s.holder.queue.runnable() {
+		return nil
+	}
+	if has, used := s.Resources(); !m.has.covers(used.parse()) {
+		return fmt.Errorf("tasks use %s of %s", used, has)
+	}
+	if s.freeCores() > 0 && s.spare() == nil {
+		return errors.New("a task waits although it fits")
 	}
 	return nil
 }

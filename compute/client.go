@@ -82,12 +82,12 @@ func (h *holder) searchClient(p *peer) (int, bool) {
 
 // hold takes a foreign task from another peer into the queue. The arrival is the transfer that brought it, nil if the owner
 // itself gave the task: then the owner knows where it is. Otherwise the owner is told soon.
-func (s *Scheduler) hold(c *client, t Task, from chord.PeerID, a *arrival) {
+func (s *Scheduler) hold(c *client, t Task, from chord.PeerID, a *arrival, top bool) {
 	h := &held{task: t, client: c, from: from, arrival: a}
 	c.n++
 	c.list = append(c.list, h)
 	s.holder.bytes += int64(t.size())
-	s.enqueue(h, true)
+	s.enqueue(h, top)
 	if a != nil {
 		s.reportLater(c, h)
 	}

@@ -2,6 +2,7 @@ package compute
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,6 +23,11 @@ type Config struct {
 	// Funcs are the capabilities of this peer: full function names, and CapWASM
 	// if it runs modules.
 	Funcs []string
+	// Has is the memory, the counted things and the labels of this peer. Its cores are Slots.
+	Has Resources
+	// Needs says by full name what the tasks of some functions need here, whatever their jobs say. The peer
+	// does not run a function that needs more than it has.
+	Needs map[string]Resources
 
 	MaxTasks     int   // unfinished tasks of own jobs; default 131,072
 	MaxQueue     int   // queued tasks of other peers; default 65,536
@@ -70,7 +76,7 @@ func (c Config) withDefaults(now time.Time) Config {
 	case c.Slots < 0:
 		c.Slots = 0
 	}
-	c.Funcs = slices.Clone(c.Funcs)
+	c.Funcs, c.Needs = slices.Clone(c.Funcs), maps.Clone(c.Needs)
 	setDefault(&c.MaxTasks, 1<<17)
 	setDefault(&c.MaxQueue, 1<<16)
 	setDefault(&c.MaxBytes, 256<<20)
@@ -164,6 +170,14 @@ func (c *Config) validate() error {
 	}
 	if c.Lease < 2*c.Renew {
 		return fmt.Errorf("compute: Config.Lease %s is below two times Renew %s", c.Lease, c.Renew)
+	}
+	if err := c.Has.validate(); err != nil {
+		return fmt.Errorf("compute: Config.Has: %w", err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Needs)) {
+		if err := (Code{Func: name, Needs: c.Needs[name]}).validate(); err != nil {
+			return fmt.Errorf("compute: Config.Needs of %s: %w", name, err)
+		}
 	}
 	return validFuncs(c.Funcs)
 }

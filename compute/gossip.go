@@ -87,6 +87,7 @@ func (s *Scheduler) learnLoad(p *peer, l *Load) bool {
 		return false
 	}
 	p.load, p.loadAt = *l, s.now
+	s.fit.watching = s.fit.watching || slices.ContainsFunc(l.Lanes, s.wouldBeLarge)
 	s.consider(p)
 	return true
 }
@@ -99,7 +100,7 @@ func (s *Scheduler) consider(p *peer) {
 		return
 	}
 	for _, l := range p.load.Lanes {
-		if _, ok := slices.BinarySearch(s.can, l.Cap); ok && l.Starved {
+		if l.Starved && s.hasRoom(l.Cap) {
 			t.hint, t.hintAt = p.id, s.now+time.Duration(s.rng.Int64N(int64(hintSpread)))
 			return
 		}
@@ -109,7 +110,7 @@ func (s *Scheduler) consider(p *peer) {
 // onLoad handles a Load message: the sender's load and those of others that it passes on. With Register the
 // sender asks to be woken. With Busy it says that it was woken and has found other work.
 func (s *Scheduler) onLoad(p *peer, m *Message) {
-	p.funcs = m.Funcs
+	s.learnMeans(p, m)
 	s.registered(p)
 	if s.learnLoad(p, &m.Load) {
 		s.passOn(m.Load)

@@ -117,10 +117,10 @@ func (s *Scheduler) letGo(h *held, next heldState) {
 	}
 }
 
-// startTasks hands tasks to all free workers.
+// startTasks hands tasks to free workers, as many as fit.
 func (s *Scheduler) startTasks() {
-	for s.freeSlots() > 0 {
-		h := s.holder.queue.popTop()
+	for s.freeCores() > 0 {
+		h, need := s.popFitting()
 		if h == nil {
 			return
 		}
@@ -128,6 +128,10 @@ func (s *Scheduler) startTasks() {
 		s.holder.running[run{h.task.ID, h.task.Attempt}] = h
 		task := h.task
 		task.Waited = s.now - h.queued
+		task.Code.Needs = need.text()
+		if need != nil {
+			s.fit.runs = append(s.fit.runs, largeRun{run{h.task.ID, h.task.Attempt}, need})
+		}
 		s.out.Run = append(s.out.Run, task)
 		if h.client == nil {
 			s.ownStarted(h)
@@ -158,6 +162,7 @@ func (s *Scheduler) Ran(now time.Time, results ...Result) Output {
 // sent to the owner.
 func (s *Scheduler) ran(r *Result) {
 	key := run{r.Task, r.Attempt}
+	s.fit.end(key)
 	h, ok := s.holder.running[key]
 	if !ok {
 		s.stats.Unknown++

@@ -143,9 +143,9 @@ func (s *Scheduler) expireUnnamed() {
 // registered to be woken.
 func (s *Scheduler) someoneFree(o *owned) bool {
 	capability := o.task.Code.Cap()
-	return s.thief.asleep && s.hungry() && s.holder.queue.has(capability) && !slices.Contains(o.task.Avoid, s.cfg.Self) ||
+	return s.thief.asleep && s.hungry() && s.hasRoom(capability) && !slices.Contains(o.task.Avoid, s.cfg.Self) ||
 		slices.ContainsFunc(s.victim.sleepers, func(p *peer) bool {
-			return p != o.at && p.can(capability) && !s.shuns(p) && !slices.Contains(o.task.Avoid, p.id)
+			return p != o.at && p.hasRoom(capability, 0) && !s.shuns(p) && !slices.Contains(o.task.Avoid, p.id)
 		})
 }
 

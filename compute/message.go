@@ -84,6 +84,10 @@ type Message struct {
 	Loads []Load   // Load: what the sender heard of others
 	Funcs []string // Load, Steal: what the sender can run, sorted
 
+	Has   Resources // Load, Steal: what the sender has
+	Needs []string  // Load, Steal: the functions that have needs at the sender, each as Code.Cap writes it
+	Free  Resources // Steal, Load with Register: what the sender can spare now
+
 	Register bool // Load: the sender has no work, and asks to be woken when there is some
 	Busy     bool // Load: the sender was woken, and has found other work already
 	Pending  bool // Taken: the tasks have arrived, and their owners do not know yet where they are
@@ -109,6 +113,9 @@ const (
 	MaxPeerID       = 128     // bytes of a peer ID
 )
 
+// maxCap bounds a capability with needs, in bytes.
+const maxCap = MaxFuncName + len(needsMark) + maxNeeds
+
 // ErrBadMessage is wrapped by the errors that Step returns for a message that
 // breaks the protocol. Such a message changes nothing.
 var ErrBadMessage = errors.New("bad message")
@@ -129,6 +136,10 @@ func (m *Message) validate() error {
 		return errors.New("unknown kind")
 	case len(m.Funcs) > MaxFuncs:
 		return fmt.Errorf("%d functions", len(m.Funcs))
+	case len(m.Needs) > MaxFuncs || slices.ContainsFunc(m.Needs, func(s string) bool { return len(s) > maxCap }):
+		return fmt.Errorf("needs of %d functions, or too long ones", len(m.Needs))
+	case max(len(m.Has), len(m.Free)) > 2*maxResources: // the cores come on top of Config.Has
+		return fmt.Errorf("resources of %d bytes", max(len(m.Has), len(m.Free)))
 	case len(m.Loads) > MaxLoads:
 		return fmt.Errorf("%d loads", len(m.Loads))
 	case len(m.Tasks) > MaxMessageTasks:
@@ -183,7 +194,7 @@ func (l *Load) validate() error {
 		return fmt.Errorf("peer ID of %d bytes", len(l.Peer))
 	}
 	for _, a := range l.Lanes {
-		if len(a.Cap) > MaxFuncName {
+		if len(a.Cap) > maxCap {
 			return fmt.Errorf("function name of %d bytes", len(a.Cap))
 		}
 	}

@@ -38,6 +38,11 @@ type peer struct {
 	// As a sleeper that this peer wakes.
 	sleeper sleeper
 
+	// As a peer that may run large tasks.
+	means  means
+	free   Resources // what it could spare when it last asked for work
+	freeAt int64     // queue.pushed at that time
+
 	away   int     // own unfinished tasks that are there
 	given  int     // transfers to it that are under way
 	client *client // what is held for it as an owner; nil if nothing
@@ -73,10 +78,7 @@ type sleeper struct {
 }
 
 // can reports whether the peer says that it can run tasks which need a capability.
-func (p *peer) can(capability string) bool {
-	_, ok := slices.BinarySearch(p.funcs, capability)
-	return ok
-}
+func (p *peer) can(capability string) bool { return p.means.allows(p.funcs, capability) }
 
 // idle reports whether nothing refers to the peer, so that its entry may be removed.
 func (p *peer) idle() bool {
@@ -218,7 +220,7 @@ func (s *Scheduler) lost(p *peer, why string) {
 func (s *Scheduler) restarted(p *peer) {
 	p.reg = registration{}
 	s.forgetSleeper(p)
-	p.load, p.funcs = Load{}, nil
+	p.load, p.funcs, p.means = Load{}, nil, means{}
 	s.thiefLost(p)
 	s.ownerLost(p, "peer restarted", s.victim.onTheWay(p))
 }

@@ -29,6 +29,7 @@ type queue struct {
 	lo, hi int64    // positions of the newest task at the top, and of the newest at the bottom
 	pops   uint64   // tasks that workers have taken so far
 	can    []string // what this peer can run, sorted
+	means  means    // what this peer has
 	// shelf holds tasks that should not run at this peer, or cannot, because of where they have failed
 	// before. They wait here for thieves, for Config.Avoid at most. The oldest one is first.
 	shelf []*held
@@ -44,6 +45,9 @@ type lane struct {
 	weight uint64 // of the n tasks together, see Task.weight
 	deque  deque
 	served uint64 // value of queue.pops when a worker last took a task from it, or when it was last empty
+
+	need amounts // what a task takes at this peer; nil: one core and nothing else
+	born int64   // queue.pushed when the first of its present tasks came
 }
 
 // laneKey says which tasks belong to a lane.
@@ -76,7 +80,7 @@ func (h *held) lane() laneKey { return laneKey{h.task.Code.Cap(), h.task.Priorit
 func (q *queue) setCan(can []string) {
 	q.can = can
 	for _, l := range q.lanes {
-		l.here = !l.barred && q.has(l.capability)
+		l.here, l.need = !l.barred && q.has(l.capability), q.means.takes(l.capability)
 	}
 }
 
@@ -84,7 +88,7 @@ func (q *queue) setCan(can []string) {
 func (q *queue) lane(k laneKey) *lane {
 	i, ok := slices.BinarySearchFunc(q.lanes, k, func(l *lane, k laneKey) int { return l.compare(k) })
 	if !ok {
-		q.lanes = slices.Insert(q.lanes, i, &lane{laneKey: k, here: !k.barred && q.has(k.capability), served: q.pops})
+		q.lanes = slices.Insert(q.lanes, i, &lane{laneKey: k, here: !k.barred && q.has(k.capability), served: q.pops, need: q.means.takes(k.capability)})
 	}
 	return q.lanes[i]
 }
@@ -111,6 +115,7 @@ func (q *queue) pushBottom(h *held) {
 func (q *queue) added(l *lane, h *held) {
 	if l.n++; l.n == 1 {
 		l.served = q.pops // the wait of an empty lane begins now
+		l.born = q.pushed()
 	}
 	if h.provisional {
 		l.bound++
@@ -123,6 +128,9 @@ func (q *queue) added(l *lane, h *held) {
 	q.n++
 }
 
+// pushed returns how many tasks were put into lanes so far.
+func (q *queue) pushed() int64 { return q.hi - q.lo }
+
 // shelve keeps a task on the shelf until the given time, unless a thief takes it.
 func (q *queue) shelve(h *held, until instant) {
 	h.until, h.shelved = until, true
@@ -131,15 +139,13 @@ func (q *queue) shelve(h *held, until instant) {
 	q.n++
 }
 
-// popTop takes the next task for a worker of this peer. It returns nil if there is none that the peer can
-// run.
-func (q *queue) popTop() *held {
-	l := q.next()
-	if l == nil {
-		return nil
-	}
+// pop takes the first task of a lane for a worker of this peer. inTurn says that next has returned the lane.
+// Otherwise the task passes one that does not fit yet, and it stays that one's turn.
+func (q *queue) pop(l *lane, inTurn bool) *held {
 	l.served = q.pops
-	q.pops++
+	if inTurn {
+		q.pops++
+	}
 	h := l.deque.front().held
 	q.remove(h)
 	return h
@@ -197,7 +203,7 @@ func (q *queue) ahead(job ID) (n, higher int) {
 	return n + higher, higher
 }
 
-// runnable reports whether popTop would find a task.
+// runnable reports whether a task waits that this peer can run.
 func (q *queue) runnable() bool {
 	for _, l := range q.lanes {
 		if l.here && l.n > 0 {
@@ -228,8 +234,8 @@ func (q *queue) remove(h *held) {
 	l.weight -= h.task.weight()
 	l.deque.trim(l.n)
 	// An empty lane is removed, except for the usual ones of priority 0 that this peer can run: those fill
-	// again soon.
-	if l.n == 0 && (!l.here || l.priority != 0) {
+	// again soon. Jobs may have any needs, so their lanes are not usual.
+	if l.n == 0 && (!l.here || l.priority != 0 || h.task.Code.Needs != "") {
 		q.lanes = slices.DeleteFunc(q.lanes, func(x *lane) bool { return x == l })
 	}
 }
@@ -243,7 +249,4 @@ func (q *queue) unbind(h *held) {
 }
 
 // has reports whether this peer can run tasks that need a capability.
-func (q *queue) has(capability string) bool {
-	_, ok := slices.BinarySearch(q.can, capability)
-	return ok
-}
+func (q *queue) has(capability string) bool { return q.means.allows(q.can, capability) }

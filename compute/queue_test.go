@@ -112,7 +112,10 @@ func TestQueue(t *testing.T) {
 				twin.remove(h)
 				q.remove(h)
 			default:
-				want, got := twin.popTop(), q.popTop()
+				want, got := twin.popTop(), (*held)(nil)
+				if l := q.next(); l != nil {
+					got = q.pop(l, true)
+				}
 				if want != got {
 					t.Fatalf("seed %d step %d: popped %+v, want %+v", seed, step, got, want)
 				}

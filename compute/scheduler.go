@@ -53,6 +53,7 @@ type Scheduler struct {
 	thief  thief
 	owner  owner
 	gossip gossip
+	fit    fit
 	runs   runLog
 }
 
@@ -64,13 +65,12 @@ func New(cfg Config, now time.Time, rng *rand.Rand) (*Scheduler, error) {
 	}
 	cfg = cfg.withDefaults(now)
 	s := &Scheduler{cfg: cfg, rng: rng, start: now, due: never, seq: cfg.Session, peers: newPeerTable()}
-	s.can = sortedSet(cfg.Funcs)
 	s.holder = newHolder(cfg.Slots)
 	s.thief = newThief()
 	s.owner = newOwner()
 	s.gossip = newGossip()
 	s.runs.last = cfg.Session
-	s.holder.queue.setCan(s.can)
+	s.setFuncs(cfg.Funcs)
 	return s, nil
 }
 
@@ -199,6 +199,7 @@ func (s *Scheduler) settle() Output {
 	s.startTasks()
 	s.seek()
 	s.wakeSleepers()
+	s.handOut()
 	s.spread()
 	s.flush()
 	s.due = s.nextTimer()
@@ -225,12 +226,15 @@ func (s *Scheduler) expire() {
 
 // nextTimer returns when the next timer is due.
 func (s *Scheduler) nextTimer() instant {
-	return min(s.thiefTimer(), s.victimTimer(), s.shelfTimer(), s.clientTimer(), s.leaseTimer(), s.owner.endAt, s.owner.lagAt, s.gossipTimer())
+	return min(s.thiefTimer(), s.victimTimer(), s.shelfTimer(), s.clientTimer(), s.leaseTimer(), s.owner.endAt, s.owner.lagAt, s.gossipTimer(), s.handTimer())
 }
 
 // send puts a message to a peer into the output.
 func (s *Scheduler) send(p *peer, m Message) {
 	m.From, m.To, m.Session = s.cfg.Self, p.id, s.sessionFor(p)
+	if m.Kind == KindLoad || m.Kind == KindSteal {
+		s.tellMeans(&m)
+	}
 	s.stats.Sent[m.Kind]++
 	s.out.Send = append(s.out.Send, m)
 }
@@ -254,8 +258,7 @@ func (s *Scheduler) SetFuncs(now time.Time, names []string) (Output, error) {
 		return Output{}, err
 	}
 	s.advance(now)
-	s.can = sortedSet(names)
-	s.holder.queue.setCan(s.can)
+	s.setFuncs(names)
 	s.gossip.force = true
 	s.thief.rouse()
 	return s.settle(), nil
@@ -289,7 +292,7 @@ func (s *Scheduler) PeerDown(now time.Time, id chord.PeerID) Output {
 			p.client.downAt = min(p.client.downAt, s.now)
 		}
 		p.session = 0
-		p.load, p.funcs = Load{}, nil
+		p.load, p.funcs, p.means = Load{}, nil, means{}
 	}
 	return s.settle()
 }

@@ -251,9 +251,12 @@ func (j *job) total(state TaskState) int { return j.count[state] + j.folded[stat
 // explanation is "" if a task is about to start.
 func (s *Scheduler) why(j *job) (why string, able int) {
 	capability := j.code.Cap()
-	what := "the function " + capability
-	if capability == CapWASM {
+	what := "the function " + j.code.Func
+	if j.code.Func == "" {
 		what = "a sandbox for WebAssembly"
+	}
+	if j.code.Needs != "" {
+		what += " and what the job needs"
 	}
 	here := s.holder.queue.has(capability)
 	others := 0
@@ -266,12 +269,17 @@ func (s *Scheduler) why(j *job) (why string, able int) {
 	if here && s.holder.slots > 0 {
 		able++
 	}
+	if able == 0 {
+		if lacks := s.Lacks(j.code); lacks != "" {
+			return lacks + "; they start when a peer joins that fits", 0
+		}
+	}
 	switch {
 	case able > 0 && able < int(j.verify):
 		return fmt.Sprintf("each task is for %d different peers, and %d known here have %s; it goes on when more of them join", j.verify, able, what), able
-	// A worker is free and will take a task at once.
+	// A worker is free. It will take a task at once, unless large tasks are in the way.
 	case here && s.holder.slots > 0 && len(s.holder.running) < s.holder.slots:
-		return "", able
+		return s.whyNoRoom(capability), able
 	case here && s.holder.slots == 1:
 		return "the one worker of this peer is busy", able
 	case here && s.holder.slots > 0:

@@ -1,6 +1,7 @@
 package compute
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -53,6 +54,9 @@ type Code struct {
 	// Module is the SHA-256 of a WebAssembly module that is kept in the store. Size is its length in bytes.
 	Module [32]byte
 	Size   int64
+	// Needs is what each task needs beside the code, in at most 256 bytes. "" is one core. In Output.Run
+	// it is what the task was given, which includes what its function needs at this peer, and no labels.
+	Needs Resources
 }
 
 // CapWASM is the capability of a peer that can run WebAssembly modules. It stands beside the names of its
@@ -60,12 +64,13 @@ type Code struct {
 const CapWASM = "wasm"
 
 // Cap returns the capability that a peer must have to run the code: the function's full name, or CapWASM
-// for any module.
+// for any module. If the code has Needs, a question mark and these follow.
 func (c Code) Cap() string {
-	if c.Func != "" {
-		return c.Func
+	name := cmp.Or(c.Func, CapWASM)
+	if c.Needs != "" {
+		return name + needsMark + string(c.Needs)
 	}
-	return CapWASM
+	return name
 }
 
 // String names the code for people: the function, or the start of the module's hash.
@@ -91,7 +96,7 @@ func (c Code) validate() error {
 			return fmt.Errorf("function %q is not NAME/vN", c.Func)
 		}
 	}
-	return nil
+	return c.Needs.CheckNeeds()
 }
 
 // MaxFuncName is the length limit of a function's full name, in bytes.

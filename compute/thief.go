@@ -61,9 +61,9 @@ func newThief() thief { return thief{regAt: never, arrivals: make(map[arrivalKey
 // rouse ends a sleep. The next call of seek looks for work again.
 func (t *thief) rouse() { t.asleep, t.fails = false, 0 }
 
-// hungry reports whether a worker is free and no task in the queue is for it.
+// hungry reports whether a worker is free and no task in the queue is for it, or keeps it free.
 func (s *Scheduler) hungry() bool {
-	return s.freeSlots() > 0 && len(s.can) > 0 && !s.holder.queue.runnable()
+	return s.freeCores() > 0 && len(s.can) > 0 && (!s.holder.queue.runnable() || s.spare()[Cores] > 0)
 }
 
 // seek looks for work if a worker has none. It first asks the peer that is said to have some, then one that
@@ -74,6 +74,7 @@ func (s *Scheduler) seek() {
 	if t.active || !s.hungry() {
 		return
 	}
+	s.lookAgain()
 	if t.hint != "" && s.now >= t.hintAt {
 		p := s.peers.get(t.hint)
 		t.hint = ""
@@ -180,7 +181,7 @@ func (s *Scheduler) score(p *peer) int {
 	}
 	n := 0
 	for _, l := range p.load.Lanes {
-		if _, ok := slices.BinarySearch(s.can, l.Cap); ok {
+		if s.hasRoom(l.Cap) {
 			n += int(l.Queued)
 		}
 	}
@@ -244,7 +245,10 @@ func (s *Scheduler) onGive(p *peer, m *Message) {
 	// The victim asks about a transfer that never arrived here. It takes the tasks back.
 	case len(m.Tasks) == 0:
 		s.send(p, Message{Kind: KindTaken, Seq: m.Seq, Unknown: true})
-	case s.receive(p, key, m.Tasks): // tasks may also come without a steal, see place
+	case s.receive(p, key, m.Tasks): // tasks may also come without a steal, see place and handOut
+		if m.Re == 0 && s.holder.queue.means.takes(m.Tasks[0].Code.Cap()) != nil {
+			s.send(p, Message{Kind: KindLoad, Load: s.load(), Funcs: s.can}) // it hands out no more while this one waits
+		}
 		t.rouse()
 		t.active, t.unanswered = t.active && !answer, t.unanswered && !answer
 	// This peer has refused all tasks. Stealing there again at once would bring the same ones.
@@ -263,8 +267,12 @@ func (s *Scheduler) receive(p *peer, key arrivalKey, tasks []Task) bool {
 	s.remember(a)
 	// The extra one keeps the transfer from being acknowledged before all of its tasks were counted.
 	a.left = 1 // until all tasks are counted
+	// Tasks go to the top, unless they would pass one that waits for room, or are large and came unasked.
+	q := &s.holder.queue
+	first := q.next()
+	top := first == nil || first.need == nil && q.means.takes(tasks[0].Code.Cap()) == nil
 	for i := range tasks {
-		if t := &tasks[i]; !s.accept(p, t, a) {
+		if t := &tasks[i]; !s.accept(p, t, a, top) {
 			a.refused = append(a.refused, t.ref())
 		}
 	}
@@ -280,7 +288,7 @@ func (s *Scheduler) receive(p *peer, key arrivalKey, tasks []Task) bool {
 
 // accept takes one task of a transfer, and reports whether it did. A task that this peer already holds, or
 // one of its own that came back too late, counts as taken and is dropped.
-func (s *Scheduler) accept(p *peer, t *Task, a *arrival) bool {
+func (s *Scheduler) accept(p *peer, t *Task, a *arrival, top bool) bool {
 	if s.draining {
 		return false
 	}
@@ -318,14 +326,14 @@ func (s *Scheduler) accept(p *peer, t *Task, a *arrival) bool {
 		s.unhold(h)
 		s.release(h)
 	}
-	i, can := slices.BinarySearch(s.can, t.Code.Cap())
+	can := s.holder.queue.has(t.Code.Cap())
 	_, busy := s.holder.running[run{t.ID, t.Attempt}]
 	owner, err := s.meet(t.Owner)
 	switch {
 	case !can, busy, err != nil, t.Apart && slices.Contains(t.Avoid, s.cfg.Self), s.holder.foreign >= s.cfg.MaxQueue, s.holder.bytes > s.cfg.MaxBytes:
 		return false
 	}
-	if t.Code.Func != "" {
+	if i, ok := slices.BinarySearch(s.can, t.Code.Func); ok {
 		t.Code.Func = s.can[i] // the same string, which does not keep the message in memory
 	}
 	s.stats.StolenIn++
@@ -335,7 +343,7 @@ func (s *Scheduler) accept(p *peer, t *Task, a *arrival) bool {
 	} else {
 		a.left++
 	}
-	s.hold(s.clientOf(owner), *t, p.id, a)
+	s.hold(s.clientOf(owner), *t, p.id, a, top)
 	return true
 }
 

@@ -41,7 +41,7 @@ const (
 // onSteal answers a thief with half of the queued tasks that it can run, or with none.
 func (s *Scheduler) onSteal(p *peer, m *Message) {
 	s.stats.StealsIn++
-	p.funcs = m.Funcs
+	s.learnMeans(p, m)
 	s.learnLoad(p, &m.Load)
 	s.forgetSleeper(p)
 	var tasks []*held
@@ -92,11 +92,11 @@ func (h *haul) take(t *Task) {
 	h.weight -= int64(t.weight())
 }
 
-// stealable lists the lanes with tasks that a thief can run. n is the number of those tasks, and free the
+// stealable lists the lanes with tasks that a thief can start now. n is the number of those tasks, and free the
 // number of them that may leave. half is the thief's share for each priority.
 func (s *Scheduler) stealable(p *peer) (lanes []cursor, n, free int, half [MaxPriority - spare + 1]haul) {
 	for _, l := range s.holder.queue.lanes {
-		if l.n > 0 && p.can(l.capability) {
+		if l.n > 0 && p.hasRoom(l.capability, l.born) {
 			stay, joins := s.stay(l, p.rtt)
 			some := l.n
 			if joins {
@@ -124,7 +124,7 @@ func (s *Scheduler) choose(p *peer, room int, roomBytes int64) []*held {
 	var chosen []*held
 	// Tasks on the shelf wait for just such a thief.
 	for _, h := range q.shelf[:min(len(q.shelf), maxSkip)] {
-		if p.can(h.task.Code.Cap()) && s.maySend(h, p.id) {
+		if p.hasRoom(h.task.Code.Cap(), 0) && s.maySend(h, p.id) {
 			chosen = append(chosen, h)
 		}
 	}

@@ -50,7 +50,7 @@ func (s *Scheduler) offer(p *peer) int {
 	}
 	for _, l := range q.lanes {
 		switch {
-		case l.n == 0 || !p.can(l.capability):
+		case l.n == 0 || !p.hasRoom(l.capability, l.born):
 		case l.barred:
 			n += s.barredFor(l, p.id)
 		default:
@@ -59,7 +59,7 @@ func (s *Scheduler) offer(p *peer) int {
 		}
 	}
 	for _, h := range q.shelf[:min(len(q.shelf), maxSkip)] {
-		if p.can(h.task.Code.Cap()) && s.maySend(h, p.id) {
+		if p.hasRoom(h.task.Code.Cap(), 0) && s.maySend(h, p.id) {
 			n++
 		}
 	}

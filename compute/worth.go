@@ -50,7 +50,7 @@ func (s *Scheduler) stay(l *lane, rtt time.Duration) (n int, joins bool) {
 // time that former runs took. If the present runs already take longer, it uses theirs.
 func (s *Scheduler) keep(l *lane, rtt time.Duration, joins bool) int {
 	cost := s.holder.costs[kind{capability: l.capability}]
-	if !l.here || cost == 0 {
+	if !l.here || cost == 0 || l.need != nil { // a large task may have to wait for more than a worker
 		return 0
 	}
 	for _, h := range s.holder.running {
@@ -92,14 +92,14 @@ func (l *lane) first(many int, joins bool) int {
 // keepsJoins reports whether the runs of a lane that join parts stay here. They do if such a run takes less
 // time than a steal, and a worker will be free soon.
 func (s *Scheduler) keepsJoins(l *lane, rtt time.Duration) bool {
-	return l.joins > 0 && l.here && s.holder.costs[kind{l.capability, true}] <= max(rtt, StealCost) &&
+	return l.joins > 0 && l.here && l.need == nil && s.holder.costs[kind{l.capability, true}] <= max(rtt, StealCost) &&
 		s.gap() <= max(joinPatience, joinTrips*rtt)
 }
 
 // gap estimates the time until a worker is free. A run is expected to take as long as former ones of its
 // kind. If it has taken longer already, it is expected to go on for as long as it has run.
 func (s *Scheduler) gap() time.Duration {
-	if len(s.holder.running) < s.holder.slots {
+	if len(s.holder.running)+s.extraCores() < s.holder.slots && !s.keepsCores() {
 		return 0
 	}
 	gap := never

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,6 +94,12 @@ type Config struct {
 	// Workers is the number of tasks that run at once; default: one a core. Negative means none: the peer submits tasks
 	// and runs none.
 	Workers int
+	// Has lists what tasks may use here, such as "memory=16GiB,gpu=2". The peer starts no more tasks than fit into it:
+	// see JobSpec.Needs. The default of memory is that of the machine or container. cores is another name for Workers.
+	// Any other name stands for things that are counted.
+	Has string
+	// Labels describe the peer, such as "site=lab,arch=arm64". A job may ask for them: see JobSpec.Where.
+	Labels string
 	// Funcs are the Go functions that tasks may run here, besides the built-in sha256, wordcount, primes, sleep and
 	// echo.
 	Funcs []AnyFunc
@@ -193,7 +200,7 @@ func (c Config) withDefaults() Config {
 	}
 	switch {
 	case c.Workers == 0:
-		c.Workers = runtime.GOMAXPROCS(0)
+		c.Workers = cmp.Or(c.cores(), runtime.GOMAXPROCS(0))
 	case c.Workers < 0:
 		c.Workers = 0
 	}
@@ -266,6 +273,9 @@ func (c Config) validate() error {
 		return fmt.Errorf("config RepairEvery: %v is negative", c.RepairEvery)
 	case c.ReclaimAfter < 0:
 		return fmt.Errorf("config ReclaimAfter: %v is negative", c.ReclaimAfter)
+	}
+	if _, err := c.resources(); err != nil {
+		return err
 	}
 	for _, s := range c.Listen {
 		a, err := multiaddr.NewMultiaddr(s)

@@ -24,6 +24,7 @@ type nodeKey struct{}
 // workerConfig returns what runs the tasks of this peer.
 func (n *Node) workerConfig() job.WorkerConfig {
 	c := job.WorkerConfig{Slots: n.cfg.Workers, Lent: lent.Load(), Base: context.WithValue(context.Background(), nodeKey{}, n)}
+	c.Has, _ = n.cfg.resources() // validate has checked them
 	c.WithSandbox = n.steps.RegisterModules
 	for _, f := range n.cfg.Funcs {
 		c.Funcs = append(c.Funcs, f.register)
@@ -57,7 +58,10 @@ func FromContext(ctx context.Context) *Node {
 func Log(ctx context.Context) io.Writer { return worker.Log(ctx) }
 
 // Function is a Go function that tasks may run, typed for the caller.
-type Function[In, Out any] struct{ task typed.Task[In, Out] }
+type Function[In, Out any] struct {
+	task  typed.Task[In, Out]
+	needs string
+}
 
 // Func names fn so that peers which register it under the same name may run its tasks. The name carries a version,
 // "resize/v1": two peers that register one name must mean the same function. Inputs and outputs travel as JSON, except
@@ -70,7 +74,7 @@ type Function[In, Out any] struct{ task typed.Task[In, Out] }
 // another peer, and has failed if it panics there in the same way. The function should return soon after its context
 // ends.
 func Func[In, Out any](name string, fn func(context.Context, In) (Out, error)) *Function[In, Out] {
-	return &Function[In, Out]{typed.Task[In, Out]{Name: name, Func: fn}}
+	return &Function[In, Out]{task: typed.Task[In, Out]{Name: name, Func: fn}}
 }
 
 // Divide names a function whose tasks may be divided, for work that splits into parts of unknown size: searches, sorts,
@@ -96,7 +100,7 @@ func Func[In, Out any](name string, fn func(context.Context, In) (Out, error)) *
 func Divide[In, Out any](name string, work func(context.Context, In) (Out, []In, error),
 	join func(context.Context, Out, []Out) (Out, error),
 ) *Function[In, Out] {
-	return &Function[In, Out]{typed.Task[In, Out]{Name: name, Work: work, Join: join}}
+	return &Function[In, Out]{task: typed.Task[In, Out]{Name: name, Work: work, Join: join}}
 }
 
 var _ AnyFunc = (*Function[[]byte, []byte])(nil)
@@ -111,7 +115,12 @@ func (f *Function[In, Out]) check() error {
 	return f.task.Check()
 }
 
-func (f *Function[In, Out]) register(r *worker.Registry) error { return f.task.Register(r) }
+func (f *Function[In, Out]) register(r *worker.Registry) error {
+	if err := f.task.Register(r); err != nil {
+		return err
+	}
+	return declareNeeds(r, f.task.Name, f.needs)
+}
 
 // Submit starts one task for each input, at least one, and returns at once with a handle on the job. The tasks run
 // wherever a peer is idle. A job whose function no peer has waits until one joins that does: [Function.SubmitWith] can

@@ -9,17 +9,19 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/resource"
 )
 
 // attempt is one attempt at a task that a worker runs, or is about to run. The lock of the pool guards the
 // fields below report.
 type attempt struct {
-	pool   *Pool
-	task   compute.Task
-	log    sharedLog
-	ctx    context.Context         // ends when the attempt is to stop
-	cancel context.CancelCauseFunc // ends ctx, with the reason
-	report func(compute.Result)    // called once with the result
+	pool     *Pool
+	task     compute.Task
+	log      sharedLog
+	ctx      context.Context         // ends when the attempt is to stop
+	cancel   context.CancelCauseFunc // ends ctx, with the reason
+	report   func(compute.Result)    // called once with the result
+	giveBack func()                  // frees the memory and the counted things of the task; nil if it has no needs
 
 	started   time.Time // when a worker began with it; zero: it still waits
 	worker    int       // number of the worker
@@ -51,6 +53,9 @@ func (a *attempt) send(r compute.Result) {
 	r.Task, r.Attempt, r.Elapsed = a.task.ID, a.task.Attempt, a.elapsed
 	r.Started, r.Worker = a.started, uint16(a.worker)
 	r.Log = a.log.end(r.Log)
+	if a.giveBack != nil {
+		a.giveBack()
+	}
 	a.report(r)
 }
 
@@ -78,6 +83,10 @@ func (p *Pool) run(a *attempt) (r compute.Result) {
 			r = compute.Result{Crashed: true, Err: fmt.Sprintf("%s%v", compute.PanicPrefix, v), Log: panicStack(debug.Stack())}
 		}
 	}()
+	// Idle warm workers make room now. A function that has such workers first looks for one that it can use.
+	if a.giveBack != nil && !p.cfg.Registry.mayKeep(a.task.Code.Func) {
+		resource.Of(a.ctx)
+	}
 	// The driver keeps the input of a large job in a file. Read it only now, so that waiting tasks take no
 	// memory.
 	if b := a.task.Blob; b.Size > 0 && p.cfg.Input != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/resource"
 )
 
 // ModuleRunner runs tasks whose code is a WebAssembly module. Sandbox is one. RunModule returns soon after
@@ -24,6 +25,9 @@ type Config struct {
 	Slots   int           // tasks at once; default 1
 	Time    time.Duration // limit of an attempt whose task names none; default 10 min
 	Output  int           // limit of an output in bytes, whatever the task says; default 512 KiB
+	// Has is the memory and the counted things that tasks share. The caller starts no more tasks than fit into it,
+	// by their Code.Needs.
+	Has compute.Resources
 	// Grace is how long a function may go on after its time limit, or after Stop. Then its worker is given
 	// up and replaced. Default 1 s.
 	Grace time.Duration
@@ -97,9 +101,10 @@ type Stats struct {
 
 // Pool runs attempts at tasks, Config.Slots at a time. Its methods may be called from any goroutine.
 type Pool struct {
-	cfg  Config
-	work chan *attempt  // attempts for the workers, with room for one each
-	wg   sync.WaitGroup // the workers, without abandoned ones
+	stock *resource.Stock
+	cfg   Config
+	work  chan *attempt  // attempts for the workers, with room for one each
+	wg    sync.WaitGroup // the workers, without abandoned ones
 
 	mu        sync.Mutex
 	closed    bool
@@ -119,7 +124,7 @@ type key struct {
 
 // New starts a pool with one goroutine for each worker. The caller must close it.
 func New(cfg Config) *Pool {
-	p := &Pool{cfg: cfg.withDefaults(), active: make(map[key]*attempt)}
+	p := &Pool{cfg: cfg.withDefaults(), stock: resource.NewStock(cfg.Has), active: make(map[key]*attempt)}
 	p.work = make(chan *attempt, p.cfg.Slots)
 	for i := range p.cfg.Slots {
 		p.wg.Add(1)
@@ -134,6 +139,9 @@ func New(cfg Config) *Pool {
 func (p *Pool) Start(t compute.Task, report func(compute.Result)) {
 	ctx, cancel := context.WithCancelCause(p.cfg.Base)
 	a := &attempt{pool: p, task: t, cancel: cancel, report: report}
+	if t.Code.Needs != "" {
+		ctx, a.giveBack = p.stock.Begin(ctx, t.Code.Needs)
+	}
 	a.ctx = context.WithValue(ctx, attemptKey{}, a)
 	p.mu.Lock()
 	defer p.mu.Unlock()

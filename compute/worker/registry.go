@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -41,13 +42,17 @@ var ErrRegistered = errors.New("already registered")
 type Registry struct {
 	mu    sync.RWMutex
 	funcs map[string]entry // by full name
+	needs map[string]compute.Resources
+	keeps map[string]bool
 }
 
 // entry runs a task. Only Output and Fork of its result count.
 type entry func(context.Context, *compute.Task) (compute.Result, error)
 
 // NewRegistry returns an empty registry.
-func NewRegistry() *Registry { return &Registry{funcs: make(map[string]entry)} }
+func NewRegistry() *Registry {
+	return &Registry{funcs: make(map[string]entry), needs: make(map[string]compute.Resources), keeps: make(map[string]bool)}
+}
 
 // Register adds a function. A name without a version means version 1, see compute.FuncName. It fails if the
 // name is not allowed, or is taken.
@@ -71,6 +76,36 @@ func (r *Registry) add(name string, run entry) error {
 	}
 	r.funcs[full] = run
 	return nil
+}
+
+// Need declares what each task of a registered function needs. keeps says that the function may keep memory and
+// counted things from one task to the next, in a process that stays.
+func (r *Registry) Need(name string, needs compute.Resources, keeps bool) error {
+	full, err := compute.FuncName(name)
+	if err != nil {
+		return fmt.Errorf("declare needs: %w", err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.funcs[full] == nil {
+		return fmt.Errorf("declare needs: %s is not registered", full)
+	}
+	r.needs[full], r.keeps[full] = needs, keeps
+	return nil
+}
+
+// Needs returns what functions need, by their full names.
+func (r *Registry) Needs() map[string]compute.Resources {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return maps.Clone(r.needs)
+}
+
+// mayKeep reports whether a function may keep resources from one task to the next.
+func (r *Registry) mayKeep(name string) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.keeps[name]
 }
 
 // Names returns the full names of all functions, sorted.

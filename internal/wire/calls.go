@@ -49,9 +49,14 @@ var (
 
 	// Jobs and MapReduce. A guest remembers which member has a job, and asks that one. To "inputs" it answers
 	// that the call is not available, which makes clients of all releases send the job in one request.
-	MethodCtlSubmit        = row(104, "submit", rpc.RoleSubmit, MaxControl, slowLimit, once, GuestAnswers)
-	MethodCtlInputs        = row(165, "inputs", rpc.RoleControl, MaxControl, plainLimit, once, GuestAnswers)       // bring inputs for a later job, in parts
-	MethodCtlSubmitInputs  = row(166, "submitinputs", rpc.RoleControl, MaxControl, plainLimit, once, GuestRefuses) // submit a job with such inputs
+	MethodCtlSubmit       = row(104, "submit", rpc.RoleSubmit, MaxControl, slowLimit, once, GuestAnswers)
+	MethodCtlInputs       = row(165, "inputs", rpc.RoleControl, MaxControl, plainLimit, once, GuestAnswers)       // bring inputs for a later job, in parts
+	MethodCtlSubmitInputs = row(166, "submitinputs", rpc.RoleControl, MaxControl, plainLimit, once, GuestRefuses) // submit a job with such inputs
+
+	// A job with needs or labels has calls of its own. An earlier release would drop them in silence.
+	MethodCtlSubmitNeeds       = row(217, "submitneeds", rpc.RoleSubmit, MaxControl, slowLimit, once, GuestAnswers)
+	MethodCtlSubmitInputsNeeds = row(218, "submitinputsneeds", rpc.RoleControl, MaxControl, plainLimit, once, GuestRefuses)
+
 	MethodCtlJob           = row(105, "job", rpc.RoleSubmit, small, slowLimit, once, GuestAnswers)
 	MethodCtlJobs          = row(106, "jobs", rpc.RoleSubmit, small, plainLimit, once, GuestAnswers)
 	MethodCtlWait          = row(107, "wait", rpc.RoleSubmit, small, jobLimit, once, GuestAnswers)

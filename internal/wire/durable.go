@@ -80,7 +80,7 @@ const MaxQueried = 1024
 // AppendDurableSpec appends the encoding of s.
 func AppendDurableSpec(b []byte, s *DurableSpec) []byte {
 	m := &pb.DurableSpec{
-		Code:   &pb.TaskCode{Func: s.Code.Func, Size: s.Code.Size},
+		Code:   encodeCode(&s.Code),
 		TimeNs: int64(s.Limits.Time), Memory: s.Limits.Memory, Grant: s.Limits.Grant, Tasks: uint32(s.Tasks), Inputs: uint32(s.Inputs),
 		SubmittedMs: s.Submitted.UnixMilli(), Priority: int32(s.Priority), Verify: uint32(s.Verify), Retries: uint32(s.Retries), Keys: s.Keys,
 		Submitter: []byte(s.Submitter), At: []byte(s.At),
@@ -88,8 +88,8 @@ func AppendDurableSpec(b []byte, s *DurableSpec) []byte {
 	if !s.Deadline.IsZero() {
 		m.DeadlineMs = s.Deadline.UnixMilli()
 	}
-	if s.Code.Func == "" {
-		m.Code.Module = s.Code.Module[:]
+	if s.Code.Needs != "" {
+		m.Tasks, m.TasksWithNeeds = 0, m.Tasks
 	}
 	return appendMessage(b, m)
 }
@@ -100,14 +100,19 @@ func ParseDurableSpec(b []byte) (DurableSpec, error) {
 	if err := m.UnmarshalVTUnsafe(bytes.Clone(b)); err != nil {
 		return DurableSpec{}, malformed("durable job", err)
 	}
+	m.Tasks = max(m.Tasks, m.TasksWithNeeds)
 	if m.Code == nil || m.Tasks < 1 || m.Tasks > compute.MaxDurable || m.Inputs < 1 || m.Inputs > m.Tasks || m.TimeNs < 0 || m.Memory < 0 || len(m.Grant) > compute.MaxGrant || len(m.Submitter) > store.MaxPeerID || len(m.At) > store.MaxPeerID {
 		return DurableSpec{}, malformed("durable job", fmt.Errorf("%d tasks, %d records of inputs", m.Tasks, m.Inputs))
 	}
 	if m.Priority < -compute.MaxPriority || m.Priority > compute.MaxPriority || m.Verify > compute.MaxVerify || m.Retries > compute.MaxRetries {
 		return DurableSpec{}, malformed("durable job", fmt.Errorf("priority %d, verified by %d, %d retries", m.Priority, m.Verify, m.Retries))
 	}
+	code, err := decodeCode(m.Code)
+	if err != nil {
+		return DurableSpec{}, malformed("durable job", err)
+	}
 	s := DurableSpec{
-		Code:   compute.Code{Func: m.Code.Func, Size: m.Code.Size},
+		Code:   code,
 		Limits: compute.Limits{Time: time.Duration(m.TimeNs), Memory: m.Memory, Grant: m.Grant},
 		Tasks:  int(m.Tasks), Inputs: int(m.Inputs), Submitted: time.UnixMilli(m.SubmittedMs),
 		Priority: int8(m.Priority), Verify: int(m.Verify), Retries: int(m.Retries), Keys: m.Keys,
@@ -115,13 +120,6 @@ func ParseDurableSpec(b []byte) (DurableSpec, error) {
 	}
 	if m.DeadlineMs != 0 {
 		s.Deadline = time.UnixMilli(m.DeadlineMs)
-	}
-	switch n := len(m.Code.Module); n {
-	case 0:
-	case len(s.Code.Module):
-		s.Code.Module = [32]byte(m.Code.Module)
-	default:
-		return DurableSpec{}, malformed("durable job", fmt.Errorf("module hash of %d bytes", n))
 	}
 	return s, nil
 }

@@ -2,7 +2,9 @@ package wire
 
 import (
 	"fmt"
+	"strings"
 
+	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/wire/pb"
 )
 
@@ -10,6 +12,7 @@ import (
 type TaskCounts struct {
 	Slots, Queued, Running                       int
 	Done, StolenIn, StolenOut, Steals, StealSent uint64
+	Has, Used                                    compute.Resources // empty from a release that knows no resources
 }
 
 // AppendTaskCounts appends the encoding of c.
@@ -17,6 +20,7 @@ func AppendTaskCounts(b []byte, c *TaskCounts) []byte {
 	return appendMessage(b, &pb.TaskCounts{
 		Slots: uint32(c.Slots), Queued: uint32(c.Queued), Running: uint32(c.Running),
 		Done: c.Done, StolenIn: c.StolenIn, StolenOut: c.StolenOut, Steals: c.Steals, Messages: c.StealSent,
+		Has: string(c.Has), Used: string(c.Used),
 	})
 }
 
@@ -32,5 +36,6 @@ func ParseTaskCounts(b []byte) (TaskCounts, error) {
 	return TaskCounts{
 		Slots: int(m.Slots), Queued: int(m.Queued), Running: int(m.Running),
 		Done: m.Done, StolenIn: m.StolenIn, StolenOut: m.StolenOut, Steals: m.Steals, StealSent: m.Messages,
+		Has: compute.Resources(strings.Clone(m.Has)), Used: compute.Resources(strings.Clone(m.Used)),
 	}, nil
 }

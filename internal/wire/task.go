@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -20,6 +21,7 @@ func AppendTask(b []byte, m *compute.Message) []byte {
 		Kind: uint32(m.Kind), Session: m.Session, Seq: m.Seq, Re: m.Re, Load: encodeLoad(m.Load), Funcs: m.Funcs,
 		Register: m.Register, Busy: m.Busy, Pending: m.Pending, Unknown: m.Unknown,
 		Room: m.Room, RoomBytes: m.RoomBytes, Job: encodeTaskID(m.Job),
+		Has: string(m.Has), Needs: m.Needs, Free: string(m.Free),
 	}
 	for _, l := range m.Loads {
 		p.Loads = append(p.Loads, encodeLoad(l))
@@ -63,6 +65,7 @@ var taskBounds = map[protowire.Number]int{
 	14: compute.MaxMessageTasks,
 	15: compute.MaxMessageRefs,
 	16: compute.MaxMessageTasks,
+	24: compute.MaxFuncs,
 }
 
 // checkCounts checks how often the fields of a message occur, before the message is decoded. An empty
@@ -95,6 +98,7 @@ func decodeTaskMessage(p *pb.TaskMessage) (m compute.Message, err error) {
 	m = compute.Message{
 		Kind: compute.Kind(p.Kind), Session: p.Session, Seq: p.Seq, Re: p.Re, Funcs: cloneAll(p.Funcs),
 		Register: p.Register, Busy: p.Busy, Pending: p.Pending, Unknown: p.Unknown, Room: p.Room, RoomBytes: p.RoomBytes,
+		Has: compute.Resources(strings.Clone(p.Has)), Needs: cloneAll(p.Needs), Free: compute.Resources(strings.Clone(p.Free)),
 	}
 	if m.Job, err = decodeTaskID(p.Job); err != nil {
 		return m, err
@@ -142,7 +146,11 @@ func decodeAll[P, T any](list []*P, decode func(*P) (T, error)) ([]T, error) {
 func encodeLoad(l compute.Load) *pb.Load {
 	p := &pb.Load{Peer: []byte(l.Peer), Seq: l.Seq, Slots: l.Slots, Running: l.Running, Hops: uint32(l.Hops)}
 	for _, a := range l.Lanes {
-		p.Lanes = append(p.Lanes, &pb.Load_Lane{Cap: a.Cap, Queued: a.Queued, Starved: a.Starved})
+		lane := &pb.Load_Lane{Cap: a.Cap, Queued: a.Queued, Starved: a.Starved}
+		if len(a.Cap) > compute.MaxFuncName {
+			lane.Cap, lane.LongCap = "", a.Cap
+		}
+		p.Lanes = append(p.Lanes, lane)
 	}
 	return p
 }
@@ -158,23 +166,51 @@ func decodeLoad(p *pb.Load) (compute.Load, error) {
 	}
 	l := compute.Load{Peer: chord.PeerID(p.Peer), Seq: p.Seq, Slots: p.Slots, Running: p.Running, Hops: uint8(p.Hops)}
 	for _, a := range p.Lanes {
-		l.Lanes = append(l.Lanes, compute.Lane{Cap: strings.Clone(a.Cap), Queued: a.Queued, Starved: a.Starved})
+		l.Lanes = append(l.Lanes, compute.Lane{Cap: strings.Clone(cmp.Or(a.LongCap, a.Cap)), Queued: a.Queued, Starved: a.Starved})
 	}
 	return l, nil
 }
 
-// encodeTask returns a task as a message. Its code is named by a function or, if that is empty, by the hash
-// of a module.
+// encodeCode returns code as a message. It is named by a function or, if that is empty, by the hash of a
+// module. Needs travel in the name, so that a release which knows none refuses the code.
+func encodeCode(c *compute.Code) *pb.TaskCode {
+	p := &pb.TaskCode{Func: c.Func, Size: c.Size}
+	if c.Func == "" {
+		p.Module = c.Module[:]
+	}
+	if c.Needs != "" {
+		p.Func = c.Cap()
+	}
+	return p
+}
+
+// decodeCode undoes encodeCode. The name of the function refers to the message.
+func decodeCode(p *pb.TaskCode) (compute.Code, error) {
+	c := compute.Code{Func: p.Func, Size: p.Size}
+	if name, needs, ok := strings.Cut(p.Func, "?"); ok && needs != "" {
+		c.Func, c.Needs = name, compute.Resources(strings.Clone(needs))
+		if name == compute.CapWASM {
+			c.Func = ""
+		}
+	}
+	switch n := len(p.Module); n {
+	case 0:
+	case len(c.Module):
+		c.Module = [32]byte(p.Module)
+	default:
+		return c, fmt.Errorf("module hash of %d bytes", n)
+	}
+	return c, nil
+}
+
+// encodeTask returns a task as a message.
 func encodeTask(t *compute.Task) *pb.Task {
 	p := &pb.Task{
 		Id: t.ID[:], Job: t.Job[:], Parent: encodeTaskID(t.Parent), Index: t.Index,
-		Code: &pb.TaskCode{Func: t.Code.Func, Size: t.Code.Size}, Input: t.Input,
+		Code: encodeCode(&t.Code), Input: t.Input,
 		TimeNs: int64(t.Limits.Time), Memory: t.Limits.Memory, Output: t.Limits.Output, Grant: t.Limits.Grant,
 		Owner: []byte(t.Owner), Attempt: t.Attempt, Hop: t.Hop, Join: t.Join, Parts: t.Parts,
 		Priority: int32(t.Priority), Apart: t.Apart, Share: uint32(t.Share), Token: t.Token,
-	}
-	if t.Code.Func == "" {
-		p.Code.Module = t.Code.Module[:]
 	}
 	for _, a := range t.Avoid {
 		p.Avoid = append(p.Avoid, []byte(a))
@@ -195,17 +231,13 @@ func decodeTask(p *pb.Task) (t compute.Task, err error) {
 		return t, fmt.Errorf("priority %d", p.Priority)
 	}
 	t = compute.Task{
-		Index: p.Index, Code: compute.Code{Func: p.Code.Func, Size: p.Code.Size}, Input: p.Input,
+		Index: p.Index, Input: p.Input,
 		Limits: compute.Limits{Time: time.Duration(p.TimeNs), Memory: p.Memory, Output: p.Output, Grant: strings.Clone(p.Grant)},
 		Owner:  chord.PeerID(p.Owner), Attempt: p.Attempt, Hop: p.Hop, Join: p.Join, Parts: p.Parts,
 		Priority: int8(p.Priority), Apart: p.Apart, Share: uint8(min(p.Share, math.MaxUint8)), Token: p.Token,
 	}
-	switch n := len(p.Code.Module); n {
-	case 0:
-	case len(t.Code.Module):
-		t.Code.Module = [32]byte(p.Code.Module)
-	default:
-		return t, fmt.Errorf("module hash of %d bytes", n)
+	if t.Code, err = decodeCode(p.Code); err != nil {
+		return t, err
 	}
 	for _, a := range p.Avoid {
 		t.Avoid = append(t.Avoid, chord.PeerID(a))

@@ -76,7 +76,11 @@ func (c *Client) submitInputs(ctx context.Context, spec JobSpec) (string, error)
 		wire.ControlSubmitInputs
 	}{spec, submit}
 	var id wire.ControlName
-	_, err := c.call(ctx, wire.MethodCtlSubmitInputs, doc, module, &id)
+	method := wire.MethodCtlSubmitInputs
+	if spec.Needs+spec.Where != "" {
+		method = wire.MethodCtlSubmitInputsNeeds
+	}
+	_, err := c.call(ctx, method, doc, module, &id)
 	return id.ID, err
 }
 
@@ -121,6 +125,10 @@ func (c *Client) Submit(ctx context.Context, spec JobSpec) (string, error) {
 	module := spec.Code.Module
 	spec.Code.Module = nil
 	var id wire.ControlName
-	_, err := c.call(ctx, wire.MethodCtlSubmit, spec, module, &id)
+	method := wire.MethodCtlSubmit
+	if spec.Needs+spec.Where != "" {
+		method = wire.MethodCtlSubmitNeeds
+	}
+	_, err := c.call(ctx, method, spec, module, &id)
 	return id.ID, err
 }

@@ -113,6 +113,14 @@ type TaskCounts struct {
 	StealMessages uint64 `json:"steal_messages"`
 }
 
+// Resources says what a peer has for tasks, and what they use now, in the spelling of JobSpec.Needs and
+// JobSpec.Where. All is empty for a guest, and for a peer of a release that knows no resources.
+type Resources struct {
+	Has    string `json:"has,omitempty"`    // "cores=8,gpu=2,memory=16GiB"
+	Used   string `json:"used,omitempty"`   // "cores=3,gpu=1"
+	Labels string `json:"labels,omitempty"` // "site=lab"
+}
+
 // PeerLoad is what one peer has to do.
 type PeerLoad struct {
 	ID    string     `json:"id"`
@@ -120,6 +128,8 @@ type PeerLoad struct {
 	Slots int        `json:"slots"` // tasks that run at once
 	Tasks TaskCounts `json:"tasks"`
 	Error string     `json:"error,omitempty"` // why it did not tell
+
+	Resources Resources `json:"resources,omitzero"`
 }
 
 // Status is a peer's state at a glance.
@@ -183,6 +193,8 @@ type Status struct {
 	Calls uint64 `json:"calls"`
 	// Functions names what tasks may run here.
 	Functions []string `json:"functions"`
+	// Resources says what the peer has for tasks.
+	Resources Resources `json:"resources,omitzero"`
 }
 
 // Guest is a peer that was let into a closed ring with a role below member.
@@ -289,8 +301,13 @@ type JobSpec struct {
 	// Deadline is how long after its submission the job ends although tasks are left;
 	// 0: never. They are stopped everywhere, and the job's state is then "expired".
 	Deadline time.Duration `json:"deadline,omitempty"`
-	// Require has Submit fail with ErrNoFunction if no peer that is known has the function two
-	// seconds later. Without it the job waits until one joins that has it.
+	// Needs is what each task takes while it runs, such as "cores=2,memory=1GiB,gpu=1"; "": one core.
+	// A peer starts a task only if so much is free there.
+	Needs string `json:"needs,omitempty"`
+	// Where lists labels that a peer must have to run the tasks, such as "site=lab,arch=arm64".
+	Where string `json:"where,omitempty"`
+	// Require has Submit fail with ErrNoFunction if no peer that is known has the function, and fits
+	// Needs and Where, two seconds later. Without it the job waits until such a peer joins.
 	Require bool `json:"require,omitempty"`
 	// Run and Step are set by a peer that runs a MapReduce: see Job.
 	Run  string `json:"-"`
@@ -375,6 +392,8 @@ type Job struct {
 	Run  string `json:"run,omitempty"`
 	Step string `json:"step,omitempty"`
 	// As it was submitted.
+	Needs    string    `json:"needs,omitempty"`
+	Where    string    `json:"where,omitempty"`
 	Verify   int       `json:"verify,omitempty"`
 	Priority int       `json:"priority,omitempty"`
 	Deadline time.Time `json:"deadline,omitzero"`

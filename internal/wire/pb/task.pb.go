@@ -23,10 +23,12 @@ const (
 
 // TaskCode says what a task runs: a function, or a module by its hash.
 type TaskCode struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Func          string                 `protobuf:"bytes,1,opt,name=func,proto3" json:"func,omitempty"`
-	Module        []byte                 `protobuf:"bytes,2,opt,name=module,proto3" json:"module,omitempty"`
-	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If the job has needs: the function or "wasm", a question mark, and the needs. Releases that know no
+	// needs refuse such a task, since no function has that name.
+	Func          string `protobuf:"bytes,1,opt,name=func,proto3" json:"func,omitempty"`
+	Module        []byte `protobuf:"bytes,2,opt,name=module,proto3" json:"module,omitempty"`
+	Size          int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -628,6 +630,9 @@ type TaskMessage struct {
 	Refs          []*TaskRef             `protobuf:"bytes,15,rep,name=refs,proto3" json:"refs,omitempty"`
 	Results       []*TaskResult          `protobuf:"bytes,16,rep,name=results,proto3" json:"results,omitempty"`
 	Job           []byte                 `protobuf:"bytes,17,opt,name=job,proto3" json:"job,omitempty"`
+	Has           string                 `protobuf:"bytes,23,opt,name=has,proto3" json:"has,omitempty"`
+	Needs         []string               `protobuf:"bytes,24,rep,name=needs,proto3" json:"needs,omitempty"`
+	Free          string                 `protobuf:"bytes,25,opt,name=free,proto3" json:"free,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -781,6 +786,27 @@ func (x *TaskMessage) GetJob() []byte {
 	return nil
 }
 
+func (x *TaskMessage) GetHas() string {
+	if x != nil {
+		return x.Has
+	}
+	return ""
+}
+
+func (x *TaskMessage) GetNeeds() []string {
+	if x != nil {
+		return x.Needs
+	}
+	return nil
+}
+
+func (x *TaskMessage) GetFree() string {
+	if x != nil {
+		return x.Free
+	}
+	return ""
+}
+
 // DurableSpec is what a durable job is, as a record: its inputs lie in further
 // records, in their order.
 type DurableSpec struct {
@@ -807,9 +833,12 @@ type DurableSpec struct {
 	// How often a task runs again after an error of its code.
 	Retries uint32 `protobuf:"varint,13,opt,name=retries,proto3" json:"retries,omitempty"`
 	// The peer at which it was submitted.
-	At            []byte `protobuf:"bytes,14,opt,name=at,proto3" json:"at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	At []byte `protobuf:"bytes,14,opt,name=at,proto3" json:"at,omitempty"`
+	// Stands in place of tasks if the code has needs. Releases that know no needs then refuse the record,
+	// and leave the job to other peers.
+	TasksWithNeeds uint32 `protobuf:"varint,20,opt,name=tasks_with_needs,json=tasksWithNeeds,proto3" json:"tasks_with_needs,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DurableSpec) Reset() {
@@ -938,6 +967,13 @@ func (x *DurableSpec) GetAt() []byte {
 		return x.At
 	}
 	return nil
+}
+
+func (x *DurableSpec) GetTasksWithNeeds() uint32 {
+	if x != nil {
+		return x.TasksWithNeeds
+	}
+	return 0
 }
 
 // DurableInputs are the inputs of tasks one after the other.
@@ -1354,15 +1390,18 @@ func (x *DurableState) GetTasks() []*DurableState_Task {
 
 // TaskCounts counts a peer's tasks since it started; queued and running are of now.
 type TaskCounts struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Slots         uint32                 `protobuf:"varint,1,opt,name=slots,proto3" json:"slots,omitempty"`
-	Queued        uint32                 `protobuf:"varint,2,opt,name=queued,proto3" json:"queued,omitempty"`
-	Running       uint32                 `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
-	Done          uint64                 `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
-	StolenIn      uint64                 `protobuf:"varint,5,opt,name=stolen_in,json=stolenIn,proto3" json:"stolen_in,omitempty"`
-	StolenOut     uint64                 `protobuf:"varint,6,opt,name=stolen_out,json=stolenOut,proto3" json:"stolen_out,omitempty"`
-	Steals        uint64                 `protobuf:"varint,7,opt,name=steals,proto3" json:"steals,omitempty"`
-	Messages      uint64                 `protobuf:"varint,8,opt,name=messages,proto3" json:"messages,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Slots     uint32                 `protobuf:"varint,1,opt,name=slots,proto3" json:"slots,omitempty"`
+	Queued    uint32                 `protobuf:"varint,2,opt,name=queued,proto3" json:"queued,omitempty"`
+	Running   uint32                 `protobuf:"varint,3,opt,name=running,proto3" json:"running,omitempty"`
+	Done      uint64                 `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
+	StolenIn  uint64                 `protobuf:"varint,5,opt,name=stolen_in,json=stolenIn,proto3" json:"stolen_in,omitempty"`
+	StolenOut uint64                 `protobuf:"varint,6,opt,name=stolen_out,json=stolenOut,proto3" json:"stolen_out,omitempty"`
+	Steals    uint64                 `protobuf:"varint,7,opt,name=steals,proto3" json:"steals,omitempty"`
+	Messages  uint64                 `protobuf:"varint,8,opt,name=messages,proto3" json:"messages,omitempty"`
+	// What the peer has, and what its tasks use now, as compute.Resources.
+	Has           string `protobuf:"bytes,14,opt,name=has,proto3" json:"has,omitempty"`
+	Used          string `protobuf:"bytes,15,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1451,6 +1490,20 @@ func (x *TaskCounts) GetMessages() uint64 {
 		return x.Messages
 	}
 	return 0
+}
+
+func (x *TaskCounts) GetHas() string {
+	if x != nil {
+		return x.Has
+	}
+	return ""
+}
+
+func (x *TaskCounts) GetUsed() string {
+	if x != nil {
+		return x.Used
+	}
+	return ""
 }
 
 // RunsRequest asks a peer for its latest runs.
@@ -1677,10 +1730,12 @@ func (x *PeerRun) GetOutcome() string {
 }
 
 type Load_Lane struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cap           string                 `protobuf:"bytes,1,opt,name=cap,proto3" json:"cap,omitempty"`
-	Queued        uint32                 `protobuf:"varint,2,opt,name=queued,proto3" json:"queued,omitempty"`
-	Starved       bool                   `protobuf:"varint,3,opt,name=starved,proto3" json:"starved,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Cap     string                 `protobuf:"bytes,1,opt,name=cap,proto3" json:"cap,omitempty"`
+	Queued  uint32                 `protobuf:"varint,2,opt,name=queued,proto3" json:"queued,omitempty"`
+	Starved bool                   `protobuf:"varint,3,opt,name=starved,proto3" json:"starved,omitempty"`
+	// Stands in place of a cap of more than 128 bytes, for which earlier releases refuse the message.
+	LongCap       string `protobuf:"bytes,4,opt,name=long_cap,json=longCap,proto3" json:"long_cap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1734,6 +1789,13 @@ func (x *Load_Lane) GetStarved() bool {
 		return x.Starved
 	}
 	return false
+}
+
+func (x *Load_Lane) GetLongCap() string {
+	if x != nil {
+		return x.LongCap
+	}
+	return ""
 }
 
 type DurableResult_Vote struct {
@@ -2020,18 +2082,19 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12\x10\n" +
 	"\x03hop\x18\x03 \x01(\rR\x03hop\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\bR\arunning\x12\x14\n" +
-	"\x05token\x18\x05 \x01(\x06R\x05token\"\xe8\x01\n" +
+	"\x05token\x18\x05 \x01(\x06R\x05token\"\x83\x02\n" +
 	"\x04Load\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\fR\x04peer\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05slots\x18\x03 \x01(\rR\x05slots\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\rR\arunning\x12*\n" +
 	"\x05lanes\x18\x05 \x03(\v2\x14.chorus.v1.Load.LaneR\x05lanes\x12\x12\n" +
-	"\x04hops\x18\x06 \x01(\rR\x04hops\x1aJ\n" +
+	"\x04hops\x18\x06 \x01(\rR\x04hops\x1ae\n" +
 	"\x04Lane\x12\x10\n" +
 	"\x03cap\x18\x01 \x01(\tR\x03cap\x12\x16\n" +
 	"\x06queued\x18\x02 \x01(\rR\x06queued\x12\x18\n" +
-	"\astarved\x18\x03 \x01(\bR\astarved\"\xe8\x03\n" +
+	"\astarved\x18\x03 \x01(\bR\astarved\x12\x19\n" +
+	"\blong_cap\x18\x04 \x01(\tR\alongCap\"\xa4\x04\n" +
 	"\vTaskMessage\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x04R\asession\x12\x10\n" +
@@ -2051,7 +2114,10 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\x05tasks\x18\x0e \x03(\v2\x0f.chorus.v1.TaskR\x05tasks\x12&\n" +
 	"\x04refs\x18\x0f \x03(\v2\x12.chorus.v1.TaskRefR\x04refs\x12/\n" +
 	"\aresults\x18\x10 \x03(\v2\x15.chorus.v1.TaskResultR\aresults\x12\x10\n" +
-	"\x03job\x18\x11 \x01(\fR\x03job\"\xff\x02\n" +
+	"\x03job\x18\x11 \x01(\fR\x03job\x12\x10\n" +
+	"\x03has\x18\x17 \x01(\tR\x03has\x12\x14\n" +
+	"\x05needs\x18\x18 \x03(\tR\x05needs\x12\x12\n" +
+	"\x04free\x18\x19 \x01(\tR\x04free\"\xa9\x03\n" +
 	"\vDurableSpec\x12'\n" +
 	"\x04code\x18\x01 \x01(\v2\x13.chorus.v1.TaskCodeR\x04code\x12\x17\n" +
 	"\atime_ns\x18\x02 \x01(\x03R\x06timeNs\x12\x16\n" +
@@ -2068,7 +2134,8 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	" \x01(\tR\x05grant\x12\x1c\n" +
 	"\tsubmitter\x18\f \x01(\fR\tsubmitter\x12\x18\n" +
 	"\aretries\x18\r \x01(\rR\aretries\x12\x0e\n" +
-	"\x02at\x18\x0e \x01(\fR\x02at\"'\n" +
+	"\x02at\x18\x0e \x01(\fR\x02at\x12(\n" +
+	"\x10tasks_with_needs\x18\x14 \x01(\rR\x0etasksWithNeeds\"'\n" +
 	"\rDurableInputs\x12\x16\n" +
 	"\x06inputs\x18\x01 \x03(\fR\x06inputs\"D\n" +
 	"\x0eDurableResults\x122\n" +
@@ -2120,7 +2187,7 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
 	"\x04peer\x18\x03 \x01(\fR\x04peer\x12\x1a\n" +
-	"\battempts\x18\x04 \x01(\rR\battempts\"\xd8\x01\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\"\xfe\x01\n" +
 	"\n" +
 	"TaskCounts\x12\x14\n" +
 	"\x05slots\x18\x01 \x01(\rR\x05slots\x12\x16\n" +
@@ -2131,7 +2198,9 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"stolen_out\x18\x06 \x01(\x04R\tstolenOut\x12\x16\n" +
 	"\x06steals\x18\a \x01(\x04R\x06steals\x12\x1a\n" +
-	"\bmessages\x18\b \x01(\x04R\bmessages\"9\n" +
+	"\bmessages\x18\b \x01(\x04R\bmessages\x12\x10\n" +
+	"\x03has\x18\x0e \x01(\tR\x03has\x12\x12\n" +
+	"\x04used\x18\x0f \x01(\tR\x04used\"9\n" +
 	"\vRunsRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"F\n" +

@@ -62,6 +62,9 @@ func (rp *Reporter) Status(ctx context.Context) (client.Status, error) {
 	if err == nil {
 		s.Tasks, err = rp.taskCounts(ctx)
 	}
+	if err == nil {
+		s.Resources, err = rp.resources(ctx)
+	}
 	return s, err
 }
 

@@ -31,6 +31,7 @@ func (rp *Reporter) Top(ctx context.Context) ([]client.PeerLoad, error) {
 			loads[i].Error = err.Error()
 			return nil // the row shows the error, and the other peers are still asked
 		}
+		loads[i].Resources = resourcesOf(c.Has, c.Used)
 		loads[i].Slots, loads[i].Tasks = c.Slots, client.TaskCounts{
 			Queued: c.Queued, Running: c.Running, Done: int(c.Done), StolenIn: int(c.StolenIn), StolenOut: int(c.StolenOut),
 			Steals: c.Steals, StealMessages: c.StealSent,
@@ -54,7 +55,12 @@ func (rp *Reporter) askLoad(ctx context.Context, peer chord.PeerID) (wire.TaskCo
 // ownLoad returns how many tasks this peer has.
 func (rp *Reporter) ownLoad(ctx context.Context) (wire.TaskCounts, error) {
 	c, err := rp.taskCounts(ctx)
+	if err != nil {
+		return wire.TaskCounts{}, err
+	}
+	has, used, err := rp.job.Resources(ctx)
 	return wire.TaskCounts{
+		Has: has, Used: used,
 		Slots: rp.job.Slots(), Queued: c.Queued, Running: c.Running, Done: uint64(c.Done),
 		StolenIn: uint64(c.StolenIn), StolenOut: uint64(c.StolenOut), Steals: c.Steals, StealSent: c.StealMessages,
 	}, err

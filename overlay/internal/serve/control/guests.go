@@ -76,6 +76,7 @@ func (g *GuestServer) Register(add rpc.Add) {
 	// A guest sees only its own jobs.
 	for _, m := range []method{
 		answers(d, wire.MethodCtlSubmit, g.submit),
+		answers(d, wire.MethodCtlSubmitNeeds, g.submit),
 		answers(d, wire.MethodCtlJob, ownJob(g, queried, forward(d.job))),
 		answers(d, wire.MethodCtlJobs, forward(noInput(g.list))),
 		answers(d, wire.MethodCtlWait, ownJob(g, queried, forward(d.wait))),

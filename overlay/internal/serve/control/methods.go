@@ -31,6 +31,8 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlSubmit, d.submit),
 		answers(d, wire.MethodCtlInputs, d.inputs),
 		answers(d, wire.MethodCtlSubmitInputs, d.submitInputs),
+		answers(d, wire.MethodCtlSubmitNeeds, d.submit),
+		answers(d, wire.MethodCtlSubmitInputsNeeds, d.submitInputs),
 		answers(d, wire.MethodCtlJob, forward(d.job)),
 		answers(d, wire.MethodCtlJobs, forward(noInput(c.Jobs))),
 		answers(d, wire.MethodCtlWait, inTime(forward(d.wait))),

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/resource"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -77,6 +78,7 @@ func (d *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQue
 		return j, err
 	}
 	j.Verify, j.Priority, j.Deadline = spec.Verify, int(spec.Priority), spec.Deadline
+	j.Needs, j.Where = resource.Format(spec.Code.Needs)
 	d.addOrigin(&j, durable.OriginOf(&spec))
 	err = d.addResults(ctx, &j, id, ledger, q)
 	// Results were placed by their index, so those before the first that is wanted are empty here.

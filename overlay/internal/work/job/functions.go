@@ -25,8 +25,8 @@ const (
 // for such a peer for functionTimeout and then returns an error. If required is not set, it returns at
 // once; a warning is logged later if there still is no such peer, and the job waits for one.
 func (s *Scheduler) findFunction(ctx context.Context, code compute.Code, required bool) error {
-	able, _, err := s.canRun(ctx, code)
-	if err != nil || able {
+	missing, err := s.missing(ctx, code)
+	if err != nil || missing == nil {
 		return err
 	}
 	if required {
@@ -50,36 +50,42 @@ func (d *Driver) RequireFunction(ctx context.Context, name string) error {
 }
 
 // awaitFunction waits until a peer is known that can run the code. After functionTimeout it returns an
-// error that lists the functions there are.
+// error that says what peers lack, or lists the functions there are.
 func (s *Scheduler) awaitFunction(ctx context.Context, code compute.Code) error {
 	for end := time.Now().Add(functionTimeout); ; {
-		able, known, err := s.canRun(ctx, code)
+		missing, err := s.missing(ctx, code)
 		switch {
-		case err != nil || able:
+		case err != nil || missing == nil:
 			return err
 		case time.Now().After(end):
-			return noFunction("submit", code, known)
+			return missing
 		case !mesh.Sleep(ctx, functionPoll):
 			return ctx.Err()
 		}
 	}
 }
 
-// canRun reports whether a peer is known that can run some code, and which functions are known.
-func (s *Scheduler) canRun(ctx context.Context, code compute.Code) (able bool, known []string, err error) {
-	err = s.Look(ctx, func(core *compute.Scheduler) {
-		var peers int
-		peers, known = core.Able(code, functionsShown)
-		able = peers > 0
-	})
-	return able, known, err
+// missing returns the error of a submission if no known peer can run some code, and nil if one can.
+func (s *Scheduler) missing(ctx context.Context, code compute.Code) (e *client.Error, err error) {
+	err = s.Look(ctx, func(core *compute.Scheduler) { e = noFunction("submit", code, core) })
+	return e, err
 }
 
-// noFunction returns the error for code that no known peer can run. verb says what was tried, known which
-// functions there are.
-func noFunction(verb string, code compute.Code, known []string) *client.Error {
-	what, have := fmt.Sprintf("function %q", code.Cap()), strings.Join(known, ", ")
-	if code.Cap() == compute.CapWASM {
+// noFunction returns the error for code that no known peer can run, and nil if one can. verb says what was
+// tried.
+func noFunction(verb string, code compute.Code, core *compute.Scheduler) *client.Error {
+	able, known := core.Able(code, functionsShown)
+	if able > 0 {
+		return nil
+	}
+	if lacks := core.Lacks(code); lacks != "" {
+		return &client.Error{
+			Code: client.CodeUnknownFunction, Message: verb + ": " + lacks,
+			Fix: "ask for less, or start a peer with enough (peer run --has, --label); peer top shows what each has",
+		}
+	}
+	what, have := fmt.Sprintf("function %q", code.Func), strings.Join(known, ", ")
+	if code.Func == "" {
 		what = "a sandbox for WebAssembly"
 	}
 	if have == "" {
@@ -103,9 +109,7 @@ func (s *Scheduler) whyWaiting(id compute.ID, cause error) error {
 		if !ok || st.State != compute.JobWaiting || st.Able > 0 {
 			return
 		}
-		if able, known := core.Able(st.Code, functionsShown); able == 0 {
-			e = noFunction("wait for job "+id.String(), st.Code, known)
-		}
+		e = noFunction("wait for job "+id.String(), st.Code, core)
 	})
 	if err != nil || e == nil {
 		return cause

@@ -66,9 +66,14 @@ func (d *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *Kept
 	if spec.Deadline > 0 {
 		s.Deadline = time.Now().Add(spec.Deadline)
 	}
+	needs, err := needsOf(&spec)
+	if err != nil {
+		return id, err
+	}
 	if s.Code, err = d.codeOf(ctx, &spec); err != nil {
 		return id, err
 	}
+	s.Code.Needs = needs
 	if spec.Each != "" {
 		if s.Inputs, err = d.kv.ListInputs(ctx, spec.Each); err != nil {
 			return id, err

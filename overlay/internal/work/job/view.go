@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/resource"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -18,6 +19,7 @@ func (d *Driver) jobOf(st compute.JobStatus) client.Job {
 		Priority: int(st.Priority), Deadline: st.Deadline, Verify: st.Verify, Near: st.Near, Backups: st.Backups, Overtook: st.Overtook,
 		Run: st.Run, Step: st.Step,
 	}
+	j.Needs, j.Where = resource.Format(st.Code.Needs)
 	for _, c := range st.ByPeer {
 		j.ByPeer[d.mesh.FormatID(c.Peer)] = c.Tasks
 	}

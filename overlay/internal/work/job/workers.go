@@ -45,6 +45,7 @@ func (w *Workers) Close() error {
 // WorkerConfig says what runs tasks at a peer.
 type WorkerConfig struct {
 	Slots int                            // tasks that run at once; 0: none run here
+	Has   compute.Resources              // the memory, the counted things and the labels of this peer
 	Funcs []func(*worker.Registry) error // each registers a function of Go
 	Lent  bool                           // the program may be run again as the sandbox of modules
 	// WithSandbox registers functions that run modules. It is called if there is a sandbox.
@@ -75,7 +76,7 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 	// are sent to it.
 	cfg := worker.Config{
 		Registry: registry, Slots: max(c.Slots, 1), Ready: d.ready, Input: d.Inputs.read, Code: errorCodes,
-		Base: c.Base,
+		Base: c.Base, Has: c.Has,
 	}
 	if c.Slots > 0 {
 		w.caps = registry.Names()
@@ -91,9 +92,10 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 		slots = -1 // in the core's config 0 stands for its default
 	}
 	var err error
-	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Slots: slots, Funcs: w.caps}); err != nil {
+	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Slots: slots, Funcs: w.caps, Has: c.Has, Needs: registry.Needs()}); err != nil {
 		return err
 	}
+	d.withholdUnfit(c, registry.Needs())
 	d.Durable.Open(d.Scheduler)
 	return nil
 }
