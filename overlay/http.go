@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"context"
 	"net"
 	"net/http"
 
@@ -31,11 +32,27 @@ type HTTPConfig struct {
 // Answers may take long, as values may be large: the server needs ReadHeaderTimeout rather than WriteTimeout.
 // The error has code "usage" for a role that there is not, and for a token that is too short.
 func (n *Node) HTTP(c HTTPConfig) (http.Handler, error) {
-	api, err := httpapi.New(n.calls, n.control.Client(), httpapi.Config(c))
+	api, err := httpapi.New(n.calls, n.control.Client(), n.probes, httpapi.Config(c))
 	if err != nil {
 		return nil, err
 	}
 	return n.mesh.Panics.Handler("http", api), nil
+}
+
+// Probes returns a handler for GET /livez and GET /readyz, which the handler of Node.HTTP serves too. They need no token, and
+// answer with 200 or 503 and no body. The peer is alive until it begins to stop. It is ready once it has caught up after its
+// start, so that another peer may stop. It stays ready when other peers fail.
+func (n *Node) Probes() http.Handler { return n.mesh.Panics.Handler("http", n.probes) }
+
+// catchingUp returns what the peer waits for before it is ready, or "".
+func (n *Node) catchingUp(ctx context.Context) (string, error) {
+	switch {
+	case !n.access.IsGuest():
+		return n.report.CatchingUp(ctx)
+	case len(n.guest.Contacts()) == 0:
+		return "no member of the ring answers", nil
+	}
+	return "", nil
 }
 
 // ListenHTTP listens on the Unix socket http.sock in the peer's home, to which only the owner of the home can connect. So

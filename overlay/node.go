@@ -11,6 +11,7 @@ import (
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/port"
+	"github.com/chorus-net/chorus/internal/probe"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
@@ -69,6 +70,7 @@ type Node struct {
 	tables    *table.Tables
 	streams   *stream.Catalog
 	stream    *stream.Driver
+	probes    *probe.Peer
 
 	clientMemory *port.Budget // shared by the ports for etcd and ZooKeeper
 

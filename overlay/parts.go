@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/port"
+	"github.com/chorus-net/chorus/internal/probe"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -69,6 +70,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 		Ordered: n.ordered, Store: n.kv, Blobs: n.blob, Driver: n.job, Placement: n.placement, Reporter: n.report, Watches: n.watch, Steps: n.steps,
 		Tables: n.tables,
 	}
+	n.probes = &probe.Peer{Alive: n.mesh.Alive, CatchingUp: n.catchingUp, Log: n.mesh.Log}
 	n.connectUpward(meter)
 	return n
 }

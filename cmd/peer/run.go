@@ -25,6 +25,7 @@ type runFlags struct {
 	config   overlay.Config
 	metrics  string          // address for Prometheus metrics; "" serves none
 	token    string          // path of the file with the token that readers of metrics must send
+	probes   string          // address for /livez and /readyz; "" serves them only beside the HTTP API
 	clients  [2]clientsFlags // of etcd and ZooKeeper
 	http     httpFlags
 	profile  *cli.Choice
@@ -74,6 +75,7 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	flags.Var(f.engine, "engine", "storage engine: badger4, badger or memory")
 	flags.StringVar(&f.metrics, "metrics", "", "serve Prometheus metrics at this `host:port`, under /metrics; the default host is loopback")
 	flags.StringVar(&f.token, "metrics-token", "", "`file` with the token that --metrics requires, as 'Authorization: Bearer TOKEN'; needed beyond loopback")
+	flags.StringVar(&f.probes, "probes", "", "answer /livez and /readyz at this `host:port`, by their status alone and without a token; the default host is loopback")
 	for i := range f.clients {
 		f.clients[i].register(flags)
 	}
@@ -96,6 +98,11 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 		f.config.SQL = engine
 	}
 
+	probes, err := serveProbes(f.probes)
+	if err != nil {
+		return err
+	}
+	defer probes.close()
 	metrics, err := listenMetrics(f.metrics, f.token)
 	if err != nil {
 		return err
@@ -131,8 +138,9 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	if err != nil {
 		return errors.Join(err, stopInTime(node))
 	}
+	notes := append(web.notes, probes.handOver(node.Probes())...)
 	announce(ctx, c, node)
-	for _, text := range web.notes {
+	for _, text := range notes {
 		c.Note("%s", text)
 	}
 	if metrics != nil {

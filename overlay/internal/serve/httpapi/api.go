@@ -13,6 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/chorus-net/chorus/internal/probe"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
@@ -35,7 +36,8 @@ var openapi []byte
 // API is the handler. It does not change after New, but for what callers have under way and the latest health.
 type API struct {
 	calls    control.Calls
-	peer     *client.Client                // makes the calls that calls lacks
+	peer     *client.Client // makes the calls that calls lacks
+	probes   http.Handler
 	tokens   map[[sha256.Size]byte]*caller // by the hash of the token
 	nobody   *caller                       // who sends no token
 	stranger *caller                       // who sends a wrong one
@@ -44,8 +46,8 @@ type API struct {
 }
 
 // New returns the API of a peer.
-func New(calls control.Calls, peer *client.Client, c Config) (*API, error) {
-	a := &API{calls: calls, peer: peer, hosts: c.Hosts, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
+func New(calls control.Calls, peer *client.Client, probes http.Handler, c Config) (*API, error) {
+	a := &API{calls: calls, peer: peer, probes: probes, hosts: c.Hosts, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
 	if c.Role != "" {
 		has, err := parseRole(c.Role)
 		if err != nil {
@@ -86,6 +88,8 @@ type route struct {
 // routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
 // stand beside their functions.
 var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, serverRoutes, weightRoutes, map[string]route{
+	"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
+	"GET " + probe.Ready:   {},
 	"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
 	"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
 	"GET /v1/health":       {roleRead, nil, getHealth},
@@ -107,12 +111,16 @@ func getOpenAPI(w http.ResponseWriter, _ request) error {
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	r, done := withBody(w, r)
+	defer done()
+	if path := r.URL.Path; path == probe.Live || path == probe.Ready {
+		a.probes.ServeHTTP(w, r)
+		return
+	}
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	h.Set("Cache-Control", "no-cache")
-	r, done := withBody(w, r)
-	defer done()
 	by := a.callerOf(r)
 	if by.role == roleNone {
 		h.Set("Connection", "close") // there is a bound on connections, and strangers keep none

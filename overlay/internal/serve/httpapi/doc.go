@@ -4,7 +4,7 @@
 // and errors look. It does not listen: its caller brings an http.Server with time-outs for headers, idle
 // connections and callers that take no byte of an answer.
 //
-//	api, err := httpapi.New(calls, peer, httpapi.Config{Tokens: map[string]string{token: "read"}})
+//	api, err := httpapi.New(calls, peer, probes, httpapi.Config{Tokens: map[string]string{token: "read"}})
 //	http.Handle("/chorus/", http.StripPrefix("/chorus", api))
 //
 // openapi.json describes every route, and the tests check real requests and answers against it.
