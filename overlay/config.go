@@ -103,6 +103,9 @@ type Config struct {
 	// Funcs are the Go functions that tasks may run here, besides the built-in sha256, wordcount, primes, sleep and
 	// echo.
 	Funcs []AnyFunc
+	// Programs are the command lines that tasks may run here, and the peers that may submit them; default: none. The program
+	// must call [Init].
+	Programs []Program
 	// SQL is the path of the program peer-sql, by which this peer answers its part of SQL queries (sql.Find looks
 	// for it); default: none, and other peers answer them.
 	SQL string
@@ -300,7 +303,7 @@ func (c Config) validate() error {
 		}
 		names[f.Name()] = true
 	}
-	return nil
+	return c.checkPrograms()
 }
 
 // blocksConfig says where tasks put what they hand on: into the home, or a temporary folder if the peer keeps its data

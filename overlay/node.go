@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/probe"
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
@@ -57,6 +58,7 @@ type Node struct {
 	job       *job.Driver
 	blocks    *blocks.Blocks
 	steps     *steps.Steps
+	programs  *program.Runner // nil if no program is allowed here
 	leave     *leave.Leaver
 	access    *access.Access
 	clone     *clone.Guard
@@ -152,6 +154,9 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	if err := n.blocks.Open(n.blocksConfig()); err != nil {
+		return err
+	}
+	if err := n.openPrograms(); err != nil {
 		return err
 	}
 	if err := n.job.OpenTasks(n.workerConfig()); err != nil {

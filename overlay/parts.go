@@ -7,6 +7,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/probe"
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -90,6 +91,7 @@ func (n *Node) connectUpward(meter *report.Meter) {
 	// The reporter counts operations, knows which peers are away and what they hold, shows how far a leave is, and checks the ports.
 	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting
 	n.report.Ports = n.directory.Ports
+	n.report.Programs = func() []program.Problem { return n.programs.Problems() }
 	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 
 	// A table keeps what streams and backups need, and the owner of a durable MapReduce job drives its steps.

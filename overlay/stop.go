@@ -40,7 +40,7 @@ func (n *Node) stopParts() error {
 	ringErr, jobErr := n.ring.Close(), n.job.Stop()
 	n.mesh.Wait()
 	n.job.Close()
-	return errors.Join(ringErr, jobErr, n.blocks.Close())
+	return errors.Join(ringErr, jobErr, n.programs.Close(), n.blocks.Close())
 }
 
 // Kill ends the peer as the death of its process would, for simulations: sockets are closed, goroutines end, and

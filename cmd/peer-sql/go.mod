@@ -2,7 +2,7 @@ module github.com/chorus-net/chorus/cmd/peer-sql
 
 go 1.26.0
 
-// Only the tests import the main module, for its harness of processes.
+// Of the main module the program imports only internal/seccomp. The tests import its harness of processes.
 replace github.com/chorus-net/chorus => ../..
 
 require (

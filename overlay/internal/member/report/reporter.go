@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/placement"
@@ -38,6 +39,8 @@ type Reporter struct {
 	Leaving func() string
 	// Ports returns the ports at which this peer serves clients. It may be nil.
 	Ports func() []Port
+	// Programs returns why programs that this peer allows cannot run. It may be nil.
+	Programs func() []program.Problem
 
 	missed missedPeers
 	idle   idleStreams
