@@ -62,6 +62,7 @@ type job struct {
 	trouble    Trouble      // the latest failure of a task that runs again
 	by         chord.PeerID // who submitted it; "": this peer's owner
 	run, step  string       // see Spec
+	noBackups  bool         // see Spec
 }
 
 // owned is the owner's record of a task, of a part of a task, or of a copy. While it is unfinished and does

@@ -77,7 +77,7 @@ func (s *Scheduler) watchStragglers(j *job) {
 // here, some are running, and the times of finished ones are known. It also checks that the job may have
 // one more backup.
 func (s *Scheduler) lastTasks(j *job) bool {
-	return j.verify == 0 && j.count[TaskQueued] == 0 && j.count[TaskRunning]+j.count[TaskAway] > 0 &&
+	return j.verify == 0 && !j.noBackups && j.count[TaskQueued] == 0 && j.count[TaskRunning]+j.count[TaskAway] > 0 &&
 		j.times.n > 0 && j.underWay < 1+len(j.tasks)/backupShare
 }
 

@@ -36,6 +36,8 @@ type Spec struct {
 	// Deadline is when the job ends even if tasks are left. It is a time of the clock that Submit is called
 	// with. Zero: never.
 	Deadline time.Time
+	// NoBackups keeps slow tasks from running at a second peer at the same time.
+	NoBackups bool
 	// By names who submitted the job, if that is not the owner of this peer. It is for people.
 	By chord.PeerID
 	// Run and Step are set if the job is a step of a larger run: the name of that run, and of the step. They are for people.
@@ -178,6 +180,7 @@ func (s *Scheduler) newJob(now time.Time, spec *Spec) *job {
 		by:        spec.By,
 		run:       spec.Run,
 		step:      spec.Step,
+		noBackups: spec.NoBackups,
 	}
 	if j.maxErrors == 0 {
 		j.maxErrors = s.cfg.MaxErrors

@@ -23,7 +23,7 @@ type nodeKey struct{}
 
 // workerConfig returns what runs the tasks of this peer.
 func (n *Node) workerConfig() job.WorkerConfig {
-	c := job.WorkerConfig{Slots: n.cfg.Workers, Lent: lent.Load(), Base: context.WithValue(context.Background(), nodeKey{}, n)}
+	c := job.WorkerConfig{Slots: n.cfg.Workers, Lent: lent.Load(), Base: n.steps.With(context.WithValue(context.Background(), nodeKey{}, n))}
 	c.Has, _ = n.cfg.resources() // validate has checked them
 	c.WithSandbox = n.steps.RegisterModules
 	for _, f := range n.cfg.Funcs {

@@ -159,8 +159,8 @@ func testMapReduceOfGuest(t *testing.T) {
 	if d := cmp.Diff(want, rowsOf(t, words.Run(t.Context(), g, Inputs{Files: []string{pattern}}))); d != "" {
 		t.Error(d)
 	}
-	if jobs, err := g.Jobs(t.Context()); err != nil || len(jobs) != 2 || jobs[0].Done != jobs[0].Tasks {
-		t.Errorf("the guest sees %+v, %v; want a job for each step", jobs, err)
+	if jobs, err := g.Jobs(t.Context()); err != nil || len(jobs) != 1 || jobs[0].Done != jobs[0].Tasks {
+		t.Errorf("the guest sees %+v, %v; want the run as one job", jobs, err)
 	}
 	reader := asGuest(t, nodes[0], "read", nil)
 	for _, err := range words.Run(t.Context(), reader, Inputs{Files: []string{pattern}}) {

@@ -94,7 +94,7 @@ func (n *Node) connectUpward(meter *report.Meter) {
 	n.report.Programs = func() []program.Problem { return n.programs.Problems() }
 	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 
-	// A table keeps what streams and backups need, and the owner of a durable MapReduce job drives its steps.
+	// A table keeps what streams and backups need, and the owner of a durable run drives its steps.
 	n.tables.InUse, n.tables.Dropped, n.tables.BackedUp = n.streams.InUse, n.streams.Dropped, n.control.BackedUp
-	n.job.Durable.LeadBy(steps.DurableFunc, steps.NewLeader(n.steps))
+	n.steps.LeadRuns()
 }

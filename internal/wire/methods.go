@@ -48,10 +48,11 @@ const (
 
 	MethodSample rpc.Method = 48 // how long the voters of some keys take to answer a peer
 
-	MethodBlocks   rpc.Method = 35 // ranges of blocks that tasks hand on
-	MethodRuns     rpc.Method = 36 // which of some runs a peer goes on with, so that others keep their blocks
-	MethodRunEnded rpc.Method = 37 // cast: remove the blocks of a run
-	MethodRunTaken rpc.Method = 47 // the caller owns some runs from now on; the answer has those of which the peer has blocks
+	MethodBlocks     rpc.Method = 35 // ranges of blocks that tasks hand on
+	MethodRuns       rpc.Method = 36 // which of some runs a peer goes on with, so that others keep their blocks
+	MethodRunEnded   rpc.Method = 37 // cast: remove the blocks of a run
+	MethodRunTaken   rpc.Method = 47 // the caller owns some runs from now on; the answer has those of which the peer has blocks
+	MethodBlocksDone rpc.Method = 85 // cast: remove some blocks of a run, which a request for blocks names
 
 	MethodFences   rpc.Method = 50 // like MethodFence, for several shards and namespaces
 	MethodScanBank rpc.Method = 52 // like MethodScan, for all shards of a bank that the peer keeps

@@ -77,6 +77,11 @@ type StepStats struct {
 	MS      float64 `json:"ms"`      // from the start of the first task to the end of the last
 	Moved   int64   `json:"moved"`   // bytes that they wrote for others
 	Spilled int64   `json:"spilled"` // bytes that they had on disk, since they did not fit into memory
+	// About says what the step does, if its name does not. Planned is how many tasks it has: Tasks counts those that are done, and Failed
+	// those of a list that have failed or were cancelled. A step of an earlier run, whose lost blocks were made again, has none planned.
+	About   string `json:"about,omitempty"`
+	Planned int    `json:"planned,omitempty"`
+	Failed  int    `json:"failed,omitempty"`
 }
 
 // MapReduceRow is a row of the result: what a reduce function emitted. It is valid until the next one.

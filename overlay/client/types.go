@@ -309,6 +309,8 @@ type JobSpec struct {
 	// Require has Submit fail with ErrNoFunction if no peer that is known has the function, and fits
 	// Needs and Where, two seconds later. Without it the job waits until such a peer joins.
 	Require bool `json:"require,omitempty"`
+	// NoBackups keeps a slow task from running at a second peer at the same time. A durable job refuses it.
+	NoBackups bool `json:"no_backups,omitempty"`
 	// Run and Step are set by a peer that runs a MapReduce: see Job.
 	Run  string `json:"-"`
 	Step string `json:"-"`
@@ -331,6 +333,7 @@ type TaskResult struct {
 	Log     string    `json:"log,omitempty"`
 	MS      float64   `json:"ms"`
 	History []Attempt `json:"history,omitempty"` // attempts that ended, the first and the latest
+	Step    string    `json:"step,omitempty"`    // in the job of a run: the step that the task belongs to, within which Index counts
 	Votes   []Vote    `json:"votes,omitempty"`   // of a task that several peers ran
 }
 
@@ -388,9 +391,13 @@ type Job struct {
 	Submitted time.Time `json:"submitted,omitzero"`
 	Finished  time.Time `json:"finished,omitzero"`
 	By        string    `json:"by,omitempty"`
-	// Run is the same in all jobs that are steps of one MapReduce or query, and Step is "map" or "reduce".
-	Run  string `json:"run,omitempty"`
-	Step string `json:"step,omitempty"`
+	// A run is a MapReduce, a query that peers share, a list or the plan of a dataset. It is one job, whose Run is its own ID. Steps has
+	// its plan with what each step did, and Jobs the jobs that the steps ran as at its owner. Lists leave out these two fields, and those
+	// jobs. Each of those has the same Run, and the name of its Step.
+	Steps []StepStats `json:"steps,omitempty"`
+	Jobs  []string    `json:"jobs,omitempty"`
+	Run   string      `json:"run,omitempty"`
+	Step  string      `json:"step,omitempty"`
 	// As it was submitted.
 	Needs    string    `json:"needs,omitempty"`
 	Where    string    `json:"where,omitempty"`

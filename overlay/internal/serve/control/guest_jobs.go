@@ -147,6 +147,9 @@ func (g *GuestServer) owns(ctx context.Context, guest chord.PeerID, id compute.I
 	if known {
 		return by == guest, nil
 	}
+	if by := g.server.job.RunBy(id); by != "" {
+		return by == guest, nil
+	}
 	// This member did not take the job, or has forgotten it. The record of a durable job says who submitted
 	// it.
 	rec, err := g.server.kv.LookUp(ctx, durable.Namespace, id.String()+"/spec", store.LevelQuorum)
@@ -201,8 +204,9 @@ func (g *GuestServer) list(ctx context.Context) ([]client.Job, error) {
 		if err != nil {
 			return nil, err
 		}
+		ownRun := g.server.job.RunBy(id) == by
 		g.mu.Lock()
-		if g.Submitters[id] == by {
+		if ownRun || g.Submitters[id] == by {
 			mine = append(mine, j)
 		}
 		g.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -24,7 +23,7 @@ const (
 	// maxHeld bounds the runs of which a peer has blocks.
 	maxHeld = wire.MaxRuns
 	// maxBlocks bounds the blocks that a peer has of one run.
-	maxBlocks = 1 << 16
+	maxBlocks = 1 << 18
 
 	askEvery     = 5 * time.Second // how often holders ask owners whether their runs go on
 	ownerSilence = time.Minute     // an owner that is silent for longer has lost its runs
@@ -66,6 +65,9 @@ type Blocks struct {
 	opened  time.Time
 	ended   map[wire.RunID]bool // runs of this peer that ended while it might still take runs over; see ServeRuns
 	closed  bool
+
+	removed  []Key // under the lock as it is held now: see unlock
+	watchers []func(Key)
 }
 
 // run is a run of which this peer has blocks, or which it owns.
@@ -109,7 +111,7 @@ func (b *Blocks) Start() { b.mesh.Loop(b.askOwners) }
 // Close removes all files.
 func (b *Blocks) Close() error {
 	b.mu.Lock()
-	defer b.mu.Unlock()
+	defer b.unlock()
 	b.closed = true
 	for _, r := range b.runs {
 		b.drop(r)
@@ -133,7 +135,7 @@ func (b *Blocks) Begin() (id wire.RunID) {
 func (b *Blocks) AddSource(id wire.RunID, name wire.BlockName, s Source) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if r := b.runs[id]; r != nil {
+	if r := b.runs[id]; r != nil && r.sources != nil {
 		r.sources[name] = s
 	}
 }
@@ -150,20 +152,8 @@ func (b *Blocks) End(id wire.RunID, others []chord.PeerID) {
 		b.drop(r)
 	}
 	b.noteEnd(id)
-	b.mu.Unlock()
-	for _, peer := range others {
-		if peer == b.mesh.Self.Peer {
-			continue
-		}
-		b.mesh.Group.Start(func() {
-			ctx, cancel := context.WithTimeout(b.mesh.Ctx, mesh.OpTimeout)
-			defer cancel()
-			// Who does not hear this asks by itself.
-			if err := b.mesh.Host.Cast(ctx, peer, rpc.Header{Method: wire.MethodRunEnded}, wire.AppendRuns(nil, []wire.RunID{id})); err != nil {
-				b.mesh.Log.Debug("tell of the end of a run", "peer", b.mesh.FormatID(peer), "err", err)
-			}
-		})
-	}
+	b.unlock()
+	b.tell(others, wire.MethodRunEnded, wire.AppendRuns(nil, []wire.RunID{id})) // who does not hear this asks by itself
 }
 
 // Local returns the file of a block of this peer, for a task of a peer that owns the run. It is there until the run ends.
@@ -177,12 +167,12 @@ func (b *Blocks) Local(id wire.RunID, owner chord.PeerID, name wire.BlockName) (
 	return "", false
 }
 
-// drop removes a run with its files. The caller holds the lock.
+// drop removes a run with its files. The caller holds the lock, and releases it by unlock.
 func (b *Blocks) drop(r *run) {
 	r.over = true
 	delete(b.runs, r.id)
-	for _, x := range r.blocks {
-		b.remove(x)
+	for name := range r.blocks {
+		b.removeFrom(r, name)
 	}
 }
 

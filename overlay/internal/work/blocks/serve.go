@@ -26,6 +26,7 @@ func (b *Blocks) Register(add rpc.Add) {
 	add(wire.MethodRuns, rpc.Spec{Name: "blocks.runs"}, b.ServeRuns)
 	add(wire.MethodRunEnded, rpc.Spec{Name: "blocks.ended"}, b.ServeEnded)
 	add(wire.MethodRunTaken, rpc.Spec{Name: "blocks.taken"}, b.ServeTaken)
+	add(wire.MethodBlocksDone, rpc.Spec{Name: "blocks.done"}, b.ServeDone)
 }
 
 // ServeRead answers a request for ranges of blocks.
@@ -105,7 +106,7 @@ func (b *Blocks) ServeEnded(_ context.Context, req *rpc.Request) ([]byte, error)
 		return nil, err
 	}
 	b.mu.Lock()
-	defer b.mu.Unlock()
+	defer b.unlock()
 	for _, id := range runs {
 		if r := b.runs[id]; r != nil && r.owner == req.From {
 			b.drop(r)
@@ -162,7 +163,7 @@ func (b *Blocks) askOwner(ctx context.Context, owner chord.PeerID, runs []wire.R
 // settle takes in what an owner said of its runs when it was asked: which go on, or that it did not answer.
 func (b *Blocks) settle(owner chord.PeerID, runs, live []wire.RunID, err error, asked time.Time) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
+	defer b.unlock()
 	for _, id := range runs {
 		r := b.runs[id]
 		switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -27,6 +28,9 @@ type Driver struct {
 
 	// Durable has the jobs that go on when their owner is gone.
 	Durable *durable.Jobs
+	// SavedSteps returns the steps that the owner of a durable job has saved, or nil if the job is no run. Package steps sets it.
+	SavedSteps func(context.Context, *client.Job) []client.StepStats
+	runs       runs
 	// ready is closed when tasks may run here. Before that the store is not open yet.
 	ready chan struct{}
 

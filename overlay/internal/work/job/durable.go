@@ -81,6 +81,9 @@ func (d *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQue
 	j.Needs, j.Where = resource.Format(spec.Code.Needs)
 	d.addOrigin(&j, durable.OriginOf(&spec))
 	err = d.addResults(ctx, &j, id, ledger, q)
+	if err == nil && q.From == 0 {
+		d.addSteps(ctx, &j, id)
+	}
 	// Results were placed by their index, so those before the first that is wanted are empty here.
 	j.Results = j.Results[min(q.From, len(j.Results)):]
 	return j, err

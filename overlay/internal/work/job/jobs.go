@@ -35,6 +35,10 @@ func (d *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
 		job client.Job
 	}
 	var list []dated
+	runs, all := d.listRuns(all)
+	for _, j := range runs {
+		list = append(list, dated{j.Submitted, j})
+	}
 	for _, s := range d.Durable.List(ctx) {
 		at := s.Submitted
 		if at.IsZero() {
@@ -63,7 +67,10 @@ func (d *Driver) CancelJob(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	// A job is either in the scheduler or durable. Most are in the scheduler, which answers without asking
+	if r := d.runs.own(want); r != nil {
+		return r.cancel(ctx)
+	}
+	// Any other job is either in the scheduler or durable. Most are in the scheduler, which answers without asking
 	// other peers.
 	var refused error
 	err = d.Scheduler.act(ctx, func(core *compute.Scheduler, now time.Time) (out compute.Output) {

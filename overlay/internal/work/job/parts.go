@@ -18,6 +18,12 @@ func (d *Driver) WaitPart(ctx context.Context, q client.JobQuery) (client.JobPar
 	if err != nil {
 		return client.JobPart{}, err
 	}
+	if r := d.runs.own(job); r != nil {
+		if err := r.wait(ctx); err != nil {
+			return client.JobPart{}, err
+		}
+		return d.JobPart(ctx, q)
+	}
 	switch err := d.Scheduler.Wait(ctx, job); {
 	case errors.Is(err, client.ErrNotFound):
 		return d.waitDurable(ctx, job, q)
@@ -37,6 +43,9 @@ func (d *Driver) JobPart(ctx context.Context, q client.JobQuery) (client.JobPart
 	}
 	if q.From < 0 {
 		return none, mesh.Usage("job %s: results from task %d on", q.ID, q.From)
+	}
+	if r := d.runs.own(want); r != nil {
+		return r.show(ctx, q)
 	}
 	// One look reads all that belongs together, so that the state and the results agree.
 	var (

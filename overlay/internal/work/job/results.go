@@ -23,10 +23,13 @@ func (d *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client
 	if q.From < 0 {
 		return none, mesh.Usage("job %s: results from %d on", q.ID, q.From)
 	}
+	if r := d.runs.own(id); r != nil {
+		return r.results(ctx, q)
+	}
 	for {
 		changed := d.Scheduler.changed.next(id) // before the look, so that no change is missed
 		p, known, err := d.endedTasks(ctx, id, q)
-		if err != nil || !known {
+		if err != nil || !known || p.Last {
 			d.Scheduler.changed.fire(id) // others look again, and no channel is left
 		}
 		switch {
@@ -39,12 +42,32 @@ func (d *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client
 		}
 		select {
 		case <-changed:
-			mesh.Sleep(ctx, resultsGather)
+			d.gather(ctx, id)
 		case <-ctx.Done():
 			return none, d.Scheduler.whyWaiting(id, ctx.Err())
 		case <-d.mesh.Ctx.Done():
 			return none, client.ErrClosed
 		}
+	}
+}
+
+// gather waits for more results of a job to come, but not beyond its end: the next step of a run waits for that.
+func (d *Driver) gather(ctx context.Context, id compute.ID) {
+	ended := d.Scheduler.ended.next(id) // before the look, so that the end is not missed
+	var over bool
+	err := d.Scheduler.Look(ctx, func(core *compute.Scheduler) {
+		st, known := core.Job(id)
+		over = !known || !st.Finished.IsZero()
+	})
+	if err != nil || over {
+		d.Scheduler.ended.fire(id) // no channel is left
+		return
+	}
+	timer := time.NewTimer(resultsGather)
+	defer timer.Stop()
+	select {
+	case <-ended:
+	case <-timer.C:
 	}
 }
 

@@ -32,7 +32,12 @@ func (d *Driver) SubmitAs(ctx context.Context, spec client.JobSpec, by chord.Pee
 
 // SubmitKept is SubmitAs for a job whose inputs may be in a file already. This call takes the file over: it
 // is dropped when the job ends, or at once if the job is refused.
-func (d *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *KeptInputs, by chord.PeerID) (id compute.ID, err error) {
+func (d *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *KeptInputs, by chord.PeerID) (compute.ID, error) {
+	return d.submitNear(ctx, spec, kept, nil, by)
+}
+
+// submitNear is SubmitKept for a job that may name, for each input, the peers that should run its task.
+func (d *Driver) submitNear(ctx context.Context, spec client.JobSpec, kept *KeptInputs, near [][]chord.PeerID, by chord.PeerID) (id compute.ID, err error) {
 	if kept != nil {
 		file := kept.File
 		defer func() {
@@ -62,6 +67,7 @@ func (d *Driver) SubmitKept(ctx context.Context, spec client.JobSpec, kept *Kept
 	s := compute.Spec{
 		By: by, Inputs: spec.Inputs, Limits: compute.Limits{Time: spec.Time, Memory: spec.Memory, Grant: spec.Grant},
 		Priority: int8(spec.Priority), Verify: spec.Verify, MaxErrors: 1 + spec.Retries, Run: spec.Run, Step: spec.Step,
+		Near: near, NoBackups: spec.NoBackups,
 	}
 	if spec.Deadline > 0 {
 		s.Deadline = time.Now().Add(spec.Deadline)
@@ -110,6 +116,8 @@ func checkSpec(spec *client.JobSpec, hasKept bool) error {
 		return mesh.Usage("submit: verified by %d peers, want up to %d", spec.Verify, compute.MaxVerify)
 	case spec.Retries < 0 || spec.Retries > compute.MaxRetries:
 		return mesh.Usage("submit: %d retries, want up to %d", spec.Retries, compute.MaxRetries)
+	case spec.NoBackups && spec.Durable:
+		return mesh.Usage("submit: a durable job cannot do without backups of slow tasks; a durable list can")
 	case spec.Deadline < 0:
 		return mesh.Usage("submit: negative deadline %s", spec.Deadline)
 	case spec.Code.Func != "" && (len(spec.Code.Module) > 0 || spec.Code.Hash != ""):

@@ -3,18 +3,17 @@ package steps
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
-	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -27,6 +26,10 @@ import (
 const (
 	// DurableFunc is the function of a durable run's job. The owner of that job leads the run.
 	DurableFunc = "mapreduce-durable/v1"
+	// PlanFunc is that of a durable Plan. It has another name, so that a peer of a release without plans does not try to lead it.
+	PlanFunc = "plan-durable/v1"
+	// maxDurableSteps bounds the steps of a durable Plan, whose statistics are in the output of its job.
+	maxDurableSteps = 1024
 	// maxLed is the most durable runs that a peer leads at once. Further ones wait.
 	maxLed = 64
 	// parallelCopies is how many files are copied into the ring at once.
@@ -46,8 +49,10 @@ type durableInput struct {
 
 // durableSpec is the content of the file specName, as JSON: add fields, never rename one.
 type durableSpec struct {
-	Spec  *Spec `json:"spec"`
-	Sizes Sizes `json:"sizes"` // all owners must split the inputs the same way
+	Spec     *Spec     `json:"spec,omitempty"`
+	Plan     *Plan     `json:"plan,omitempty"`    // in place of Spec
+	Deadline time.Time `json:"deadline,omitzero"` // of the Plan
+	Sizes    Sizes     `json:"sizes"`             // all owners must split the inputs the same way
 }
 
 // durableOutput is the output of the job of a durable run, as JSON: add fields, never rename one.
@@ -56,34 +61,14 @@ type durableOutput struct {
 	Bytes int64                 `json:"bytes"` // of the file that has the rows
 	Epoch uint64                `json:"epoch"` // of the owner that wrote it
 	Stats client.MapReduceStats `json:"stats"`
+	// The file of a Plan has, in this order: Head bytes of a storedHead, and Rows outputs. Each of these is an Output as JSON and
+	// its Data, both behind their length as a uvarint.
+	Head int64 `json:"head,omitempty"`
 }
 
 func rowsName(epoch uint64) string { return fmt.Sprintf("rows/%d", epoch) }
 
 func copyName(input int) string { return fmt.Sprintf("file/%d", input) }
-
-// Leader leads the durable runs whose jobs this peer owns.
-type Leader struct {
-	steps *Steps
-	room  chan struct{} // holds a token for each run that this peer leads
-
-	mu   sync.Mutex
-	runs map[compute.ID]*ledRun
-}
-
-// ledRun is a durable run that this peer owns.
-type ledRun struct {
-	*Run
-	ready bool               // the run has begun, or was taken over from an earlier owner
-	stop  context.CancelFunc // stops the saving of its journal; set once it is ready
-}
-
-var _ durable.Leader = (*Leader)(nil)
-
-// NewLeader returns the Leader of a peer.
-func NewLeader(s *Steps) *Leader {
-	return &Leader{steps: s, room: make(chan struct{}, maxLed), runs: make(map[compute.ID]*ledRun)}
-}
 
 // Submit copies a run's files into the ring, starts it as a durable run, and returns the ID of its job. Once Submit has returned, the run
 // outlives this peer.
@@ -95,42 +80,101 @@ func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compu
 	if err := s.job.RequireFunction(ctx, run.Func); err != nil {
 		return id, err
 	}
-	if _, err := s.newRun(run, s.Sizes); err != nil { // it refuses a run that would have too many tasks
+	if _, err := s.runOf(run, s.Sizes); err != nil { // it refuses a run that would have too many tasks
 		return id, err
 	}
-	rand.Read(id[:]) // it does not fail
+	var in durableInput
+	if spec.Part != nil {
+		in.Join = spec.Part.Join
+	}
+	return s.submit(ctx, DurableFunc, in, &durableSpec{Spec: run, Sizes: s.Sizes}, run.Progress)
+}
+
+// SubmitPlan is Submit for a Plan, which must not read a Kept.
+func (s *Steps) SubmitPlan(ctx context.Context, plan *Plan) (id compute.ID, err error) {
+	if len(plan.Steps) > maxDurableSteps {
+		return id, mesh.Usage("a durable plan has up to %d steps, and this one has %d; save a result in between", maxDurableSteps, len(plan.Steps))
+	}
+	own := *plan // its inputs are marked when they are copied
+	own.Steps = slices.Clone(plan.Steps)
+	required := make(map[string]bool)
+	for i := range own.Steps {
+		step := &own.Steps[i]
+		if slices.ContainsFunc(step.Reads, func(r Read) bool { return r.Kept != nil }) {
+			return id, mesh.Usage("a durable plan cannot read a result that is kept at this peer, since it may outlive the peer")
+		}
+		if step.Inputs = slices.Clone(step.Inputs); step.Func != "" && !required[step.Func] && (plan.Job.Require || step.Items == nil) {
+			if err := s.job.RequireFunction(ctx, step.Func); err != nil {
+				return id, err
+			}
+			required[step.Func] = true
+		}
+	}
+	if _, err := s.runOfPlan(&own, s.Sizes, ""); err != nil {
+		return id, err
+	}
+	if code := &own.Job.Code; len(code.Module) > 0 { // the plan names it by its hash
+		stored, err := s.job.StoreModule(ctx, *code)
+		if err != nil {
+			return id, err
+		}
+		*code = client.Code{Hash: hex.EncodeToString(stored.Module[:])}
+	}
+	spec := &durableSpec{Plan: &own, Sizes: s.Sizes}
+	if plan.Job.Deadline > 0 {
+		spec.Deadline = time.Now().Add(plan.Job.Deadline)
+	}
+	return s.submit(ctx, PlanFunc, durableInput{}, spec, plan.Progress)
+}
+
+// inputs returns the inputs of all steps, in their order.
+func (d *durableSpec) inputs() (all []*Input) {
+	add := func(inputs []Input) {
+		for i := range inputs {
+			all = append(all, &inputs[i])
+		}
+	}
+	if d.Spec != nil {
+		add(d.Spec.Inputs)
+		return all
+	}
+	for i := range d.Plan.Steps {
+		add(d.Plan.Steps[i].Inputs)
+	}
+	return all
+}
+
+// submit stores a run in the ring, and starts its job, which has a function and an input.
+func (s *Steps) submit(ctx context.Context, function string, in durableInput, spec *durableSpec, progress func(client.MapReduceStats)) (id compute.ID, err error) {
+	id = compute.ID(newRunID())
 	defer func() {
 		if err != nil {
 			s.mesh.Group.Start(func() { s.clean(s.mesh.Ctx, id, "") })
 		}
 	}()
-	expires := time.Now().Add(durable.Retention)
-	if err := s.copyFiles(ctx, id, run, expires); err != nil {
+	expires, inputs := time.Now().Add(durable.Retention), spec.inputs()
+	if err := s.copyFiles(ctx, id, inputs, progress, expires); err != nil {
 		return id, err
 	}
-	b, err := json.Marshal(durableSpec{Spec: run, Sizes: s.Sizes})
+	b, err := json.Marshal(spec)
 	if err != nil {
 		return id, err
 	}
 	if len(b) > maxSpec {
 		return id, &client.Error{
-			Code: client.CodeOverloaded, Message: fmt.Sprintf("mapreduce: the names of %d inputs take %d MiB, and a durable run has room for %d", len(run.Inputs), len(b)>>20, maxSpec>>20),
-			Fix: "put small files together, or read them in several runs",
+			Code:    client.CodeOverloaded,
+			Message: fmt.Sprintf("the names of %d inputs and the values in the plan take %d MiB, and a durable run has room for %d", len(inputs), len(b)>>20, maxSpec>>20),
+			Fix:     "put small files together, or read them in several runs",
 		}
 	}
-	size, err := s.durable.WriteFile(ctx, id, specName, bytes.NewReader(b), expires)
-	if err != nil {
+	if in.Size, err = s.durable.WriteFile(ctx, id, specName, bytes.NewReader(b), expires); err != nil {
 		return id, err
-	}
-	in := durableInput{Size: size}
-	if spec.Part != nil {
-		in.Join = spec.Part.Join
 	}
 	input, err := json.Marshal(in)
 	if err != nil {
 		return id, err
 	}
-	return id, s.durable.SubmitLed(ctx, id, DurableFunc, input, run.By)
+	return id, s.durable.SubmitLed(ctx, id, function, input, mesh.CallerOf(ctx).ID)
 }
 
 // BeginDurable starts a durable run, or finds the one that the spec names, and returns when its rows can be read.
@@ -153,21 +197,21 @@ func (s *Steps) BeginDurable(ctx context.Context, spec client.MapReduceSpec) (*S
 }
 
 // copyFiles copies the inputs that only the caller can read into the ring.
-func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires time.Time) error {
+func (s *Steps) copyFiles(ctx context.Context, id compute.ID, inputs []*Input, progress func(client.MapReduceStats), expires time.Time) error {
 	var files []int
 	copied := int64(0)
-	stats := client.MapReduceStats{Step: "copy", Inputs: len(run.Inputs)}
-	for i := range run.Inputs {
-		if stats.Bytes += run.Inputs[i].Size; run.Inputs[i].Source != nil {
-			files, copied = append(files, i), copied+max(run.Inputs[i].Size, 0)
+	stats := client.MapReduceStats{Step: "copy", Inputs: len(inputs)}
+	for i, in := range inputs {
+		if stats.Bytes += in.Size; in.Source != nil {
+			files, copied = append(files, i), copied+max(in.Size, 0)
 		}
 	}
-	if run.By != "" && copied > wire.MaxDurableInputs { // a guest must not fill the members' disks
+	if mesh.CallerOf(ctx).ID != "" && copied > wire.MaxDurableInputs { // a guest must not fill the members' disks
 		return client.DurableTooLarge(copied)
 	}
 	var mu sync.Mutex
 	return s.mesh.EachAbreast(ctx, len(files), parallelCopies, func(ctx context.Context, i int) error {
-		in := &run.Inputs[files[i]]
+		in := inputs[files[i]]
 		reader := newRemote(ctx, s.mesh, in.Size, in.Source.ReadRange)
 		defer reader.Close()
 		if _, err := s.durable.WriteFile(ctx, id, copyName(files[i]), io.NewSectionReader(reader, 0, in.Size), expires); err != nil {
@@ -176,8 +220,8 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, run *Spec, expires
 		in.Copied = true
 		mu.Lock()
 		defer mu.Unlock()
-		if stats.Done++; run.Progress != nil {
-			run.Progress(stats)
+		if stats.Done++; progress != nil {
+			progress(stats)
 		}
 		return nil
 	})
@@ -197,144 +241,6 @@ func (c *copied) ReadRange(ctx context.Context, p []byte, at int64) error {
 		return fmt.Errorf("%w for now: %w", blocks.ErrGone, err)
 	}
 	return err
-}
-
-// Lead implements durable.Leader.
-func (l *Leader) Lead(ctx context.Context, j durable.Led) ([]byte, error) {
-	select {
-	case l.room <- struct{}{}:
-		defer func() { <-l.room }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	l.mu.Lock()
-	r := l.runs[j.ID]
-	l.mu.Unlock()
-	if r == nil {
-		run, err := l.steps.readRun(ctx, j)
-		if err != nil {
-			return nil, err
-		}
-		r = &ledRun{Run: run}
-		l.mu.Lock()
-		l.runs[j.ID] = r
-		l.mu.Unlock()
-	}
-	// After a temporary failure of the ring, this peer continues from its state in memory.
-	if err := l.prepare(ctx, r); err != nil {
-		return nil, err
-	}
-	if err := r.work(ctx); err != nil {
-		return nil, err
-	}
-	r.shown = false // rows of an earlier attempt do not count
-	rows := newRowReader(r.Rows(ctx))
-	defer rows.close()
-	size, err := l.steps.durable.WriteFile(ctx, j.ID, rowsName(j.Epoch), rows, j.Expires)
-	if err != nil {
-		return nil, err
-	}
-	out := durableOutput{Rows: rows.rows, Bytes: size, Epoch: j.Epoch, Stats: r.stats}
-	out.Stats.Job = j.ID.String()
-	return json.Marshal(&out)
-}
-
-// readRun loads a durable run from its spec in the ring.
-func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
-	var in durableInput
-	if err := json.Unmarshal(j.Input, &in); err != nil || in.Size < 1 || in.Size > maxSpec {
-		return nil, mesh.Usage("this function does the work of durable runs, and cannot be submitted alone: peer mapreduce --durable")
-	}
-	b := make([]byte, in.Size)
-	if err := s.durable.ReadFile(ctx, j.ID, specName, b, 0); err != nil {
-		return nil, err
-	}
-	var spec durableSpec
-	if err := json.Unmarshal(b, &spec); err != nil || spec.Spec == nil || spec.Sizes.Part < 1 || spec.Spec.Parts < 0 || spec.Spec.Parts > shuffle.MaxParts {
-		return nil, fmt.Errorf("read a durable run: %w", errors.Join(err, errTask))
-	}
-	for i := range spec.Spec.Inputs {
-		if input := &spec.Spec.Inputs[i]; input.Copied {
-			input.Source = &copied{s.durable, j.ID, copyName(i)}
-		}
-	}
-	spec.Spec.By = j.By
-	r, err := s.newRun(spec.Spec, spec.Sizes)
-	if err != nil {
-		return nil, err
-	}
-	r.journal = &journal{steps: s, job: j}
-	return r, nil
-}
-
-// prepare makes this peer the owner of a durable run's blocks, once. It can be called again after an error.
-func (l *Leader) prepare(ctx context.Context, r *ledRun) error {
-	if r.ready {
-		return nil
-	}
-	held, log := l.steps.blocks, r.journal
-	if r.id == (wire.RunID{}) {
-		head, err := l.steps.readHead(ctx, log.job.ID, log.job.Epoch)
-		if err != nil {
-			return err
-		}
-		log.head = head
-		if len(head.Run) == len(r.id) {
-			id := wire.RunID(head.Run)
-			held.Take(id)
-			r.begun(id)
-		} else {
-			r.begun(held.Begin())
-		}
-	}
-	if err := r.resume(ctx, &log.head); err != nil {
-		return err
-	}
-	log.head.Run, log.dirty = r.id[:], true
-	// Save the run's ID before any block exists, so that the next owner can take all blocks over.
-	if err := log.save(ctx); err != nil {
-		return err
-	}
-	ctx, r.stop = context.WithCancel(l.steps.mesh.Ctx)
-	l.steps.mesh.Group.Start(func() { log.keep(ctx) })
-	r.ready = true
-	return nil
-}
-
-// Ended implements durable.Leader.
-func (l *Leader) Ended(ctx context.Context, j durable.Led, done bool) {
-	rows := ""
-	if done {
-		rows = rowsName(j.Epoch)
-	}
-	if r := l.take(j.ID); r != nil {
-		r.Close()
-	}
-	l.steps.clean(ctx, j.ID, rows)
-	// A write in flight may land after that cleanup, so clean again later.
-	l.steps.mesh.Group.Start(func() {
-		if mesh.Sleep(l.steps.mesh.Ctx, mesh.OpTimeout+time.Second) {
-			l.steps.clean(l.steps.mesh.Ctx, j.ID, rows)
-		}
-	})
-}
-
-// Replaced implements durable.Leader.
-func (l *Leader) Replaced(j durable.Led, next chord.PeerID) {
-	if r := l.take(j.ID); r != nil {
-		l.steps.blocks.Release(r.id, next)
-	}
-}
-
-// take removes a run that this peer no longer leads, and returns it.
-func (l *Leader) take(id compute.ID) *ledRun {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r := l.runs[id]
-	if delete(l.runs, id); r != nil && r.stop != nil {
-		r.stop()
-	}
-	return r
 }
 
 // clean removes a durable run's files from the ring, but for the file except. The records of its job stay.
@@ -374,7 +280,7 @@ func (s *Steps) cleanAll(ctx context.Context, id compute.ID, except string) erro
 func isOfRun(name string) bool {
 	kind, _, _ := strings.Cut(name, "/")
 	switch kind {
-	case specName, "file", "rows", "blocks", "head":
+	case specName, "file", "rows", "blocks", "head", "saved":
 		return true
 	}
 	return false

@@ -2,61 +2,55 @@ package steps
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"sync"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/tabular"
-	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 )
 
-// LocalFile is an input of a task as a file of this peer.
+// LocalFile is an input of a task as a file of this peer. It may be the original, so nobody may write to it.
 type LocalFile struct {
-	Table string // see Input
-	Path  string
+	Table  string // see Input
+	Path   string
+	Name   string // of the input
+	Shared bool
 }
 
 // runFiles runs a map task whose function reads files.
 func (s *Steps) runFiles(ctx context.Context, t *task, f *Functions, emit shuffle.Emit) error {
-	files := make([]LocalFile, len(t.Map.Pieces))
-	for i := range t.Map.Pieces {
-		p := &t.Map.Pieces[i]
-		files[i].Table = p.Table
-		if p.Shared {
-			path, err := s.sharedFile(ctx, t, p)
-			if err != nil {
-				return err
-			}
-			files[i].Path = path
-			continue
-		}
-		if files[i].Path = inPlace(p); files[i].Path != "" {
-			continue
-		}
-		file, err := s.fetchFile(ctx, t, p)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		files[i].Path = file.Path()
+	files, copies, err := s.localFiles(ctx, t, t.Map.Pieces)
+	defer closeAll(copies)
+	if err != nil {
+		return err
 	}
 	return f.Files(t.Map.Number, files, emit)
 }
 
-// sharedFiles returns the inputs that all reduce tasks of a run read.
-func (s *Steps) sharedFiles(ctx context.Context, t *task) ([]LocalFile, error) {
-	files := make([]LocalFile, len(t.Reduce.Shared))
-	for i := range t.Reduce.Shared {
-		p := &t.Reduce.Shared[i]
-		path, err := s.sharedFile(ctx, t, p)
-		if err != nil {
-			return nil, err
+// localFiles returns whole inputs as files. The caller closes the copies that were made for this task, also after an error.
+func (s *Steps) localFiles(ctx context.Context, t *task, pieces []piece) (files []LocalFile, copies []*blocks.File, err error) {
+	for i := range pieces {
+		p := &pieces[i]
+		path := inPlace(p)
+		switch {
+		case path != "":
+		case p.Shared:
+			name := sourceName(p.Input)
+			name[0] = 1 // at the owner the copy lies beside the source
+			path, err = s.copyOnce(ctx, blocks.Key{Run: t.run(), Name: name}, t.owner(), func() (*blocks.File, error) { return s.fetchFile(ctx, t, p) })
+		default:
+			var file *blocks.File
+			if file, err = s.fetchFile(ctx, t, p); err == nil {
+				path, copies = file.Path(), append(copies, file)
+			}
 		}
-		files[i] = LocalFile{p.Table, path}
+		if err != nil {
+			return nil, copies, err
+		}
+		files = append(files, LocalFile{Table: p.Table, Path: path, Name: p.Name, Shared: p.Shared})
 	}
-	return files, nil
+	return files, copies, nil
 }
 
 // inPlace returns the local path of an input that this peer can read without a copy, or "".
@@ -96,33 +90,24 @@ func (s *Steps) fetchFile(ctx context.Context, t *task, p *piece) (*blocks.File,
 	return file, nil
 }
 
-// copies tracks the shared inputs that are being fetched, so that only one task fetches each.
+// copies tracks the shared inputs and blocks that are being fetched, so that only one task fetches each.
 type copies struct {
 	mu    sync.Mutex
-	under map[wire.BlockName]chan struct{} // closed when the copy is there, or failed
+	under map[blocks.Key]chan struct{} // closed when the copy is there, or failed
 }
 
-// sharedFile returns the copy of an input that all tasks of a run read. The first task at this peer fetches it, and it stays until
-// the run ends.
-func (s *Steps) sharedFile(ctx context.Context, t *task, p *piece) (string, error) {
-	if path := inPlace(p); path != "" {
-		return path, nil
-	}
-	h := sha256.New()
-	h.Write([]byte("copy"))
-	h.Write(t.Run)
-	h.Write(binary.BigEndian.AppendUint64(nil, uint64(p.Input)))
-	name := wire.BlockName(h.Sum(nil))
+// copyOnce returns the path of a block that this peer keeps until its run ends. The first task that needs it calls fetch.
+func (s *Steps) copyOnce(ctx context.Context, name blocks.Key, owner chord.PeerID, fetch func() (*blocks.File, error)) (string, error) {
 	for {
 		s.copies.mu.Lock()
-		if path, ok := s.blocks.Local(t.run(), t.owner(), name); ok {
+		if path, ok := s.blocks.Local(name.Run, owner, name.Name); ok {
 			s.copies.mu.Unlock()
 			return path, nil
 		}
 		wait := s.copies.under[name]
 		if wait == nil {
 			if s.copies.under == nil {
-				s.copies.under = make(map[wire.BlockName]chan struct{})
+				s.copies.under = make(map[blocks.Key]chan struct{})
 			}
 			s.copies.under[name] = make(chan struct{})
 		}
@@ -135,9 +120,9 @@ func (s *Steps) sharedFile(ctx context.Context, t *task, p *piece) (string, erro
 				return "", ctx.Err()
 			}
 		}
-		file, err := s.fetchFile(ctx, t, p)
+		file, err := fetch()
 		if err == nil {
-			err = file.Keep(name)
+			err = file.Keep(name.Name)
 			file.Close()
 		}
 		s.copies.mu.Lock()

@@ -2,6 +2,7 @@ package steps
 
 import (
 	"context"
+	"slices"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/internal/unpack"
@@ -57,29 +58,39 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 	case run.Func == "":
 		return nil, mesh.Usage("mapreduce: no function is named")
 	}
-	for i := range spec.Files {
-		f := &spec.Files[i]
-		run.Inputs = append(run.Inputs, Input{Name: f.Name, Size: f.Size, Source: f, Format: shuffle.Format{Whole: spec.Whole, Gzip: f.Gzip, UTF16: f.UTF16}, Table: f.Table, Shared: f.Shared, Task: f.Task, Offer: f.Offer})
-	}
-	keys := spec.Keys
-	if spec.Prefix != "" {
-		found, err := s.kv.ListInputs(ctx, spec.Prefix)
-		if err != nil {
-			return nil, err
-		}
-		for _, key := range found {
-			keys = append(keys, string(key))
-		}
-	}
-	values, err := s.findValues(ctx, keys, spec.Whole)
-	if err != nil {
+	var err error
+	if run.Inputs, err = s.FindInputs(ctx, spec.Files, spec.Prefix, spec.Keys, spec.Whole); err != nil {
 		return nil, err
 	}
-	run.Inputs = append(run.Inputs, values...)
 	if len(run.Inputs) == 0 {
 		return nil, mesh.Usage("a MapReduce needs inputs: files, a prefix of keys, or keys")
 	}
 	return run, nil
+}
+
+// FindInputs returns files, keys, and the keys that begin with a prefix ("": none) as inputs, in this order. whole makes each of them one
+// record, instead of each of its lines.
+func (s *Steps) FindInputs(ctx context.Context, files []client.InputFile, prefix string, keys []string, whole bool) ([]Input, error) {
+	var inputs []Input
+	for i := range files {
+		f := &files[i]
+		inputs = append(inputs, Input{
+			Name: f.Name, Size: f.Size, Source: f, Format: shuffle.Format{Whole: whole, Gzip: f.Gzip, UTF16: f.UTF16},
+			Table: f.Table, Shared: f.Shared, Task: f.Task, Offer: f.Offer,
+		})
+	}
+	if prefix != "" {
+		found, err := s.kv.ListInputs(ctx, prefix)
+		if err != nil {
+			return nil, err
+		}
+		keys = slices.Clip(keys)
+		for _, key := range found {
+			keys = append(keys, string(key))
+		}
+	}
+	values, err := s.findValues(ctx, keys, whole)
+	return append(inputs, values...), err
 }
 
 // findValues returns the values of keys as inputs, each pinned to its current version.

@@ -6,14 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
-	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -40,13 +38,25 @@ type journal struct {
 	files int // files that this owner began to write; numbers the next one
 }
 
-// entry names the valid block of a task. It is stored as JSON: add fields, never rename one.
+// entry names the valid block of a task, or says something of a whole step. It is stored as JSON: add fields, never rename one.
 type entry struct {
-	Reduce bool   `json:"reduce,omitempty"` // it is a reduce task
+	Reduce bool   `json:"reduce,omitempty"` // it is of the second step of a Spec
+	Step   int    `json:"step,omitempty"`   // of a Plan
 	Task   int    `json:"task"`
-	Peer   []byte `json:"peer,omitempty"` // empty: the task's block is no longer valid
+	Peer   []byte `json:"peer,omitempty"` // empty: no peer has a valid block of the task
 	Block  []byte `json:"block,omitempty"`
 	Index  []byte `json:"index,omitempty"`
+
+	Inline bool               `json:"inline,omitempty"`
+	Data   []byte             `json:"data,omitempty"`
+	Failed bool               `json:"failed,omitempty"`
+	Note   []byte             `json:"note,omitempty"`
+	MS     float64            `json:"ms,omitempty"`
+	Result *client.TaskResult `json:"result,omitempty"`
+
+	// An entry with one of these is about its step.
+	Shares []share `json:"shares,omitempty"`
+	Saved  uint64  `json:"saved,omitempty"` // the epoch of the owner that has saved the step's blocks in the ring
 }
 
 // journalHead lists the saved files of entries. It is stored as JSON.
@@ -64,19 +74,44 @@ type savedEntries struct {
 
 func headName(epoch uint64) string { return fmt.Sprintf("head/%d", epoch) }
 
-// done records the valid block of a task. A nil w invalidates the previous one.
-func (j *journal) done(reduce bool, task int, w *written) {
-	if j == nil {
-		return
-	}
-	e := entry{Reduce: reduce, Task: task}
-	if w != nil {
-		e.Peer, e.Block, e.Index = []byte(w.peer), w.block, w.index.AppendTo(nil)
+// add records an entry of a stage.
+func (j *journal) add(s *stage, e entry) {
+	if e.Step = s.number; s.sorted {
+		e.Reduce, e.Step = s.number > 0, 0
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.new = append(j.new, e)
 }
+
+// done records the valid block of a task.
+func (j *journal) done(s *stage, task int, w *written) {
+	if j == nil {
+		return
+	}
+	e := entry{Task: task, Block: w.block, Index: w.index.AppendTo(nil), Inline: w.inline, Data: w.data, Failed: w.failed(), Note: w.note, MS: w.ms, Result: w.result}
+	if len(w.holders) > 0 {
+		e.Peer = []byte(w.holders[0])
+	}
+	j.add(s, e)
+}
+
+// spoiled records that the block of a task is no longer valid.
+func (j *journal) spoiled(s *stage, task int) {
+	if j != nil {
+		j.add(s, entry{Task: task})
+	}
+}
+
+// divided records the shares of a stage.
+func (j *journal) divided(s *stage) {
+	if j != nil && len(s.shares) > 0 {
+		j.add(s, entry{Shares: s.shares})
+	}
+}
+
+// saved records that the ring has all blocks of a stage.
+func (j *journal) saved(s *stage) { j.add(s, entry{Saved: j.job.Epoch}) }
 
 // progress records the run's statistics.
 func (j *journal) progress(s client.MapReduceStats) {
@@ -172,95 +207,4 @@ func (s *Steps) readHead(ctx context.Context, id compute.ID, epoch uint64) (head
 		return head, json.Unmarshal(b, &head)
 	}
 	return head, nil
-}
-
-// resume replays an earlier owner's journal, and takes over the blocks that still exist.
-func (r *Run) resume(ctx context.Context, head *journalHead) error {
-	saved := make([][]entry, len(head.Saved))
-	err := r.steps.mesh.Each(ctx, len(saved), func(ctx context.Context, i int) error {
-		file := r.steps.openFile(ctx, r.journal.job.ID, head.Saved[i].Name, head.Saved[i].Size)
-		defer file.Close()
-		b, err := io.ReadAll(io.NewSectionReader(file, 0, head.Saved[i].Size)) // allocates only for bytes that exist
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(b, &saved[i])
-	})
-	if err != nil {
-		return err
-	}
-	for _, entries := range saved {
-		for i := range entries {
-			if err := r.replay(&entries[i]); err != nil {
-				return err
-			}
-		}
-	}
-	before := &head.Stats
-	r.stats.Again, r.stats.Moved, r.stats.Jobs = before.Again, before.Moved, before.Jobs
-	r.stats.Steps, r.stats.MedianRecords = before.Steps, before.MedianRecords
-	r.forgetLost()
-	holders := make(map[chord.PeerID]bool)
-	for _, all := range [][]written{r.maps, r.reduces} {
-		for i := range all {
-			if all[i].peer != "" {
-				holders[all[i].peer] = false
-			}
-		}
-	}
-	r.takeBlocks(ctx, holders)
-	for _, all := range [][]written{r.maps, r.reduces} {
-		for i := range all {
-			if !holders[all[i].peer] {
-				all[i].peer = ""
-			}
-		}
-	}
-	return nil
-}
-
-// takeBlocks tells the holders of blocks who the owner is, and notes which of them still have some.
-func (r *Run) takeBlocks(ctx context.Context, holders map[chord.PeerID]bool) {
-	peers := make([]chord.PeerID, 0, len(holders))
-	for peer := range holders {
-		peers = append(peers, peer)
-	}
-	has := make([]bool, len(peers))
-	_ = r.steps.mesh.Each(ctx, len(peers), func(ctx context.Context, i int) (err error) {
-		if has[i], err = r.steps.blocks.TakeFrom(ctx, r.id, peers[i]); err != nil {
-			r.steps.mesh.Log.Debug("take blocks over", "peer", r.steps.mesh.FormatID(peers[i]), "err", err)
-		}
-		return nil // the tasks of its blocks run again
-	})
-	for i, peer := range peers {
-		holders[peer] = has[i]
-		if has[i] {
-			r.peers[peer] = true
-		}
-	}
-}
-
-// replay applies an entry of the journal.
-func (r *Run) replay(e *entry) error {
-	all, parts := r.maps, r.parts
-	if e.Reduce {
-		all, parts = r.reduces, 1
-	}
-	if e.Task < 0 || e.Task >= len(all) {
-		return fmt.Errorf("a durable run of %d tasks has saved one with number %d", len(all), e.Task)
-	}
-	if len(e.Peer) == 0 {
-		all[e.Task].peer = ""
-		return nil
-	}
-	index, err := shuffle.DecodeIndex(e.Index)
-	if err != nil || len(index) != parts || len(e.Block) != len(wire.BlockName{}) {
-		return fmt.Errorf("a durable run has saved a block that none of its tasks can have written: %w", errors.Join(errTask, err))
-	}
-	w := written{peer: chord.PeerID(e.Peer), block: e.Block, index: index}
-	for i := range index {
-		w.sums = append(w.sums, index[i].Sum)
-	}
-	all[e.Task] = w
-	return nil
 }

@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"fmt"
+	"iter"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/tabular"
@@ -21,44 +22,48 @@ func (s *Steps) runMap(ctx context.Context, t *task, f *Functions) (result, erro
 	defer sorter.Close()
 	add := s.watchDisk(sorter.Add)
 	if f.Files != nil {
-		if err := s.runFiles(ctx, t, f, add); err != nil {
-			return result{}, err
+		err = s.runFiles(ctx, t, f, add)
+	} else {
+		err = s.eachPiece(ctx, t, t.Map.Pieces, func(name string, records iter.Seq2[shuffle.Record, error]) error { return f.Map(name, records, add) })
+		if err == nil && f.FlushMap != nil {
+			err = f.FlushMap(add)
 		}
-		return s.finish(t, "map", t.Map.Number, sorter)
 	}
+	if err != nil {
+		return result{}, err
+	}
+	return s.finish(t, "map", t.Map.Number, sorter)
+}
+
+// eachPiece calls read with the records of each piece, and the name of its input.
+func (s *Steps) eachPiece(ctx context.Context, t *task, pieces []piece, read func(name string, records iter.Seq2[shuffle.Record, error]) error) (err error) {
 	var next input // opened already, or nil
 	defer func() {
 		if next != nil {
 			next.Close()
 		}
 	}()
-	for i := range t.Map.Pieces {
-		p := &t.Map.Pieces[i]
+	for i := range pieces {
+		p := &pieces[i]
 		in := next
 		if in == nil {
 			if in, err = s.openInput(ctx, t, p); err != nil {
-				return result{}, err
+				return err
 			}
 		}
 		next = nil
-		if i+1 < len(t.Map.Pieces) && !t.Map.Pieces[i+1].Key { // prefetch the next input from the owner while this one is mapped
-			source := s.openSource(ctx, t, &t.Map.Pieces[i+1])
-			source.readAhead(t.Map.Pieces[i+1].Offset)
+		if i+1 < len(pieces) && !pieces[i+1].Key { // prefetch the next input from the owner while this one is read
+			source := s.openSource(ctx, t, &pieces[i+1])
+			source.readAhead(pieces[i+1].Offset)
 			next = source
 		}
-		records := shuffle.Records(shuffle.Input{Name: p.Name, Reader: in, Size: p.Size}, p.Piece, p.Format)
-		err = f.Map(p.Name, records, add)
+		err = read(p.Name, shuffle.Records(shuffle.Input{Name: p.Name, Reader: in, Size: p.Size}, p.Piece, p.Format))
 		in.Close()
 		if err != nil {
-			return result{}, err
+			return err
 		}
 	}
-	if f.FlushMap != nil {
-		if err := f.FlushMap(add); err != nil {
-			return result{}, err
-		}
-	}
-	return s.finish(t, "map", t.Map.Number, sorter)
+	return nil
 }
 
 // watchDisk wraps add so that it fails before the disk is full. It checks after each 16 MiB.

@@ -9,7 +9,7 @@ import (
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/wasm"
-	"github.com/chorus-net/chorus/compute/wasm/batch"
+	wasmbatch "github.com/chorus-net/chorus/compute/wasm/batch"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -69,10 +69,10 @@ func (s *Steps) RunModules(ctx context.Context, input []byte) ([]byte, error) {
 		if err := json.Unmarshal(params, &m); err != nil || len(m.Map.Hash) != 32 || len(m.Reduce.Hash) != 32 || len(m.Combine.Hash)%32 != 0 {
 			return f, mesh.Usage("a MapReduce of modules without a map function or a reduce function")
 		}
-		mapper, reduce := s.function(ctx, batch.Map, m.Map), s.function(ctx, batch.Reduce, m.Reduce)
+		mapper, reduce := s.function(ctx, wasmbatch.Map, m.Map), s.function(ctx, wasmbatch.Reduce, m.Reduce)
 		f.Reduce, f.FlushReduce = reduce.Reduce, reduce.Flush
 		if len(m.Combine.Hash) > 0 {
-			combine := s.function(ctx, batch.Combine, m.Combine)
+			combine := s.function(ctx, wasmbatch.Combine, m.Combine)
 			f.Combine, f.FlushCombine = combine.Reduce, combine.Flush
 		}
 		f.Map = func(name string, records iter.Seq2[shuffle.Record, error], emit shuffle.Emit) error {
@@ -91,7 +91,7 @@ func (s *Steps) RunModules(ctx context.Context, input []byte) ([]byte, error) {
 }
 
 // function returns a module as a function.
-func (s *Steps) function(ctx context.Context, role batch.Role, m module) *wasm.Function {
+func (s *Steps) function(ctx context.Context, role wasmbatch.Role, m module) *wasm.Function {
 	code := compute.Code{Module: [32]byte(m.Hash), Size: m.Size}
 	return wasm.NewFunction(role, func(input []byte) (wasm.Result, error) { return s.job.RunModule(ctx, code, input) })
 }

@@ -1,124 +1,207 @@
 package steps
 
 import (
-	"time"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/overlay/client"
-	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
-
-// Sizes say how the inputs of a run are split into tasks. All peers should use the same.
-type Sizes struct {
-	// Piece is how many bytes a map task reads. It grows if there would be more than maxTasks tasks. It shrinks, down to Least, if there would
-	// be fewer than fewTasks.
-	Piece, Least int64
-	Part         int64 // there is a part for so many bytes of inputs, up to maxParts
-}
-
-// DefaultSizes are those of all peers.
-var DefaultSizes = Sizes{Piece: 8 << 20, Least: 1 << 20, Part: 16 << 20}
 
 const (
-	fewTasks   = 8
-	maxTasks   = 1024
-	usualParts = 64
-	largePart  = 1 << 30
-	maxParts   = 512
-	maxPieces  = 512       // inputs, or pieces of them, of one map task
-	maxText    = 256 << 10 // bytes that describe them, since a task's input has up to 512 KiB
-	pieceText  = 256       // what describes a piece beside its name
-	// maxMaps bounds the map tasks, since each reduce task is told of all their blocks.
-	maxMaps = 3500
+	// MaxSteps bounds the steps of a plan.
+	MaxSteps = 4096
+	// MaxItems bounds the tasks of a step. The scheduler takes no more at once.
+	MaxItems = 1 << 17
+	// maxLabel is how many characters of a step's Name and About are shown.
+	maxLabel = 80
 )
 
-// Spec describes a run.
+// Plan is a list of steps, of which the last one gives the result. The run keeps the plan's slices, so nobody may change them.
 //
 // That of a durable run is kept in the ring, as JSON. Peers of other releases read it: add fields, never rename one.
-type Spec struct {
-	Func   string  `json:"func"`             // the registered function that runs the tasks
-	Params []byte  `json:"params,omitempty"` // what the tasks hand to its Open
-	Inputs []Input `json:"inputs"`
-	// Direct leaves the second step out: the rows are what the map tasks emit.
-	Direct bool `json:"direct,omitempty"`
-	// Parts, if not 0, fixes the number of parts. The shared inputs then go to the reduce tasks instead of the map tasks.
-	Parts int `json:"parts,omitempty"`
-	// Spread marks the tables whose records may be spread over several reduce tasks, in a part of more than Heavy bytes. A durable run ignores
-	// it.
-	Spread map[string]bool `json:"-"`
-	Heavy  int64           `json:"-"`
-
-	Time     time.Duration               `json:"time,omitempty"` // limit of one attempt at a task; 0: the default
-	Priority int                         `json:"priority,omitempty"`
-	Verify   int                         `json:"verify,omitempty"` // how many peers run each task, as in client.JobSpec
-	Retries  int                         `json:"retries,omitempty"`
-	By       chord.PeerID                `json:"-"` // the guest that asked for it; "": the peer's owner
+type Plan struct {
+	Name  string `json:"name"` // what the run's job shows as its code
+	Steps []Step `json:"steps"`
+	// Job has the options of the jobs that the steps run as. Its Deadline is that of the whole run. Its Inputs do not count, and its Code
+	// only for a plain step.
+	Job      client.JobSpec              `json:"job"`
+	Meta     []byte                      `json:"meta,omitempty"` // the caller's; StoredRows.Meta returns it
 	Progress func(client.MapReduceStats) `json:"-"`
 }
 
-// Input is one input of a run: what the owner reads by Source, or the value of a key.
-type Input struct {
-	Name    string         `json:"name"` // path or key
-	Size    int64          `json:"size"`
-	Source  blocks.Source  `json:"-"`
-	Copied  bool           `json:"copied,omitempty"`  // the Source reads a copy in the ring, which a durable run has
-	Version string         `json:"version,omitempty"` // of the value
-	Format  shuffle.Format `json:"format"`
-	Table   string         `json:"table,omitempty"`  // of a query, whose rows the input has
-	Shared  bool           `json:"shared,omitempty"` // all map tasks read it, instead of one
-	Task    int            `json:"task,omitempty"`   // if not 0, adjacent inputs with the same number go to one task
-	Offer   string         `json:"-"`                // see client.InputFile
+// Step is a number of tasks that run one function. Each writes one block.
+type Step struct {
+	// Name and About are for people: "reduce 3", and what it does.
+	Name   string `json:"name"`
+	About  string `json:"about,omitempty"`
+	Func   string `json:"func,omitempty"`   // the registered function, which calls Steps.Do
+	Params []byte `json:"params,omitempty"` // for all tasks
+
+	// Items makes one task of each. Inputs are not cut then, and Input.Task is the number of their item plus one.
+	Items [][]byte `json:"items,omitempty"`
+	// Inputs are cut into pieces by their size. Those that are shared go to all tasks whole, and to each peer once.
+	Inputs []Input `json:"inputs,omitempty"`
+	// Given are the blocks of a step that has no function and runs no tasks.
+	Given [][]byte `json:"given,omitempty"`
+	Reads []Read   `json:"reads,omitempty"`
+
+	// Tasks is about how many tasks Inputs are cut into; 0: as Sizes say. Without Items, Inputs and Reads that decide it, Tasks is their number.
+	Tasks int `json:"tasks,omitempty"`
+	Parts int `json:"parts,omitempty"` // of each block; 0: 1
+
+	Keep    bool `json:"keep,omitempty"`     // Run.Kept returns its blocks
+	MayFail bool `json:"may_fail,omitempty"` // a task that fails is an Output, and does not end the run; for the last step only
+	// Plain has Plan.Job.Code run in place of Func, as in any job. A task's input is its one Input or else its item, and its output is its block.
+	Plain bool `json:"plain,omitempty"`
 }
 
-// piece returns a piece of an input, which is number i.
-func (in *Input) piece(i int, p shuffle.Piece) piece {
-	return piece{
-		Input: i, Name: in.Name, Size: in.Size, Key: in.Source == nil, Version: in.Version, Format: in.Format,
-		Table: in.Table, Shared: in.Shared, Offer: in.Offer, Piece: p,
-	}
+// Read says which blocks of another step the tasks of a step read.
+type Read struct {
+	Step int   `json:"step"` // an earlier one of the plan
+	Kept *Kept `json:"-"`    // if not nil, a step of an earlier run instead
+	How  How   `json:"how"`
+	// Spread allows to divide a heavy part among several tasks. Each gets some blocks of this read, and all of the other reads. It needs ByPart.
+	Spread bool `json:"spread,omitempty"`
 }
 
-// plan divides the inputs among map tasks, in their order, and returns the number of parts. Both follow from the
-// inputs alone.
-func (s Sizes) plan(inputs []Input) (tasks [][]piece, parts int) {
-	var total int64
-	var shared []piece
-	for i := range inputs {
-		if inputs[i].Shared {
-			shared = append(shared, inputs[i].piece(i, shuffle.Piece{Length: inputs[i].Size}))
-		} else {
-			total += inputs[i].Size
-		}
+// How is a way to read the blocks of a step.
+type How int
+
+// The ways. Plans in the ring have their numbers. ByTask and Whole need blocks of one part.
+const (
+	ByPart How = iota // task p reads part p of each block, unless that is empty: a shuffle
+	ByTask            // task i reads the block of task i, or those of its shares, and runs where that is
+	Whole             // each task reads all blocks, which each peer fetches once: a broadcast
+)
+
+// Open checks a plan, and returns its run. Nothing runs before Wait or Outputs. The caller must close the Run.
+func (s *Steps) Open(ctx context.Context, plan *Plan) (*Run, error) {
+	r, err := s.runOfPlan(plan, s.Sizes, mesh.CallerOf(ctx).ID)
+	if err != nil {
+		return nil, err
 	}
-	size := max(min(s.Piece, total/fewTasks), s.Least, total/maxTasks)
-	var task []piece
-	var held int64
-	text := 0
-	for i := range inputs {
-		in := &inputs[i]
-		if in.Shared {
-			continue
-		}
-		described := len(in.Name) + len(in.Offer) + pieceText
-		for _, p := range shuffle.Cut(in.Size, shuffle.CutOptions{Format: in.Format, Piece: size}) {
-			full := held+p.Length > size || len(task) == maxPieces || text+described > maxText
-			if in.Task != 0 && len(task) > 0 {
-				full = inputs[task[0].Input].Task != in.Task
+	r.begin(newRunID())
+	return r, nil
+}
+
+// runOfPlan returns the run of a plan, which has not begun.
+func (s *Steps) runOfPlan(plan *Plan, sizes Sizes, by chord.PeerID) (*Run, error) {
+	if n := len(plan.Steps); n == 0 || n > MaxSteps {
+		return nil, mesh.Usage("a plan has 1 to %d steps, and this one has %d; ask for a result in between, and keep it", MaxSteps, n)
+	}
+	// The steps that a plan reads of earlier runs must stay until its own stages refer to them.
+	var earlier []*stage
+	defer func() { s.release(earlier...) }()
+	stages := make([]*stage, len(plan.Steps))
+	for i := range plan.Steps {
+		x := &stage{Step: plan.Steps[i], number: i}
+		x.Name, x.About, x.Parts = label(cmp.Or(x.Name, fmt.Sprint("step ", i+1))), label(x.About), cmp.Or(x.Parts, 1)
+		for _, read := range x.Reads {
+			e := edge{how: read.How, spread: read.Spread}
+			switch {
+			case read.Kept != nil:
+				if e.from = read.Kept.hold(s); e.from == nil {
+					return nil, ErrDropped
+				}
+				earlier = append(earlier, e.from)
+			case read.Step >= 0 && read.Step < i:
+				e.from = stages[read.Step]
+			default:
+				return nil, mesh.Usage("%s reads step %d, which does not come before it", x.Name, read.Step)
 			}
-			if len(task) > 0 && full {
-				tasks, task, held, text = append(tasks, task), nil, 0, 0
+			if x.reads = append(x.reads, e); e.spread {
+				x.heavy = sizes.Piece
 			}
-			text += described
-			task = append(task, in.piece(i, p))
-			held += p.Length
+		}
+		x.Reads = nil // a Kept in it would hold its lineage in memory
+		if err := errors.Join(x.divideInputs(sizes), x.checkReads(), x.checkOptions(i == len(stages)-1)); err != nil {
+			return nil, mesh.Usage("%s: %w", x.Name, err)
+		}
+		stages[i] = x
+	}
+	return s.newRun(plan, by, stages), nil
+}
+
+// label shortens a text for people.
+func label(text string) string {
+	if runes := []rune(text); len(runes) > maxLabel {
+		return string(runes[:maxLabel-3]) + "..."
+	}
+	return text
+}
+
+// divideInputs sets the number of tasks, and what each reads of the inputs.
+func (s *stage) divideInputs(sizes Sizes) error {
+	s.shared, _ = sharedOf(s.Inputs)
+	switch {
+	case s.Given != nil:
+		s.width = len(s.Given)
+	case s.Items != nil:
+		s.width, s.pieces = len(s.Items), make([][]piece, len(s.Items))
+		for i := range s.Inputs {
+			in := &s.Inputs[i]
+			if in.Shared {
+				continue
+			}
+			if in.Task < 1 || in.Task > s.width {
+				return fmt.Errorf("the input %s belongs to item %d of %d", in.Name, in.Task, s.width)
+			}
+			s.pieces[in.Task-1] = append(s.pieces[in.Task-1], in.piece(i, shuffle.Piece{Length: in.Size}))
+		}
+	case len(s.Inputs) > len(s.shared):
+		s.pieces = sizes.cut(s.Inputs, s.Tasks)
+		s.width = len(s.pieces)
+	default:
+		s.width = s.Tasks
+		for _, e := range s.reads {
+			if s.Tasks == 0 && e.how != Whole {
+				s.width = e.readers()
+			}
 		}
 	}
-	if len(task) > 0 {
-		tasks = append(tasks, task)
+	if s.width < 0 || s.width > MaxItems {
+		return fmt.Errorf("it has %d tasks, and %d are allowed", s.width, MaxItems)
 	}
-	for i := range tasks {
-		tasks[i] = append(tasks[i], shared...)
+	return nil
+}
+
+// checkReads refuses reads that do not fit the tasks of the stage.
+func (s *stage) checkReads() error {
+	blocks := 0 // that one task reads
+	for _, e := range s.reads {
+		switch {
+		case e.how < ByPart || e.how > Whole || e.spread && e.how != ByPart:
+			return fmt.Errorf("it reads %s in a way that is not known", e.from.Name)
+		case e.how != ByPart && e.from.Parts != 1:
+			return fmt.Errorf("it reads whole blocks of %s, which have %d parts", e.from.Name, e.from.Parts)
+		case e.how != Whole && e.readers() != s.width:
+			return fmt.Errorf("it has %d tasks, and %s has written for %d", s.width, e.from.Name, e.readers())
+		case e.how != ByTask:
+			blocks += e.from.width
+		}
 	}
-	return tasks, int(max(1, min(total/s.Part, usualParts), min(total/largePart, maxParts)))
+	if blocks > maxMaps {
+		return fmt.Errorf("each of its tasks would read %d blocks, and %d are allowed; use fewer parts, or put small files together", blocks, maxMaps)
+	}
+	return nil
+}
+
+// checkOptions refuses fields that contradict each other. last says that the stage is the last of its plan.
+func (s *stage) checkOptions(last bool) error {
+	switch {
+	case s.Parts < 1 || s.Parts > shuffle.MaxParts:
+		return fmt.Errorf("it has %d parts, and 1 to %d are allowed", s.Parts, shuffle.MaxParts)
+	case s.MayFail && (!last || s.Keep):
+		return errors.New("only the tasks of a last step that is not kept may fail")
+	case s.Given != nil && (s.Parts > 1 || s.Items != nil || len(s.Inputs)+len(s.reads) > 0):
+		return errors.New("its blocks are given, so it has one part and reads nothing")
+	case s.Plain && (s.Items == nil || s.Parts > 1 || len(s.shared)+len(s.reads) > 0):
+		return errors.New("a plain function takes an item or one file, and no files that are shared")
+	}
+	return nil
 }

@@ -7,19 +7,21 @@ import (
 	"io"
 	"iter"
 	"slices"
-	"sync"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute/shuffle"
-	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 )
 
 // runReduce runs a reduce task: it fetches its part of each block, and merges them.
 func (s *Steps) runReduce(ctx context.Context, t *task, f *Functions) (result, error) {
-	part, err := s.fetchPart(ctx, t)
+	part, err := s.fetchRanges(ctx, t.run(), t.owner(), t.Reduce.Peers, t.Reduce.Blocks)
 	if err != nil || len(part.lost) > 0 {
-		return result{Lost: part.lost}, err
+		var r result
+		for _, i := range part.lost {
+			r.Lost = append(r.Lost, t.Reduce.Blocks[i].Task)
+		}
+		return r, err
 	}
 	defer part.Close()
 	sources, err := s.compact(t, part, f)
@@ -28,7 +30,8 @@ func (s *Steps) runReduce(ctx context.Context, t *task, f *Functions) (result, e
 		return lostBlock(t, err)
 	}
 	if f.Begin != nil {
-		files, err := s.sharedFiles(ctx, t)
+		files, copies, err := s.localFiles(ctx, t, t.Reduce.Shared)
+		defer closeAll(copies)
 		if err != nil {
 			return result{}, err
 		}
@@ -88,100 +91,6 @@ func lostBlock(t *task, err error) (result, error) {
 		return result{Lost: []int{t.Reduce.Blocks[source.Source].Task}}, nil
 	}
 	return result{}, err
-}
-
-// fetched is the part of a reduce task, as it was fetched: the ranges one after another.
-type fetched struct {
-	io.ReaderAt
-	file *blocks.File // nil: it is in memory
-	lost []int        // map tasks whose blocks could not be read
-}
-
-// Close removes the file.
-func (p *fetched) Close() error {
-	if p.file == nil {
-		return nil
-	}
-	return p.file.Close()
-}
-
-// memory is a part in memory.
-type memory []byte
-
-func (m memory) ReadAt(p []byte, at int64) (int, error) {
-	n := copy(p, m[at:])
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
-}
-
-func (m memory) WriteAt(p []byte, at int64) (int, error) { return copy(m[at:], p), nil }
-
-// fetchPart fetches all ranges of a reduce task, from several peers at a time.
-func (s *Steps) fetchPart(ctx context.Context, t *task) (*fetched, error) {
-	var size int64
-	starts := make([]int64, len(t.Reduce.Blocks)) // where each range goes
-	from := make([][]int, len(t.Reduce.Peers))    // the ranges of each peer
-	for i := range t.Reduce.Blocks {
-		b := &t.Reduce.Blocks[i]
-		starts[i] = size
-		size += b.Size
-		from[b.Peer] = append(from[b.Peer], i)
-	}
-	part := new(fetched)
-	var to io.WriterAt
-	if size <= s.Bounds.Part {
-		m := make(memory, size)
-		part.ReaderAt, to = m, m
-	} else {
-		file, err := s.blocks.Create(t.run(), t.owner())
-		if err != nil {
-			return part, err
-		}
-		if err := file.Grow(size); err != nil {
-			file.Close()
-			return part, err
-		}
-		part.ReaderAt, part.file, to = file, file, file
-	}
-	var mu sync.Mutex
-	err := s.mesh.Each(ctx, len(from), func(ctx context.Context, peer int) error {
-		err := s.fetchFrom(ctx, t, peer, from[peer], starts, to)
-		if !errors.Is(err, blocks.ErrGone) {
-			return err
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		for _, i := range from[peer] {
-			part.lost = append(part.lost, t.Reduce.Blocks[i].Task)
-		}
-		return nil
-	})
-	if err != nil || len(part.lost) > 0 {
-		part.Close()
-	}
-	slices.Sort(part.lost)
-	return part, err
-}
-
-// fetchFrom fetches the ranges that one peer has.
-func (s *Steps) fetchFrom(ctx context.Context, t *task, peer int, which []int, starts []int64, to io.WriterAt) error {
-	ranges := make([]wire.BlockRange, len(which))
-	for i, b := range which {
-		r := &t.Reduce.Blocks[b]
-		ranges[i] = wire.BlockRange{Name: wire.BlockName(r.Name), At: r.At, Size: r.Size}
-	}
-	var done int64 // of the present range
-	last := -1
-	return s.blocks.Read(ctx, chord.PeerID(t.Reduce.Peers[peer]), t.run(), ranges, func(i int, p []byte) error {
-		if i != last {
-			last, done = i, 0
-		}
-		_, err := to.WriteAt(p, starts[which[i]]+done)
-		done += int64(len(p))
-		return err
-	})
 }
 
 // sources are what a reduce task merges, and the files that some of them are in.

@@ -19,12 +19,12 @@ const rowsAhead = 16 << 20
 // errEnough ends a merge whose rows nobody wants any more.
 var errEnough = errors.New("enough rows")
 
-// Rows returns all rows in the order of their keys, and of one key in that of the parts and of the calls. A row is valid until the
+// Rows returns all rows of a Spec in the order of their keys, and of one key in that of the parts and of the calls. A row is valid until the
 // next one. An error ends the rows. If a block is lost meanwhile, its task runs again.
 func (r *Run) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 	return func(yield func(client.MapReduceRow, error) bool) {
 		r.given = 0
-		r.begin("rows")
+		r.enter("rows")
 		for range maxRounds {
 			err := r.merge(ctx, yield)
 			var lost *lostError
@@ -33,8 +33,8 @@ func (r *Run) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 				lost = &lostError{source.Source, err}
 			}
 			if lost != nil || errors.As(err, &lost) {
-				r.reduces[lost.part].peer = ""
-				if err = r.work(ctx); err == nil {
+				r.locked(func() { r.last.tasks[lost.part].holders = nil })
+				if err = r.have(ctx, r.last, nil); err == nil {
 					continue
 				}
 			}
@@ -58,11 +58,16 @@ func (e *lostError) Error() string { return e.err.Error() }
 // merge yields the rows of all parts, without those that were yielded before a block was lost.
 func (r *Run) merge(ctx context.Context, yield func(client.MapReduceRow, error) bool) error {
 	skip := r.given
-	sources := make([]shuffle.Source, len(r.reduces))
-	for part := range r.reduces {
-		w := &r.reduces[part]
+	all := r.last.tasks // no other run reads a sorted stage, so this needs no lock
+	sources := make([]shuffle.Source, len(all))
+	for part := range all {
+		w := all[part]
+		if !w.exists() {
+			return &lostError{part, blocks.ErrGone}
+		}
+		peer := w.holders[0]
 		reader := newRemote(ctx, r.steps.mesh, w.index[0].Length, func(ctx context.Context, p []byte, at int64) error {
-			err := r.steps.blocks.ReadFull(ctx, w.peer, r.id, wire.BlockName(w.block), p, at)
+			err := r.steps.blocks.ReadFull(ctx, peer, r.id, wire.BlockName(w.block), p, at)
 			if errors.Is(err, blocks.ErrGone) {
 				return &lostError{part, err}
 			}
@@ -71,7 +76,7 @@ func (r *Run) merge(ctx context.Context, yield func(client.MapReduceRow, error) 
 		defer reader.Close()
 		reader.window = max(min(rowsAhead/2/int64(len(sources)), windowBytes), 64<<10)
 		sources[part] = shuffle.Source{
-			Reader: io.NewSectionReader(reader, 0, reader.size), Sum: r.steps.sumFrom(w.peer, w.index[0].Sum[:]), Name: fmt.Sprintf("the rows of part %d", part),
+			Reader: io.NewSectionReader(reader, 0, reader.size), Sum: r.steps.sumFrom(peer, w.index[0].Sum[:]), Name: fmt.Sprintf("the rows of part %d", part),
 		}
 	}
 	return shuffle.Read(sources, func(key, value []byte) error {
@@ -79,7 +84,7 @@ func (r *Run) merge(ctx context.Context, yield func(client.MapReduceRow, error) 
 			skip--
 			return nil
 		}
-		r.given, r.shown = r.given+1, true
+		r.given, r.last.fixed = r.given+1, true
 		if !yield(client.MapReduceRow{Key: key, Value: value}, nil) {
 			return errEnough
 		}

@@ -2,381 +2,265 @@ package steps
 
 import (
 	"context"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/compute/shuffle"
-	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
-// maxRounds bounds how often tasks are done again whose blocks were lost.
+// maxRounds bounds how often the tasks of a step are done again because blocks were lost.
 const maxRounds = 16
 
 // Run is a run that this peer owns. It is used by one goroutine.
 type Run struct {
-	steps *Steps
-	spec  *Spec
-	id    wire.RunID
-	parts int
+	steps    *Steps
+	name     string
+	options  client.JobSpec // see Plan.Job
+	meta     []byte
+	report   func(client.MapReduceStats)
+	by       chord.PeerID // the guest that asked for it; "": the peer's owner
+	deadline time.Time    // zero: none
+	joins    bool         // it is a shuffled query
 
-	maps    []written // of each map task
-	reduces []written // of each part, whose rows are the result; the same as maps if there is no second step
-	pieces  [][]piece // of each map task
-	shared  []piece   // inputs that all reduce tasks read
-	peers   map[chord.PeerID]bool
-	given   int64   // rows that the present reader has
-	shown   bool    // some rows were handed out
-	medians []int64 // of reduce tasks, sorted
-	shares  []share // of heavy parts; nil until there is one
+	id     wire.RunID
+	job    *job.Run // what people see of it
+	stages []*stage // of its plan
+	last   *stage
+	held   []*stage // that it refers to: the last one, and those to keep; nil once it is closed
+
 	stats   client.MapReduceStats
-	journal *journal // of a durable run; else nil
+	rows    map[*stage]int       // places in stats.Steps
+	notes   map[int][][]byte     // by step and task
+	medians []int64              // of reduce tasks, sorted
+	given   int64                // rows that the present reader has
+	ended   func(task int) error // is called when a task of the last step has a result; may be nil
+	journal *journal             // of a durable run; else nil
 }
 
-// written is the block of a task that is done.
-type written struct {
-	peer  chord.PeerID // "": the task has to run
-	block []byte
-	index shuffle.Index
-	sums  [][32]byte // of the parts, also of a block that was lost since
-	figures
-}
-
-// Start runs all steps, and returns when the rows can be read. The caller must close the Run.
-func (s *Steps) Start(ctx context.Context, spec *Spec) (*Run, error) {
-	r, err := s.newRun(spec, s.Sizes)
-	if err != nil {
-		return nil, err
+// newRun adds stages to the graph, and returns their run. It has no ID yet.
+func (s *Steps) newRun(plan *Plan, by chord.PeerID, stages []*stage) *Run {
+	r := &Run{
+		steps: s, name: plan.Name, options: plan.Job, meta: plan.Meta, report: plan.Progress, by: by, stages: stages, last: stages[len(stages)-1],
+		rows: make(map[*stage]int), notes: make(map[int][][]byte),
 	}
-	r.begun(s.blocks.Begin())
-	if err := r.work(ctx); err != nil {
-		r.Close()
-		return nil, err
+	if plan.Job.Deadline > 0 {
+		r.deadline = time.Now().Add(plan.Job.Deadline)
 	}
-	return r, nil
-}
-
-// newRun divides the inputs of a run among its tasks. The run has no ID yet.
-func (s *Steps) newRun(spec *Spec, sizes Sizes) (*Run, error) {
-	if spec.Direct { // the caller has already sized the inputs for tasks
-		sizes.Piece, sizes.Least = 4*sizes.Piece, 1
-	}
-	pieces, parts := sizes.plan(spec.Inputs)
-	if len(pieces) > maxMaps {
-		return nil, &client.Error{
-			Code: client.CodeOverloaded, Message: fmt.Sprintf("mapreduce: %d inputs are too many at once: they would make %d tasks, and %d are allowed", len(spec.Inputs), len(pieces), maxMaps),
-			Fix: "put small files together, or read them in several runs",
+	common := new(space)
+	for _, x := range stages {
+		if x.space = common; !x.sorted {
+			x.space = new(space)
+		}
+		if x.Keep || x == r.last {
+			r.held = append(r.held, x)
+		}
+		if x.width > 0 || !x.sorted {
+			r.rowOf(x)
+		}
+		r.stats.Inputs += len(x.Inputs)
+		for i := range x.Inputs {
+			r.stats.Bytes += x.Inputs[i].Size
 		}
 	}
-	r := &Run{steps: s, spec: spec, pieces: pieces, parts: parts, peers: make(map[chord.PeerID]bool)}
-	if spec.Parts > 0 {
-		r.parts, r.shared = spec.Parts, takeShared(r.pieces)
+	if r.stats.Maps = stages[0].width; len(stages) > 1 {
+		r.stats.Reduces = r.last.width
 	}
-	r.maps, r.reduces = make([]written, len(r.pieces)), make([]written, r.parts)
-	r.stats = client.MapReduceStats{Inputs: len(spec.Inputs), Maps: len(r.maps), Reduces: r.parts}
-	if spec.Direct {
-		r.parts, r.reduces, r.stats.Reduces = 1, r.maps, 0
-	}
-	for i := range spec.Inputs {
-		r.stats.Bytes += spec.Inputs[i].Size
-	}
-	if len(r.pieces) == 0 { // no input has any records
-		r.reduces, r.stats.Reduces = nil, 0
-	}
-	return r, nil
+	r.locked(func() {
+		for _, x := range stages {
+			x.link()
+			x.refs++
+		}
+		for _, x := range r.held {
+			x.refs++
+		}
+	})
+	s.release(stages...) // a step that leads to no result goes at once
+	return r
 }
 
-// begun sets the ID under which peers keep the run's blocks, and starts serving its inputs to tasks.
-func (r *Run) begun(id wire.RunID) {
+// begin sets the ID under which peers keep the run's blocks, and lists the run as a job.
+func (r *Run) begin(id wire.RunID) {
 	r.id = id
-	for i := range r.spec.Inputs {
-		if source := r.spec.Inputs[i].Source; source != nil {
-			r.steps.blocks.AddSource(id, sourceName(i), source)
-		}
+	if r.journal == nil {
+		r.job = r.steps.job.BeginRun(compute.ID(id), r.name, &r.options, r.by)
+	} else {
+		r.job = r.steps.job.LeadRun(r.journal.job.ID, r.by)
 	}
+	for _, s := range r.stages {
+		if s.space.id = id; !s.sorted {
+			s.space.id = spaceID(id, s.number)
+		}
+		given := make([]written, len(s.Given))
+		for i, data := range s.Given {
+			given[i] = inlineBlock(i, data)
+		}
+		r.locked(func() {
+			if s.sorted { // the first stage has the inputs of both
+				r.steps.use(s)
+			}
+			if s.Given == nil || s.refs == 0 {
+				return
+			}
+			r.steps.use(s)
+			s.tasks, s.saved = given, true
+			for i := range given {
+				r.steps.serve(s, &given[i])
+			}
+		})
+	}
+	r.job.Report(r.stats.Steps)
 }
 
-// Close removes all blocks of the run.
-func (r *Run) Close() { r.steps.blocks.End(r.id, slices.Collect(maps.Keys(r.peers))) }
+// locked calls a function while it holds the lock of the graph.
+func (r *Run) locked(f func()) {
+	r.steps.graph.Lock()
+	defer r.steps.graph.Unlock()
+	f()
+}
+
+// owns reports whether a stage is one of the run's own plan.
+func (r *Run) owns(s *stage) bool { return s.number < len(r.stages) && r.stages[s.number] == s }
+
+// ID returns the ID of the run's job.
+func (r *Run) ID() string { return r.job.ID.String() }
 
 // Stats returns what the run did so far.
 func (r *Run) Stats() client.MapReduceStats { return r.stats }
 
-// work runs tasks until each part has its block.
+// Notes returns the Task.Note of each task of a step, or nil if none has one.
+func (r *Run) Notes(step int) [][]byte { return r.notes[step] }
+
+// Close removes the blocks of the run, but for those that a Kept may need. Calls after the first do nothing.
+func (r *Run) Close() {
+	if r.job != nil {
+		r.job.End(context.Canceled) // unless it has ended
+	}
+	held := r.held
+	r.held = nil
+	r.steps.release(held...)
+}
+
+// Wait runs tasks until the last step, and each that is to be kept, has all its blocks.
+func (r *Run) Wait(ctx context.Context) error {
+	err := r.work(ctx)
+	r.end(err)
+	return err
+}
+
+// end ends the job of a run that is not durable.
+func (r *Run) end(err error) {
+	if errors.Is(err, errEnough) {
+		err = context.Canceled
+	}
+	if r.journal == nil {
+		r.job.End(err)
+	}
+}
+
+// work is Wait without the end of the job.
 func (r *Run) work(ctx context.Context) error {
+	if r.held == nil {
+		return client.ErrClosed
+	}
 	for range maxRounds {
-		r.forgetLost()
-		if err := r.runMaps(ctx); err != nil {
-			return err
+		for _, s := range r.held {
+			if err := r.have(ctx, s, nil); err != nil {
+				return err
+			}
 		}
-		if err := r.runReduces(ctx); err != nil {
-			return err
-		}
-		if len(missing(r.reduces)) == 0 {
+		// The work for a later step may have spoiled an earlier one.
+		whole := true
+		r.locked(func() {
+			for _, s := range r.held {
+				whole = whole && !slices.ContainsFunc(s.tasks, func(w written) bool { return w.stale || w.index == nil && !w.settled })
+			}
+		})
+		if whole {
 			return nil
 		}
 	}
+	return errLostOften()
+}
+
+// have runs tasks until those with some numbers (nil: all) of a stage have their blocks. It is the one rule of the engine: to have a
+// block, have those that it reads. The caller holds a reference to the stage.
+func (r *Run) have(ctx context.Context, s *stage, numbers []int) error {
+	for range maxRounds {
+		var tasks []int
+		gone := r.steps.gone()
+		r.locked(func() { tasks = s.missing(numbers, gone) })
+		if len(tasks) == 0 {
+			if lost, err := r.checkpoint(ctx, s); !lost {
+				return err
+			}
+			continue
+		}
+		if err := r.compute(ctx, s, numbers, tasks); err != nil {
+			return err
+		}
+	}
+	return errLostOften()
+}
+
+// compute makes one try at the tasks that are missing among those with some numbers. If a block that they read is lost meanwhile, some
+// are still missing afterwards.
+func (r *Run) compute(ctx context.Context, s *stage, numbers, tasks []int) error {
+	var reads []edge
+	var needs [][]int
+	var sources []*stage
+	r.locked(func() {
+		reads = s.reads
+		for _, e := range reads {
+			e.from.refs++ // another run may save s meanwhile, which lets go of them
+			needs, sources = append(needs, s.needs(e, tasks)), append(sources, e.from)
+		}
+	})
+	defer r.steps.release(sources...)
+	for i, e := range reads {
+		if err := r.have(ctx, e.from, needs[i]); err != nil {
+			return err
+		}
+	}
+	if b := r.newBatch(s, numbers); b != nil {
+		return r.runBatch(ctx, b)
+	}
+	return nil
+}
+
+func errLostOften() error {
 	return &client.Error{
 		Code: client.CodeNoAnswer, Message: fmt.Sprintf("blocks were lost %d times: peers leave faster than their work can be done again", maxRounds),
 		Fix: "peer ring (to see who is missing), and start the run again",
 	}
 }
 
-// forgetLost gives up the blocks of peers that are not in the ring any more.
-func (r *Run) forgetLost() {
-	in := map[chord.PeerID]bool{r.steps.mesh.Self.Peer: true}
-	for _, id := range r.steps.mesh.Others() {
-		in[id] = true
-	}
-	for _, all := range [][]written{r.maps, r.reduces} {
-		for i := range all {
-			if !in[all[i].peer] {
-				all[i].peer = ""
-			}
-		}
-	}
-}
-
-// missing returns the numbers of the tasks that have to run.
-func missing(all []written) (list []int) {
-	for i := range all {
-		if all[i].peer == "" {
-			list = append(list, i)
-		}
-	}
-	return list
-}
-
-// runMaps runs the map tasks that have no block.
-func (r *Run) runMaps(ctx context.Context) error {
-	return r.runTasks(ctx, "map", missing(r.maps), func(i int) *task {
-		return &task{Map: &mapTask{Number: i, Parts: r.parts, Pieces: r.pieces[i]}}
-	}, func(i int, w written, _ []int) error {
-		if len(w.index) != r.parts {
-			return fmt.Errorf("map task %d wrote %d parts instead of %d", i, len(w.index), r.parts)
-		}
-		if r.maps[i].sums != nil {
-			r.stats.Again++
-		}
-		if r.spec.Direct {
-			if err := r.checkAgain(i, w); err != nil {
-				return err
-			}
-			r.maps[i] = w
-			r.journal.done(false, i, &w)
-			return nil
-		}
-		for p, sum := range r.maps[i].sums {
-			if w.sums[p] != sum { // the reduce task has read other records
-				r.forgetPart(p)
-				r.journal.done(true, p, nil)
-			}
-		}
-		r.maps[i] = w
-		r.journal.done(false, i, &w)
-		return nil
-	})
-}
-
-// runReduces runs the reduce tasks that have no block. If blocks of map tasks were lost, some have none afterwards.
-func (r *Run) runReduces(ctx context.Context) error {
-	if len(missing(r.maps)) > 0 || r.spec.Direct {
-		return nil
-	}
-	r.findHeaviest()
-	r.shareHeavy()
-	return r.runTasks(ctx, "reduce", missing(r.reduces), func(p int) *task { return &task{Reduce: r.reduceTask(p)} }, func(p int, w written, lost []int) error {
-		for _, i := range lost {
-			if i < 0 || i >= len(r.maps) {
-				return fmt.Errorf("reduce task %d misses a block of map task %d, and there are %d", p, i, len(r.maps))
-			}
-			r.maps[i].peer = ""
-		}
-		if len(lost) > 0 {
-			return nil
-		}
-		if r.reduces[p].sums != nil {
-			r.stats.Again++
-		}
-		if len(w.index) != 1 {
-			return fmt.Errorf("reduce task %d wrote %d parts instead of 1", p, len(w.index))
-		}
-		if err := r.checkAgain(p, w); err != nil {
-			return err
-		}
-		r.reduces[p] = w
-		r.journal.done(true, p, &w)
-		return nil
-	})
-}
-
-// checkAgain returns an error if a part has other rows than the first time, and some were handed out already.
-func (r *Run) checkAgain(part int, w written) error {
-	if old := r.reduces[part].sums; !r.shown || len(old) == 0 || old[0] == w.sums[0] {
-		return nil
-	}
-	return &client.Error{
-		Code:    client.CodeTaskFailed,
-		Message: fmt.Sprintf("%s does not give the same each time: a peer was lost, and part %d has other rows now that it was done again", r.spec.Func, part),
-		Fix:     "let its functions depend on their arguments alone: no clock, no random numbers, no order of Go maps",
-	}
-}
-
-// findHeaviest finds the key with most bytes of values, among the heaviest ones of each block.
-func (r *Run) findHeaviest() {
-	if r.spec.Parts > 0 { // a shuffled query's blocks are keyed by chunk, not by join key
-		r.findHeaviestJoinKey()
-		return
-	}
-	all, most := make(map[string]shuffle.Weight), int64(0)
-	for i := range r.maps {
-		for p := range r.maps[i].index {
-			h := &r.maps[i].index[p].Heaviest
-			sum := all[string(h.Key)]
-			sum.Records, sum.Bytes = sum.Records+h.Records, sum.Bytes+h.Bytes
-			if all[string(h.Key)] = sum; sum.Bytes > most {
-				most = sum.Bytes
-				r.stats.Heaviest, r.stats.HeaviestRecords = string(h.Key), sum.Records
-			}
-		}
-	}
-}
-
-// reduceTask makes a reduce task: where its part lies in the block of each map task.
-func (r *Run) reduceTask(number int) *reduceTask {
-	t := &reduceTask{Number: number, Shared: r.shared}
-	part := r.partOf(number)
-	known := make(map[chord.PeerID]int)
-	for i := range r.maps {
-		w := &r.maps[i]
-		p := &w.index[part]
-		if p.Records == 0 || r.leavesOut(number, i) {
-			continue
-		}
-		at, ok := known[w.peer]
-		if !ok {
-			at = len(t.Peers)
-			known[w.peer] = at
-			t.Peers = append(t.Peers, []byte(w.peer))
-		}
-		t.Blocks = append(t.Blocks, blockRange{Task: i, Peer: at, Name: w.block, At: p.Offset, Size: p.Length, Sum: p.Sum[:]})
-	}
-	return t
-}
-
-// runTasks runs the listed tasks as one job. For each it calls take with the block that it wrote, or with the map tasks whose blocks it could
-// not read.
-func (r *Run) runTasks(ctx context.Context, step string, list []int, make func(int) *task, take func(i int, w written, lost []int) error) (err error) {
-	if len(list) == 0 {
-		return nil
-	}
-	r.begin(step)
-	spec := client.JobSpec{
-		Code: client.Code{Func: r.spec.Func}, Time: r.spec.Time, Priority: r.spec.Priority, Verify: r.spec.Verify, Retries: r.spec.Retries,
-		Require: r.journal == nil, // a durable run was checked at Submit; later it waits for the function
-		Run:     hex.EncodeToString(r.id[:]), Step: step,
-	}
-	for _, i := range list {
-		t := make(i)
-		t.Run, t.Owner, t.Params, t.Verified = r.id[:], []byte(r.steps.mesh.Self.Peer), r.spec.Params, r.spec.Verify > 1
-		input, err := json.Marshal(t)
-		if err != nil {
-			return err
-		}
-		spec.Inputs = append(spec.Inputs, input)
-	}
-	id, err := r.steps.job.SubmitAs(ctx, spec, r.spec.By)
-	if err != nil {
-		return err
-	}
-	r.stats.Jobs = append(r.stats.Jobs, id.String())
-	count := r.count(step, id.String())
-	defer r.journal.step(id)()
-	r.progress()
-	defer func() {
-		if err != nil {
-			_ = r.steps.job.CancelJob(context.WithoutCancel(ctx), id.String()) // it may have ended
-		}
-	}()
-	for res, err := range client.Results(ctx, client.ResultsQuery{ID: id.String()}, r.steps.job.ResultsPart) {
-		if err != nil {
-			return r.failed(&res, err)
-		}
-		w, lost, err := r.read(&res)
-		if err == nil {
-			before := r.stats.Again
-			err = take(list[res.Index], w, lost)
-			count(&w, r.stats.Again-before)
-		}
-		if err != nil {
-			return err
-		}
-		r.stats.Done++
-		r.progress()
-	}
-	return nil
-}
-
-// begin tells that a step begins, or is done again.
-func (r *Run) begin(step string) {
+// enter tells that a step begins, or is done again.
+func (r *Run) enter(step string) {
 	r.stats.Step, r.stats.Done = step, 0
 	r.progress()
 }
 
 // progress tells of what was done.
 func (r *Run) progress() {
+	r.job.Report(r.stats.Steps)
 	r.journal.progress(r.stats)
-	if r.spec.Progress != nil {
-		r.spec.Progress(r.stats)
+	if r.report != nil {
+		r.report(r.stats)
 	}
 }
 
-// read reads the output of a task.
-func (r *Run) read(res *client.TaskResult) (w written, lost []int, err error) {
-	var out result
-	if err := json.Unmarshal(res.Output, &out); err != nil {
-		return w, nil, fmt.Errorf("read what a task wrote: %w", err)
+// keepNote keeps the note of a task of the run's own plan.
+func (r *Run) keepNote(s *stage, task int, note []byte) {
+	all := r.notes[s.number]
+	if !r.owns(s) || len(note) == 0 && all == nil {
+		return
 	}
-	if len(out.Lost) > 0 {
-		return w, out.Lost, nil
-	}
-	w.block, w.figures = out.Block, out.Figures
-	if w.index, err = shuffle.DecodeIndex(out.Index); err != nil || len(w.block) != len(wire.BlockName{}) {
-		return w, nil, errors.Join(errTask, err)
-	}
-	if w.peer, err = p2p.ParsePeerID(res.Peer); err != nil {
-		return w, nil, err
-	}
-	for i := range w.index {
-		p := &w.index[i]
-		w.sums = append(w.sums, p.Sum)
-		r.stats.Moved += p.Length
-	}
-	if !r.peers[w.peer] {
-		r.journal.holds(r.id, w.peer)
-	}
-	r.peers[w.peer] = true
-	return w, nil, nil
-}
-
-// failed returns the error of a task that ends the run.
-func (r *Run) failed(res *client.TaskResult, err error) error {
-	if res.Index < 0 {
-		return err
-	}
-	if code, _, _ := strings.Cut(res.Code, ","); r.journal != nil && code == string(client.CodeNoAnswer) {
-		return &client.Error{Code: client.CodeNoAnswer, Message: err.Error(), Err: err} // the owner of a durable run tries again later
-	}
-	e := &client.Error{Code: client.CodeTaskFailed, Message: err.Error(), Err: err}
-	if len(r.stats.Jobs) > 0 {
-		e.Fix = "peer job show " + r.stats.Jobs[len(r.stats.Jobs)-1]
-	}
-	return e
+	all = append(all, make([][]byte, max(len(s.tasks)-len(all), 0))...)
+	all[task], r.notes[s.number] = note, all
 }

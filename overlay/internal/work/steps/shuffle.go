@@ -48,18 +48,6 @@ func shuffledQuery(q *client.QuestionPart) (function string, params []byte, err 
 	return ShuffleFunc(q.Engine), params, err
 }
 
-// takeShared removes the shared inputs from all map tasks, and returns them. They stand last in each.
-func takeShared(tasks [][]piece) (shared []piece) {
-	for i, t := range tasks {
-		n := len(t)
-		for n > 0 && t[n-1].Shared {
-			n--
-		}
-		tasks[i], shared = t[:n], t[n:]
-	}
-	return shared
-}
-
 // ShuffleBy returns the implementation of ShuffleFunc. engine is the path of peer-sql.
 func (s *Steps) ShuffleBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {

@@ -8,14 +8,15 @@ import (
 	"github.com/chorus-net/chorus/compute/sql"
 )
 
-// share is the input of one reduce task of a skewed part: some blocks of one table, and all blocks of the other tables. The part's other
-// shares get the rest of that table.
+// share is the input of one task of a stage that has a heavy part: some blocks of one read, and all blocks of the other reads. The
+// part's other shares get the rest of that read. A durable run stores it as JSON.
 type share struct {
-	part  int
-	other map[int]bool // map tasks whose blocks other shares get; nil: none
+	Part  int          `json:"part"`
+	Read  int          `json:"read,omitempty"`
+	Other map[int]bool `json:"other,omitempty"` // tasks of that read whose blocks other shares get; nil: none
 }
 
-// maxShares bounds how many tasks a part is divided among, since each of them reads the other tables.
+// maxShares bounds how many tasks a part is divided among, since each of them reads the other inputs.
 const maxShares = 16
 
 // spread returns Spec.Spread for the shuffles of a query.
@@ -31,80 +32,107 @@ func spread(moves []byte) map[string]bool {
 	return tables
 }
 
-// shareHeavy splits each skewed part among several reduce tasks. The cause is usually one hot key, which more parts would not help. It is
-// called when all map tasks are done. Only the first call decides, so that later rounds have the same tasks.
-func (r *Run) shareHeavy() {
-	if r.spec.Heavy <= 0 || r.shares != nil || r.journal != nil { // the next owner of a durable run expects one task for each part
-		return
+// shareHeavy splits each skewed part among several tasks. The cause is usually one hot key, which more parts would not help. It is
+// called when all that the stage reads is there. Only the first call decides, so that later rounds have the same tasks. It reports
+// whether this call decided.
+func (s *stage) shareHeavy() bool {
+	if s.heavy <= 0 || s.shares != nil || s.width == 0 {
+		return false
 	}
-	sizes := make([]int64, r.parts)
-	for i := range r.maps {
-		for p := range r.maps[i].index {
-			sizes[p] += r.maps[i].index[p].Length
+	sizes := make([]int64, s.width)
+	for _, e := range s.reads {
+		if e.how != ByPart {
+			continue
+		}
+		for i := range e.from.tasks {
+			for p := range e.from.tasks[i].index {
+				sizes[p] += e.from.tasks[i].index[p].Length
+			}
 		}
 	}
 	sorted := slices.Sorted(slices.Values(sizes))
-	usual := max(2*sorted[len(sorted)/2], r.spec.Heavy)
-	shares := make([]share, r.parts)
+	usual := max(2*sorted[len(sorted)/2], s.heavy)
+	if !s.sorted { // of two parts, the lighter one is usual
+		usual = max(2*sorted[(len(sorted)-1)/2], s.heavy)
+	}
+	shares := make([]share, s.width)
 	for p, size := range sizes {
-		shares[p].part = p
+		shares[p].Part = p
 		if size > 2*usual {
-			shares = append(shares, r.divide(&shares[p], int(min((size+usual-1)/usual, maxShares)))...)
+			if all := s.divide(p, size, int(min((size+usual-1)/usual, maxShares))); all != nil {
+				shares[p] = all[0]
+				shares = append(shares, all[1:]...)
+			}
 		}
 	}
-	r.shares = shares
-	r.reduces = append(r.reduces, make([]written, len(shares)-len(r.reduces))...)
-	r.stats.Reduces = len(r.reduces)
+	s.setShares(shares)
+	return true
 }
 
-// divide divides a part among so many tasks at most, of which the first is there already. It returns the others.
-func (r *Run) divide(first *share, most int) (others []share) {
-	type table struct {
-		name  string
-		size  int64
-		tasks []int // that have records of it
+// setShares gives a stage a task for each share.
+func (s *stage) setShares(shares []share) {
+	s.shares = shares
+	s.tasks = append(s.tasks, make([]written, len(shares)-len(s.tasks))...)
+}
+
+// divide divides a part of total bytes among so many tasks at most. It returns nil if that is not allowed, or of no use.
+func (s *stage) divide(part int, total int64, most int) []share {
+	// A group has the blocks of one read or, in a query, of one table.
+	type group struct {
+		read         int
+		table        string
+		size         int64
+		tasks, empty []int // that have records of the part, and that have none
 	}
-	var tables []table
-	total := int64(0)
-	for i := range r.maps {
-		p := &r.maps[i].index[first.part]
-		total += p.Length
-		name := r.tableOf(i)
-		if name == "" && p.Records > 0 {
-			return nil // all shares would read what it has
-		}
-		if p.Records == 0 || !r.spec.Spread[name] {
+	var groups []group
+	for read, e := range s.reads {
+		if !e.spread && e.tables == nil {
 			continue
 		}
-		at := slices.IndexFunc(tables, func(t table) bool { return t.name == name })
-		if at < 0 {
-			at, tables = len(tables), append(tables, table{name: name})
+		for i := range e.from.tasks {
+			p, table := &e.from.tasks[i].index[part], ""
+			if e.tables != nil {
+				if table = e.from.tableOf(i); table == "" && p.Records > 0 {
+					return nil // all shares would read what it has
+				}
+				if !e.tables[table] {
+					continue
+				}
+			}
+			at := slices.IndexFunc(groups, func(g group) bool { return g.read == read && g.table == table })
+			if at < 0 {
+				at, groups = len(groups), append(groups, group{read: read, table: table})
+			}
+			if g := &groups[at]; e.from.isEmpty(p) {
+				g.empty = append(g.empty, i)
+			} else {
+				g.size, g.tasks = g.size+p.Length, append(g.tasks, i)
+			}
 		}
-		tables[at].size, tables[at].tasks = tables[at].size+p.Length, append(tables[at].tasks, i)
 	}
-	if len(tables) == 0 {
+	if len(groups) == 0 {
 		return nil
 	}
-	largest := slices.MaxFunc(tables, func(a, b table) int { return cmp.Compare(a.size, b.size) })
-	if largest.size < total/2 { // each task would read most of the part
+	largest := slices.MaxFunc(groups, func(a, b group) int { return cmp.Compare(a.size, b.size) })
+	if largest.size < total/2 || len(largest.tasks) == 0 { // each task would read most of the part
 		return nil
 	}
 	all := make([]share, min(most, len(largest.tasks)))
 	for n := range all {
-		all[n] = share{part: first.part, other: make(map[int]bool)}
-		for at, i := range largest.tasks {
+		all[n] = share{Part: part, Read: largest.read, Other: make(map[int]bool)}
+		// An empty block has its one reader too: its task may give records when it runs again.
+		for at, i := range slices.Concat(largest.tasks, largest.empty) {
 			if at%len(all) != n {
-				all[n].other[i] = true
+				all[n].Other[i] = true
 			}
 		}
 	}
-	*first = all[0]
-	return all[1:]
+	return all
 }
 
-// tableOf returns the table that a map task reads, or "" if there are several.
-func (r *Run) tableOf(task int) string {
-	all := r.pieces[task]
+// tableOf returns the table that a task reads, or "" if there are several.
+func (s *stage) tableOf(task int) string {
+	all := slices.Concat(s.pieces[task], s.shared)
 	for i := range all {
 		if all[i].Table != all[0].Table {
 			return ""
@@ -113,24 +141,26 @@ func (r *Run) tableOf(task int) string {
 	return all[0].Table
 }
 
-// partOf returns the part that a reduce task reads.
-func (r *Run) partOf(task int) int {
-	if task < len(r.shares) {
-		return r.shares[task].part
+// partOf returns the number that a task has in its step. All shares of a part have that of the part.
+func (s *stage) partOf(task int) int {
+	if task < len(s.shares) {
+		return s.shares[task].Part
 	}
 	return task
 }
 
-// leavesOut reports whether a reduce task skips the block of the map task from, because another share reads it.
-func (r *Run) leavesOut(task, from int) bool {
-	return task < len(r.shares) && r.shares[task].other[from]
-}
-
-// forgetPart has the reduce tasks of a part run again.
-func (r *Run) forgetPart(part int) {
-	for i := range r.reduces {
-		if r.partOf(i) == part {
-			r.reduces[i].peer = ""
+// tasksOf returns the tasks that have a number: one, unless that part was divided.
+func (s *stage) tasksOf(number int) []int {
+	list := []int{number}
+	for i := s.width; i < len(s.shares); i++ {
+		if s.shares[i].Part == number {
+			list = append(list, i)
 		}
 	}
+	return list
+}
+
+// leavesOut reports whether a task skips the block of the task from in one of its reads, because another share gets it.
+func (s *stage) leavesOut(task, read, from int) bool {
+	return task < len(s.shares) && s.shares[task].Read == read && s.shares[task].Other[from]
 }

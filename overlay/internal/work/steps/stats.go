@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
+	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -20,34 +20,67 @@ type figures struct {
 	Keys map[string]sql.Keys `json:"keys,omitempty"`
 }
 
-// count returns what adds a result to the figures of a step, which runs as a job. It is called after each task with how many ran again.
-func (r *Run) count(step, job string) func(w *written, again int) {
-	began := time.Now()
-	all := slices.Clone(r.stats.Steps) // receivers of earlier progress still hold the old slice
-	at := slices.IndexFunc(all, func(s client.StepStats) bool { return s.Step == step })
-	if at < 0 {
-		at, all = len(all), append(all, client.StepStats{Step: step})
+// rowOf returns the place of a stage in the statistics. A stage of an earlier run gets one when it has to run again.
+func (r *Run) rowOf(s *stage) int {
+	at, ok := r.rows[s]
+	if !ok {
+		at = len(r.stats.Steps)
+		r.rows[s] = at
+		row := client.StepStats{Step: s.Name, About: s.About}
+		if r.owns(s) && s.Given == nil {
+			row.Planned = s.width
+		}
+		r.stats.Steps = append(slices.Clip(r.stats.Steps), row)
 	}
-	before := all[at].MS
-	all[at].Job, r.stats.Steps = job, all
-	return func(w *written, again int) {
-		all := slices.Clone(r.stats.Steps)
-		s := &all[at]
-		s.MS = before + float64(time.Since(began).Microseconds())/1000
-		if w.block != nil && again == 0 {
-			s.Tasks++
-			s.Rows += w.figures.Rows
+	return at
+}
+
+// change changes the statistics of a stage.
+func (r *Run) change(s *stage, change func(*client.StepStats)) {
+	at := r.rowOf(s)
+	r.stats.Steps = slices.Clone(r.stats.Steps) // receivers of earlier progress still hold the old slice
+	change(&r.stats.Steps[at])
+}
+
+// count adds what a task did to the statistics. again says that it had run before.
+func (r *Run) count(s *stage, w *written, again bool) {
+	size := w.size()
+	r.stats.Moved += size
+	r.change(s, func(row *client.StepStats) {
+		row.Spilled, row.Moved = row.Spilled+w.Spilled, row.Moved+size
+		switch {
+		case again:
+			row.Again++
+			r.stats.Again++
+		case w.failed():
+			row.Failed++
+		default:
+			row.Tasks, row.Rows = row.Tasks+1, row.Rows+w.Rows
 		}
-		s.Again += again
-		s.Spilled += w.figures.Spilled
-		for i := range w.index {
-			s.Moved += w.index[i].Length
-		}
-		r.stats.Steps = all
-		if step == "reduce" && w.figures.Median > 0 {
-			r.medians = append(r.medians, w.figures.Median)
-			slices.Sort(r.medians)
-			r.stats.MedianRecords = r.medians[len(r.medians)/2]
+	})
+	if w.Median > 0 {
+		at, _ := slices.BinarySearch(r.medians, w.Median)
+		r.medians = slices.Insert(r.medians, at, w.Median)
+		r.stats.MedianRecords = r.medians[len(r.medians)/2]
+	}
+}
+
+// findHeaviest finds the key with most bytes of values, among the heaviest ones of each block of a map step.
+func (r *Run) findHeaviest(blocks []written) {
+	if r.joins { // a shuffled query's blocks are keyed by chunk, not by join key
+		r.findHeaviestJoinKey(blocks)
+		return
+	}
+	all, most := make(map[string]shuffle.Weight), int64(0)
+	for i := range blocks {
+		for p := range blocks[i].index {
+			h := &blocks[i].index[p].Heaviest
+			sum := all[string(h.Key)]
+			sum.Records, sum.Bytes = sum.Records+h.Records, sum.Bytes+h.Bytes
+			if all[string(h.Key)] = sum; sum.Bytes > most {
+				most = sum.Bytes
+				r.stats.Heaviest, r.stats.HeaviestRecords = string(h.Key), sum.Records
+			}
 		}
 	}
 }
@@ -56,11 +89,11 @@ func (r *Run) count(step, job string) func(w *written, again int) {
 const sampledKeys = 64
 
 // findHeaviestJoinKey finds the most frequent key of all shuffled tables, and the median number of rows per key in its table.
-func (r *Run) findHeaviestJoinKey() {
+func (r *Run) findHeaviestJoinKey(blocks []written) {
 	type key struct{ of, text string }
 	rows, samples := make(map[key]int64), make(map[string]map[uint64]int64)
-	for i := range r.maps {
-		for of, k := range r.maps[i].figures.Keys {
+	for i := range blocks {
+		for of, k := range blocks[i].figures.Keys {
 			rows[key{of, k.Heaviest}] += k.Rows
 			if samples[of] == nil {
 				samples[of] = make(map[uint64]int64)

@@ -1,7 +1,6 @@
 package steps
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
@@ -13,12 +12,12 @@ func TestWeigh(t *testing.T) {
 	keys := func(heaviest string, rows int64, sample ...[2]uint64) sql.Keys {
 		return sql.Keys{Heaviest: heaviest, Rows: rows, Sample: sample}
 	}
-	r := &Run{spec: &Spec{Parts: 4}, maps: []written{
+	r, blocks := &Run{joins: true}, []written{
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("7", 50, [2]uint64{1, 2}, [2]uint64{2, 5}, [2]uint64{3, 1})}}},
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("7", 50, [2]uint64{1, 2}, [2]uint64{9, 1}), "b: of": keys("7", 90, [2]uint64{1, 70})}}},
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("8", 99)}}},
-	}}
-	r.findHeaviest()
+	}
+	r.findHeaviest(blocks)
 	if s := r.stats; s.Heaviest != "a: id = 7" || s.HeaviestRecords != 100 || s.MedianRecords != 4 {
 		t.Errorf("%q with %d, median %d", s.Heaviest, s.HeaviestRecords, s.MedianRecords)
 	}
@@ -55,8 +54,5 @@ func TestKeyFor(t *testing.T) {
 			t.Errorf("key %x comes before %x", key, last)
 		}
 		last = key
-	}
-	if fmt.Sprint(takeShared([][]piece{{{Input: 1}, {Input: 2, Shared: true}}, {{Input: 3}, {Input: 2, Shared: true}}})) != fmt.Sprint([]piece{{Input: 2, Shared: true}}) {
-		t.Error("shared inputs are not found")
 	}
 }

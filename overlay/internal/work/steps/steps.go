@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 	"syscall"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
@@ -26,7 +27,8 @@ type Steps struct {
 	Bounds Bounds // of tasks that run here
 
 	room    chan struct{} // has a token for each task that has memory, see memoryOfTask
-	copies  copies        // of shared inputs that are being fetched
+	copies  copies        // of shared inputs and blocks that are being fetched
+	graph   sync.Mutex    // guards the stages of all runs that this peer owns
 	mesh    *mesh.Peer
 	kv      *kv.Store
 	blob    *blob.Blobs
@@ -57,7 +59,20 @@ func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, block
 	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: job.Durable, blocks: blocks}
 }
 
-// Functions are what a run does with records.
+type contextKey struct{}
+
+// With returns a context in which Of finds s. The contexts of tasks are made of one.
+func (s *Steps) With(ctx context.Context) context.Context {
+	return context.WithValue(ctx, contextKey{}, s)
+}
+
+// Of returns the Steps of the peer that runs a task, from the task's context. It returns nil for any other context.
+func Of(ctx context.Context) *Steps {
+	s, _ := ctx.Value(contextKey{}).(*Steps)
+	return s
+}
+
+// Functions are what the run of a Spec does with records.
 type Functions struct {
 	// Map reads the records of a piece of the input called name, and emits keyed values.
 	Map func(name string, records iter.Seq2[shuffle.Record, error], emit shuffle.Emit) error
@@ -77,10 +92,10 @@ type Functions struct {
 // Open makes the functions of a task. The parameters are those that the run was started with.
 type Open func(ctx context.Context, params []byte) (Functions, error)
 
-// Task runs a task of any peer's run. A registered function calls it with its input, and returns what it returns.
+// Task runs a task of a Spec, for any peer's run. A registered function calls it with its input, and returns what it returns.
 func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, error) {
 	var t task
-	if err := json.Unmarshal(input, &t); err != nil || t.check() != nil {
+	if err := json.Unmarshal(input, &t); err != nil || t.check() != nil || t.Step != nil {
 		return nil, mesh.Usage("this function runs in steps, and cannot be submitted alone: call its Run method, or peer mapreduce")
 	}
 	f, err := open(ctx, t.Params)
@@ -98,16 +113,8 @@ func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, erro
 	} else {
 		r, err = s.runReduce(ctx, &t, &f)
 	}
-	var failed *shuffle.FuncError
-	switch {
-	case errors.As(err, &failed) && failed.Stack != nil:
-		return nil, &worker.Panic{Text: fmt.Sprintf("%v, at key %q", failed.Err, failed.Key), Stack: failed.Stack}
-	case isOfRing(err): // another peer may reach those that this one does not
-		return nil, &worker.Elsewhere{Err: &client.Error{Code: client.CodeNoAnswer, Message: fmt.Sprintf("%s: %v", s.mesh.DisplayName(s.mesh.Self.Peer), err), Err: err}}
-	case errors.Is(err, blocks.ErrNoRoom), errors.Is(err, syscall.ENOSPC): // another peer may have room
-		return nil, &worker.Elsewhere{Err: fmt.Errorf("%s: %w", s.mesh.DisplayName(s.mesh.Self.Peer), err)}
-	case err != nil:
-		return nil, err
+	if err != nil {
+		return nil, s.taskError(err)
 	}
 	if f.Figures != nil {
 		f.Figures.Spilled += r.Figures.Spilled
@@ -117,6 +124,20 @@ func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, erro
 		r.Figures = figures{}
 	}
 	return json.Marshal(&r)
+}
+
+// taskError returns the error of a task as the scheduler needs it, which runs a task at another peer if this one is at fault.
+func (s *Steps) taskError(err error) error {
+	var failed *shuffle.FuncError
+	switch {
+	case errors.As(err, &failed) && failed.Stack != nil:
+		return &worker.Panic{Text: fmt.Sprintf("%v, at key %q", failed.Err, failed.Key), Stack: failed.Stack}
+	case isOfRing(err): // another peer may reach those that this one does not
+		return &worker.Elsewhere{Err: &client.Error{Code: client.CodeNoAnswer, Message: fmt.Sprintf("%s: %v", s.mesh.DisplayName(s.mesh.Self.Peer), err), Err: err}}
+	case errors.Is(err, blocks.ErrNoRoom), errors.Is(err, syscall.ENOSPC): // another peer may have room
+		return &worker.Elsewhere{Err: fmt.Errorf("%s: %w", s.mesh.DisplayName(s.mesh.Self.Peer), err)}
+	}
+	return err
 }
 
 // isOfRing reports whether a task failed since peers did not answer, or had given up the run while its owner was out of reach.

@@ -21,40 +21,53 @@ import (
 // followEvery is how often somebody who waits for a durable run looks how it stands.
 const followEvery = time.Second
 
-// rowReader reads rows as a file has them: one after another, as client.AppendRow encodes them.
-type rowReader struct {
-	next func() (client.MapReduceRow, error, bool)
+// pulled reads the bytes that an iterator gives.
+type pulled struct {
+	next func() ([]byte, error, bool)
 	stop func()
 	rest []byte
-	buf  []byte
-	rows int64
 }
 
-func newRowReader(rows iter.Seq2[client.MapReduceRow, error]) *rowReader {
-	r := new(rowReader)
-	r.next, r.stop = iter.Pull2(rows)
-	return r
+func pull(chunks iter.Seq2[[]byte, error]) *pulled {
+	p := new(pulled)
+	p.next, p.stop = iter.Pull2(chunks)
+	return p
 }
 
-func (r *rowReader) close() { r.stop() }
+// Close implements io.Closer.
+func (p *pulled) Close() error {
+	p.stop()
+	return nil
+}
 
 // Read implements io.Reader.
-func (r *rowReader) Read(p []byte) (int, error) {
-	for len(r.rest) == 0 {
-		row, err, ok := r.next()
+func (p *pulled) Read(to []byte) (int, error) {
+	for len(p.rest) == 0 {
+		chunk, err, ok := p.next()
 		switch {
 		case !ok:
 			return 0, io.EOF
 		case err != nil:
 			return 0, err
 		}
-		r.rows++
-		r.buf = client.AppendRow(r.buf[:0], row)
-		r.rest = r.buf
+		p.rest = chunk
 	}
-	n := copy(p, r.rest)
-	r.rest = r.rest[n:]
+	n := copy(to, p.rest)
+	p.rest = p.rest[n:]
 	return n, nil
+}
+
+// newRowReader reads rows as a file has them: one after another, as client.AppendRow encodes them. It counts them in out.
+func newRowReader(rows iter.Seq2[client.MapReduceRow, error], out *durableOutput) *pulled {
+	return pull(func(yield func([]byte, error) bool) {
+		var buf []byte
+		for row, err := range rows {
+			out.Rows++
+			if buf = client.AppendRow(buf[:0], row); !yield(buf, err) {
+				return
+			}
+		}
+	})
 }
 
 // StoredRows are the rows of a durable run, which the ring has.
@@ -62,6 +75,7 @@ type StoredRows struct {
 	steps *Steps
 	id    compute.ID
 	out   durableOutput
+	head  storedHead // of a Plan
 }
 
 // Follow waits for a durable run, and returns when its rows can be read. Those of a guest are for that guest alone.
@@ -75,7 +89,7 @@ func (s *Steps) Follow(ctx context.Context, id compute.ID, progress func(client.
 		return nil, job.ErrNoJob(id)
 	case err != nil:
 		return nil, err
-	case spec.Code.Func != DurableFunc:
+	case spec.Code.Func != DurableFunc && spec.Code.Func != PlanFunc:
 		return nil, &client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("job %s is no durable MapReduce, but runs %s", id, spec.Code), Fix: "peer job get " + id.String(),
 		}
@@ -151,7 +165,25 @@ func (s *Steps) stored(ctx context.Context, id compute.ID, j *client.Job) (*Stor
 		return nil, fmt.Errorf("read the input of job %s: %w", id, err)
 	}
 	r.out.Stats.Join = in.Join
-	return r, nil
+	return r, r.readHead(ctx)
+}
+
+// savedSteps returns what the steps of a durable run did, as its output or its journal says. It returns nil if the job is no run, or if
+// that cannot be read now.
+func (s *Steps) savedSteps(ctx context.Context, j *client.Job) []client.StepStats {
+	id, err := compute.ParseID(j.ID)
+	if err != nil || j.Code != DurableFunc && j.Code != PlanFunc {
+		return nil
+	}
+	var out durableOutput
+	if j.Ended() {
+		if len(j.Results) != 1 || json.Unmarshal(j.Results[0].Output, &out) != nil {
+			return nil
+		}
+		return out.Stats.Steps
+	}
+	head, _ := s.readHead(ctx, id, j.Epoch) // it is empty after an error
+	return head.Stats.Steps
 }
 
 // Stats returns what the run did.
@@ -163,6 +195,10 @@ func (r *StoredRows) Close() {}
 // Rows returns all rows, as those of Run do. Each range over them reads them again.
 func (r *StoredRows) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 	return func(yield func(client.MapReduceRow, error) bool) {
+		if r.out.Head > 0 {
+			yield(client.MapReduceRow{}, mesh.Usage("job %s is a list or a dataset, and no MapReduce", r.id))
+			return
+		}
 		file := r.steps.openFile(ctx, r.id, rowsName(r.out.Epoch), r.out.Bytes)
 		defer file.Close()
 		in := bufio.NewReaderSize(io.NewSectionReader(file, 0, r.out.Bytes), 64<<10)

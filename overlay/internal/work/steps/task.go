@@ -1,8 +1,10 @@
 package steps
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 
 	"github.com/chorus-net/chorus/chord"
@@ -11,13 +13,14 @@ import (
 )
 
 // task is the input of a task, as JSON. Peers of other releases read it: add fields, never rename one. Exactly one
-// of Map and Reduce is set.
+// of Map, Reduce and Step is set. Map and Reduce are those of a Spec, which peers of all releases run.
 type task struct {
 	Run      []byte      `json:"run"`
 	Owner    []byte      `json:"owner"`
 	Params   []byte      `json:"params,omitempty"`
 	Map      *mapTask    `json:"map,omitempty"`
 	Reduce   *reduceTask `json:"reduce,omitempty"`
+	Step     *stepTask   `json:"step,omitempty"`
 	Verified bool        `json:"alike,omitempty"` // several peers run it, and compare their results
 }
 
@@ -50,14 +53,34 @@ type reduceTask struct {
 	Shared []piece      `json:"shared,omitempty"` // whole inputs that the task reads beside them
 }
 
-// blockRange is a part of a block of a map task.
+// stepTask is a task of a step of a Plan.
+type stepTask struct {
+	Number int        `json:"number"`
+	Parts  int        `json:"parts"`
+	Inline int        `json:"inline,omitempty"` // a block of up to so many bytes goes into the result
+	Item   []byte     `json:"item,omitempty"`
+	Pieces []piece    `json:"pieces,omitempty"`
+	Peers  [][]byte   `json:"peers,omitempty"`
+	Reads  []taskRead `json:"reads,omitempty"`
+}
+
+// taskRead is what a task reads of the blocks of one step.
+type taskRead struct {
+	Run    []byte       `json:"run"`             // under which peers keep these blocks
+	Whole  bool         `json:"whole,omitempty"` // the ranges are whole blocks, of which the task's peer keeps a copy
+	Blocks []blockRange `json:"blocks,omitempty"`
+}
+
+// blockRange is a part of a block.
 type blockRange struct {
-	Task int    `json:"t"` // number of the map task
+	Task int    `json:"t"` // number of the task that wrote it
 	Peer int    `json:"p"` // index in Peers
 	Name []byte `json:"n"`
 	At   int64  `json:"a"`
 	Size int64  `json:"s"`
 	Sum  []byte `json:"h"`
+	Rows int64  `json:"r,omitempty"`
+	Data []byte `json:"d,omitempty"` // the bytes themselves, if there are Size of them; no peer is asked then
 }
 
 // result is the output of a task, as JSON.
@@ -66,29 +89,61 @@ type result struct {
 	Index []byte `json:"index,omitempty"` // of the block
 	// Lost has the numbers of map tasks whose blocks could not be read. There is no block then.
 	Lost []int `json:"lost,omitempty"`
+	// The task of a Plan has Missed in place of Lost.
+	Missed []miss `json:"missed,omitempty"`
+	Inline bool   `json:"inline,omitempty"` // the block is Data, and no file
+	Data   []byte `json:"data,omitempty"`
+	Note   []byte `json:"note,omitempty"`
 	// Figures are omitted if several peers run the task, because their results must be identical.
 	Figures figures `json:"figures,omitzero"`
+}
+
+// miss names a block that a task could not get from a peer.
+type miss struct {
+	Read int    `json:"r"`
+	Task int    `json:"t"`
+	Peer []byte `json:"p"`
 }
 
 var errTask = errors.New("no task of a run")
 
 // check refuses a task that no run has made.
 func (t *task) check() error {
-	if len(t.Run) != len(wire.RunID{}) || len(t.Owner) == 0 || (t.Map == nil) == (t.Reduce == nil) {
-		return errTask
-	}
-	if t.Map != nil && (t.Map.Parts < 1 || t.Map.Parts > shuffle.MaxParts) {
-		return errTask
-	}
-	if t.Reduce != nil {
-		for i := range t.Reduce.Blocks {
-			b := &t.Reduce.Blocks[i]
-			if b.Peer < 0 || b.Peer >= len(t.Reduce.Peers) || len(b.Name) != len(wire.BlockName{}) || len(b.Sum) != sha256.Size || b.At < 0 || b.Size < 0 || b.Size > 1<<60 {
-				return errTask
-			}
+	ok := len(t.Run) == len(wire.RunID{}) && len(t.Owner) > 0
+	switch {
+	case t.Map != nil && t.Reduce == nil && t.Step == nil:
+		ok = ok && t.Map.Parts >= 1 && t.Map.Parts <= shuffle.MaxParts
+	case t.Reduce != nil && t.Map == nil && t.Step == nil:
+		ok = ok && validRanges(t.Reduce.Blocks, len(t.Reduce.Peers))
+	case t.Step != nil && t.Map == nil && t.Reduce == nil:
+		ok = ok && t.Step.Parts >= 1 && t.Step.Parts <= shuffle.MaxParts && t.Step.Inline <= maxInline
+		for _, read := range t.Step.Reads {
+			ok = ok && len(read.Run) == len(wire.RunID{}) && validRanges(read.Blocks, len(t.Step.Peers))
 		}
+	default:
+		ok = false
+	}
+	if !ok {
+		return errTask
 	}
 	return nil
+}
+
+// validRanges reports whether ranges can be those of blocks at so many peers.
+func validRanges(ranges []blockRange, peers int) bool {
+	for i := range ranges {
+		b := &ranges[i]
+		if b.Peer < 0 || b.Peer >= peers || len(b.Name) != len(wire.BlockName{}) || len(b.Sum) != sha256.Size || b.At < 0 || b.Size < 0 || b.Size > 1<<48 {
+			return false
+		}
+	}
+	return true
+}
+
+// IsTask reports whether the input of a function is a task of a Plan, which Do runs.
+func IsTask(input []byte) bool {
+	var t task
+	return bytes.HasPrefix(input, []byte(`{"run":`)) && json.Unmarshal(input, &t) == nil && t.check() == nil && t.Step != nil
 }
 
 func (t *task) run() wire.RunID { return wire.RunID(t.Run) }

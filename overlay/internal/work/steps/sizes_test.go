@@ -34,7 +34,7 @@ func TestPlan(t *testing.T) {
 			for i := range inputs {
 				inputs[i] = Input{Size: c.size, Format: shuffle.Format{Whole: c.whole}}
 			}
-			tasks, parts := DefaultSizes.plan(inputs)
+			tasks, parts := DefaultSizes.cut(inputs, 0), DefaultSizes.Parts(int64(c.files)*c.size)
 			if len(tasks) > c.tasks || len(tasks) < (c.tasks+1)/2 || parts != c.parts {
 				t.Errorf("%d tasks and %d parts, want %d and %d", len(tasks), parts, c.tasks, c.parts)
 			}
@@ -67,11 +67,11 @@ func TestTasksFit(t *testing.T) {
 	for i := range inputs {
 		inputs[i] = Input{Name: strings.Repeat("n", 4000), Size: 1, Version: strings.Repeat("v", 60)}
 	}
-	tasks, _ := DefaultSizes.plan(inputs)
+	tasks := DefaultSizes.cut(inputs, 0)
 	for i := range inputs {
 		inputs[i].Name, inputs[i].Offer = "", inputs[i].Name
 	}
-	offered, _ := DefaultSizes.plan(inputs)
+	offered := DefaultSizes.cut(inputs, 0)
 	tasks = append(tasks, offered...)
 	for i := range tasks {
 		if b, err := json.Marshal(&task{Run: make([]byte, 16), Owner: make([]byte, 40), Map: &mapTask{Pieces: tasks[i]}}); err != nil || len(b) > most {
