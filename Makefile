@@ -17,6 +17,7 @@
 #   make build                bin/peer            make demo                     five peers in one process
 #   make peer-sql             bin/peer-sql, the engine of `peer sql`: needs a C++ compiler      make sql lint-sql      check it
 #   make bench-data           MapReduce, sorting and SQL beside plain Go, DuckDB, GNU sort and Beam
+#   make bench-programs       programs over lists beside GNU parallel, Ray and Dask; needs root
 #   make bench-failover       how long puts fail when a leader is lost, beside etcd
 
 GO        ?= go
@@ -50,7 +51,7 @@ TEST       = $(GO) run github.com/chorus-net/chorus/internal/dev/testrun $(GO) t
 TRIM      ?= -trimpath
 STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-static"'
 
-.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade api kills powerloss etcd robustness zookeeper programs bench-zookeeper bench-peers bench-failover bench-data fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
+.PHONY: build doctor page packages install-test peer-sql sql test race race-build bench fuzz properties soak releases upgrade api kills powerloss etcd robustness zookeeper programs bench-zookeeper bench-peers bench-failover bench-data bench-programs fmt fmt-check vet vet-modules fetch-modules lint lint-sql tidy-check proto demo clean
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
@@ -146,6 +147,7 @@ soak-backups:
 	$(SOAK) ./overlay -run TestBackupsUnderLoad -v -backup.count $(call scaled,100)
 
 soak-jobs:
+	$(SOAK) ./cmd/peer -run TestListSurvivesKills -list.kills $(call scaled,20)
 	$(SOAK) ./overlay -run TestMapReduceLostWork -mapreduce.kills $(call scaled,100)
 	$(SOAK) ./netsim/cluster -run TestDurableKills -kills $(call scaled,1000)
 
@@ -256,6 +258,10 @@ SPEED ?= 1000
 bench-data:
 	cd internal/dev/benchdata && $(GO) run -tags beam,duckdb . $(DATAFLAGS)
 	cd cmd/peer-sql && $(GO) test -run TestSpeed -count=1 -timeout 0 -v . -speed $(SPEED)
+
+# In turns, for a quiet machine. PROGRAMSFLAGS: -rounds 5 -scale 0.1 -run Speed/warm
+bench-programs:
+	$(GO) test ./internal/dev/benchprograms -count=1 -timeout 0 -v -rounds 3 $(PROGRAMSFLAGS)
 
 fmt:
 	$(GOLANGCI) fmt

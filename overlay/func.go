@@ -29,6 +29,7 @@ func (n *Node) workerConfig() job.WorkerConfig {
 	for _, f := range n.cfg.Funcs {
 		c.Funcs = append(c.Funcs, f.register)
 	}
+	c.Funcs = append(c.Funcs, func(r *worker.Registry) error { return n.lists.Register(n.programs, r) })
 	if n.cfg.SQL != "" && n.cfg.Workers > 0 {
 		c.Funcs = append(c.Funcs, func(r *worker.Registry) error { return n.steps.RegisterSQL(n.cfg.SQL, r) })
 	}

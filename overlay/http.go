@@ -22,6 +22,9 @@ type HTTPConfig struct {
 	// Hosts are the names under which callers reach the handler, besides localhost and IP addresses. A request to another
 	// name is refused, since it may come from a page of another site in somebody's browser. "*" stands for all names.
 	Hosts []string
+	// Programs are the names of the programs that callers with the role "submit" may run in lists; "any" stands for all command lines.
+	// The node signs such a list, so other peers take it for the node's own. By default callers run no programs.
+	Programs []string
 }
 
 // HTTP returns a handler that serves the ring to programs in any language: keys, registers, changes and jobs. Its paths

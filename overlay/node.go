@@ -36,6 +36,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/serve/ipfs"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 	"github.com/chorus-net/chorus/store"
@@ -58,6 +59,7 @@ type Node struct {
 	job       *job.Driver
 	blocks    *blocks.Blocks
 	steps     *steps.Steps
+	lists     *list.Lists
 	programs  *program.Runner // nil if no program is allowed here
 	leave     *leave.Leaver
 	access    *access.Access

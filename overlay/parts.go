@@ -32,6 +32,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/serve/ipfs"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 	"github.com/chorus-net/chorus/store"
@@ -64,6 +65,8 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
 	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.ordered, n.blob, n.tables, n.streams, n.job, n.ring, n.access, n.report, n.guest, n.backup, n.leaveAndClose)
+	n.lists = list.New(n.mesh, n.job, n.steps)
+	n.control.Lists = n.lists
 	n.directory = directory.New(n.mesh, n.replica, n.ring, n.kv, n.ordered)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)

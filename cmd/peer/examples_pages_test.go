@@ -25,7 +25,7 @@ type exampleNote struct {
 
 // The shell has no other programs than these, so that a new example cannot change the machine that runs the test.
 var (
-	usualPrograms    = []string{"go", "sh", "base64", "cat", "chmod", "date", "grep", "head", "sleep", "tail"}
+	usualPrograms    = []string{"go", "sh", "base64", "cat", "chmod", "date", "grep", "head", "sleep", "tail", "echo", "wc"}
 	optionalPrograms = []string{"curl", "etcdctl", "nc"} // examples with one that is not installed are skipped
 )
 
@@ -64,6 +64,7 @@ var examplePages = map[string]examplePage{
 			"peer run --home /tmp/chorus/bob --name bob --listen /ip4/127.0.0.1/tcp/4802 --join": {},
 			`peer sql "select * from`: {prints: `\nthe +\d+\n`},
 			`peer sql "select page`:   {prints: `/1 +3\n`},
+			"cat words/":              {prints: `^ *\d+ in\.md`},
 			"peer append":             {prints: `appended 5 events`},
 			"peer table read":         {runsOn: true, prints: `"views":`},
 		},
@@ -72,6 +73,14 @@ var examplePages = map[string]examplePage{
 		"peer backup monday":          {before: "peer put photos/7 --file 7.jpeg; peer count visits", prints: `wrote monday: .* of ring chorus`},
 		"peer restore monday --merge": {before: "peer del photos/7", prints: `restored 1 key`},
 		"peer restore monday --home":  {ringLost: true, prints: `restored 1 key and 1 register\n(?s:.*)next: peer run`},
+	}},
+	"batch.md": {notes: map[string]exampleNote{
+		"peer submit --files 'films": {leftOut: "it needs ffmpeg and films"},
+		"peer submit thumb":          {leftOut: "it needs ffmpeg and films"},
+		"printf":                     {atPeer: "peer run --allow-from self"},
+		"cat counts":                 {prints: `^ *3\n`},
+		"peer submit --files 'notes/*.txt' --durable": {prints: `of 2 tasks is under way`},
+		"peer job get": {prints: `2 tasks, 2 done`},
 	}},
 	"closed-rings.md": {fill: []string{
 		"PEER-ID", `$(peer status --home /tmp/chorus/bob -o json | grep -o '12D3Koo[[:alnum:]]*' | head -n 1)`,

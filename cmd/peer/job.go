@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chorus-net/chorus/cmd/peer/internal/batch"
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -284,6 +285,7 @@ func jobCancelCommand(c *cli.Console) *cobra.Command {
 func jobGetCommand(c *cli.Console) *cobra.Command {
 	var task int
 	var raw bool
+	var outputs batch.Options
 	cmd := &cobra.Command{
 		Use:   "get ID",
 		Short: "Wait for a job, and print its outputs",
@@ -292,7 +294,9 @@ inputs. The output of a single task, or of the one after --task, is printed as
 it is. If there are several, each output ends with a newline, which is added if
 missing, so that scripts can read them line by line. --raw adds no newlines, for
 outputs that are parts of one file. A failed task has an empty output: standard
-error lists these tasks with their errors, and the exit status is 1.`,
+error lists these tasks with their errors, and the exit status is 1.
+
+The outputs of a durable list can also go into the folder after --out.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if task < -1 {
@@ -301,6 +305,9 @@ error lists these tasks with their errors, and the exit status is 1.`,
 			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
 				id, err := fullID(ctx, cl, args[0])
 				if err != nil {
+					return err
+				}
+				if isList, err := getList(ctx, c, cl, id, task, raw, outputs); isList || err != nil {
 					return err
 				}
 				job, err := followJob(ctx, c, cl, id, nil)
@@ -333,6 +340,7 @@ error lists these tasks with their errors, and the exit status is 1.`,
 	}
 	cmd.Flags().IntVar(&task, "task", -1, "print the output of this task only; -1 is all")
 	cmd.Flags().BoolVar(&raw, "raw", false, "add no newlines between outputs")
+	addOutputFlags(cmd.Flags(), &outputs)
 	return cmd
 }
 

@@ -38,6 +38,7 @@ type httpFlags struct {
 	at        []string // httpSocket or HOST:PORT
 	tokens    []string // ROLE=FILE
 	hosts     []string // further names of this peer
+	programs  []string // that callers may run
 	cert, key string   // paths of the certificate and its key
 }
 
@@ -45,6 +46,7 @@ func (f *httpFlags) register(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.at, "http", nil, "serve the HTTP API at this `address`: unix is the socket http.sock in the home, which only its owner can use; host:port needs --http-token, and the default host is loopback; may be repeated")
 	flags.StringArrayVar(&f.tokens, "http-token", nil, "role and the file with its token, as `ROLE=FILE`. Callers of --http host:port send the token as 'Authorization: Bearer TOKEN'. The role read can read keys, submit can also run jobs, member can also write keys; may be repeated")
 	flags.StringArrayVar(&f.hosts, "http-host", nil, "host `name` that callers of --http host:port use, other than localhost and IP addresses; may be repeated")
+	flags.StringArrayVar(&f.programs, "http-program", nil, "let callers of the HTTP API with the role submit run the program of this `name` as this peer; any allows all command lines; may be repeated")
 	flags.StringVar(&f.cert, "http-cert", "", "`file` with a certificate in PEM, which enables TLS for --http host:port")
 	flags.StringVar(&f.key, "http-key", "", "`file` with the private key of --http-cert")
 }
@@ -61,7 +63,7 @@ type httpServers struct {
 
 // listen reserves the addresses. The socket in the home has to wait until the home is locked.
 func (f *httpFlags) listen() (s *httpServers, err error) {
-	s = &httpServers{config: overlay.HTTPConfig{Tokens: make(map[string]string), Hosts: f.hosts}}
+	s = &httpServers{config: overlay.HTTPConfig{Tokens: make(map[string]string), Hosts: f.hosts, Programs: f.programs}}
 	for _, text := range f.tokens {
 		role, path, ok := strings.Cut(text, "=")
 		if !ok || path == "" || !slices.Contains([]string{"read", "submit", "member"}, role) {
@@ -139,7 +141,7 @@ func (s *httpServers) start(node *overlay.Node, log *slog.Logger) error {
 	if !s.socket {
 		return nil
 	}
-	if api, err = node.HTTP(overlay.HTTPConfig{Role: "member", Tokens: s.config.Tokens, Hosts: []string{"*"}}); err != nil {
+	if api, err = node.HTTP(overlay.HTTPConfig{Role: "member", Tokens: s.config.Tokens, Hosts: []string{"*"}, Programs: s.config.Programs}); err != nil {
 		return err
 	}
 	l, err := node.ListenHTTP()

@@ -34,15 +34,17 @@ type submitFlags struct {
 	priority int
 	retries  int
 	deadline time.Duration
+
+	list listFlags
 }
 
 // submitCommand returns the command `peer submit`.
 func submitCommand(c *cli.Console) *cobra.Command {
 	var f submitFlags
 	cmd := &cobra.Command{
-		Use:   "submit {NAME | FILE.wasm | wasm:HASH}",
-		Short: "Run a function or a WebAssembly module on idle peers",
-		Long: `Run a function or a WebAssembly module as one task or several. A module uses
+		Use:   "submit {NAME | FILE.wasm | wasm:HASH | -- COMMAND ...}",
+		Short: "Run a program, a function or a WebAssembly module on idle peers",
+		Long: `Run a program, a function or a module as one task or several. A module uses
 WASI preview 1, and has its input on standard input and its output on standard
 output. Idle peers steal tasks from busy ones, so the work spreads over the
 ring. Once submitted, a module is stored in the ring, and wasm: with its SHA-256
@@ -57,28 +59,29 @@ take JSON, such as '"some text"', unless they take []byte.
 With --each PREFIX there is one task for each key with that prefix. Its input is
 the key, not the value; a module can read the value if --grant names the
 namespace. The task runs at a peer that has the key, unless these are much
-busier than others.`,
-		Example: "  peer submit sha256 --text 'item {i}' --n 1000\n  peer submit wordcount --input-file book.txt\n  peer submit filter.wasm --input-file - < data\n  peer submit words.wasm --each songs/ --grant songs",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			spec, err := jobSpec(c, args[0], f)
-			if err != nil {
-				return err
+busier than others.
+
+With --lines, --files or --files-from there is one task for each line or file.
+Outputs go to standard output as the tasks end, or into the folder after --out.
+A failed task does not stop the others, and --resume runs only the missing ones.
+
+A program is the NAME of an entry in the settings of peers, or a COMMAND for
+peers that were started with --allow-from. No shell reads the command. In its
+arguments {} stands for the line or the file, {in} for the file or the value of
+the key, {out} for the beginning of the names of output files, and {i} for the
+number of the item. The files of a program may have any size.`,
+		Example: "  peer submit --files 'films/*.mp4' --out thumbs/ -- ffmpeg -i {in} -frames 1 {out}.jpg\n  peer submit thumb --files 'films/*.mp4' --arg width=320 --out thumbs/\n  peer submit --lines runs.txt --with fit.py -- python3 fit.py {}\n  peer submit sha256 --text 'item {i}' --n 1000\n  peer submit wordcount --input-file book.txt\n  peer submit filter.wasm --input-file - < data\n  peer submit words.wasm --each songs/ --grant songs",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if cmd.ArgsLenAtDash() == 0 && len(args) > 0 {
+				return nil
 			}
-			return c.WithPatientClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				id, err := cl.Submit(ctx, spec)
-				if err != nil {
-					return err
-				}
-				if !f.wait {
-					return printSubmitted(ctx, c, cl, id, len(spec.Inputs))
-				}
-				job, err := followJob(ctx, c, cl, id, unknownFunction)
-				if err != nil {
-					return err
-				}
-				return printOutcome(ctx, c, cl, job)
-			})
+			if len(args) > 1 && f.list.given() {
+				return cli.Usage("peer submit", "peer submit takes one name, not %d words: a pattern stands in quotes, and a command stands after --", len(args))
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return submit(cmd.Context(), c, &f, args, cmd.ArgsLenAtDash() == 0)
 		},
 	}
 	flags := cmd.Flags()
@@ -97,7 +100,44 @@ busier than others.`,
 	flags.DurationVar(&f.limit, "limit", 0, "time limit of each attempt at a task; 0 is the default of the peer that runs it")
 	flags.Int64Var(&f.memory, "memory", 0, "memory limit of a WebAssembly task in `bytes`, such as 512MiB; 0 is the default of the peer that runs it")
 	cli.TakeSizes(flags, "memory")
+	f.list.add(flags)
 	return cmd
+}
+
+// submit runs the job that the command line describes. args are a name, or a command if they stood after --.
+func submit(ctx context.Context, c *cli.Console, f *submitFlags, args []string, afterDash bool) error {
+	name, list := args[0], client.ListSpec{}
+	isModule := strings.HasPrefix(name, "wasm:") || strings.HasSuffix(name, ".wasm")
+	if afterDash && (len(args) > 1 || !isModule) {
+		name, list.Command = "", args
+	}
+	spec, err := jobSpec(c, name, *f)
+	if err != nil {
+		return err
+	}
+	return c.WithPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		if len(args) == 1 && !isModule {
+			if err := resolveName(ctx, cl, f, args[0], &spec, &list); err != nil {
+				return err
+			}
+		}
+		if list.Program != "" || list.Command != nil || f.list.given() {
+			list.Job = spec
+			return submitList(ctx, c, cl, f, list)
+		}
+		id, err := cl.Submit(ctx, spec)
+		if err != nil {
+			return err
+		}
+		if !f.wait {
+			return printSubmitted(ctx, c, cl, id, len(spec.Inputs))
+		}
+		job, err := followJob(ctx, c, cl, id, unknownFunction)
+		if err != nil {
+			return err
+		}
+		return printOutcome(ctx, c, cl, job)
+	})
 }
 
 // jobSpec returns the job that the flags describe. code is the name of a function, "wasm:" and a hash, or

@@ -73,13 +73,14 @@ func newKinds() []kind {
 	}
 }
 
-// recentKinds need all peers to be of today's release. All are written through the ports for etcd and ZooKeeper.
+// recentKinds need all peers to be of today's release. A guest with the role read can check none of them.
 var recentKinds = []kind{
 	{"large values of etcd", slow, putLargeEtcd, checkLargeEtcd},
 	{"members of etcd", slow, listMembers, listMembers},
 	{"snapshots of etcd", slow, saveSnapshot, func(context.Context, caller, int) error { return nil }}, // a snapshot leaves no state
 	{"large multis", slow, createFamily, checkFamilies},
 	{"access lists", slow, createGuarded, checkGuarded},
+	{"programs", slow, runProgram, func(context.Context, caller, int) error { return nil }}, // a list that is not durable leaves no state
 }
 
 // costly reports whether item n of a recent kind is a large one. Few are, so that thin lines and slow backups keep up with the workload.
@@ -415,6 +416,41 @@ func (d *durableJobs) check(ctx context.Context, at caller, n int) error {
 		} else if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// runProgram has a program copy a value, and checks the file that comes back.
+func runProgram(ctx context.Context, at caller, n int) error {
+	key, value := "programs/"+name(n), noise(n, 64<<10)
+	if _, err := at.Put(ctx, key, value); err != nil {
+		return err
+	}
+	run, err := at.StartList(ctx, client.ListSpec{Command: []string{"cp", "{in}", "{out}.copy"}, Keys: []string{key}})
+	if err != nil {
+		return err
+	}
+	defer run.Close()
+	results := 0
+	for r, err := range run.Results(ctx) {
+		if err == nil {
+			err = r.Task.Err()
+		}
+		if err != nil {
+			return err
+		}
+		file, err := r.Outputs[len(r.Outputs)-1].Open()
+		if err != nil {
+			return err
+		}
+		got, err := io.ReadAll(file)
+		file.Close()
+		if results++; err != nil || !bytes.Equal(got, value) {
+			return wrongf("the program's copy of item %d has %d bytes, and differs: %v", n, len(got), err)
+		}
+	}
+	if results != 1 {
+		return wrongf("the list of item %d has %d results", n, results)
 	}
 	return nil
 }

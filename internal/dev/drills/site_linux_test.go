@@ -126,7 +126,7 @@ func (s *site) flags(today bool) []string {
 		"--zookeeper", "zoo=" + s.zkAddr, "--zookeeper-cert", s.cert, "--zookeeper-key", s.key,
 	}
 	if today {
-		flags = append(flags, "--metrics", s.metricsAddr, "--metrics-token", s.token, "--etcd-client-ca", s.cert, "--zookeeper-client-ca", s.cert)
+		flags = append(flags, "--metrics", s.metricsAddr, "--metrics-token", s.token, "--etcd-client-ca", s.cert, "--zookeeper-client-ca", s.cert, "--allow-from", "self")
 	}
 	return flags
 }

@@ -26,13 +26,26 @@ func ReadModule(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !strings.HasPrefix(string(module), "\x00asm") {
-		return nil, &client.Error{
-			Code:    client.CodeNotWasm,
-			Message: fmt.Sprintf("%s is not a WebAssembly module", path),
-			Fix:     "GOOS=wasip1 GOARCH=wasm go build -o " + path,
+		fix := "GOOS=wasip1 GOARCH=wasm go build -o " + ShellWord(path)
+		if !strings.HasSuffix(path, ".wasm") { // building would overwrite somebody's script
+			fix = "name a module; a script or a program runs as a list: " + ScriptCommand(path)
 		}
+		return nil, &client.Error{Code: client.CodeNotWasm, Message: fmt.Sprintf("%s is not a WebAssembly module", path), Fix: fix}
 	}
 	return module, nil
+}
+
+// ScriptCommand returns a command that runs a script of the user for each line of a file.
+func ScriptCommand(path string) string {
+	name := filepath.Clean(path)
+	if !filepath.IsLocal(name) {
+		name = filepath.Base(name)
+	}
+	run := []string{"./" + name}
+	if interpreter := map[string]string{".py": "python3", ".sh": "sh"}[filepath.Ext(name)]; interpreter != "" {
+		run = []string{interpreter, run[0]}
+	}
+	return "peer submit --lines LIST --with " + ShellWord(path) + " -- " + ShellLine(run...)
 }
 
 // ReadInput returns the input that --input names: standard input for "-", or the content of a file. If name

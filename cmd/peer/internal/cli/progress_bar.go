@@ -54,6 +54,17 @@ func (b *ProgressBar) line(now time.Time) string {
 		ByteCount(b.done), ByteCount(b.of), ByteCount(int64(rate)), max(left, 0).Round(time.Second))
 }
 
+// TaskBar returns a progress bar for tasks, with the time left at the rate so far.
+func TaskBar(ended, tasks int, took time.Duration) string {
+	full := barWidth * ended / max(tasks, 1)
+	line := fmt.Sprintf("[%s%s] %d of %s", strings.Repeat("=", full), strings.Repeat(" ", barWidth-full), ended, Count(tasks, "task"))
+	if ended == 0 {
+		return line
+	}
+	left := time.Duration(float64(took) * float64(tasks-ended) / float64(ended))
+	return fmt.Sprintf("%s, %v left", line, left.Round(time.Second))
+}
+
 // End removes the bar from the terminal.
 func (b *ProgressBar) End() {
 	if !b.shown.IsZero() {

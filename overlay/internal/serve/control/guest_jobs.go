@@ -22,11 +22,8 @@ import (
 // with the rights of this member.
 func (g *GuestServer) submit(ctx context.Context, in client.JobSpec, body []byte) (any, []byte, error) {
 	by := mesh.CallerOf(ctx)
-	if in.Grant != "" && !by.Role.Allows(rpc.RoleMember) {
-		return nil, nil, &client.Error{
-			Code: client.CodeRefused, Message: fmt.Sprintf("submit: a granted namespace can be written to, which needs role member, caller has %s", by.Role),
-			Fix: "submit without --grant, and put what the tasks need into their inputs",
-		}
+	if err := checkGrant(&in, by.Role); err != nil {
+		return nil, nil, err
 	}
 	if in.Each != "" && len(in.Inputs) == 0 { // one task a key: they are listed here, since the bound on tasks needs their number
 		keys, err := g.server.kv.ListInputs(ctx, in.Each)
@@ -49,6 +46,17 @@ func (g *GuestServer) submit(ctx context.Context, in client.JobSpec, body []byte
 	g.Submitters[id] = by.ID
 	g.mu.Unlock()
 	return wire.ControlName{ID: id.String()}, nil, nil
+}
+
+// checkGrant refuses a job with a grant, unless its caller may write keys.
+func checkGrant(spec *client.JobSpec, role rpc.Role) error {
+	if spec.Grant == "" || role.Allows(rpc.RoleMember) {
+		return nil
+	}
+	return &client.Error{
+		Code: client.CodeRefused, Message: fmt.Sprintf("submit: a granted namespace can be written to, which needs role member, caller has %s", role),
+		Fix: "submit without --grant, and put what the tasks need into their inputs",
+	}
 }
 
 // own remembers that a job is a guest's, so that the guest may see it.

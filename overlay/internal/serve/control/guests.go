@@ -77,6 +77,7 @@ func (g *GuestServer) Register(add rpc.Add) {
 	for _, m := range []method{
 		answers(d, wire.MethodCtlSubmit, g.submit),
 		answers(d, wire.MethodCtlSubmitNeeds, g.submit),
+		answers(d, wire.MethodCtlStartList, g.startList),
 		answers(d, wire.MethodCtlJob, ownJob(g, queried, forward(d.job))),
 		answers(d, wire.MethodCtlJobs, forward(noInput(g.list))),
 		answers(d, wire.MethodCtlWait, ownJob(g, queried, forward(d.wait))),

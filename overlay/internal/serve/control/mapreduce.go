@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxRuns is how many MapReduces the clients of one peer may have under way, and maxGuestRuns those of one guest.
+	// maxRuns is how many MapReduces and lists the clients of one peer may have under way, and maxGuestRuns those of one guest.
 	maxRuns      = 64
 	maxGuestRuns = 4
 	// runIdle is when a MapReduce ends for which no client asks: a client that has died says nothing. One that was asked for
@@ -42,19 +42,21 @@ type runs struct {
 	list map[string]*clientRun
 }
 
-// clientRun is a MapReduce of a client. The client has the files, so data goes both ways, by one method that the client
+// clientRun is a MapReduce or a list of a client. The client has the files, so data goes both ways, by one method that the client
 // calls again and again (mapReduceNext):
 //
 //   - A task that needs a part of a file puts an ask into asks, and waits. The next answer tells the client of it, and the
 //     client's next request brings the bytes.
 //   - The goroutine of the run puts rows into pages. The next answer takes them to the client.
 type clientRun struct {
-	by     chord.PeerID // the guest whose it is; "": the peer's owner
-	cancel context.CancelFunc
-	idle   *time.Timer // ends it after runIdle
-	asks   chan *ask
-	pages  chan page
-	news   chan struct{} // has a token when stats have changed
+	by       chord.PeerID // the guest whose it is; "": the peer's owner
+	cancel   context.CancelFunc
+	idle     *time.Timer // ends it when nobody has asked for patience
+	patience time.Duration
+	relay    operation[client.MapReduceNext] // of a guest's list, which a member runs; else nil
+	asks     chan *ask
+	pages    chan page
+	news     chan struct{} // has a token when stats have changed
 
 	mu      sync.Mutex
 	stats   client.MapReduceStats
@@ -79,41 +81,52 @@ type page struct {
 
 // mapReduceMethods are the calls of a MapReduce.
 func (d *Handlers) mapReduceMethods() []method {
-	begin := answers(d, wire.MethodCtlMapReduce, forward(d.mapReduce))
-	handle := begin.handle
-	begin.handle = func(ctx context.Context, req *rpc.Request) ([]byte, error) {
-		return handle(context.WithValue(ctx, connKey{}, req.Conn()), req)
-	}
 	return []method{
-		begin,
+		withConn(answers(d, wire.MethodCtlMapReduce, forward(d.mapReduce))),
 		answers(d, wire.MethodCtlMapReduceNext, d.mapReduceNext),
 		answers(d, wire.MethodCtlMapReduceEnd, forward(d.mapReduceEnd)),
 	}
 }
 
-// mapReduce begins a MapReduce, and answers with its name. It ends when the client says so, when the client's program dies, or
-// when nobody has asked for runIdle.
+// withConn puts the connection of a call into its context.
+func withConn(m method) method {
+	return method{m.id, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
+		return m.handle(context.WithValue(ctx, connKey{}, req.Conn()), req)
+	}}
+}
+
+func newClientRun(by chord.PeerID) *clientRun {
+	return &clientRun{by: by, patience: runIdle, asks: make(chan *ask), pages: make(chan page), news: make(chan struct{}, 1), waiting: make(map[uint64]*ask)}
+}
+
+// mapReduce begins a MapReduce, and answers with its name.
 func (d *Handlers) mapReduce(ctx context.Context, spec client.MapReduceSpec) (wire.ControlName, error) {
-	by := mesh.CallerOf(ctx)
-	conn, _ := ctx.Value(connKey{}).(*rpc.Conn)
-	r := &clientRun{by: by.ID, asks: make(chan *ask), pages: make(chan page), news: make(chan struct{}, 1), waiting: make(map[uint64]*ask)}
-	ctx, r.cancel = context.WithCancel(mesh.WithCaller(d.closing, by.ID, by.Role))
-	id := rand.Text()
-	if err := d.addRun(id, r); err != nil {
-		r.cancel()
-		return wire.ControlName{}, err
-	}
+	r := newClientRun(mesh.CallerOf(ctx).ID)
 	for i := range spec.Files {
 		spec.Files[i].Read = func(ctx context.Context, p []byte, at int64) error { return r.read(ctx, i, p, at) }
 	}
 	known := 0 // jobs that d.ran was told of
 	spec.Progress = func(s client.MapReduceStats) {
 		for ; d.ran != nil && known < len(s.Jobs); known++ {
-			d.ran(by.ID, s.Jobs[known])
+			d.ran(r.by, s.Jobs[known])
 		}
 		r.progress(s)
 	}
-	if !d.server.mesh.Group.Start(func() { d.runMapReduce(ctx, r, spec) }) {
+	return d.beginRun(ctx, r, func(ctx context.Context) { d.runMapReduce(ctx, r, spec) })
+}
+
+// beginRun starts the goroutine of a run, and returns its name. The run ends when the client says so, when the client's program dies, or
+// when nobody has asked for too long.
+func (d *Handlers) beginRun(ctx context.Context, r *clientRun, work func(context.Context)) (wire.ControlName, error) {
+	by := mesh.CallerOf(ctx)
+	conn, _ := ctx.Value(connKey{}).(*rpc.Conn)
+	ctx, r.cancel = context.WithCancel(mesh.WithCaller(d.closing, by.ID, by.Role))
+	id := rand.Text()
+	if err := d.addRun(id, r); err != nil {
+		r.cancel()
+		return wire.ControlName{}, err
+	}
+	if !d.server.mesh.Group.Start(func() { work(ctx) }) {
 		d.endRun(id)
 		return wire.ControlName{}, client.ErrClosed
 	}
@@ -141,7 +154,7 @@ func (d *Handlers) addRun(id string, r *clientRun) error {
 	}
 	if len(d.runs.list) >= maxRuns || r.by != "" && own >= maxGuestRuns {
 		return &client.Error{
-			Code: client.CodeOverloaded, Message: fmt.Sprintf("mapreduce: %d are under way at this peer, and more are not allowed", len(d.runs.list)), Fix: "wait for one to end",
+			Code: client.CodeOverloaded, Message: fmt.Sprintf("%d lists and MapReduce runs are under way at this peer, and more are not allowed", len(d.runs.list)), Fix: "wait for one to end",
 		}
 	}
 	r.idle = time.AfterFunc(runIdle, func() { d.endRun(id) })
@@ -151,35 +164,37 @@ func (d *Handlers) addRun(id string, r *clientRun) error {
 
 // runMapReduce runs a MapReduce and gathers its rows.
 func (d *Handlers) runMapReduce(ctx context.Context, r *clientRun, spec client.MapReduceSpec) {
-	give := func(p page) bool {
-		select {
-		case r.pages <- p:
-			return true
-		case <-ctx.Done():
-			return false
-		}
-	}
 	run, err := d.server.calls.MapReduce(ctx, spec)
 	if err != nil {
-		give(page{err: err})
+		r.give(ctx, page{err: err})
 		return
 	}
 	defer run.Close()
 	var rows []byte
 	for row, err := range run.Rows(ctx) {
 		if err != nil {
-			give(page{err: err})
+			r.give(ctx, page{err: err})
 			return
 		}
 		if rows = client.AppendRow(rows, row); len(rows) >= rowBytes {
-			if !give(page{rows: rows}) {
+			if !r.give(ctx, page{rows: rows}) {
 				return
 			}
 			rows = nil
 		}
 	}
 	r.progress(run.Stats())
-	give(page{rows: rows, last: true})
+	r.give(ctx, page{rows: rows, last: true})
+}
+
+// give waits until the client takes a page, and reports false if the run ends first.
+func (r *clientRun) give(ctx context.Context, p page) bool {
+	select {
+	case r.pages <- p:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // progress takes in what a run has done.
@@ -217,9 +232,12 @@ func (r *clientRun) read(ctx context.Context, file int, p []byte, at int64) erro
 func (d *Handlers) mapReduceNext(ctx context.Context, in client.MapReduceNext, body []byte) (any, []byte, error) {
 	r := d.findRun(ctx, in.ID)
 	if r == nil {
-		return nil, nil, &client.Error{Code: client.CodeNotFound, Message: "mapreduce: it has ended, since nobody asked for its rows", Fix: "start it again"}
+		return nil, nil, &client.Error{Code: client.CodeNotFound, Message: "the run has ended, since nobody asked for its results", Fix: "start it again"}
 	}
-	r.idle.Reset(runIdle + wire.WatchPoll)
+	r.idle.Reset(r.patience + wire.WatchPoll)
+	if r.relay != nil {
+		return r.relay(ctx, in, body)
+	}
 	if err := r.answer(in.Answers, body); err != nil {
 		return nil, nil, err
 	}
@@ -231,7 +249,7 @@ func (d *Handlers) mapReduceNext(ctx context.Context, in client.MapReduceNext, b
 	case a := <-r.asks:
 		size := 0
 		part.Asks, size = r.gather(a)
-		r.idle.Reset(runIdle + rpc.TravelTime(size))
+		r.idle.Reset(r.patience + rpc.TravelTime(size))
 	case rows = <-r.pages:
 		part.Last = rows.last
 	case <-r.news:

@@ -81,7 +81,7 @@ func (d *Handlers) methods() []method {
 		// The peer closes behind the answer: Close waits for this handler, and sends what it returned
 		// before the socket goes.
 		answers(d, wire.MethodCtlLeave, forward(s.leave)),
-	}, d.keyMethods(), d.mapReduceMethods(), d.lockMethods(), d.tableMethods(), d.watchMethods(), d.backupMethods())
+	}, d.keyMethods(), d.mapReduceMethods(), d.listMethods(), d.lockMethods(), d.tableMethods(), d.watchMethods(), d.backupMethods())
 }
 
 // backupMethods are those by which a client makes a backup, and restores one. A client may stop at any time:

@@ -17,6 +17,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 )
 
@@ -41,6 +42,7 @@ type Server struct {
 	localOnce sync.Once
 	local     *localConn
 
+	Lists  *list.Lists   // runs lists; it must be set before the first call
 	Socket *SocketServer // serves the control socket; nil without a home
 }
 

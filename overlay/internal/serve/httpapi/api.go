@@ -26,6 +26,8 @@ type Config struct {
 	Role string
 	// Hosts are names under which callers reach the API, besides localhost and IP addresses. "*" stands for all.
 	Hosts []string
+	// Programs are the names of the programs that callers may run in this peer's name. "any" stands for all command lines.
+	Programs []string
 }
 
 // openapi is the document that describes the API.
@@ -42,12 +44,13 @@ type API struct {
 	nobody   *caller                       // who sends no token
 	stranger *caller                       // who sends a wrong one
 	hosts    []string
+	programs []string
 	health   health
 }
 
 // New returns the API of a peer.
 func New(calls control.Calls, peer *client.Client, probes http.Handler, c Config) (*API, error) {
-	a := &API{calls: calls, peer: peer, probes: probes, hosts: c.Hosts, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
+	a := &API{calls: calls, peer: peer, probes: probes, hosts: c.Hosts, programs: c.Programs, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
 	if c.Role != "" {
 		has, err := parseRole(c.Role)
 		if err != nil {
@@ -87,7 +90,7 @@ type route struct {
 
 // routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
 // stand beside their functions.
-var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, serverRoutes, weightRoutes, map[string]route{
+var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, listRoutes, serverRoutes, weightRoutes, map[string]route{
 	"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
 	"GET " + probe.Ready:   {},
 	"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},

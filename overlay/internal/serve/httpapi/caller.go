@@ -48,6 +48,7 @@ type caller struct {
 	large    room // values that are not in one piece, each of which takes up to 2 MiB of memory on its way
 	watches  room
 	jobs     room // bodies of more than smallValue that submit jobs
+	lists    room // whose results are being sent
 	answers  room // documents with values or outputs, of up to some 30 MiB each
 	// submitted has the jobs of a caller below roleMember.
 	submitted submitted
@@ -57,6 +58,7 @@ func newCaller(has role) *caller {
 	return &caller{
 		role: has, requests: newRoom(1024, "requests are under way"), large: newRoom(64, "large values are on their way"),
 		watches: newRoom(64, "requests follow changes"), jobs: newRoom(8, "large jobs are being submitted"),
+		lists:   newRoom(8, "lists are being read"),
 		answers: newRoom(16, "registers or jobs are being read"), submitted: submitted{tasks: make(map[string]int)},
 	}
 }

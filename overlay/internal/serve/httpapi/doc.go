@@ -15,7 +15,7 @@
 //	caller.go     roles, and what one caller may have under way
 //	body.go       time limits for what callers send
 //	path.go       keys in paths, names of this peer
-//	keys.go, value.go, registers.go, changes.go, jobs.go, submitted.go, servers.go, health.go, weight.go   the routes
+//	keys.go, value.go, registers.go, changes.go, jobs.go, lists.go, submitted.go, servers.go, health.go, weight.go   the routes
 //
 // API.ServeHTTP gives the body its time limits, and finds the caller by the token. Then it refuses, in this
 // order, requests of other sites' pages, paths that are ambiguous or that there are not, callers whose role

@@ -49,28 +49,9 @@ func postJob(w http.ResponseWriter, r request) error {
 		defer end()
 	}
 	var doc jobDoc
-	err := decodeStrictly(http.MaxBytesReader(w, r.Body, maxSubmission), &doc)
-	var long *http.MaxBytesError
-	switch {
-	case errors.As(err, &long):
-		return &client.Error{
-			Code: client.CodeValueTooLarge, Message: fmt.Sprintf("submit: the job has more than %d bytes", long.Limit),
-			Fix: "submit a large module once with peer submit, and name it by its hash; put large inputs into keys",
-		}
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded):
-		return cutBody(err)
-	case err != nil:
-		return usage("", "submit: %v", err)
-	}
-	spec, err := doc.spec()
+	spec, err := readJob(w, r, &doc, &doc)
 	if err != nil {
 		return err
-	}
-	if spec.Grant != "" && r.by.role < roleMember {
-		return &client.Error{
-			Code: client.CodeRefused, Message: fmt.Sprintf("submit: tasks can write to a granted namespace, which takes the role %q, and the caller has %q", roleMember, r.by.role),
-			Fix: "submit without grant, and put what the tasks need into their inputs",
-		}
 	}
 	submit := r.api.calls.Submit
 	if r.by.role < roleMember {
@@ -85,6 +66,33 @@ func postJob(w http.ResponseWriter, r request) error {
 	return writeJSON(w, http.StatusOK, struct {
 		Job string `json:"job"`
 	}{id})
+}
+
+// readJob reads the body into doc, of which job is a part, and returns that job if the caller may submit it.
+func readJob(w http.ResponseWriter, r request, doc any, job *jobDoc) (spec client.JobSpec, err error) {
+	err = decodeStrictly(http.MaxBytesReader(w, r.Body, maxSubmission), doc)
+	var long *http.MaxBytesError
+	switch {
+	case errors.As(err, &long):
+		return spec, &client.Error{
+			Code: client.CodeValueTooLarge, Message: fmt.Sprintf("submit: the job has more than %d bytes", long.Limit),
+			Fix: "submit a large module once with peer submit, and name it by its hash; put large inputs into keys",
+		}
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded):
+		return spec, cutBody(err)
+	case err != nil:
+		return spec, usage("", "submit: %v", err)
+	}
+	if spec, err = job.spec(); err != nil {
+		return spec, err
+	}
+	if spec.Grant != "" && r.by.role < roleMember {
+		return spec, &client.Error{
+			Code: client.CodeRefused, Message: fmt.Sprintf("submit: tasks can write to a granted namespace, which takes the role %q, and the caller has %q", roleMember, r.by.role),
+			Fix: "submit without grant, and put what the tasks need into their inputs",
+		}
+	}
+	return spec, nil
 }
 
 func (d jobDoc) spec() (client.JobSpec, error) {

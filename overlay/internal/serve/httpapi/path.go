@@ -20,7 +20,7 @@ func splitPath(path string) (pattern, key string, err error) {
 		return path, "", nil
 	}
 	switch pattern = version + kind + "/{key}"; kind {
-	case "jobs":
+	case "jobs", "lists":
 		pattern = version + kind + "/{job}"
 	case "servers":
 		pattern = version + kind + "/{peer}"

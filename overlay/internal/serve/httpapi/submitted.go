@@ -21,16 +21,17 @@ type submitted struct {
 // submit submits a job if the caller may have that many tasks.
 func (s *submitted) submit(ctx context.Context, calls control.Calls, spec client.JobSpec) (string, error) {
 	if spec.Each != "" && len(spec.Inputs) == 0 { // the keys are listed here, as the bound needs their number
-		keys, err := listInputs(ctx, calls, spec.Each)
+		keys, err := keysOf(ctx, calls, spec.Each)
 		if err != nil {
 			return "", err
 		}
-		if len(keys) == 0 {
-			return "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("submit: no key begins with %q", spec.Each), Fix: "GET /v1/keys lists the keys"}
-		}
 		spec.Inputs, spec.Keys, spec.Each = keys, true, ""
 	}
-	n := len(spec.Inputs)
+	return s.count(ctx, calls, len(spec.Inputs), func(ctx context.Context) (string, error) { return calls.Submit(ctx, spec) })
+}
+
+// count starts a job of n tasks if the caller may have that many.
+func (s *submitted) count(ctx context.Context, calls control.Calls, n int, start func(context.Context) (string, error)) (string, error) {
 	if !s.reserve(n) {
 		if err := s.update(ctx, calls); err != nil {
 			return "", err
@@ -39,7 +40,7 @@ func (s *submitted) submit(ctx context.Context, calls control.Calls, spec client
 			return "", tooManyTasks()
 		}
 	}
-	id, err := calls.Submit(context.WithoutCancel(ctx), spec) // a job whose caller has gone counts, too
+	id, err := start(context.WithoutCancel(ctx)) // a job whose caller has gone counts, too
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
@@ -98,8 +99,8 @@ func (s *submitted) update(ctx context.Context, calls control.Calls) error {
 	return nil
 }
 
-// listInputs returns the keys that begin with a prefix, for a job with a task for each.
-func listInputs(ctx context.Context, calls control.Calls, prefix string) (inputs [][]byte, err error) {
+// keysOf returns the keys that begin with a prefix, for a job with a task for each.
+func keysOf(ctx context.Context, calls control.Calls, prefix string) (inputs [][]byte, err error) {
 	for after := ""; ; {
 		keys, err := calls.List(ctx, prefix, after, maxKeys)
 		if err != nil {
@@ -111,6 +112,8 @@ func listInputs(ctx context.Context, calls control.Calls, prefix string) (inputs
 		switch {
 		case len(inputs) > control.MaxGuestTasks:
 			return nil, tooManyTasks()
+		case len(inputs) == 0:
+			return nil, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("submit: no key begins with %q", prefix), Fix: "GET /v1/keys lists the keys"}
 		case len(keys) < maxKeys:
 			return inputs, nil
 		}

@@ -1,0 +1,278 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+var listKills = flag.Int("list.kills", 2, "how often TestListSurvivesKills kills a peer")
+
+// desk is a folder in which somebody submits lists.
+type desk struct {
+	*testing.T
+	dir string
+	at  *proctest.Peer
+}
+
+// listRing starts three peers. The first runs no programs, so that all files travel. The others allow any command from it.
+func listRing(t *testing.T) *proctest.Ring {
+	if testing.Short() {
+		t.Skip("starts several processes")
+	}
+	flags := []string{"--http", "unix"}
+	ring := proctest.Start(t, 0, proctest.Config{Binary: binary, Invite: []string{"--server"}, Setup: func(p *proctest.Peer) { p.Flags = flags }})
+	for range 3 {
+		_, err := ring.Add()
+		wait.NoError(t, err)
+		flags = []string{"--workers", "2", "--allow-from", strings.TrimSpace(ring.Peers[0].Must("id"))}
+	}
+	if strings.Contains(ring.Peers[1].Log(), "a program is not offered") {
+		t.Skip("this system cannot confine programs")
+	}
+	ring.Settle()
+	return ring
+}
+
+func (d desk) write(name, content string) {
+	path := filepath.Join(d.dir, name)
+	wait.NoError(d, os.MkdirAll(filepath.Dir(path), 0o700))
+	wait.NoError(d, os.WriteFile(path, []byte(content), 0o600))
+}
+
+func (d desk) run(in string, args ...string) result {
+	var out, stderr bytes.Buffer
+	cmd := d.at.Command(args...)
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = d.dir, strings.NewReader(in), &out, &stderr
+	_ = cmd.Run() // the status is in the result
+	return result{t: d.T, line: "peer " + strings.Join(args, " "), out: out.String(), err: stderr.String(), code: cmd.ProcessState.ExitCode()}
+}
+
+// prints checks that a command succeeds with an output, and returns its remarks.
+func (d desk) prints(want, in string, args ...string) string {
+	d.Helper()
+	r := d.run(in, args...)
+	if r.code != 0 || r.out != want {
+		d.Fatalf("%s: exit %d with %.300q, want %.300q\n%s", r.line, r.code, r.out, want, r.err)
+	}
+	return r.err
+}
+
+// holds checks that a folder has exactly these files.
+func (d desk) holds(folder string, want map[string]string) {
+	d.Helper()
+	count, root := 0, filepath.Join(d.dir, folder)
+	wait.NoError(d, filepath.WalkDir(root, func(path string, e os.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			got, _ := os.ReadFile(path)
+			content, ok := want[path[len(root)+1:]]
+			if count++; !ok || content != string(got) {
+				d.Errorf("%q has %d bytes, %.40q; want %d", path, len(got), got, len(content))
+			}
+		}
+		return err
+	}))
+	if count != len(want) {
+		d.Errorf("%s has %d files, want %d", folder, count, len(want))
+	}
+}
+
+func (d desk) says(text, want string) {
+	d.Helper()
+	if !strings.Contains(text, want) {
+		d.Errorf("%q is missing from\n%s", want, text)
+	}
+}
+
+func randomText(seed byte, size int) string {
+	b := make([]byte, size)
+	rand.NewChaCha8([32]byte{seed}).Read(b)
+	return string(b)
+}
+
+func TestLists(t *testing.T) {
+	t.Parallel()
+	ring := listRing(t)
+	for name, test := range map[string]func(desk){
+		"lines": testListLines, "files": testListFiles, "resume": testListResume, "functions": testListFunctions, "interrupt": testListInterrupt,
+		"refusals": testListRefusals, "http": testListHTTP,
+		"durable": func(d desk) { testListDurable(d, ring.Peers[2]) }, "guest": func(d desk) { testListGuest(d, ring) },
+	} {
+		t.Run(name, func(t *testing.T) { test(desk{t, t.TempDir(), ring.Peers[0]}) })
+	}
+}
+
+func testListLines(d desk) {
+	d.prints("<a b>\n<$(id) 'q\">\n<é>\n", "\ufeffa b\r\n\r\n$(id) 'q\"\r\né", "submit", "--lines", "-", "-k", "--", "printf", "<%s>", "{}")
+	d.prints("<a\nb>\n<-n>\n", "a\nb\x00-n\x00", "submit", "--lines", "-", "-0", "-k", "--", "printf", "--", "<%s>")
+	d.prints("0\n1\n", "", "submit", "--n", "2", "-k", "--", "echo", "{i}")
+	d.says(d.prints("", "", "submit", "--lines", "-", "--", "true"), "empty")
+	r := d.run("one\n-n\ntwo\n", "submit", "--lines", "-", "-k", "--", "echo")
+	r.fails(client.CodeTaskFailed, "1 of 3 tasks failed", "begins with a dash", "--resume")
+	d.says(r.out, "one\ntwo\n")
+	d.says(d.run("x\n", "submit", "--lines", "-", "-o", "json", "--", "echo").out, `"output":"eAo="`)
+}
+
+func testListFiles(d desk) {
+	large, odd := randomText(1, 5<<20), "-x $(id) 'q'\n"
+	for name, content := range map[string]string{"x/a.bin": large, "y/a.bin": "other", "y/a.txt": "text", odd + ".bin": "", "s.sh": ""} {
+		d.write("in/"+name, content)
+	}
+	d.write("copy.sh", `cp "$1" "$2.copy"`)
+	d.prints("", "", "submit", "--files", "in/**/*", "--with", "copy.sh", "--out", "out", "--", "sh", "copy.sh", "{in}", "{out}")
+	d.holds("out", map[string]string{"x/a.copy": large, "y/a.bin.copy": "other", "y/a.txt.copy": "text", odd + ".copy": "", "s.copy": ""})
+	d.prints(large+"\n", "in/x/a.bin\n", "submit", "--files-from", "-", "--", "sh", "-c", "cat {in}; echo")
+	d.prints("", "", "put", "-q", "films/one", "--file", "in/x/a.bin")
+	d.prints("", "", "submit", "--each", "films/", "--out", "keys", "--", "cat")
+	d.holds("keys", map[string]string{"one.out": large})
+}
+
+func testListResume(d desk) {
+	submit := func(more ...string) result {
+		return d.run("", append(append([]string{"submit", "--files", "in/*", "--with", "s.sh", "-k"}, more...), "--", "sh", "s.sh")...)
+	}
+	d.write("s.sh", `if grep -q bad "$1"; then echo "no good" >&2; exit 3; fi; cat "$1"`)
+	for name, content := range map[string]string{"a": "1\n", "b": "bad\n", "c": "3\n"} {
+		d.write("in/"+name, content)
+	}
+	submit().fails(client.CodeTaskFailed, "in/b", "no good")
+	submit("--out", "out").fails(client.CodeTaskFailed, "1 of 3")
+	d.write("in/b", "2\n")
+	if r := submit("--resume"); r.out != "2\n" || r.code != 0 {
+		d.Errorf("the second run printed %q\n%s", r.out, r.err)
+	}
+	d.says(submit("--resume").err, "all 3 tasks were done before")
+	d.write("out/a.out", "edited")
+	d.says(submit("--out", "out", "--resume").err, "2 tasks, 2 done")
+	d.holds("out", map[string]string{"a.out": "1\n", "b.out": "2\n", "c.out": "3\n"})
+	d.write("s.sh", `cat "$1" "$1"`)
+	d.says(submit("--resume").out, "1\n1\n2\n2\n3\n3\n")
+}
+
+func testListFunctions(d desk) {
+	d.prints("a\nb\n", "a\nb\n", "submit", "echo", "--lines", "-", "-k")
+	d.write("in/large", randomText(2, 600<<10))
+	d.write("in/small", "small")
+	d.run("", "submit", "echo", "--files", "in/*", "--out", "out").fails(client.CodeTaskFailed, "1 of 2", "in/large")
+	d.holds("out", map[string]string{"small.out": "small"})
+}
+
+func testListInterrupt(d desk) {
+	d.write("list", "0\n600\n")
+	args := []string{"submit", "--lines", "list", "--", "sh", "-c", `sleep "$1"; echo slept`, "sh"}
+	cmd := d.at.Command(args...)
+	cmd.Dir = d.dir
+	p := proctest.Run(d.T, "submit", cmd)
+	wait.For(d, "the first output", func() bool { return strings.Contains(p.Log(), "slept") })
+	wait.NoError(d, p.Signal(os.Interrupt))
+	if status := p.Wait(); status != client.CodeInterrupted.Exit() {
+		d.Errorf("exit status %d", status)
+	}
+	d.says(p.Log(), "1 of 2 tasks done")
+	wait.For(d, "the job is cancelled", func() bool { return strings.Contains(d.at.Must("job", "ls"), "cancelled") })
+	r := d.run("", append([]string{"submit", "--resume", "--deadline", "1s"}, args[1:]...)...)
+	r.fails(client.CodeDeadline, "0 of 1 task done")
+}
+
+func testListRefusals(d desk) {
+	d.write("work.sh", "cat")
+	d.run("", "submit", "./work.sh", "--text", "x").fails(client.CodeUnknownFunction, "--with ./work.sh -- sh ./work.sh")
+	d.run("", "mapreduce", "--map", "work.sh", "--reduce", "work.sh", "work.sh").fails(client.CodeNotWasm, "peer submit")
+	d.run("x\n", "submit", "--lines", "-", "--", "cp", "{in}", "{out}").fails(client.CodeUsage, "--out")
+	d.run("a\x00b\x00", "submit", "--lines", "-", "--", "true").fails(client.CodeBadFile, "--null")
+	d.run("x\n", "submit", "thumb", "--lines", "-", "--arg", "w=1").fails(client.CodeUnknownFunction, "no peer offers")
+}
+
+// A caller over HTTP does not get the right of its peer to run commands.
+func testListHTTP(d desk) {
+	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(d.at.Home, "http.sock"))
+	}}}
+	post := func(doc string) string {
+		answer, err := web.Post("http://localhost/v1/lists", "application/json", strings.NewReader(doc))
+		wait.NoError(d, err)
+		defer answer.Body.Close()
+		b, err := io.ReadAll(answer.Body)
+		wait.NoError(d, err)
+		return string(b)
+	}
+	d.says(post(`{"command":["echo"],"texts":["a"]}`), `"code":"refused"`)
+	d.says(post(`{"program":"any","texts":["a"]}`), `"code":"refused"`)
+	d.says(post(`{"code":{"func":"echo"},"files":["/etc/passwd"]}`), `unknown field`)
+	d.says(post(`{"code":{"func":"echo"},"texts":["a"]}`), `"data":"YQ=="}]}`+"\n"+`{"end":true}`)
+}
+
+func testListDurable(d desk, other *proctest.Peer) {
+	large := randomText(3, 1<<20)
+	d.write("in/a.bin", large)
+	d.write("in/b.bin", "b")
+	r := d.run("", "submit", "--files", "in/*", "--durable", "--wait=false", "-q", "--", "cp", "{in}", "{out}.copy")
+	wait.NoError(d, os.RemoveAll(filepath.Join(d.dir, "in")))
+	d.at = other
+	d.prints("", "", "job", "get", cmp.Or(strings.TrimSpace(r.out), r.err), "--out", "out")
+	d.holds("out", map[string]string{"a.copy": large, "b.copy": "b"})
+}
+
+// A guest runs what its own ID is allowed, and nothing that is allowed to the member that serves it.
+func testListGuest(d desk, ring *proctest.Ring) {
+	guest := ring.Prepare()
+	guest.Flags = nil
+	wait.NoError(d, guest.Start("--join", strings.TrimSpace(d.at.Must("invite", "-q", "--role", "submit"))))
+	defer guest.Kill()
+	d.at = guest
+	d.write("in", randomText(4, 2<<20))
+	d.run("", "submit", "--files", "in", "--", "cat").fails(client.CodeRefused, "--allow-from")
+	host := ring.Prepare()
+	host.Flags = []string{"--allow-from", strings.TrimSpace(guest.Must("id")), "--http", "unix", "--http-program", "any", "--allow-from", "self"}
+	wait.NoError(d, ring.Join(host))
+	d.prints("", "", "submit", "--files", "in", "--out", "out", "--", "cat")
+	d.holds("out", map[string]string{"in.out": randomText(4, 2<<20)})
+}
+
+// A peer is killed while it runs tasks and holds outputs. Each output still appears once, and whole.
+func TestListSurvivesKills(t *testing.T) {
+	t.Parallel()
+	ring := listRing(t)
+	d := desk{t, t.TempDir(), ring.Peers[0]}
+	want := make(map[string]string)
+	var names strings.Builder
+	for i := range 24 {
+		name := fmt.Sprintf("%02d", i)
+		want[name] = randomText(byte(i), 300<<10)
+		d.write("in/"+name, want[name])
+		fmt.Fprintln(&names, i)
+	}
+	for round := range *listKills {
+		out, victim := fmt.Sprint("out", round), ring.Peers[1+round%2]
+		// The first task is slow, so with -k the outputs of the next ones wait at their peers.
+		cmd := d.at.Command("submit", "--files", "in/*", "--out", out, "-k", "-q", "--", "sh", "-c", `[ {i} != 4 ] || sleep 1; sleep 0.1; cp {in} {out}; echo {i}`)
+		var stdout, stderr bytes.Buffer
+		cmd.Dir, cmd.Stdout, cmd.Stderr = d.dir, &stdout, &stderr
+		wait.NoError(t, cmd.Start())
+		wait.For(t, "an output", func() bool {
+			_, err := os.Stat(filepath.Join(d.dir, out, fmt.Sprintf("%02d", round%4)))
+			return !errors.Is(err, os.ErrNotExist)
+		})
+		victim.Kill()
+		if err := cmd.Wait(); err != nil || stdout.String() != names.String() {
+			t.Fatalf("round %d: %v; the tasks printed %q\n%s", round, err, &stdout, &stderr)
+		}
+		d.holds(out, want)
+		wait.NoError(t, victim.Start())
+	}
+}
