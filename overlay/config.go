@@ -295,6 +295,9 @@ func (c Config) validate() error {
 		if f, ok := f.(interface{ check() error }); ok {
 			err = f.check()
 		}
+		if family, ok := f.(interface{ Err() error }); ok { // of package data
+			err = family.Err()
+		}
 		if err != nil {
 			return fmt.Errorf("config Funcs[%d]: %w", i, err)
 		}

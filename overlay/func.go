@@ -26,6 +26,7 @@ func (n *Node) workerConfig() job.WorkerConfig {
 	c := job.WorkerConfig{Slots: n.cfg.Workers, Lent: lent.Load(), Base: n.steps.With(context.WithValue(context.Background(), nodeKey{}, n))}
 	c.Has, _ = n.cfg.resources() // validate has checked them
 	c.WithSandbox = n.steps.RegisterModules
+	c.Funcs = append(c.Funcs, n.datasets.Register)
 	for _, f := range n.cfg.Funcs {
 		c.Funcs = append(c.Funcs, f.register)
 	}

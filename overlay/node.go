@@ -35,6 +35,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 	"github.com/chorus-net/chorus/overlay/internal/serve/ipfs"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+	"github.com/chorus-net/chorus/overlay/internal/work/dataset"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
@@ -60,6 +61,7 @@ type Node struct {
 	blocks    *blocks.Blocks
 	steps     *steps.Steps
 	lists     *list.Lists
+	datasets  *dataset.Peer
 	programs  *program.Runner // nil if no program is allowed here
 	leave     *leave.Leaver
 	access    *access.Access

@@ -31,6 +31,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 	"github.com/chorus-net/chorus/overlay/internal/serve/ipfs"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
+	"github.com/chorus-net/chorus/overlay/internal/work/dataset"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
@@ -57,6 +58,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.streams = stream.NewCatalog(keys, n.tables)
 	n.blocks = blocks.New(n.mesh)
 	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.blocks)
+	n.datasets = dataset.NewPeer(n.steps)
 	n.access = access.New(n.mesh, n.replica, cfg.access())
 	n.clone = clone.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
@@ -94,6 +96,7 @@ func (n *Node) connectUpward(meter *report.Meter) {
 	// The reporter counts operations, knows which peers are away and what they hold, shows how far a leave is, and checks the ports.
 	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting
 	n.report.Ports = n.directory.Ports
+	n.report.Datasets = func() report.Datasets { return report.Datasets(n.datasets.Stats()) }
 	n.report.Programs = func() []program.Problem { return n.programs.Problems() }
 	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 

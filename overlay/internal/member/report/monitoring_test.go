@@ -33,6 +33,7 @@ func describedMetrics(t *testing.T) map[string][]string {
 		timeCollector{}.Describe(described)
 		stateCollector{}.Describe(described)
 		zoneCollector{}.Describe(described)
+		datasetCollector{}.Describe(described)
 		meter.registry.Describe(described)
 	}()
 	parts := regexp.MustCompile(`fqName: "(\w+)".* constLabels: {(.*)}, variableLabels: {(.*)}}`)

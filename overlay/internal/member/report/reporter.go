@@ -39,6 +39,8 @@ type Reporter struct {
 	Leaving func() string
 	// Ports returns the ports at which this peer serves clients. It may be nil.
 	Ports func() []Port
+	// Datasets returns what this peer holds of datasets. It may be nil.
+	Datasets func() Datasets
 	// Programs returns why programs that this peer allows cannot run. It may be nil.
 	Programs func() []program.Problem
 
