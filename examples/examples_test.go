@@ -23,10 +23,14 @@ func TestPrograms(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", dir, "./...").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
 	}
-	song := filepath.Join(dir, "song.txt")
-	if err := os.WriteFile(song, []byte("Row, row, row\nyour boat\n"), 0o600); err != nil {
-		t.Fatal(err)
+	file := func(name, text string) string {
+		path := filepath.Join(dir, name+".txt")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
 	}
+	song := file("song", "Row, row, row\nyour boat\n")
 	programs := map[string]struct {
 		args []string
 		want string // a regular expression
@@ -34,6 +38,10 @@ func TestPrograms(t *testing.T) {
 		"quickstart": {nil, `HELLO 1 of 1\n`},
 		"leader":     {nil, `turn 1: \w+ leads\nturn 2: \w+ leads\nturn 3: \w+ leads\n`},
 		"wordcount":  {[]string{song}, `boat 1\nrow 3\nyour 1\n`},
+		"words":      {[]string{file("words", "to be or\nnot to be\n")}, `be 2\nnot 1\nor 1\nto 2\n`},
+		"join":       {[]string{file("names", "1 Ada\n2 Bob\n"), file("orders", "2 tea\n3 jam\n2 rye\n")}, `2 Bob tea\n2 Bob rye\n`},
+		"pagerank":   {[]string{file("links", "a b\na c\nb c\nc a\na b\n")}, `a 1\.163\nb 0\.644\nc 1\.192\n`},
+		"kmeans":     {[]string{file("points", "0 0\n0 2\n8 8\n10 8\n")}, `\[\{0 1\} \{9 8\}\]\n`},
 	}
 	sources, err := filepath.Glob("*/main.go")
 	if err != nil || len(sources) != len(programs) {
