@@ -64,6 +64,9 @@ type Config struct {
 
 	// Listen holds the multiaddrs to listen on; default: port 4747 of all interfaces, TCP and QUIC.
 	Listen []string
+	// Announce holds up to four multiaddrs that others are told before the peer's own, such as /dns/NAME/tcp/4747. With a
+	// name that follows the peer, the others find it when its IP address has changed. Default: none.
+	Announce []string
 	// Profile says which addresses others are told, and which of theirs are dialled: "lan" all, "wan" none of private
 	// ranges but those in Peers; default "auto": "wan" for a peer that has a public address, or is seen at one by
 	// others, and "lan" for the rest.
@@ -242,6 +245,8 @@ func (c Config) validate() error {
 		return fmt.Errorf("config Weight: %d is not within 1 to %d", c.Weight, c.share().MaxWeight())
 	case c.Host != nil && c.Network != nil:
 		return errors.New("config Network: the Host has a network of its own; leave one of them out")
+	case c.Host != nil && len(c.Announce) > 0:
+		return errors.New("config Announce: the Host decides which addresses it announces; use libp2p.AddrsFactory")
 	case c.Home != "" && c.Memory != nil:
 		return errors.New("config Memory: the peer has a Home, which keeps its data on disk; leave one of them out")
 	case c.Home == "" && c.Engine != "memory":
@@ -288,6 +293,9 @@ func (c Config) validate() error {
 		if _, err := a.ValueForProtocol(multiaddr.P_TCP); err != nil && c.Network != nil {
 			return fmt.Errorf("config Listen: a Network carries TCP alone; leave %s out", s)
 		}
+	}
+	if _, err := p2p.ParseAnnounce(c.Announce); err != nil {
+		return fmt.Errorf("config Announce (--announce): %w", err)
 	}
 	names := make(map[string]bool)
 	for i, f := range c.Funcs {

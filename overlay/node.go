@@ -194,7 +194,7 @@ func (n *Node) joinAsGuest(ctx context.Context, contacts []bootstrap.Contact) er
 	for _, s := range []struct {
 		flag string
 		set  bool
-	}{{"--zone", n.cfg.Zone != ""}, {"--weight", n.cfg.Weight != 0}, {"--quota", n.cfg.Quota != 0}} {
+	}{{"--zone", n.cfg.Zone != ""}, {"--weight", n.cfg.Weight != 0}, {"--quota", n.cfg.Quota != 0}, {"--announce", len(n.cfg.Announce) > 0}} {
 		if s.set {
 			n.mesh.Log.Warn("a setting has no effect: this peer is a guest, and stores no keys", "setting", s.flag,
 				"fix", "leave it out, or join with a token of the role member")
@@ -230,7 +230,7 @@ func (n *Node) openHost(ctx context.Context) (err error) {
 	cfg := p2p.Config{
 		Key: n.mesh.Key, Listen: n.cfg.Listen, Ring: n.mesh.Ring.ID[:], Registry: n.registry(), Host: n.cfg.Host, Network: n.cfg.Network, DisableKad: n.mesh.AsGuest,
 		Profile: p2p.Profile(n.cfg.Profile), Given: n.mesh.Given, Metrics: n.report.Meter.Registerer(), MaxMemory: n.cfg.MaxMemory, MaxFiles: n.cfg.MaxFiles,
-		Panics: n.mesh.Panics,
+		Panics: n.mesh.Panics, Announce: n.cfg.Announce,
 	}
 	if n.access.Gate != nil {
 		cfg.Gate = n.access.Gate

@@ -37,11 +37,19 @@ type initDoc struct {
 	Replicas int    `json:"replicas"`
 }
 
+// ringSpec describes a new ring.
+type ringSpec struct {
+	name                         string
+	open                         bool
+	shards, replicas, successors int
+}
+
+// defaultRing is the ring that `peer init` creates without flags.
+var defaultRing = ringSpec{name: "chorus", shards: 256, replicas: 3, successors: 8}
+
 // initCommand returns the command `peer init`.
 func initCommand(c *cli.Console) *cobra.Command {
-	var name string
-	var open bool
-	var shards, replicas, successors int
+	spec := defaultRing
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Create a new ring, and the home of its first peer",
@@ -55,7 +63,7 @@ in a place that only you can read. Any peer that can connect may join an open
 ring (--open).`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			ring, err := makeHome(c.Home, open, name, shards, replicas, successors)
+			ring, err := makeHome(c.Home, spec)
 			if err != nil {
 				return err
 			}
@@ -71,11 +79,11 @@ ring (--open).`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&name, "ring", "chorus", "`name` of the ring")
-	flags.BoolVar(&open, "open", false, "let any peer that can connect join the ring")
-	flags.IntVar(&shards, "shards", 256, "number of parts (shards) of the key space, a power of two; it never changes")
-	flags.IntVar(&replicas, "replicas", 3, "replicas of each key")
-	flags.IntVar(&successors, "successors", 8, "length of the successor lists, up to 64; the ring survives if one less than that crash at once")
+	flags.StringVar(&spec.name, "ring", spec.name, "`name` of the ring")
+	flags.BoolVar(&spec.open, "open", false, "let any peer that can connect join the ring")
+	flags.IntVar(&spec.shards, "shards", spec.shards, "number of parts (shards) of the key space, a power of two; it never changes")
+	flags.IntVar(&spec.replicas, "replicas", spec.replicas, "replicas of each key")
+	flags.IntVar(&spec.successors, "successors", spec.successors, "length of the successor lists, up to 64; the ring survives if one less than that crash at once")
 	return cmd
 }
 
@@ -100,19 +108,19 @@ func printNextSteps(out io.Writer, home string, r bootstrap.Ring) {
 
 // makeHome makes the home of the first peer of a new ring: its identity, the description of the ring, the
 // ring's key unless the ring is open, and a config file.
-func makeHome(dir string, open bool, name string, shards, replicas, successors int) (ring bootstrap.Ring, err error) {
+func makeHome(dir string, s ringSpec) (ring bootstrap.Ring, err error) {
 	home, err := bootstrap.OpenHome(dir)
 	if err != nil {
 		return ring, err
 	}
 	defer func() { err = errors.Join(err, home.Close()) }()
-	if open {
-		if ring, err = bootstrap.NewRing(name, pass.Key{}, shards, replicas, successors, time.Now()); err != nil {
+	if s.open {
+		if ring, err = bootstrap.NewRing(s.name, pass.Key{}, s.shards, s.replicas, s.successors, time.Now()); err != nil {
 			return ring, cli.Usage("peer init", "%v", err)
 		}
 		err = home.Create(ring)
 	} else {
-		made, key, bad := bootstrap.NewClosedRing(name, shards, replicas, successors, time.Now())
+		made, key, bad := bootstrap.NewClosedRing(s.name, s.shards, s.replicas, s.successors, time.Now())
 		if bad != nil {
 			return ring, cli.Usage("peer init", "%v", bad)
 		}

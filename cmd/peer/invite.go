@@ -2,8 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +18,7 @@ import (
 // inviteCommand returns the command `peer invite`.
 func inviteCommand(c *cli.Console) *cobra.Command {
 	var spec client.InviteSpec
+	var file string
 	role := cli.NewChoice("member", "submit", "read")
 	cmd := &cobra.Command{
 		Use:   "invite",
@@ -47,8 +51,16 @@ jobs (job, top).`,
 				if err != nil {
 					return err
 				}
+				if file != "" {
+					if err := writeToken(file, i.Token); err != nil {
+						return cli.WriteError(file, err)
+					}
+					i.Token = ""
+				}
 				return c.Print(i, func(out io.Writer) {
-					fmt.Fprintln(out, i.Token)
+					if file == "" {
+						fmt.Fprintln(out, i.Token)
+					}
 					c.Note("lets %s into ring %s as %s until %s", invitedPeers(i), i.Ring, roleName(i), i.Expires.Local().Format(time.DateTime))
 				})
 			})
@@ -61,7 +73,25 @@ jobs (job, top).`,
 	flags.StringVar(&spec.For, "for", "", "admit only the `peer` with this ID")
 	flags.BoolVar(&spec.Inviter, "inviter", false, "let the new peer invite others; needs the ring's key")
 	flags.BoolVar(&spec.Server, "server", false, "the new peer is meant to stay, and gets votes at once")
+	flags.StringVar(&file, "out", "", "write the token to this `file`, which only you can read, and do not print it; for peer run --join @FILE")
 	return cmd
+}
+
+// writeToken replaces a file in one step, so that a peer which waits for the token reads all of it.
+func writeToken(path, token string) error {
+	if old, err := os.Lstat(path); err == nil && !old.Mode().IsRegular() {
+		return errors.New("it is no ordinary file")
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".token")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = fmt.Fprintln(f, token)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
 }
 
 // invitedPeers returns who may use an invitation, in words.

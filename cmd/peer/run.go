@@ -28,6 +28,7 @@ type runFlags struct {
 	probes   string          // address for /livez and /readyz; "" serves them only beside the HTTP API
 	clients  [2]clientsFlags // of etcd and ZooKeeper
 	http     httpFlags
+	founder  founderFlags
 	profile  *cli.Choice
 	engine   *cli.Choice
 	logLevel *cli.Choice
@@ -61,6 +62,9 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	flags.StringSliceVar(&f.config.Peers, "join", nil, "join a ring with this `token` of peer invite, or, for an open ring, the multiaddr of a peer with /p2p/PEER-ID; @FILE reads one of these per line; may be repeated")
 	flags.StringSliceVar(&f.config.Listen, "listen", []string{"/ip4/0.0.0.0/tcp/4747", "/ip4/0.0.0.0/udp/4747/quic-v1"},
 		"`multiaddr` to listen on; may be repeated")
+	flags.StringSliceVar(&f.config.Announce, "announce", nil,
+		"`multiaddr` that others are told first, such as /dns/NAME/tcp/4747 for a peer whose IP address changes; may be repeated")
+	f.founder.register(flags)
 	flags.Var(f.profile, "profile", "addresses to announce and dial: lan for all, wan for public ones; auto is wan if this peer has a public address")
 	flags.StringVar(&f.config.Name, "name", "", "name of the peer; by default the end of its ID")
 	flags.StringVar(&f.config.Zone, "zone", "", "`name` of the host, rack or site that the peer may fail with; the replicas of a key go to different zones. It stays for later starts; none clears it")
@@ -126,6 +130,9 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	}
 	defer web.close()
 
+	if stopped, err := f.founder.prepare(ctx, c, &f.config); stopped || err != nil {
+		return err
+	}
 	joining, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	node, err := overlay.Join(joining, f.config)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/textfile"
@@ -12,7 +13,7 @@ import (
 )
 
 // readToken returns the token in the file that a flag names, or "" if path is "". It refuses a file that
-// other users can read.
+// other users can read, unless root has given it to this process's group, as Kubernetes does with a Secret.
 func readToken(flag, path string) (string, error) {
 	if path == "" {
 		return "", nil
@@ -21,7 +22,11 @@ func readToken(flag, path string) (string, error) {
 	if err != nil {
 		return "", &client.Error{Code: client.CodeNoFile, Message: fmt.Sprintf("%s: %v", flag, err)}
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	shared := os.FileMode(0o077)
+	if s, ok := info.Sys().(*syscall.Stat_t); ok && s.Uid == 0 && s.Gid != 0 && int(s.Gid) == os.Getegid() {
+		shared = 0o037
+	}
+	if info.Mode().Perm()&shared != 0 {
 		return "", &client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("%s: %s has mode %04o: others can read it", flag, path, info.Mode().Perm()),
 			Fix: "chmod 600 " + path,

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"cmp"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -19,6 +20,36 @@ import (
 // The order of this host's addresses. Some places tell others only a few of them: tokens, the peer's
 // record, reservations at relays. They all take the first ones of Addrs. So this order decides which
 // addresses others learn.
+
+// MaxAnnounce bounds Config.Announce, so that tokens and records keep room for the host's own addresses.
+const MaxAnnounce = 4
+
+// ParseAnnounce reads the addresses of Config.Announce. Each must name one host and one port, of TCP or QUIC.
+func ParseAnnounce(addrs []string) ([]ma.Multiaddr, error) {
+	if len(addrs) > MaxAnnounce {
+		return nil, fmt.Errorf("%d addresses, at most %d", len(addrs), MaxAnnounce)
+	}
+	var list []ma.Multiaddr
+	for _, s := range addrs {
+		a, err := ma.NewMultiaddr(s)
+		if err != nil || !canDial(a) {
+			return nil, fmt.Errorf("others cannot dial %.300q: write /dns/NAME/tcp/4747, /ip4/192.0.2.7/tcp/4747 or /ip4/192.0.2.7/udp/4747/quic-v1", s)
+		}
+		if !slices.ContainsFunc(list, a.Equal) {
+			list = append(list, a)
+		}
+	}
+	return list, nil
+}
+
+// canDial reports whether an address has a host and a port, and fits into a token.
+func canDial(a ma.Multiaddr) bool {
+	hosts := []int{ma.P_IP4, ma.P_IP6, ma.P_DNS, ma.P_DNS4, ma.P_DNS6}
+	if len(a) < 2 || len(a.Bytes()) > 255 || !slices.Contains(hosts, a[0].Code()) || manet.IsIPUnspecified(a) || a[1].Value() == "0" {
+		return false
+	}
+	return len(a) == 2 && a[1].Code() == ma.P_TCP || len(a) == 3 && a[1].Code() == ma.P_UDP && a[2].Code() == ma.P_QUIC_V1
+}
 
 // place is the network to which an address belongs, as far as that says who can reach it. Smaller values
 // are better.

@@ -34,3 +34,15 @@ func TestOrderOfAddresses(t *testing.T) {
 		t.Errorf("it is %q\nwant  %q", got, want)
 	}
 }
+
+func TestParseAnnounce(t *testing.T) {
+	for addr, good := range map[string]bool{
+		"/dns/ada/tcp/4747": true, "/ip4/192.0.2.7/udp/4747/quic-v1": true, "/ip6/2001:db8::1/tcp/1": true,
+		"ada:4747": false, "/dns/ada": false, "/dns/ada/udp/4747": false, "/ip4/0.0.0.0/tcp/4747": false, "/dns/ada/tcp/0": false, "/dns/ada/tcp/80/ws": false,
+		"/dns/ada/tcp/4747/p2p/12D3KooWEZXjE41uU4EL2gpkAQeDXYok6wghN7wwNVPF5bwkaNfS": false,
+	} {
+		if _, err := p2p.ParseAnnounce([]string{addr}); good != (err == nil) {
+			t.Errorf("%s: %v", addr, err)
+		}
+	}
+}

@@ -50,6 +50,8 @@ type Config struct {
 	Profile Profile
 	// Given holds addresses that the operator has configured. They are dialled in any profile.
 	Given []string
+	// Announce holds addresses that others are told before all others, in any profile. The host need not listen on them.
+	Announce []string
 	// Metrics is where libp2p registers its Prometheus metrics, unless Host is set. Nil means none.
 	Metrics prometheus.Registerer
 	// MaxMemory bounds the memory that libp2p sets aside for connections and streams. It is in bytes, and

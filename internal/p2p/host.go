@@ -145,6 +145,9 @@ func (h *Host) makeHost() (err error) {
 		}
 	}
 	h.ranges = newRanges(h.cfg.Profile, h.cfg.Given)
+	if h.ranges.fixed, err = ParseAnnounce(h.cfg.Announce); err != nil {
+		return err
+	}
 	if h.host, h.udp, err = newLibp2p(h.cfg, h.calls, h.admit, connGater{keeper: h.keeper, ranges: h.ranges}, h.streamOpened); err != nil {
 		return err
 	}
@@ -220,7 +223,7 @@ func (h *Host) PassOf(id chord.PeerID) []byte {
 func (h *Host) ID() chord.PeerID { return chord.PeerID(h.host.ID()) }
 
 // Addrs returns the multiaddrs, without /p2p/, at which others can reach this peer. The most useful ones
-// come first, for places that tell only some of them: addresses at relays, that of the default route,
+// come first, for places that tell only some of them: those of Config.Announce, those at relays, that of the default route,
 // others of the network, those of bridges, and loopback.
 func (h *Host) Addrs() []string {
 	var known places
@@ -230,6 +233,13 @@ func (h *Host) Addrs() []string {
 	var addrs []string
 	for _, a := range known.order(h.host.Addrs()) {
 		addrs = append(addrs, a.String())
+	}
+	if h.own && len(h.ranges.fixed) > 0 {
+		var first []string
+		for _, a := range h.ranges.fixed {
+			first = append(first, a.String())
+		}
+		addrs = append(first, slices.DeleteFunc(addrs, func(a string) bool { return slices.Contains(first, a) })...)
 	}
 	return addrs
 }

@@ -42,6 +42,7 @@ func (p Profile) validate() error {
 // on what reach finds out.
 type ranges struct {
 	profile Profile
+	fixed   []ma.Multiaddr // of Config.Announce
 
 	mu     sync.Mutex
 	given  map[string]struct{} // addresses that the operator has configured, and those to which the names among them lead
@@ -110,7 +111,7 @@ func (r *ranges) announced(local []ma.Multiaddr) []ma.Multiaddr {
 	if r.wan() {
 		out = slices.DeleteFunc(out, func(a ma.Multiaddr) bool { return !manet.IsPublicAddr(a) })
 	}
-	return ma.Unique(out)
+	return ma.Unique(append(out, r.fixed...))
 }
 
 // mayDial reports whether the host may dial an address. If the address had a name, that was already
