@@ -57,7 +57,8 @@ STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-sta
 build:
 	$(GO) build -trimpath -ldflags='-s -w' -o bin/peer ./cmd/peer
 
-# Of one commit and one release of Go they are always the same, byte for byte.
+# Of one commit and the same compilers they are always the same, byte for byte. Those for Linux include peer-sql where there is a
+# C++ compiler for their architecture.
 packages:
 	cd internal/dev/packages && $(GO) run . -o ../../../bin/packages $(SYSTEMS)
 

@@ -17,7 +17,7 @@ import (
 func sqlError(err error) error {
 	var e *sql.Error
 	if errors.Is(err, sql.ErrNoEngine) {
-		return &client.Error{Code: client.CodeNotAvailable, Message: err.Error(), Fix: "in the source tree, with a C++ compiler: make peer-sql; then put bin/peer-sql beside peer"}
+		return &client.Error{Code: client.CodeNotAvailable, Message: err.Error(), Fix: "install a package for Linux, which includes it; or in the source tree, with a C++ compiler: make peer-sql; then put bin/peer-sql beside peer"}
 	}
 	if none := (*client.Error)(nil); errors.As(err, &none) && none.Code == client.CodeUnknownFunction {
 		return &client.Error{Code: none.Code, Message: none.Message, Fix: "start a peer that has peer and peer-sql of the same release as this command, or leave --durable out"}

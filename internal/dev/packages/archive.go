@@ -4,12 +4,13 @@ import (
 	"archive/tar"
 	"bytes"
 	"fmt"
+	"slices"
 )
 
-// archive returns a compressed archive of the program and its texts, in one folder.
+// archive returns a compressed archive of the programs and their texts, in one folder.
 func archive(b binary, texts []file) (file, error) {
 	name := fmt.Sprintf("chorus-%s-%s-%s", b.version, b.system, b.arch)
-	files := append([]file{{path: "peer", data: b.data, run: true}}, texts...)
+	files := slices.Concat(b.programs(""), texts)
 	if b.system == "linux" {
 		files = append(files, file{path: "chorus.service", data: unit()})
 	}

@@ -19,6 +19,7 @@ type binary struct {
 	version      string    // as Go records it: a tag, or what stands for a commit without one
 	time         time.Time // of the commit
 	data         []byte
+	engine       []byte // peer-sql; nil if the builder cannot make it for this system
 }
 
 // build builds the program for a target, such as linux/amd64.
@@ -30,8 +31,7 @@ func build(source, work, target string) (binary, error) {
 	path := filepath.Join(work, "peer-"+system+"-"+arch)
 	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/peer")
 	cmd.Dir = source
-	// What the builder has set for other builds must not change this one. GOFLAGS replaces what go env -w has written, too.
-	cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0", "GOFLAGS=-buildvcs=auto", "GOEXPERIMENT=", "GOAMD64=v1", "GOARM64=v8.0")
+	cmd.Env = append(environment(system, arch), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return binary{}, fmt.Errorf("build for %s: %w\n%s", target, err, out)
 	}
@@ -62,6 +62,12 @@ func build(source, work, target string) (binary, error) {
 		b.time = time.Unix(seconds, 0).UTC()
 	}
 	return b, nil
+}
+
+// environment returns the environment of a build. What the builder has set for other builds must not change this one. GOFLAGS replaces
+// what go env -w has written, too.
+func environment(system, arch string) []string {
+	return append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "GOFLAGS=-buildvcs=auto", "GOEXPERIMENT=", "GOAMD64=v1", "GOARM64=v8.0")
 }
 
 // shells are the shells for which there is a completion, and the name that each expects for the file.

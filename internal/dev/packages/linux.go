@@ -27,7 +27,7 @@ func linuxPackages(b binary, texts []file, work string) ([]file, error) {
 
 // linuxPackage returns a package for Linux. nfpm reads files from the disk, so they are laid out in the folder dir.
 func linuxPackage(format string, b binary, texts []file, dir string) (file, error) {
-	list := []file{{path: "usr/bin/peer", data: b.data, run: true}, {path: "usr/lib/systemd/system/chorus.service", data: unit()}}
+	list := append(b.programs("usr/bin/"), file{path: "usr/lib/systemd/system/chorus.service", data: unit()})
 	for _, t := range texts {
 		f, err := installed(t, format)
 		if err != nil {

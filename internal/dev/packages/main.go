@@ -2,11 +2,13 @@ package main
 
 import (
 	"crypto/sha256"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -49,6 +51,11 @@ func run(source, out string, targets []string) error {
 		if err != nil {
 			return err
 		}
+		if b.engine, err = buildEngine(source, work, b.system, b.arch); errors.Is(err, errNoEngine) {
+			fmt.Printf("%s: %v\n", target, err)
+		} else if err != nil {
+			return err
+		}
 		files, err := pack(b, texts, work)
 		if err != nil {
 			return fmt.Errorf("pack %s: %w", target, err)
@@ -66,6 +73,9 @@ func run(source, out string, targets []string) error {
 
 // pack returns the packages of one binary.
 func pack(b binary, texts []file, work string) ([]file, error) {
+	if b.engine == nil {
+		texts = append(slices.Clone(texts), file{path: "peer-sql.txt", data: []byte(engineAdvice)})
+	}
 	a, err := archive(b, texts)
 	if err != nil || b.system != "linux" {
 		return []file{a}, err

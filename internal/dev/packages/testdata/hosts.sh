@@ -48,6 +48,13 @@ now() { date +%s%3N; }
 
 began=$(now)
 host one
+if [ -e "$root/usr/bin/peer-sql" ]; then
+	printf 'n\n20\n22\n' >"$root/tmp/n.csv"
+	[ "$(chroot "$root" peer sql --quiet --format csv "select sum(n) from '/tmp/n.csv'" | tail -n 1)" = 42 ]
+	echo "from the deb to an answer of peer sql: $(($(now) - began)) ms"
+else
+	dpkg-deb -c "$deb" | grep 'peer-sql\.txt' >/dev/null || { echo "the deb has no peer-sql, and does not say how to get it"; exit 1; }
+fi
 ! startable || { echo "the service would start without a ring and without a token"; exit 1; }
 chroot "$root" peer init --quiet --home /var/lib/chorus >/dev/null
 service
