@@ -1,16 +1,21 @@
-# podman build -t chorus .    docs/install.md says how to run it.
+# podman build -t chorus .    docs/containers.md says how to run it.
 FROM docker.io/library/golang:1.26 AS build
 WORKDIR /chorus
 COPY . .
-# In a worktree or a submodule the history is elsewhere. Then the binary does not name its commit.
-RUN git status >/dev/null 2>&1 || export GOFLAGS=-buildvcs=false; \
-    CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /root/peer ./cmd/peer && mkdir -p /new/tmp /new/var/lib/chorus
+# In a worktree or a submodule the history is elsewhere. Then the programs do not name their commit.
+# Both are static. DuckDB's library, which peer-sql needs, comes ready built for amd64 and arm64 alone.
+RUN set -e; git status >/dev/null 2>&1 || export GOFLAGS=-buildvcs=false; \
+    CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o /out/peer ./cmd/peer; \
+    case $(go env GOARCH) in amd64 | arm64) \
+        go -C cmd/peer-sql build -trimpath -tags=osusergo,netgo -ldflags='-s -w -linkmode=external -extldflags=-static' -o /out/peer-sql . ;; \
+    esac; \
+    mkdir -p /new/tmp /new/var/lib/chorus /new/var/lib/chorus-join
 
 FROM scratch
-COPY --from=build /root/peer /usr/bin/peer
+COPY --from=build /out/ /usr/bin/
 COPY --from=build --chown=65532:65532 /new /
 USER 65532:65532
-ENV PEER_HOME=/var/lib/chorus
+ENV PEER_HOME=/var/lib/chorus XDG_CACHE_HOME=/tmp/cache
 VOLUME /var/lib/chorus
 EXPOSE 4747/tcp 4747/udp
 ENTRYPOINT ["/usr/bin/peer"]

@@ -32,7 +32,6 @@ var (
 // neverRun has patterns of commands that no page runs, and the reasons.
 var neverRun = map[string]string{
 	`\bsudo `:    "it changes the system; make install-test tries the packages and the service",
-	`^podman `:   "it needs a container engine; TestServiceStartsPeer checks the image's command",
 	`^go test `:  "it tests or measures in a checkout",
 	`^make `:     "it builds, tests or measures in a checkout, for minutes",
 	`^\.ci/run `: "it runs this test",
@@ -92,6 +91,7 @@ var examplePages = map[string]examplePage{
 		"peer completion fish":       {leftOut: "it needs fish"},
 		"peer completion powershell": {leftOut: "it needs PowerShell"},
 	}},
+	"containers.md": {runBy: "programs PROGRAMS=deploy"},
 	"etcd.md": {notes: map[string]exampleNote{
 		"etcdctl lock":                {prints: `mylock/\w+ has token \d+`},
 		"peer get app/foo":            {needs: "etcdctl"},

@@ -51,6 +51,8 @@ var programs = []struct {
 	{"kazoo", []need{kazooNeed}, testKazoo},
 	{"traefik", []need{condaForge("traefik", "traefik")}, testTraefik},
 	{"coredns", []need{condaForge("coredns", "coredns")}, testCoreDNS},
+	{"deploy-compose", []need{condaForge("docker-compose", "docker-compose"), engineNeed}, testCompose},
+	{"deploy-kubernetes", append([]need{condaForge("kubectl", "kubernetes-client"), engineNeed}, kubernetesNeeds...), testManifest},
 }
 
 // The test that runs on the program's host finds the program peer and the servers' network namespaces in these variables.

@@ -8,6 +8,9 @@
 // The tests take the programs' settings from docs/programs.md, and their commands from docs/kubernetes.md. So those pages say what
 // was run.
 //
+// The tests deploy-compose and deploy-kubernetes go the other way: they run Chorus as the files in the folder deploy say. Compose and
+// a real API server read those files, and the test stands in for the container engine.
+//
 // # Where a program runs
 //
 // Each test has four hosts, which are network namespaces without a way out: the servers at 10.0.0.1 to 10.0.0.3, and the program at
