@@ -15,6 +15,9 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
+// durablePlan is the code of a durable list's job in the ring.
+const durablePlan = "plan-durable/v1"
+
 // listFlags are the flags of `peer submit` for lists and programs.
 type listFlags struct {
 	lines, filesFrom  string
@@ -163,7 +166,7 @@ func resolveName(ctx context.Context, cl *client.Client, f *submitFlags, name st
 // getList delivers the outputs of a job if that is a list, for `peer job get`. task is -1 for all.
 func getList(ctx context.Context, c *cli.Console, cl *client.Client, id string, task int, raw bool, o batch.Options) (isList bool, err error) {
 	job, err := cl.JobPart(ctx, withoutResults(id))
-	isList = strings.HasPrefix(job.Code, client.ListCode)
+	isList = strings.HasPrefix(job.Code, client.ListCode) || job.Code == durablePlan
 	switch {
 	case !isList && o.Folder != "" && err != nil:
 		return false, jobError(id, err)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -272,7 +273,7 @@ func (d *delivery) summary(took time.Duration) string {
 	if d.job == "" {
 		return fmt.Sprintf("all %s were done before", cli.Count(d.skipped, "task"))
 	}
-	text := fmt.Sprintf("job %s: %s, %d done, %d failed, in %v", d.job, cli.Count(d.tasks, "task"), d.done, d.failed, took.Round(10*time.Millisecond))
+	text := fmt.Sprintf("job %s: %s, %d done, %d failed, in %v", d.job, cli.Count(d.tasks, "task"), d.done, d.failed, took.Round(time.Millisecond))
 	if d.skipped > 0 {
 		text += fmt.Sprintf("; %d more were done before", d.skipped)
 	}
@@ -312,7 +313,7 @@ func (d *delivery) stopped(ctx context.Context, err error) error {
 	}
 	e.Message += fmt.Sprintf("; %d of %s done", d.done, cli.Count(d.tasks, "task"))
 	advice := d.again()
-	if d.durable && e.Code != client.CodeJobCancelled && e.Code != client.CodeDeadline {
+	if d.durable && !slices.Contains([]client.ErrorCode{client.CodeJobCancelled, client.CodeDeadline, client.CodeTaskFailed}, e.Code) {
 		advice = fmt.Sprintf("the job goes on: %s, or peer job cancel %s", d.getCommand(d.job), d.job)
 	}
 	if e.Fix != "" {
