@@ -198,23 +198,25 @@ func testListRefusals(d desk) {
 	d.run("x\n", "submit", "thumb", "--lines", "-", "--arg", "w=1").fails(client.CodeUnknownFunction, "no peer offers")
 }
 
-// A caller over HTTP does not get the right of its peer to run commands.
-func testListHTTP(d desk) {
+// post starts a list over HTTP, and returns the answer.
+func (d desk) post(doc string) string {
 	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(d.at.Home, "http.sock"))
 	}}}
-	post := func(doc string) string {
-		answer, err := web.Post("http://localhost/v1/lists", "application/json", strings.NewReader(doc))
-		wait.NoError(d, err)
-		defer answer.Body.Close()
-		b, err := io.ReadAll(answer.Body)
-		wait.NoError(d, err)
-		return string(b)
-	}
-	d.says(post(`{"command":["echo"],"texts":["a"]}`), `"code":"refused"`)
-	d.says(post(`{"program":"any","texts":["a"]}`), `"code":"refused"`)
-	d.says(post(`{"code":{"func":"echo"},"files":["/etc/passwd"]}`), `unknown field`)
-	d.says(post(`{"code":{"func":"echo"},"texts":["a"]}`), `"data":"YQ=="}]}`+"\n"+`{"end":true}`)
+	answer, err := web.Post("http://localhost/v1/lists", "application/json", strings.NewReader(doc))
+	wait.NoError(d, err)
+	defer answer.Body.Close()
+	b, err := io.ReadAll(answer.Body)
+	wait.NoError(d, err)
+	return string(b)
+}
+
+// A caller over HTTP does not get the right of its peer to run commands.
+func testListHTTP(d desk) {
+	d.says(d.post(`{"command":["echo"],"texts":["a"]}`), `"code":"refused"`)
+	d.says(d.post(`{"program":"any","texts":["a"]}`), `"code":"refused"`)
+	d.says(d.post(`{"code":{"func":"echo"},"files":["/etc/passwd"]}`), `unknown field`)
+	d.says(d.post(`{"code":{"func":"echo"},"texts":["a"]}`), `"data":"YQ=="}]}`+"\n"+`{"end":true}`)
 }
 
 func testListDurable(d desk, other *proctest.Peer) {
@@ -242,6 +244,8 @@ func testListGuest(d desk, ring *proctest.Ring) {
 	wait.NoError(d, ring.Join(host))
 	d.prints("", "", "submit", "--files", "in", "--out", "out", "--", "cat")
 	d.holds("out", map[string]string{"in.out": randomText(4, 2<<20)})
+	d.at = host // its owner has opened all commands to HTTP
+	d.says(d.post(`{"command":["sh","s.sh"],"shared":{"s.sh":"cHJpbnRmICQx"},"texts":["a"]}`), `"data":"YQ=="`)
 }
 
 // A peer is killed while it runs tasks and holds outputs. Each output still appears once, and whole.
