@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -43,6 +44,13 @@ PEER_RUN_LISTEN, and listen in the table run of the file.`,
 				doc := settingDoc{Key: set.Key, Value: cli.ValueOf(set.Flag)}
 				if origin {
 					doc.Origin, doc.Env = set.Origin, set.Env()
+				}
+				docs = append(docs, doc)
+			}
+			for _, p := range c.Settings.Programs {
+				doc := settingDoc{Key: "program." + p.Name, Value: fmt.Sprintf("run %q from %q", p.Run, p.From)}
+				if origin {
+					doc.Origin = p.Origin()
 				}
 				docs = append(docs, doc)
 			}

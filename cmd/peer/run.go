@@ -29,6 +29,7 @@ type runFlags struct {
 	clients  [2]clientsFlags // of etcd and ZooKeeper
 	http     httpFlags
 	founder  founderFlags
+	allow    allowFlags
 	profile  *cli.Choice
 	engine   *cli.Choice
 	logLevel *cli.Choice
@@ -84,6 +85,7 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 		f.clients[i].register(flags)
 	}
 	f.http.register(flags)
+	f.allow.register(flags)
 	flags.Var(f.logLevel, "log-level", "lowest level to log: debug, info, warn or error")
 	return cmd
 }
@@ -94,6 +96,11 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 		return err
 	}
 	defer trimMemory(ctx)()
+	programs, err := f.allow.programs(c)
+	if err != nil {
+		return err
+	}
+	f.config.Programs = programs
 	f.config.Home = c.Home
 	f.config.Engine = f.engine.Value
 	f.config.Profile = f.profile.Value

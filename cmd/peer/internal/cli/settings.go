@@ -38,6 +38,8 @@ func (s *Setting) Env() string {
 // Settings has the flags of all commands, ordered by key.
 type Settings struct {
 	List []*Setting
+	// Programs are the tables [program.NAME] of the config file. Only their single keys have been checked.
+	Programs []*Program
 }
 
 // NewSettings collects the flags of root and all commands below it. Flags that were on the command line
@@ -140,12 +142,14 @@ func (s *Settings) loadEnv(getenv func(string) string) error {
 func (s *Settings) loadEntry(path string, e entry) error {
 	set := s.find(e.key)
 	switch {
+	case strings.HasPrefix(e.key+".", programTable+"."):
+		return s.loadProgram(path, e)
 	case e.key == "home":
 		return badConfig(path, e.line, `key "home" cannot be set here: the home is where this file is found; use --home or PEER_HOME`)
 	case set == nil && e.table && slices.Contains(s.tables(), e.key):
 		return nil
 	case set == nil:
-		return badConfig(path, e.line, "unknown key %q%s", e.key, DidYouMean(e.key, append(s.keys(), s.tables()...)))
+		return badConfig(path, e.line, "unknown key %q%s", e.key, DidYouMean(e.key, slices.Concat(s.keys(), s.tables(), []string{programTable})))
 	case e.table:
 		return badConfig(path, e.line, "key %q is a value, not a table", e.key)
 	case set.Origin == originFlag:
