@@ -104,7 +104,7 @@ func BenchmarkTick(b *testing.B) {
 	}
 }
 
-func benchScheduler(b *testing.B, id chord.PeerID, now time.Time) *Scheduler {
+func benchScheduler(b testing.TB, id chord.PeerID, now time.Time) *Scheduler {
 	s, err := New(Config{Self: id, Slots: 2, Funcs: []string{"f/v1"}}, now, rand.New(rand.NewPCG(1, 1)))
 	if err != nil {
 		b.Fatal(err)

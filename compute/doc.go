@@ -124,6 +124,28 @@
 // Tasks whose function a peer lacks wait in its queue for thieves that have it. Gossip marks them
 // as starved, and a sleeper that hears of such a queue steals from it without being woken.
 //
+// # Needs
+//
+// A task takes one core, unless its job (Code.Needs) or the peer's owner (Config.Needs) says more. The
+// needs of a job are part of its capability, so the queue has a lane for each kind of need. Load and
+// Steal say what the sender has, and what its functions need there. A peer of a release that knows no
+// needs says nothing, and so is given no task that has some.
+//
+// A task is large if it takes more than one core, or memory, or a counted thing. Tasks start in their
+// usual order. One that does not fit reserves what it needs, and those behind it start only in what is
+// left. It reserves cores last, when it has all the rest. What is reserved can only grow, so the task
+// starts in the end.
+//
+// A thief says what is spare beside its running and reserving tasks. It is given tasks only from lanes
+// of which one task fits into that, and then half of them as usual. A victim wakes a sleeper for a new
+// lane if the tasks could fit there at all. Once the sleeper has heard of the lane, it comes back by
+// itself when it has more room.
+//
+// A peer that is busy with small tasks never has room for a large one. So a holder that cannot run a
+// large task, and has had no thief for it for two seconds, gives it away unasked: one task to each peer
+// that could run it and has none of that lane queued. There it joins at the bottom, and may be stolen
+// again.
+//
 // # Ownership
 //
 // Each try at a task is an attempt with a number. Exactly one attempt of an unfinished task is the
@@ -247,6 +269,8 @@
 //   - If the owner thinks that a task is at a peer in its present session, that peer has it in
 //     hand, or keeps a copy of it that it gave away, or has its result; or a transfer to that peer
 //     is still kept by the victim.
+//   - The running tasks take no more than the peer has, and no task waits that fits beside them and
+//     the reservations before it.
 //   - What a victim gave is kept until the owner knows who has it.
 //   - At most one attempt of a task is in a peer's hands.
 //   - What the owner thinks of an attempt changes by its own doing, by the end of the peer that has

@@ -8,6 +8,12 @@ import (
 	"strings"
 )
 
+// unfitPrefix begins what Lacks returns.
+const unfitPrefix = "no peer known here fits"
+
+// Unfit reports whether a JobStatus.Why says that peers have the code of a job, and that none fits its tasks.
+func Unfit(why string) bool { return strings.HasPrefix(why, unfitPrefix) }
+
 // Lacks says for people what is missing if known peers have the code, and none of them is large enough for
 // its tasks or has their labels. It returns "" if a peer can run them, or if none has the code.
 func (s *Scheduler) Lacks(code Code) string {
@@ -44,7 +50,7 @@ func (s *Scheduler) Lacks(code Code) string {
 	if missing == nil {
 		return ""
 	}
-	return fmt.Sprintf("no peer known here fits the tasks of %s: they need %s, and the peer that comes closest has %s",
+	return fmt.Sprintf(unfitPrefix+" the tasks of %s: they need %s, and the peer that comes closest has %s",
 		code, strings.Join(missing, " and "), strings.Join(has, " and "))
 }
 
@@ -66,7 +72,7 @@ func (a amounts) instead(name string) string {
 	case isLabel(name):
 		return "no such label"
 	case a[name] == 0:
-		return "declared no " + name
+		return "no " + name
 	default:
 		return itemText(name, a[name])
 	}

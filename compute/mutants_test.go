@@ -64,6 +64,15 @@ var mutants = []struct{ name, file, old, new string }{
 		if s.now`, `}
 		}
 		if s.now`},
+	{"start a task that does not fit", "fit.go", `if first.need != nil {
+		if l, _`, `if false {
+		if l, _`},
+	{"keep no cores for a large task", "fit.go", `left[Cores] = 0 //`, `_ = 0 //`},
+	{"keep no memory for a large task", "fit.go", `left.takeBesideCores(l.need)`, ``},
+	{"give a thief what does not fit now", "fit.go", `born > p.freeAt ||`, `true ||`},
+	{"let a sleeper sleep that last had no room", "fit.go", `born > p.freeAt ||`, ``},
+	{"never come back for a large task", "thief.go", `s.lookAgain()`, ``},
+	{"never hand out a large task", "scheduler.go", `s.handOut()`, ``},
 	{"never renew", "client.go", `			s.renew(c)
 `, `			c.renewAt = s.now + s.cfg.Renew
 `},

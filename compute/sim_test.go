@@ -41,8 +41,10 @@ type sim struct {
 	every  int                              // check invariants after every so many calls; 0 never
 	calls  int
 	sent   [KindReturn + 1]int
-	spy    func(m *Message) // sees each message before it leaves
-	lies   bool             // somebody tells what is not so, and others believe it
+	spy    func(m *Message)          // sees each message before it leaves
+	began  func(p *simPeer, t *Task) // sees each task before it runs
+	needs  map[ID]Resources          // of each job
+	lies   bool                      // somebody tells what is not so, and others believe it
 }
 
 type simPeer struct {
@@ -86,6 +88,7 @@ func newSim(t testing.TB, seed uint64) *sim {
 	return &sim{
 		t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), now: begin, begin: begin,
 		peers: make(map[chord.PeerID]*simPeer), cut: make(map[[2]chord.PeerID]bool), drag: make(map[chord.PeerID]time.Duration),
+		needs:   make(map[ID]Resources),
 		latency: 5 * time.Millisecond, every: 1,
 		cost: func(*Task) time.Duration { return 10 * time.Millisecond },
 	}
@@ -221,8 +224,11 @@ func (m *sim) start(p *simPeer, t *Task) {
 	if p.runs[key] {
 		m.fatalf("%s: started %s attempt %d twice", p.id, t.ID.Short(), t.Attempt)
 	}
-	if t.Code.Cap() != CapWASM && !slices.Contains(p.s.can, t.Code.Cap()) {
+	if t.Code.Func != "" && !slices.Contains(p.s.can, t.Code.Func) {
 		m.fatalf("%s: started %s, which it does not have", p.id, t.Code)
+	}
+	if m.began != nil {
+		m.began(p, t)
 	}
 	p.runs[key] = true
 	life, cost := p.life, m.cost(t)+m.drag[p.id]
@@ -324,6 +330,7 @@ func (m *sim) submitSpec(id chord.PeerID, spec Spec) ID {
 	if err != nil {
 		m.fatalf("submit: %v", err)
 	}
+	m.needs[job] = spec.Code.Needs
 	m.apply(p, out)
 	return job
 }

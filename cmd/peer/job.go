@@ -127,6 +127,8 @@ func jobShowCommand(c *cli.Console) *cobra.Command {
 						"near", nearKeys(job),
 						"verified", verifiedBy(job),
 						"backups", backupsOf(job),
+						"needs", job.Needs,
+						"where", job.Where,
 						"priority", cli.Optional(job.Priority),
 						"deadline", cli.Optional(job.Deadline),
 						"owner", ownerOf(names, job),

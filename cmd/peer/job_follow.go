@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -55,7 +56,11 @@ func followJob(ctx context.Context, c *cli.Console, cl *client.Client, id string
 			waiting = 0
 			continue
 		}
-		if waiting++; waiting == 3 && hopeless != nil {
+		switch waiting++; {
+		case waiting != 3:
+		case compute.Unfit(job.Why): // the name is right, and a peer that fits may come
+			c.Warn("%s", cli.OneLine(job.Why))
+		case hopeless != nil:
 			return job, hopeless(ctx, c, cl, job)
 		}
 	}

@@ -22,7 +22,8 @@ round trip from this peer, time since its start, its number of keys, and how
 many of these lack a copy, here or at another peer. The last columns show the
 size of its data, its quota, and the free space on its disk. If a peer has a
 zone, the table has a column for the zones. ROLE says whether a peer is a server
-(peer promote), and whether it may invite.
+(peer promote), and whether it may invite. HAS and LABELS show counted things,
+such as GPUs, and labels (peer run --has, --label).
 
 A peer that does not answer within 2 seconds is marked so. A lost peer stays in
 the table while it is still a replica of some keys. A - is an unknown value, for
@@ -42,7 +43,7 @@ example at a peer of an older release.`,
 
 // printPeers prints a table with a row for each peer.
 func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
-	t := cli.NewTable("PEER", "ID", "ZONE", "STATE", "VERSION", "ROUND TRIP\t", "UP\t", "KEYS\t", "LACK A COPY\t", "KEPT\t", "QUOTA\t", "FREE\t", "ROLE")
+	t := cli.NewTable("PEER", "ID", "ZONE", "STATE", "VERSION", "ROUND TRIP\t", "UP\t", "KEYS\t", "LACK A COPY\t", "KEPT\t", "QUOTA\t", "FREE\t", "ROLE", "HAS", "LABELS")
 	for _, p := range peers {
 		name := cli.Visible(cli.PeerNames{p.ID: p.Name}.Name(p.ID))
 		trip := "-"
@@ -51,7 +52,7 @@ func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
 		}
 		r := p.PeerReport
 		if r == nil {
-			t.Row(name, cli.ShortID(p.ID), p.Zone, healthState(p), "-", trip, "-", "-", "-", "-", "-", "-", rolesOf(p.Server, p.Inviter))
+			t.Row(name, cli.ShortID(p.ID), p.Zone, healthState(p), "-", trip, "-", "-", "-", "-", "-", "-", rolesOf(p.Server, p.Inviter), "", "")
 			continue
 		}
 		quota, free := "none", "-"
@@ -62,10 +63,12 @@ func printPeers(c *cli.Console, out io.Writer, peers []client.PeerHealth) {
 			free = cli.ByteCount(r.Free)
 		}
 		t.Row(name, cli.ShortID(p.ID), p.Zone, healthState(p), cli.Visible(r.Version), trip, shortTime(time.Duration(r.UptimeS*float64(time.Second))),
-			r.Keys, r.Lacking, cli.ByteCount(r.Bytes), quota, free, rolesOf(p.Server, p.Inviter))
+			r.Keys, r.Lacking, cli.ByteCount(r.Bytes), quota, free, rolesOf(p.Server, p.Inviter), countedOf(r.Has), r.Labels)
 	}
 	t.OmitEmpty("ZONE")
 	t.OmitEmpty("ROLE")
+	t.OmitEmpty("HAS")
+	t.OmitEmpty("LABELS")
 	t.Write(c, out)
 }
 

@@ -34,6 +34,8 @@ type runFlags struct {
 	engine   *cli.Choice
 	logLevel *cli.Choice
 	memory   int64 // how much memory to stay within, in bytes; 0 is no limit
+	has      []string
+	labels   []string
 }
 
 // runCommand returns the command `peer run`.
@@ -71,6 +73,8 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	flags.StringVar(&f.config.Zone, "zone", "", "`name` of the host, rack or site that the peer may fail with; the replicas of a key go to different zones. It stays for later starts; none clears it")
 	flags.StringVar(&f.config.Ring, "ring", "", "join only a ring of this `name`")
 	flags.IntVar(&f.config.Workers, "workers", 0, "number of tasks that run at once; 0 is one for each core, -1 runs none")
+	flags.StringSliceVar(&f.has, "has", nil, "`amounts` that tasks may use here, such as gpu=2,memory=16GiB; by default the machine's cores and memory")
+	flags.StringSliceVar(&f.labels, "label", nil, "`label` of this peer that jobs may ask for, such as site=lab; may be repeated")
 	flags.IntVar(&f.config.Weight, "weight", 0, "this peer's share of the keys, in `percent` of an ordinary peer's, up to 800. It overrides peer weight if it differs from the last start; 0 is 100, or the earlier weight")
 	flags.Var((*cli.Size)(&f.config.Quota), "quota", "limit for keys and values in `bytes`, such as 10GiB; 0 is none")
 	flags.Var((*cli.Size)(&f.config.Scratch), "scratch", "limit for intermediate data of MapReduce and SQL in `bytes`, such as 10GiB; 0 is 64GiB")
@@ -102,6 +106,7 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	}
 	f.config.Programs = programs
 	f.config.Home = c.Home
+	f.config.Has, f.config.Labels = strings.Join(f.has, ","), strings.Join(f.labels, ",")
 	f.config.Engine = f.engine.Value
 	f.config.Profile = f.profile.Value
 	f.config.Logger = c.Logger(f.logLevel.Value)

@@ -131,6 +131,8 @@ func printStatus(c *cli.Console, out io.Writer, s client.Status, h client.Health
 		"forced", forcedLine(s),
 		"tasks", fmt.Sprintf("%d queued, %d running, %d done, %d stolen in, %d stolen out",
 			t.Queued, t.Running, t.Done, t.StolenIn, t.StolenOut),
+		"resources", usageOf(s.Resources),
+		"labels", s.Resources.Labels,
 		"functions", strings.Join(s.Functions, ", "),
 		"guests", guestsLine(c, s),
 		"up", up,

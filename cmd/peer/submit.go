@@ -34,6 +34,7 @@ type submitFlags struct {
 	priority int
 	retries  int
 	deadline time.Duration
+	needs    needsFlags
 
 	list listFlags
 }
@@ -100,6 +101,7 @@ number of the item. The files of a program may have any size.`,
 	flags.DurationVar(&f.limit, "limit", 0, "time limit of each attempt at a task; 0 is the default of the peer that runs it")
 	flags.Int64Var(&f.memory, "memory", 0, "memory limit of a WebAssembly task in `bytes`, such as 512MiB; 0 is the default of the peer that runs it")
 	cli.TakeSizes(flags, "memory")
+	f.needs.register(flags)
 	f.list.add(flags)
 	return cmd
 }
@@ -130,6 +132,7 @@ func submit(ctx context.Context, c *cli.Console, f *submitFlags, args []string, 
 			return err
 		}
 		if !f.wait {
+			warnIfUnfit(ctx, c, cl, id, &spec)
 			return printSubmitted(ctx, c, cl, id, len(spec.Inputs))
 		}
 		job, err := followJob(ctx, c, cl, id, unknownFunction)
@@ -144,6 +147,7 @@ func submit(ctx context.Context, c *cli.Console, f *submitFlags, args []string, 
 // the path of a module. It reads the module and the input.
 func jobSpec(c *cli.Console, code string, f submitFlags) (client.JobSpec, error) {
 	spec := client.JobSpec{Code: client.Code{Func: code}, Time: f.limit, Memory: f.memory, Grant: f.grant, Durable: f.durable, Verify: f.verify, Priority: f.priority, Retries: f.retries, Deadline: f.deadline}
+	spec.Needs, spec.Where = f.needs.texts()
 	switch {
 	case f.n < 1 || f.n > maxTasks:
 		return spec, cli.Usage("peer submit", "--n must be from 1 to %d, not %d", maxTasks, f.n)

@@ -22,7 +22,10 @@ func topCommand(c *cli.Console) *cobra.Command {
 		Long: `Show the tasks of each peer: how many wait and run, and how many it completed
 and stole since its start. From the second refresh on, the command also shows
 rates per second. On a terminal it refreshes until it is interrupted. Otherwise
-it prints once, or --count times.`,
+it prints once, or --count times.
+
+IN USE says how much the running tasks were given of the cores, the memory and
+the counted things that the peer has (peer run --has).`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every < 100*time.Millisecond || n < 0 {
@@ -77,10 +80,10 @@ func showTop(ctx context.Context, c *cli.Console, cl *client.Client, every time.
 // printLoads prints a table with the load of each peer. before has the counts at the previous look, which
 // was since ago. They give the rates per second.
 func printLoads(c *cli.Console, out io.Writer, peers []client.PeerLoad, before map[string]client.TaskCounts, since time.Duration) {
-	t := cli.NewTable("PEER", "WORKERS\t", "RUNNING\t", "QUEUED\t", "DONE\t", "STOLEN IN\t", "STOLEN OUT\t", "STEALS\t", "DONE/S\t", "STEALS/S\t")
+	t := cli.NewTable("PEER", "WORKERS\t", "RUNNING\t", "QUEUED\t", "DONE\t", "STOLEN IN\t", "STOLEN OUT\t", "STEALS\t", "DONE/S\t", "STEALS/S\t", "IN USE", "LABELS")
 	for _, p := range peers {
 		if p.Error != "" {
-			t.Row(topName(p), "", "", "", "", "", "", "", "", "no answer")
+			t.Row(topName(p), "", "", "", "", "", "", "", "", "no answer", "", "")
 			continue
 		}
 		doneRate, stealRate := "", ""
@@ -89,8 +92,10 @@ func printLoads(c *cli.Console, out io.Writer, peers []client.PeerLoad, before m
 			doneRate = fmt.Sprintf("%.0f", float64(p.Tasks.Done-b.Done)/since.Seconds())
 			stealRate = fmt.Sprintf("%.0f", float64(p.Tasks.Steals-b.Steals)/since.Seconds())
 		}
-		t.Row(topName(p), p.Slots, p.Tasks.Running, p.Tasks.Queued, p.Tasks.Done, p.Tasks.StolenIn, p.Tasks.StolenOut, p.Tasks.Steals, doneRate, stealRate)
+		t.Row(topName(p), p.Slots, p.Tasks.Running, p.Tasks.Queued, p.Tasks.Done, p.Tasks.StolenIn, p.Tasks.StolenOut, p.Tasks.Steals, doneRate, stealRate,
+			usageOf(p.Resources), p.Resources.Labels)
 	}
+	t.OmitEmpty("LABELS")
 	t.Write(c, out)
 }
 

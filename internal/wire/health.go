@@ -3,8 +3,10 @@ package wire
 import (
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/wire/pb"
 	"github.com/chorus-net/chorus/store"
 )
@@ -21,15 +23,16 @@ const (
 // PeerReport is what a peer reports of its own state.
 type PeerReport struct {
 	Version string
-	Uptime  time.Duration // in whole milliseconds
-	Keys    int           // keys that it stores
-	Lacking int           // of these, keys that lack a copy here or at another peer
-	Bytes   int64         // bytes of keys and values, as the quota counts them
-	Quota   int64         // 0: none
-	Free    int64         // free bytes on its disk; -1 if unknown
-	Seats   []Seats       // the shards of which it is a voter
-	Shards  []ShardReport // shards with a problem, at most MaxShardReports of them
-	Unwell  int           // the number of all shards with a problem
+	Uptime  time.Duration     // in whole milliseconds
+	Keys    int               // keys that it stores
+	Lacking int               // of these, keys that lack a copy here or at another peer
+	Bytes   int64             // bytes of keys and values, as the quota counts them
+	Quota   int64             // 0: none
+	Free    int64             // free bytes on its disk; -1 if unknown
+	Seats   []Seats           // the shards of which it is a voter
+	Shards  []ShardReport     // shards with a problem, at most MaxShardReports of them
+	Unwell  int               // the number of all shards with a problem
+	Has     compute.Resources // for tasks; empty from a release that knows no resources
 
 	// Examined says that the peer has filled in the fields below. Earlier releases do not.
 	Examined bool
@@ -99,7 +102,7 @@ func AppendPeerReport(b []byte, r *PeerReport) []byte {
 	m := &pb.PeerReport{
 		Version: r.Version, Uptime: uint64(r.Uptime.Milliseconds()), Keys: uint64(r.Keys), Lacking: uint64(r.Lacking),
 		Bytes: uint64(r.Bytes), Quota: uint64(r.Quota), Free: uint64(max(r.Free, 0)), FreeKnown: r.Free >= 0,
-		Unwell: uint32(r.Unwell), Examined: r.Examined, Full: r.Full, Problems: encodeFindings(r.Problems),
+		Has: string(r.Has), Unwell: uint32(r.Unwell), Examined: r.Examined, Full: r.Full, Problems: encodeFindings(r.Problems),
 	}
 	for _, l := range r.Logs {
 		m.Logs = append(m.Logs, &pb.LogReport{Shard: uint32(l.Shard), State: uint32(l.State), Index: l.Index, Namespaces: l.Namespaces})
@@ -127,6 +130,7 @@ func ParsePeerReport(b []byte) (PeerReport, error) {
 		return PeerReport{}, malformed("peer report", fmt.Errorf("version of %d bytes, %d banks, %d shards, count of %d", len(m.Version), len(m.Seats), len(m.Shards), most))
 	}
 	r := PeerReport{
+		Has:     compute.Resources(strings.Clone(m.Has)),
 		Version: string([]byte(m.Version)), Uptime: time.Duration(m.Uptime) * time.Millisecond, Keys: int(m.Keys), Lacking: int(m.Lacking),
 		Bytes: int64(m.Bytes), Quota: int64(m.Quota), Free: int64(m.Free), Unwell: int(m.Unwell), Examined: m.Examined, Full: m.Full,
 	}

@@ -27,6 +27,10 @@ type PeerHealth struct {
 
 // PeerReport is what a peer says of itself. Peers of older releases do not.
 type PeerReport struct {
+	// Has and Labels are those of Resources.
+	Has    string `json:"has,omitempty"`
+	Labels string `json:"labels,omitempty"`
+
 	Version string  `json:"version"`
 	UptimeS float64 `json:"uptime_s"`
 	Keys    int     `json:"keys"`            // that it keeps

@@ -42,6 +42,7 @@ type PeerReport struct {
 	// What keeps calls from working at the peer, such as a full disk or a damaged table.
 	Problems      []*Finding `protobuf:"bytes,14,rep,name=problems,proto3" json:"problems,omitempty"`
 	Full          bool       `protobuf:"varint,15,opt,name=full,proto3" json:"full,omitempty"` // it refuses new keys
+	Has           string     `protobuf:"bytes,20,opt,name=has,proto3" json:"has,omitempty"`    // for tasks, as compute.Resources
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +180,13 @@ func (x *PeerReport) GetFull() bool {
 		return x.Full
 	}
 	return false
+}
+
+func (x *PeerReport) GetHas() string {
+	if x != nil {
+		return x.Has
+	}
+	return ""
 }
 
 // LogReport is how the log of an ordered shard is at one of its members.
@@ -1212,7 +1220,7 @@ var File_chorus_v1_health_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_health_proto_rawDesc = "" +
 	"\n" +
-	"\x16chorus/v1/health.proto\x12\tchorus.v1\"\xc5\x03\n" +
+	"\x16chorus/v1/health.proto\x12\tchorus.v1\"\xd7\x03\n" +
 	"\n" +
 	"PeerReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -1231,7 +1239,8 @@ const file_chorus_v1_health_proto_rawDesc = "" +
 	"\bexamined\x18\f \x01(\bR\bexamined\x12(\n" +
 	"\x04logs\x18\r \x03(\v2\x14.chorus.v1.LogReportR\x04logs\x12.\n" +
 	"\bproblems\x18\x0e \x03(\v2\x12.chorus.v1.FindingR\bproblems\x12\x12\n" +
-	"\x04full\x18\x0f \x01(\bR\x04full\"m\n" +
+	"\x04full\x18\x0f \x01(\bR\x04full\x12\x10\n" +
+	"\x03has\x18\x14 \x01(\tR\x03has\"m\n" +
 	"\tLogReport\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\rR\x05state\x12\x14\n" +

@@ -28,6 +28,7 @@ const (
 // report returns the state of this peer and of the shards that it keeps.
 func (rp *Reporter) report(ctx context.Context) wire.PeerReport {
 	r := wire.PeerReport{
+		Has:     rp.job.Has(),
 		Version: Version(), Uptime: time.Since(rp.mesh.Started), Bytes: rp.replica.Disk.Totals().Bytes, Quota: rp.replica.Policy.Quota, Free: -1,
 	}
 	if free, known := rp.replica.Disk.Free(); known {
@@ -201,7 +202,9 @@ func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
 			row.State = "leaving"
 		}
 		if r := p.report; r != nil {
+			has := resourcesOf(r.Has, "")
 			row.PeerReport = &client.PeerReport{
+				Has: has.Has, Labels: has.Labels,
 				Version: r.Version, UptimeS: r.Uptime.Seconds(), Keys: r.Keys, Lacking: r.Lacking, Bytes: r.Bytes, Quota: r.Quota, Free: r.Free,
 			}
 		}

@@ -34,6 +34,7 @@ func describedMetrics(t *testing.T) map[string][]string {
 		stateCollector{}.Describe(described)
 		zoneCollector{}.Describe(described)
 		datasetCollector{}.Describe(described)
+		resourceCollector{}.Describe(described)
 		meter.registry.Describe(described)
 	}()
 	parts := regexp.MustCompile(`fqName: "(\w+)".* constLabels: {(.*)}, variableLabels: {(.*)}}`)

@@ -44,7 +44,9 @@ func (d *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
 		if at.IsZero() {
 			at = s.First // when this peer heard of it
 		}
-		list = append(list, dated{at, d.durableOf(&s)})
+		j := d.durableOf(&s)
+		d.addUnable(&j, s.ID, all)
+		list = append(list, dated{at, j})
 	}
 	// The owner of a durable job runs its tasks as a job of the scheduler's. The list has the durable job
 	// itself already, so that one is left out.

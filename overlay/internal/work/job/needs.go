@@ -29,9 +29,8 @@ func needsOf(spec *client.JobSpec) (compute.Resources, error) {
 
 // withholdUnfit takes the functions that need more than this peer has off its list, and logs that. The scheduler
 // does not run them either.
-func (d *Driver) withholdUnfit(c WorkerConfig, needs map[string]compute.Resources) {
-	has := c.Has.Amounts()
-	has[compute.Cores] = int64(c.Slots)
+func (d *Driver) withholdUnfit(needs map[string]compute.Resources) {
+	has := d.Has().Amounts()
 	d.Workers.caps = slices.DeleteFunc(slices.Clone(d.Workers.caps), func(name string) bool {
 		for what, n := range needs[name].Amounts() {
 			if have, ok := has[what]; !ok || have < n {
@@ -43,6 +42,22 @@ func (d *Driver) withholdUnfit(c WorkerConfig, needs map[string]compute.Resource
 		return false
 	})
 }
+
+// addUnable tells that a durable job of this peer waits, if no known peer can run it. runs are the jobs of the scheduler.
+func (d *Driver) addUnable(j *client.Job, id compute.ID, runs []compute.JobStatus) {
+	owned := d.Durable.Owned(id)
+	if owned == nil {
+		return
+	}
+	run, _ := owned.Run()
+	i := slices.IndexFunc(runs, func(st compute.JobStatus) bool { return st.ID == run })
+	if i >= 0 && runs[i].State == compute.JobWaiting && runs[i].Able == 0 {
+		j.State, j.Why = string(runs[i].State), runs[i].Why
+	}
+}
+
+// Has returns what this peer has for tasks, its cores included.
+func (d *Driver) Has() compute.Resources { return d.Scheduler.has }
 
 // Resources returns what this peer has for tasks, and what they use now.
 func (d *Driver) Resources(ctx context.Context) (has, used compute.Resources, err error) {

@@ -34,6 +34,8 @@ type Scheduler struct {
 	// changed wakes those who wait for results of a job, and ended those who wait for its end.
 	changed, ended signals
 
+	has compute.Resources // what this peer has for tasks
+
 	asked steal // the last request for tasks
 
 	idleMemory sync.Once // warns of a memory limit for a function of Go
@@ -107,6 +109,7 @@ func newScheduler(d *Driver, cfg compute.Config) (*Scheduler, error) {
 		return nil, err
 	}
 	s := &Scheduler{mesh: d.mesh, workers: d.Workers.Pool, files: d.Inputs, jobsChanged: d.Durable.RunsChanged, inputs: make(map[compute.ID]*InputFile)}
+	s.has, _ = core.Resources()
 	refused := func(err error) { d.mesh.Log.Debug("task message refused", "err", err) }
 	s.Loop = drive.New(stepper{core, refused}, s.output, drive.Config{Inbox: 16 << 10})
 	return s, nil

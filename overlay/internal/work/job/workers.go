@@ -95,7 +95,7 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Slots: slots, Funcs: w.caps, Has: c.Has, Needs: registry.Needs()}); err != nil {
 		return err
 	}
-	d.withholdUnfit(c, registry.Needs())
+	d.withholdUnfit(registry.Needs())
 	d.Durable.Open(d.Scheduler)
 	return nil
 }
