@@ -1,47 +1,69 @@
-// Package steps runs two-step jobs (MapReduce and distributed SQL) on the tasks of package job and the files of package blocks.
+// Package steps runs plans: lists of steps, on the tasks of package job and the files of package blocks. MapReduce, the parts of SQL queries,
+// lists of programs and datasets are all plans. The package knows bytes. What a step computes is its function's matter.
 //
-//	inputs ──► map tasks ──► one block each, sorted, in parts ──► reduce tasks ──► one block each ──► rows
+// The peer that is asked owns the run. It submits a job for each step, and people see all of them as one job (job.Run). A task is an
+// ordinary task, with leases, stealing and backups. It writes one block, which has one or more parts, and its result names that block.
+// It reads pieces of inputs, and blocks of earlier steps: its part of each (ByPart), the one with its own number (ByTask), or all (Whole).
 //
-// The peer that receives the request owns the run: it splits the inputs, submits a job for each step, and reads the rows. A map task is an
-// ordinary task, with leases, stealing and backups. Its output names the block that it wrote, and has the block's index. A part is one hash
-// partition of the keys. All map tasks end before the first reduce task begins, which then reads its part of each block.
+//	run, err := s.Open(ctx, &steps.Plan{Steps: []steps.Step{
+//		{Func: "split/v1", Inputs: inputs, Parts: 8},
+//		{Func: "count/v1", Reads: []steps.Read{{Step: 0, How: steps.ByPart}}},
+//	}})
+//	...
+//	defer run.Close()
+//	for out, err := range run.Outputs(ctx, true) { ... }
 //
-// # Deterministic results
+// A registered function runs such a task by Steps.Do. One goroutine uses a Run. Any may use Steps and a Kept.
 //
-// The splitting of the inputs and the number of parts depend only on the size of the inputs. A fixed hash assigns each key to a part. A key's
-// values arrive in the order of the inputs, and the rows of all parts are merged by key. So the rows and their order are the same as on
-// one machine.
+// # One rule
 //
-// # SQL queries
+// To have a block, have those that it reads (Run.have). The first run of a step, and its repair after a loss, both follow from that. Steps run
+// one after another. The number of tasks and parts follows from the plan and the size of its inputs, and a task gets blocks in the order of
+// the tasks that wrote them. So results depend neither on the number of peers nor on which of them were lost.
+//
+// The scheduler accepts the result of one attempt at each task, and only the block that this result names is read. A block's name is
+// derived from the hash of its bytes, and readers check that hash.
+//
+// # Where blocks are
+//
+// A small block travels in the result of its task, and then in the inputs of its readers. It has no file, and is never lost. Any other
+// block is a file of the peer that wrote it. A task that reads ByTask goes to a peer that has its block. A peer that fetches a whole block
+// keeps the copy, so a thief has it from then on, and a broadcast reaches each peer once.
+//
+// A Kept is a step that outlives its run, and that later plans read. So the steps of all runs of a peer form one graph (stage.go). The blocks
+// of a step stay while a run, a Kept or another step that stays refers to it. They do not go as soon as their readers are done: one lost
+// block after a shuffle would then cost all tasks before that shuffle, and not only those of the lost peer.
+//
+// A checkpoint ends that lineage (checkpoint.go). The owner copies the blocks of a step to itself when the steps before have run for ten
+// times as long as that takes, and after 32 steps at the latest. These steps then go. One copy is enough, since the run ends with its owner.
+//
+// # Failures
+//
+// A task that cannot read a block reports that block instead of failing, and runs again when the block is back. If a task gives other
+// bytes the second time, all tasks that were computed from the first ones run again. That is impossible if those were handed out, kept, or
+// are behind a checkpoint. The run then fails with ErrNotRepeatable.
+//
+// # MapReduce and SQL
+//
+// A Spec is a plan of a map step and a reduce step (mapreduce.go). Its blocks are sorted by package shuffle, and Run.Rows merges them by key.
+// Its tasks have an older form, which Steps.Task runs, so that peers of all releases take part.
 //
 // Package compute/sql plans a query. QueryFunc runs its partial query in map tasks, without a reduce step. ShuffleFunc has both steps: map
 // tasks partition files by the join key, and each reduce task runs the partial query on one partition. A peer that runs as the same user on the
 // machine of the files reads them in place (package compute/tabular). Other peers copy them. The caller runs the final query over the tasks'
 // rows. A durable run keeps that final query in the input of its job.
 //
-// # Which blocks count
-//
-// The scheduler accepts the result of one attempt at each task. Only the block that this result names is read, from the peer that ran the
-// attempt. A block's name is derived from the hash of its records, so different records have a different name.
-//
-// # Failures
-//
-// A reduce task that cannot read a block reports the block's map task instead of failing. The owner reruns those map tasks, and then the missing
-// reduce tasks. If a map task produces different records the second time, the reduce tasks that read the first ones are rerun too. If that
-// changes rows after some were returned, the run fails and reports that a function is not deterministic.
-//
-// If the owner dies, the run ends with it, unless it is durable.
-//
 // # Durable runs
 //
 // A durable run is a durable job that its owner leads (see package durable). The state that another owner needs is stored in the ring beside
 // the job's records, and expires with them:
 //
-//	_job/ID/run/...            the functions, and the inputs with their versions
-//	_job/ID/file/N/...         copies of files that only the caller can read; the owner serves them to tasks
-//	_job/ID/head/EPOCH         the journal's head, as the owner of that epoch saved it; it lists the files below
-//	_job/ID/blocks/EPOCH.N/... journal entries: blocks, and the peers that hold them
-//	_job/ID/rows/EPOCH/...     the rows
+//	_job/ID/run/...                   the plan, and the inputs with their versions
+//	_job/ID/file/N/...                copies of files that only the caller can read; the owner serves them to tasks
+//	_job/ID/head/EPOCH                the journal's head, as the owner of that epoch saved it; it lists the files below
+//	_job/ID/blocks/EPOCH.N/...        journal entries: blocks, and the peers that hold them
+//	_job/ID/saved/EPOCH.STEP.TASK/... checkpoints
+//	_job/ID/rows/EPOCH/...            the rows or outputs
 //
 // The owner saves new entries once a second. The next owner starts from the latest saved head, and tells the holders of blocks that it owns the
 // run. It then runs the tasks whose blocks are unknown or lost. Each owner writes only under its own epoch, so a replaced owner that does not

@@ -1,0 +1,24 @@
+package steps
+
+import (
+	"os"
+	"path/filepath"
+)
+
+// Held returns of how many steps the peer has blocks, and their bytes.
+func (s *Steps) Held() (spaces int, bytes int64) { return s.blocks.Size() }
+
+// Damage changes a byte in each block file of the peer for which pick returns true.
+func (s *Steps) Damage(pick func() bool) {
+	dir, _ := s.blocks.Dir()
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if file, err := os.OpenFile(filepath.Join(dir, f.Name()), os.O_RDWR, 0); err == nil {
+			b := make([]byte, 1)
+			if _, err := file.ReadAt(b, 0); err == nil && pick() {
+				file.WriteAt([]byte{b[0] + 1}, 0)
+			}
+			file.Close()
+		}
+	}
+}
