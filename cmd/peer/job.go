@@ -34,7 +34,10 @@ func jobLsCommand(c *cli.Console) *cobra.Command {
 		Long: `List the jobs that were submitted at this peer, and the durable jobs whose state
 this peer keeps, newest first. Only a few peers keep the state of each durable
 job, so the list differs from peer to peer. peer job show finds a durable job
-at any peer by its full ID.`,
+at any peer by its full ID.
+
+A run of several steps, such as a MapReduce, is one job. peer job show lists
+its steps.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
@@ -135,6 +138,7 @@ func jobShowCommand(c *cli.Console) *cobra.Command {
 						"tasks", fmt.Sprintf("%d, %d done, %d failed", job.Tasks, job.Done, job.Failed),
 						"parts", runsOfParts(c, job),
 					)
+					printSteps(c, out, job)
 					printShares(c, out, names, job)
 					printTasks(c, out, names, job)
 					printDissent(out, names, job)
@@ -172,7 +176,7 @@ func printTasks(c *cli.Console, out io.Writer, names cli.PeerNames, job client.J
 			left++
 			continue
 		}
-		t.Row(r.Index, r.State, names.Name(r.Peer), strings.Join(attempts(names, job, r), "; "))
+		t.Row(taskOf(&job, &r), r.State, names.Name(r.Peer), strings.Join(attempts(names, job, r), "; "))
 	}
 	if len(t.Rows) > 0 {
 		t.Write(c, out)

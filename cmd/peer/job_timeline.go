@@ -33,8 +33,8 @@ parts, only every second one is shown, or every fourth and so on, and the others
 are counted. If nobody knows when a part left its queue, its arrow is vertical.
 Parts of durable jobs are not recorded.
 
-A MapReduce, or an SQL query that peers share, runs as several jobs. The
-timeline of each of them shows all, with a row for the steps.`,
+A MapReduce, or an SQL query that peers share, has several steps. Its
+timeline, and that of the job of each step, shows all, with a row for the steps.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
@@ -50,6 +50,9 @@ timeline of each of them shows all, with a row for the steps.`,
 				if err != nil {
 					return err
 				}
+				if job.Run == job.ID && len(others) > 0 { // its tasks are those of its steps
+					job.Results = nil
+				}
 				l := newTimeline(job, cmp.Or(job.Owner, self.ID), cli.NamesOf(ctx, cl), others...)
 				return writeTimeline(c, l, cmp.Or(trace, "job-"+job.ID+".json"), cmp.Or(page, "job-"+job.ID+".html"))
 			})
@@ -60,20 +63,35 @@ timeline of each of them shows all, with a row for the steps.`,
 	return cmd
 }
 
-// otherSteps returns the other jobs of the run that a job is a step of.
+// stepJobs returns the IDs of the jobs that the steps of a run ran as.
+func stepJobs(ctx context.Context, cl *client.Client, run string) (ids []string, err error) {
+	whole, err := cl.JobPart(ctx, withoutResults(run))
+	if !errors.Is(err, client.ErrNotFound) {
+		return whole.Jobs, err
+	}
+	all, err := cl.Jobs(ctx) // a peer of an earlier release lists the steps, and not their run
+	for i := range all {
+		if all[i].Run == run {
+			ids = append(ids, all[i].ID)
+		}
+	}
+	return ids, err
+}
+
+// otherSteps returns the jobs of the steps of a run, or the other ones of the run that a job is a step of.
 func otherSteps(ctx context.Context, cl *client.Client, job *client.Job) (others []client.Job, err error) {
 	if job.Run == "" {
 		return nil, nil
 	}
-	all, err := cl.Jobs(ctx)
+	ids, err := stepJobs(ctx, cl, job.Run)
 	if err != nil {
 		return nil, err
 	}
-	for i := range all {
-		if all[i].Run != job.Run || all[i].ID == job.ID {
+	for _, id := range ids {
+		if id == job.ID {
 			continue
 		}
-		other, err := cl.JobTasks(ctx, all[i].ID)
+		other, err := cl.JobTasks(ctx, id)
 		if errors.Is(err, client.ErrNotFound) {
 			continue // it was forgotten meanwhile
 		}

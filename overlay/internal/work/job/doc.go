@@ -18,6 +18,11 @@
 // is read when its task is given away or starts here. So a thief gets an ordinary task, and peers of
 // all releases can take part.
 //
+// # Runs
+//
+// A plan of package steps runs as a job for each step. People see one job in their place, a [Run]: lists
+// leave the steps out, and its tasks are theirs, one job after another.
+//
 // # Modules
 //
 // A WebAssembly module is kept in the ring under its SHA-256, as the records "_code/HASH/0",

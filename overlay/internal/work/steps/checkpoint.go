@@ -39,7 +39,7 @@ func (r *Run) checkpoint(ctx context.Context, s *stage) (lost bool, err error) {
 	err = r.steps.mesh.EachAbreast(ctx, len(all), parallelCopies, func(ctx context.Context, i int) error {
 		err := r.save(ctx, s, i, &all[i])
 		if gone[i] = errors.Is(err, blocks.ErrGone); gone[i] {
-			r.lose(s, i, &all[i])
+			r.lose(s, i, &all[i], err)
 			return nil
 		}
 		return err

@@ -3,6 +3,7 @@ package steps
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
 	"slices"
@@ -133,9 +134,8 @@ func (o *outlet) handOut(ctx context.Context, task int) error {
 func (r *Run) fetchBlock(ctx context.Context, s *stage, task int) (written, *fetched, error) {
 	for range maxRounds {
 		var w written
-		var number int
-		if r.locked(func() { w, number = s.tasks[task], s.partOf(task) }); !w.exists() {
-			if err := r.have(ctx, s, []int{number}); err != nil {
+		if r.locked(func() { w = s.tasks[task] }); !w.exists() {
+			if err := r.have(ctx, s, r.lostWith(s, task)); err != nil {
 				return w, nil, err
 			}
 			continue
@@ -147,7 +147,7 @@ func (r *Run) fetchBlock(ctx context.Context, s *stage, task int) (written, *fet
 		if !errors.Is(err, blocks.ErrGone) {
 			return w, data, err
 		}
-		r.lose(s, task, &w)
+		r.lose(s, task, &w, err)
 	}
 	return written{}, nil, errLostOften()
 }
@@ -160,10 +160,33 @@ func (s *Steps) source(w *written) chord.PeerID {
 	return w.holders[0]
 }
 
-// lose notes that the source of a block did not give it.
-func (r *Run) lose(s *stage, task int, w *written) {
+// lostWith returns the number of a task whose block is lost, and those of all others that have lost theirs before they were handed out. They
+// run again together, and not one after another.
+func (r *Run) lostWith(s *stage, task int) (numbers []int) {
+	gone := r.steps.gone()
+	r.locked(func() {
+		for _, i := range s.missing(nil, gone) {
+			if w := &s.tasks[i]; i == task || w.ran && !w.shown {
+				numbers = append(numbers, s.partOf(i))
+			}
+		}
+	})
+	slices.Sort(numbers)
+	return append([]int{}, slices.Compact(numbers)...) // nil would stand for all
+}
+
+// errUnserved says that a peer does not have a block or does not answer, and not that the block is damaged.
+var errUnserved = fmt.Errorf("%w from its peer", blocks.ErrGone)
+
+// lose notes that the source of a block did not give it, for a reason. A peer that does not serve one block has lost the others too.
+func (r *Run) lose(s *stage, task int, w *written, reason error) {
 	peer := r.steps.source(w)
-	r.locked(func() { s.tasks[task].dropHolders(func(p chord.PeerID) bool { return p == peer }) })
+	gone := func(p chord.PeerID) bool { return p == peer }
+	r.locked(func() {
+		if s.tasks[task].dropHolders(gone); errors.Is(reason, errUnserved) {
+			s.missing(nil, gone)
+		}
+	})
 }
 
 // readBlock fetches a block that is not sorted to its owner. The error wraps blocks.ErrGone if its source does not give it.
@@ -176,7 +199,7 @@ func (s *Steps) readBlock(ctx context.Context, x *stage, w *written) (*fetched, 
 	case err != nil:
 		return nil, err
 	case len(data.lost) > 0:
-		return nil, blocks.ErrGone
+		return nil, errUnserved
 	}
 	if err := verifyAll(data, w.index); err != nil {
 		data.Close()

@@ -55,30 +55,35 @@ type ring struct {
 	mu     sync.Mutex
 	calls  map[*overlay.Node]int
 	all    int
+	pause  time.Duration                              // of each task, so that all peers take part
+	holdAt int                                        // tasks wait while all is not below it; 0: never
 	before func(n *overlay.Node, t *steps.Task) error // is called under the lock before each task; may be nil
+}
+
+// startRing starts a ring of so many peers.
+func startRing(t testing.TB, size int, pause time.Duration) *ring {
+	r := &ring{calls: make(map[*overlay.Node]int), steps: make([]*steps.Steps, size), pause: pause}
+	r.nodes = overlaytest.Start(t, size, func(i int, c *overlay.Config) {
+		c.Workers, c.Funcs = 1, []overlay.AnyFunc{
+			overlay.Func(mixFunc, func(ctx context.Context, input []byte) ([]byte, error) { return steps.Of(ctx).Do(ctx, input, r.task) }),
+			overlay.Func(fmt.Sprint("find", i), func(ctx context.Context, _ []byte) ([]byte, error) {
+				r.steps[i] = steps.Of(ctx)
+				return nil, nil
+			}),
+		}
+	}).Nodes()
+	for i, n := range r.nodes {
+		id, err := n.Submit(t.Context(), overlay.JobSpec{Code: overlay.Code{Func: fmt.Sprint("find", i)}, Inputs: [][]byte{nil}})
+		must(t, err)
+		_, err = n.Wait(t.Context(), id)
+		must(t, err)
+	}
+	return r
 }
 
 // inRing runs a test in virtual time, with a ring of so many peers.
 func inRing(t *testing.T, size int, test func(*testing.T, *ring)) {
-	run := func(t *testing.T) {
-		r := &ring{calls: make(map[*overlay.Node]int), steps: make([]*steps.Steps, size)}
-		r.nodes = overlaytest.Start(t, size, func(i int, c *overlay.Config) {
-			c.Workers, c.Funcs = 1, []overlay.AnyFunc{
-				overlay.Func(mixFunc, func(ctx context.Context, input []byte) ([]byte, error) { return steps.Of(ctx).Do(ctx, input, r.task) }),
-				overlay.Func(fmt.Sprint("find", i), func(ctx context.Context, _ []byte) ([]byte, error) {
-					r.steps[i] = steps.Of(ctx)
-					return nil, nil
-				}),
-			}
-		}).Nodes()
-		for i, n := range r.nodes {
-			id, err := n.Submit(t.Context(), overlay.JobSpec{Code: overlay.Code{Func: fmt.Sprint("find", i)}, Inputs: [][]byte{nil}})
-			must(t, err)
-			_, err = n.Wait(t.Context(), id)
-			must(t, err)
-		}
-		test(t, r)
-	}
+	run := func(t *testing.T) { test(t, startRing(t, size, 20*time.Millisecond)) }
 	if raceDetector { // whole rings have hung there in virtual time
 		run(t)
 		return
@@ -111,12 +116,20 @@ func (r *ring) task(ctx context.Context, t *steps.Task) (err error) {
 		err = r.before(n, t)
 	}
 	r.mu.Unlock()
-	time.Sleep(20 * time.Millisecond) // so that all peers take part
+	time.Sleep(r.pause)
+	for r.holds() && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
 	for _, part := range mix(t.Params, t.Item, t.Number, t.Parts, reads) {
 		_, failed := t.Write(part)
 		err = errors.Join(err, failed, t.EndPart(1))
 	}
 	return err
+}
+
+func (r *ring) holds() (holds bool) {
+	r.locked(func() { holds = r.holdAt > 0 && r.all >= r.holdAt })
+	return holds
 }
 
 // locked calls a function that reads or sets what tasks use.
@@ -127,7 +140,7 @@ func (r *ring) locked(f func()) {
 }
 
 // open returns the run of a plan of some steps.
-func (r *ring) open(t *testing.T, list ...steps.Step) *steps.Run {
+func (r *ring) open(t testing.TB, list ...steps.Step) *steps.Run {
 	t.Helper()
 	run, err := r.steps[0].Open(t.Context(), &steps.Plan{Name: "test", Steps: list})
 	must(t, err)
@@ -163,7 +176,7 @@ func outputs(t *testing.T, run interface {
 	return all, nil
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

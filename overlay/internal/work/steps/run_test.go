@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -186,6 +187,60 @@ func TestKeptMustNotChange(t *testing.T) {
 	})
 }
 
+// A step gives other bytes after a loss. Those who have read the first ones run again, also at the peer that is still there.
+func TestSpoiledReadersRunAgain(t *testing.T) {
+	inRing(t, 2, func(t *testing.T, r *ring) {
+		r.before = func(_ *overlay.Node, task *steps.Task) error {
+			if len(task.Reads) == 0 {
+				task.Item = fmt.Append(nil, r.all)
+			}
+			if r.all == 8+5 {
+				go r.nodes[1].Kill()
+			}
+			return nil
+		}
+		run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Parts: 8, Params: params(large)},
+			steps.Step{Func: mixFunc, Params: params(large), Reads: []steps.Read{{}}})
+		defer run.Close()
+		must(t, run.Wait(t.Context()))
+		if s := run.Stats().Steps; s[0].Again == 0 || s[1].Again < 3 || s[1].Tasks != 8 {
+			t.Errorf("the steps did %+v", s)
+		}
+	})
+}
+
+// A plain step runs an ordinary function. An item that is too large for one fails alone.
+func TestPlain(t *testing.T) {
+	inRing(t, 1, func(t *testing.T, r *ring) {
+		run, err := r.steps[0].Open(t.Context(), &steps.Plan{
+			Job:   client.JobSpec{Code: client.Code{Func: "echo"}},
+			Steps: []steps.Step{{Plain: true, MayFail: true, Items: [][]byte{{1}, make([]byte, 1<<20), {3}}}},
+		})
+		must(t, err)
+		defer run.Close()
+		got, err := outputs(t, run)
+		if must(t, err); !reflect.DeepEqual(got, [][]byte{{1}, {}, {3}}) || run.Stats().Steps[0].Failed != 1 {
+			t.Errorf("got %v of %+v", got, run.Stats())
+		}
+	})
+}
+
+// What a run of one step costs, with tasks that do next to nothing.
+func BenchmarkStep(b *testing.B) {
+	for _, c := range []struct{ peers, tasks int }{{1, 8}, {2, 8}, {2, 100_000}} {
+		b.Run(fmt.Sprintf("peers=%d/tasks=%d", c.peers, c.tasks), func(b *testing.B) {
+			r := startRing(b, c.peers, 0)
+			for b.Loop() {
+				run := r.open(b, steps.Step{Func: mixFunc, Items: make([][]byte, c.tasks), Params: params(100)})
+				for _, err := range run.Outputs(b.Context(), true) {
+					must(b, err)
+				}
+				run.Close()
+			}
+		})
+	}
+}
+
 // A list gives each item once although a peer dies, goes on after failures, and is one job.
 func TestList(t *testing.T) {
 	inRing(t, 3, func(t *testing.T, r *ring) {
@@ -218,6 +273,28 @@ func TestList(t *testing.T) {
 			t.Errorf("the job is %+v", j)
 		}
 		r.awaitEmpty(t)
+	})
+}
+
+// All outputs that a peer has lost are made again in one job.
+func TestLostOutputsRunTogether(t *testing.T) {
+	inRing(t, 2, func(t *testing.T, r *ring) {
+		list := []steps.Step{{Func: mixFunc, Tasks: 20, Params: params(large)}}
+		run := r.open(t, list...)
+		defer run.Close()
+		must(t, run.Wait(t.Context()))
+		var got [][]byte
+		for out, err := range run.Outputs(t.Context(), true) {
+			must(t, err)
+			b, err := io.ReadAll(out.Data)
+			must(t, err)
+			if got = append(got, b); len(got) == 1 {
+				r.nodes[1].Kill()
+			}
+		}
+		if s := run.Stats(); !reflect.DeepEqual(got, twin(list)) || s.Again < 2 || len(s.Jobs) != 2 {
+			t.Errorf("%d outputs of %+v", len(got), s)
+		}
 	})
 }
 
@@ -274,6 +351,7 @@ func TestDurablePlan(t *testing.T) {
 		list[i].Keep = false
 	}
 	inRing(t, 4, func(t *testing.T, r *ring) {
+		r.holdAt = 345
 		id, err := r.steps[0].SubmitPlan(t.Context(), &steps.Plan{Steps: list, Meta: []byte("mine")})
 		must(t, err)
 		var j overlay.Job
@@ -285,13 +363,14 @@ func TestDurablePlan(t *testing.T) {
 		})
 		owner := slices.IndexFunc(r.nodes, func(n *overlay.Node) bool { return n.ID() == j.Owner })
 		r.nodes[owner].Kill()
+		r.locked(func() { r.holdAt = 0 })
 		stored, err := r.steps[(owner+1)%4].Follow(t.Context(), id, nil)
 		must(t, err)
 		got, err := outputs(t, stored)
 		if must(t, err); !reflect.DeepEqual(got, twin(list)) || string(stored.Meta()) != "mine" {
 			t.Error("the outputs are not those of the twin")
 		}
-		if r.locked(func() { t.Logf("%d tasks ran for %d", r.all, 10*len(list)) }); r.all > 15*len(list) {
+		if r.locked(func() { t.Logf("%d tasks ran for %d", r.all, 10*len(list)) }); r.all == 10*len(list) || r.all > 15*len(list) {
 			t.Fail()
 		}
 	})
