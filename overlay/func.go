@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/codec"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
@@ -37,6 +38,9 @@ func (n *Node) workerConfig() job.WorkerConfig {
 	return c
 }
 
+// ErrValue means that a value would not arrive at another peer as it was sent. The error names the field, and says what to do.
+var ErrValue = codec.ErrValue
+
 // errNil refuses a function that is a nil pointer or interface.
 var errNil = errors.New("it is nil")
 
@@ -66,8 +70,13 @@ type Function[In, Out any] struct {
 }
 
 // Func names fn so that peers which register it under the same name may run its tasks. The name carries a version,
-// "resize/v1": two peers that register one name must mean the same function. Inputs and outputs travel as JSON, except
-// []byte, which travels as it is.
+// "resize/v1": two peers that register one name must mean the same function.
+//
+// Inputs and outputs arrive as they were sent. They travel as JSON, so that peer submit and HTTP can call the function, and []byte
+// travels as it is. A value that JSON would change travels in a binary form: one with private fields, bytes that are not UTF-8, or
+// infinity. A type's tags and its own MarshalJSON count, so `json:"-"` leaves a field out. What an `any` holds arrives as
+// encoding/json reads it, numbers as float64; if that would lose a part of it, the error is [ErrValue]. Join refuses a type that
+// holds a function or a channel.
 //
 // An input and an output have up to 512 KiB each as they travel; more of either is ErrTooLarge. What is larger belongs
 // under a key, which the function reads by way of [FromContext].
@@ -138,7 +147,7 @@ func (f *Function[In, Out]) Submit(ctx context.Context, n *Node, in ...In) (*Han
 func (f *Function[In, Out]) SubmitWith(ctx context.Context, n *Node, spec JobSpec, in ...In) (*Handle[Out], error) {
 	spec.Code, spec.Inputs = Code{Func: f.task.Name}, make([][]byte, len(in))
 	for i, v := range in {
-		b, err := typed.Encode(v)
+		b, err := typed.EncodeInput(v)
 		if err != nil {
 			return nil, fmt.Errorf("write input %d of %s: %w", i, f.task.Name, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/work/typed"
@@ -67,7 +68,7 @@ func (h *Handle[Out]) result(r *client.TaskResult) (Result[Out], error) {
 	out := Result[Out]{Index: r.Index, Peer: r.Peer}
 	err := r.Err()
 	if err == nil {
-		if err = typed.Decode(r.Output, &out.Output); err == nil {
+		if err = typed.DecodeOutput(append(slices.Clip(r.Output), r.Exact...), &out.Output); err == nil {
 			return out, nil
 		}
 		err = fmt.Errorf("read its output: %w", err)

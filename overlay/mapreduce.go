@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"time"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/worker"
@@ -33,6 +34,14 @@ type Inputs struct {
 	Keys []string
 	// Whole makes each file or value one record, instead of each of its lines.
 	Whole bool
+	// Maps is about how many map tasks share the inputs, up to 1,024. Set it where few records take long. 0: it follows from their size.
+	Maps int
+	// SkipBad goes on after a record at which the map function returns an error or panics. Each such record comes among the rows, as an
+	// error of the type *[BadRecord] that does not end them.
+	SkipBad bool
+	// Time limits each attempt at a task; 0 is the default of the peer that runs it. Priority, Retries and Verify are as in [JobSpec].
+	Time                      time.Duration
+	Priority, Retries, Verify int
 	// Durable keeps the run in the ring: if this node is lost, another one goes on, and Result gives the rows for a week.
 	// MapReduceStats.Job has the name of the run, as Progress is told of it.
 	Durable bool
@@ -42,6 +51,9 @@ type Inputs struct {
 
 // MapReduceStats says what a MapReduce has done so far.
 type MapReduceStats = client.MapReduceStats
+
+// BadRecord is a record that a MapReduce has set aside: see Inputs.SkipBad.
+type BadRecord = client.BadRecord
 
 // Pair is a row of what a MapReduce gives.
 type Pair[K, V any] struct {
@@ -81,8 +93,8 @@ type MapReducer[K, V, Out any] struct {
 //	}
 //
 // Both functions may run at any peer, and again where one was lost, so they should depend on their arguments alone.
-// A key may have more values than fit in memory; they come in the order of the inputs. Keys and values are encoded as
-// JSON, except strings, []byte and numbers.
+// A key may have more values than fit in memory; they come in the order of the inputs. Keys and values arrive as they
+// were emitted, by the rules of [Func].
 func MapReduce[K, V, Out any](name string, mapper func(ctx context.Context, line Line, emit func(K, V)) error,
 	reduce func(ctx context.Context, key K, values iter.Seq[V], emit func(Out)) error,
 ) *MapReducer[K, V, Out] {
@@ -115,22 +127,22 @@ func (m *MapReducer[K, V, Out]) check() error {
 	case m.functions.Map == nil || m.functions.Reduce == nil:
 		return fmt.Errorf("%q has no Go function: it is nil", m.name)
 	}
+	if err := m.functions.Check(); err != nil {
+		return fmt.Errorf("%q: %w", m.name, err)
+	}
 	return nil
 }
 
 func (m *MapReducer[K, V, Out]) register(r *worker.Registry) error {
-	return r.Register(m.name, m.runTask)
-}
-
-func (m *MapReducer[K, V, Out]) runTask(ctx context.Context, input []byte) ([]byte, error) {
-	return FromContext(ctx).steps.Task(ctx, input, func(ctx context.Context, _ []byte) (steps.Functions, error) {
-		return m.functions.With(ctx), nil
+	return m.functions.Register(r, m.name, func(ctx context.Context, input []byte, open steps.Open) ([]byte, error) {
+		return FromContext(ctx).steps.Task(ctx, input, open)
 	})
 }
 
 // Run runs the functions over all inputs, wherever peers are idle, and returns the rows in the order of their keys:
-// text by its bytes, numbers by their value. The rows and their order do not depend on how many peers there are, nor on which of
-// them are lost meanwhile. An error comes with a zero Pair and ends the rows. Each range over them runs anew.
+// text by its bytes, numbers and times by their value, and structs, arrays and slices by their first part that differs. Keys with maps,
+// pointers or interfaces sort by their JSON. The rows and their order do not depend on how many peers there are, nor on which of
+// them are lost meanwhile. An error comes with a zero Pair and ends the rows, except that of Inputs.SkipBad. Each range over them runs anew.
 func (m *MapReducer[K, V, Out]) Run(ctx context.Context, n *Node, in Inputs) iter.Seq2[Pair[K, Out], error] {
 	return m.rows(ctx, n, func() (client.MapReduceSpec, error) { return m.spec(in) })
 }
@@ -156,9 +168,12 @@ func (m *MapReducer[K, V, Out]) Start(ctx context.Context, n *Node, in Inputs) (
 // spec finds the files of some inputs.
 func (m *MapReducer[K, V, Out]) spec(in Inputs) (client.MapReduceSpec, error) {
 	files, err := client.OpenInputs(in.Files...)
-	return client.MapReduceSpec{
-		Func: m.name, Files: files, Prefix: in.Prefix, Keys: in.Keys, Whole: in.Whole, Durable: in.Durable, Progress: in.Progress,
-	}, err
+	spec := client.MapReduceSpec{
+		Files: files, Prefix: in.Prefix, Keys: in.Keys, Whole: in.Whole, Maps: in.Maps, SkipBad: in.SkipBad,
+		Time: in.Time, Priority: in.Priority, Retries: in.Retries, Verify: in.Verify, Durable: in.Durable, Progress: in.Progress,
+	}
+	m.functions.Request(&spec, m.name)
+	return spec, err
 }
 
 // rows runs what a spec describes, and decodes the rows.

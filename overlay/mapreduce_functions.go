@@ -7,7 +7,6 @@ import (
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
-	"github.com/chorus-net/chorus/overlay/internal/work/typed"
 )
 
 // Function returns the functions as one that SQL queries can call, under any name: see [sql.Function]. Keys and values are text there, as in
@@ -38,10 +37,6 @@ func (m *MapReducer[K, V, Out]) Encoded(ctx context.Context) EncodedFunctions {
 		}
 	}
 	return EncodedFunctions{Map: mapper, Combine: f.Combine, Reduce: f.Reduce, KeyText: func(key []byte) string {
-		k, err := typed.KeyParserOf[K]()(key)
-		if err != nil {
-			return fmt.Sprintf("%.100q", key)
-		}
-		return fmt.Sprintf("%.100q", fmt.Sprint(k))
+		return fmt.Sprintf("%.100q", f.KeyText(key))
 	}}
 }

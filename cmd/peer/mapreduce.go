@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -16,10 +18,11 @@ import (
 type mapReduceFlags struct {
 	mapper, combine, reduce, function string
 
-	prefix string
-	keys   []string
-	whole  bool
-	out    string
+	prefix   string
+	keys     []string
+	whole    bool
+	maps     int
+	out, bad string
 
 	formulas formulas
 
@@ -62,7 +65,7 @@ copied into the ring first.`,
 				if !f.wait {
 					return startMapReduce(ctx, c, cl, spec)
 				}
-				return mapReduce(ctx, c, cl, spec, f.out, f.formulas)
+				return mapReduce(ctx, c, cl, spec, f.out, f.bad, f.formulas)
 			})
 		},
 	}
@@ -76,6 +79,8 @@ copied into the ring first.`,
 	flags.StringArrayVar(&f.keys, "key", nil, "also read the value of this key; may be repeated")
 	flags.BoolVar(&f.whole, "whole", false, "treat each file or value as one record, instead of each line")
 	flags.StringVar(&f.out, "out", "", "write the rows to this `file`: CSV, or JSON Lines if it ends in .jsonl")
+	flags.StringVar(&f.bad, "bad", "", "write records at which the map function fails to this `file`, and continue without them")
+	flags.IntVar(&f.maps, "maps", 0, "cut the inputs into about this `number` of map tasks, up to 1024; 0 goes by their size")
 	f.formulas.addFlag(flags)
 	flags.BoolVar(&f.durable, "durable", false, "keep the job and its rows in the ring, so that another peer continues if this one dies")
 	flags.BoolVar(&f.wait, "wait", true, "wait for the rows; --wait=false needs --durable, and prints the ID of the job")
@@ -90,7 +95,7 @@ copied into the ring first.`,
 func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 	spec := client.MapReduceSpec{
 		Func: f.function, Prefix: f.prefix, Keys: f.keys, Whole: f.whole, Time: f.limit, Priority: f.priority, Retries: f.retries, Verify: f.verify,
-		Durable: f.durable,
+		Durable: f.durable, Maps: f.maps, SkipBad: f.bad != "", Types: client.AnyTypes,
 	}
 	const command = "peer mapreduce"
 	switch {
@@ -106,6 +111,8 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 		return spec, cli.Usage(command, "--wait=false leaves the rows in the ring, which needs --durable")
 	case !f.wait && f.out != "":
 		return spec, cli.Usage(command, "--wait=false writes no rows; leave --out to: peer mapreduce result")
+	case !f.wait && f.bad != "":
+		return spec, cli.Usage(command, "--bad writes its file when the run ends, so leave --wait=false out")
 	}
 	for _, m := range []struct {
 		name string
@@ -127,12 +134,20 @@ func (f *mapReduceFlags) spec(patterns []string) (client.MapReduceSpec, error) {
 }
 
 // mapReduce runs a MapReduce and writes its rows.
-func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec client.MapReduceSpec, path string, f formulas) error {
+func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec client.MapReduceSpec, path, badPath string, f formulas) error {
+	if path != "" && filepath.Clean(path) == filepath.Clean(badPath) {
+		return cli.Usage("peer mapreduce", "--out and --bad name the same file")
+	}
 	for _, file := range spec.Files {
-		if err := spareInputs("out", path, file.Name); err != nil {
+		if err := cmp.Or(spareInputs("out", path, file.Name), spareInputs("bad", badPath, file.Name)); err != nil {
 			return err
 		}
 	}
+	bad, err := openBadRecords(badPath, f.escape)
+	if err != nil {
+		return err
+	}
+	defer bad.file.discard()
 	out, err := newRowWriter(c, path, f)
 	if err != nil {
 		return err
@@ -153,7 +168,9 @@ func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec clie
 		return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("job %s runs an SQL query", spec.Job), Fix: "peer sql result " + spec.Job}
 	}
 	for row, err := range run.Rows(ctx) {
-		if err == nil {
+		if record := row.Bad(); record != nil {
+			err = bad.add(record)
+		} else if err == nil {
 			err = out.write(row)
 		}
 		if err != nil {
@@ -166,6 +183,9 @@ func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec clie
 		return err
 	}
 	out.formulas.tell(c, path)
+	if err := bad.close(c); err != nil {
+		return err
+	}
 	s := run.Stats()
 	again := ""
 	if s.Again > 0 {
@@ -181,7 +201,7 @@ func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec clie
 
 // mapReduceResultCommand returns the command `peer mapreduce result`.
 func mapReduceResultCommand(c *cli.Console) *cobra.Command {
-	var out string
+	var out, bad string
 	var f formulas
 	cmd := &cobra.Command{
 		Use:   "result ID",
@@ -197,11 +217,12 @@ peer job cancel accept the same ID.`,
 				if err != nil {
 					return err
 				}
-				return mapReduce(ctx, c, cl, client.MapReduceSpec{Job: id}, out, f)
+				return mapReduce(ctx, c, cl, client.MapReduceSpec{Job: id}, out, bad, f)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "write the rows to this `file`: CSV, or JSON Lines if it ends in .jsonl")
+	cmd.Flags().StringVar(&bad, "bad", "", "write the records that the run has set aside to this `file`")
 	f.addFlag(cmd.Flags())
 	return cmd
 }

@@ -72,7 +72,8 @@ func (w *rowWriter) writeCSV(key, value string) error {
 // write writes a row.
 func (w *rowWriter) write(row client.MapReduceRow) error {
 	w.rows++
-	key, value := string(row.Key), string(row.Value)
+	k, v := row.Text()
+	key, value := string(k), string(v)
 	if w.csv != nil {
 		return w.writeCSV(key, value)
 	}

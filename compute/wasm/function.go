@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/wasm/batch"
@@ -25,6 +26,10 @@ import (
 // [shuffle.Merge] calls, and Flush comes after that. An error names the record or key at which the module fails. A Function
 // belongs to one goroutine.
 type Function struct {
+	// SetAside, if not nil, gets each record at which a map module fails, and the other records go on. number counts all records, from 0.
+	SetAside func(number int, record []byte, err error) error
+
+	done  int // records before those of input
 	role  batch.Role
 	run   func(input []byte) (Result, error)
 	input []byte // the role, and the records so far
@@ -92,7 +97,7 @@ func (f *Function) Flush(emit shuffle.Emit) error {
 	}
 	err := f.call(1, f.ends, emit)
 	rest := copy(f.input[1:], f.input[f.ends[len(f.ends)-1]:]) // of a key that is not complete
-	f.input, f.ends = f.input[:1+rest], f.ends[:0]
+	f.input, f.ends, f.done = f.input[:1+rest], f.ends[:0], f.done+len(f.ends)
 	return err
 }
 
@@ -121,6 +126,10 @@ func (f *Function) call(begin int, ends []int, emit shuffle.Emit) error {
 	}
 	first := batch.NewReader(f.input[begin:end]).Bytes()
 	err = fmt.Errorf("%w%s", err, reason(result.Log))
+	if f.role == batch.Map && f.SetAside != nil {
+		at, _ := slices.BinarySearch(f.ends, end)
+		return f.SetAside(f.done+at, first, err)
+	}
 	if f.role == batch.Map {
 		return fmt.Errorf("record %.64q: %w", first, err)
 	}

@@ -10,9 +10,20 @@ import (
 
 // builder makes the nodes of one codec.
 type builder struct {
-	key, besideJSON bool
-	nodes           map[reflect.Type]*node
-	reflects        bool // some node hands pointers to package reflect or to a user's method
+	key      bool
+	leaveOut func(reflect.StructField) bool // may be nil
+	nodes    map[reflect.Type]*node
+	reflects bool // some node hands pointers to package reflect or to a user's method
+}
+
+// root returns the node of a codec's type.
+func (b *builder) root(t reflect.Type) (*node, error) {
+	b.nodes = map[reflect.Type]*node{}
+	n, err := b.node(t, t.String())
+	if err == nil {
+		n.measure(map[*node]bool{})
+	}
+	return n, err
 }
 
 // node returns the node of a type. path says where the type is in that of the codec.
@@ -117,7 +128,7 @@ func (b *builder) structure(n *node, path string) error {
 	}
 	n.form = formStruct
 	for f := range n.typ.Fields() {
-		if f.Name == "_" || f.Tag.Get("chorus") == "-" || b.besideJSON && f.Tag.Get("json") == "-" {
+		if f.Name == "_" || f.Tag.Get("chorus") == "-" || b.leaveOut != nil && b.leaveOut(f) {
 			continue
 		}
 		of, err := b.node(f.Type, path+"."+f.Name)

@@ -33,17 +33,22 @@ func For[T any]() (*Codec[T], error) { return build[T](builder{}) }
 // ForKey returns a codec whose bytes sort as the values do, or an [ErrType].
 func ForKey[T any]() (*Codec[T], error) { return build[T](builder{key: true}) }
 
-// BesideJSON is [For] for values that travel as JSON at other times. It also leaves out fields with the tag `json:"-"`.
-func BesideJSON[T any]() (*Codec[T], error) { return build[T](builder{besideJSON: true}) }
+// Options are for codecs other than those of [For] and [ForKey].
+type Options struct {
+	Key      bool                           // as of ForKey
+	LeaveOut func(reflect.StructField) bool // reports further fields that do not travel; may be nil
+}
+
+// With returns a codec with options, or an [ErrType].
+func With[T any](o Options) (*Codec[T], error) {
+	return build[T](builder{key: o.Key, leaveOut: o.LeaveOut})
+}
 
 func build[T any](b builder) (*Codec[T], error) {
-	t := reflect.TypeFor[T]()
-	b.nodes = map[reflect.Type]*node{}
-	root, err := b.node(t, t.String())
+	root, err := b.root(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
-	root.measure(map[*node]bool{})
 	var shape strings.Builder
 	root.describe(&shape, map[*node]int{}, 0)
 	sum := sha256.Sum256([]byte(shape.String()))

@@ -161,10 +161,11 @@ func TestTypesAreRefused(t *testing.T) {
 	type tagged struct {
 		N    int
 		Run  func() `chorus:"-"`
-		Hash string `json:"-"`
+		Hash string
 	}
+	isHash := func(f reflect.StructField) bool { return f.Name == "Hash" }
 	v := tagged{1, func() {}, "h"}
-	if all, public := encode(t, must(For[tagged]()), v), encode(t, must(BesideJSON[tagged]()), v); string(all) != "\x02\x01h" || string(public) != "\x02" {
+	if all, public := encode(t, must(For[tagged]()), v), encode(t, must(With[tagged](Options{LeaveOut: isHash})), v); string(all) != "\x02\x01h" || string(public) != "\x02" {
 		t.Errorf("fields with tags give %q and %q", all, public)
 	}
 }
@@ -288,6 +289,21 @@ func TestAppendLen(t *testing.T) {
 	}
 }
 
+func TestTrailer(t *testing.T) {
+	b := AppendTrailer([]byte("text"), []byte{1, 2})
+	if string(b) != "text\x00\x01\x02\x00\x00\x00\x02\xffchorus\xfe\x01" {
+		t.Errorf("%q", b)
+	}
+	if front, trailer, ok := CutTrailer(b); string(front) != "text" || string(trailer) != "\x01\x02" || !ok {
+		t.Errorf("%q, %q, %v", front, trailer, ok)
+	}
+	for _, other := range [][]byte{nil, b[:len(b)-1], b[5:], b[8:]} {
+		if front, _, ok := CutTrailer(other); ok || !bytes.Equal(front, other) {
+			t.Errorf("%q has a trailer after %q", other, front)
+		}
+	}
+}
+
 func TestSize(t *testing.T) {
 	v := tree{Name: "abc", Children: make([]tree, 1, 2), Next: &tree{Name: "de"}}
 	if got, want := must(For[tree]()).Size(v), 4*int(reflect.TypeFor[tree]().Size())+5; got != want {
@@ -341,6 +357,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte{0, 2, 16, 1, 1}) // a slice as the key of a map
 	f.Add(encode(f, keys, sortable{S: "a\x00", L: []string{"b"}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		CutTrailer(b)
 		stable(t, plain, b)
 		stable(t, odds, b)
 		stable(t, keys, b)

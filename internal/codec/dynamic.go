@@ -25,15 +25,13 @@ var dynamicTypes = []any{
 var dynamicNodes, dynamicNumbers = buildDynamic()
 
 func buildDynamic() ([]*node, map[reflect.Type]int) {
-	b := builder{nodes: map[reflect.Type]*node{}}
 	nodes, numbers := []*node{nil}, map[reflect.Type]int{}
 	for _, v := range dynamicTypes {
 		t := reflect.TypeOf(v)
-		n, err := b.node(t, "")
+		n, err := new(builder).root(t)
 		if err != nil {
 			panic(err)
 		}
-		n.measure(map[*node]bool{})
 		numbers[t], nodes = len(nodes), append(nodes, n)
 	}
 	return nodes, numbers

@@ -24,6 +24,13 @@ type MapReduceSpec struct {
 	Prefix string      `json:"prefix,omitempty"` // the values of all keys that begin with it; "": none
 	Keys   []string    `json:"keys,omitempty"`
 	Whole  bool        `json:"whole,omitempty"` // each file or value is one record, instead of each of its lines
+	// Maps is about how many map tasks share the inputs, up to 1,024. 0: it follows from their size.
+	Maps int `json:"maps,omitempty"`
+	// SkipBad goes on after a record at which the map function fails. The record becomes a row: see [MapReduceRow.Bad].
+	SkipBad bool `json:"skip_bad,omitempty"`
+	// Types lets Go functions keep all values whole, and sort all keys by their value. It is [AnyTypes], or what package overlay knows of
+	// the functions. With "" the rows are text, but for keys of int, int64 and uint64, which have 8 bytes.
+	Types string `json:"types,omitempty"`
 	// Part, if not nil, has peers answer a part of an SQL query in place of functions: see AnswerParts.
 	Part *QuestionPart `json:"part,omitempty"`
 
@@ -56,7 +63,7 @@ type MapReduceStats struct {
 	Job string `json:"job,omitempty"`
 	// Jobs has the jobs that the steps ran as, in their order: see Job.
 	Jobs []string `json:"jobs"`
-	// Heaviest is the key with most bytes of values, the first 64 bytes of it, and HeaviestRecords how many values it has.
+	// Heaviest is the key with most values, the first 64 bytes of it, and HeaviestRecords how many values it has.
 	Heaviest        string `json:"heaviest,omitempty"`
 	HeaviestRecords int64  `json:"heaviest_records,omitempty"`
 	// MedianRecords is how many values half of the keys have at most, as far as a sample of them tells.

@@ -326,7 +326,10 @@ type TaskResult struct {
 	Peer     string `json:"peer"` // who has it, settled it, or had it when it was cancelled
 	Attempts int    `json:"attempts"`
 	Output   []byte `json:"output"`
-	Error    string `json:"error,omitempty"`
+	// Exact is empty unless a Go function returned a value that JSON cannot hold whole. Output then has what JSON can show, and the two
+	// together are what the function's handle reads.
+	Exact []byte `json:"exact,omitempty"`
+	Error string `json:"error,omitempty"`
 	// Code says of what kind the error is, if that is known: an ErrorCode, or two with a comma
 	// between them. Err reads it.
 	Code    string    `json:"code,omitempty"`

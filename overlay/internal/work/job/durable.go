@@ -171,7 +171,8 @@ func (d *Driver) addResult(j *client.Job, r *wire.DurableResult) {
 	t := &j.Results[r.Index]
 	t.State, t.Peer, t.Attempts = "done", d.mesh.FormatID(r.Peer), r.Attempts
 	t.Votes = d.votesOf(r.Votes)
-	t.Output, t.Error, t.Log, t.MS = r.Output, r.Err, string(r.Log), inMS(r.Elapsed)
+	t.Output, t.Exact = splitOutput(r.Output)
+	t.Error, t.Log, t.MS = r.Err, string(r.Log), inMS(r.Elapsed)
 	t.Code = codeOfResult(r.Code, r.Err)
 	outcome := compute.OutcomeOK
 	if r.Err != "" {
@@ -222,7 +223,7 @@ func (d *Driver) addOwnState(ctx context.Context, job *client.Job, id compute.ID
 				break // the register was changed by hand, and speaks of fewer tasks
 			}
 			r := d.resultOf(&st)
-			r.Task, r.Index, r.Output = job.Results[indexes[i]].Task, int(indexes[i]), nil
+			r.Task, r.Index, r.Output, r.Exact = job.Results[indexes[i]].Task, int(indexes[i]), nil, nil
 			if st.State.Final() {
 				r.State = "running" // its result is not committed yet
 			}

@@ -84,7 +84,7 @@ func noFunction(verb string, code compute.Code, core *compute.Scheduler) *client
 			Fix: "ask for less, or start a peer with enough (peer run --has, --label); peer top shows what each has",
 		}
 	}
-	what, have := fmt.Sprintf("function %q", code.Func), strings.Join(known, ", ")
+	what, have := fmt.Sprintf("function %q", code.Func), strings.Join(withoutVariants(known), ", ")
 	if code.Func == "" {
 		what = "a sandbox for WebAssembly"
 	}

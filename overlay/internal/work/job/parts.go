@@ -128,7 +128,7 @@ func cutJob(j client.Job, q client.JobQuery) client.JobPart {
 			return client.JobPart{Job: j, Next: q.From + i}
 		}
 		if q.Bare {
-			j.Results[i].Output = nil
+			j.Results[i].Output, j.Results[i].Exact = nil, nil
 		}
 		size += sizeOfTask(&j.Results[i], q.Bare)
 	}
@@ -140,7 +140,7 @@ func cutJob(j client.Job, q client.JobQuery) client.JobPart {
 func sizeOfTask(r *client.TaskResult, bare bool) int {
 	size := 256 + 6*(len(r.Log)+len(r.Error))
 	if !bare {
-		size += len(r.Output) * 4 / 3
+		size += (len(r.Output) + len(r.Exact)) * 4 / 3
 	}
 	for i := range r.History {
 		size += 256 + 6*len(r.History[i].Error)

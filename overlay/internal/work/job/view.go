@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/codec"
 	"github.com/chorus-net/chorus/internal/resource"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -56,10 +57,19 @@ func (d *Driver) resultOf(t *compute.TaskStatus) client.TaskResult {
 		r.Peer = d.mesh.FormatID(t.Peer)
 	}
 	if t.Result != nil {
-		r.Output, r.Error, r.Log = t.Result.Output, t.Result.Err, string(t.Result.Log)
+		r.Output, r.Exact = splitOutput(t.Result.Output)
+		r.Error, r.Log = t.Result.Err, string(t.Result.Log)
 		r.Code, r.MS = codeOfResult(t.Result.Code, t.Result.Err), inMS(t.Result.Elapsed)
 	}
 	return r
+}
+
+// splitOutput divides an output into the fields Output and Exact of client.TaskResult, so that readers of JSON get only that.
+func splitOutput(all []byte) (output, exact []byte) {
+	if output, _, ok := codec.CutTrailer(all); ok {
+		return output, all[len(output):]
+	}
+	return all, nil
 }
 
 // codeOfResult returns the codes by which programs know the error of a task. Peers of earlier releases send

@@ -47,8 +47,8 @@ func (r *Run) newBatch(s *stage, numbers []int) *batch {
 	if list := s.missing(numbers, gone); len(list) == 0 || !s.ready(list, gone) {
 		return nil
 	}
-	if s.sorted && len(s.reads) > 0 {
-		r.findHeaviest(s.reads[0].from.tasks)
+	if r.joins && len(s.reads) > 0 { // a shuffled query's blocks are keyed by chunk, not by join key
+		r.findHeaviestJoinKey(s.reads[0].from.tasks)
 	}
 	if s.shareHeavy() {
 		r.journal.divided(s)

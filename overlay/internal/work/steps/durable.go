@@ -80,14 +80,14 @@ func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compu
 	if err := s.job.RequireFunction(ctx, run.Func); err != nil {
 		return id, err
 	}
-	if _, err := s.runOf(run, s.Sizes); err != nil { // it refuses a run that would have too many tasks
+	if _, err := s.runOf(run, run.sizes(s.Sizes)); err != nil { // it refuses a run that would have too many tasks
 		return id, err
 	}
 	var in durableInput
 	if spec.Part != nil {
 		in.Join = spec.Part.Join
 	}
-	return s.submit(ctx, DurableFunc, in, &durableSpec{Spec: run, Sizes: s.Sizes}, run.Progress)
+	return s.submit(ctx, DurableFunc, in, &durableSpec{Spec: run, Sizes: run.sizes(s.Sizes)}, run.Progress)
 }
 
 // SubmitPlan is Submit for a Plan, which must not read a Kept.

@@ -42,7 +42,7 @@ func (s *Steps) RegisterSQL(program string, r *worker.Registry) error {
 
 // RegisterModules registers the functions that run WebAssembly modules: for MapReduce and, after RegisterSQL, for queries. It needs a sandbox.
 func (s *Steps) RegisterModules(r *worker.Registry) error {
-	err := r.Register(ModulesFunc, s.RunModules)
+	err := errors.Join(r.Register(ModulesFunc, s.RunModules), r.Register(skippingModulesFunc, s.RunModules))
 	if s.answerFunctions != nil {
 		err = errors.Join(err, s.answerFunctions(r))
 	}

@@ -26,7 +26,10 @@ func (s *Steps) Begin(ctx context.Context, spec client.MapReduceSpec) (*Run, err
 // describe validates a request, and resolves its functions and inputs.
 func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec, error) {
 	run := &Spec{
-		Func: spec.Func, By: mesh.CallerOf(ctx).ID, Time: spec.Time, Priority: spec.Priority, Retries: spec.Retries, Verify: spec.Verify, Progress: spec.Progress,
+		Func: spec.Func, Maps: spec.Maps, By: mesh.CallerOf(ctx).ID, Time: spec.Time, Priority: spec.Priority, Retries: spec.Retries, Verify: spec.Verify, Progress: spec.Progress,
+	}
+	if spec.Maps < 0 || spec.Maps > maxTasks {
+		return nil, mesh.Usage("mapreduce: %d map tasks are asked for; take 1 to %d, or 0 to go by the size of the inputs", spec.Maps, maxTasks)
 	}
 	if spec.Part != nil {
 		if spec.Func != "" || spec.Map.IsModule() || spec.Reduce.IsModule() {
@@ -54,9 +57,17 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 		if err != nil {
 			return nil, err
 		}
-		run.Func, run.Params = ModulesFunc, params
+		if run.Func, run.Params = ModulesFunc, params; spec.SkipBad {
+			run.Func = skippingModulesFunc
+		}
 	case run.Func == "":
 		return nil, mesh.Usage("mapreduce: no function is named")
+	case spec.Part == nil:
+		var err error
+		if run.Func, run.Params, err = s.chooseVariant(ctx, spec); err != nil {
+			return nil, err
+		}
+		run.Name = spec.Func
 	}
 	var err error
 	if run.Inputs, err = s.FindInputs(ctx, spec.Files, spec.Prefix, spec.Keys, spec.Whole); err != nil {
@@ -64,6 +75,9 @@ func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec
 	}
 	if len(run.Inputs) == 0 {
 		return nil, mesh.Usage("a MapReduce needs inputs: files, a prefix of keys, or keys")
+	}
+	if run.Maps == 0 && spec.Part == nil && s.Sizes == DefaultSizes {
+		run.Least = leastOfFunctions
 	}
 	return run, nil
 }

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -16,6 +17,11 @@ type Spec struct {
 	Func   string  `json:"func"`             // the registered function that runs the tasks
 	Params []byte  `json:"params,omitempty"` // what the tasks hand to its Open
 	Inputs []Input `json:"inputs"`
+	// Name is what people call Func; "": the same.
+	Name string `json:"name,omitempty"`
+	// Maps, if not 0, is about how many map tasks there are. Least, if not 0, replaces that of Sizes. A durable run keeps the Sizes that follow.
+	Maps  int   `json:"-"`
+	Least int64 `json:"-"`
 	// Direct leaves the second step out: the rows are what the map tasks emit.
 	Direct bool `json:"direct,omitempty"`
 	// Parts, if not 0, fixes the number of parts. The shared inputs then go to the reduce tasks instead of the map tasks.
@@ -33,9 +39,22 @@ type Spec struct {
 	Progress func(client.MapReduceStats) `json:"-"`
 }
 
+// leastOfFunctions is the Least of a user's functions. Nobody knows how long these take for a record, so a short list is shared, too.
+const leastOfFunctions = 1 << 10
+
+// sizes returns the sizes by which the inputs are cut as the Spec asks. Peers of all releases cut alike by them.
+func (spec *Spec) sizes(s Sizes) Sizes {
+	s.Least = cmp.Or(spec.Least, s.Least)
+	if _, total := sharedOf(spec.Inputs); spec.Maps > 0 {
+		s.Least = total/int64(spec.Maps) + 1
+		s.Piece = s.Least
+	}
+	return s
+}
+
 // Start runs all steps of a Spec, and returns when the rows can be read. The caller must close the Run.
 func (s *Steps) Start(ctx context.Context, spec *Spec) (*Run, error) {
-	r, err := s.runOf(spec, s.Sizes)
+	r, err := s.runOf(spec, spec.sizes(s.Sizes))
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +81,7 @@ func (s *Steps) runOf(spec *Spec, sizes Sizes) (*Run, error) {
 		}
 	}
 	plan := &Plan{
-		Name: spec.Func, Progress: spec.Progress,
+		Name: cmp.Or(spec.Name, spec.Func), Progress: spec.Progress,
 		Job: client.JobSpec{Time: spec.Time, Priority: spec.Priority, Verify: spec.Verify, Retries: spec.Retries},
 	}
 	maps := &stage{

@@ -1,6 +1,7 @@
 package steps
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"iter"
@@ -12,14 +13,19 @@ import (
 	wasmbatch "github.com/chorus-net/chorus/compute/wasm/batch"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
 // ModulesFunc is the function that runs the tasks of a run whose functions are WebAssembly modules. All peers with a sandbox
 // have it.
 const ModulesFunc = "mapreduce/v1"
 
+// skippingModulesFunc is ModulesFunc for a run that sets bad records aside, which older peers cannot do.
+var skippingModulesFunc = job.VariantName(ModulesFunc, "skip-bad")
+
 // modules are the parameters of ModulesFunc, as JSON: add fields, never rename one.
 type modules struct {
+	badParams
 	Map     module `json:"map"`
 	Combine module `json:"combine,omitzero"`
 	Reduce  module `json:"reduce"`
@@ -33,7 +39,7 @@ type module struct {
 
 // storeModules stores the modules of a run in the ring, and returns the parameters of its tasks.
 func (s *Steps) storeModules(ctx context.Context, spec *client.MapReduceSpec) ([]byte, error) {
-	var m modules
+	m := modules{badParams: badParams{SkipBad: spec.SkipBad}}
 	for _, x := range []struct {
 		code client.Code
 		to   *module
@@ -76,15 +82,28 @@ func (s *Steps) RunModules(ctx context.Context, input []byte) ([]byte, error) {
 			f.Combine, f.FlushCombine = combine.Reduce, combine.Flush
 		}
 		f.Map = func(name string, records iter.Seq2[shuffle.Record, error], emit shuffle.Emit) error {
+			var offsets []int64 // of the records of this piece, if bad ones are set aside
+			if m.SkipBad {
+				mapper = s.function(ctx, wasmbatch.Map, m.Map)
+				mapper.SetAside = func(number int, record []byte, err error) error {
+					return cmp.Or(ctx.Err(), SetAside(emit, name, shuffle.Record{Offset: offsets[number], Data: record}, err))
+				}
+			}
 			for record, err := range records {
 				if err != nil {
 					return err
+				}
+				if m.SkipBad {
+					offsets = append(offsets, record.Offset)
 				}
 				if err := mapper.Map(record.Data, emit); err != nil {
 					return inputError(name, err)
 				}
 			}
 			return inputError(name, mapper.Flush(emit))
+		}
+		if m.SkipBad {
+			f.PassBad()
 		}
 		return f, nil
 	})

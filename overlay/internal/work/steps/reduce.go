@@ -48,15 +48,13 @@ func (s *Steps) runReduce(ctx context.Context, t *task, f *Functions) (result, e
 	}
 	defer sorter.Close()
 	add := s.watchDisk(sorter.Add)
-	var keys sampler
+	keys := newTally()
 	err = shuffle.Merge(sources.list, func(key []byte, values iter.Seq[[]byte], emit shuffle.Emit) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if n := keys.next(); n != nil {
-			values = counted(values, n)
-		}
-		return f.Reduce(key, values, emit)
+		defer keys.end(key)
+		return f.Reduce(key, keys.count(values), emit)
 	}, add)
 	if err == nil && f.FlushReduce != nil {
 		err = f.FlushReduce(add)
@@ -68,20 +66,8 @@ func (s *Steps) runReduce(ctx context.Context, t *task, f *Functions) (result, e
 		return result{}, err
 	}
 	r, err := s.finish(t, "reduce", t.Reduce.Number, sorter)
-	r.Figures.Median = keys.median()
+	keys.report(&r.Figures, f.KeyText)
 	return r, err
-}
-
-// counted returns values, and counts those that are taken.
-func counted(values iter.Seq[[]byte], n *int64) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		for v := range values {
-			*n++
-			if !yield(v) {
-				return
-			}
-		}
-	}
 }
 
 // lostBlock turns the error of a damaged source into a result that names its map task, which then runs again.

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -16,6 +15,9 @@ type figures struct {
 	Spilled int64 `json:"spilled,omitempty"`
 	// Median is the median number of values per key in a reduce task.
 	Median int64 `json:"median,omitempty"`
+	// Heaviest is the key with most values in a reduce task, as people read it, and Most the number of these.
+	Heaviest string `json:"heaviest,omitempty"`
+	Most     int64  `json:"most,omitempty"`
 	// Keys has the key statistics of the shuffled tables, by "table: column".
 	Keys map[string]sql.Keys `json:"keys,omitempty"`
 }
@@ -58,30 +60,14 @@ func (r *Run) count(s *stage, w *written, again bool) {
 			row.Tasks, row.Rows = row.Tasks+1, row.Rows+w.Rows
 		}
 	})
+	// Of two keys with as many values the first counts, whichever task ends first.
+	if st := &r.stats; !r.joins && (w.Most > st.HeaviestRecords || w.Most == st.HeaviestRecords && w.Heaviest < st.Heaviest) {
+		st.Heaviest, st.HeaviestRecords = w.Heaviest, w.Most
+	}
 	if w.Median > 0 {
 		at, _ := slices.BinarySearch(r.medians, w.Median)
 		r.medians = slices.Insert(r.medians, at, w.Median)
 		r.stats.MedianRecords = r.medians[len(r.medians)/2]
-	}
-}
-
-// findHeaviest finds the key with most bytes of values, among the heaviest ones of each block of a map step.
-func (r *Run) findHeaviest(blocks []written) {
-	if r.joins { // a shuffled query's blocks are keyed by chunk, not by join key
-		r.findHeaviestJoinKey(blocks)
-		return
-	}
-	all, most := make(map[string]shuffle.Weight), int64(0)
-	for i := range blocks {
-		for p := range blocks[i].index {
-			h := &blocks[i].index[p].Heaviest
-			sum := all[string(h.Key)]
-			sum.Records, sum.Bytes = sum.Records+h.Records, sum.Bytes+h.Bytes
-			if all[string(h.Key)] = sum; sum.Bytes > most {
-				most = sum.Bytes
-				r.stats.Heaviest, r.stats.HeaviestRecords = string(h.Key), sum.Records
-			}
-		}
 	}
 }
 

@@ -17,7 +17,7 @@ func TestWeigh(t *testing.T) {
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("7", 50, [2]uint64{1, 2}, [2]uint64{9, 1}), "b: of": keys("7", 90, [2]uint64{1, 70})}}},
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("8", 99)}}},
 	}
-	r.findHeaviest(blocks)
+	r.findHeaviestJoinKey(blocks)
 	if s := r.stats; s.Heaviest != "a: id = 7" || s.HeaviestRecords != 100 || s.MedianRecords != 4 {
 		t.Errorf("%q with %d, median %d", s.Heaviest, s.HeaviestRecords, s.MedianRecords)
 	}

@@ -85,6 +85,8 @@ type Functions struct {
 	Reduce  shuffle.Reducer
 	// A function that buffers its output emits the rest through its Flush function. These may be nil.
 	FlushMap, FlushCombine, FlushReduce func(emit shuffle.Emit) error
+	// KeyText, if not nil, returns an encoded key as people read it.
+	KeyText func(key []byte) []byte
 	// Figures, if not nil, says what the functions did, once they have returned.
 	Figures *figures
 }

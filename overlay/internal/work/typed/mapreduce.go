@@ -3,13 +3,16 @@ package typed
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"runtime/debug"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/codec"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
 
@@ -21,15 +24,55 @@ type MapReduce[K, V, Out any] struct {
 	Reduce  func(context.Context, K, iter.Seq[V], func(Out)) error
 }
 
-// With returns the functions of a task that runs with ctx, over encoded keys and values. One goroutine may call them.
+// Check returns an error if a type cannot travel.
+func (m *MapReduce[K, V, Out]) Check() error {
+	return cmp.Or(formOf[K]().refusal, formOf[V]().refusal, formOf[Out]().refusal)
+}
+
+// Register makes the functions known to the workers of a peer, under their name and as its variant. task is Steps.Task of that peer.
+func (m *MapReduce[K, V, Out]) Register(r *worker.Registry, name string, task func(context.Context, []byte, steps.Open) ([]byte, error)) error {
+	in := func(f *format[K, V, Out]) worker.Func {
+		return func(ctx context.Context, input []byte) ([]byte, error) {
+			return task(ctx, input, func(ctx context.Context, params []byte) (steps.Functions, error) {
+				return m.with(ctx, f, steps.SkipsBad(params)), nil
+			})
+		}
+	}
+	if err := r.Register(name, in(textFormat[K, V, Out]())); err != nil {
+		return err
+	}
+	exact := exactFormat[K, V, Out]()
+	return r.Register(job.VariantName(name, exact.types()), in(exact))
+}
+
+// Request sets the function and the types of a request to run the functions, which have a name.
+func (m *MapReduce[K, V, Out]) Request(spec *client.MapReduceSpec, name string) {
+	spec.Func, spec.Types = name, exactFormat[K, V, Out]().types()
+	if cmp.Or(formOf[K]().hidden, formOf[V]().hidden, formOf[Out]().hidden) != "" { // older peers would drop that field, and not say so
+		spec.Func = job.VariantName(name, spec.Types)
+	}
+}
+
+// With returns the functions as a task with ctx runs them, but over keys and values that people can read. One goroutine may call them.
 func (m *MapReduce[K, V, Out]) With(ctx context.Context) steps.Functions {
-	e := new(emitter[K, V])
-	f := steps.Functions{Map: m.runMapper(ctx, e), Reduce: m.runReduce(ctx)}
+	f := exactFormat[K, V, Out]()
+	f.values, f.labelled = readable(textValues[V]()), false
+	return m.with(ctx, f, false)
+}
+
+func (m *MapReduce[K, V, Out]) with(ctx context.Context, in *format[K, V, Out], skipBad bool) steps.Functions {
+	e := &emitter[K, V]{keys: in.keys, values: in.values}
+	f := steps.Functions{Map: m.runMapper(ctx, e), Reduce: m.runReduce(ctx, in), KeyText: func(encoded []byte) []byte {
+		if key, err := in.keys.parse(encoded); err == nil {
+			return keyText(key)
+		}
+		return encoded
+	}}
 	if m.Combine != nil {
-		if e.recent = newRecent(m.Combine); e.recent != nil {
+		if e.recent = newRecent(m.Combine, in.keys.parse); e.recent != nil {
 			f.FlushMap = e.flush
 		}
-		parse, values := KeyParserOf[K](), newValues[V]()
+		parse, values := in.keys.parse, newValues(in.values.parse)
 		var v []byte
 		f.Combine = func(key []byte, encoded iter.Seq[[]byte], emit shuffle.Emit) error {
 			k, err := parse(key)
@@ -41,11 +84,15 @@ func (m *MapReduce[K, V, Out]) With(ctx context.Context) steps.Functions {
 			if values.err != nil {
 				return values.err
 			}
-			if v, err = AppendValue(v[:0], sum); err != nil {
+			if v, err = in.values.append(v[:0], sum); err != nil {
 				return err
 			}
 			return emit(key, v)
 		}
+	}
+	if skipBad {
+		e.recent, f.FlushMap, f.Map = nil, nil, m.mapSettingAside(ctx, e)
+		f.PassBad()
 	}
 	return f
 }
@@ -68,6 +115,9 @@ func (m *MapReduce[K, V, Out]) runMapper(ctx context.Context, e *emitter[K, V]) 
 			if err := m.Map(ctx, input, record, give); err != nil {
 				return fmt.Errorf("%s, at byte %d: %w", input, offset, err)
 			}
+			if errors.Is(e.failed, codec.ErrValue) {
+				return fmt.Errorf("%s, at byte %d: %w", input, offset, e.failed)
+			}
 			if e.failed != nil {
 				return e.failed
 			}
@@ -81,6 +131,8 @@ func (m *MapReduce[K, V, Out]) runMapper(ctx context.Context, e *emitter[K, V]) 
 
 // emitter encodes what a map function emits.
 type emitter[K, V any] struct {
+	keys   coding[K]
+	values coding[V]
 	emit   shuffle.Emit
 	recent *recent[K, V] // nil: values are combined by the sorter alone
 	key    []byte        // the last one
@@ -92,7 +144,7 @@ func (e *emitter[K, V]) give(key K, value V) {
 	if e.failed != nil {
 		return
 	}
-	k, err := AppendKey(e.key[:0], key)
+	k, err := e.keys.append(e.key[:0], key)
 	if err != nil {
 		e.failed = err
 		return
@@ -116,7 +168,7 @@ func (e *emitter[K, V]) give(key K, value V) {
 
 // send emits a value of an encoded key.
 func (e *emitter[K, V]) send(key []byte, value V) error {
-	v, err := AppendValue(e.value[:0], value)
+	v, err := e.values.append(e.value[:0], value)
 	if err != nil {
 		return err
 	}
@@ -132,8 +184,8 @@ func (e *emitter[K, V]) flush(emit shuffle.Emit) error {
 	return e.recent.flush(e.send)
 }
 
-func (m *MapReduce[K, V, Out]) runReduce(ctx context.Context) shuffle.Reducer {
-	parse, values := KeyParserOf[K](), newValues[V]()
+func (m *MapReduce[K, V, Out]) runReduce(ctx context.Context, in *format[K, V, Out]) shuffle.Reducer {
+	parse, values := in.keys.parse, newValues(in.values.parse)
 	// For the present key, so that none costs a closure.
 	var key, out []byte
 	var emit shuffle.Emit
@@ -142,7 +194,7 @@ func (m *MapReduce[K, V, Out]) runReduce(ctx context.Context) shuffle.Reducer {
 		if failed != nil {
 			return
 		}
-		if out, failed = AppendValue(out[:0], value); failed == nil {
+		if out, failed = in.outs.append(out[:0], value); failed == nil {
 			failed = emit(key, out)
 		}
 	}
@@ -151,53 +203,18 @@ func (m *MapReduce[K, V, Out]) runReduce(ctx context.Context) shuffle.Reducer {
 		if err != nil {
 			return err
 		}
-		key, emit, failed = encoded, to, nil
+		key, emit, failed = in.appendRowKey(key[:0], encoded, k), to, nil
 		values.encoded, values.err = all, nil
 		err = m.Reduce(ctx, k, values.all, give)
 		return cmp.Or(err, values.err, failed)
 	}
 }
 
-// values hands the values of one key after another to a function. It is made once, so that a key costs no closures.
-type values[V any] struct {
-	encoded iter.Seq[[]byte] // of the present key
-	all     iter.Seq[V]      // the same, decoded
-	err     error            // of the first value that could not be decoded; nothing follows it
-
-	parse func([]byte) (V, error)
-	yield func(V) bool // of the iteration that uses next; nil: none does
-	next  func([]byte) bool
-}
-
-func newValues[V any]() *values[V] {
-	v := &values[V]{parse: ParserOf[V]()}
-	v.next = func(b []byte) bool { return v.give(b, v.yield) }
-	v.all = func(yield func(V) bool) {
-		if v.yield != nil {
-			// Another iteration is under way, and with iter.Pull the two may take turns.
-			v.encoded(func(b []byte) bool { return v.give(b, yield) })
-			return
-		}
-		v.yield = yield
-		v.encoded(v.next)
-		v.yield = nil
-	}
-	return v
-}
-
-// give decodes a value for an iteration, and reports whether that wants another one.
-func (v *values[V]) give(b []byte, yield func(V) bool) bool {
-	value, err := v.parse(b)
-	if err != nil {
-		v.err = err
-		return false
-	}
-	return yield(value)
-}
-
-// Rows calls yield with each row of a result, until it returns false. An error is the last thing that it gets, beside zero values.
+// Rows calls yield with each row of a result, until it returns false. An error comes beside zero values. It is the last thing
+// that yield gets, unless it is a *client.BadRecord.
 func Rows[K, Out any](rows iter.Seq2[client.MapReduceRow, error], yield func(K, Out, error) bool) {
-	parseKey, parse := KeyParserOf[K](), ParserOf[Out]()
+	f := exactFormat[K, struct{}, Out]()
+	parseKey, parse := f.rowKeyParser(), f.outs.parse
 	read := func(row client.MapReduceRow, err error) (key K, value Out, _ error) {
 		if err == nil {
 			key, err = parseKey(row.Key)
@@ -208,6 +225,12 @@ func Rows[K, Out any](rows iter.Seq2[client.MapReduceRow, error], yield func(K, 
 		return key, value, err
 	}
 	for row, err := range rows {
+		if bad := row.Bad(); bad != nil {
+			if !yield(*new(K), *new(Out), bad) {
+				return
+			}
+			continue
+		}
 		key, value, err := read(row, err)
 		if err != nil {
 			yield(*new(K), *new(Out), err)

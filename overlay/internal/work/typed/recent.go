@@ -39,13 +39,13 @@ type place[V any] struct {
 }
 
 // newRecent returns nil if the values are no integers.
-func newRecent[K, V any](combine func(K, iter.Seq[V]) V) *recent[K, V] {
+func newRecent[K, V any](combine func(K, iter.Seq[V]) V, parse func([]byte) (K, error)) *recent[K, V] {
 	switch any((*V)(nil)).(type) {
 	case *int, *int64, *int32, *uint, *uint64, *uint32:
 	default:
 		return nil
 	}
-	r := &recent[K, V]{combine: combine, parse: KeyParserOf[K]()}
+	r := &recent[K, V]{combine: combine, parse: parse}
 	r.all = func(yield func(V) bool) {
 		for _, v := range r.now {
 			if !yield(v) {

@@ -1,12 +1,14 @@
 package typed
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 
 	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/codec"
 )
 
 // Task is a function that tasks run. It has either Func, or Work and Join, which overlay.Divide describes.
@@ -17,10 +19,13 @@ type Task[In, Out any] struct {
 	Join func(context.Context, Out, []Out) (Out, error)
 }
 
-// Check returns an error if a function is nil.
+// Check returns an error if a function is nil, or a type cannot travel.
 func (f *Task[In, Out]) Check() error {
 	if f.Func == nil && (f.Work == nil || f.Join == nil) {
 		return fmt.Errorf("%q has no Go function: it is nil", f.Name)
+	}
+	if err := cmp.Or(formOf[In]().refusal, formOf[Out]().refusal); err != nil {
+		return fmt.Errorf("%q: %w", f.Name, err)
 	}
 	return nil
 }
@@ -60,7 +65,7 @@ func (f *Task[In, Out]) runWork(ctx context.Context, input []byte) ([]byte, [][]
 	}
 	parts := make([][]byte, len(rest))
 	for i, part := range rest {
-		if parts[i], err = Encode(part); err != nil {
+		if parts[i], err = EncodeInput(part); err != nil {
 			return nil, nil, fmt.Errorf("write part %d of %s: %w", i, f.Name, err)
 		}
 	}
@@ -69,12 +74,12 @@ func (f *Task[In, Out]) runWork(ctx context.Context, input []byte) ([]byte, [][]
 
 func (f *Task[In, Out]) runJoin(ctx context.Context, output []byte, parts [][]byte) ([]byte, error) {
 	var own Out
-	if err := Decode(output, &own); err != nil {
+	if err := DecodeOutput(output, &own); err != nil {
 		return nil, fmt.Errorf("read what %s gave: %w", f.Name, err)
 	}
 	outs := make([]Out, len(parts))
 	for i, p := range parts {
-		if err := Decode(p, &outs[i]); err != nil {
+		if err := DecodeOutput(p, &outs[i]); err != nil {
 			return nil, fmt.Errorf("read output of part %d of %s: %w", i, f.Name, err)
 		}
 	}
@@ -86,35 +91,19 @@ func (f *Task[In, Out]) runJoin(ctx context.Context, output []byte, parts [][]by
 }
 
 func (f *Task[In, Out]) input(b []byte) (in In, err error) {
-	if err := Decode(b, &in); err != nil {
+	switch err := decodeInput(b, &in); {
+	case errors.Is(err, codec.ErrValue), errors.Is(err, codec.ErrBytes):
+		return in, fmt.Errorf("read input of %s: %w", f.Name, err)
+	case err != nil:
 		return in, fmt.Errorf("read input of %s: want %s as JSON, where text is in quotes, as in \"text\": %w", f.Name, reflect.TypeFor[In](), err)
 	}
 	return in, nil
 }
 
 func (f *Task[In, Out]) output(out Out) ([]byte, error) {
-	b, err := Encode(out)
+	b, err := encodeOutput(out)
 	if err != nil {
 		return nil, fmt.Errorf("write output of %s: %w", f.Name, err)
 	}
 	return b, nil
-}
-
-var bytesType = reflect.TypeFor[[]byte]()
-
-// Encode returns a value as it travels: as JSON, but []byte as it is.
-func Encode[T any](v T) ([]byte, error) {
-	if reflect.TypeFor[T]() == bytesType {
-		return any(v).([]byte), nil
-	}
-	return json.Marshal(v)
-}
-
-// Decode reads what Encode returned.
-func Decode[T any](b []byte, v *T) error {
-	if p, ok := any(v).(*[]byte); ok {
-		*p = b
-		return nil
-	}
-	return json.Unmarshal(b, v)
 }

@@ -8,14 +8,14 @@ import (
 	"strconv"
 )
 
-// Keys are sorted by their bytes, and peers of all releases have to agree on them:
+// This is the text format of a MapReduce, on which peers of all releases agree. Keys are sorted by their bytes:
 //
 //	string, []byte   as they are
 //	int, int64       8 bytes, big-endian, the first bit inverted, so that negative numbers come first
 //	uint64           8 bytes, big-endian
 //	all others       JSON
 //
-// Values are strings and []byte as they are, and JSON otherwise.
+// Values are strings and []byte as they are, and JSON otherwise. A key or a value that JSON would change is an error.
 
 // AppendKey appends the encoding of a key.
 func AppendKey[K any](b []byte, key K) ([]byte, error) {
@@ -31,7 +31,7 @@ func AppendKey[K any](b []byte, key K) ([]byte, error) {
 	case *uint64:
 		return binary.BigEndian.AppendUint64(b, *k), nil
 	}
-	j, err := json.Marshal(key)
+	j, err := writeJSON(key)
 	return append(b, j...), err
 }
 
@@ -57,7 +57,7 @@ func KeyParserOf[K any]() func([]byte) (K, error) {
 	case *uint64:
 		parse = parseKey
 	}
-	return parserOr(parse, parseJSON[K])
+	return parserOr[K](parse)
 }
 
 // parseKey reads the 8 bytes of a number.
@@ -68,22 +68,23 @@ func parseKey(b []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// parserOr returns parse, or other if that is nil.
-func parserOr[T any](parse any, other func([]byte) (T, error)) func([]byte) (T, error) {
+// parserOr returns parse or, if that is nil, what reads JSON.
+func parserOr[T any](parse any) func([]byte) (T, error) {
 	if parse, ok := parse.(func([]byte) (T, error)); ok {
 		return parse
 	}
-	return other
+	f := formOf[T]()
+	return func(b []byte) (value T, err error) {
+		if err = f.checkText(b); err == nil {
+			err = f.readJSON(b, &value)
+		}
+		return value, err
+	}
 }
 
 func parseText(b []byte) (string, error) { return string(b), nil }
 
 func parseBytes(b []byte) ([]byte, error) { return append([]byte{}, b...), nil }
-
-func parseJSON[T any](b []byte) (value T, err error) {
-	err = json.Unmarshal(b, &value)
-	return value, err
-}
 
 // AppendValue appends the encoding of a value.
 func AppendValue[V any](b []byte, value V) ([]byte, error) {
@@ -101,7 +102,7 @@ func AppendValue[V any](b []byte, value V) ([]byte, error) {
 			return strconv.AppendFloat(b, *v, 'f', -1, 64), nil
 		}
 	}
-	j, err := json.Marshal(value)
+	j, err := writeJSON(value)
 	return append(b, j...), err
 }
 
@@ -124,14 +125,16 @@ func ParserOf[V any]() func([]byte) (V, error) {
 	case *float64:
 		parse = parseFloat
 	}
-	return parserOr(parse, parseJSON[V])
+	return parserOr[V](parse)
 }
 
 // parseFloat reads a number without an exponent, and others as JSON.
 func parseFloat(b []byte) (float64, error) {
 	for i, c := range b {
 		if (c < '0' || c > '9') && (c != '.' || i == 0) && (c != '-' || i > 0) {
-			return parseJSON[float64](b)
+			var f float64
+			err := json.Unmarshal(b, &f)
+			return f, err
 		}
 	}
 	return strconv.ParseFloat(string(b), 64)
