@@ -156,9 +156,10 @@ linters:
           files:
             - $all
             - "!**/compute/tabular/**"
+            - "!**/internal/tablerows/**"
           deny:
             - pkg: github.com/parquet-go
-              desc: files are read and written by compute/tabular
+              desc: files are read and written by compute/tabular, and those of datasets by internal/tablerows
         cobra:
           list-mode: lax
           files:

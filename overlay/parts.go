@@ -59,6 +59,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.blocks = blocks.New(n.mesh)
 	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.blocks)
 	n.datasets = dataset.NewPeer(n.steps)
+	n.datasets.UseTables(n.tables, n.calls)
 	n.access = access.New(n.mesh, n.replica, cfg.access())
 	n.clone = clone.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))

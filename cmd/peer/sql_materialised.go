@@ -235,6 +235,9 @@ Readers see either the old rows or the new ones.`,
 			if err != nil {
 				return err
 			}
+			if len(t.Files) > 0 {
+				return &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("table %q is a saved dataset, and has no query", t.Name), Fix: "run the program that saves it"}
+			}
 			c.Detour = "makes the table anew in the folder " + cli.ShellWord(t.Folder) + ": " + createCommand(t)
 			return fillTable(cmd.Context(), c, t, false, f)
 		},
@@ -254,6 +257,9 @@ func printMaterialised(c *cli.Console, t client.MadeTable) error {
 			parts = cli.Count(t.Parts, "part")
 		}
 		list := []any{"table", t.Name, "rows", fmt.Sprint(t.Rows), "made", t.Made.Local().Format("2006-01-02 15:04:05"), "by", t.Question, "in", t.Folder, "computed in", parts}
+		if len(t.Files) > 0 {
+			list = append(list[:6], "by", "a dataset", "stored in", cli.Count(len(t.Files), "file"))
+		}
 		if saved.PartitionBy != "" {
 			list = append(list, "partitioned by", saved.PartitionBy)
 		}

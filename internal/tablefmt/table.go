@@ -80,8 +80,11 @@ func ParseKept(value []byte) (Kept, error) {
 	return k, nil
 }
 
-// MadeFormat is the format of the value of MadeKey.
-const MadeFormat = 1
+// The formats of the value of MadeKey.
+const (
+	MadeFormat  = 1
+	SavedFormat = 2 // it has Files, and its Key has no value
+)
 
 // Made says where the rows of a materialised table are. The value of MadeKey is JSON with these fields, and those of
 // client.MadeTable.
@@ -90,6 +93,20 @@ type Made struct {
 	Key    string   `json:"key"`           // the rows, as a Parquet file
 	Kept   []string `json:"kept"`          // keys of the results of the query's parts
 	Old    []string `json:"old,omitempty"` // keys that only the previous version needs
+	Files  []struct {
+		Key string `json:"key"`
+	} `json:"files,omitempty"` // the rows of a saved dataset, as Parquet files
+}
+
+// RowKeys returns the keys that have the rows.
+func (m Made) RowKeys() (keys []string) {
+	if len(m.Files) == 0 {
+		return []string{m.Key}
+	}
+	for _, f := range m.Files {
+		keys = append(keys, f.Key)
+	}
+	return keys
 }
 
 // ParseMade reads the value of MadeKey.
@@ -97,7 +114,7 @@ func ParseMade(value []byte) (m Made, err error) {
 	if err := json.Unmarshal(value, &m); err != nil || m.Format < 1 || m.Key == "" {
 		return m, malformed(value)
 	}
-	if m.Format > MadeFormat {
+	if m.Format > SavedFormat {
 		return m, ErrNewer
 	}
 	return m, nil

@@ -63,11 +63,10 @@ func SaveTable(ctx context.Context, from TableSource, name, folder string) ([]st
 	return []string{file}, nil
 }
 
-// saveMade writes the rows of a materialised table to a file.
+// saveMade writes the rows of a materialised table to files.
 func saveMade(ctx context.Context, from TableSource, t MadeTable, folder string) ([]string, error) {
-	file := filepath.Join(folder, t.Name+".parquet")
 	for {
-		err := saveRows(ctx, from, t.Key, file)
+		files, err := saveVersion(ctx, from, t, folder)
 		if errors.Is(err, ErrNotFound) || errors.Is(err, ErrDamaged) {
 			now, bad := from.TableInfo(ctx, t.Name)
 			if bad != nil {
@@ -81,16 +80,35 @@ func saveMade(ctx context.Context, from TableSource, t MadeTable, folder string)
 			if errors.Is(err, ErrDamaged) {
 				why = AsError(err).Message
 			}
+			again := "peer table refresh " + t.Name
+			if len(t.Files) > 0 {
+				again = "save the dataset again"
+			}
 			err = &Error{
 				Code: CodeValueDamaged, Message: fmt.Sprintf("table %q is damaged: %s", t.Name, why),
-				Fix: fmt.Sprintf("peer table refresh %s; or drop the table, and restore it from a backup", t.Name),
+				Fix: again + "; or drop the table, and restore it from a backup",
 			}
 		}
 		if err != nil {
 			return nil, err
 		}
-		return []string{file}, nil
+		return files, nil
 	}
+}
+
+// saveVersion writes the files of one version of a materialised table.
+func saveVersion(ctx context.Context, from TableSource, t MadeTable, folder string) (files []string, err error) {
+	if len(t.Files) == 0 {
+		file := filepath.Join(folder, t.Name+".parquet")
+		return []string{file}, saveRows(ctx, from, t.Key, file)
+	}
+	for i, f := range t.Files {
+		files = append(files, filepath.Join(folder, fmt.Sprintf("%s-%05d.parquet", t.Name, i)))
+		if err := saveRows(ctx, from, f.Key, files[i]); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
 }
 
 // saveValues writes the values under a prefix.

@@ -15,7 +15,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// MadeTable describes a materialised table: the stored result of a query.
+// MadeTable describes a materialised table: the stored result of a query, or a saved dataset.
 type MadeTable struct {
 	Name     string          `json:"name"`
 	Question string          `json:"question"`
@@ -27,6 +27,15 @@ type MadeTable struct {
 	Fresh    int             `json:"fresh"`           // of them: those whose files had changed
 	Key      string          `json:"key"`             // of the value that has the rows, as a Parquet file
 	Bytes    int64           `json:"bytes,omitempty"` // of that file; 0: an earlier release has made the table
+	// Files has the rows of a saved dataset. Such a table has no query, and its Key only tells its versions apart.
+	Files []TableFile `json:"files,omitempty"`
+}
+
+// TableFile is a Parquet file with some rows of a table.
+type TableFile struct {
+	Key   string `json:"key"`
+	Rows  int64  `json:"rows"`
+	Bytes int64  `json:"bytes"`
 }
 
 // MadeTable describes a materialised table. The error is [ErrNotFound] if there is none.

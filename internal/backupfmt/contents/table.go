@@ -18,11 +18,12 @@ type Table struct {
 	// First is the position of the first event that can be read, and Next that behind the last one. Check sets them.
 	First, Next int64
 
-	root       string // the key that makes it a table
-	create     int64  // the create revision of that key
-	deleted    bool   // during the backup
-	head, kept []byte // the values of these keys; nil if there are none
-	rows       string // the plain key with the rows of a made table
+	root       string   // the key that makes it a table
+	create     int64    // the create revision of that key
+	deleted    bool     // during the backup
+	head, kept []byte   // the values of these keys; nil if there are none
+	version    string   // the Key of a made table
+	rows       []string // the plain keys with its rows
 	answers    []string
 	batches    []batch
 	last       [sha256.Size]byte // hash of the last event
@@ -50,7 +51,7 @@ func (t *Table) add(k backupfmt.Key) {
 		t.kept = append([]byte{}, k.Value...)
 	case string(k.Key) == tablefmt.MadeKey[1:]:
 		if m, err := tablefmt.ParseMade(k.Value); err == nil && strings.Contains(m.Key, tablefmt.RowsKey) {
-			t.Made, t.rows, t.answers, t.root, t.create = true, m.Key, m.Kept, string(k.Key), k.Create
+			t.Made, t.version, t.rows, t.answers, t.root, t.create = true, m.Key, m.RowKeys(), m.Kept, string(k.Key), k.Create
 		}
 	case bytes.HasPrefix(k.Key, []byte(tablefmt.EventsKey[1:])):
 		if b, ok := tablefmt.ParseBatchKey("", "/"+string(k.Key)); ok {
@@ -92,7 +93,7 @@ func (t *Table) exists() bool {
 func (t *Table) findParts(name string) {
 	t.parts = make(map[string]bool)
 	if t.Made {
-		for _, key := range append(t.answers, t.rows) {
+		for _, key := range append(t.answers, t.rows...) {
 			t.parts[key] = true
 		}
 	}
@@ -105,7 +106,7 @@ func (t *Table) findParts(name string) {
 }
 
 // HasRows reports whether a query has made the table, and has stored its rows under this key. Each version has a key of its own.
-func (t *Table) HasRows(key string) bool { return t.Made && t.rows == key }
+func (t *Table) HasRows(key string) bool { return t.Made && t.version == key }
 
 // EndsWith reports whether an event is the last one of the table.
 func (t *Table) EndsWith(event []byte) bool { return sha256.Sum256(event) == t.last }
@@ -122,13 +123,15 @@ const maxGaps = 100
 // check returns what the table lacks, if anything.
 func (t *Table) check(name string, c *Contents) (problem, fix string) {
 	if t.Made { // a refresh computes again the answers that are missing or damaged
-		if _, there := c.parts[t.rows]; !there {
-			t.useless = true
-			return "its rows are missing, so it is not restored", "run its query again"
-		}
-		if c.overwritten[t.rows] {
-			t.useless = true
-			return fmt.Sprintf("the key %s, which had its rows, was overwritten, so it is not restored", t.rows), "run its query again"
+		for _, key := range t.rows {
+			if _, there := c.parts[key]; !there {
+				t.useless = true
+				return "its rows are missing, so it is not restored", "run its query again"
+			}
+			if c.overwritten[key] {
+				t.useless = true
+				return fmt.Sprintf("the key %s, which had its rows, was overwritten, so it is not restored", key), "run its query again"
+			}
 		}
 		return "", ""
 	}

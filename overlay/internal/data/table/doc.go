@@ -10,6 +10,7 @@
 //	read.go                reading and following
 //	compact.go, sweep.go   retention, merging and moving batches; the same for idle tables
 //	drop.go, made.go       dropping a table; materialised tables
+//	saved.go               materialised tables that datasets save
 //	stats.go               counters and log lines
 //
 // # Keys

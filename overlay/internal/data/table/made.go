@@ -26,7 +26,13 @@ type madeManifest struct {
 }
 
 // keys returns all keys that a version needs.
-func (m madeManifest) keys() []string { return append([]string{m.Key}, m.Kept...) }
+func (m madeManifest) keys() []string {
+	keys := append([]string{m.Key}, m.Kept...)
+	for _, f := range m.Files {
+		keys = append(keys, f.Key)
+	}
+	return keys
+}
 
 // Made describes a materialised table. It returns [client.ErrNotFound] if there is none.
 func (ts *Tables) Made(ctx context.Context, name string) (client.MadeTable, error) {
@@ -88,6 +94,9 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 	}
 	t.Made, t.Parts = time.Now().UTC(), len(v.Parts)
 	next := madeManifest{Format: tablefmt.MadeFormat, MadeTable: t, Kept: v.Parts}
+	if len(t.Files) > 0 {
+		next.Format = tablefmt.SavedFormat
+	}
 	needed := next.keys()
 	if version != "" {
 		next.Old = slices.DeleteFunc(last.keys(), func(key string) bool { return slices.Contains(needed, key) })

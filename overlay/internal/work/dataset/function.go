@@ -111,7 +111,7 @@ type RowFunc[K, V, K2, V2 any] func(ctx context.Context, key K, value V, emit fu
 // NewRowFunc adds a function over single rows to a family. Each task calls bind once, with the parameter.
 func NewRowFunc[P, K, V, K2, V2 any](family *Family, name string, kind Kind, c Types[P, K, V, K2, V2], bind func(P) RowFunc[K, V, K2, V2]) *Function {
 	f := family.add(name, c.shape(string(kind)), func(t *Task, e *expr) views {
-		fn, in := bind(parameter(t, e, c.Param)), open(t, e.In[0], c.Key, c.Value)
+		fn, in := repeatable(t, name, &c, bind(parameter(t, e, c.Param))), open(t, e.In[0], c.Key, c.Value)
 		if e.Try == Bad {
 			return views{encoded: apply(t, name, in, failures(t, fn, c.Key, c.Value), false)}
 		}

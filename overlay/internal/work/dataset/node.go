@@ -31,6 +31,9 @@ const (
 	kindKeep
 	kindCount
 	kindFold
+	kindTable
+	kindSave
+	kindPublish
 )
 
 // Node is a dataset without its types: an operation, and the nodes that it reads. It does not change once it is made.
@@ -49,6 +52,7 @@ type Node struct {
 	outer    [2]bool
 	zero     [2][]byte
 	keep     *keep
+	table    *tableParam
 }
 
 // Source names the files or keys that a dataset reads.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/machine"
+	ringtable "github.com/chorus-net/chorus/overlay/internal/data/table"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
 
@@ -19,6 +20,8 @@ var plain = NewFamily("data/v1")
 // Peer runs the plans of its program, and the tasks of any peer's plans.
 type Peer struct {
 	steps  *steps.Steps
+	tables *ringtable.Tables
+	values Streams
 	cache  *cache
 	limits atomic.Pointer[Limits]
 }
@@ -29,6 +32,7 @@ type Limits struct {
 	Work int   // bytes that one operator of a task holds before it spills
 	// CombineKeys is after how many keys a task writes what it has combined. Only tests change it: it shows in sums of floats.
 	CombineKeys int
+	Rules       *Rules // nil except in tests
 }
 
 // NewPeer returns the datasets of a peer. Kept parts get a quarter of its memory.

@@ -52,7 +52,8 @@ type planner struct {
 	readers map[*Node]int
 	stored  map[*Node]stored
 	sources map[*Node][]steps.Input
-	params  map[*Param]int // the steps of broadcasts
+	pieces  map[*Node]*Node // of tables
+	params  map[*Param]int  // the steps of broadcasts
 }
 
 // newKeep is a set that this run computes and keeps.
@@ -68,7 +69,7 @@ func (p *Peer) plan(ctx context.Context, root *Node, durable bool) (*planner, er
 		return nil, err
 	}
 	pl := &planner{
-		peer: p, durable: durable,
+		peer: p, durable: durable, pieces: make(map[*Node]*Node),
 		readers: make(map[*Node]int), stored: make(map[*Node]stored), sources: make(map[*Node][]steps.Input), params: make(map[*Param]int),
 	}
 	if err := pl.visit(ctx, root); err != nil {
@@ -88,6 +89,10 @@ func (pl *planner) visit(ctx context.Context, n *Node) (err error) {
 			pl.stored[n] = stored{k.layout, steps.Read{Kept: k.blocks, How: steps.ByTask}, n.keep.id}
 			return nil
 		}
+	}
+	if n.kind == kindTable {
+		pl.pieces[n], err = pl.tablePieces(ctx, n)
+		return err
 	}
 	if n.kind == kindSource {
 		pl.sources[n], err = pl.peer.find(ctx, n.source)
@@ -149,6 +154,12 @@ func (pl *planner) extend(n *Node) chain {
 		return pl.apply(n, in[0])
 	case kindKeep:
 		return in[0]
+	case kindTable:
+		return pl.given(pl.pieces[n]).then(&expr{Op: opTable, Param: n.table.encode()})
+	case kindSave:
+		return in[0].then(&expr{Op: opSave, Param: n.table.encode()})
+	case kindPublish:
+		return in[0].then(&expr{Op: opPublish, Param: n.table.encode()})
 	case kindCount:
 		return in[0].then(&expr{Op: opCount})
 	case kindFold:

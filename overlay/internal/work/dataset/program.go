@@ -38,6 +38,9 @@ const (
 	opSort     op = "sort"     // the rows of one or two inputs
 	opGroup    op = "group"    // of a sorted input
 	opDistinct op = "distinct" // which also sorts
+	opTable    op = "table"    // the rows of the pieces that its input names
+	opSave     op = "save"     // stores a file of a table
+	opPublish  op = "publish"  // makes those files the table
 	opCount    op = "count"
 	opSample   op = "sample" // of a read
 )
@@ -106,7 +109,7 @@ func (e *expr) valid(reads int) bool {
 		return inputs == 2 && !named
 	case opSort:
 		return inputs > 0 && !named
-	case opGroup, opDistinct, opCount:
+	case opGroup, opDistinct, opCount, opTable, opSave, opPublish:
 		return inputs == 1 && !named
 	case opSample:
 		return inputs == 1 && !named && e.In[0].Op == opRead

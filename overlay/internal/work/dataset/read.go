@@ -71,6 +71,7 @@ func (r *recordReader) each(t *Task, s *steps.Section, emit func(key, value Raw)
 func read[K, V any](t *Task, e *expr, keys *Coder[K], values *Coder[V]) Stream[K, V] {
 	return func(emit func(K, V)) {
 		var r recordReader
+		emit = unchanged(t, e, values, emit)
 		for _, s := range t.step.Reads[e.Read] {
 			if e.Kept != 0 && !values.raw && s.Key != (blocks.Key{}) {
 				if part := keptPart(t, e.Kept, s, keys, values); part != nil {

@@ -23,8 +23,8 @@ type reducer[V any] struct {
 
 // NewReducer adds a function to a family that makes one value of two.
 func NewReducer[V any](family *Family, name string, values *Coder[V], add func(a, b V) V) *Function {
-	r := &reducer[V]{name: name, values: values, add: add}
 	return family.add(name, shapeOf("reduce", values.shape), func(t *Task, e *expr) views {
+		r := &reducer[V]{name: name, values: values, add: lawful(t, name, values, add)}
 		switch e.Op {
 		case opCombine:
 			return viewsOf(t, r.combine(t, e.In[0]), rawCoder, values)

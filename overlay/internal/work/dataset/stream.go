@@ -84,6 +84,12 @@ func builtin(t *Task, e *expr) Stream[Raw, Raw] {
 		return distinct(sorted(t, e.In, true))
 	case opGroup:
 		return group(t, openEncoded(t, e.In[0]))
+	case opTable:
+		return readTable(t, e)
+	case opSave:
+		return savePart(t, e)
+	case opPublish:
+		return publish(t, e)
 	case opCount:
 		return count(t, e.In[0])
 	default:
