@@ -16,7 +16,7 @@
 #   make page                 test `peer page` in Chromium with axe-core, from npm, and take the README's picture of it
 #   make build                bin/peer            make demo                     five peers in one process
 #   make peer-sql             bin/peer-sql, the engine of `peer sql`: needs a C++ compiler      make sql lint-sql      check it
-#   make bench-data           MapReduce, sorting and SQL beside plain Go, DuckDB, GNU sort and Beam
+#   make bench-data           datasets, MapReduce, SQL and sorting beside Spark, Dask, Ray, DuckDB and plain Go
 #   make bench-programs       programs over lists beside GNU parallel, Ray and Dask; needs root
 #   make bench-failover       how long puts fail when a leader is lost, beside etcd
 
@@ -254,11 +254,11 @@ FAILOVERS ?= 5
 bench-failover:
 	cd overlay/internal/serve/etcd/compare && $(GO) test -run $(if $(TRIPS),TestFarFailover,TestFailover) -count=1 -timeout 0 -v . -failover $(FAILOVERS) $(if $(TRIPS),-trips $(TRIPS))
 
-# In turns, for a quiet machine; needs a C++ compiler. DATAFLAGS: --rounds 5 --only words --scale 0.1
+# In turns, for a quiet machine; needs a C++ compiler. DATAFLAGS: --rounds 5 --only words --scale 0.1 --python PATH --systems spark
 # SPEED is the size of the tables for SQL, in thousandths: with 1000 those of TPC-H have its smallest size.
 SPEED ?= 1000
-bench-data:
-	cd internal/dev/benchdata && $(GO) run -tags beam,duckdb . $(DATAFLAGS)
+bench-data: peer-sql
+	cd internal/dev/benchdata && CHORUS_SQL="$(CURDIR)/bin/peer-sql" $(GO) run -tags duckdb . $(DATAFLAGS)
 	cd cmd/peer-sql && $(GO) test -run TestSpeed -count=1 -timeout 0 -v . -speed $(SPEED)
 
 # In turns, for a quiet machine. PROGRAMSFLAGS: -rounds 5 -scale 0.1 -run Speed/warm

@@ -90,7 +90,7 @@ func ranksByDuckDB(ctx context.Context, s setup, watch *stopwatch) (digest uint6
 			links = append(strconv.AppendInt(append(strconv.AppendInt(links, int64(node), 10), ','), int64(to), 10), '\n')
 		}
 	}
-	file := filepath.Join(s.dir, "links")
+	file := filepath.Join(s.dir, "pairs")
 	if err := os.WriteFile(file, links, 0o600); err != nil {
 		return 0, err
 	}

@@ -1,13 +1,25 @@
 package main
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/compute/sql"
 )
 
-// All systems that are built in give the same answer, with any number of cores.
+func TestMain(m *testing.M) {
+	beSecond()
+	m.Run()
+}
+
+// All systems in Go give the same answer, with any number of cores.
 func TestSystemsAgree(t *testing.T) {
 	for _, w := range workloads {
+		if _, err := sql.Find(); w == sales && err != nil {
+			t.Log("sql is left out:", err)
+			continue
+		}
 		s := setup{dir: t.TempDir(), scale: 0.002}
 		if w.prepare != nil {
 			if err := w.prepare(s); err != nil {
@@ -16,8 +28,10 @@ func TestSystemsAgree(t *testing.T) {
 		}
 		var want uint64
 		for i, r := range w.rows(3) {
-			s.cores = r.cores
-			got, err := w.systems[r.system](t.Context(), s, new(stopwatch))
+			if s.cores = r.cores; slices.Contains(w.python, r.system) {
+				continue
+			}
+			got, err := w.system(r.system)(t.Context(), s, new(stopwatch))
 			if i == 0 {
 				want = got
 			}
@@ -35,7 +49,7 @@ func TestCost(t *testing.T) {
 	for want, rows := range map[string][]*row{
 		"1 core":            {took(plainGo, 1, 0), took(chorus, 1, 9)},
 		"2 cores":           {took(plainGo, 1, 4), took(plainGo, 2, 2), took(chorus, 1, 0), took(chorus, 2, 3), took(chorus, 4, 2)},
-		"more than 2 cores": {took(plainGo, 1, 4), took(chorus, 1, 9), took(chorus, 2, 4), took("beam", 4, 1)},
+		"more than 2 cores": {took(plainGo, 1, 4), took(chorus, 1, 9), took(chorus, 2, 4), took("spark", 4, 1)},
 	} {
 		if got := cost(rows); got != want {
 			t.Errorf("COST is %s, want %s", got, want)

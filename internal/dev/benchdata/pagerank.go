@@ -3,16 +3,23 @@ package main
 import (
 	"context"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chorus-net/chorus/overlay"
+	"github.com/chorus-net/chorus/overlay/data"
 )
 
 // pageRank finds the PageRank of a random graph. Ranks are whole numbers, so that sums are exact in any order.
-var pageRank = &workload{name: "pagerank", systems: map[string]system{plainGo: ranksByGo, chorus: ranksByChorus}}
+var pageRank = &workload{name: "pagerank", prepare: writeLinks, systems: map[string]system{plainGo: ranksByGo, chorus: ranksByJoins}, python: []string{"spark"}}
+
+// broadcast is pageRank with all ranks at each task.
+var broadcast = &workload{name: "broadcast", prepare: writeLinks, systems: map[string]system{chorus: ranksByBroadcast}, python: []string{"dask", "ray"}}
 
 const (
 	rankNodes      = 1 << 17
@@ -79,64 +86,88 @@ func ranksByGo(_ context.Context, s setup, watch *stopwatch) (uint64, error) {
 	})
 }
 
-// iterateByFile is iterate for a system that reads each iteration's input from a file. A line has a node, its rank, and its links.
-func (g graph) iterateByFile(s setup, watch *stopwatch, next func(file string) (map[int]int, error)) (uint64, error) {
-	links := make([][]byte, len(g))
-	for node, all := range g {
-		for _, to := range all {
-			links[node] = fmt.Appendf(links[node], " %d", to)
-		}
-		links[node] = append(links[node], '\n')
-	}
-	file := filepath.Join(s.dir, "ranks")
-	var text []byte
-	return g.iterate(watch, func(ranks map[int]int) (map[int]int, error) {
-		text = text[:0]
-		for node := range links {
-			text = strconv.AppendInt(text, int64(node), 10)
-			text = strconv.AppendInt(append(text, ' '), int64(ranks[node]), 10)
-			text = append(text, links[node]...)
-		}
-		if err := os.WriteFile(file, text, 0o600); err != nil {
-			return nil, err
-		}
-		return next(file)
-	})
-}
-
-// emitShares emits what the node of a line of that file adds to the next ranks.
-func emitShares[Text string | []byte](line Text, emit func(node, share int)) {
-	at := 0
-	number := func() (n int) {
-		for ; at < len(line) && line[at] != ' '; at++ {
-			n = 10*n + int(line[at]-'0')
-		}
-		at++
-		return n
-	}
-	emit(number(), baseRank)
-	share := shareOf(number())
-	for at < len(line) {
-		emit(number(), share)
-	}
-}
-
-// ranksByChorus runs a MapReduce for each iteration.
-func ranksByChorus(ctx context.Context, s setup, watch *stopwatch) (digest uint64, err error) {
+// writeLinks writes a line for each node, with its number and its links.
+func writeLinks(s setup) error {
 	g := newGraph(s)
-	step := summing("ranks/v1", func(line overlay.Line, emit func(int, int)) { emitShares(line.Data, emit) })
-	err = withPeer(ctx, s, step, func(node *overlay.Node) (err error) {
-		digest, err = g.iterateByFile(s, watch, func(file string) (map[int]int, error) {
-			ranks := make(map[int]int, len(g))
-			for row, err := range step.Run(ctx, node, overlay.Inputs{Files: []string{file}}) {
-				if err != nil {
-					return nil, err
-				}
-				ranks[row.Key] = row.Value
+	var text []byte
+	for node := range len(g) {
+		text = fmt.Append(text, node)
+		for _, to := range g[node] {
+			text = fmt.Append(text, " ", to)
+		}
+		text = append(text, '\n')
+	}
+	return os.WriteFile(filepath.Join(s.dir, "links"), text, 0o600)
+}
+
+var (
+	parseLinks = data.Map(functions, "parse links", func(_ context.Context, _ data.Place, line string) (int32, []int32, error) {
+		var numbers []int32
+		for field := range strings.FieldsSeq(line) {
+			n, err := strconv.Atoi(field)
+			if err != nil {
+				return 0, nil, err
 			}
-			return ranks, nil
-		})
+			numbers = append(numbers, int32(n))
+		}
+		return numbers[0], numbers[1:], nil
+	})
+	firstRanks = data.MapValues(functions, "first", func(context.Context, int32, []int32) (int, error) { return firstRank, nil })
+	spread     = data.FlatMap(functions, "spread", func(_ context.Context, node int32, j data.Joined[[]int32, int], emit func(int32, int)) error {
+		emit(node, baseRank)
+		for _, to := range j.Left {
+			emit(to, shareOf(j.Right))
+		}
+		return nil
+	})
+	add       = data.Reduce(functions, "add", func(a, b int) int { return a + b })
+	spreadAll = data.MapPartsWith(functions, "spread all", func(_ context.Context, ranks []int, links iter.Seq2[int32, []int32], emit func(struct{}, []int)) error {
+		sums := make([]int, len(ranks))
+		for node, targets := range links {
+			sums[node] += baseRank
+			share := shareOf(ranks[node])
+			for _, to := range targets {
+				sums[to] += share
+			}
+		}
+		emit(struct{}{}, sums)
+		return nil
+	})
+	addAll = data.Reduce(functions, "add all", func(a, b []int) []int {
+		for i := range a {
+			a[i] += b[i]
+		}
+		return a
+	})
+)
+
+func ranksByJoins(ctx context.Context, s setup, watch *stopwatch) (digest uint64, err error) {
+	links := parseLinks.Of(data.Lines(filepath.Join(s.dir, "links"))).Parts(s.cores).Keep()
+	err = withKept(ctx, s, links, watch, func(node *overlay.Node) error {
+		ranks := firstRanks.Of(links)
+		for range rankIterations {
+			ranks = spread.Of(data.Join(links, ranks)).ReduceByKey(add)
+		}
+		rows, err := ranks.Collect(ctx, node)
+		for _, row := range rows {
+			digest += digestOf(strconv.Itoa(int(row.Key)), row.Value)
+		}
 		return err
 	})
+	return digest, err
+}
+
+func ranksByBroadcast(ctx context.Context, s setup, watch *stopwatch) (digest uint64, err error) {
+	links := parseLinks.Of(data.Lines(filepath.Join(s.dir, "links")).Parts(s.cores)).Keep()
+	ranks := slices.Repeat([]int{firstRank}, s.scaled(rankNodes))
+	err = withKept(ctx, s, links, watch, func(node *overlay.Node) (err error) {
+		for i := 0; i < rankIterations && err == nil; i++ {
+			ranks, err = spreadAll.With(ranks).Of(links).Reduce(ctx, node, addAll)
+		}
+		return err
+	})
+	for node, rank := range ranks {
+		digest += digestOf(strconv.Itoa(node), rank)
+	}
 	return digest, err
 }

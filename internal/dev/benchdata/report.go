@@ -28,6 +28,16 @@ func (r *row) medians() (clock, processor float64) {
 	return median(clocks), median(processors)
 }
 
+// memory returns the median of the runs' peaks, in bytes.
+func (r *row) memory() int64 {
+	var all []int64
+	for _, f := range r.runs {
+		all = append(all, f.Memory)
+	}
+	slices.Sort(all)
+	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
+}
+
 // printTable prints the rows of a workload, which are in the order of workload.rows.
 func printTable(out io.Writer, name string, rows []*row, limit time.Duration) {
 	var ours *row
@@ -36,7 +46,7 @@ func printTable(out io.Writer, name string, rows []*row, limit time.Duration) {
 			ours = r // the last one has all cores
 		}
 	}
-	fmt.Fprintf(out, "%-10s %5s %9s %9s %11s %11s\n", name, "CORES", "SECONDS", "CPU", "TIME/CHORUS", "CPU/CHORUS")
+	fmt.Fprintf(out, "%-10s %5s %9s %9s %9s %11s %11s\n", name, "CORES", "SECONDS", "CPU", "MIB", "TIME/CHORUS", "CPU/CHORUS")
 	for _, r := range rows {
 		fmt.Fprintf(out, "%-10s %5d ", r.system, r.cores)
 		if r.tooSlow {
@@ -44,14 +54,17 @@ func printTable(out io.Writer, name string, rows []*row, limit time.Duration) {
 			continue
 		}
 		clock, processor := r.medians()
-		fmt.Fprintf(out, "%9.2f %9.2f", clock, processor)
+		fmt.Fprintf(out, "%9.2f %9.2f %9d", clock, processor, r.memory()>>20)
 		if !ours.tooSlow {
 			ourClock, ourProcessor := ours.medians()
 			fmt.Fprintf(out, " %11.2f %11.2f", clock/ourClock, processor/ourProcessor)
 		}
 		fmt.Fprintln(out)
 	}
-	fmt.Fprintf(out, "COST: %s\n\n", cost(rows))
+	if rows[0].system == plainGo {
+		fmt.Fprintf(out, "COST: %s\n", cost(rows))
+	}
+	fmt.Fprintln(out)
 }
 
 // cost tells the fewest cores with which Chorus was faster than one thread of plain Go, which is the first row.

@@ -15,10 +15,11 @@ import (
 
 // words counts how often each word stands in the Go files of Go's source tree. Words end at white space, as strings.Fields
 // has it.
-var words = &workload{name: "words", prepare: listSources, systems: map[string]system{plainGo: wordsByGo, chorus: wordsByChorus}}
+var words = &workload{name: "words", prepare: listSources, systems: map[string]system{plainGo: wordsByGo, chorus: wordsByChorus}, python: []string{"spark", "dask", "ray"}}
 
 // listSources writes the names of the files to read, one a line. It leaves out the few that some system would refuse or read
-// in another way: those that are not UTF-8, begin with a byte-order mark, or have a name that reads as a pattern.
+// in another way: those that are not UTF-8, begin with a byte-order mark, have the bytes 28 to 31, which are white space in Python,
+// or have a name that reads as a pattern or that Spark takes for hidden.
 func listSources(s setup) error {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -27,11 +28,11 @@ func listSources(s setup) error {
 	var files []string
 	tree := filepath.Join(strings.TrimSpace(string(root)), "src") + string(filepath.Separator) // it may be a link
 	err = filepath.WalkDir(tree, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() || filepath.Ext(path) != ".go" || strings.ContainsAny(path, "*?[") {
+		if err != nil || !d.Type().IsRegular() || filepath.Ext(path) != ".go" || strings.ContainsAny(path, "*?[{") || strings.ContainsAny(d.Name()[:1], "._") {
 			return err
 		}
 		text, err := os.ReadFile(path)
-		if utf8.Valid(text) && !strings.HasPrefix(string(text), "\ufeff") {
+		if utf8.Valid(text) && !strings.HasPrefix(string(text), "\ufeff") && !strings.ContainsAny(string(text), "\x1c\x1d\x1e\x1f") {
 			files = append(files, path)
 		}
 		return err
@@ -94,19 +95,20 @@ func addMaps[K comparable](maps []map[K]int) map[K]int {
 	return maps[0]
 }
 
+var countWords = summing("words/v1", func(line overlay.Line, emit func(string, int)) {
+	for word := range strings.FieldsSeq(line.Text()) {
+		emit(word, 1)
+	}
+})
+
 func wordsByChorus(ctx context.Context, s setup, watch *stopwatch) (digest uint64, err error) {
 	files, err := sources(s)
 	if err != nil {
 		return 0, err
 	}
-	count := summing("words/v1", func(line overlay.Line, emit func(string, int)) {
-		for word := range strings.FieldsSeq(line.Text()) {
-			emit(word, 1)
-		}
-	})
-	err = withPeer(ctx, s, count, func(node *overlay.Node) error {
+	err = withPeer(ctx, s, func(node *overlay.Node) error {
 		return watch.time(func() error {
-			for row, err := range count.Run(ctx, node, overlay.Inputs{Files: files}) {
+			for row, err := range countWords.Run(ctx, node, overlay.Inputs{Files: files}) {
 				if err != nil {
 					return err
 				}
