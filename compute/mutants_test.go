@@ -93,13 +93,13 @@ var mutants = []struct{ name, file, old, new string }{
 }`, `		_ = p
 	}
 }`},
-	{"give tasks to peers without the function", "victim.go", `l.n > 0 && p.can(l.capability) {
+	{"give tasks to peers without the function", "victim.go", `l.n > 0 && p.hasRoom(l.capability, l.born) {
 			stay`, `l.n > 0 {
 			stay`},
 	{"accept tasks without the function", "thief.go", `case !can, busy,`, `case can && busy,`},
 	{"take old news for new", "thief.go", `return n >> (age / loadHalf)`, `return n`},
 	{"steal from either of two", "thief.go", `case x > y+y/4 || y <= x+x/4 && a.rtt < b.rtt:`, `case true:`},
-	{"ignore starved queues of others", "gossip.go", `ok && l.Starved`, `false && ok`},
+	{"ignore starved queues of others", "gossip.go", `l.Starved && s.hasRoom(l.Cap)`, `false && l.Starved`},
 	{"give half of the tasks, whatever work they are", "victim.go", `(half[i].weight + 1) / 2`, `1 << 60`},
 	{"keep as many parts as others", "worth.go", `work < uint64(many)*lightest+1`, `true`},
 	{"let thieves have cheap joins", "worth.go", `return l.joins > 0 && l.here`, `return false && l.here`},
