@@ -200,6 +200,9 @@ func (n *Node) joinAsGuest(ctx context.Context, contacts []bootstrap.Contact) er
 				"fix", "leave it out, or join with a token of the role member")
 		}
 	}
+	if len(n.cfg.Programs) > 0 {
+		n.mesh.Log.Warn("programs are allowed, but a guest runs no tasks", "fix", "allow them at a member")
+	}
 	n.mesh.Current.Store(chord.NewView(n.mesh.Self.Peer, nil))
 	n.mesh.Seen.Init()
 	if err := n.openHost(ctx); err != nil {

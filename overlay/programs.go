@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap/pass"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/program"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
@@ -26,6 +28,14 @@ type Program = program.Entry
 // ProgramLimits bound the Memory, Disk and Output of a task in bytes, its Processes and Time, and the Tasks of a warm worker.
 // Zero means the default.
 type ProgramLimits = program.Limits
+
+// ProgramOffer says that peers run a program for one submitter.
+type ProgramOffer = client.ProgramOffer
+
+// Programs returns the programs that peers offer, and to whom.
+func (n *Node) Programs(ctx context.Context) ([]ProgramOffer, error) {
+	return n.control.Client().Programs(ctx)
+}
 
 // fromSelf stands for this peer in Program.From.
 const fromSelf = "self"

@@ -73,6 +73,13 @@ var examplePages = map[string]examplePage{
 		"peer restore monday --merge": {before: "peer del photos/7", prints: `restored 1 key`},
 		"peer restore monday --home":  {ringLost: true, prints: `restored 1 key and 1 register\n(?s:.*)next: peer run`},
 	}},
+	"allowing.md": {notes: map[string]exampleNote{
+		"peer run --allow-from": {leftOut: "it needs a second machine"},
+		"peer programs":         {atPeer: "peer run --allow-from self", prints: `any +1 `},
+		"[program.":             notCommands,
+		`{"`:                    notCommands,
+		"peer submit --warm":    {leftOut: "it needs Python; TestPythonExample of internal/program runs the worker"},
+	}},
 	"batch.md": {notes: map[string]exampleNote{
 		"peer submit --files 'films": {leftOut: "it needs ffmpeg and films"},
 		"peer submit thumb":          {leftOut: "it needs ffmpeg and films"},

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -31,6 +32,18 @@ func TestFilesInAndOut(t *testing.T) {
 	}
 	s.run(request("upper"), task).prints(t, "TEXT")
 	s.run(request("upper"), line("-a")).prints(t, "-A\n")
+}
+
+func TestFoldersOfACrashAreRemoved(t *testing.T) {
+	home := t.TempDir()
+	left := filepath.Join(home, "programs", "chorus-1", "1", "closed")
+	if err := errors.Join(os.MkdirAll(left+"/a", 0o700), os.Chmod(left, 0)); err != nil {
+		t.Fatal(err)
+	}
+	newSiteAt(t, home, anyEntry())
+	if _, err := os.Stat(filepath.Join(home, "programs", "chorus-1")); err == nil {
+		t.Error("the folder is still there")
+	}
 }
 
 func TestBadOutputs(t *testing.T) {

@@ -67,8 +67,9 @@ var (
 	MethodCtlMapReduceEnd  = row(182, "mapreduce.end", rpc.RoleSubmit, small, plainLimit, once, GuestAnswers)
 
 	// Lists. They continue with "mapreduce.next" and "mapreduce.end". A guest signs a list itself, and then hands it to a member.
-	MethodCtlStartList = row(221, "startlist", rpc.RoleSubmit, MaxControl, plainLimit, once, GuestAnswers) // begin a task for each item, or follow such a job
-	MethodCtlKindOf    = row(222, "kindof", rpc.RoleSubmit, small, plainLimit, repeatable, GuestForwards)  // whether a name is that of a function or a program
+	MethodCtlStartList = row(221, "startlist", rpc.RoleSubmit, MaxControl, plainLimit, once, GuestAnswers)  // begin a task for each item, or follow such a job
+	MethodCtlKindOf    = row(222, "kindof", rpc.RoleSubmit, small, plainLimit, repeatable, GuestForwards)   // whether a name is that of a function or a program
+	MethodCtlPrograms  = row(219, "programs", rpc.RoleSubmit, small, plainLimit, repeatable, GuestForwards) // which programs peers offer, and to whom
 
 	// Tables and streams. A guest carries these out with calls on keys, for which the member checks the role.
 	MethodCtlAppend        = row(190, "append", rpc.RoleControl, MaxControl, plainLimit, once, GuestAnswers)    // append events to a table

@@ -159,3 +159,18 @@ func (c *Client) KindOf(ctx context.Context, name string, patient bool) (kind st
 	_, err = c.call(ctx, wire.MethodCtlKindOf, wire.ListName{Name: name, Wait: patient}, nil, &kind)
 	return kind, err
 }
+
+// ProgramOffer says that peers run a program for one submitter.
+type ProgramOffer struct {
+	Program  string `json:"program"`             // such as "thumb/v1"; "any" stands for any command
+	From     string `json:"from"`                // the ID of the peer that may submit it
+	FromName string `json:"from_name,omitempty"` // that peer's name, if it is known
+	Peers    int    `json:"peers"`               // how many peers offer it
+}
+
+// Programs returns the programs that peers offer, ordered by name. In a ring beyond a few hundred peers, a peer knows only the offers of its
+// neighbours.
+func (c *Client) Programs(ctx context.Context) (offers []ProgramOffer, err error) {
+	_, err = c.call(ctx, wire.MethodCtlPrograms, nil, nil, &offers)
+	return offers, err
+}

@@ -31,6 +31,7 @@ func (d *Handlers) listMethods() []method {
 	return []method{
 		withConn(answers(d, wire.MethodCtlStartList, d.startList)),
 		answers(d, wire.MethodCtlKindOf, forward(d.server.Lists.KindOf)),
+		answers(d, wire.MethodCtlPrograms, forward(noInput(d.server.Lists.Programs))),
 	}
 }
 

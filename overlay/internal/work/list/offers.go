@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -68,6 +69,29 @@ func (l *Lists) KindOf(ctx context.Context, in wire.ListName) (string, error) {
 		return "", err
 	}
 	return kind, nil
+}
+
+// Programs does the work of client.Client.Programs, where it is documented.
+func (l *Lists) Programs(ctx context.Context) ([]client.ProgramOffer, error) {
+	offers := []client.ProgramOffer{}
+	err := l.job.Look(ctx, func(core *compute.Scheduler) {
+		_, known := core.Able(compute.Code{}, math.MaxInt)
+		for _, f := range known {
+			if name, from, ok := program.ParseCapability(f); ok {
+				peers, _ := core.Able(compute.Code{Func: f}, 0) // it leaves out a peer that lacks what the entry needs
+				offers = append(offers, client.ProgramOffer{Program: name, From: from, Peers: peers})
+			}
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, o := range offers {
+		if id, err := p2p.ParsePeerID(o.From); err == nil {
+			offers[i].FromName = l.mesh.NameOf(id)
+		}
+	}
+	return slices.DeleteFunc(offers, func(o client.ProgramOffer) bool { return o.Peers == 0 }), nil
 }
 
 // findProgram returns an error unless some peer offers a capability. It reports whether all such peers call the program repeatable.
