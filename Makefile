@@ -258,7 +258,7 @@ bench-failover:
 # SPEED is the size of the tables for SQL, in thousandths: with 1000 those of TPC-H have its smallest size.
 SPEED ?= 1000
 bench-data: peer-sql
-	cd internal/dev/benchdata && CHORUS_SQL="$(CURDIR)/bin/peer-sql" $(GO) run -tags duckdb . $(DATAFLAGS)
+	cd internal/dev/benchdata && PATH="$(CURDIR)/bin:$$PATH" $(GO) run -tags duckdb . $(DATAFLAGS)
 	cd cmd/peer-sql && $(GO) test -run TestSpeed -count=1 -timeout 0 -v . -speed $(SPEED)
 
 # In turns, for a quiet machine. PROGRAMSFLAGS: -rounds 5 -scale 0.1 -run Speed/warm

@@ -113,8 +113,8 @@ type forgetful struct {
 }
 
 func (f *forgetful) register(r *worker.Registry) error {
-	return r.Register(f.name, func(ctx context.Context, input []byte) ([]byte, error) {
-		out, err := f.runTask(ctx, input)
+	return f.functions.Register(r, f.name, func(ctx context.Context, input []byte, open steps.Open) ([]byte, error) {
+		out, err := FromContext(ctx).steps.Task(ctx, input, open)
 		if _, again := f.attempts.LoadOrStore(string(input), true); !again && err == nil {
 			return nil, &worker.Elsewhere{Err: errors.New("the result is lost")}
 		}
