@@ -69,7 +69,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
 	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.ordered, n.blob, n.tables, n.streams, n.job, n.ring, n.access, n.report, n.guest, n.backup, n.leaveAndClose)
 	n.lists = list.New(n.mesh, n.job, n.steps)
-	n.control.Lists = n.lists
+	n.control.Lists, n.report.ProgramTasks = n.lists, n.lists.Stats
 	n.directory = directory.New(n.mesh, n.replica, n.ring, n.kv, n.ordered)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)

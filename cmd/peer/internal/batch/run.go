@@ -283,7 +283,7 @@ func (d *delivery) summary(took time.Duration) string {
 // again returns the advice on how to run the missing tasks.
 func (d *delivery) again() string {
 	if d.record == nil {
-		return "peer job show " + d.job
+		return "the same command with -o json has the error and the log of each task"
 	}
 	return "the same command with --resume runs only the missing tasks"
 }
@@ -297,10 +297,11 @@ func (d *delivery) outcome() error {
 	case d.late > 0:
 		return &client.Error{Code: client.CodeDeadline, Message: "the deadline passed with " + progress, Fix: d.again()}
 	case d.failed > 0:
-		return &client.Error{
-			Code: client.CodeTaskFailed, Message: fmt.Sprintf("%d of %s failed; %s", d.failed, cli.Count(d.tasks, "task"), d.first),
-			Fix: fmt.Sprintf("peer job logs %s; %s", d.job, d.again()),
+		e := &client.Error{Code: client.CodeTaskFailed, Message: fmt.Sprintf("%d of %s failed; %s", d.failed, cli.Count(d.tasks, "task"), d.first), Fix: d.again()}
+		if !d.durable {
+			e.Fix = d.c.AddHome("peer job logs "+d.job) + "; " + e.Fix
 		}
+		return e
 	}
 	return nil
 }

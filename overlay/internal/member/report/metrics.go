@@ -20,6 +20,7 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/data/table"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
+	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/store/disk"
 )
 
@@ -62,6 +63,7 @@ type figures struct {
 	ringFull, tasksFull     uint64 // messages that were lost since an inbox was full
 	funcs                   worker.Stats
 	modules                 wasm.Stats
+	programs                list.Stats
 	calls                   rpc.Stats
 	tables                  table.Stats
 	panics                  int
@@ -95,6 +97,9 @@ func (rp *Reporter) figures(ctx context.Context) (figures, error) {
 	membership, tasks := rp.ring.Stats(), rp.job.Stats()
 	f.back, f.ringFull = membership.Found, membership.Refused
 	f.funcs, f.modules, f.tasksFull = tasks.Funcs, tasks.Modules, tasks.Refused
+	if rp.ProgramTasks != nil {
+		f.programs = rp.ProgramTasks()
+	}
 	err := rp.ring.Look(ctx, func(core *chord.Ring) {
 		f.agree, f.of, _ = core.Agreement()
 		f.ring = core.Stats()
@@ -208,6 +213,9 @@ var metrics = slices.Concat(refusals(), moduleFailures(), []metric{
 	counter("tasks_refused", "Task messages that were refused.", func(f *figures) uint64 { return f.tasks.Refused }),
 	counter("tasks_overflowed", "Task messages, and questions about tasks, for which the inbox had no room.", func(f *figures) uint64 { return f.tasksFull }),
 	gauge("tasks_abandoned", "Go functions that run on at this peer although their time is over.", func(f *figures) int { return f.funcs.Abandoned }),
+	counter("program_runs", "Tasks of programs that have ended at this peer.", func(f *figures) uint64 { return f.programs.Runs }),
+	counter("program_failures", "Of these, those that failed or were stopped.", func(f *figures) uint64 { return f.programs.Failed }),
+	counter("program_refusals", "Tasks of programs that this peer refused for their signature or their arguments.", func(f *figures) uint64 { return f.programs.Refused }),
 	counter("wasm_runs", "Runs of WebAssembly modules at this peer.", func(f *figures) uint64 { return f.modules.Runs }),
 	counter("wasm_warm_runs", "Of these, calls of a reactor that was ready.", func(f *figures) uint64 { return f.modules.Warm }),
 	counter("wasm_sandboxes", "Processes that were started to run modules in.", func(f *figures) uint64 { return f.modules.Started }),

@@ -15,6 +15,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
+	"github.com/chorus-net/chorus/overlay/internal/work/list"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -43,6 +44,8 @@ type Reporter struct {
 	Datasets func() Datasets
 	// Programs returns why programs that this peer allows cannot run. It may be nil.
 	Programs func() []program.Problem
+	// ProgramTasks counts the tasks of programs. It may be nil.
+	ProgramTasks func() list.Stats
 
 	missed missedPeers
 	idle   idleStreams

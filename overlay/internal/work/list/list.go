@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"sync/atomic"
 
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -21,7 +22,19 @@ type Lists struct {
 	mesh  *mesh.Peer
 	job   *job.Driver
 	steps *steps.Steps
+
+	runs, failed, refused atomic.Uint64 // see Stats
 }
+
+// Stats counts the tasks of programs at this peer, since its start.
+type Stats struct {
+	Runs    uint64 // that passed the check of their signature, and have ended
+	Failed  uint64 // of these
+	Refused uint64 // by that check, or by the entry
+}
+
+// Stats returns the counters.
+func (l *Lists) Stats() Stats { return Stats{l.runs.Load(), l.failed.Load(), l.refused.Load()} }
 
 // New returns the lists of a peer.
 func New(mesh *mesh.Peer, job *job.Driver, steps *steps.Steps) *Lists {

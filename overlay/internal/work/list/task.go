@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/internal/resource"
 	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
@@ -45,12 +46,34 @@ func (l *Lists) Register(runner *program.Runner, r *worker.Registry) error {
 // runTask runs the program of one item, and writes its outputs as the task's block.
 func (l *Lists) runTask(ctx context.Context, runner *program.Runner, t *steps.Task) error {
 	order, err := runner.Open(t.Params, t.Item)
-	if err == nil {
-		t.Note = proof(order.Request.Run, order.Task.Index)
-		err = runOrder(ctx, runner, order, t)
+	if err != nil {
+		l.refused.Add(1)
+		return taskError(err)
 	}
+	t.Note = proof(order.Request.Run, order.Task.Index)
+	err = runOrder(ctx, runner, order, t)
+	if l.runs.Add(1); err != nil {
+		l.failed.Add(1)
+	}
+	return taskError(err)
+}
+
+// errorCodes has the code for each kind of failure that is more than a failed task.
+var errorCodes = map[program.Kind]client.ErrorCode{
+	program.Refused: client.CodeRefused, program.Changed: client.CodeRefused, program.Expired: client.CodeExpired, program.Time: client.CodeTimeout,
+	program.Output: client.CodeValueTooLarge, program.DiskFull: client.CodeDiskFull,
+}
+
+// taskError gives the failure of a program its code, and has another peer try the task if that may help.
+func taskError(err error) error {
 	var failure *program.Error
-	if errors.As(err, &failure) && failure.Elsewhere() {
+	if !errors.As(err, &failure) {
+		return err
+	}
+	if code, ok := errorCodes[failure.Kind]; ok {
+		err = &client.Error{Code: code, Message: err.Error(), Err: err}
+	}
+	if failure.Elsewhere() {
 		return &worker.Elsewhere{Err: err}
 	}
 	return err
