@@ -32,9 +32,7 @@ type describedList struct {
 	digests map[int]string
 }
 
-func listUsage(format string, args ...any) error {
-	return &Error{Code: CodeUsage, Message: "submit: " + fmt.Sprintf(format, args...)}
-}
+func listUsage(why string) error { return &Error{Code: CodeUsage, Message: "submit: " + why} }
 
 // isProgram reports whether the tasks run a program, and not a function or a module.
 func (s *ListSpec) isProgram() bool { return s.Program != "" || len(s.Command) > 0 }

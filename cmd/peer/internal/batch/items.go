@@ -38,10 +38,11 @@ func ReadItems(c *cli.Console, path string, null bool) ([]string, error) {
 		in, what = file, path
 	}
 	content, err := unpack.Open(in, 64<<10)
-	defer content.Close()
 	if err != nil {
+		content.Close()
 		return nil, cli.ReadError(what, err)
 	}
+	defer content.Close()
 	b, err := io.ReadAll(io.LimitReader(content.Bytes(), 3*wire.MaxListText)) // UTF-16 takes twice the bytes
 	if err != nil {
 		return nil, cli.ReadError(what, err)
