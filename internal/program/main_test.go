@@ -121,6 +121,13 @@ func (s *site) file(name, content string) *File {
 	return &File{Name: name, Size: int64(len(content)), Hash: sha256.Sum256([]byte(content))}
 }
 
+func (s *site) fetch(_ context.Context, f File, _ bool, w io.Writer) error {
+	s.fetches.Add(1)
+	content, _ := s.files.Load(f.Name)
+	_, err := io.WriteString(w, content.(string))
+	return err
+}
+
 // outcome is what a task has given.
 type outcome struct {
 	stdout, log string
@@ -139,12 +146,7 @@ func (s *site) runIn(ctx context.Context, r Request, t Task) outcome {
 	files := make(map[string]string)
 	err = s.Run(ctx, o, IO{
 		Stdout: &stdout, Log: &log,
-		Fetch: func(_ context.Context, f File, _ bool, w io.Writer) error {
-			s.fetches.Add(1)
-			content, _ := s.files.Load(f.Name)
-			_, err := io.WriteString(w, content.(string))
-			return err
-		},
+		Fetch: s.fetch,
 		Keep: func(suffix string, _ int64, r io.Reader) error {
 			content, err := io.ReadAll(r)
 			files[suffix] = string(content)

@@ -116,7 +116,7 @@ func benchmark(b *testing.B, s *site, r Request) {
 			for i := first; i < b.N; i += 2 {
 				o, err := s.Open(req, tickets[i])
 				if err == nil {
-					err = s.Run(b.Context(), o, IO{})
+					err = s.Run(b.Context(), o, IO{Fetch: s.fetch})
 				}
 				if err != nil {
 					b.Error(err)
