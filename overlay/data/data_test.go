@@ -31,7 +31,7 @@ var (
 		}
 		return nil
 	})
-	fraction = data.Map(family, "fraction", func(_ ctx, k int, _ []int) (int, float64, error) { return k % 5000, 1 / float64(k+3), nil })
+	fraction = data.Map(family, "fraction", func(_ ctx, k int, _ []int) (int, float64, error) { return k % 20_000, 1 / float64(k+3), nil })
 	addFloat = data.Reduce(family, "add floats", func(a, b float64) float64 { return a + b })
 	lookUp   = data.MapValuesWith(family, "look up", func(_ ctx, table []int, k int, _ []int) (int, error) {
 		if table[0] < 0 {
@@ -294,5 +294,19 @@ func TestDurableRun(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "other types") {
 			t.Errorf("with other types: %v", err)
 		}
+	}
+}
+
+// A task with many keys combines them in batches, which must not change the order of a key's values.
+func TestManyKeysAddUpInOrder(t *testing.T) {
+	t.Parallel()
+	const rows, keys = 100_003, 20_000
+	want := make([]float64, keys)
+	for k := range rows {
+		want[k%keys] += 1 / float64(k+3)
+	}
+	got := collect(t, start(t, 1, nil).Nodes()[0], fraction.Of(counting(rows, 1).Parts(1)).ReduceByKey(addFloat))
+	if len(got) != keys || slices.ContainsFunc(got, func(r overlay.Pair[int, float64]) bool { return r.Value != want[r.Key] }) {
+		t.Errorf("%d sums, which differ from those of a loop", len(got))
 	}
 }

@@ -93,7 +93,12 @@ func (r *reducer[V]) combine(t *Task, from *expr) Stream[Raw, V] {
 		if r.values.fixed {
 			most = min(most, combineBytes/max(r.values.bytes, 1)+1)
 		}
-		r.input(t, from)(func(key Raw, v V) {
+		in := r.input(t, from)
+		if r.values.fixed {
+			direct := in
+			in = func(emit func(Raw, V)) { tab.warmed(direct, emit) }
+		}
+		in(func(key Raw, v V) {
 			if len(tab.entries) >= most || len(tab.long) > combineBytes || !r.values.fixed && g.full(tab, key, v) {
 				tab.drain(emit)
 			}
@@ -120,7 +125,7 @@ func (r *reducer[V]) reduce(t *Task, from *expr) Stream[Raw, V] {
 	return func(emit func(Raw, V)) {
 		tab, call := r.newTable(), call{name: r.name}
 		defer t.blame(&call, nil)
-		g := gauge[V]{limit: t.work / 2, entry: int(unsafe.Sizeof(entry[V]{})) + 8}
+		g := gauge[V]{limit: t.work / 2, entry: int(unsafe.Sizeof(entry[V]{})) + 16}
 		if !r.values.fixed {
 			g.value = r.values.size
 		}
