@@ -5,13 +5,15 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 	"github.com/chorus-net/chorus/overlay/internal/serve/httpapi"
+	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 )
 
 // HTTPConfig says who may call the handler of Node.HTTP, and what. There are three roles, each of which includes those
-// before it: "read" reads keys and registers, "submit" runs jobs, and "member" writes keys and registers, and
+// before it: "read" reads keys and tables and runs queries, "submit" runs jobs, and "member" writes, takes locks, and
 // changes the peer's weight.
 type HTTPConfig struct {
 	// Tokens has the role of each token, which callers send as "Authorization: Bearer TOKEN". A token has 16 bytes or more.
@@ -27,7 +29,7 @@ type HTTPConfig struct {
 	Programs []string
 }
 
-// HTTP returns a handler that serves the ring to programs in any language: keys, registers, changes and jobs. Its paths
+// HTTP returns a handler that serves the ring to programs in any language: keys, locks, tables, SQL and jobs. Its paths
 // begin with /v1/, and GET /v1/openapi.json describes them all. A program can serve it beside its own:
 //
 //	http.Handle("/chorus/", http.StripPrefix("/chorus", api))
@@ -35,17 +37,39 @@ type HTTPConfig struct {
 // Answers may take long, as values may be large: the server needs ReadHeaderTimeout rather than WriteTimeout.
 // The error has code "usage" for a role that there is not, and for a token that is too short.
 func (n *Node) HTTP(c HTTPConfig) (http.Handler, error) {
-	api, err := httpapi.New(n.calls, n.control.Client(), n.probes, httpapi.Config(c))
+	api, err := httpapi.New(n.calls, n.control.Client(), httpapi.Parts{Probes: n.probes, Queries: n.queries(), CheckWrite: n.checkWrite}, httpapi.Config(c))
 	if err != nil {
 		return nil, err
 	}
 	return n.mesh.Panics.Handler("http", api), nil
 }
 
+// newQueries returns the runner that all handlers of the peer share, with its bounds.
+func (n *Node) newQueries() *query.Runner {
+	c := query.Config{Engine: n.cfg.SQL}
+	if n.mesh.Home != nil {
+		c.Cache = n.mesh.Home.Path("queries")
+	}
+	return query.NewRunner(n.control.Client(), c)
+}
+
+// checkWrite refuses a write to a key that belongs to a table or a stream.
+func (n *Node) checkWrite(ctx context.Context, key string, deletes bool) error {
+	if err := stream.CheckWrite(key); err != nil {
+		return err
+	}
+	return n.tables.CheckWrite(ctx, key, deletes)
+}
+
 // Probes returns a handler for GET /livez and GET /readyz, which the handler of Node.HTTP serves too. They need no token, and
 // answer with 200 or 503 and no body. The peer is alive until it begins to stop. It is ready once it has caught up after its
 // start, so that another peer may stop. It stays ready when other peers fail.
 func (n *Node) Probes() http.Handler { return n.mesh.Panics.Handler("http", n.probes) }
+
+// Ready tells what GET /readyz of Node.Probes tells, and why the peer is not ready.
+func (n *Node) Ready(ctx context.Context) (client.Readiness, error) {
+	return n.control.Client().Ready(ctx)
+}
 
 // catchingUp returns what the peer waits for before it is ready, or "".
 func (n *Node) catchingUp(ctx context.Context) (string, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/probe"
 	"github.com/chorus-net/chorus/internal/program"
+	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
@@ -77,6 +78,7 @@ type Node struct {
 	streams   *stream.Catalog
 	stream    *stream.Driver
 	probes    *probe.Peer
+	queries   func() *query.Runner
 
 	clientMemory *port.Budget // shared by the ports for etcd and ZooKeeper
 

@@ -3,6 +3,7 @@ package overlay
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/port"
@@ -78,6 +79,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 		Tables: n.tables,
 	}
 	n.probes = &probe.Peer{Alive: n.mesh.Alive, CatchingUp: n.catchingUp, Log: n.mesh.Log}
+	n.queries = sync.OnceValue(n.newQueries)
 	n.connectUpward(meter)
 	return n
 }
@@ -96,9 +98,9 @@ func (n *Node) connectUpward(meter *report.Meter) {
 
 	// The reporter counts operations, knows which peers are away and what they hold, shows how far a leave is, and checks the ports.
 	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting
-	n.report.Ports = n.directory.Ports
 	n.report.Datasets = func() report.Datasets { return report.Datasets(n.datasets.Stats()) }
 	n.report.Programs = func() []program.Problem { return n.programs.Problems() }
+	n.report.Ports, n.control.Waiting = n.directory.Ports, n.probes.Waiting
 	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }
 
 	// A table keeps what streams and backups need, and the owner of a durable run drives its steps.

@@ -48,7 +48,7 @@ func (in *eventInput) close() { _ = in.text.Close() }
 // inputError says why an input cannot be read.
 func inputError(name string, err error) error {
 	if e := (*tabular.Error)(nil); errors.As(err, &e) {
-		return tableError(err)
+		return sqlError(err)
 	}
 	return cli.ReadError(name, err)
 }

@@ -110,7 +110,7 @@ var examplePages = map[string]examplePage{
 		"etcdutl ":                    {leftOut: "it needs etcd's tools"},
 		`l, err := net.Listen("tcp",`: notCommands,
 	}},
-	"http.md": {ownRing: true, notes: map[string]exampleNote{"data: ": notCommands}},
+	"http.md": {ownRing: true, notes: map[string]exampleNote{"data: ": notCommands, "pd.read_parquet": notCommands}},
 	"keys.md": {notes: map[string]exampleNote{
 		"stored greeting":    notCommands,
 		"peer get greeting":  {prints: `^hello`},

@@ -70,6 +70,12 @@ const maxJSONValue = 64 << 20
 func getValue(ctx context.Context, c *cli.Console, cl *client.Client, g getArgs) error {
 	s, err := cl.GetStream(ctx, g.key, client.WithR(g.level))
 	if errors.Is(err, client.ErrNotFound) {
+		if reg, err := cl.ReadRegister(ctx, g.key); err == nil && reg.Version > 0 {
+			return &client.Error{
+				Code: client.CodeNotFound, Message: fmt.Sprintf("there is no key %q, but there is a register of that name", g.key),
+				Fix: "peer get " + cli.ShellWord(g.key) + " --register",
+			}
+		}
 		return &client.Error{
 			Code:    client.CodeNotFound,
 			Message: fmt.Sprintf("there is no key %q", g.key),

@@ -143,7 +143,7 @@ func mapReduce(ctx context.Context, c *cli.Console, cl *client.Client, spec clie
 			return err
 		}
 	}
-	bad, err := openBadRecords(badPath, f.escape)
+	bad, err := openBadRecords(badPath, f.Escape)
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func newRowWriter(c *cli.Console, path string, f formulas) (*rowWriter, error) {
 // writeCSV writes a row of CSV by one call, as Console.GuardCSV needs it.
 func (w *rowWriter) writeCSV(key, value string) error {
 	w.line.Reset()
-	if err := w.csv.WriteAll([][]string{{w.formulas.cell(key), w.formulas.cell(value)}}); err != nil {
+	if err := w.csv.WriteAll([][]string{{w.formulas.Cell(key), w.formulas.Cell(value)}}); err != nil {
 		return err
 	}
 	_, err := w.to.Write(w.line.Bytes())

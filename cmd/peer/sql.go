@@ -125,7 +125,7 @@ func runSQL(ctx context.Context, c *cli.Console, args []string, f sqlFlags) erro
 	f.options.Progress = readingProgress(c)
 	t, err := sql.Describe(ctx, sql.Question{Options: f.options, Stdin: f.stdin}, f.describe)
 	if c.Progress(""); err != nil {
-		return tableError(err)
+		return sqlError(err)
 	}
 	return printDescription(c, f.describe, t)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/csvtext"
 )
 
 // badRows writes rows that do not fit to a temporary file. The file gets its name at the end, when it is certain that this replaces no input.
@@ -36,7 +37,7 @@ func openBad(name string, escape bool) (*badRows, error) {
 	}
 	b := &badRows{name: name, file: f, w: bufio.NewWriter(f)}
 	if slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(name))) {
-		b.formulas = &formulas{escape: escape}
+		b.formulas = &formulas{csvtext.Formulas{Escape: escape}}
 	}
 	return b, nil
 }
@@ -45,9 +46,9 @@ func (b *badRows) add(row []byte) error {
 	b.rows++
 	row = append(bytes.TrimSuffix(row, []byte{'\n'}), '\n')
 	if b.formulas != nil {
-		in := newCellReader(bytes.NewReader(row), ",;|\t") // the rows come from files with any separators
-		for row = nil; in.next(); {
-			row = append(row, b.formulas.raw(in)...)
+		in := csvtext.NewReader(bytes.NewReader(row), ",;|\t") // the rows come from files with any separators
+		for row = nil; in.Next(); {
+			row = append(row, b.formulas.Raw(in)...)
 		}
 	}
 	_, err := b.w.Write(row)

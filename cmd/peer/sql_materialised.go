@@ -88,7 +88,7 @@ func fillTable(ctx context.Context, c *cli.Console, t client.MadeTable, anew boo
 	if err := f.spare(f.file); err != nil {
 		return err
 	}
-	bad, err := openBad(f.bad, f.formulas.escape)
+	bad, err := openBad(f.bad, f.formulas.Escape)
 	if err != nil {
 		return err
 	}

@@ -10,13 +10,14 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/csvtext"
+	"github.com/chorus-net/chorus/internal/query"
 )
 
 // sqlOutput says where the rows of a query go, and in which format.
@@ -81,7 +82,7 @@ func giveRows(ctx context.Context, c *cli.Console, a *sql.Answer, o *sqlOutput, 
 	case o.format == "cells":
 		err = printRows(c, out, rows, a.Columns)
 	case o.format == "csv":
-		_, err = copyCSV(c.GuardCSV(out), rows, numberColumns(a.Columns), &o.formulas)
+		_, err = csvtext.Copy(c.GuardCSV(out), rows, query.Numbers(a.Columns), &o.formulas.Formulas)
 	case c.JSON:
 		err = printRowsJSON(c.GuardJSON(out), rows, a.Columns, report)
 	default:
@@ -101,7 +102,7 @@ func giveRows(ctx context.Context, c *cli.Console, a *sql.Answer, o *sqlOutput, 
 func saveRows(c *cli.Console, a *sql.Answer, o *sqlOutput, report *stepReport) (err error) {
 	file := a.File
 	if o.format == "csv" {
-		if file, err = finishCSV(file, numberColumns(a.Columns), &o.formulas); err != nil {
+		if file, err = csvtext.Finish(file, query.Numbers(a.Columns), &o.formulas.Formulas); err != nil {
 			return cli.WriteError(a.File, err)
 		}
 	}
@@ -162,16 +163,16 @@ const alignedRows = 1000
 // printRows prints rows in the format "cells" as a table.
 func printRows(c *cli.Console, out io.Writer, rows io.Reader, columns []sql.Column) error {
 	titles := make([]string, len(columns))
-	for i, number := range numberColumns(columns) {
+	for i, number := range query.Numbers(columns) {
 		if titles[i] = cli.Visible(columns[i].Name); number {
 			titles[i] += "\t"
 		}
 	}
 	t := cli.NewTable(titles...)
 	write := func(w io.Writer) { t.Write(c, w) }
-	in, cells := newCellReader(rows, ","), make([]any, 0, len(columns))
-	for in.next() {
-		if cells = append(cells, in.text()); !in.endsRow() {
+	in, cells := csvtext.NewReader(rows, ","), make([]any, 0, len(columns))
+	for in.Next() {
+		if cells = append(cells, in.Value()); !in.EndsRow() {
 			continue
 		}
 		if len(cells) != len(columns) {
@@ -185,19 +186,4 @@ func printRows(c *cli.Console, out io.Writer, rows io.Reader, columns []sql.Colu
 	}
 	write(out)
 	return in.Err()
-}
-
-// numberTypes are the types of SQL whose values are numbers.
-var numberTypes = []string{
-	"DECIMAL", "DOUBLE", "FLOAT", "TINYINT", "SMALLINT", "INTEGER", "BIGINT", "HUGEINT", "UTINYINT", "USMALLINT", "UINTEGER", "UBIGINT", "UHUGEINT", "BIGNUM",
-}
-
-// numberColumns reports for each column whether it holds numbers.
-func numberColumns(columns []sql.Column) []bool {
-	numbers := make([]bool, len(columns))
-	for i, c := range columns {
-		name, _, _ := strings.Cut(c.Type, "(")
-		numbers[i] = slices.Contains(numberTypes, name)
-	}
-	return numbers
 }

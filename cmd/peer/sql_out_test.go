@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/csvtext"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -108,7 +109,7 @@ func TestFormulasInRowsOfMapReduce(t *testing.T) {
 	for escape, want := range map[bool]string{false: "key,value\n=a,-1\n", true: "key,value\n'=a,-1\n"} {
 		var out, told bytes.Buffer
 		c := &cli.Console{Out: &out, Err: &told}
-		w, err := newRowWriter(c, "", formulas{escape: escape})
+		w, err := newRowWriter(c, "", formulas{csvtext.Formulas{Escape: escape}})
 		if err != nil {
 			t.Fatal(err)
 		}

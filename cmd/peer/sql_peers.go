@@ -2,12 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -47,14 +46,7 @@ func (p *queryPeers) table(ctx context.Context, name, folder string) ([]string, 
 	if err := p.dial(ctx); err != nil {
 		return nil, err
 	}
-	files, err := p.client.SaveTable(ctx, name, folder)
-	if errors.Is(err, client.ErrNotFound) {
-		err = &client.Error{
-			Code: client.CodeBadQuestion, Message: fmt.Sprintf("there is no table %s", name),
-			Fix: fmt.Sprintf("peer table ls; the name of a file stands in single quotes: from '%s.csv'", name),
-		}
-	}
-	return files, err
+	return query.SaveTable(ctx, p.client, name, folder)
 }
 
 // answer has peers run the parts of a query, and returns the files with their results. With leave it only starts them.

@@ -35,7 +35,7 @@ func runQuery(ctx context.Context, c *cli.Console, query string, f sqlFlags) err
 		return err
 	}
 	q.Functions = functions.all
-	bad, err := openBad(f.bad, f.formulas.escape)
+	bad, err := openBad(f.bad, f.formulas.Escape)
 	if err != nil {
 		return err
 	}

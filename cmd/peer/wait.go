@@ -23,7 +23,7 @@ const (
 
 // waitCommand returns the command `peer wait`.
 func waitCommand(c *cli.Console) *cobra.Command {
-	well := cli.NewChoice("stop", "well")
+	well := cli.NewChoice("stop", "well", "ready")
 	cmd := &cobra.Command{
 		Use:   "wait",
 		Short: "Wait until the ring is healthy and this peer may be stopped",
@@ -40,14 +40,20 @@ Standard error shows what the command waits for. It has no time limit unless you
 set --timeout; then it also waits for the peer itself to start. The exit status
 is 0 if the ring is healthy and the peer may be stopped. It is 5 if the ring
 needs more peers, more replicas, or peers that have stayed for longer, and 6
-after --timeout. With --for well the command only waits for a healthy ring.`,
+after --timeout. With --for well the command only waits for a healthy ring.
+
+With --for ready it waits until this peer has caught up since its start, however
+the other peers are. That is the condition of the probe /readyz.`,
 		Example: "  peer wait && systemctl restart chorus\n  peer wait --for well --timeout 10m",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if well.Value == "ready" {
+				return waitReady(cmd.Context(), c)
+			}
 			return waitWell(cmd.Context(), c, well.Value == "stop")
 		},
 	}
-	cmd.Flags().Var(well, "for", "what to wait for: well is a healthy ring; stop also requires that this peer may be stopped")
+	cmd.Flags().Var(well, "for", "what to wait for: well is a healthy ring; stop also requires that this peer may be stopped; ready is that this peer has caught up")
 	return cmd
 }
 
@@ -95,6 +101,37 @@ func waitWell(ctx context.Context, c *cli.Console, stop bool) error {
 		}
 		fmt.Fprintln(out)
 	})
+}
+
+// waitReady waits until this peer has caught up since its start. It prints what it waits for.
+func waitReady(ctx context.Context, c *cli.Console) error {
+	if err := awaitPeer(ctx, c); err != nil {
+		return err
+	}
+	told := "the peer has not answered"
+	err := c.WithPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		for {
+			r, err := cl.Ready(ctx)
+			switch {
+			case err != nil:
+				return err
+			case r.Ready:
+				return c.Print(r, func(out io.Writer) { fmt.Fprintln(out, "this peer is ready") })
+			case r.Why != told:
+				told = r.Why
+				c.Note("waiting: %s", cli.Visible(told))
+			}
+			select {
+			case <-time.After(peerPoll):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		return &client.Error{Code: client.CodeTimeout, Message: fmt.Sprintf("this peer is not ready after %v: %s", c.Timeout, told), Fix: "peer doctor (says what to do)"}
+	}
+	return err
 }
 
 // notWell returns the error for a ring that is not well, or a peer that may not be stopped. With -o json it

@@ -49,6 +49,9 @@ type Question struct {
 	Cache string
 	// Memory is how many bytes the engine may use before it spills to Cache. The default is 1 GiB.
 	Memory int64
+	// Disk is how many bytes the temporary files of the query may take, with its rows. A query that takes more ends with an *Error of
+	// KindDisk. It is checked ten times a second. The default is no limit.
+	Disk int64
 	// Out is how the rows are written: "csv", "jsonl", "parquet", or "cells", which is CSV without a header
 	// in which each value stands in quotes and a missing one is the word NULL without them.
 	Out string
@@ -179,6 +182,11 @@ func Ask(ctx context.Context, q Question) (_ *Answer, err error) {
 			_ = os.RemoveAll(folder)
 		}
 	}()
+	if q.Disk > 0 {
+		var stop func()
+		ctx, stop = boundFolder(ctx, folder, q.Disk)
+		defer stop()
+	}
 	c, need, err := q.begin(ctx, q.SQL, folder)
 	if err != nil {
 		return nil, err

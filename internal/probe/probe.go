@@ -32,21 +32,25 @@ type Peer struct {
 	caughtUp atomic.Bool
 	looking  sync.Mutex // is only tried, so nobody waits for it. Its holder may use the fields below
 	looked   time.Time
-	told     string
+	reason   string // the result of the last look
 }
 
 // ServeHTTP implements http.Handler.
 func (p *Peer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	answer(w, r, p.Alive(), func() bool { return p.isReady(r.Context()) })
+	answer(w, r, p.Alive(), func() bool { return p.Waiting(r.Context()) == "" })
 }
 
-func (p *Peer) isReady(ctx context.Context) bool {
-	if p.caughtUp.Load() || !p.looking.TryLock() {
-		return p.caughtUp.Load()
+// Waiting returns what the peer waits for before it is ready, or "" if it has caught up.
+func (p *Peer) Waiting(ctx context.Context) string {
+	if p.caughtUp.Load() {
+		return ""
+	}
+	if !p.looking.TryLock() {
+		return "it is checking whether it has caught up"
 	}
 	defer p.looking.Unlock()
-	if time.Since(p.looked) < lookPause {
-		return p.caughtUp.Load()
+	if time.Since(p.looked) < lookPause || p.caughtUp.Load() {
+		return p.reason
 	}
 	// A kubelet gives up after a second. The look goes on, so that the next probe gets its result.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookTime)
@@ -57,11 +61,11 @@ func (p *Peer) isReady(ctx context.Context) bool {
 	}
 	if reason == "" {
 		p.caughtUp.Store(true)
-	} else if reason != p.told {
-		p.told = reason
+	} else if reason != p.reason {
 		p.Log.Info("the peer is not ready yet", "reason", reason)
 	}
-	return reason == ""
+	p.reason = reason
+	return reason
 }
 
 // Starting answers the probes of a peer that has not joined its ring yet: it is alive, and not ready.

@@ -90,6 +90,7 @@ var (
 	// Reports.
 	MethodCtlStatus   = row(110, "status", rpc.RoleControl, small, plainLimit, once, GuestAnswers)
 	MethodCtlDoctor   = row(142, "doctor", rpc.RoleControl, small, plainLimit, once, GuestAnswers) // problems of this peer
+	MethodCtlReady    = row(243, "ready", rpc.RoleControl, small, plainLimit, once, GuestAnswers)  // what this peer waits for after its start
 	MethodCtlPing     = row(113, "ping", rpc.RoleControl, small, plainLimit, once, GuestAnswers)
 	MethodCtlRing     = row(111, "ring", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards)
 	MethodCtlTrace    = row(115, "trace", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards)

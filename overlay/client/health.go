@@ -133,6 +133,19 @@ func (c *Client) WaitWell(ctx context.Context, look func(Health)) (Health, error
 	return WaitWell(ctx, c.Health, look)
 }
 
+// Readiness tells whether a peer has caught up since its start, as GET /readyz does.
+type Readiness struct {
+	Ready bool   `json:"ready"`
+	Why   string `json:"why,omitempty"` // what it waits for
+}
+
+// Ready tells whether the peer has caught up since its start, so that another one may stop. A peer that is ready stays so,
+// whatever becomes of other peers.
+func (c *Client) Ready(ctx context.Context) (r Readiness, err error) {
+	_, err = c.call(ctx, wire.MethodCtlReady, nil, nil, &r)
+	return r, err
+}
+
 // healthEvery is the pause between two looks.
 const healthEvery = 500 * time.Millisecond
 

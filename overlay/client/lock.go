@@ -63,6 +63,11 @@ func (c *Client) Elect(ctx context.Context, name string, value []byte, opts ...P
 	return c.takeLock(ctx, wire.LockEnter, name, value, opts)
 }
 
+// TryElect is like Elect, but does not wait. It returns [ErrConflict] if there is a leader or another candidate.
+func (c *Client) TryElect(ctx context.Context, name string, value []byte, opts ...PutOption) (*Lock, error) {
+	return c.takeLock(ctx, wire.LockTry, name, value, opts)
+}
+
 // program describes this process, for those who ask who holds a lock.
 func program() []byte {
 	host, _ := os.Hostname() // it may have none
@@ -240,12 +245,17 @@ func (l *Lock) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, max(leaveTime, 5*l.took))
 	defer cancel()
 	_, _, err := l.step(ctx, wire.LockLeave, nil)
+	l.hangUp()
+	return err
+}
+
+// hangUp closes the connection that the lock has made for itself, if any.
+func (l *Lock) hangUp() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conn != l.from {
 		_ = l.conn.Close() // no call is in flight
 	}
-	return err
 }
 
 // step makes one call for the lock. holder is the value of the lock's holder.

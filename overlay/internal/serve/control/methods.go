@@ -57,6 +57,10 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlDoctor, forward(noInput(c.Doctor))),
 		answers(d, wire.MethodCtlPeers, forward(noInput(c.Peers))),
 		answers(d, wire.MethodCtlHealth, forward(noInput(c.Health))),
+		answers(d, wire.MethodCtlReady, forward(noInput(func(ctx context.Context) (client.Readiness, error) {
+			why := s.Waiting(ctx)
+			return client.Readiness{Ready: why == "", Why: why}, nil
+		}))),
 		answers(d, wire.MethodCtlWeight, forward(noInput(s.ring.ReportWeight))),
 		answers(d, wire.MethodCtlSetWeight, forward(s.ring.SetWeight)),
 

@@ -42,7 +42,10 @@ type Server struct {
 	localOnce sync.Once
 	local     *localConn
 
-	Lists  *list.Lists   // runs lists; it must be set before the first call
+	Lists *list.Lists // runs lists; it must be set before the first call
+	// Waiting returns what the peer waits for before it is ready, or "".
+	Waiting func(context.Context) string
+
 	Socket *SocketServer // serves the control socket; nil without a home
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/sha256"
 	_ "embed"
 	"encoding/json"
@@ -14,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chorus-net/chorus/internal/probe"
+	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
 )
@@ -30,6 +32,14 @@ type Config struct {
 	Programs []string
 }
 
+// Parts are what the handlers of one peer share.
+type Parts struct {
+	Probes  http.Handler
+	Queries *query.Runner
+	// CheckWrite refuses a put or a delete of an ordered key that belongs to a table or a stream.
+	CheckWrite func(ctx context.Context, key string, deletes bool) error
+}
+
 // openapi is the document that describes the API.
 //
 //go:embed openapi.json
@@ -39,7 +49,7 @@ var openapi []byte
 type API struct {
 	calls    control.Calls
 	peer     *client.Client // makes the calls that calls lacks
-	probes   http.Handler
+	parts    Parts
 	tokens   map[[sha256.Size]byte]*caller // by the hash of the token
 	nobody   *caller                       // who sends no token
 	stranger *caller                       // who sends a wrong one
@@ -49,8 +59,8 @@ type API struct {
 }
 
 // New returns the API of a peer.
-func New(calls control.Calls, peer *client.Client, probes http.Handler, c Config) (*API, error) {
-	a := &API{calls: calls, peer: peer, probes: probes, hosts: c.Hosts, programs: c.Programs, health: health{turn: make(chan struct{}, 1)}, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
+func New(calls control.Calls, peer *client.Client, parts Parts, c Config) (*API, error) {
+	a := &API{calls: calls, peer: peer, parts: parts, hosts: c.Hosts, programs: c.Programs, tokens: make(map[[sha256.Size]byte]*caller), nobody: newCaller(roleNone), stranger: newCaller(roleNone)}
 	if c.Role != "" {
 		has, err := parseRole(c.Role)
 		if err != nil {
@@ -90,13 +100,13 @@ type route struct {
 
 // routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
 // stand beside their functions.
-var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, listRoutes, serverRoutes, weightRoutes, map[string]route{
-	"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
-	"GET " + probe.Ready:   {},
-	"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
-	"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
-	"GET /v1/health":       {roleRead, nil, getHealth},
-})
+var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, listRoutes, serverRoutes, weightRoutes,
+	txnRoutes, lockRoutes, namespaceRoutes, tableRoutes, sqlRoutes, mapReduceRoutes, healthRoutes, map[string]route{
+		"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
+		"GET " + probe.Ready:   {},
+		"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
+		"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
+	})
 
 func joinRoutes(groups ...map[string]route) map[string]route {
 	all := make(map[string]route)
@@ -117,7 +127,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r, done := withBody(w, r)
 	defer done()
 	if path := r.URL.Path; path == probe.Live || path == probe.Ready {
-		a.probes.ServeHTTP(w, r)
+		a.parts.Probes.ServeHTTP(w, r)
 		return
 	}
 	h := w.Header()
@@ -150,6 +160,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, by *caller) error {
 	}
 	query, err := parseQuery(r.URL.RawQuery, to.params)
 	if err != nil {
+		return err
+	}
+	if err := refuseEncoding(w, r); err != nil {
 		return err
 	}
 	end, err := by.requests.take()
@@ -193,9 +206,9 @@ func parseQuery(text string, known []string) (url.Values, error) {
 			return nil, usage("leave it out", "there is no parameter %.40q here", name)
 		case !slices.Contains(known, name):
 			return nil, usage("take one of "+strings.Join(known, ", "), "there is no parameter %.40q here", name)
-		case len(values) > 1:
+		case len(values) > 1 && !slices.Contains(repeatable, name):
 			return nil, usage("give it once", "there are %d parameters %q", len(values), name)
-		case !utf8.ValidString(values[0]):
+		case !utf8.ValidString(strings.Join(values, " ")):
 			return nil, usage("percent-encode text in UTF-8", "%s: it is not valid UTF-8", name)
 		}
 	}
@@ -248,7 +261,7 @@ func writeError(w http.ResponseWriter, err error) {
 	if errors.As(err, &other) {
 		status = other.status
 	}
-	for _, name := range []string{"Accept-Ranges", "Chorus-Expires", "Content-Length", "ETag"} {
+	for _, name := range []string{"Accept-Ranges", "Chorus-Expires", "Chorus-First", "Chorus-Next", "Content-Length", "ETag"} {
 		w.Header().Del(name)
 	}
 	_ = writeJSON(w, status, newErrorDoc(e)) // text becomes JSON in any case

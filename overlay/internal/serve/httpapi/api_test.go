@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -105,18 +106,20 @@ func (s *site) send(method, path string, more ...string) (*http.Request, answer)
 	return r, a
 }
 
+var placeholder = regexp.MustCompile(`\{\w+\}`)
+
 // call sends a request to a path of the document, such as "/v1/keys/{key}?w=all". The answer has to be one that the document
 // describes and, if all went well, the request too.
 func (s *site) call(method, pattern, key string, more ...string) answer {
 	s.t.Helper()
-	r, a := s.send(method, strings.NewReplacer("{key}", url.PathEscape(key), "{job}", key, "{peer}", key).Replace(pattern), more...)
+	r, a := s.send(method, placeholder.ReplaceAllLiteralString(pattern, url.PathEscape(key)), more...)
 	path, _, _ := strings.Cut(pattern, "?")
 	item := s.doc.Paths.Value(path)
 	if item == nil || item.GetOperation(method) == nil {
 		s.t.Fatalf("%s %s is not described", method, path)
 	}
 	in := &openapi3filter.RequestValidationInput{
-		Request: r, PathParams: map[string]string{"key": key, "job": key, "peer": key}, QueryParams: r.URL.Query(),
+		Request: r, PathParams: map[string]string{"key": key, "job": key, "peer": key, "lock": key, "namespace": key, "table": key, "stream": key}, QueryParams: r.URL.Query(),
 		Route:   &routers.Route{Spec: s.doc, Path: path, PathItem: item, Method: method, Operation: item.GetOperation(method)},
 		Options: &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, ExcludeRequestBody: true, IncludeResponseStatus: true},
 	}
@@ -224,7 +227,7 @@ func TestBadRequests(t *testing.T) {
 		code         client.ErrorCode
 	}{
 		{"range beyond the end", "GET", "/v1/keys/k", []string{"Range: bytes=5-"}, 416, client.CodeUsage},
-		{"several ranges", "GET", "/v1/keys/k", []string{"Range: bytes=0-1,3-4"}, 416, client.CodeUsage},
+		{"packed body", "PUT", "/v1/keys/k", []string{"Content-Encoding: gzip", "x"}, 415, client.CodeUsage},
 		{"another version", "GET", "/v1/keys/k", []string{`If-Match: "1"`}, 412, client.CodeConflict},
 		{"If-Match on a plain key", "PUT", "/v1/keys/k", []string{`If-Match: "1"`, "x"}, 400, client.CodeUsage},
 		{"If-None-Match on a plain key", "DELETE", "/v1/keys/k", []string{`If-None-Match: *`}, 400, client.CodeUsage},

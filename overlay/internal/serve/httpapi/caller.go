@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -50,6 +51,9 @@ type caller struct {
 	jobs     room // bodies of more than smallValue that submit jobs
 	lists    room // whose results are being sent
 	answers  room // documents with values or outputs, of up to some 30 MiB each
+	waiters  room // for locks; far fewer than there are connections, so that holders can renew
+	queries  room // half of those of the peer
+	runs     room // of MapReduce
 	// submitted has the jobs of a caller below roleMember.
 	submitted submitted
 }
@@ -57,9 +61,10 @@ type caller struct {
 func newCaller(has role) *caller {
 	return &caller{
 		role: has, requests: newRoom(1024, "requests are under way"), large: newRoom(64, "large values are on their way"),
-		watches: newRoom(64, "requests follow changes"), jobs: newRoom(8, "large jobs are being submitted"),
+		watches: newRoom(64, "requests follow changes or read tables"), jobs: newRoom(8, "large jobs are being submitted"),
 		lists:   newRoom(8, "lists are being read"),
-		answers: newRoom(16, "registers or jobs are being read"), submitted: submitted{tasks: make(map[string]int)},
+		waiters: newRoom(128, "requests wait for locks"), queries: newRoom(query.AtOnce/2, "queries are under way"), runs: newRoom(4, "MapReduces are under way"),
+		answers: newRoom(16, "transactions, values, registers or jobs are being read"), submitted: submitted{tasks: make(map[string]int)},
 	}
 }
 

@@ -1,10 +1,10 @@
-// Package httpapi serves keys, registers, changes and jobs over HTTP, for programs in any language.
+// Package httpapi serves keys, locks, tables, SQL and jobs over HTTP, for programs in any language.
 //
 // It owns the handler: its routes, who may call them, how long a body may take to come, and how answers
 // and errors look. It does not listen: its caller brings an http.Server with time-outs for headers, idle
 // connections and callers that take no byte of an answer.
 //
-//	api, err := httpapi.New(calls, peer, probes, httpapi.Config{Tokens: map[string]string{token: "read"}})
+//	api, err := httpapi.New(calls, peer, parts, httpapi.Config{Tokens: map[string]string{token: "read"}})
 //	http.Handle("/chorus/", http.StripPrefix("/chorus", api))
 //
 // openapi.json describes every route, and the tests check real requests and answers against it.
@@ -15,6 +15,8 @@
 //	caller.go     roles, and what one caller may have under way
 //	body.go       time limits for what callers send
 //	path.go       keys in paths, names of this peer
+//	params.go     parameters and bodies
+//	txn.go, records.go, locks.go, namespaces.go, tables.go, events.go, rows.go, mapreduce.go, and
 //	keys.go, value.go, registers.go, changes.go, jobs.go, lists.go, submitted.go, servers.go, health.go, weight.go   the routes
 //
 // API.ServeHTTP gives the body its time limits, and finds the caller by the token. Then it refuses, in this
@@ -37,5 +39,5 @@
 //
 // # Goroutines
 //
-// The handler may be called from any goroutine, and starts none.
+// The handler may be called from any goroutine, and starts none that outlives a request.
 package httpapi

@@ -11,6 +11,9 @@ import (
 	"github.com/chorus-net/chorus/internal/units"
 )
 
+// maxDepth is deeper than any document of the API is nested.
+const maxDepth = 8
+
 // decodeStrictly reads one JSON document into doc. It refuses what encoding/json would drop: unknown fields, a field that
 // is there twice, and a second document.
 func decodeStrictly(r io.Reader, doc any) error {
@@ -27,11 +30,22 @@ func decodeStrictly(r io.Reader, doc any) error {
 	if err := in.Decode(doc); err != nil {
 		return err
 	}
-	return checkOnce(text) // the type of doc bounds how deep that goes
+	return checkOnce(text, maxDepth)
 }
 
-// checkOnce returns an error if an object, or one that is the value of a field in it, has a field twice. text is valid JSON.
-func checkOnce(text []byte) error {
+// checkOnce returns an error if an object, or one that is nested in it, has a field twice. text is valid JSON.
+func checkOnce(text []byte, depth int) error {
+	if depth == 0 {
+		return errors.New("the document is nested too deeply")
+	}
+	if bytes.HasPrefix(text, []byte("[")) && bytes.Contains(text, []byte("{")) {
+		var list []json.RawMessage
+		err := json.Unmarshal(text, &list)
+		for i := 0; i < len(list) && err == nil; i++ {
+			err = checkOnce(list[i], depth-1)
+		}
+		return err
+	}
 	if !bytes.HasPrefix(text, []byte("{")) {
 		return nil
 	}
@@ -50,7 +64,7 @@ func checkOnce(text []byte) error {
 			return fmt.Errorf("the field %.40q is there twice", name)
 		}
 		seen[name] = true
-		if err := checkOnce(value); err != nil {
+		if err := checkOnce(value, depth-1); err != nil {
 			return err
 		}
 	}

@@ -3,44 +3,66 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// healthFor is how long an answer about the ring's health is good for further callers: each look asks all peers.
+// healthFor is how long an answer about the ring is good for further callers: each look asks all peers.
 const healthFor = time.Second
 
-// health has the latest answer.
+// The status of these is 200 also if the ring is not well: a program that takes peers out by their status would take out all of them.
+var healthRoutes = map[string]route{
+	"GET /v1/health":   {roleRead, nil, getHealth},
+	"GET /v1/peers":    {roleRead, nil, getPeers},
+	"GET /v1/findings": {roleMember, nil, getFindings}, // they name homes and ports of other machines
+}
+
+// health has the latest answers about the ring.
 type health struct {
+	ring     latest[client.Health]
+	peers    latest[[]client.PeerHealth]
+	findings latest[client.Diagnosis]
+}
+
+// latest is an answer that callers share.
+type latest[T any] struct {
+	once   sync.Once
 	turn   chan struct{} // whoever puts one in may look, and use the fields below
-	latest client.Health
+	answer T
 	at     time.Time
 }
 
-func (a *API) look(ctx context.Context) (client.Health, error) {
+// get returns the answer, and looks anew if it is older than healthFor.
+func (l *latest[T]) get(ctx context.Context, look func(context.Context) (T, error)) (answer T, err error) {
+	l.once.Do(func() { l.turn = make(chan struct{}, 1) })
 	select {
-	case a.health.turn <- struct{}{}:
-		defer func() { <-a.health.turn }()
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
 	case <-ctx.Done():
-		return client.Health{}, ctx.Err()
+		return answer, ctx.Err()
 	}
-	if time.Since(a.health.at) < healthFor {
-		return a.health.latest, nil
+	if time.Since(l.at) < healthFor {
+		return l.answer, nil
 	}
-	h, err := a.calls.Health(ctx)
-	if err == nil {
-		a.health.latest, a.health.at = h, time.Now()
+	if answer, err = look(ctx); err == nil {
+		l.answer, l.at = answer, time.Now()
 	}
-	return h, err
+	return answer, err
 }
 
-// getHealth answers with the health of the ring. The status is 200 also if it is not well: a program that takes peers
-// out by their status would take out all of them.
 func getHealth(w http.ResponseWriter, r request) error {
-	h, err := r.api.look(r.Context())
-	if err != nil {
-		return err
-	}
-	return writeJSON(w, http.StatusOK, h)
+	h, err := r.api.health.ring.get(r.Context(), r.api.calls.Health)
+	return respond(w, h, err)
+}
+
+func getPeers(w http.ResponseWriter, r request) error {
+	peers, err := r.api.health.peers.get(r.Context(), r.api.calls.Peers)
+	return respond(w, map[string]any{"peers": orEmpty(peers)}, err)
+}
+
+func getFindings(w http.ResponseWriter, r request) error {
+	d, err := r.api.health.findings.get(r.Context(), r.api.calls.Doctor)
+	return respond(w, d, err)
 }

@@ -29,7 +29,7 @@ const (
 )
 
 var keyRoutes = map[string]route{
-	"GET /v1/keys":          {roleRead, []string{"prefix", "after", "limit"}, listKeys},
+	"GET /v1/keys":          {roleRead, []string{"prefix", "after", "limit", "values"}, listKeys},
 	"DELETE /v1/keys":       {roleMember, []string{"prefix", "any-namespace", "w"}, deletePrefix},
 	"GET /v1/keys/{key}":    {roleRead, []string{"r"}, getKey},
 	"HEAD /v1/keys/{key}":   {roleRead, []string{"r"}, getKey},
@@ -39,16 +39,13 @@ var keyRoutes = map[string]route{
 
 // getKey answers with a value, or a part of it.
 func getKey(w http.ResponseWriter, r request) error {
-	if err := oneRange(r); err != nil {
-		return err
-	}
 	level := client.WithR(client.Level(r.query.Get("r")))
 	record, err := r.api.calls.Get(r.Context(), r.key, level)
 	switch {
 	case errors.Is(err, client.ErrTooLarge):
 		return r.getLarge(w, level)
 	case errors.Is(err, client.ErrNotFound):
-		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no key %q", r.key), Fix: "GET /v1/keys lists the keys"}
+		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no key %q", r.key), Fix: "GET /v1/keys lists the keys; a register or a counter is at /v1/registers/" + encodeKey(r.key)}
 	case err != nil:
 		return err
 	}
@@ -70,22 +67,19 @@ func (r request) getLarge(w http.ResponseWriter, level client.GetOption) error {
 	return serveValue(w, r, value{of: r.key, version: s.Record.Version, expires: s.Record.Expires, size: s.Size(), ReadSeeker: s})
 }
 
-// oneRange refuses several ranges in a request: each byte may take a chunk of 256 KiB from another peer.
-func oneRange(r request) error {
-	if asked := r.Header.Get("Range"); strings.Contains(asked, ",") {
-		return &statusError{http.StatusRequestedRangeNotSatisfiable, usage("send a request for each", "more than one range at a time: %.100q", asked)}
-	}
-	return nil
-}
-
 // putKey stores the body of the request.
 func putKey(w http.ResponseWriter, r request) error {
+	if r.Header.Get("Content-Range") != "" {
+		return usage("send the whole value", "a part of a value cannot be replaced")
+	}
+	if ns, ordered, err := r.orderedOf(); err != nil {
+		return err
+	} else if ordered {
+		return r.writeIf(w, ns, "put")
+	}
 	opts, err := r.writeOptions()
 	if err != nil {
 		return err
-	}
-	if r.Header.Get("Content-Range") != "" {
-		return usage("send the whole value", "a part of a value cannot be replaced")
 	}
 	receipt, err := r.store(opts)
 	if err != nil {
@@ -125,6 +119,11 @@ func (r request) store(opts []client.PutOption) (client.Receipt, error) {
 
 // deleteKey deletes a key.
 func deleteKey(w http.ResponseWriter, r request) error {
+	if ns, ordered, err := r.orderedOf(); err != nil {
+		return err
+	} else if ordered {
+		return r.writeIf(w, ns, "delete")
+	}
 	opts, err := r.writeOptions()
 	if err != nil {
 		return err
@@ -158,7 +157,7 @@ func deletePrefix(w http.ResponseWriter, r request) error {
 func (r request) writeOptions() (opts []client.PutOption, err error) {
 	for _, name := range []string{"If-Match", "If-None-Match", "If-Unmodified-Since"} {
 		if r.Header.Get(name) != "" {
-			return nil, usage(fmt.Sprintf("leave it out, or take a register, which has conditions: /v1/registers/%s", encodeKey(r.key)),
+			return nil, usage(fmt.Sprintf("leave it out, or take a key of an ordered namespace, or a register: /v1/registers/%s", encodeKey(r.key)),
 				"%s: the last write to a plain key wins, and it has no conditions", name)
 		}
 	}
@@ -195,8 +194,9 @@ func (r request) lifetime() ([]client.PutOption, error) {
 
 // listKeys answers with a page of keys.
 func listKeys(w http.ResponseWriter, r request) error {
+	values, bad := r.flag("values")
 	limit, err := r.limit(maxKeys)
-	if err != nil {
+	if err := cmp.Or(bad, err); err != nil {
 		return err
 	}
 	after := r.query.Get("after")
@@ -211,21 +211,33 @@ func listKeys(w http.ResponseWriter, r request) error {
 	if err != nil {
 		return err
 	}
-	if keys == nil {
-		keys = []string{}
-	}
+	keys = orEmpty(keys)
 	doc := struct {
-		Keys  []string `json:"keys"`
-		Exact [][]byte `json:"keys_base64,omitempty"` // all keys again, if one is not UTF-8
-		Next  string   `json:"next,omitempty"`        // what after has to be for the next page
+		Keys    []string    `json:"keys"`
+		Exact   [][]byte    `json:"keys_base64,omitempty"` // all keys again, if one is not UTF-8
+		Records []recordDoc `json:"records,omitzero"`
+		Next    string      `json:"next,omitempty"` // what after has to be for the next page
 	}{Keys: keys}
+	more := len(keys) == limit
+	if values {
+		end, err := r.by.answers.wait(r.Context())
+		if err != nil {
+			return err
+		}
+		defer end()
+		var read int
+		if doc.Records, read, err = r.readRecords(keys); err != nil {
+			return err
+		}
+		more, keys, doc.Keys = more || read < len(keys), keys[:read], keys[:read]
+	}
 	if slices.ContainsFunc(keys, func(key string) bool { return !utf8.ValidString(key) }) {
 		for _, key := range keys {
 			doc.Exact = append(doc.Exact, []byte(key))
 		}
 	}
-	if len(keys) == limit {
-		if doc.Next = keys[limit-1]; !utf8.ValidString(doc.Next) {
+	if more {
+		if doc.Next = keys[len(keys)-1]; !utf8.ValidString(doc.Next) {
 			doc.Next = binaryMark + base64.RawURLEncoding.EncodeToString([]byte(doc.Next))
 		}
 	}

@@ -22,6 +22,12 @@ func splitPath(path string) (pattern, key string, err error) {
 	switch pattern = version + kind + "/{key}"; kind {
 	case "jobs", "lists":
 		pattern = version + kind + "/{job}"
+	case "mapreduce":
+		pattern = version + kind + "/{job}"
+	case "events":
+		pattern = version + kind + "/{table}"
+	case "locks", "namespaces", "tables", "streams":
+		pattern = version + kind + "/{" + strings.TrimSuffix(kind, "s") + "}"
 	case "servers":
 		pattern = version + kind + "/{peer}"
 	}

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,8 @@ const (
 	maxRegister = 512 << 10
 	// maxRegisters bounds a page of registers.
 	maxRegisters = 1000
+	// deleteTries bounds the attempts to delete a register that others keep changing.
+	deleteTries = 16
 )
 
 // registerDoc is what an answer tells of a register that was changed.
@@ -32,14 +35,12 @@ var registerRoutes = map[string]route{
 	"GET /v1/registers/{key}":    {roleRead, nil, getRegister},
 	"HEAD /v1/registers/{key}":   {roleRead, nil, getRegister},
 	"PUT /v1/registers/{key}":    {roleMember, []string{"ttl"}, putRegister},
+	"POST /v1/registers/{key}":   {roleMember, []string{"by"}, countRegister},
 	"DELETE /v1/registers/{key}": {roleMember, nil, deleteRegister},
 }
 
 // getRegister answers with the value of a register.
 func getRegister(w http.ResponseWriter, r request) error {
-	if err := oneRange(r); err != nil {
-		return err
-	}
 	reg, err := r.api.calls.ReadRegister(r.Context(), r.key)
 	switch {
 	case err != nil:
@@ -83,11 +84,43 @@ func deleteRegister(w http.ResponseWriter, r request) error {
 	if err != nil {
 		return err
 	}
-	if err := r.api.calls.DeleteRegister(r.Context(), r.key, version); err != nil {
+	if version == client.AnyVersion {
+		err = r.deleteExisting()
+	} else {
+		err = r.api.calls.DeleteRegister(r.Context(), r.key, version)
+	}
+	if err != nil {
 		return r.changed(err)
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
+}
+
+// deleteExisting deletes a register at whatever version it is. "If-Match: *" does not hold for one without a value.
+func (r request) deleteExisting() (err error) {
+	for range deleteTries {
+		var reg client.Register
+		if reg, err = r.api.calls.ReadRegister(r.Context(), r.key); err != nil {
+			return err
+		}
+		if reg.Version == 0 {
+			return &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("delete %q: the register has no value", r.key)}
+		}
+		if err = r.api.calls.DeleteRegister(r.Context(), r.key, reg.Version); !errors.Is(err, client.ErrConflict) {
+			break
+		}
+	}
+	return err
+}
+
+// countRegister adds to the number in a register, as peer count does.
+func countRegister(w http.ResponseWriter, r request) error {
+	by, err := parseNumber("by", cmp.Or(r.query.Get("by"), "1"))
+	if err != nil {
+		return err
+	}
+	sum, err := r.api.calls.Count(r.Context(), r.key, by)
+	return respond(w, map[string]any{"key": r.key, "count": sum}, err)
 }
 
 // expected returns the version that a register must have for a change: 0 if it must have no value, and client.AnyVersion

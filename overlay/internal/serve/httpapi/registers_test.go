@@ -92,8 +92,8 @@ func TestRegisters(t *testing.T) {
 	if got := s.call("GET", "/v1/registers?after=a/b", ""); string(got.body) != `{"registers":[]}`+"\n" {
 		t.Errorf("list behind the last: %s", got.body)
 	}
-	for range 2 {
-		if got := s.call("DELETE", "/v1/registers/{key}", "a/b", "If-Match: *"); got.StatusCode != 204 {
+	for _, want := range []int{204, 412} {
+		if got := s.call("DELETE", "/v1/registers/{key}", "a/b", "If-Match: *"); got.StatusCode != want {
 			t.Errorf("delete: %d %s", got.StatusCode, got.body)
 		}
 	}

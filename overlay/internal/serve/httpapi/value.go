@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
@@ -38,7 +39,7 @@ func serveValue(w http.ResponseWriter, r request, v value) error {
 		return nil
 	}
 	from, to := &valueReader{ReadSeeker: v}, &valueWriter{ResponseWriter: w}
-	http.ServeContent(to, r.Request, "", time.Time{}, from)
+	http.ServeContent(to, withUsableRange(r.Request), "", time.Time{}, from)
 	switch {
 	case to.status == http.StatusRequestedRangeNotSatisfiable:
 		return &statusError{to.status, usage(fmt.Sprintf("ask for bytes from 0 to %d", max(v.size-1, 0)), "%q has %d bytes, and none in the range %.100q", v.of, v.size, r.Header.Get("Range"))}
@@ -52,6 +53,18 @@ func serveValue(w http.ResponseWriter, r request, v value) error {
 	}
 	to.begin()
 	return nil
+}
+
+// withUsableRange returns the request with one range of bytes, or with none. RFC 9110, 14.2, has a server ignore the range of a
+// HEAD and one of another unit, and lets it ignore several. Each of those could take a chunk of 256 KiB from another peer.
+func withUsableRange(r *http.Request) *http.Request {
+	unit, span, _ := strings.Cut(strings.Join(r.Header["Range"], ","), "=")
+	r = r.Clone(r.Context())
+	r.Header.Del("Range")
+	if r.Method == http.MethodGet && strings.EqualFold(unit, "bytes") && !strings.Contains(span, ",") {
+		r.Header.Set("Range", "bytes="+span)
+	}
+	return r
 }
 
 // isConditional reports whether a request asks for a range, or for a value only if it has changed or has not.

@@ -1,4 +1,4 @@
-package main
+package csvtext
 
 import (
 	"bufio"
@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// cellReader reads CSV cell by cell. Unlike encoding/csv it keeps all bytes, such as quotes, and CRLF inside of them.
-type cellReader struct {
+// Reader reads CSV cell by cell. Unlike encoding/csv it keeps all bytes, such as quotes, and CRLF inside of them.
+type Reader struct {
 	*bufio.Scanner
 	ends        [256]bool // the separators and the line end
 	raw         []byte    // the cell, with its quotes and the separator or line end after it
@@ -17,9 +17,9 @@ type cellReader struct {
 	row, column int       // of the cell, from 0
 }
 
-// newCellReader returns a reader for cells that any of the characters in separators may separate.
-func newCellReader(from io.Reader, separators string) *cellReader {
-	r := &cellReader{Scanner: bufio.NewScanner(from), column: -1}
+// NewReader returns a reader for cells that any of the characters in separators may separate.
+func NewReader(from io.Reader, separators string) *Reader {
+	r := &Reader{Scanner: bufio.NewScanner(from), column: -1}
 	for _, c := range []byte(separators + "\n") {
 		r.ends[c] = true
 	}
@@ -29,7 +29,7 @@ func newCellReader(from io.Reader, separators string) *cellReader {
 }
 
 // split is a bufio.SplitFunc.
-func (r *cellReader) split(data []byte, atEOF bool) (int, []byte, error) {
+func (r *Reader) split(data []byte, atEOF bool) (int, []byte, error) {
 	quoted := false
 	for i, c := range data {
 		if c == '"' && data[0] == '"' {
@@ -46,9 +46,9 @@ func (r *cellReader) split(data []byte, atEOF bool) (int, []byte, error) {
 	return len(data), data, nil
 }
 
-// next moves to the next cell, and reports whether there is one.
-func (r *cellReader) next() bool {
-	if r.column++; r.endsRow() {
+// Next moves to the next cell, and reports whether there is one.
+func (r *Reader) Next() bool {
+	if r.column++; r.EndsRow() {
 		r.row, r.column = r.row+1, 0
 	}
 	more := r.Scan()
@@ -56,13 +56,13 @@ func (r *cellReader) next() bool {
 	return more
 }
 
-// endsRow reports whether the cell is the last of its line.
-func (r *cellReader) endsRow() bool { return r.ended && bytes.HasSuffix(r.raw, []byte{'\n'}) }
+// EndsRow reports whether the cell is the last of its line.
+func (r *Reader) EndsRow() bool { return r.ended && bytes.HasSuffix(r.raw, []byte{'\n'}) }
 
 // cell returns the cell with its quotes, and without what ends it.
-func (r *cellReader) cell() []byte {
+func (r *Reader) cell() []byte {
 	switch {
-	case r.endsRow():
+	case r.EndsRow():
 		return bytes.TrimSuffix(r.raw[:len(r.raw)-1], []byte{'\r'})
 	case r.ended:
 		return r.raw[:len(r.raw)-1]
@@ -70,8 +70,8 @@ func (r *cellReader) cell() []byte {
 	return r.raw
 }
 
-// text returns the text of the cell.
-func (r *cellReader) text() string {
+// Value returns the text of the cell.
+func (r *Reader) Value() string {
 	text, quoted := strings.CutPrefix(string(r.cell()), `"`)
 	if !quoted {
 		return text

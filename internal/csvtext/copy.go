@@ -1,4 +1,4 @@
-package main
+package csvtext
 
 import (
 	"bufio"
@@ -10,17 +10,17 @@ import (
 	"slices"
 )
 
-// copyCSV copies the CSV that the engine wrote, and reports whether it changed anything. f checks the header and all cells for
+// Copy copies the CSV that the engine wrote, and reports whether it changed anything. f checks the header and all cells for
 // formulas, except in columns of numbers, where -inf is no formula. A cell gets quotes if it would otherwise be read back differently.
 // So does the last cell of a row of nulls, or readers would skip the row as empty.
-func copyCSV(to io.Writer, from io.Reader, numbers []bool, f *formulas) (changed bool, err error) {
-	in := newCellReader(bufio.NewReaderSize(from, 64<<10), ",")
+func Copy(to io.Writer, from io.Reader, numbers []bool, f *Formulas) (changed bool, err error) {
+	in := NewReader(bufio.NewReaderSize(from, 64<<10), ",")
 	nulls := false // the row has nothing else so far
-	for in.next() {
+	for in.Next() {
 		written, cell := in.raw, in.cell()
 		nulls = len(cell) == 0 && (nulls || in.column == 0)
 		if in.row == 0 || in.column >= len(numbers) || !numbers[in.column] {
-			written = f.raw(in)
+			written = f.Raw(in)
 		}
 		if needsQuotes(cell) || nulls && in.column == len(numbers)-1 {
 			end := len(written) - (len(in.raw) - len(cell))
@@ -43,17 +43,17 @@ func needsQuotes(cell []byte) bool {
 	return cell[0] == ' ' || cell[0] != '"' && slices.ContainsFunc(cell, func(c byte) bool { return c == ';' || c == '|' || c == '\t' })
 }
 
-// finishCSV is copyCSV for a file. It returns that file if nothing changes, and else a copy beside it.
-func finishCSV(name string, numbers []bool, f *formulas) (string, error) {
+// Finish is Copy for a file. It returns that file if nothing changes, and else a copy beside it.
+func Finish(name string, numbers []bool, f *Formulas) (string, error) {
 	in, err := os.Open(name)
 	if err != nil {
 		return "", err
 	}
 	defer in.Close()
-	if isPlainCSV(io.NewSectionReader(in, 0, math.MaxInt64)) {
+	if isPlain(io.NewSectionReader(in, 0, math.MaxInt64)) {
 		return name, nil
 	}
-	if changed, err := copyCSV(io.Discard, in, numbers, f); err != nil || !changed {
+	if changed, err := Copy(io.Discard, in, numbers, f); err != nil || !changed {
 		return name, err
 	}
 	finished, err := os.Create(name + ".finished")
@@ -61,13 +61,13 @@ func finishCSV(name string, numbers []bool, f *formulas) (string, error) {
 		return "", err
 	}
 	out := bufio.NewWriterSize(finished, 64<<10)
-	_, err = copyCSV(out, io.NewSectionReader(in, 0, math.MaxInt64), numbers, &formulas{escape: f.escape}) // f has counted them
+	_, err = Copy(out, io.NewSectionReader(in, 0, math.MaxInt64), numbers, &Formulas{Escape: f.Escape}) // f has counted them
 	return finished.Name(), errors.Join(err, out.Flush(), finished.Close())
 }
 
-// isPlainCSV reports whether copyCSV would certainly leave a text unchanged. It is much faster, because it does not parse quotes:
+// isPlain reports whether Copy would certainly leave a text unchanged. It is much faster, because it does not parse quotes:
 // it assumes that a cell may start after any comma, quote or line end.
-func isPlainCSV(from io.Reader) bool {
+func isPlain(from io.Reader) bool {
 	in := bufio.NewScanner(from)
 	in.Buffer(make([]byte, 256<<10), math.MaxInt)
 	for in.Scan() {
@@ -90,7 +90,7 @@ func isPlainCSV(from io.Reader) bool {
 	return in.Err() == nil
 }
 
-// notable has the characters that isPlainCSV looks for.
+// notable has the characters that isPlain looks for.
 var notable = [256]bool{';': true, '|': true, '\t': true, '\r': true, ' ': true, '=': true, '+': true, '-': true, '@': true}
 
 // isNegative reports whether a text begins with a cell that is a negative number.

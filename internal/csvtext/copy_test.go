@@ -1,4 +1,4 @@
-package main
+package csvtext
 
 import (
 	"bytes"
@@ -26,11 +26,11 @@ func TestPlainCSVNeedsNoChange(t *testing.T) {
 		if err := csv.NewWriter(&text).WriteAll([][]string{{"a", "b"}, cells}); err != nil {
 			t.Fatal(err)
 		}
-		if !isPlainCSV(bytes.NewReader(text.Bytes())) {
+		if !isPlain(bytes.NewReader(text.Bytes())) {
 			continue
 		}
 		plain++
-		if changed, err := copyCSV(io.Discard, bytes.NewReader(text.Bytes()), make([]bool, 2), &formulas{escape: true}); changed || err != nil {
+		if changed, err := Copy(io.Discard, bytes.NewReader(text.Bytes()), make([]bool, 2), &Formulas{Escape: true}); changed || err != nil {
 			t.Fatalf("%q counts as plain, and is changed: %v", text.String(), err)
 		}
 	}
@@ -44,7 +44,7 @@ func TestRowOfNullsIsReadAgain(t *testing.T) {
 	if err := os.WriteFile(name, []byte("a,b,c\n,,\n1,,\n,,\n,,x\n,,\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	finished, err := finishCSV(name, make([]bool, 3), &formulas{})
+	finished, err := Finish(name, make([]bool, 3), &Formulas{})
 	if err != nil {
 		t.Fatal(err)
 	}
