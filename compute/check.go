@@ -9,7 +9,7 @@ import (
 // check reports the first invariant of the scheduler that does not hold, nil if all do. Tests and
 // simulations call it after every step.
 func (s *Scheduler) check() error {
-	for _, f := range []func() error{s.checkOwner, s.checkHolder, s.checkQueue, s.checkFit, s.checkPeers, s.checkTimers} {
+	for _, f := range []func() error{s.checkOwner, s.checkHolder, s.checkRuns, s.checkQueue, s.checkFit, s.checkPeers, s.checkTimers} {
 		if err := f(); err != nil {
 			return err
 		}
@@ -115,6 +115,8 @@ func (s *Scheduler) checkTask(o *owned) error {
 		return fmt.Errorf("%d of %d parts left, counted %d", open, len(o.parts), o.open)
 	case o.state == TaskForked && h != nil:
 		return errors.New("held, although its parts are not done")
+	case !o.state.Final() && o.tries == 0 && o.task.Watch != WatchNone && len(o.deaths) >= s.cfg.MaxLost:
+		return fmt.Errorf("goes on after %d deaths", len(o.deaths))
 	case o.state.Final() && h != nil:
 		return fmt.Errorf("still held")
 	case (o.state == TaskAway) != (o.at != nil):
@@ -160,10 +162,39 @@ func (s *Scheduler) checkHolder() error {
 		return fmt.Errorf("%d queued, the queue has %d", queued, s.holder.queue.n)
 	case foreign != s.holder.foreign:
 		return fmt.Errorf("%d foreign tasks, counted %d", s.holder.foreign, foreign)
-	case len(s.holder.running) > s.holder.slots || running > len(s.holder.running):
+	case s.holder.busy() > s.holder.slots || running > len(s.holder.running):
 		return fmt.Errorf("%d runs on %d workers", len(s.holder.running), s.holder.slots)
 	}
 	return s.checkClients()
+}
+
+// checkRuns checks the runs that wait, at their gates or for other tasks, and the one that runs alone.
+func (s *Scheduler) checkRuns() error {
+	w := &s.holder
+	waiting, gated, resuming, alone := 0, 0, 0, w.alone == nil
+	for _, h := range w.running {
+		if h.waiting {
+			waiting++
+		}
+		if h.gate != gateOpen {
+			gated++
+		}
+		if slices.Contains(w.resuming, h) && h.waiting {
+			resuming++
+		}
+		alone = alone || h == w.alone && !h.waiting
+		switch {
+		case h.gate != gateOpen && (h.waiting || h.state != heldRunning || !slices.Contains(w.gated, h)):
+			return fmt.Errorf("%s is at gate %d in state %d", h.task.ID.Short(), h.gate, h.state)
+		case w.alone != nil && h != w.alone && h.watch == WatchNone && h.began > w.alone.began:
+			return fmt.Errorf("%s has started beside a task that runs alone", h.task.ID.Short())
+		}
+	}
+	if waiting != w.waiting || gated != len(w.gated) || resuming != len(w.resuming) || !alone {
+		return fmt.Errorf("%d runs wait, counted %d; %d at gates, counted %d; %d resume, counted %d; the one that is alone runs: %v",
+			w.waiting, waiting, len(w.gated), gated, len(w.resuming), resuming, alone)
+	}
+	return nil
 }
 
 // checkClients checks what this peer owes to each owner: the list of tasks, the transfers under way, and

@@ -21,6 +21,7 @@ type client struct {
 	started instant
 	renewed instant // when the last full renewal of the lease was sent
 	renewAt instant // when the next renewal is due
+	beatAt  instant // when the next sign of life of watched runs is due
 
 	fresh   []*held  // tasks that came in lately, and of which the owner was not told yet
 	freshAt instant  // when the oldest of fresh came in
@@ -66,7 +67,7 @@ type outcome struct {
 // clientOf returns the client of an owner, and makes one if there is none.
 func (s *Scheduler) clientOf(p *peer) *client {
 	if p.client == nil {
-		p.client = &client{owner: p, started: s.now, downAt: never, renewed: s.now, renewAt: s.now + s.cfg.Renew}
+		p.client = &client{owner: p, started: s.now, downAt: never, beatAt: never, renewed: s.now, renewAt: s.now + s.cfg.Renew}
 		i, _ := s.holder.searchClient(p)
 		s.holder.clients = slices.Insert(s.holder.clients, i, p.client)
 	}
@@ -220,9 +221,7 @@ func (s *Scheduler) sendHold(c *client, seq uint64, tasks []*held) {
 		if h.state != heldQueued && h.state != heldRunning {
 			continue
 		}
-		ref := h.task.ref()
-		ref.Running = h.state == heldRunning
-		m.Refs = append(m.Refs, ref)
+		m.Refs = append(m.Refs, s.refOf(h))
 	}
 	s.send(c.owner, m)
 }
@@ -259,6 +258,9 @@ func (s *Scheduler) onHeld(p *peer, m *Message) {
 		}
 	}
 	s.drop(c, m.Refs)
+	if i := slices.IndexFunc(s.holder.gated, func(h *held) bool { return h.client == c && h.gate == gateTold && h.told == m.Seq }); i >= 0 {
+		s.open(s.holder.gated[i])
+	}
 }
 
 // drop removes attempts that the owner has no use for. An attempt that has changed hands since, and so has
@@ -369,6 +371,9 @@ func (s *Scheduler) expireClients() {
 				s.sendHold(c, r.seq, r.tasks)
 			}
 		}
+		if s.now >= c.beatAt {
+			s.sendBeat(c)
+		}
 		if s.now >= c.renewAt {
 			s.renew(c)
 			if s.draining {
@@ -426,7 +431,7 @@ func (s *Scheduler) sessionFor(p *peer) uint64 { return s.cfg.Session + p.bump }
 func (s *Scheduler) clientTimer() instant {
 	next := never
 	for _, c := range s.holder.clients {
-		next = min(next, c.renewAt, s.orphanAt(c))
+		next = min(next, c.renewAt, c.beatAt, s.orphanAt(c))
 		if len(c.results) > 0 {
 			next = min(next, c.since+s.cfg.Flush)
 		}

@@ -23,6 +23,11 @@ type Config struct {
 	// Funcs are the capabilities of this peer: full function names, and CapWASM
 	// if it runs modules.
 	Funcs []string
+	// Contained, if not nil, reports whether a function does its work in another process, as modules do. Its tasks are never blamed
+	// for the end of a peer.
+	Contained func(Code) bool
+	// Name, if not nil, returns what people call a peer. Errors use it.
+	Name func(chord.PeerID) string
 	// Has is the memory, the counted things and the labels of this peer. Its cores are Slots.
 	Has Resources
 	// Needs says by full name what the tasks of some functions need here, whatever their jobs say. The peer
@@ -44,7 +49,7 @@ type Config struct {
 
 	MaxErrors  int // errors of the code before a task fails; default 1, so none is retried
 	MaxCrashes int // crashed attempts before a task fails; default 5
-	MaxLost    int // attempts lost with their peer while they ran, before a task fails; default 16
+	MaxLost    int // attempts lost with their peer while they ran, before a task fails that was not found guilty; default 32
 	MaxHops    int // how often an attempt may be stolen; default 16
 
 	Tries        int           // failed steals before a thief registers on its lifelines, beside one that was not answered; default 1
@@ -91,7 +96,7 @@ func (c Config) withDefaults(now time.Time) Config {
 	setDefault(&c.MaxPeers, 16<<10)
 	setDefault(&c.MaxErrors, 1)
 	setDefault(&c.MaxCrashes, 5)
-	setDefault(&c.MaxLost, 16)
+	setDefault(&c.MaxLost, 32)
 	setDefault(&c.MaxHops, 16)
 	setDefault(&c.Tries, 1)
 	setDefault(&c.StealTimeout, 500*time.Millisecond)

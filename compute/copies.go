@@ -26,6 +26,7 @@ func (s *Scheduler) addCopy(o *owned, priority int8, top bool) {
 	o.job.sign(&t)
 	c := &owned{job: o.job, of: o, state: TaskQueued, task: t}
 	c.task.Avoid = s.siblingsAt(c)
+	c.watchNext()
 	o.copies = append(o.copies, c)
 	o.tries++
 	o.job.copied[TaskQueued]++

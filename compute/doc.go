@@ -24,7 +24,7 @@
 //		case <-timer.C:
 //			out = s.Tick(time.Now())
 //		}
-//		// Send out.Send; start out.Run; stop out.Stop; tell who waits for out.Finished.
+//		// Send out.Send; start out.Run; stop out.Stop; wake out.Resume; tell who waits for out.Finished.
 //		timer.Reset(time.Until(s.Deadline())) // stop it if Deadline is zero
 //	}
 //
@@ -192,8 +192,46 @@
 // An error from the code is final after Spec.MaxErrors of them, by default the first. Crashes are
 // counted apart, and the task fails after Config.MaxCrashes, or when its function panics in the
 // same way at a second attempt. The attempt after an error or a crash avoids the peers where the
-// task failed before, until nobody else has taken it for Config.Avoid. Attempts that were lost with
-// the peer that ran them count towards Config.MaxLost: they may have taken it down.
+// task failed before, until nobody else has taken it for Config.Avoid. The logs of failed attempts
+// are kept with the task. All logs of a job take at most an eighth of Config.MaxJobOutput.
+//
+// # Tasks that end their peers
+//
+// A Go function can end the process of its peer: by os.Exit, a panic in another goroutine, or too
+// much memory. Its owner cannot see why a peer has ended, and the peer itself has no last word, so
+// the owner collects evidence. It notes a [Death] for each task that may have run at a dead peer.
+// Modules and other code outside the process (Config.Contained) are never suspects.
+//
+//	deaths  the next attempt
+//	0       runs like any other, at no cost
+//	1       WatchTimed: the holder announces it (Hold) and starts it only on the answer (Held).
+//	        While it runs, a Hold follows every 100 ms, later every sixteenth of its time.
+//	2       WatchAlone: the same, and the holder first lets its other Go functions end.
+//
+// So a task that ends its peer at once is still known to have run, and a task that only ran beside
+// the guilty one finishes on its own. Suspects are left to thieves for a while, to spare the owner.
+//
+// A death from outside looks like one from inside, but for its time: a task brings its peer down
+// at the same point of each run, and an operator or a power cut does not. From the third death on, a
+// task that ran alone fails with CodeEndsPeer if its latest watched runs, more than half of all,
+// lasted alike. Every second run starts after Task.Pause, so that kills at fixed intervals do not
+// look alike. A task whose times differ fails when it has ended four different peers while alone,
+// or after Config.MaxLost deaths. Whoever kills the peer of one task three times at the same point
+// of its run cannot be told from the task.
+//
+// A peer that stops in order says so (WatchHarmless), and its end does not count. A peer that later
+// shows the token of the attempt was only cut off, and its death is taken back.
+//
+// The count outlives the owner if the job has Spec.Past. The driver then stores what the next owner
+// must believe if this one ends now ([Scheduler.Suspects]): each watched run at this peer is written
+// as a death before it starts, and is struck out when it ends. The first owner writes nothing of
+// tasks without a death. In place of that, the next owner counts one death for each open task.
+//
+// # Tasks that wait
+//
+// A run that waits for other tasks gives its worker up ([Scheduler.Waits]), and afterwards gets the
+// next free one, before any queued task. The tasks of a job that a task submits (Spec.Nested) start
+// first, so the waiting runs form a stack as deep as the nesting, and not one as wide as a job.
 //
 // # Division
 //
@@ -272,6 +310,8 @@
 //   - The running tasks take no more than the peer has, and no task waits that fits beside them and
 //     the reservations before it.
 //   - What a victim gave is kept until the owner knows who has it.
+//   - A watched run begins after its owner has noted it, or has not answered for Config.Orphan. No
+//     task starts beside one that runs alone. The runs that do not wait have a worker each.
 //   - At most one attempt of a task is in a peer's hands.
 //   - What the owner thinks of an attempt changes by its own doing, by the end of the peer that has
 //     it, or by the word of a peer that it was handed to.

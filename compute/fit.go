@@ -32,7 +32,7 @@ func (f *fit) end(key run) {
 }
 
 // waits reports whether a large task has given up its cores, since it waits for other tasks. It keeps the rest.
-func (s *Scheduler) waits(r largeRun) bool { return s.holder.running[r.run] == nil }
+func (s *Scheduler) waits(r largeRun) bool { return s.holder.running[r.run].waiting }
 
 // handPatience is how long a large task waits for a thief with room, before it is handed to a peer without.
 const handPatience = 2 * time.Second
@@ -57,7 +57,7 @@ func (s *Scheduler) setFuncs(names []string) {
 // Resources returns what this peer has, and what its running tasks use of that.
 func (s *Scheduler) Resources() (has, used Resources) {
 	m := &s.holder.queue.means
-	use := amounts{Cores: int64(len(s.holder.running) + s.extraCores())}
+	use := amounts{Cores: int64(s.holder.busy() + s.extraCores())}
 	for _, r := range s.fit.runs {
 		for name, n := range r.need {
 			if name != Cores {

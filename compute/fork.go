@@ -102,6 +102,7 @@ func (s *Scheduler) fork(o *owned, p *peer, r *Result) {
 		c := &o.parts[i]
 		*c = owned{job: j, parent: o, state: TaskQueued, task: part(&o.task, i, n, in)}
 		s.owner.tasks[c.task.ID] = c
+		s.inherit(c)
 	}
 	// The parts are in the queue of the peer that divided the task. They count as given away to it.
 	if o.kept {
@@ -113,6 +114,12 @@ func (s *Scheduler) fork(o *owned, p *peer, r *Result) {
 	// They are queued here, so that the first part is the first to run.
 	for i := range slices.Backward(o.parts) {
 		s.enqueue(&held{task: o.parts[i].task}, true)
+	}
+	// An earlier owner may have found one of them guilty. That ends the task, and the other parts with it.
+	for i := range o.parts {
+		if s.convict(&o.parts[i]) {
+			return
+		}
 	}
 }
 
@@ -133,7 +140,7 @@ func (s *Scheduler) partEnded(c *owned) {
 	case o.state.Final() || c.state == TaskCancelled:
 	case c.state == TaskFailed:
 		o.result = Result{
-			Task: o.task.ID, Attempt: o.task.Attempt, Peer: c.result.Peer, Log: c.result.Log,
+			Task: o.task.ID, Attempt: o.task.Attempt, Peer: c.result.Peer, Log: c.result.Log, Code: c.result.Code,
 			Err: fmt.Sprintf("part %d of %d: %s", c.task.Index%MaxFork, len(o.parts), c.result.Err),
 		}
 		s.finish(o, TaskFailed)

@@ -41,7 +41,7 @@ func newGossip() gossip { return gossip{repeat: never} }
 
 // load describes how busy this peer is. Tasks that no thief would be given are left out.
 func (s *Scheduler) load() Load {
-	l := Load{Peer: s.cfg.Self, Seq: s.nextSeq(), Slots: uint32(s.holder.slots), Running: uint32(len(s.holder.running))}
+	l := Load{Peer: s.cfg.Self, Seq: s.nextSeq(), Slots: uint32(s.holder.slots), Running: uint32(s.holder.busy())}
 	q := &s.holder.queue
 	if q.n == 0 {
 		return l

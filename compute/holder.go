@@ -7,20 +7,25 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/tasklog"
 )
 
 // holder is the part of a scheduler that queues and runs tasks: those of its own jobs, and those that it
 // has stolen.
 type holder struct {
-	slots   int // workers, and so the tasks that run at once
-	queue   queue
-	clients []*client              // one for each owner of foreign tasks here, sorted by owner
-	held    map[ID]*held           // queued or running here, at most one attempt of a task
-	running map[run]*held          // attempts that occupy a worker, those that were told to stop included
-	foreign int                    // tasks of other peers that are queued or running here
-	bytes   int64                  // inputs of other peers' tasks, copies of those given away included
-	outbox  int64                  // bytes of results that owners have not acknowledged
-	costs   map[kind]time.Duration // what a run of each kind of task takes, as a moving average
+	slots    int // workers, and so the tasks that run at once
+	queue    queue
+	clients  []*client              // one for each owner of foreign tasks here, sorted by owner
+	held     map[ID]*held           // queued or running here, at most one attempt of a task
+	running  map[run]*held          // attempts that occupy a worker, those that were told to stop included
+	waiting  int                    // of running, those that wait for other tasks and have given their workers up
+	resuming []*held                // of those, the ones that want a worker again, in the order in which they asked
+	gated    []*held                // of running, those that wait at their gates
+	alone    *held                  // of running, the one beside which no other may start
+	foreign  int                    // tasks of other peers that are queued or running here
+	bytes    int64                  // inputs of other peers' tasks, copies of those given away included
+	outbox   int64                  // bytes of results that owners have not acknowledged
+	costs    map[kind]time.Duration // what a run of each kind of task takes, as a moving average
 }
 
 // newHolder returns the state of a peer that has no tasks.
@@ -51,9 +56,15 @@ type held struct {
 	pos     int64        // its place in the queue; smaller ones are closer to the top
 	queued  instant      // when it came into the queue
 	began   instant      // when it began to run
-	until   instant      // until when it stays on the shelf
+	until   instant      // until when it stays on the shelf, or at its gate
 	shelved bool         // it is on the shelf, see queue
 	barred  bool         // it must not run here, since another copy of the task ran here
+
+	takes   Resources // what its run was given, if it is large
+	waiting bool      // it runs, but waits for other tasks and has no worker
+	watch   Watch     // how its run is watched
+	gate    gate      // what it waits for before it runs
+	told    uint64    // at gateTold: the number of the Hold, or the version of the suspects, that announces it
 
 	parts       []*held // the parts into which it was divided here, until its owner has accepted the division
 	provisional bool    // it is such a part, and must not leave this peer yet
@@ -101,6 +112,10 @@ func (s *Scheduler) unhold(h *held) {
 	case heldQueued:
 		s.holder.queue.remove(h)
 	case heldRunning:
+		if h.gate != gateOpen {
+			s.vacate(h) // the driver has never heard of it
+			break
+		}
 		s.out.Stop = append(s.out.Stop, Ref{Task: h.task.ID, Attempt: h.task.Attempt, Hop: h.task.Hop, Running: true})
 	case heldGone, heldGiven, heldRan:
 		return
@@ -126,26 +141,21 @@ func (s *Scheduler) startTasks() {
 		}
 		h.state, h.began = heldRunning, s.now
 		s.holder.running[run{h.task.ID, h.task.Attempt}] = h
-		task := h.task
-		task.Waited = s.now - h.queued
-		task.Code.Needs = need.text()
+		h.takes = need.text()
 		if need != nil {
 			s.fit.runs = append(s.fit.runs, largeRun{run{h.task.ID, h.task.Attempt}, need})
 		}
-		s.out.Run = append(s.out.Run, task)
-		if h.client == nil {
-			s.ownStarted(h)
-		}
+		s.launch(h)
 	}
 }
 
 // freeSlots returns the number of workers that may take a task now. There are none while this peer stops,
-// or while owners have not acknowledged more than Config.MaxOutbox of results.
+// while a task runs alone or wants its worker back, or while owners have not acknowledged more than Config.MaxOutbox of results.
 func (s *Scheduler) freeSlots() int {
-	if s.draining || s.holder.outbox > s.cfg.MaxOutbox {
+	if s.draining || s.holder.alone != nil || len(s.holder.resuming) > 0 || s.holder.outbox > s.cfg.MaxOutbox {
 		return 0
 	}
-	return s.holder.slots - len(s.holder.running)
+	return s.holder.slots - s.holder.busy()
 }
 
 // Ran reports how runs ended. The driver calls it exactly once for each task of Output.Run, also for those
@@ -162,13 +172,12 @@ func (s *Scheduler) Ran(now time.Time, results ...Result) Output {
 // sent to the owner.
 func (s *Scheduler) ran(r *Result) {
 	key := run{r.Task, r.Attempt}
-	s.fit.end(key)
 	h, ok := s.holder.running[key]
-	if !ok {
+	if !ok || h.gate != gateOpen {
 		s.stats.Unknown++
 		return
 	}
-	delete(s.holder.running, key)
+	s.vacate(h)
 	r.Peer, r.Token = s.cfg.Self, h.task.Token
 	s.stats.Done++
 	s.bound(r)
@@ -183,8 +192,8 @@ func (s *Scheduler) ran(r *Result) {
 		s.outcome(nil, r)
 		return
 	}
-	// The parts of a divided task stay in this queue if there is room. Otherwise the owner queues them.
-	r.Kept = len(r.Fork) > 0 && s.keepParts(h, r)
+	// The parts of a divided task stay in this queue if there is room, and the task is no suspect. Otherwise the owner queues them.
+	r.Kept = len(r.Fork) > 0 && h.watch == WatchNone && s.keepParts(h, r)
 	// The owner does not know the task itself yet.
 	if h.provisional {
 		s.park(h, r)
@@ -195,8 +204,8 @@ func (s *Scheduler) ran(r *Result) {
 
 // Limits of what a result carries beside its output.
 const (
-	logLimit = 64 << 10 // bytes of Result.Log
-	errLimit = 4 << 10  // bytes of Result.Err
+	logLimit = tasklog.Limit // bytes of Result.Log
+	errLimit = 4 << 10       // bytes of Result.Err
 )
 
 // maxRunningRefs bounds the running tasks that one report to an owner names.
@@ -215,7 +224,7 @@ func (s *Scheduler) bound(r *Result) {
 		r.Fork = nil
 	}
 	r.Err = strings.ToValidUTF8(r.Err[:min(len(r.Err), errLimit)], "")
-	r.Log = r.Log[:min(len(r.Log), logLimit)]
+	r.Log = tasklog.Shorten(r.Log, logLimit)
 	if len(r.Code) > maxCode || r.OK() {
 		r.Code = ""
 	}
@@ -228,6 +237,10 @@ func (s *Scheduler) expireShelf() {
 	for len(q.shelf) > 0 && q.shelf[0].until <= s.now {
 		h := q.shelf[0]
 		q.remove(h)
+		if h.client == nil && h.task.Watch == WatchAlone && s.now-h.queued < spareOwner*s.cfg.Avoid {
+			q.shelve(h, s.now+s.cfg.Avoid)
+			continue
+		}
 		h.task.Avoid = nil
 		q.pushTop(h)
 		s.victim.surplus = true
@@ -247,9 +260,7 @@ func (s *Scheduler) runningFor(owner chord.PeerID) []Ref {
 	var refs []Ref
 	for _, h := range s.holder.running {
 		if h.task.Owner == owner && h.state == heldRunning && !h.provisional {
-			ref := h.task.ref()
-			ref.Running = true
-			refs = append(refs, ref)
+			refs = append(refs, s.refOf(h))
 		}
 	}
 	slices.SortFunc(refs, func(a, b Ref) int { return bytes.Compare(a.Task[:], b.Task[:]) })

@@ -12,17 +12,22 @@ func (s *Scheduler) ownerLost(p *peer, why string, except map[run]bool) {
 	if p.away == 0 {
 		return
 	}
-	s.loseAll(func(o *owned) string {
-		if o.at == p && !except[run{o.task.ID, o.task.Attempt}] {
+	had := p.away
+	s.loseAll(had, func(o *owned) string {
+		switch {
+		case o.at != p:
+		case !except[run{o.task.ID, o.task.Attempt}]:
 			return why
+		case cheapToWatch(p, had): // it may have arrived, and have ended the peer before that could answer
+			o.task.Watch = max(o.task.Watch, WatchTimed)
 		}
 		return ""
 	})
 }
 
 // loseAll calls lost for each own task that is at another peer, and runs those again for which it returns a
-// reason.
-func (s *Scheduler) loseAll(lost func(*owned) (why string)) {
+// reason. If their peer is taken for dead, it had so many tasks; otherwise had is 0.
+func (s *Scheduler) loseAll(had int, lost func(*owned) (why string)) {
 	for _, j := range slices.Clone(s.owner.order) {
 		if j.count[TaskAway]+j.copied[TaskAway] == 0 {
 			continue
@@ -40,15 +45,15 @@ func (s *Scheduler) loseAll(lost func(*owned) (why string)) {
 		})
 		for i, o := range gone {
 			if o.state == TaskAway { // it may have ended with another one
-				s.loseAttempt(o, whys[i])
+				s.loseAttempt(o, whys[i], had)
 			}
 		}
 	}
 }
 
 // loseAttempt runs a task again because its holder has lost it. If the task was running there, it may have
-// been what brought the peer down. After Config.MaxLost such losses it fails.
-func (s *Scheduler) loseAttempt(o *owned, why string) {
+// been what brought the peer down. It fails if it is found guilty of that, or after Config.MaxLost such losses.
+func (s *Scheduler) loseAttempt(o *owned, why string, had int) {
 	p := o.at
 	s.stats.Lost++
 	o.result = Result{Task: o.task.ID, Attempt: o.task.Attempt, Peer: p.id, Err: why, Crashed: true}
@@ -56,6 +61,14 @@ func (s *Scheduler) loseAttempt(o *owned, why string) {
 		o.lost++
 	}
 	s.endAttempt(o, p.id, OutcomeLost, &o.result)
+	if had > 0 && s.noteDeath(o, had) {
+		if s.convict(o) {
+			return
+		}
+		if o.running || had <= fewLost {
+			s.leaveToThieves(o)
+		}
+	}
 	if o.lost >= s.cfg.MaxLost {
 		o.result.Err = fmt.Sprintf("lost %d times with the peer that ran it: %s", o.lost, why)
 		s.finish(o, TaskFailed)
@@ -118,7 +131,7 @@ func (s *Scheduler) expireUnnamed() {
 	}
 	s.owner.namedAt = s.now + s.cfg.Unnamed/4
 	room := s.freeSlots() + len(s.victim.sleepers)
-	s.loseAll(func(o *owned) string {
+	s.loseAll(0, func(o *owned) string {
 		rounds := time.Duration(o.at.away / renewOthers)
 		switch patience := s.cfg.Unnamed + 2*rounds*renewPutOff*s.cfg.Renew; {
 		case s.now-o.named > patience:

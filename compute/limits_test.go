@@ -355,6 +355,7 @@ func TestCancelledElsewhere(t *testing.T) {
 // where it only waited when its peer went, that does not count.
 func TestTakesPeersDown(t *testing.T) {
 	w := newWard(t, -1)
+	w.s.cfg.Contained = func(Code) bool { return true } // so it is no suspect, and only Config.MaxLost holds
 	w.steal("x", 1)
 	w.finish("honest")
 	w.s.PeerDown(w.now, "x")
@@ -363,7 +364,7 @@ func TestTakesPeersDown(t *testing.T) {
 		if st.State == JobFailed {
 			ts := w.s.Tasks(w.job, 0, 40)
 			bad := ts[slices.IndexFunc(ts, func(ts TaskStatus) bool { return ts.State == TaskFailed })]
-			if i != 2*w.s.cfg.MaxLost || st.Done != 39 || !strings.Contains(bad.Result.Err, "lost 16 times with the peer that ran it: peer down") || len(bad.Attempts) != maxAttempts {
+			if i != 2*w.s.cfg.MaxLost || st.Done != 39 || !strings.Contains(bad.Result.Err, "lost 32 times with the peer that ran it: peer down") || len(bad.Attempts) != maxAttempts {
 				t.Errorf("after %d peers %+v: %+v", i, st, bad)
 			}
 			return

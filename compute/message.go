@@ -44,6 +44,7 @@ type Ref struct {
 	Hop     uint32 // how often the attempt had changed hands when it came to this holder
 	Token   uint64 // the token of the attempt, in messages that tell the owner who has it; see token.go
 	Running bool   // a worker has started it
+	Watch   Watch  // how that run is watched
 }
 
 // Lane is the number of a peer's queued tasks that need one capability.
@@ -219,6 +220,8 @@ func (t *Task) validate() error {
 		return fmt.Errorf("%d peers near", len(t.Near))
 	case len(t.Avoid) > MaxAvoid:
 		return fmt.Errorf("%d peers to avoid", len(t.Avoid))
+	case t.Watch > WatchAlone || t.Pause < 0 || t.Pause > maxPause:
+		return fmt.Errorf("watch %d after %s", t.Watch, t.Pause)
 	case t.Priority < spare || t.Priority > MaxPriority:
 		return fmt.Errorf("priority %d", t.Priority)
 	}

@@ -76,7 +76,7 @@ func (s *Scheduler) seats(capability string) map[chord.PeerID]*seat {
 		seats[p.id] = t
 	}
 	if s.holder.slots > 0 && s.holder.queue.has(capability) {
-		seats[s.cfg.Self] = &seat{slots: s.holder.slots, had: s.holder.queue.n + len(s.holder.running)}
+		seats[s.cfg.Self] = &seat{slots: s.holder.slots, had: s.holder.queue.n + s.holder.busy()}
 	}
 	return seats
 }

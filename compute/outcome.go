@@ -16,6 +16,9 @@ const maxAttempts = 16
 // has counted when it came before.
 func (s *Scheduler) outcome(p *peer, r *Result) bool {
 	o := s.owner.tasks[r.Task]
+	if o != nil && p != nil {
+		s.acquit(o, p, r.Token)
+	}
 	switch {
 	case o == nil:
 		s.stats.Unknown++
@@ -29,6 +32,7 @@ func (s *Scheduler) outcome(p *peer, r *Result) bool {
 		s.stats.Stale++
 		return o.state == TaskForked && o.task.Attempt == r.Attempt && o.forker == p && len(r.Fork) > 0 && o.division == divisionOf(r)
 	}
+	s.keepLog(o.job, r)
 	// The result came from another peer, which has shown that it answers for what it takes.
 	if p != nil {
 		s.redeem(p)
@@ -135,7 +139,9 @@ func (s *Scheduler) again(o *owned, failedAt chord.PeerID) {
 	if h := s.holder.held[o.task.ID]; h != nil {
 		s.unhold(h)
 	}
+	s.keepFailedLog(o)
 	o.nextAttempt()
+	o.watchNext()
 	switch {
 	case o.of != nil:
 		o.of.tries++
@@ -154,6 +160,7 @@ func (s *Scheduler) finish(o *owned, state TaskState) {
 		s.unhold(h)
 	}
 	s.setState(o, state, nil)
+	s.clear(o)
 	j := o.job
 	j.bytes += int64(o.result.size())
 	// A copy is not counted among the tasks of its job. Its end may settle the task of which it is a copy.

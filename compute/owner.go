@@ -63,6 +63,10 @@ type job struct {
 	by         chord.PeerID // who submitted it; "": this peer's owner
 	run, step  string       // see Spec
 	noBackups  bool         // see Spec
+	logs       jobLogs
+	past       *Past           // see Spec
+	suspects   map[*owned]bool // the tasks of which the next owner must know
+	version    uint64          // counts the changes of suspects
 }
 
 // owned is the owner's record of a task, of a part of a task, or of a copy. While it is unfinished and does
@@ -78,6 +82,10 @@ type owned struct {
 	errors   int       // attempts in which the code returned an error
 	crashes  int       // attempts in which the machinery failed
 	lost     int       // attempts lost with the peer that ran them
+	deaths   []Death   // of peers that it may have ended, the oldest first
+	watch    Watch     // how its holder says that it watches the run
+	missed   bool      // it was lost with a peer, and that did not count as a death
+	key      uint64    // names it at all owners, see Past
 	attempts []Attempt // the first and the latest that have ended
 	parent   *owned    // the task of which this is a part; nil: it is the job's own
 	of       *owned    // the task of which this is a copy; nil: it is none
@@ -167,7 +175,7 @@ func (s *Scheduler) setState(o *owned, state TaskState, at *peer) {
 		o.job.ended = append(o.job.ended, o.task.Index)
 	}
 	o.state = state
-	o.running, o.since = false, s.now
+	o.running, o.watch, o.since = false, WatchNone, s.now
 	s.setAt(o, at)
 	s.changed(o.job)
 	s.watchStragglers(o.job)
@@ -253,6 +261,9 @@ func (s *Scheduler) onHold(p *peer, m *Message) {
 // the same attempt, the one with the higher hop number is right, as it was handed the attempt later.
 func (s *Scheduler) locate(p *peer, r Ref) bool {
 	o := s.owner.tasks[r.Task]
+	if o != nil {
+		s.acquit(o, p, r.Token)
+	}
 	if o == nil || !s.proves(o, r.Attempt, r.Token) || o.settled() || o.task.Attempt != r.Attempt {
 		return false
 	}
@@ -280,6 +291,9 @@ func (s *Scheduler) locate(p *peer, r Ref) bool {
 			s.pinned(o)
 		}
 	}
+	if r.Running && r.Watch <= WatchHarmless {
+		o.watch = max(o.watch, r.Watch)
+	}
 	return true
 }
 
@@ -297,8 +311,7 @@ func (s *Scheduler) onReturn(p *peer, m *Message) {
 // the holder can forget them. The answer names those whose division of a task is refused.
 func (s *Scheduler) onResult(p *peer, m *Message) {
 	var refused []Ref
-	for i := range m.Results {
-		r := m.Results[i]
+	for _, r := range detach(m.Results) {
 		r.Peer = p.id
 		s.bound(&r)
 		if !s.outcome(p, &r) && len(r.Fork) > 0 {

@@ -26,6 +26,9 @@ type Output struct {
 	Send     []Message // to Message.To; may be lost
 	Run      []Task    // start each on a free worker, then report it by Ran
 	Stop     []Ref     // end these runs early; each is still reported by Ran
+	Resume   []Ref     // these runs have a worker again, see Waits
+	Fatal    []Fatal   // own tasks that were given up because they end their peers
+	Suspects bool      // the suspects of some job have changed, see Scheduler.Suspects
 	Changed  []ID      // own jobs whose status has changed
 	Finished []ID      // own jobs that became final
 }
@@ -196,6 +199,7 @@ func (s *Scheduler) settle() Output {
 	if s.now >= s.due {
 		s.expire()
 	}
+	s.openGates()
 	s.startTasks()
 	s.seek()
 	s.wakeSleepers()
@@ -226,7 +230,7 @@ func (s *Scheduler) expire() {
 
 // nextTimer returns when the next timer is due.
 func (s *Scheduler) nextTimer() instant {
-	return min(s.thiefTimer(), s.victimTimer(), s.shelfTimer(), s.clientTimer(), s.leaseTimer(), s.owner.endAt, s.owner.lagAt, s.gossipTimer(), s.handTimer())
+	return min(s.thiefTimer(), s.victimTimer(), s.shelfTimer(), s.gateTimer(), s.clientTimer(), s.leaseTimer(), s.owner.endAt, s.owner.lagAt, s.gossipTimer(), s.handTimer())
 }
 
 // send puts a message to a peer into the output.
@@ -302,6 +306,7 @@ func (s *Scheduler) PeerDown(now time.Time, id chord.PeerID) Output {
 func (s *Scheduler) Drain(now time.Time) Output {
 	s.advance(now)
 	s.draining = true
+	s.stopWatching()
 	s.returnTasks()
 	return s.settle()
 }

@@ -62,6 +62,7 @@ type Attempt struct {
 	Worker  uint16    // which of Peer's workers ran it, from 0
 	Left    time.Time // when a thief took it from the owner's queue; zero: none did
 	Copy    int       // number of the copy of the task, from 1; 0: the task itself
+	Log     string    // what it wrote, if it failed and another attempt followed
 }
 
 // JobState is the state of a job as a whole.
@@ -277,8 +278,10 @@ func (s *Scheduler) why(j *job) (why string, able int) {
 	switch {
 	case able > 0 && able < int(j.verify):
 		return fmt.Sprintf("each task is for %d different peers, and %d known here have %s; it goes on when more of them join", j.verify, able, what), able
+	case here && s.holder.alone != nil:
+		return "a task that may have ended a peer runs alone here", able
 	// A worker is free. It will take a task at once, unless large tasks are in the way.
-	case here && s.holder.slots > 0 && len(s.holder.running) < s.holder.slots:
+	case here && s.holder.slots > 0 && s.holder.busy() < s.holder.slots:
 		return s.whyNoRoom(capability), able
 	case here && s.holder.slots == 1:
 		return "the one worker of this peer is busy", able
@@ -358,6 +361,7 @@ type Stats struct {
 	Woken        uint64 // wake-ups received
 	Reruns       uint64 // further attempts at own tasks
 	Lost         uint64 // attempts at own tasks that were lost with the peer that had them
+	Fatal        uint64 // own tasks that were given up because they end their peers
 	Stale        uint64 // results and tasks that came too late to count
 	Unknown      uint64 // results for tasks that are unknown here
 	Blamed       uint64 // how often a peer was shunned, since nothing came of the tasks that it took
@@ -374,7 +378,7 @@ type Stats struct {
 func (s *Scheduler) Stats() Stats {
 	st := s.stats
 	st.Queued = s.holder.queue.n
-	st.Running = len(s.holder.running)
+	st.Running = s.holder.busy()
 	st.Foreign = s.holder.foreign
 	st.Jobs = len(s.owner.order)
 	return st

@@ -109,7 +109,7 @@ func (s *Scheduler) backUp(j *job) {
 	var late []*owned
 	j.each(func(o *owned) {
 		runs := o.state == TaskRunning || o.state == TaskAway && o.running
-		if runs && o.of == nil && o.tries == 0 && s.now-o.since >= limit && s.someoneElse(o) {
+		if runs && o.of == nil && o.tries == 0 && o.task.Watch != WatchAlone && s.now-o.since >= limit && s.someoneElse(o) {
 			late = append(late, o)
 		}
 	})

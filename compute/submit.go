@@ -42,6 +42,11 @@ type Spec struct {
 	By chord.PeerID
 	// Run and Step are set if the job is a step of a larger run: the name of that run, and of the step. They are for people.
 	Run, Step string
+	// Nested says that a task submits the job, and may wait for it. Its tasks then start before the others of their priority, so that
+	// few tasks wait at once.
+	Nested bool
+	// Past is set if the job outlives its owner. The driver must then store [Scheduler.Suspects].
+	Past *Past
 }
 
 // blob returns the reference for input i, the zero Blob if Inputs has the bytes.
@@ -82,10 +87,14 @@ func (s *Scheduler) Submit(now time.Time, spec Spec) (ID, Output, error) {
 	s.owner.left += len(j.tasks)
 	s.owner.bytes += bytes
 	hands := make([]held, len(j.tasks))
-	var placed []*held
+	var placed, nested []*held
 	for i := range j.tasks {
 		o := &j.tasks[i]
 		s.owner.tasks[o.task.ID] = o
+		// An earlier owner may have ended just as it ran the task for the last time.
+		if s.inherit(o); s.convict(o) {
+			continue
+		}
 		// Several peers are to run the task. It waits like a divided one, and its first copy is queued.
 		if j.verify > 0 {
 			s.setState(o, TaskForked, nil)
@@ -98,7 +107,14 @@ func (s *Scheduler) Submit(now time.Time, spec Spec) (ID, Output, error) {
 			placed = append(placed, &hands[i])
 			continue
 		}
+		if spec.Nested {
+			nested = append(nested, &hands[i])
+			continue
+		}
 		s.enqueue(&hands[i], false)
+	}
+	for _, h := range slices.Backward(nested) {
+		s.enqueue(h, true)
 	}
 	if len(placed) > 0 {
 		s.place(placed)
@@ -143,6 +159,9 @@ func (s *Scheduler) admit(spec *Spec) (int64, error) {
 	if spec.Blobs != nil && len(spec.Blobs) != len(spec.Inputs) {
 		return 0, fmt.Errorf("%w: %d blobs for %d inputs", ErrBadSpec, len(spec.Blobs), len(spec.Inputs))
 	}
+	if spec.Past != nil && len(spec.Past.Keys) != len(spec.Inputs) {
+		return 0, fmt.Errorf("%w: %d keys for %d inputs", ErrBadSpec, len(spec.Past.Keys), len(spec.Inputs))
+	}
 	if spec.Near != nil && len(spec.Near) != len(spec.Inputs) {
 		return 0, fmt.Errorf("%w: peers near %d inputs of %d", ErrBadSpec, len(spec.Near), len(spec.Inputs))
 	}
@@ -181,6 +200,7 @@ func (s *Scheduler) newJob(now time.Time, spec *Spec) *job {
 		run:       spec.Run,
 		step:      spec.Step,
 		noBackups: spec.NoBackups,
+		past:      spec.Past,
 	}
 	if j.maxErrors == 0 {
 		j.maxErrors = s.cfg.MaxErrors

@@ -205,6 +205,9 @@ type Task struct {
 	// Share is about how often one of the job's tasks would have to be halved to make a task of this size.
 	// It tells large parts from small ones.
 	Share uint8
+	// Watch says how the run is watched, since the task may have ended a peer. With WatchAlone it starts after Pause.
+	Watch Watch
+	Pause time.Duration
 	// Waited is how long the task was in this peer's queue. It is set in Output.Run alone.
 	Waited time.Duration
 }
@@ -274,7 +277,7 @@ type Result struct {
 	Elapsed time.Duration
 	Started time.Time // by the clock of Peer; zero: it did not start, or nobody said
 	Worker  uint16    // which of Peer's workers ran it, from 0
-	Log     []byte    // what the run wrote to stderr, cut to a limit
+	Log     []byte    // what the run wrote to its log; of a long one the beginning and the end
 }
 
 const (

@@ -254,10 +254,19 @@ func (s *Scheduler) refused(t *transfer, refs []Ref) {
 
 // takeBack takes back all tasks of a transfer that has never arrived, or whose thief is silent.
 func (s *Scheduler) takeBack(t *transfer, why string) {
+	// One of them may have ended the thief before that could answer.
+	watch := WatchNone
+	if cheapToWatch(t.to, len(t.own)+len(t.copies)) {
+		watch = WatchTimed
+	}
 	for _, r := range t.own {
+		if o := s.owner.tasks[r.task]; o != nil && o.at == t.to {
+			o.task.Watch = max(o.task.Watch, watch)
+		}
 		s.ownReturned(r.task, r.attempt, t.to, why)
 	}
 	for _, h := range t.copies {
+		h.task.Watch = max(h.task.Watch, watch)
 		s.reclaim(h)
 	}
 }

@@ -99,7 +99,7 @@ func (s *Scheduler) keepsJoins(l *lane, rtt time.Duration) bool {
 // gap estimates the time until a worker is free. A run is expected to take as long as former ones of its
 // kind. If it has taken longer already, it is expected to go on for as long as it has run.
 func (s *Scheduler) gap() time.Duration {
-	if len(s.holder.running)+s.extraCores() < s.holder.slots && !s.keepsCores() {
+	if s.holder.busy()+s.extraCores() < s.holder.slots && !s.keepsCores() {
 		return 0
 	}
 	gap := never

@@ -27,3 +27,8 @@ func (n *Node) Results(ctx context.Context, job string) iter.Seq2[client.TaskRes
 func (n *Node) ResultsInOrder(ctx context.Context, job string) iter.Seq2[client.TaskResult, error] {
 	return client.Results(ctx, client.ResultsQuery{ID: job, InOrder: true}, n.calls.ResultsPart)
 }
+
+// Logs returns what the tasks of a job have written to their logs, and the errors of their attempts: see [client.Client.Logs].
+func (n *Node) Logs(ctx context.Context, q client.LogQuery) iter.Seq2[client.LogEntry, error] {
+	return n.control.Client().Logs(ctx, q)
+}

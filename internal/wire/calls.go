@@ -60,6 +60,7 @@ var (
 	MethodCtlJob           = row(105, "job", rpc.RoleSubmit, small, slowLimit, once, GuestAnswers)
 	MethodCtlJobs          = row(106, "jobs", rpc.RoleSubmit, small, plainLimit, once, GuestAnswers)
 	MethodCtlWait          = row(107, "wait", rpc.RoleSubmit, small, jobLimit, once, GuestAnswers)
+	MethodCtlLogs          = row(213, "logs", rpc.RoleSubmit, large, jobLimit, repeatable, GuestAnswers)    // logs of a job's tasks, as they come
 	MethodCtlResults       = row(167, "results", rpc.RoleSubmit, small, jobLimit, repeatable, GuestAnswers) // results of a job, as they come
 	MethodCtlCancel        = row(108, "cancel", rpc.RoleSubmit, small, plainLimit, once, GuestAnswers)
 	MethodCtlMapReduce     = row(180, "mapreduce", rpc.RoleSubmit, MaxControl, plainLimit, once, GuestAnswers)    // begin a MapReduce

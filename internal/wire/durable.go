@@ -153,7 +153,7 @@ func AppendDurableResults(b []byte, results []DurableResult) []byte {
 		for _, a := range r.History {
 			m.Results[i].History = append(m.Results[i].History, &pb.DurableResult_Attempt{
 				Peer: []byte(a.Peer), Outcome: string(a.Outcome), Error: a.Err, ElapsedNs: int64(a.Elapsed),
-				StartedUs: encodeMicros(a.Started), LeftUs: encodeMicros(a.Left), Worker: uint32(a.Worker), Copy: uint32(a.Copy),
+				StartedUs: encodeMicros(a.Started), LeftUs: encodeMicros(a.Left), Worker: uint32(a.Worker), Copy: uint32(a.Copy), Log: []byte(a.Log),
 			})
 		}
 	}
@@ -178,7 +178,7 @@ func ParseDurableResults(b []byte) ([]DurableResult, error) {
 		for _, a := range r.History {
 			results[i].History = append(results[i].History, compute.Attempt{
 				Peer: chord.PeerID(a.Peer), Outcome: compute.Outcome(a.Outcome), Err: a.Error, Elapsed: time.Duration(a.ElapsedNs),
-				Started: decodeMicros(a.StartedUs), Left: decodeMicros(a.LeftUs), Worker: uint16(a.Worker), Copy: int(a.Copy),
+				Started: decodeMicros(a.StartedUs), Left: decodeMicros(a.LeftUs), Worker: uint16(a.Worker), Copy: int(a.Copy), Log: string(a.Log),
 			})
 		}
 	}

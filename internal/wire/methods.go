@@ -41,6 +41,7 @@ const (
 	MethodLoad rpc.Method = 32 // how many tasks a peer has, for people
 	MethodHear rpc.Method = 33 // of which durable jobs a peer knows that their owners work on them
 	MethodLive rpc.Method = 34 // the state of a durable job at its owner, for people
+	MethodLogs rpc.Method = 79 // the logs of a job's tasks that have not ended
 
 	MethodTimes    rpc.Method = 38 // how long the stages of a peer's work take, for people
 	MethodFindings rpc.Method = 39 // what a peer finds wrong with itself, for the doctor of another

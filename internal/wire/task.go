@@ -30,7 +30,7 @@ func AppendTask(b []byte, m *compute.Message) []byte {
 		p.Tasks = append(p.Tasks, encodeTask(&m.Tasks[i]))
 	}
 	for _, r := range m.Refs {
-		p.Refs = append(p.Refs, &pb.TaskRef{Task: r.Task[:], Attempt: r.Attempt, Hop: r.Hop, Running: r.Running, Token: r.Token})
+		p.Refs = append(p.Refs, &pb.TaskRef{Task: r.Task[:], Attempt: r.Attempt, Hop: r.Hop, Running: r.Running, Token: r.Token, Watch: uint32(r.Watch)})
 	}
 	for i := range m.Results {
 		p.Results = append(p.Results, encodeResult(&m.Results[i]))
@@ -211,6 +211,7 @@ func encodeTask(t *compute.Task) *pb.Task {
 		TimeNs: int64(t.Limits.Time), Memory: t.Limits.Memory, Output: t.Limits.Output, Grant: t.Limits.Grant,
 		Owner: []byte(t.Owner), Attempt: t.Attempt, Hop: t.Hop, Join: t.Join, Parts: t.Parts,
 		Priority: int32(t.Priority), Apart: t.Apart, Share: uint32(t.Share), Token: t.Token,
+		Watch: uint32(t.Watch), PauseNs: int64(t.Pause),
 	}
 	for _, a := range t.Avoid {
 		p.Avoid = append(p.Avoid, []byte(a))
@@ -235,6 +236,7 @@ func decodeTask(p *pb.Task) (t compute.Task, err error) {
 		Limits: compute.Limits{Time: time.Duration(p.TimeNs), Memory: p.Memory, Output: p.Output, Grant: strings.Clone(p.Grant)},
 		Owner:  chord.PeerID(p.Owner), Attempt: p.Attempt, Hop: p.Hop, Join: p.Join, Parts: p.Parts,
 		Priority: int8(p.Priority), Apart: p.Apart, Share: uint8(min(p.Share, math.MaxUint8)), Token: p.Token,
+		Watch: compute.Watch(min(p.Watch, math.MaxUint8)), Pause: time.Duration(p.PauseNs),
 	}
 	if t.Code, err = decodeCode(p.Code); err != nil {
 		return t, err
@@ -258,7 +260,7 @@ func decodeTask(p *pb.Task) (t compute.Task, err error) {
 // decodeTaskRef reads a reference to one run of a task.
 func decodeTaskRef(p *pb.TaskRef) (compute.Ref, error) {
 	id, err := decodeTaskID(p.Task)
-	return compute.Ref{Task: id, Attempt: p.Attempt, Hop: p.Hop, Running: p.Running, Token: p.Token}, err
+	return compute.Ref{Task: id, Attempt: p.Attempt, Hop: p.Hop, Running: p.Running, Token: p.Token, Watch: compute.Watch(min(p.Watch, math.MaxUint8))}, err
 }
 
 // encodeResult returns the result of a run as a message.

@@ -26,6 +26,7 @@ const (
 	CodeDeadline        ErrorCode = "deadline-passed"
 	CodeDiskFull        ErrorCode = "disk-full"
 	CodeDiskReadOnly    ErrorCode = "disk-read-only"
+	CodeEndsPeer        ErrorCode = "ends-peer"
 	CodeEventsGone      ErrorCode = "events-gone"
 	CodeExpired         ErrorCode = "expired"
 	CodeHomeExists      ErrorCode = "home-exists"
@@ -105,6 +106,7 @@ var codes = map[ErrorCode]struct {
 	CodeDeadline:        {exitTimeout, 504, "the deadline of the job passed before all its tasks were done"},
 	CodeDiskFull:        {exitFailed, 507, "the disk of the home is full"},
 	CodeDiskReadOnly:    {exitFailed, 507, "the home cannot be written to"},
+	CodeEndsPeer:        {exitFailed, 500, "a task has ended the peers that ran it three times, and does not run again"},
 	CodeEventsGone:      {exitFailed, 410, "a table has deleted the events at which a reader wants to resume"},
 	CodeExpired:         {exitRefused, 403, "a token has expired, or a pass that was signed with an old key of the ring"},
 	CodeHomeExists:      {exitConflict, 409, "the home already belongs to a ring"},

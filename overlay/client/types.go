@@ -361,6 +361,8 @@ type Attempt struct {
 	// Copy is which copy of the task it ran, from 1, if that is verified or has a backup;
 	// 0: the task itself.
 	Copy int `json:"copy,omitempty"`
+	// Log is what it wrote, if it failed and another attempt followed. TaskResult.Log has the log of the last one.
+	Log string `json:"log,omitempty"`
 }
 
 // PartRun is an attempt at a part into which a task divided itself.

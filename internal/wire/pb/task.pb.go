@@ -113,7 +113,10 @@ type Task struct {
 	// About how often one of the job's tasks was halved to come to this one.
 	Share uint32 `protobuf:"varint,21,opt,name=share,proto3" json:"share,omitempty"`
 	// Shown to the owner by who has this attempt, or has its result.
-	Token         uint64 `protobuf:"fixed64,22,opt,name=token,proto3" json:"token,omitempty"`
+	Token uint64 `protobuf:"fixed64,22,opt,name=token,proto3" json:"token,omitempty"`
+	// How the run is watched, since the task may have ended a peer; and how long it waits before it starts.
+	Watch         uint32 `protobuf:"varint,23,opt,name=watch,proto3" json:"watch,omitempty"`
+	PauseNs       int64  `protobuf:"varint,24,opt,name=pause_ns,json=pauseNs,proto3" json:"pause_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +298,20 @@ func (x *Task) GetToken() uint64 {
 	return 0
 }
 
+func (x *Task) GetWatch() uint32 {
+	if x != nil {
+		return x.Watch
+	}
+	return 0
+}
+
+func (x *Task) GetPauseNs() int64 {
+	if x != nil {
+		return x.PauseNs
+	}
+	return 0
+}
+
 type TaskResult struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Task      []byte                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
@@ -456,6 +473,7 @@ type TaskRef struct {
 	Hop           uint32                 `protobuf:"varint,3,opt,name=hop,proto3" json:"hop,omitempty"`
 	Running       bool                   `protobuf:"varint,4,opt,name=running,proto3" json:"running,omitempty"`
 	Token         uint64                 `protobuf:"fixed64,5,opt,name=token,proto3" json:"token,omitempty"`
+	Watch         uint32                 `protobuf:"varint,6,opt,name=watch,proto3" json:"watch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -521,6 +539,13 @@ func (x *TaskRef) GetRunning() bool {
 func (x *TaskRef) GetToken() uint64 {
 	if x != nil {
 		return x.Token
+	}
+	return 0
+}
+
+func (x *TaskRef) GetWatch() uint32 {
+	if x != nil {
+		return x.Watch
 	}
 	return 0
 }
@@ -1227,6 +1252,144 @@ func (x *DurableResult) GetCode() string {
 	return ""
 }
 
+// DurableDeaths lists the peers that have ended with tasks of a durable job, for its next owner.
+type DurableDeaths struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Format        uint32                 `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
+	Deaths        []*DurableDeaths_Death `protobuf:"bytes,2,rep,name=deaths,proto3" json:"deaths,omitempty"` // of each task the oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DurableDeaths) Reset() {
+	*x = DurableDeaths{}
+	mi := &file_chorus_v1_task_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DurableDeaths) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DurableDeaths) ProtoMessage() {}
+
+func (x *DurableDeaths) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_task_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DurableDeaths.ProtoReflect.Descriptor instead.
+func (*DurableDeaths) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DurableDeaths) GetFormat() uint32 {
+	if x != nil {
+		return x.Format
+	}
+	return 0
+}
+
+func (x *DurableDeaths) GetDeaths() []*DurableDeaths_Death {
+	if x != nil {
+		return x.Deaths
+	}
+	return nil
+}
+
+// TaskLogs asks for the logs of a job's unfinished tasks, and answers. wire.TaskLogs says what the fields mean.
+type TaskLogs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Job           []byte                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Durable       bool                   `protobuf:"varint,2,opt,name=durable,proto3" json:"durable,omitempty"`
+	LastLine      bool                   `protobuf:"varint,3,opt,name=last_line,json=lastLine,proto3" json:"last_line,omitempty"`
+	Ended         uint32                 `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	Logs          []*TaskLogs_Log        `protobuf:"bytes,5,rep,name=logs,proto3" json:"logs,omitempty"`
+	Silent        [][]byte               `protobuf:"bytes,6,rep,name=silent,proto3" json:"silent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskLogs) Reset() {
+	*x = TaskLogs{}
+	mi := &file_chorus_v1_task_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskLogs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskLogs) ProtoMessage() {}
+
+func (x *TaskLogs) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_task_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskLogs.ProtoReflect.Descriptor instead.
+func (*TaskLogs) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TaskLogs) GetJob() []byte {
+	if x != nil {
+		return x.Job
+	}
+	return nil
+}
+
+func (x *TaskLogs) GetDurable() bool {
+	if x != nil {
+		return x.Durable
+	}
+	return false
+}
+
+func (x *TaskLogs) GetLastLine() bool {
+	if x != nil {
+		return x.LastLine
+	}
+	return false
+}
+
+func (x *TaskLogs) GetEnded() uint32 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *TaskLogs) GetLogs() []*TaskLogs_Log {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
+func (x *TaskLogs) GetSilent() [][]byte {
+	if x != nil {
+		return x.Silent
+	}
+	return nil
+}
+
 // DurableQuery asks a peer which of these jobs it owns and works at. A version
 // above the one that it knows makes it look at the job's register.
 type DurableQuery struct {
@@ -1239,7 +1402,7 @@ type DurableQuery struct {
 
 func (x *DurableQuery) Reset() {
 	*x = DurableQuery{}
-	mi := &file_chorus_v1_task_proto_msgTypes[10]
+	mi := &file_chorus_v1_task_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1414,7 @@ func (x *DurableQuery) String() string {
 func (*DurableQuery) ProtoMessage() {}
 
 func (x *DurableQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[10]
+	mi := &file_chorus_v1_task_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1427,7 @@ func (x *DurableQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableQuery.ProtoReflect.Descriptor instead.
 func (*DurableQuery) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{10}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DurableQuery) GetJobs() [][]byte {
@@ -1290,7 +1453,7 @@ type DurableAnswer struct {
 
 func (x *DurableAnswer) Reset() {
 	*x = DurableAnswer{}
-	mi := &file_chorus_v1_task_proto_msgTypes[11]
+	mi := &file_chorus_v1_task_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1302,7 +1465,7 @@ func (x *DurableAnswer) String() string {
 func (*DurableAnswer) ProtoMessage() {}
 
 func (x *DurableAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[11]
+	mi := &file_chorus_v1_task_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1315,7 +1478,7 @@ func (x *DurableAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableAnswer.ProtoReflect.Descriptor instead.
 func (*DurableAnswer) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{11}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DurableAnswer) GetOwned() []bool {
@@ -1339,7 +1502,7 @@ type DurableState struct {
 
 func (x *DurableState) Reset() {
 	*x = DurableState{}
-	mi := &file_chorus_v1_task_proto_msgTypes[12]
+	mi := &file_chorus_v1_task_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1514,7 @@ func (x *DurableState) String() string {
 func (*DurableState) ProtoMessage() {}
 
 func (x *DurableState) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[12]
+	mi := &file_chorus_v1_task_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1527,7 @@ func (x *DurableState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableState.ProtoReflect.Descriptor instead.
 func (*DurableState) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{12}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DurableState) GetWaits() string {
@@ -1408,7 +1571,7 @@ type TaskCounts struct {
 
 func (x *TaskCounts) Reset() {
 	*x = TaskCounts{}
-	mi := &file_chorus_v1_task_proto_msgTypes[13]
+	mi := &file_chorus_v1_task_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1583,7 @@ func (x *TaskCounts) String() string {
 func (*TaskCounts) ProtoMessage() {}
 
 func (x *TaskCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[13]
+	mi := &file_chorus_v1_task_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1596,7 @@ func (x *TaskCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCounts.ProtoReflect.Descriptor instead.
 func (*TaskCounts) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{13}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TaskCounts) GetSlots() uint32 {
@@ -1517,7 +1680,7 @@ type RunsRequest struct {
 
 func (x *RunsRequest) Reset() {
 	*x = RunsRequest{}
-	mi := &file_chorus_v1_task_proto_msgTypes[14]
+	mi := &file_chorus_v1_task_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1692,7 @@ func (x *RunsRequest) String() string {
 func (*RunsRequest) ProtoMessage() {}
 
 func (x *RunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[14]
+	mi := &file_chorus_v1_task_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1705,7 @@ func (x *RunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunsRequest.ProtoReflect.Descriptor instead.
 func (*RunsRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{14}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RunsRequest) GetAfter() uint64 {
@@ -1570,7 +1733,7 @@ type PeerRuns struct {
 
 func (x *PeerRuns) Reset() {
 	*x = PeerRuns{}
-	mi := &file_chorus_v1_task_proto_msgTypes[15]
+	mi := &file_chorus_v1_task_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1745,7 @@ func (x *PeerRuns) String() string {
 func (*PeerRuns) ProtoMessage() {}
 
 func (x *PeerRuns) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[15]
+	mi := &file_chorus_v1_task_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1758,7 @@ func (x *PeerRuns) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRuns.ProtoReflect.Descriptor instead.
 func (*PeerRuns) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{15}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PeerRuns) GetLast() uint64 {
@@ -1631,7 +1794,7 @@ type PeerRun struct {
 
 func (x *PeerRun) Reset() {
 	*x = PeerRun{}
-	mi := &file_chorus_v1_task_proto_msgTypes[16]
+	mi := &file_chorus_v1_task_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1806,7 @@ func (x *PeerRun) String() string {
 func (*PeerRun) ProtoMessage() {}
 
 func (x *PeerRun) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[16]
+	mi := &file_chorus_v1_task_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1819,7 @@ func (x *PeerRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRun.ProtoReflect.Descriptor instead.
 func (*PeerRun) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{16}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PeerRun) GetJob() []byte {
@@ -1742,7 +1905,7 @@ type Load_Lane struct {
 
 func (x *Load_Lane) Reset() {
 	*x = Load_Lane{}
-	mi := &file_chorus_v1_task_proto_msgTypes[17]
+	mi := &file_chorus_v1_task_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1917,7 @@ func (x *Load_Lane) String() string {
 func (*Load_Lane) ProtoMessage() {}
 
 func (x *Load_Lane) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[17]
+	mi := &file_chorus_v1_task_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1972,7 @@ type DurableResult_Vote struct {
 
 func (x *DurableResult_Vote) Reset() {
 	*x = DurableResult_Vote{}
-	mi := &file_chorus_v1_task_proto_msgTypes[18]
+	mi := &file_chorus_v1_task_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1984,7 @@ func (x *DurableResult_Vote) String() string {
 func (*DurableResult_Vote) ProtoMessage() {}
 
 func (x *DurableResult_Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[18]
+	mi := &file_chorus_v1_task_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,13 +2031,14 @@ type DurableResult_Attempt struct {
 	Worker        uint32                 `protobuf:"varint,6,opt,name=worker,proto3" json:"worker,omitempty"`
 	Copy          uint32                 `protobuf:"varint,7,opt,name=copy,proto3" json:"copy,omitempty"`
 	LeftUs        int64                  `protobuf:"varint,8,opt,name=left_us,json=leftUs,proto3" json:"left_us,omitempty"`
+	Log           []byte                 `protobuf:"bytes,9,opt,name=log,proto3" json:"log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DurableResult_Attempt) Reset() {
 	*x = DurableResult_Attempt{}
-	mi := &file_chorus_v1_task_proto_msgTypes[19]
+	mi := &file_chorus_v1_task_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1886,7 +2050,7 @@ func (x *DurableResult_Attempt) String() string {
 func (*DurableResult_Attempt) ProtoMessage() {}
 
 func (x *DurableResult_Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[19]
+	mi := &file_chorus_v1_task_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,6 +2122,181 @@ func (x *DurableResult_Attempt) GetLeftUs() int64 {
 	return 0
 }
 
+func (x *DurableResult_Attempt) GetLog() []byte {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+type DurableDeaths_Death struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           uint64                 `protobuf:"varint,1,opt,name=key,proto3" json:"key,omitempty"` // names the task
+	Peer          []byte                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
+	Watch         uint32                 `protobuf:"varint,3,opt,name=watch,proto3" json:"watch,omitempty"`
+	RanMs         uint64                 `protobuf:"varint,4,opt,name=ran_ms,json=ranMs,proto3" json:"ran_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DurableDeaths_Death) Reset() {
+	*x = DurableDeaths_Death{}
+	mi := &file_chorus_v1_task_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DurableDeaths_Death) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DurableDeaths_Death) ProtoMessage() {}
+
+func (x *DurableDeaths_Death) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_task_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DurableDeaths_Death.ProtoReflect.Descriptor instead.
+func (*DurableDeaths_Death) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{10, 0}
+}
+
+func (x *DurableDeaths_Death) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+func (x *DurableDeaths_Death) GetPeer() []byte {
+	if x != nil {
+		return x.Peer
+	}
+	return nil
+}
+
+func (x *DurableDeaths_Death) GetWatch() uint32 {
+	if x != nil {
+		return x.Watch
+	}
+	return 0
+}
+
+func (x *DurableDeaths_Death) GetRanMs() uint64 {
+	if x != nil {
+		return x.RanMs
+	}
+	return 0
+}
+
+type TaskLogs_Log struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          []byte                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	StartedUs     int64                  `protobuf:"varint,2,opt,name=started_us,json=startedUs,proto3" json:"started_us,omitempty"`
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Ended         bool                   `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	Index         uint32                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
+	Peer          []byte                 `protobuf:"bytes,6,opt,name=peer,proto3" json:"peer,omitempty"`
+	Text          []byte                 `protobuf:"bytes,7,opt,name=text,proto3" json:"text,omitempty"`
+	Error         string                 `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskLogs_Log) Reset() {
+	*x = TaskLogs_Log{}
+	mi := &file_chorus_v1_task_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskLogs_Log) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskLogs_Log) ProtoMessage() {}
+
+func (x *TaskLogs_Log) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_task_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskLogs_Log.ProtoReflect.Descriptor instead.
+func (*TaskLogs_Log) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{11, 0}
+}
+
+func (x *TaskLogs_Log) GetTask() []byte {
+	if x != nil {
+		return x.Task
+	}
+	return nil
+}
+
+func (x *TaskLogs_Log) GetStartedUs() int64 {
+	if x != nil {
+		return x.StartedUs
+	}
+	return 0
+}
+
+func (x *TaskLogs_Log) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *TaskLogs_Log) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+func (x *TaskLogs_Log) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *TaskLogs_Log) GetPeer() []byte {
+	if x != nil {
+		return x.Peer
+	}
+	return nil
+}
+
+func (x *TaskLogs_Log) GetText() []byte {
+	if x != nil {
+		return x.Text
+	}
+	return nil
+}
+
+func (x *TaskLogs_Log) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 type DurableState_Task struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -1970,7 +2309,7 @@ type DurableState_Task struct {
 
 func (x *DurableState_Task) Reset() {
 	*x = DurableState_Task{}
-	mi := &file_chorus_v1_task_proto_msgTypes[20]
+	mi := &file_chorus_v1_task_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2321,7 @@ func (x *DurableState_Task) String() string {
 func (*DurableState_Task) ProtoMessage() {}
 
 func (x *DurableState_Task) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_task_proto_msgTypes[20]
+	mi := &file_chorus_v1_task_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2334,7 @@ func (x *DurableState_Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DurableState_Task.ProtoReflect.Descriptor instead.
 func (*DurableState_Task) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_task_proto_rawDescGZIP(), []int{12, 0}
+	return file_chorus_v1_task_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *DurableState_Task) GetIndex() uint32 {
@@ -2034,7 +2373,7 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\bTaskCode\x12\x12\n" +
 	"\x04func\x18\x01 \x01(\tR\x04func\x12\x16\n" +
 	"\x06module\x18\x02 \x01(\fR\x06module\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\xe8\x03\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\x99\x04\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\fR\x03job\x12\x16\n" +
@@ -2057,7 +2396,9 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\x04near\x18\x12 \x03(\fR\x04near\x12\x14\n" +
 	"\x05grant\x18\x14 \x01(\tR\x05grant\x12\x14\n" +
 	"\x05share\x18\x15 \x01(\rR\x05share\x12\x14\n" +
-	"\x05token\x18\x16 \x01(\x06R\x05token\"\xd0\x02\n" +
+	"\x05token\x18\x16 \x01(\x06R\x05token\x12\x14\n" +
+	"\x05watch\x18\x17 \x01(\rR\x05watch\x12\x19\n" +
+	"\bpause_ns\x18\x18 \x01(\x03R\apauseNs\"\xd0\x02\n" +
 	"\n" +
 	"TaskResult\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\fR\x04task\x12\x18\n" +
@@ -2076,13 +2417,14 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"started_us\x18\v \x01(\x03R\tstartedUs\x12\x16\n" +
 	"\x06worker\x18\f \x01(\rR\x06worker\x12\x14\n" +
 	"\x05token\x18\r \x01(\x06R\x05token\x12\x12\n" +
-	"\x04code\x18\x0e \x01(\tR\x04code\"y\n" +
+	"\x04code\x18\x0e \x01(\tR\x04code\"\x8f\x01\n" +
 	"\aTaskRef\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\fR\x04task\x12\x18\n" +
 	"\aattempt\x18\x02 \x01(\rR\aattempt\x12\x10\n" +
 	"\x03hop\x18\x03 \x01(\rR\x03hop\x12\x18\n" +
 	"\arunning\x18\x04 \x01(\bR\arunning\x12\x14\n" +
-	"\x05token\x18\x05 \x01(\x06R\x05token\"\x83\x02\n" +
+	"\x05token\x18\x05 \x01(\x06R\x05token\x12\x14\n" +
+	"\x05watch\x18\x06 \x01(\rR\x05watch\"\x83\x02\n" +
 	"\x04Load\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\fR\x04peer\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x14\n" +
@@ -2139,7 +2481,7 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\rDurableInputs\x12\x16\n" +
 	"\x06inputs\x18\x01 \x03(\fR\x06inputs\"D\n" +
 	"\x0eDurableResults\x122\n" +
-	"\aresults\x18\x01 \x03(\v2\x18.chorus.v1.DurableResultR\aresults\"\xdc\x05\n" +
+	"\aresults\x18\x01 \x03(\v2\x18.chorus.v1.DurableResultR\aresults\"\xee\x05\n" +
 	"\rDurableResult\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\rR\x05index\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\fR\x04peer\x12\x1a\n" +
@@ -2162,7 +2504,7 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\x04Vote\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\fR\x04peer\x12\x16\n" +
 	"\x06answer\x18\x02 \x01(\tR\x06answer\x12\x16\n" +
-	"\x06agrees\x18\x03 \x01(\bR\x06agrees\x1a\xd0\x01\n" +
+	"\x06agrees\x18\x03 \x01(\bR\x06agrees\x1a\xe2\x01\n" +
 	"\aAttempt\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\fR\x04peer\x12\x18\n" +
 	"\aoutcome\x18\x02 \x01(\tR\aoutcome\x12\x14\n" +
@@ -2173,7 +2515,33 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"started_us\x18\x05 \x01(\x03R\tstartedUs\x12\x16\n" +
 	"\x06worker\x18\x06 \x01(\rR\x06worker\x12\x12\n" +
 	"\x04copy\x18\a \x01(\rR\x04copy\x12\x17\n" +
-	"\aleft_us\x18\b \x01(\x03R\x06leftUs\">\n" +
+	"\aleft_us\x18\b \x01(\x03R\x06leftUs\x12\x10\n" +
+	"\x03log\x18\t \x01(\fR\x03log\"\xbb\x01\n" +
+	"\rDurableDeaths\x12\x16\n" +
+	"\x06format\x18\x01 \x01(\rR\x06format\x126\n" +
+	"\x06deaths\x18\x02 \x03(\v2\x1e.chorus.v1.DurableDeaths.DeathR\x06deaths\x1aZ\n" +
+	"\x05Death\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x12\n" +
+	"\x04peer\x18\x02 \x01(\fR\x04peer\x12\x14\n" +
+	"\x05watch\x18\x03 \x01(\rR\x05watch\x12\x15\n" +
+	"\x06ran_ms\x18\x04 \x01(\x04R\x05ranMs\"\xe7\x02\n" +
+	"\bTaskLogs\x12\x10\n" +
+	"\x03job\x18\x01 \x01(\fR\x03job\x12\x18\n" +
+	"\adurable\x18\x02 \x01(\bR\adurable\x12\x1b\n" +
+	"\tlast_line\x18\x03 \x01(\bR\blastLine\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\rR\x05ended\x12+\n" +
+	"\x04logs\x18\x05 \x03(\v2\x17.chorus.v1.TaskLogs.LogR\x04logs\x12\x16\n" +
+	"\x06silent\x18\x06 \x03(\fR\x06silent\x1a\xb6\x01\n" +
+	"\x03Log\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\fR\x04task\x12\x1d\n" +
+	"\n" +
+	"started_us\x18\x02 \x01(\x03R\tstartedUs\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x14\n" +
+	"\x05ended\x18\x04 \x01(\bR\x05ended\x12\x14\n" +
+	"\x05index\x18\x05 \x01(\rR\x05index\x12\x12\n" +
+	"\x04peer\x18\x06 \x01(\fR\x04peer\x12\x12\n" +
+	"\x04text\x18\a \x01(\fR\x04text\x12\x14\n" +
+	"\x05error\x18\b \x01(\tR\x05error\">\n" +
 	"\fDurableQuery\x12\x12\n" +
 	"\x04jobs\x18\x01 \x03(\fR\x04jobs\x12\x1a\n" +
 	"\bversions\x18\x02 \x03(\x04R\bversions\"%\n" +
@@ -2232,7 +2600,7 @@ func file_chorus_v1_task_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_task_proto_rawDescData
 }
 
-var file_chorus_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_chorus_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_chorus_v1_task_proto_goTypes = []any{
 	(*TaskCode)(nil),              // 0: chorus.v1.TaskCode
 	(*Task)(nil),                  // 1: chorus.v1.Task
@@ -2244,21 +2612,25 @@ var file_chorus_v1_task_proto_goTypes = []any{
 	(*DurableInputs)(nil),         // 7: chorus.v1.DurableInputs
 	(*DurableResults)(nil),        // 8: chorus.v1.DurableResults
 	(*DurableResult)(nil),         // 9: chorus.v1.DurableResult
-	(*DurableQuery)(nil),          // 10: chorus.v1.DurableQuery
-	(*DurableAnswer)(nil),         // 11: chorus.v1.DurableAnswer
-	(*DurableState)(nil),          // 12: chorus.v1.DurableState
-	(*TaskCounts)(nil),            // 13: chorus.v1.TaskCounts
-	(*RunsRequest)(nil),           // 14: chorus.v1.RunsRequest
-	(*PeerRuns)(nil),              // 15: chorus.v1.PeerRuns
-	(*PeerRun)(nil),               // 16: chorus.v1.PeerRun
-	(*Load_Lane)(nil),             // 17: chorus.v1.Load.Lane
-	(*DurableResult_Vote)(nil),    // 18: chorus.v1.DurableResult.Vote
-	(*DurableResult_Attempt)(nil), // 19: chorus.v1.DurableResult.Attempt
-	(*DurableState_Task)(nil),     // 20: chorus.v1.DurableState.Task
+	(*DurableDeaths)(nil),         // 10: chorus.v1.DurableDeaths
+	(*TaskLogs)(nil),              // 11: chorus.v1.TaskLogs
+	(*DurableQuery)(nil),          // 12: chorus.v1.DurableQuery
+	(*DurableAnswer)(nil),         // 13: chorus.v1.DurableAnswer
+	(*DurableState)(nil),          // 14: chorus.v1.DurableState
+	(*TaskCounts)(nil),            // 15: chorus.v1.TaskCounts
+	(*RunsRequest)(nil),           // 16: chorus.v1.RunsRequest
+	(*PeerRuns)(nil),              // 17: chorus.v1.PeerRuns
+	(*PeerRun)(nil),               // 18: chorus.v1.PeerRun
+	(*Load_Lane)(nil),             // 19: chorus.v1.Load.Lane
+	(*DurableResult_Vote)(nil),    // 20: chorus.v1.DurableResult.Vote
+	(*DurableResult_Attempt)(nil), // 21: chorus.v1.DurableResult.Attempt
+	(*DurableDeaths_Death)(nil),   // 22: chorus.v1.DurableDeaths.Death
+	(*TaskLogs_Log)(nil),          // 23: chorus.v1.TaskLogs.Log
+	(*DurableState_Task)(nil),     // 24: chorus.v1.DurableState.Task
 }
 var file_chorus_v1_task_proto_depIdxs = []int32{
 	0,  // 0: chorus.v1.Task.code:type_name -> chorus.v1.TaskCode
-	17, // 1: chorus.v1.Load.lanes:type_name -> chorus.v1.Load.Lane
+	19, // 1: chorus.v1.Load.lanes:type_name -> chorus.v1.Load.Lane
 	4,  // 2: chorus.v1.TaskMessage.load:type_name -> chorus.v1.Load
 	4,  // 3: chorus.v1.TaskMessage.loads:type_name -> chorus.v1.Load
 	1,  // 4: chorus.v1.TaskMessage.tasks:type_name -> chorus.v1.Task
@@ -2266,15 +2638,17 @@ var file_chorus_v1_task_proto_depIdxs = []int32{
 	2,  // 6: chorus.v1.TaskMessage.results:type_name -> chorus.v1.TaskResult
 	0,  // 7: chorus.v1.DurableSpec.code:type_name -> chorus.v1.TaskCode
 	9,  // 8: chorus.v1.DurableResults.results:type_name -> chorus.v1.DurableResult
-	18, // 9: chorus.v1.DurableResult.votes:type_name -> chorus.v1.DurableResult.Vote
-	19, // 10: chorus.v1.DurableResult.history:type_name -> chorus.v1.DurableResult.Attempt
-	20, // 11: chorus.v1.DurableState.tasks:type_name -> chorus.v1.DurableState.Task
-	16, // 12: chorus.v1.PeerRuns.runs:type_name -> chorus.v1.PeerRun
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	20, // 9: chorus.v1.DurableResult.votes:type_name -> chorus.v1.DurableResult.Vote
+	21, // 10: chorus.v1.DurableResult.history:type_name -> chorus.v1.DurableResult.Attempt
+	22, // 11: chorus.v1.DurableDeaths.deaths:type_name -> chorus.v1.DurableDeaths.Death
+	23, // 12: chorus.v1.TaskLogs.logs:type_name -> chorus.v1.TaskLogs.Log
+	24, // 13: chorus.v1.DurableState.tasks:type_name -> chorus.v1.DurableState.Task
+	18, // 14: chorus.v1.PeerRuns.runs:type_name -> chorus.v1.PeerRun
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_task_proto_init() }
@@ -2288,7 +2662,7 @@ func file_chorus_v1_task_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_task_proto_rawDesc), len(file_chorus_v1_task_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -206,6 +206,7 @@ var metrics = slices.Concat(refusals(), moduleFailures(), []metric{
 	counter("tasks_stolen_out", "Tasks that others stole from this peer.", func(f *figures) uint64 { return f.tasks.StolenOut }),
 	counter("tasks_reruns", "Further attempts at tasks that this peer submitted.", func(f *figures) uint64 { return f.tasks.Reruns }),
 	counter("tasks_lost", "Of these, those after an attempt that was lost with its peer.", func(f *figures) uint64 { return f.tasks.Lost }),
+	counter("tasks_ended_peers", "Tasks submitted here that were given up because they ended their peers.", func(f *figures) uint64 { return f.tasks.Fatal }),
 	counter("tasks_stale", "Results and tasks that came too late to count.", func(f *figures) uint64 { return f.tasks.Stale }),
 	counter("tasks_unknown", "Results for tasks that this peer never asked for.", func(f *figures) uint64 { return f.tasks.Unknown }),
 	counter("tasks_blamed", "Times that a peer was given no more tasks for a while, as what it took came to nothing.", func(f *figures) uint64 { return f.tasks.Blamed }),

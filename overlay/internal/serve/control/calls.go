@@ -37,6 +37,7 @@ type Calls interface {
 	Peers(ctx context.Context) ([]client.PeerHealth, error)
 	PlanForget(ctx context.Context, peers ...string) (client.ForgetPlan, error)
 	Put(ctx context.Context, key string, value []byte, opts ...client.PutOption) (client.Receipt, error)
+	LogsPart(ctx context.Context, q client.LogQuery) (client.LogPart, error)
 	PutStream(ctx context.Context, key string, r io.Reader, opts ...client.PutOption) (client.Receipt, error)
 	ReadRegister(ctx context.Context, key string) (client.Register, error)
 	Registers(ctx context.Context, prefix, after string, limit int) ([]client.Register, error)

@@ -82,6 +82,7 @@ func (g *GuestServer) Register(add rpc.Add) {
 		answers(d, wire.MethodCtlJobs, forward(noInput(g.list))),
 		answers(d, wire.MethodCtlWait, ownJob(g, queried, forward(d.wait))),
 		answers(d, wire.MethodCtlResults, ownJob(g, asked, forward(d.results))),
+		answers(d, wire.MethodCtlLogs, ownJob(g, func(in client.LogQuery) string { return in.ID }, forward(g.server.calls.LogsPart))),
 		answers(d, wire.MethodCtlCancel, ownJob(g, named, forward(d.cancelJob))),
 	} {
 		handlers[m.id] = m.handle

@@ -37,6 +37,7 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlJobs, forward(noInput(c.Jobs))),
 		answers(d, wire.MethodCtlWait, inTime(forward(d.wait))),
 		answers(d, wire.MethodCtlResults, inTime(forward(d.results))),
+		answers(d, wire.MethodCtlLogs, inTime(forward(c.LogsPart))),
 		answers(d, wire.MethodCtlCancel, forward(d.cancelJob)),
 
 		// The ring and its peers.

@@ -128,6 +128,12 @@ func (g *Guest) WaitPart(ctx context.Context, q client.JobQuery) (p client.JobPa
 	return p, err
 }
 
+// LogsPart returns the next logs of a job's tasks.
+func (g *Guest) LogsPart(ctx context.Context, q client.LogQuery) (p client.LogPart, err error) {
+	err = g.atHolder(ctx, q.ID, func(c *client.Client) (err error) { p, err = c.LogsPart(ctx, q); return err })
+	return p, err
+}
+
 // ResultsPart returns the next results of a job that may run still.
 func (g *Guest) ResultsPart(ctx context.Context, q client.ResultsQuery) (p client.ResultsPart, err error) {
 	err = g.atHolder(ctx, q.ID, func(c *client.Client) (err error) { p, err = c.ResultsPart(ctx, q); return err })

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/tasklog"
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
@@ -50,8 +51,14 @@ func (j *Job) resultOf(index uint32, st *compute.TaskStatus) wire.DurableResult 
 	if failed {
 		r.History = slices.Clone(st.Attempts)
 	}
-	// A result has to fit in one record. The history goes first, then the output; the task fails then,
-	// since it cannot be kept.
+	// A result has to fit in one record. The logs get shorter first. Then the history goes, and then the
+	// output; the task fails then, since it cannot be kept.
+	for limit := tasklog.Limit / 2; limit > 0 && sizeOfResult(&r) > MaxBlob; limit /= 4 {
+		r.Log = tasklog.Shorten(r.Log, limit)
+		for i := range r.History {
+			r.History[i].Log = string(tasklog.Shorten([]byte(r.History[i].Log), limit))
+		}
+	}
 	if sizeOfResult(&r) > MaxBlob {
 		r.History = nil
 	}
@@ -66,7 +73,7 @@ func (j *Job) resultOf(index uint32, st *compute.TaskStatus) wire.DurableResult 
 func sizeOfResult(r *wire.DurableResult) int {
 	size := 128 + len(r.Output) + len(r.Err) + len(r.Log)
 	for i := range r.History {
-		size += 128 + len(r.History[i].Err)
+		size += 128 + len(r.History[i].Err) + len(r.History[i].Log)
 	}
 	return size
 }

@@ -12,6 +12,7 @@
 //	_job/ID/spec                the code, the limits, the submitter
 //	_job/ID/in/0, in/1 ...      the inputs
 //	_job/ID/out/EPOCH.NUMBER    a batch of results
+//	_job/ID/deaths/EPOCH        which tasks may have ended their peers
 //
 // The register names the results that count, and does not hold them. The owner first stores a batch
 // under a name that only one owner in one epoch uses. Then it commits the batch by a small
@@ -23,6 +24,11 @@
 // The peer where a job is submitted is its first owner. It gives the tasks that have no result yet to
 // its scheduler, as an ordinary job, which is called the run here. Other peers steal tasks from the
 // run as from any job.
+//
+// A task may end its peer, and so the owner. The scheduler counts such deaths (see package compute),
+// and the owner stores them for the next one. It stores a suspect's run at its own peer before that
+// begins. The record is not in the register, so owners of earlier releases pass it over. The jobs
+// that a Leader submits with its context are on the same record.
 //
 // # Led jobs
 //

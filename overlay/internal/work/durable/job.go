@@ -30,6 +30,7 @@ type Job struct {
 	inputs [][]byte         // of all tasks
 	core   *compute.Durable // decides what the register is to say; the goroutine owns it
 	wake   chan struct{}    // holds a token when the goroutine has something to look at
+	deaths deaths
 
 	// The run is the scheduler's job for the tasks that had no result when it started. Only the
 	// goroutine changes it, under the lock.
@@ -46,7 +47,10 @@ type Job struct {
 
 // newJob returns a job that this peer may come to own. Its register has yet to be read or set.
 func newJob(js *Jobs, id compute.ID, spec wire.DurableSpec, inputs [][]byte) *Job {
-	return &Job{ID: id, jobs: js, spec: spec, inputs: inputs, core: compute.NewDurable(js.mesh.Self.Peer), wake: make(chan struct{}, 1)}
+	return &Job{
+		ID: id, jobs: js, spec: spec, inputs: inputs, core: compute.NewDurable(js.mesh.Self.Peer), wake: make(chan struct{}, 1),
+		deaths: deaths{epoch: 1, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)},
+	}
 }
 
 // Claim makes this peer the owner of a job whose owner is gone. It writes the register under a new epoch,
@@ -70,11 +74,13 @@ func (js *Jobs) Claim(ctx context.Context, id compute.ID) (*Job, error) {
 		return nil, js.Cancel(ctx, id)
 	}
 	if err == nil {
+		j.deaths.before = j.core.Ledger().Owner
 		step, err = j.Settle(ctx, step)
 	}
 	if err != nil || step.Kind != compute.DurableIdle {
 		return nil, err
 	}
+	j.deaths.epoch = j.core.Epoch()
 	return j, nil
 }
 
@@ -122,13 +128,14 @@ func (j *Job) startRun(ctx context.Context) error {
 		Code: j.spec.Code, Limits: j.spec.Limits, Inputs: make([][]byte, len(left)),
 		Priority: j.spec.Priority, Verify: j.spec.Verify, MaxErrors: 1 + j.spec.Retries, Deadline: j.spec.Deadline,
 	}
+	keys := make([]uint64, len(left))
 	for i, index := range left {
-		spec.Inputs[i] = j.inputs[index]
+		spec.Inputs[i], keys[i] = j.inputs[index], uint64(index)
 	}
 	if j.spec.Keys {
 		spec.Near = j.jobs.keys.HoldersOf(ctx, spec.Inputs)
 	}
-	run, err := j.jobs.tasks.Submit(ctx, spec)
+	run, err := j.submitWatched(ctx, &spec, keys, func() (compute.ID, error) { return j.jobs.tasks.Submit(ctx, spec) })
 	if err != nil {
 		return err
 	}
@@ -158,6 +165,9 @@ func (j *Job) DropRun() {
 // since the quorum may come back.
 func (j *Job) work(ctx context.Context) {
 	defer j.jobs.disown(j)
+	owning, stop := context.WithCancel(ctx)
+	defer stop()
+	j.jobs.mesh.Group.Start(func() { j.keepDeaths(owning) })
 	if by := j.leader(); by != nil {
 		j.lead(ctx, by)
 		return

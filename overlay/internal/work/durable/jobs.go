@@ -52,6 +52,8 @@ type Scheduler interface {
 	Submit(ctx context.Context, spec compute.Spec) (compute.ID, error)
 	// Look lets a function read the scheduler's state.
 	Look(ctx context.Context, read func(*compute.Scheduler)) error
+	// Saved tells the scheduler that a version of a job's suspects is stored.
+	Saved(ctx context.Context, id compute.ID, version uint64) error
 	// Drop cancels a job and forgets it. The error is compute.ErrNoJob if there is none.
 	Drop(ctx context.Context, id compute.ID) error
 }

@@ -70,7 +70,7 @@ func (j *Job) lead(ctx context.Context, by Leader) {
 	led := Led{
 		ID: j.ID, Epoch: j.core.Epoch(), Input: j.inputs[0], By: j.spec.Submitter, Expires: j.spec.Submitted.Add(Retention),
 	}
-	working, stop := context.WithCancel(ctx)
+	working, stop := context.WithCancel(context.WithValue(ctx, ledKey{}, j))
 	defer stop()
 	results := make(chan wire.DurableResult, 1)
 	if !j.jobs.mesh.Group.Start(func() { results <- j.callLeader(working, by, led) }) {

@@ -70,7 +70,7 @@ func newRing(t *testing.T, size int) *ring {
 		at.call = func(ctx context.Context, to chord.PeerID, method rpc.Method, payload []byte) ([]byte, error) {
 			return r.call(ctx, p.ID, to, method, payload)
 		}
-		at.tasks.changed = at.RunsChanged
+		at.tasks.changed, at.tasks.suspects = at.RunsChanged, at.SuspectsChanged
 		at.Open(at.tasks)
 		r.peers[p.ID] = at
 		t.Cleanup(func() { r.kill(p.ID) })
@@ -193,9 +193,10 @@ func (r *ring) HoldersOf(_ context.Context, keys [][]byte) [][]chord.PeerID {
 
 // scheduler has the core of a scheduler, and runs its tasks at once.
 type scheduler struct {
-	ring    *ring
-	changed func([]compute.ID)
-	stop    context.Context //nolint:containedctx // the test's
+	ring     *ring
+	changed  func([]compute.ID)
+	suspects func()
+	stop     context.Context //nolint:containedctx // the test's
 
 	mu   sync.Mutex
 	core *compute.Scheduler
@@ -218,6 +219,9 @@ func (s *scheduler) act(command func(*compute.Scheduler) compute.Output) {
 		go s.run(task)
 	}
 	s.changed(out.Changed)
+	if out.Suspects {
+		s.suspects()
+	}
 }
 
 // run runs a task: its output is its input, once the ring says that the task may end.
@@ -258,6 +262,12 @@ func (s *scheduler) Look(_ context.Context, read func(*compute.Scheduler)) error
 		return errors.New("full")
 	}
 	read(s.core)
+	return nil
+}
+
+// Saved implements Scheduler.
+func (s *scheduler) Saved(_ context.Context, id compute.ID, version uint64) error {
+	s.act(func(core *compute.Scheduler) compute.Output { return core.Saved(time.Now(), id, version) })
 	return nil
 }
 

@@ -23,6 +23,13 @@
 // A plan of package steps runs as a job for each step. People see one job in their place, a [Run]: lists
 // leave the steps out, and its tasks are theirs, one job after another.
 //
+// # Logs
+//
+// The log of a task that has ended is part of its result. That of a task that runs is at the peer that runs it, and travels only when
+// somebody reads it: the job's owner then asks the peers that have its tasks. The reader's cursor says how many ended tasks it has seen,
+// and how much of each log that was still growing. So no peer keeps anything for a reader, and following a durable job goes on at its
+// next owner.
+//
 // # Modules
 //
 // A WebAssembly module is kept in the ring under its SHA-256, as the records "_code/HASH/0",

@@ -54,6 +54,7 @@ func (d *Driver) Register(add rpc.Add) {
 	add(wire.MethodTask, rpc.Spec{Name: "task", MaxBytes: maxMessage, Inline: true}, func(ctx context.Context, req *rpc.Request) ([]byte, error) {
 		return d.Scheduler.Receive(ctx, req)
 	})
+	add(wire.MethodLogs, rpc.Spec{Name: "task.logs", MaxBytes: maxMessage}, d.serveLogs)
 	d.Durable.Register(add)
 }
 
@@ -102,7 +103,7 @@ func (d *Driver) Drain() {
 	}
 	ctx, cancel := context.WithTimeout(d.mesh.Ctx, drainTimeout)
 	defer cancel()
-	d.Scheduler.Drain(ctx)
+	d.Scheduler.Drain(ctx, d.Durable.Stopping)
 }
 
 // IsReady reports whether tasks may run here.

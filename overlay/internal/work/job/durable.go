@@ -276,6 +276,8 @@ func (d *Driver) waitDurable(ctx context.Context, id compute.ID, q client.JobQue
 // pollDurable calls look until it is done or fails for good, with pauses that grow to a second. A
 // durable job goes on while its records cannot be read, so that does not end the wait for it.
 func (d *Driver) pollDurable(ctx context.Context, id compute.ID, look func() (done bool, err error)) error {
+	var wait Waiter
+	defer wait.End()
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		done, err := look()
 		switch {
@@ -285,7 +287,11 @@ func (d *Driver) pollDurable(ctx context.Context, id compute.ID, look func() (do
 			return client.ErrClosed
 		case err != nil && ctx.Err() == nil && !errors.Is(err, client.ErrQuorum) && !errors.Is(err, context.DeadlineExceeded):
 			return err
-		case !mesh.Sleep(ctx, pause):
+		}
+		if err := wait.Begin(ctx); err != nil {
+			return err
+		}
+		if !mesh.Sleep(ctx, pause) {
 			return fmt.Errorf("wait for durable job %s, which goes on: %w", id, ctx.Err())
 		}
 	}

@@ -110,6 +110,9 @@ func tasksFrom(core *compute.Scheduler, id compute.ID, q client.JobQuery) (list 
 // sizeOfStatus returns about what sizeOfTask will say of a task.
 func sizeOfStatus(t *compute.TaskStatus, bare bool) int {
 	size := 256 * (1 + len(t.Attempts)) // 256: the names of the fields in JSON
+	for i := range t.Attempts {
+		size += 6 * len(t.Attempts[i].Log)
+	}
 	if t.Result != nil {
 		size += 6 * (len(t.Result.Log) + len(t.Result.Err))
 		if !bare {
@@ -143,7 +146,7 @@ func sizeOfTask(r *client.TaskResult, bare bool) int {
 		size += (len(r.Output) + len(r.Exact)) * 4 / 3
 	}
 	for i := range r.History {
-		size += 256 + 6*len(r.History[i].Error)
+		size += 256 + 6*(len(r.History[i].Error)+len(r.History[i].Log))
 	}
 	for i := range r.Votes {
 		size += 128 + 6*len(r.Votes[i].Answer)

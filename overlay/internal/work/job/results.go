@@ -26,6 +26,8 @@ func (d *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client
 	if r := d.runs.own(id); r != nil {
 		return r.results(ctx, q)
 	}
+	var wait Waiter
+	defer wait.End()
 	for {
 		changed := d.Scheduler.changed.next(id) // before the look, so that no change is missed
 		p, known, err := d.endedTasks(ctx, id, q)
@@ -39,6 +41,9 @@ func (d *Driver) ResultsPart(ctx context.Context, q client.ResultsQuery) (client
 			return d.waitDurableResults(ctx, id, q)
 		case len(p.Results) > 0 || p.Last:
 			return p, nil
+		}
+		if err := wait.Begin(ctx); err != nil {
+			return none, err
 		}
 		select {
 		case <-changed:

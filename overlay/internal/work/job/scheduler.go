@@ -13,6 +13,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/drive"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/times"
@@ -25,11 +26,12 @@ import (
 // Scheduler drives the scheduler core. One goroutine, that of Loop, owns the core. The core answers
 // each call with what is to be done: messages go to other peers, and tasks go to the workers.
 type Scheduler struct {
-	mesh        *mesh.Peer
-	Loop        *drive.Loop[stepper, compute.Message, compute.Output] // Loop runs the core
-	workers     runner                                                // run the tasks
-	files       *InputFiles                                           // have the inputs of large jobs
-	jobsChanged func([]compute.ID)                                    // is told of changes on the loop, and must not block
+	mesh            *mesh.Peer
+	Loop            *drive.Loop[stepper, compute.Message, compute.Output] // Loop runs the core
+	workers         runner                                                // run the tasks
+	files           *InputFiles                                           // have the inputs of large jobs
+	jobsChanged     func([]compute.ID)                                    // is told of changes on the loop, and must not block
+	suspectsChanged func()                                                // likewise
 
 	// changed wakes those who wait for results of a job, and ended those who wait for its end.
 	changed, ended signals
@@ -81,6 +83,9 @@ type runner interface {
 	Start(t compute.Task, report func(compute.Result))
 	// Stop ends a run early.
 	Stop(compute.Ref)
+	// Idle reports whether a run waits for other tasks, and Resume lets it go on afterwards.
+	Idle(compute.Ref) bool
+	Resume(compute.Ref)
 }
 
 // stepper makes compute.Scheduler a core that a loop can drive. A message that the core refuses is
@@ -108,7 +113,7 @@ func newScheduler(d *Driver, cfg compute.Config) (*Scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Scheduler{mesh: d.mesh, workers: d.Workers.Pool, files: d.Inputs, jobsChanged: d.Durable.RunsChanged, inputs: make(map[compute.ID]*InputFile)}
+	s := &Scheduler{mesh: d.mesh, workers: d.Workers.Pool, files: d.Inputs, jobsChanged: d.Durable.RunsChanged, suspectsChanged: d.Durable.SuspectsChanged, inputs: make(map[compute.ID]*InputFile)}
 	s.has, _ = core.Resources()
 	refused := func(err error) { d.mesh.Log.Debug("task message refused", "err", err) }
 	s.Loop = drive.New(stepper{core, refused}, s.output, drive.Config{Inbox: 16 << 10})
@@ -157,6 +162,7 @@ func (s *Scheduler) submit(ctx context.Context, spec compute.Spec, kept *KeptInp
 	if kept != nil {
 		spec.Inputs, spec.Blobs = make([][]byte, len(kept.Blobs)), kept.Blobs
 	}
+	spec.Nested = worker.InTask(ctx)
 	var refused error
 	err = s.act(ctx, func(core *compute.Scheduler, now time.Time) (out compute.Output) {
 		id, out, refused = core.Submit(now, spec)
@@ -188,8 +194,15 @@ func (s *Scheduler) Drop(ctx context.Context, id compute.ID) error {
 	return errors.Join(err, refused)
 }
 
+// Saved implements durable.Scheduler.
+func (s *Scheduler) Saved(ctx context.Context, id compute.ID, version uint64) error {
+	return s.act(ctx, func(core *compute.Scheduler, now time.Time) compute.Output { return core.Saved(now, id, version) })
+}
+
 // Wait returns when a job has ended.
 func (s *Scheduler) Wait(ctx context.Context, id compute.ID) error {
+	var wait Waiter
+	defer wait.End()
 	for {
 		ended := s.ended.next(id) // before the look, so that the end is not missed
 		var known, final bool
@@ -208,6 +221,9 @@ func (s *Scheduler) Wait(ctx context.Context, id compute.ID) error {
 		case final:
 			return nil
 		}
+		if err := wait.Begin(ctx); err != nil {
+			return err
+		}
 		select {
 		case <-ended:
 		case <-ctx.Done():
@@ -219,15 +235,21 @@ func (s *Scheduler) Wait(ctx context.Context, id compute.ID) error {
 }
 
 // Drain gives tasks of other peers back to their owners, so that these need not notice that this peer is
-// gone. It returns when that is done, or the context ends.
-func (s *Scheduler) Drain(ctx context.Context) {
+// gone. It calls begun once the core takes no more tasks, and returns when all is done, or the context ends.
+func (s *Scheduler) Drain(ctx context.Context, begun func(context.Context)) {
 	err := s.Loop.Act(ctx, func(c stepper, now time.Time) compute.Output { return c.Drain(now) })
+	if err == nil {
+		begun(ctx)
+	}
 	for drained := false; err == nil && !drained; {
 		if err = s.Loop.Do(ctx, func(c stepper) { drained = c.Drained() }); err == nil && !drained && !mesh.Sleep(ctx, 10*time.Millisecond) {
 			return
 		}
 	}
 }
+
+// panicLog is how many bytes of the end of a task's log go into the peer's log after a panic. The stack stands there.
+const panicLog = 8 << 10
 
 // output does what a call of the core asks for. It runs on the loop, so it does not block.
 func (s *Scheduler) output(out compute.Output) {
@@ -240,13 +262,22 @@ func (s *Scheduler) output(out compute.Output) {
 			s.mesh.Times.Add(times.TaskRun, r.Elapsed)
 			if r.Panicked() {
 				s.mesh.Log.Error("a task panicked", "func", task.Code.String(), "job", task.Job.String(), "task", task.Index,
-					"owner", s.mesh.FormatID(task.Owner), "err", r.Err, "stack", string(r.Log))
+					"owner", s.mesh.FormatID(task.Owner), "err", r.Err, "stack", string(r.Log[max(len(r.Log)-panicLog, 0):]))
 			}
 			s.ran(r)
 		})
 	}
 	for _, ref := range out.Stop {
 		s.workers.Stop(ref)
+	}
+	for _, ref := range out.Resume {
+		s.workers.Resume(ref)
+	}
+	for _, f := range out.Fatal {
+		s.mesh.Log.Error("a task has ended its peers and was given up", "job", f.Job.String(), "err", f.Why)
+	}
+	if out.Suspects {
+		s.suspectsChanged()
 	}
 	s.jobsChanged(out.Changed)
 	s.changed.fire(out.Changed...)

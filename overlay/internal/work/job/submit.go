@@ -99,7 +99,12 @@ func (d *Driver) submitNear(ctx context.Context, spec client.JobSpec, kept *Kept
 	if byKey && kept == nil {
 		s.Near = d.kv.HoldersOf(ctx, s.Inputs)
 	}
-	id, err = d.Scheduler.submit(ctx, s, kept)
+	submit := func() (compute.ID, error) { return d.Scheduler.submit(ctx, s, kept) }
+	if kept != nil {
+		id, err = submit()
+	} else {
+		id, err = durable.SubmitStep(ctx, &s, submit)
+	}
 	return id, submitError(err)
 }
 

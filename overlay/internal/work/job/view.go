@@ -96,7 +96,7 @@ func (d *Driver) historyOf(attempts []compute.Attempt) (history []client.Attempt
 func (d *Driver) attemptOf(a *compute.Attempt) client.Attempt {
 	return client.Attempt{
 		Peer: d.mesh.FormatID(a.Peer), Outcome: string(a.Outcome), Error: a.Err, MS: inMS(a.Elapsed),
-		Started: a.Started, Left: a.Left, Worker: int(a.Worker), Copy: a.Copy,
+		Started: a.Started, Left: a.Left, Worker: int(a.Worker), Copy: a.Copy, Log: a.Log,
 	}
 }
 

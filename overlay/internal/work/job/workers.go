@@ -76,7 +76,7 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 	// are sent to it.
 	cfg := worker.Config{
 		Registry: registry, Slots: max(c.Slots, 1), Ready: d.ready, Input: d.Inputs.read, Code: errorCodes,
-		Base: c.Base, Has: c.Has,
+		Base: c.Base, Waits: func(ref compute.Ref) { d.Scheduler.waits(ref) }, Has: c.Has,
 	}
 	if c.Slots > 0 {
 		w.caps = registry.Names()
@@ -92,7 +92,7 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 		slots = -1 // in the core's config 0 stands for its default
 	}
 	var err error
-	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Slots: slots, Funcs: w.caps, Has: c.Has, Needs: registry.Needs()}); err != nil {
+	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Name: d.mesh.DisplayName, Slots: slots, Funcs: w.caps, Has: c.Has, Needs: registry.Needs()}); err != nil {
 		return err
 	}
 	d.withholdUnfit(registry.Needs())
