@@ -34,7 +34,8 @@ func (s *Scheduler) launch(h *held) {
 		s.tell(h)
 		return
 	}
-	h.gate, h.until = gateClear, s.now+h.task.Pause
+	// The pause counts from the arrival in the queue, so that the pauses of several suspects overlap.
+	h.gate, h.until = gateClear, max(s.now, h.queued+h.task.Pause)
 	s.holder.alone = h
 	s.openGate(h)
 }

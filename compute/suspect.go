@@ -201,7 +201,7 @@ func (s *Scheduler) convict(o *owned) bool {
 type Past struct {
 	Owners int          // how many there were; 0: this peer is the first
 	Owner  chord.PeerID // the one before this peer
-	// Keys has for each input a number that names its task at all owners. A key below 2^32 also is the number by which people know
+	// Keys has for each input a number that names its task at all owners. Its lower 32 bits are the number by which people know
 	// the task. The keys of parts follow from their inputs.
 	Keys   []uint64
 	Deaths map[uint64][]Death // by key, as the last owner has stored them
@@ -215,11 +215,11 @@ type Suspect struct {
 }
 
 // number returns the number by which people know one of the job's own tasks.
-func (o *owned) number() uint64 {
-	if o.job.past != nil && o.key < 1<<32 {
-		return o.key
+func (o *owned) number() uint32 {
+	if o.job.past != nil {
+		return uint32(o.key)
 	}
-	return uint64(o.task.Index)
+	return o.task.Index
 }
 
 // inherit gives a new task or part what earlier owners knew of it.

@@ -32,9 +32,10 @@ func jobLsCommand(c *cli.Console) *cobra.Command {
 		Use:   "ls",
 		Short: "List jobs, newest first",
 		Long: `List the jobs that were submitted at this peer, and the durable jobs whose state
-this peer keeps, newest first. Only a few peers keep the state of each durable
-job, so the list differs from peer to peer. peer job show finds a durable job
-at any peer by its full ID.
+this peer keeps, newest first. A job that is not durable is known only at the
+peer where it was submitted, also while other peers run its tasks. Only a few
+peers keep the state of each durable job, so the list differs from peer to peer.
+peer job show finds a durable job at any peer by its full ID.
 
 A run of several steps, such as a MapReduce, is one job. peer job show lists
 its steps.`,
@@ -63,6 +64,7 @@ its steps.`,
 							fmt.Fprintf(out, "%s: %s\n", j.ID, cli.OneLine(why))
 						}
 					}
+					c.Note("a job that is not durable is known only at the peer where it was submitted")
 				})
 			})
 		},
@@ -116,7 +118,12 @@ func jobShowCommand(c *cli.Console) *cobra.Command {
 				if !c.JSON {
 					names = cli.NamesOf(ctx, cl)
 				}
-				return c.Print(job, func(out io.Writer) {
+				progress := progressOfTasks(ctx, cl, job)
+				doc := struct {
+					client.Job
+					Progress []client.LogEntry `json:"progress,omitempty"`
+				}{job, progress}
+				return c.Print(doc, func(out io.Writer) {
 					cli.Fields(out,
 						"job", job.ID,
 						"code", job.Code,
@@ -141,6 +148,7 @@ func jobShowCommand(c *cli.Console) *cobra.Command {
 					printSteps(c, out, job)
 					printShares(c, out, names, job)
 					printTasks(c, out, names, job)
+					printProgress(c, out, names, progress)
 					printDissent(out, names, job)
 				})
 			})
@@ -206,50 +214,6 @@ func attempts(names cli.PeerNames, job client.Job, r client.TaskResult) []string
 		list = append(list, fmt.Sprintf("%d more", hidden-1))
 	}
 	return list
-}
-
-// jobLogsCommand returns the command `peer job logs`.
-func jobLogsCommand(c *cli.Console) *cobra.Command {
-	type logDoc struct {
-		Task  string `json:"task"`
-		Index int    `json:"index"`
-		Peer  string `json:"peer"`
-		Log   string `json:"log"`
-		Error string `json:"error,omitempty"`
-	}
-	return &cobra.Command{
-		Use:   "logs ID",
-		Short: "Show what the tasks of a job wrote to standard error",
-		Args:  cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.WithClient(cmd.Context(), func(ctx context.Context, cl *client.Client) error {
-				job, err := jobNamed(ctx, cl, args[0], cl.JobTasks)
-				if err != nil {
-					return err
-				}
-				docs := []logDoc{}
-				for _, r := range job.Results {
-					if r.Log != "" || r.Error != "" {
-						docs = append(docs, logDoc{r.Task, r.Index, r.Peer, r.Log, r.Error})
-					}
-				}
-				var names cli.PeerNames
-				if !c.JSON {
-					names = cli.NamesOf(ctx, cl)
-				}
-				return c.Print(docs, func(out io.Writer) {
-					for _, d := range docs {
-						for _, line := range cli.Lines(d.Log) {
-							fmt.Fprintf(out, "%d %s: %s\n", d.Index, names.Name(d.Peer), line)
-						}
-						if d.Error != "" {
-							fmt.Fprintf(out, "%d %s: %s %s\n", d.Index, names.Name(d.Peer), c.Style(out, cli.Red, "error"), d.Error)
-						}
-					}
-				})
-			})
-		},
-	}
 }
 
 // jobCancelCommand returns the command `peer job cancel`.

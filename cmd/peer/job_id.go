@@ -53,7 +53,7 @@ func jobNamed(ctx context.Context, cl *client.Client, name string, read func(ctx
 // jobError returns an error that names the job, if there is none with that ID.
 func jobError(id string, err error) error {
 	if e := client.AsError(err); e.Code == client.CodeNotFound {
-		return &client.Error{Code: e.Code, Message: fmt.Sprintf("there is no job %q at this peer, and no durable one", id), Fix: "peer job ls"}
+		return &client.Error{Code: e.Code, Message: fmt.Sprintf("there is no job %q at this peer, and no durable one; a job that is not durable is known only at the peer where it was submitted, until that stops", id), Fix: "peer job ls"}
 	}
 	return err
 }

@@ -18,7 +18,7 @@ const MaxLogs = 1024
 // TaskLogs is a request for the logs of a job's unfinished tasks, and also the answer. A request lists what its sender has seen.
 type TaskLogs struct {
 	Job      compute.ID
-	Durable  bool // request: Job is a durable job of the receiver, which is to ask the peers that run its tasks
+	Durable  bool // request: Job is a durable job of the receiver, which is to ask the peers that run its tasks. Answer: it is a run of steps
 	LastLine bool // request: only the last line of each log is wanted
 	Ended    int  // in a reader's cursor: the number of ended tasks that it has seen
 	Logs     []TaskLog

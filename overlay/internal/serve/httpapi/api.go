@@ -100,7 +100,7 @@ type route struct {
 
 // routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
 // stand beside their functions.
-var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, listRoutes, serverRoutes, weightRoutes,
+var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, logRoutes, listRoutes, serverRoutes, weightRoutes,
 	txnRoutes, lockRoutes, namespaceRoutes, tableRoutes, sqlRoutes, mapReduceRoutes, healthRoutes, map[string]route{
 		"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
 		"GET " + probe.Ready:   {},

@@ -22,6 +22,9 @@ func splitPath(path string) (pattern, key string, err error) {
 	switch pattern = version + kind + "/{key}"; kind {
 	case "jobs", "lists":
 		pattern = version + kind + "/{job}"
+		if job, ok := strings.CutSuffix(encoded, "/logs"); ok {
+			pattern, encoded = pattern+"/logs", job
+		}
 	case "mapreduce":
 		pattern = version + kind + "/{job}"
 	case "events":

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -60,22 +60,26 @@ func (d *deaths) take(ctx context.Context) error {
 // ledKey is the key under which the context of a Leader has its Job.
 type ledKey struct{}
 
-// SubmitStep calls submit, which gives spec to the scheduler. If ctx is that of a Leader, the deaths of the job's tasks count across
-// the owners of the led job. Unless spec.Past has keys, a task is then known by its code and its input.
+// numbersKey is the key under which a context has the numbers of WithNumbers.
+type numbersKey struct{}
+
+// WithNumbers returns a context for SubmitStep that has the number of each task in its step. All owners must number the tasks alike.
+func WithNumbers(ctx context.Context, numbers []int) context.Context {
+	return context.WithValue(ctx, numbersKey{}, numbers)
+}
+
+// SubmitStep calls submit, which gives spec to the scheduler. If ctx comes from that of a Leader by WithNumbers, the deaths of the job's
+// tasks count across the owners of the led job. A task is known by the name of its step and by its number.
 func SubmitStep(ctx context.Context, spec *compute.Spec, submit func() (compute.ID, error)) (compute.ID, error) {
 	j, _ := ctx.Value(ledKey{}).(*Job)
-	if j == nil {
+	numbers, _ := ctx.Value(numbersKey{}).([]int)
+	if j == nil || len(numbers) != len(spec.Inputs) {
 		return submit()
 	}
-	if spec.Past != nil {
-		return j.submitWatched(ctx, spec, spec.Past.Keys, submit)
-	}
-	keys := make([]uint64, len(spec.Inputs))
-	for i, in := range spec.Inputs {
-		h := fnv.New64a()
-		h.Write([]byte(spec.Code.Func))
-		h.Write(in)
-		keys[i] = h.Sum64() | 1<<63
+	step := uint64(crc32.ChecksumIEEE([]byte(spec.Step))) << 32
+	keys := make([]uint64, len(numbers))
+	for i, n := range numbers {
+		keys[i] = step | uint64(n)
 	}
 	return j.submitWatched(ctx, spec, keys, submit)
 }

@@ -198,6 +198,8 @@ type scheduler struct {
 	suspects func()
 	stop     context.Context //nolint:containedctx // the test's
 
+	runsLast atomic.Bool // task 2 has begun
+
 	mu   sync.Mutex
 	core *compute.Scheduler
 	full bool // calls fail
@@ -213,12 +215,20 @@ func newScheduler(t *testing.T, r *ring, self chord.PeerID) *scheduler {
 
 func (s *scheduler) act(command func(*compute.Scheduler) compute.Output) {
 	s.mu.Lock()
+	before := s.core.Deadline()
 	out := command(s.core)
+	due := s.core.Deadline()
+	if due.Equal(before) {
+		due = time.Time{} // its timer is set
+	}
 	s.mu.Unlock()
 	for _, task := range out.Run {
 		go s.run(task)
 	}
 	s.changed(out.Changed)
+	if !due.IsZero() && s.stop.Err() == nil {
+		time.AfterFunc(time.Until(due), func() { s.act(func(core *compute.Scheduler) compute.Output { return core.Tick(time.Now()) }) })
+	}
 	if out.Suspects {
 		s.suspects()
 	}
@@ -229,6 +239,9 @@ func (s *scheduler) run(task compute.Task) {
 	var number int64
 	if _, err := fmt.Sscan(string(task.Input), &number); err != nil {
 		panic(err)
+	}
+	if number == 2 {
+		s.runsLast.Store(true)
 	}
 	for number >= s.ring.done.Load() {
 		if !mesh.Sleep(s.stop, 10*time.Millisecond) {

@@ -40,13 +40,14 @@ func (d *Driver) LogsPart(ctx context.Context, q client.LogQuery) (p client.LogP
 	var wait Waiter
 	defer wait.End()
 	for end := time.Now().Add(logsWait); ; {
-		r.part.Entries = r.part.Entries[:0] // it has only named the peers that are silent
+		r.part.Entries, r.part.Ended = r.part.Entries[:0], false // the round before has only named the peers that are silent
 		err := r.read(ctx, id)
 		// A durable job goes on while its records cannot be read.
 		passing := q.Follow && ctx.Err() == nil && (errors.Is(err, client.ErrQuorum) || errors.Is(err, context.DeadlineExceeded))
 		if err != nil && !passing {
 			return p, err
 		}
+		r.part.Ended = r.part.Ended && err == nil
 		news := slices.ContainsFunc(r.part.Entries, func(e client.LogEntry) bool { return !e.Silent })
 		if news || r.part.More || r.part.Ended || !q.Follow || time.Now().After(end) {
 			r.part.Next = r.cursor()
@@ -109,8 +110,51 @@ func (r *logReader) seenOf(id compute.ID) *wire.TaskLogs {
 	return r.seen[len(r.seen)-1]
 }
 
-// read adds what is new of a job. The ended tasks come first: a task that ends meanwhile is then in neither list, and not in both.
+// read adds what is new of a job. For a run of steps that this peer owns or has owned, it reads the job of each step.
 func (r *logReader) read(ctx context.Context, id compute.ID) error {
+	run := r.d.runs.get(id)
+	if run == nil {
+		return r.readJob(ctx, id, true)
+	}
+	j, parts, _ := run.state()
+	for i := range parts {
+		first := len(r.part.Entries)
+		if err := r.readStep(ctx, parts[i].id); err != nil {
+			return err
+		}
+		for k := first; k < len(r.part.Entries); k++ {
+			if e := &r.part.Entries[k]; e.Index >= 0 {
+				t := parts[i].place(&client.TaskResult{Index: e.Index})
+				e.Step, e.Index = t.Step, t.Index
+			}
+		}
+		// One answer has the logs of one step, so that it stays within its bound.
+		if r.part.More || len(r.part.Entries) > first && r.part.Ended && i < len(parts)-1 {
+			r.part.More, r.part.Ended = true, false
+			return nil
+		}
+	}
+	if r.part.Ended = j.Ended(); run.led {
+		return r.readJob(ctx, id, r.d.Durable.Owned(id) == nil)
+	}
+	return nil
+}
+
+// readStep is readJob for the job of a step, which the scheduler may have forgotten.
+func (r *logReader) readStep(ctx context.Context, id compute.ID) error {
+	err := r.d.knows(ctx, id)
+	switch {
+	case errors.Is(err, client.ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	}
+	return r.readJob(ctx, id, true)
+}
+
+// readJob adds what is new of the tasks of a job that have ended, and of the others if live is set. In this order a task that ends
+// meanwhile is in neither list, and not in both.
+func (r *logReader) readJob(ctx context.Context, id compute.ID, live bool) error {
 	seen := r.seenOf(id)
 	q := client.ResultsQuery{From: seen.Ended, Bytes: logsPart}
 	if r.lastLine {
@@ -129,15 +173,15 @@ func (r *logReader) read(ctx context.Context, id compute.ID) error {
 		size += sizeOfTask(&ended.Results[i], false)
 	}
 	seen.Ended += len(ended.Results)
-	if r.part.Ended, r.part.More = ended.Last, size >= logsPart; r.part.Ended || r.part.More {
+	if r.part.Ended, r.part.More = ended.Last, size >= logsPart; r.part.Ended || r.part.More || !live {
 		return nil
 	}
 	ask := wire.TaskLogs{Job: id, Durable: !known, LastLine: r.lastLine, Logs: seen.Logs}
-	live, err := r.d.liveLogs(ctx, &ask)
+	logs, err := r.d.liveLogs(ctx, &ask)
 	if err != nil {
 		return err
 	}
-	r.addLive(seen, &live)
+	r.addLive(seen, &logs)
 	return nil
 }
 
@@ -183,9 +227,12 @@ func (r *logReader) addLive(seen, live *wire.TaskLogs) {
 		mark := wire.TaskLog{Task: l.Task, Started: l.Started, Size: l.Size, Ended: l.Ended, Index: l.Index}
 		switch i := indexOfLog(seen.Logs, l.Task, l.Started); {
 		case i >= 0:
-			seen.Logs[i] = mark
+			seen.Logs = append(slices.Delete(seen.Logs, i, i+1), mark)
 		case len(seen.Logs) < wire.MaxLogs:
 			seen.Logs = append(seen.Logs, mark)
+		// The tasks of a durable run never end as far as this peer sees, so those that were silent for longest make room.
+		case live.Durable:
+			seen.Logs = append(seen.Logs[1:], mark)
 		default:
 			continue
 		}

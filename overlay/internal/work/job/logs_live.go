@@ -15,6 +15,7 @@ import (
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/tasklog"
 	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 const (
@@ -57,12 +58,34 @@ func (d *Driver) durableLogs(ctx context.Context, ask *wire.TaskLogs) (wire.Task
 	if j == nil {
 		return wire.TaskLogs{}, nil
 	}
+	if r := d.runs.get(ask.Job); r != nil {
+		return d.stepLogs(ctx, r, ask)
+	}
 	run, indexes := j.Run()
 	logs, err := d.gatherLogs(ctx, &wire.TaskLogs{Job: run, LastLine: ask.LastLine, Logs: ask.Logs})
 	for i := range logs.Logs {
 		logs.Logs[i].Index = int(indexes[logs.Logs[i].Index])
 	}
 	return logs, err
+}
+
+// stepLogs is gatherLogs for all steps of a durable run.
+func (d *Driver) stepLogs(ctx context.Context, r *Run, ask *wire.TaskLogs) (wire.TaskLogs, error) {
+	all := wire.TaskLogs{Durable: true}
+	_, parts, _ := r.state()
+	for i := range parts {
+		logs, err := d.gatherLogs(ctx, &wire.TaskLogs{Job: parts[i].id, LastLine: ask.LastLine, Logs: ask.Logs})
+		if err != nil {
+			return all, err
+		}
+		for _, l := range logs.Logs {
+			l.Index = parts[i].place(&client.TaskResult{Index: l.Index}).Index
+			all.Logs = append(all.Logs, l)
+		}
+		all.Silent = append(all.Silent, logs.Silent...)
+	}
+	fitLogs(&all)
+	return all, nil
 }
 
 // gatherLogs asks the peers that have tasks of a job of the scheduler's. It adds the logs of failed attempts at unfinished tasks.

@@ -11,6 +11,7 @@ import (
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 )
 
 // maxEndedRuns is how many runs that have ended a peer remembers. The scheduler lists as many jobs.
@@ -113,7 +114,7 @@ func (r *Run) Submit(ctx context.Context, spec client.JobSpec, numbers []int, ne
 		return compute.ID{}, &client.Error{Code: client.CodeJobCancelled, Message: "job " + r.ID.String() + " was cancelled", Err: context.Canceled}
 	}
 	spec.Run = r.ID.String()
-	id, err := r.driver.submitNear(ctx, spec, nil, near, r.by)
+	id, err := r.driver.submitNear(durable.WithNumbers(ctx, numbers), spec, nil, near, r.by)
 	if err != nil {
 		return id, err
 	}

@@ -99,12 +99,7 @@ func (d *Driver) submitNear(ctx context.Context, spec client.JobSpec, kept *Kept
 	if byKey && kept == nil {
 		s.Near = d.kv.HoldersOf(ctx, s.Inputs)
 	}
-	submit := func() (compute.ID, error) { return d.Scheduler.submit(ctx, s, kept) }
-	if kept != nil {
-		id, err = submit()
-	} else {
-		id, err = durable.SubmitStep(ctx, &s, submit)
-	}
+	id, err = durable.SubmitStep(ctx, &s, func() (compute.ID, error) { return d.Scheduler.submit(ctx, s, kept) })
 	return id, submitError(err)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/compute/worker"
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -92,12 +93,18 @@ func (d *Driver) OpenTasks(c WorkerConfig) error {
 		slots = -1 // in the core's config 0 stands for its default
 	}
 	var err error
-	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Name: d.mesh.DisplayName, Slots: slots, Funcs: w.caps, Has: c.Has, Needs: registry.Needs()}); err != nil {
+	if d.Scheduler, err = newScheduler(d, compute.Config{Self: d.mesh.Self.Peer, Name: d.mesh.DisplayName, Contained: isProgram, Slots: slots, Funcs: w.caps, Has: c.Has, Needs: registry.Needs()}); err != nil {
 		return err
 	}
 	d.withholdUnfit(registry.Needs())
 	d.Durable.Open(d.Scheduler)
 	return nil
+}
+
+// isProgram reports whether code starts a program. That runs in a process of its own, and so cannot end its peer.
+func isProgram(code compute.Code) bool {
+	_, _, ok := program.ParseCapability(code.Func)
+	return ok
 }
 
 // openSandbox starts the sandbox of WebAssembly tasks. On a system that has none, this peer goes without:
