@@ -45,6 +45,15 @@ func TestJobs(t *testing.T) {
 		t.Errorf("%s, %q", job.State, outputs)
 	}
 
+	var logs client.LogPart
+	failed := submit(`{"code":{"func":"primes"},"texts":["many"]}`)
+	for text := ""; !logs.Ended; {
+		got := s.call("GET", "/v1/jobs/{job}/logs?follow=true&after="+logs.Next, failed)
+		if text += string(got.body); json.Unmarshal(got.body, &logs) != nil || got.StatusCode != 200 || logs.Ended && strings.Count(text, "want a number") != 1 {
+			t.Fatalf("logs: %d %s", got.StatusCode, text)
+		}
+	}
+
 	waits := submit(`{"code":{"func":"nobody/v1"},"texts":["x"]}`)
 	if got := s.call("GET", "/v1/jobs/{job}?wait=10ms", waits); got.StatusCode != 200 {
 		t.Errorf("a job that does not end: %d %s", got.StatusCode, got.body)
