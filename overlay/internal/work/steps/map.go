@@ -130,9 +130,11 @@ func (s *Steps) openInput(ctx context.Context, t *task, p *piece) (input, error)
 
 // openSource opens an input that only the owner has.
 func (s *Steps) openSource(ctx context.Context, t *task, p *piece) *remote {
-	return newRemote(ctx, s.mesh, p.Size, func(ctx context.Context, buf []byte, at int64) error {
+	r := newRemote(ctx, s.mesh, p.Size, func(ctx context.Context, buf []byte, at int64) error {
 		return s.blocks.ReadSource(ctx, t.owner(), t.run(), sourceName(p.Input), buf, at)
 	})
+	r.end = p.Offset + p.Length
+	return r
 }
 
 // changed returns the error for an input that has changed since the run began.

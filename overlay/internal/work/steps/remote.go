@@ -21,6 +21,7 @@ type remote struct {
 	mesh   *mesh.Peer
 	size   int64
 	window int64
+	end    int64 // nothing is fetched ahead from here on, since the reader's piece ends
 	fetch  func(ctx context.Context, p []byte, at int64) error
 
 	now, next *window
@@ -44,7 +45,7 @@ func (s *Steps) openFile(ctx context.Context, id compute.ID, name string, size i
 }
 
 func newRemote(ctx context.Context, m *mesh.Peer, size int64, fetch func(ctx context.Context, p []byte, at int64) error) *remote {
-	r := &remote{mesh: m, size: size, window: windowBytes, fetch: fetch}
+	r := &remote{mesh: m, size: size, end: size, window: windowBytes, fetch: fetch}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	return r
 }
@@ -93,7 +94,10 @@ func (r *remote) find(at int64) (*window, error) {
 		if r.now = r.next; !has(r.now) {
 			r.now = r.begin(at)
 		}
-		r.next = r.begin(r.now.at + int64(len(r.now.data)))
+		r.next = nil
+		if next := r.now.at + int64(len(r.now.data)); next < r.end {
+			r.next = r.begin(next)
+		}
 	}
 	select {
 	case <-r.now.done:
