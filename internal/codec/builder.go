@@ -10,7 +10,7 @@ import (
 
 // builder makes the nodes of one codec.
 type builder struct {
-	key      bool
+	key, utc bool
 	leaveOut func(reflect.StructField) bool // may be nil
 	nodes    map[reflect.Type]*node
 	reflects bool // some node hands pointers to package reflect or to a user's method
@@ -37,7 +37,7 @@ func (b *builder) node(t reflect.Type, path string) (*node, error) {
 	var err error
 	switch {
 	case t.Kind() == reflect.Struct && t.ConvertibleTo(reflect.TypeFor[time.Time]()):
-		n.form = b.pick(formTime, formKeyTime)
+		n.form, n.utc = b.pick(formTime, formKeyTime), b.utc
 	case b.key && t == reflect.TypeFor[netip.Addr]():
 		n.form = formKeyAddr
 	case own != nil && own.method != marshalJSON && hasPrivateFields(t):

@@ -36,13 +36,16 @@ func ForKey[T any]() (*Codec[T], error) { return build[T](builder{key: true}) }
 // Options are for codecs other than those of [For] and [ForKey].
 type Options struct {
 	Key      bool                           // as of ForKey
+	UTC      bool                           // times in a key arrive in UTC, so that those of one instant are one key
 	LeaveOut func(reflect.StructField) bool // reports further fields that do not travel; may be nil
 }
 
 // With returns a codec with options, or an [ErrType].
 func With[T any](o Options) (*Codec[T], error) {
-	return build[T](builder{key: o.Key, leaveOut: o.LeaveOut})
+	return build[T](o.builder())
 }
+
+func (o Options) builder() builder { return builder{key: o.Key, utc: o.UTC, leaveOut: o.LeaveOut} }
 
 func build[T any](b builder) (*Codec[T], error) {
 	root, err := b.root(reflect.TypeFor[T]())

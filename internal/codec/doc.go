@@ -31,7 +31,7 @@
 //
 // The bytes of keys sort as the values do: numbers as by cmp.Compare, strings by their bytes, times by their instant, and arrays, slices
 // and structs by their first element that differs. Keys that compare as equal are one key. So -0 arrives as 0, all NaNs as one,
-// and an empty slice as nil.
+// and an empty slice as nil. Times in different zones are different keys, unless [Options.UTC] is set. The local zone counts by its offset.
 //
 //	integers   big-endian, with the sign bit inverted; int and uint have 8 bytes
 //	floats     big-endian, with the sign bit inverted, or all bits if negative; NaN is zeros

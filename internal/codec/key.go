@@ -34,13 +34,29 @@ func appendKey(b []byte, n *node, p unsafe.Pointer) []byte {
 		s := *(*[]byte)(p)
 		return appendKeyString(b, unsafe.String(unsafe.SliceData(s), len(s)))
 	case formKeyTime:
-		t := *(*time.Time)(p)
+		t := keyTime(*(*time.Time)(p), n.utc)
 		b = appendBigEndian(b, uint64(t.Unix())^signBit(8), 8)
 		return appendZone(appendBigEndian(b, uint64(t.Nanosecond()), 4), t)
 	default:
 		addr := *(*netip.Addr)(p)
 		return appendKeyString(append(append(b, byte(addr.BitLen()/8)), addr.AsSlice()...), addr.Zone())
 	}
+}
+
+// keyTime returns a time as a key has it. time.Parse gives the local zone if that has the offset of the text, and else one without a name.
+// Both must be the same key, or the keys would depend on the peer that has read the text.
+func keyTime(t time.Time, utc bool) time.Time {
+	if utc {
+		return t.UTC()
+	}
+	name, offset := t.Zone()
+	switch {
+	case name != "" && t.Location() != time.Local:
+		return t
+	case offset == 0:
+		return t.UTC()
+	}
+	return t.In(zones.fixed("", offset))
 }
 
 func (d *decoder) readKey(n *node, p unsafe.Pointer) {

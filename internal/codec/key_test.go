@@ -72,3 +72,18 @@ func TestKeysSortByValue(t *testing.T) {
 		}
 	})
 }
+
+func TestTimesAsKeys(t *testing.T) {
+	local, zoned, instants := time.Unix(1700000000, 5), must(ForKey[time.Time]()), must(With[time.Time](Options{Key: true, UTC: true}))
+	_, offset := local.Zone()
+	parsedElsewhere, other := local.In(time.FixedZone("", offset)), local.In(time.FixedZone("", offset+3600))
+	if !bytes.Equal(encode(t, zoned, local), encode(t, zoned, parsedElsewhere)) {
+		t.Error("a key depends on the zone of the peer that has parsed it")
+	}
+	if got, err := zoned.Decode(encode(t, zoned, other)); err != nil || got.Format(time.RFC3339Nano) != other.Format(time.RFC3339Nano) {
+		t.Errorf("%v arrives as %v, %v", other, got, err)
+	}
+	if want := encode(t, zoned, local.UTC()); !bytes.Equal(encode(t, instants, local), want) || !bytes.Equal(encode(t, instants, other), want) {
+		t.Error("one instant is several keys")
+	}
+}

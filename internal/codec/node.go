@@ -46,6 +46,7 @@ type node struct {
 	key    *node // of a map
 	fields []field
 	own    *marshalling
+	utc    bool // of a key that is a time: its zone is left out
 
 	least    int  // bytes of the shortest encoding
 	indirect bool // values may point to more memory

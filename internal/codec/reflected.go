@@ -10,7 +10,7 @@ type Reflected struct{ root *node }
 
 // ForType returns the codec for a type, or an [ErrType].
 func ForType(t reflect.Type, o Options) (*Reflected, error) {
-	b := builder{key: o.Key, leaveOut: o.LeaveOut}
+	b := o.builder()
 	root, err := b.root(t)
 	if err != nil {
 		return nil, err

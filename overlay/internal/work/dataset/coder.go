@@ -38,8 +38,10 @@ var rawCoder = &Coder[Raw]{
 	flat:   true,
 }
 
-// Keys returns the coder for keys of type T. It fails if such keys cannot be sent or sorted.
-func Keys[T any]() (*Coder[T], error) { return newCoder(codec.ForKey[T]()) }
+// Keys returns the coder for keys of type T. It fails if such keys cannot be sent or sorted. Times of the same instant are one key, as in SQL.
+func Keys[T any]() (*Coder[T], error) {
+	return newCoder(codec.With[T](codec.Options{Key: true, UTC: true}))
+}
 
 // Values returns the coder for values of type T. It fails if such values cannot be sent.
 func Values[T any]() (*Coder[T], error) { return newCoder(codec.For[T]()) }
