@@ -7,7 +7,7 @@
 // # Columns
 //
 // A key or value that is a struct gives one column for each field, private ones too. Any other gives the column "key" or "value". A field's
-// JSON tag names its column, and the fields of an embedded struct count as the outer one's.
+// JSON tag names its column, and "-" leaves it out. The fields of an embedded struct count as the outer one's.
 //
 //	bool, integers, floats   the same; int and uint have 64 bits
 //	string, []byte           text, which must be UTF-8, and bytes

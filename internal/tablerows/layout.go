@@ -1,10 +1,12 @@
 package tablerows
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -49,7 +51,7 @@ func (s Shape) Layout() (*Layout, error) {
 	if l.positions {
 		l.columns = l.columns[1:]
 	}
-	if l.keys, err = codec.ForType(l.key.Type(), codec.Options{Key: true}); err != nil {
+	if l.keys, err = codec.ForType(l.key.Type(), codec.Options{Key: true, UTC: true}); err != nil {
 		return nil, err
 	}
 	if l.values, err = codec.ForType(l.value.Type(), codec.Options{}); err != nil {
@@ -62,7 +64,7 @@ func (s Shape) Layout() (*Layout, error) {
 func columnsOf(t reflect.Type) (columns []column) {
 	for f := range t.Fields() {
 		if !f.Anonymous {
-			if f.Type.Kind() != reflect.Struct || f.Type.NumField() > 0 {
+			if f.Tag.Get("json") != noColumn && (f.Type.Kind() != reflect.Struct || f.Type.NumField() > 0) {
 				columns = append(columns, column{f.Tag.Get("json"), f.Index, f.Type})
 			}
 			continue
@@ -138,7 +140,7 @@ func (l *Layout) Event(position int64, event []byte, emit Emit) error {
 	case isBytes(into.Type()):
 		into.SetBytes(event)
 	default:
-		if err := json.Unmarshal(event, into.Addr().Interface()); err != nil {
+		if err := unmarshal(event, into); err != nil {
 			var mismatch *json.UnmarshalTypeError
 			if errors.As(err, &mismatch) { // its text names the made-up fields
 				field := mismatch.Field[strings.LastIndexByte(mismatch.Field, '.')+1:]
@@ -148,6 +150,19 @@ func (l *Layout) Event(position int64, event []byte, emit Emit) error {
 		}
 	}
 	return l.emit(position, emit)
+}
+
+// zeroFraction matches the ".0" at the end of a number, and strings, so that nothing within them matches.
+var zeroFraction = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\.0+(?:[\s,\]}]|$)`)
+
+// unmarshal is json.Unmarshal that takes 8.0 for an integer, as pandas writes a column of integers with gaps.
+func unmarshal(event []byte, into reflect.Value) error {
+	err := json.Unmarshal(event, into.Addr().Interface())
+	if !errors.As(err, new(*json.UnmarshalTypeError)) {
+		return err
+	}
+	into.SetZero()
+	return json.Unmarshal(zeroFraction.ReplaceAllFunc(event, func(b []byte) []byte { return bytes.TrimLeft(b, ".0") }), into.Addr().Interface())
 }
 
 func isBytes(t reflect.Type) bool {

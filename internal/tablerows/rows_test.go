@@ -256,6 +256,36 @@ func TestEvents(t *testing.T) {
 	}
 }
 
+func TestWholeNumbersWithAFraction(t *testing.T) {
+	type click struct {
+		User  int
+		Sizes []uint8
+		Share float64
+		Note  string
+	}
+	var got []row[int64, click]
+	l := layoutOf(t, nil, reflect.TypeFor[click]())
+	err := l.Event(1, []byte(`{"note":"\"1.0, 2.0}","share":1.05,"sizes":[10.00,0.0],"user":-80.0}`), collect(t, &got))
+	if want := []row[int64, click]{{1, click{-80, []uint8{10, 0}, 1.05, `"1.0, 2.0}`}}}; err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v", got, err)
+	}
+	fails(t, l.Event(2, []byte(`{"user":8.05}`), nil), "8.05, which does not fit")
+}
+
+func TestFieldThatIsNoColumn(t *testing.T) {
+	type user struct {
+		Password string `json:"-"`
+		Name     string
+	}
+	file, err := write(t, row[int, user]{1, user{"secret", "ada"}})
+	if err != nil || bytes.Contains(file, []byte("secret")) || bytes.Contains(file, []byte("Password")) {
+		t.Errorf("the file is %q, %v", file, err)
+	}
+	if got, err := readAs[user](t, file, Share{Of: 1}); err != nil || len(got) != 1 || got[0].value != (user{Name: "ada"}) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
 // A shape comes from another peer.
 func FuzzShape(f *testing.F) {
 	shape, _ := ShapeOf(reflect.TypeFor[string](), reflect.TypeFor[nested]())

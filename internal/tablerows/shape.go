@@ -30,9 +30,12 @@ type Type struct {
 
 // Field describes a field of a struct.
 type Field struct {
-	Name string `json:"name,omitempty"` // of its column; "": it is an embedded struct
+	Name string `json:"name,omitempty"` // of its column; "": it is an embedded struct; or noColumn
 	Type *Type  `json:"type"`
 }
+
+// noColumn is the JSON tag and the name of a field that is in the encoding of a row, but not in the table.
+const noColumn = "-"
 
 var (
 	timeType = reflect.TypeFor[time.Time]()
@@ -118,7 +121,8 @@ func describeFields(t reflect.Type, path string, within []reflect.Type) (fields 
 		}
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
-		case name == "-":
+		case f.Tag.Get("json") == noColumn:
+		case name == noColumn:
 			name = f.Name
 		case name == "" && f.Anonymous && of.Kind == "ptr":
 			return nil, fmt.Errorf("%s.%s is an embedded pointer: give it the name of a column, with a tag such as `json:\"name\"`", path, f.Name)

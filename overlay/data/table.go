@@ -11,8 +11,9 @@ import (
 // Save runs the plan, and stores its rows in the ring as a materialised table, which SQL queries and [Load] read. It replaces what was
 // saved under the name before. Readers see all of the old rows or all of the new ones.
 //
-// A key or a value that is a struct gives one column for each field, named as its JSON tag says. Any other gives the column "key" or
-// "value". Strings must be UTF-8. Types with their own encoding, with interfaces, or that hold themselves are refused.
+// A key or a value that is a struct gives one column for each field, private ones too, named as its JSON tag says. The tag "-" leaves it
+// out. Any other gives the column "key" or "value". Strings must be UTF-8. Types with their own encoding, with interfaces, or that hold
+// themselves are refused.
 func (s Set[K, V]) Save(ctx context.Context, n *overlay.Node, table string, options ...Option) error {
 	r, err := newRun[K, V](n, s.node, options)
 	if err != nil {
