@@ -29,7 +29,8 @@ type Driver struct {
 	// Durable has the jobs that go on when their owner is gone.
 	Durable *durable.Jobs
 	// SavedSteps returns the steps that the owner of a durable job has saved, or nil if the job is no run. Package steps sets it.
-	SavedSteps func(context.Context, *client.Job) []client.StepStats
+	// output reads the output of the job's one task, which j lacks if the query was bare.
+	SavedSteps func(ctx context.Context, j *client.Job, output func() []byte) []client.StepStats
 	runs       runs
 	// ready is closed when tasks may run here. Before that the store is not open yet.
 	ready chan struct{}

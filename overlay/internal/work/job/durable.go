@@ -82,7 +82,7 @@ func (d *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQue
 	d.addOrigin(&j, durable.OriginOf(&spec))
 	err = d.addResults(ctx, &j, id, ledger, q)
 	if err == nil && q.From == 0 {
-		d.addSteps(ctx, &j, id)
+		d.addSteps(ctx, &j, id, ledger)
 	}
 	// Results were placed by their index, so those before the first that is wanted are empty here.
 	j.Results = j.Results[min(q.From, len(j.Results)):]

@@ -194,7 +194,7 @@ func (r *Run) await(ctx context.Context, news <-chan struct{}) error {
 }
 
 // addSteps adds the steps of its run to a durable job that has one. Its owner knows them best; other peers read what that one has saved.
-func (d *Driver) addSteps(ctx context.Context, j *client.Job, id compute.ID) {
+func (d *Driver) addSteps(ctx context.Context, j *client.Job, id compute.ID, ledger *compute.Ledger) {
 	if r := d.runs.get(id); r != nil {
 		if own, parts, _ := r.state(); own.Finished.IsZero() || j.Ended() && j.Owner == d.mesh.FormatID(d.mesh.Self.Peer) {
 			j.Run, j.Steps = j.ID, own.Steps
@@ -204,8 +204,15 @@ func (d *Driver) addSteps(ctx context.Context, j *client.Job, id compute.ID) {
 			return
 		}
 	}
+	output := func() []byte {
+		whole := client.Job{ByPeer: make(map[string]int)}
+		if d.addResults(ctx, &whole, id, ledger, client.JobQuery{}) != nil || len(whole.Results) != 1 {
+			return nil
+		}
+		return whole.Results[0].Output
+	}
 	if d.SavedSteps != nil {
-		if j.Steps = d.SavedSteps(ctx, j); j.Steps != nil {
+		if j.Steps = d.SavedSteps(ctx, j, output); j.Steps != nil {
 			j.Run = j.ID
 		}
 	}

@@ -125,7 +125,10 @@ func (l *Lists) follow(ctx context.Context, name string, inOrder bool) (*Run, er
 	}
 	r := &Run{Job: name, close: stored.Close}
 	if err := json.Unmarshal(stored.Meta(), &r.note); err != nil || r.note.Format == 0 {
-		return nil, &client.Error{Code: client.CodeUsage, Message: fmt.Sprintf("job %s is no durable list", id), Fix: "peer job show " + name}
+		return nil, &client.Error{
+			Code: client.CodeUsage, Fix: "peer job show " + name,
+			Message: fmt.Sprintf("job %s is no durable list; read a MapReduce with peer mapreduce result, and a dataset with data.Result in Go", id),
+		}
 	}
 	if r.note.Format > noteFormat {
 		return nil, &client.Error{Code: client.CodeNotAvailable, Message: fmt.Sprintf("job %s is a list of a later release", id), Fix: "upgrade this peer"}

@@ -151,7 +151,7 @@ func (r *Run) runBatch(ctx context.Context, b *batch) (err error) {
 	r.progress()
 	for res, err := range client.Results(ctx, client.ResultsQuery{ID: id.String()}, r.steps.job.ResultsPart) {
 		if err != nil && !r.tolerates(s, &res) {
-			return r.failed(&res, err)
+			return r.failed(s, &res, err)
 		}
 		r.change(s, func(row *client.StepStats) { row.MS = before + float64(time.Since(began).Microseconds())/1000 })
 		if err := r.take(b, res.Index, &res); err != nil {
@@ -200,14 +200,18 @@ func noAnswer(res *client.TaskResult) bool {
 }
 
 // failed returns the error of a task that ends the run.
-func (r *Run) failed(res *client.TaskResult, err error) error {
+func (r *Run) failed(s *stage, res *client.TaskResult, err error) error {
 	switch {
 	case res.Index < 0:
 		return err
 	case r.journal != nil && noAnswer(res):
 		return &client.Error{Code: client.CodeNoAnswer, Message: err.Error(), Err: err} // the owner of a durable run tries again later
 	}
-	return &client.Error{Code: client.CodeTaskFailed, Message: err.Error(), Err: err, Fix: "peer job show " + r.ID()}
+	message := err.Error()
+	if s.About != "" && s.Items == nil { // a time limit, for one, names no function
+		message = fmt.Sprintf("step %q (%s): %s", s.Name, s.About, message)
+	}
+	return &client.Error{Code: client.CodeTaskFailed, Message: message, Err: err, Fix: "peer job show " + r.ID()}
 }
 
 // take takes in the result of the task at an index of a batch.

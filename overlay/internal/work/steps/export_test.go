@@ -1,9 +1,19 @@
 package steps
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+
+	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/overlay/client"
 )
+
+// ShownSteps returns the steps of a durable run as peer job show asks for them: without the outputs of tasks.
+func (s *Steps) ShownSteps(ctx context.Context, id compute.ID) ([]client.StepStats, error) {
+	j, err := s.job.ShowDurable(ctx, id, client.JobQuery{ID: id.String(), Bare: true})
+	return j.Steps, err
+}
 
 // Held returns of how many steps the peer has blocks, and their bytes.
 func (s *Steps) Held() (spaces int, bytes int64) { return s.blocks.Size() }

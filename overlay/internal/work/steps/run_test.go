@@ -370,6 +370,11 @@ func TestDurablePlan(t *testing.T) {
 		if must(t, err); !reflect.DeepEqual(got, twin(list)) || string(stored.Meta()) != "mine" {
 			t.Error("the outputs are not those of the twin")
 		}
+		for _, i := range []int{1, 2, 3} {
+			if shown, err := r.steps[(owner+i)%4].ShownSteps(t.Context(), id); err != nil || len(shown) != len(list) {
+				t.Errorf("a peer shows %d steps of the run that has ended: %v", len(shown), err)
+			}
+		}
 		if r.locked(func() { t.Logf("%d tasks ran for %d", r.all, 10*len(list)) }); r.all == 10*len(list) || r.all > 15*len(list) {
 			t.Fail()
 		}

@@ -170,14 +170,14 @@ func (s *Steps) stored(ctx context.Context, id compute.ID, j *client.Job) (*Stor
 
 // savedSteps returns what the steps of a durable run did, as its output or its journal says. It returns nil if the job is no run, or if
 // that cannot be read now.
-func (s *Steps) savedSteps(ctx context.Context, j *client.Job) []client.StepStats {
+func (s *Steps) savedSteps(ctx context.Context, j *client.Job, output func() []byte) []client.StepStats {
 	id, err := compute.ParseID(j.ID)
 	if err != nil || j.Code != DurableFunc && j.Code != PlanFunc {
 		return nil
 	}
 	var out durableOutput
 	if j.Ended() {
-		if len(j.Results) != 1 || json.Unmarshal(j.Results[0].Output, &out) != nil {
+		if json.Unmarshal(output(), &out) != nil {
 			return nil
 		}
 		return out.Stats.Steps
@@ -196,7 +196,7 @@ func (r *StoredRows) Close() {}
 func (r *StoredRows) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 	return func(yield func(client.MapReduceRow, error) bool) {
 		if r.out.Head > 0 {
-			yield(client.MapReduceRow{}, mesh.Usage("job %s is a list or a dataset, and no MapReduce", r.id))
+			yield(client.MapReduceRow{}, mesh.Usage("job %s is no MapReduce; read a list with peer job get, and a dataset with data.Result in Go", r.id))
 			return
 		}
 		file := r.steps.openFile(ctx, r.id, rowsName(r.out.Epoch), r.out.Bytes)
