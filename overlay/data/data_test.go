@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
@@ -107,6 +108,7 @@ func TestBadRows(t *testing.T) {
 	t.Parallel()
 	n, path := start(t, 1, nil).Nodes()[0], file(t, "1 2\n4 x\n5\n")
 	wantError(t, n, numbers.Of(data.Lines(path)), nil, `"numbers", at byte 4 of `+path+": no number")
+	wantError(t, n, numbers.Of(data.Lines(path)), nil, `step "lines 1" (lines, numbers): `)
 	good, bad := numbers.Try(data.Lines(path))
 	wantRows(t, n, good, "[{1 100} {2 50} {5 20}]")
 	wantRows(t, n, bad, fmt.Sprintf("[{{%s 4} {4 x no number}}]", path))
@@ -198,8 +200,65 @@ func TestBroadcast(t *testing.T) {
 	wantError(t, nodes[0], lookUp.With(table).Of(counting(3, 1)), nil, "has changed its parameter")
 	wantError(t, nodes[0], lookUp.With(table[:3]).Of(counting(3, 1)), nil, "has changed its parameter")
 	wantError(t, nodes[0], lookUp.With(make([]int, 2<<20)).Of(counting(1, 1)), overlay.ErrTooLarge, "join with it")
-	wantError(t, nodes[0], lookUp.With(make([]int, 200_000)).Of(counting(1, 1)), nil, "join with it") // only once it is decoded
+	wantError(t, nodes[0], lookUp.With(make([]int, 200_000)).Of(counting(1, 1)), overlay.ErrTooLarge, "join with it") // only once it is decoded
 	holdsNothing(t, nodes...)
+}
+
+// A parameter that is too large to come with its tasks is decoded once, and one that was changed does not stay.
+func TestSharedBroadcast(t *testing.T) {
+	t.Parallel()
+	n, table := start(t, 1, nil).Nodes()[0], slices.Repeat([]int{5, 6, 7}, 40_000)
+	wantRows(t, n, lookUp.With(table).Of(counting(4, 1)), "[{0 5} {1 6} {2 7} {3 5}]")
+	table[0] = -1
+	wantError(t, n, lookUp.With(table).Of(counting(1, 1)), nil, "has changed its parameter")
+	if s := peerOf(n).Stats(); s.Changed == 0 {
+		t.Errorf("no shared value was dropped: %+v", s)
+	}
+	holdsNothing(t, n)
+}
+
+var (
+	thrice = data.FlatMap(family, "thrice", func(_ ctx, k int, v []int, emit emits) error {
+		for range 3 {
+			emit(k, v)
+		}
+		return nil
+	})
+	constant = data.MapValuesWith(family, "constant", func(_ ctx, p []int, _ int, _ []int) ([]int, error) { return p, nil })
+	explode  = data.Reduce(family, "explode", func([]int, []int) []int { panic("boom") })
+)
+
+// A function may change its value, also if the function before it emits that value again, or has it from its parameter.
+func TestChangedValueIsNotShared(t *testing.T) {
+	t.Parallel()
+	n := start(t, 1, nil).Nodes()[0]
+	wantRows(t, n, raise.Of(thrice.Of(counting(1, 1))), "[{0 [1]} {0 [1]} {0 [1]}]")
+	wantRows(t, n, raise.Of(constant.With([]int{5}).Of(counting(2, 1).Parts(1))), "[{0 [6]} {1 [6]}]")
+}
+
+// Each part has one row, so only the caller's goroutine calls the reducer.
+func TestReducerPanicsAtTheCaller(t *testing.T) {
+	t.Parallel()
+	_, err := counting(2, 1).Parts(2).Reduce(t.Context(), start(t, 1, nil).Nodes()[0], explode)
+	if err == nil || !strings.Contains(err.Error(), `boom, in function "explode"`) {
+		t.Errorf("error is %v", err)
+	}
+}
+
+func TestOneInstantIsOneKey(t *testing.T) {
+	t.Parallel()
+	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	at := func(zone *time.Location) data.Set[time.Time, int] {
+		return data.From(maps.All(map[time.Time]int{noon.In(zone): 1}))
+	}
+	joined := data.Join(at(time.Local), at(time.FixedZone("CET", 3600)))
+	wantRows(t, start(t, 1, nil).Nodes()[0], joined, "[{2026-03-01 12:00:00 +0000 UTC {1 1 true true}}]")
+}
+
+func TestPartsOfASortedSet(t *testing.T) {
+	t.Parallel()
+	n, sorted := start(t, 1, nil).Nodes()[0], raise.Of(counting(50, 1).Sort().Keep())
+	wantRows(t, n, sorted.Parts(3), fmt.Sprint(collect(t, n, sorted)))
 }
 
 func TestHeavyKeyOnBothSides(t *testing.T) {

@@ -2,8 +2,10 @@ package data
 
 import (
 	"context"
+	"fmt"
 	"iter"
 
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/work/dataset"
 )
 
@@ -89,7 +91,18 @@ func MapParts[K, V, K2, V2 any](f *Family, name string, fn func(ctx context.Cont
 // Reducer is a function of a family that makes one value of two.
 type Reducer[V any] struct {
 	function *dataset.Function
+	name     string
 	add      func(a, b V) V
+}
+
+// call calls the function outside of a task, and returns its panic as a task would.
+func (r *Reducer[V]) call(a, b V) (sum V, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			err = &client.Error{Code: client.CodeTaskFailed, Message: fmt.Sprintf("panic: %v, in function %q", v, r.name)}
+		}
+	}()
+	return r.add(a, b), nil
 }
 
 // Reduce adds a function to a family that makes one value of two, for [Set.ReduceByKey] and [Set.Reduce]. It should be associative: it is
@@ -102,5 +115,5 @@ func Reduce[V any](f *Family, name string, add func(a, b V) V) *Reducer[V] {
 	if err != nil {
 		return &Reducer[V]{function: f.functions.Refuse(name, err)}
 	}
-	return &Reducer[V]{dataset.NewReducer(f.functions, name, values, add), add}
+	return &Reducer[V]{dataset.NewReducer(f.functions, name, values, add), name, add}
 }

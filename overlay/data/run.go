@@ -123,14 +123,13 @@ func (s Set[K, V]) Reduce(ctx context.Context, n *overlay.Node, r *Reducer[V], o
 	var sum V
 	first := true
 	for row, err := range (Set[none, V]{s.node.Fold(r.function)}).Rows(ctx, n, options...) {
-		switch {
-		case err != nil:
-			return *new(V), err
-		case first:
-			sum, first = row.Value, false
-		default:
-			sum = r.add(sum, row.Value)
+		if err == nil && !first {
+			row.Value, err = r.call(sum, row.Value)
 		}
+		if err != nil {
+			return *new(V), err
+		}
+		sum, first = row.Value, false
 	}
 	return sum, nil
 }

@@ -39,7 +39,8 @@ func (s Set[K, V]) Sort() Set[K, V] { return Set[K, V]{s.node.Sort()} }
 // Parts returns the same rows in n parts, from 1 to 1,024. One task works on each part.
 //
 // A source is cut into about n parts. After ReduceByKey, Group, Distinct, Union, Sort or a join, Parts says how many parts that step makes.
-// Any other set is moved, and divided by key. Without Parts the number follows from the size of the inputs, and never from the peers.
+// Any other set is moved, and divided by key. A sorted one stays sorted if only MapValues, Filter and Keep have followed the sort.
+// Without Parts the number follows from the size of the inputs, and never from the peers.
 func (s Set[K, V]) Parts(n int) Set[K, V] { return Set[K, V]{s.node.Parts(n)} }
 
 // Keep returns the same rows, and has the first run that computes them keep them for later runs of the same node. Peers hold their parts

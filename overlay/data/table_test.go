@@ -1,6 +1,7 @@
 package data_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -58,6 +59,21 @@ func TestFailedSaveLeavesNothing(t *testing.T) {
 	err := data.From(slices.All([]string{"a", "b", "c", "caf\xe9"})).Save(t.Context(), n, "names")
 	if _, info := n.TableInfo(t.Context(), "names"); err == nil || !errors.Is(info, overlay.ErrNotFound) || len(rowKeys(t, n, "names")) > 0 {
 		t.Errorf("%v; then %v, and the keys %q", err, info, rowKeys(t, n, "names"))
+	}
+}
+
+// The task that publishes may go on after its run was cancelled, so the files have to stay.
+func TestSaveCancelledWhilePublishing(t *testing.T) {
+	n := start(t, 1, nil).Nodes()[0]
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := counting(8, 1).Parts(2).Save(ctx, n, "saved", data.WithProgress(func(s data.Stats) {
+		if s.Step == s.Steps[len(s.Steps)-1].Step {
+			cancel()
+		}
+	}))
+	if keys := rowKeys(t, n, "saved"); ctx.Err() == nil || len(keys) != 2 {
+		t.Errorf("%v; the keys are %q", err, keys)
 	}
 }
 

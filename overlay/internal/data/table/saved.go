@@ -30,6 +30,7 @@ func (ts *Tables) PublishSaved(ctx context.Context, t client.MadeTable, follows 
 		if now, bad := ts.Made(ctx, t.Name); bad == nil && now.Key == t.Key {
 			return nil
 		}
+		return &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: somebody else has saved or changed it since this run began", t.Name), Fix: "peer table show " + t.Name}
 	}
 	return err
 }

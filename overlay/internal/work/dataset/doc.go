@@ -28,9 +28,9 @@
 // Each operator holds up to [Limits.Work] bytes, and spills the rest to the task's folder. The blocks of a kept set are files. The cache
 // holds them decoded as well, up to [Limits.Kept] bytes, and a block that does not fit is read from its file each time.
 //
-// Functions may change the values that they get. A reducer gets copies, and so does each pair of a join that shares a value. A kept part
-// is lent to one task at a time, and is dropped from the cache if its hash has changed afterwards. Only a parameter is shared by tasks
-// that run at once, so changing one is an error.
+// Functions may change the values that they get. A reducer gets copies, and so does each pair of a join that shares a value. So does a
+// function after one that may emit a value twice, or take it from its parameter. A kept part is lent to one task at a time, and is dropped
+// from the cache if its hash has changed afterwards. Only a parameter is shared by tasks that run at once, so changing one is an error.
 //
 // # Other peers
 //

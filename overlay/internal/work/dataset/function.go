@@ -75,6 +75,7 @@ type Function struct {
 	types     uint64
 	keepsKeys bool
 	whole     bool // it is called once for a part, and not for each row
+	shares    bool // a value that it emits may be emitted again, or be a part of its parameter
 	open      func(*Task, *expr) views
 }
 
@@ -111,7 +112,7 @@ type RowFunc[K, V, K2, V2 any] func(ctx context.Context, key K, value V, emit fu
 // NewRowFunc adds a function over single rows to a family. Each task calls bind once, with the parameter.
 func NewRowFunc[P, K, V, K2, V2 any](family *Family, name string, kind Kind, c Types[P, K, V, K2, V2], bind func(P) RowFunc[K, V, K2, V2]) *Function {
 	f := family.add(name, c.shape(string(kind)), func(t *Task, e *expr) views {
-		fn, in := repeatable(t, name, &c, bind(parameter(t, e, c.Param))), open(t, e.In[0], c.Key, c.Value)
+		fn, in := repeatable(t, name, &c, bind(parameter(t, e, c.Param))), changeable(t, e.In[0], c.Key, c.Value)
 		if e.Try == Bad {
 			return views{encoded: apply(t, name, in, failures(t, fn, c.Key, c.Value), false)}
 		}
@@ -120,8 +121,17 @@ func NewRowFunc[P, K, V, K2, V2 any](family *Family, name string, kind Kind, c T
 		}
 		return viewsOf(t, apply(t, name, in, fn, e.Try == Good), c.OutKey, c.OutValue)
 	})
-	f.keepsKeys = kind == SameKey
+	f.keepsKeys, f.shares = kind == SameKey, kind == Many || !c.Param.flat
 	return f
+}
+
+// changeable returns the rows of an expression with values that a function may change. They are copies if the function before still needs them.
+func changeable[K, V any](t *Task, e *expr, keys *Coder[K], values *Coder[V]) Stream[K, V] {
+	in := open(t, e, keys, values)
+	if values.flat || e.Op != opApply || !t.function(e).shares {
+		return in
+	}
+	return func(emit func(K, V)) { in(func(key K, value V) { emit(key, values.clone(t, value)) }) }
 }
 
 // apply calls a function with each row. An error ends the task, unless such rows are skipped.
@@ -219,6 +229,6 @@ func NewPartFunc[P, K, V, K2, V2 any](family *Family, name string, c Types[P, K,
 			}
 		}, c.OutKey, c.OutValue)
 	})
-	f.whole = true
+	f.whole, f.shares = true, true
 	return f
 }

@@ -68,7 +68,7 @@ type Param struct {
 	Err   error // why it could not be encoded
 }
 
-var errNoSet = mesh.Usage("a dataset is the zero Set; make one with Lines, Files, Keys or From")
+var errNoSet = mesh.Usage("a dataset is the zero Set; make one with Lines, Files, Keys, From, Load or Table")
 
 func newNode(kind kind, inputs ...*Node) *Node {
 	n := &Node{kind: kind, inputs: inputs}
@@ -165,12 +165,24 @@ func (n *Node) Parts(parts int) *Node {
 	if parts < 1 || parts > MaxParts {
 		return Failed(mesh.Usage("a dataset cannot have %d parts: ask for 1 to %d", parts, MaxParts))
 	}
-	if n == nil || n.kind == kindApply || n.kind == kindKeep {
+	switch {
+	case n != nil && n.kind != kindApply && n.kind != kindKeep: // the operation itself makes the parts
+	case n.isSorted():
+		n = n.Sort()
+	default:
 		n = Union(n)
 	}
 	next := *n
 	next.parts = parts
 	return &next
+}
+
+// isSorted reports whether the rows come from a sort, and still have its keys.
+func (n *Node) isSorted() bool {
+	for n != nil && (n.kind == kindKeep || n.kind == kindApply && (n.function.keepsKeys || n.try == Bad)) {
+		n = n.inputs[0]
+	}
+	return n != nil && n.kind == kindSort
 }
 
 // keep is the state of a kept dataset.

@@ -100,8 +100,12 @@ func (pl *planner) visit(ctx context.Context, n *Node) (err error) {
 	}
 	if f := n.function; f != nil {
 		if pl.family = cmp.Or(pl.family, f.family); pl.family != f.family {
-			return mesh.Usage("a plan has functions of the families %s and %s; put them into one, or keep what one of them computes, and run that first",
-				pl.family.name, f.family.name)
+			between := "keep"
+			if pl.durable { // it uses no kept sets
+				between = "save and load"
+			}
+			return mesh.Usage("a plan has functions of the families %s and %s; put them into one, or %s what one of them computes, and run that first",
+				pl.family.name, f.family.name, between)
 		}
 	}
 	for _, in := range n.inputs {

@@ -119,7 +119,9 @@ func readTable(t *Task, e *expr) Stream[Raw, Raw] {
 	}
 }
 
-var errTableChanged = &client.Error{Code: client.CodeConflict, Message: "it was dropped or replaced since the run began", Fix: "start the run again"}
+var errTableChanged = &client.Error{
+	Code: client.CodeConflict, Message: "it was dropped or replaced since the run began, or since a set was kept of it; drop such a set, and start the run again",
+}
 
 func (t *Task) readEvents(name string, piece tablePiece, layout *tablerows.Layout, emit tablerows.Emit) error {
 	if piece.First >= piece.End {

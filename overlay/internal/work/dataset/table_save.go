@@ -12,6 +12,8 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/tablefmt"
@@ -45,13 +47,39 @@ func (p *Peer) Save(ctx context.Context, r *Request, name string, key, value ref
 	save := newNode(kindSave, r.Root)
 	publish := newNode(kindPublish, save.Sort().Parts(1))
 	save.table, publish.table, r.Root = param, param, publish
+	publishing, report := false, r.Progress
+	r.Progress = func(s client.MapReduceStats) {
+		publishing = publishing || isPublishing(&s)
+		if report != nil {
+			report(s)
+		}
+	}
 	err = p.Rows(ctx, r, func(_, _ []byte) bool { return true })
-	if err != nil && !(r.Job.Durable && ctx.Err() != nil) { // a durable run goes on without its caller
+	if neverPublished(err, r.Job.Durable, publishing) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTime)
 		defer cancel()
 		_ = p.tables.AbandonSaved(ctx, name, param.Version) // what stays goes with the next version
 	}
 	return err
+}
+
+// isPublishing reports whether a run that saves a dataset is at its last step.
+func isPublishing(s *client.MapReduceStats) bool {
+	return slices.ContainsFunc(s.Steps, func(row client.StepStats) bool {
+		return row.Step == s.Step && strings.HasSuffix(row.About, string(opPublish))
+	})
+}
+
+// neverPublished reports whether a run that has ended with err can no longer publish its files. Only then may they be deleted: a durable
+// run goes on without its caller, and a task that was cancelled or has lost the ring may still publish.
+func neverPublished(err error, durable, publishing bool) bool {
+	switch {
+	case err == nil:
+		return false
+	case publishing:
+		return errors.Is(err, client.ErrConflict)
+	}
+	return !durable || errors.Is(err, &client.Error{Code: client.CodeTaskFailed})
 }
 
 // savePart stores the rows of a task, and returns a row that describes their file. A task without rows returns none.
