@@ -80,7 +80,7 @@ copied into the ring first.`,
 	flags.BoolVar(&f.whole, "whole", false, "treat each file or value as one record, instead of each line")
 	flags.StringVar(&f.out, "out", "", "write the rows to this `file`: CSV, or JSON Lines if it ends in .jsonl")
 	flags.StringVar(&f.bad, "bad", "", "write records at which the map function fails to this `file`, and continue without them")
-	flags.IntVar(&f.maps, "maps", 0, "cut the inputs into about this `number` of map tasks, up to 1024; 0 goes by their size")
+	flags.IntVar(&f.maps, "maps", 0, "cut the inputs into about this `number` of map tasks, up to 1024; 0 lets the peer choose")
 	f.formulas.addFlag(flags)
 	flags.BoolVar(&f.durable, "durable", false, "keep the job and its rows in the ring, so that another peer continues if this one dies")
 	flags.BoolVar(&f.wait, "wait", true, "wait for the rows; --wait=false needs --durable, and prints the ID of the job")

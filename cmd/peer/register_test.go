@@ -42,7 +42,7 @@ func TestRegisterCommands(t *testing.T) {
 	if out := p.ok("get", "leader", "--register"); out != "carl" {
 		t.Errorf("get --register: %q", out)
 	}
-	p.run("get", "leader").fails(client.CodeNotFound, "fix: peer ls", "peer get KEY --register")
+	p.run("get", "leader").fails(client.CodeNotFound, "there is a register of that name", "fix: peer get leader --register")
 	p.run("put", "leader", "x", "--if-version", "2", "--w", "one").fails(client.CodeUsage, "--w")
 	p.run("get", "leader", "--register", "--r", "one").fails(client.CodeUsage, "--register")
 	p.run("put", "leader", strings.Repeat("x", 100), "--if-version", "-1").fails(client.CodeUsage, "-1")

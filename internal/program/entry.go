@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/resource"
@@ -64,8 +65,8 @@ type Limits struct {
 }
 
 var (
-	entryName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,47}$`)
-	valueName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+	entryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,47}$`) })
+	valueName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`) })
 )
 
 // ID returns the entry's name and version, such as "thumb/v1".
@@ -75,7 +76,7 @@ func (e *Entry) ID() string { return fmt.Sprintf("%s/v%d", e.Name, cmp.Or(e.Vers
 func (e *Entry) Check() error {
 	l := e.Limits
 	switch {
-	case !entryName.MatchString(e.Name):
+	case !entryName().MatchString(e.Name):
 		return fmt.Errorf("the name %q must have 1 to 48 letters, digits and . _ -, and begin with a letter or digit", e.Name)
 	case e.Version < 0 || e.Version > 1<<30:
 		return fmt.Errorf("version: %d is not a number from 1 on", e.Version)
@@ -95,7 +96,7 @@ func (e *Entry) Check() error {
 		}
 	}
 	for name, value := range e.Env {
-		if !valueName.MatchString(name) || strings.ContainsRune(value, 0) {
+		if !valueName().MatchString(name) || strings.ContainsRune(value, 0) {
 			return fmt.Errorf("env: %q cannot be a variable", name+"="+value)
 		}
 	}
@@ -163,7 +164,7 @@ func (e *Entry) patterns() (map[string]*regexp.Regexp, error) {
 }
 
 func checkValueName(name string) error {
-	if !valueName.MatchString(name) || builtIn(name) {
+	if !valueName().MatchString(name) || builtIn(name) {
 		return fmt.Errorf("%q cannot name an argument: use letters, digits and _, and none of in, out, i and line", name)
 	}
 	return nil

@@ -206,11 +206,13 @@ func (o *Order) value(name string) (string, error) {
 }
 
 // extension matches the end of a name that is harmless, and by which programs know the kind of a file: .mp4, or .tar.gz.
-var extension = regexp.MustCompile(`(?:\.[A-Za-z0-9]{1,8}\.(?:gz|bz2|xz|zst)|\.[A-Za-z0-9]{1,12})$`)
+var extension = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?:\.[A-Za-z0-9]{1,8}\.(?:gz|bz2|xz|zst)|\.[A-Za-z0-9]{1,12})$`)
+})
 
 // inputName returns the name that an input gets in the task's folder.
 func inputName(name string) string {
-	return inName + extension.FindString(name[strings.LastIndexByte(name, '/')+1:])
+	return inName + extension().FindString(name[strings.LastIndexByte(name, '/')+1:])
 }
 
 // memo remembers a bounded number of results.

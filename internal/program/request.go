@@ -56,7 +56,7 @@ var entryID = regexp.MustCompile(`^([^/]*)(?:/(v[1-9][0-9]{0,8}))?$`)
 func (r Request) entry() (name, version string) {
 	m := entryID.FindStringSubmatch(r.Program)
 	switch {
-	case m == nil || !entryName.MatchString(m[1]):
+	case m == nil || !entryName().MatchString(m[1]):
 		return "", "v1"
 	case m[2] == "":
 		return m[1], "v1"
