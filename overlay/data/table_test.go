@@ -77,6 +77,23 @@ func TestSaveCancelledWhilePublishing(t *testing.T) {
 	}
 }
 
+// Dropping a table also deletes the files of a first Save that has not published them. That Save then publishes nothing.
+func TestDropBeforeFirstVersion(t *testing.T) {
+	n, dropped := start(t, 1, nil).Nodes()[0], false
+	err := counting(8, 1).Parts(2).Save(t.Context(), n, "saved", data.WithProgress(func(s data.Stats) {
+		if dropped || s.Step != s.Steps[len(s.Steps)-1].Step {
+			return
+		}
+		dropped = true
+		if err := n.DropTable(t.Context(), "saved"); err != nil || len(rowKeys(t, n, "saved")) > 0 {
+			t.Errorf("%v; the keys %q are left", err, rowKeys(t, n, "saved"))
+		}
+	}))
+	if again := n.DropTable(t.Context(), "saved"); !errors.Is(err, overlay.ErrConflict) || !errors.Is(again, overlay.ErrNotFound) {
+		t.Errorf("Save gives %v, and a second drop %v", err, again)
+	}
+}
+
 func TestEventsAreRows(t *testing.T) {
 	n := start(t, 1, nil).Nodes()[0]
 	events := [][]byte{[]byte(`{"page":"/","user":7}`), []byte(`{"page":"/help"}`), []byte(`{"page":"/","user":9}`)}

@@ -17,6 +17,11 @@ func (ts *Tables) Drop(ctx context.Context, name string) error {
 	info, err := ts.Info(ctx, name)
 	broken := errors.Is(err, client.ErrDamaged)
 	switch {
+	case errors.Is(err, client.ErrNotFound): // a run that died before it published a first version has left its rows
+		if rows, _ := ts.rowsBeside(ctx, name, nil); len(rows) == 0 {
+			return err
+		}
+		return ts.dropRows(ctx, name)
 	case err != nil && !broken:
 		return err
 	case info.Made != nil:

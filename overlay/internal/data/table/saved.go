@@ -25,12 +25,20 @@ func (ts *Tables) BeginSaved(ctx context.Context, name string) (follows string, 
 
 // PublishSaved is Publish for a dataset. It is no error if the version is the table's already.
 func (ts *Tables) PublishSaved(ctx context.Context, t client.MadeTable, follows string) error {
-	_, err := ts.Publish(ctx, t, wire.ControlTableVersion{Follows: follows})
+	stored, err := ts.rowsBeside(ctx, t.Name, nil)
+	if err != nil {
+		return err
+	}
+	changed := &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: somebody has saved or dropped it since this run began", t.Name), Fix: "peer table show " + t.Name}
+	if slices.ContainsFunc(t.Files, func(f client.TableFile) bool { return !slices.Contains(stored, f.Key) }) {
+		return changed
+	}
+	_, err = ts.Publish(ctx, t, wire.ControlTableVersion{Follows: follows})
 	if errors.Is(err, client.ErrConflict) {
 		if now, bad := ts.Made(ctx, t.Name); bad == nil && now.Key == t.Key {
 			return nil
 		}
-		return &client.Error{Code: client.CodeConflict, Message: fmt.Sprintf("table %q: somebody else has saved or changed it since this run began", t.Name), Fix: "peer table show " + t.Name}
+		return changed
 	}
 	return err
 }
