@@ -194,6 +194,8 @@
 // same way at a second attempt. The attempt after an error or a crash avoids the peers where the
 // task failed before, until nobody else has taken it for Config.Avoid. The logs of failed attempts
 // are kept with the task. All logs of a job take at most an eighth of Config.MaxJobOutput.
+// A crash with CodeLacking does not count. Its task waits for as long as a peer is known that has
+// not tried it, and fails at once if there is none.
 //
 // # Tasks that end their peers
 //

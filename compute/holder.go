@@ -237,7 +237,7 @@ func (s *Scheduler) expireShelf() {
 	for len(q.shelf) > 0 && q.shelf[0].until <= s.now {
 		h := q.shelf[0]
 		q.remove(h)
-		if h.client == nil && h.task.Watch == WatchAlone && s.now-h.queued < spareOwner*s.cfg.Avoid {
+		if h.client == nil && h.task.Watch == WatchAlone && s.now-h.queued < spareOwner*s.cfg.Avoid || s.awaitsUntried(h) {
 			q.shelve(h, s.now+s.cfg.Avoid)
 			continue
 		}

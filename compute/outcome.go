@@ -48,6 +48,8 @@ func (s *Scheduler) outcome(p *peer, r *Result) bool {
 	case o.of != nil && r.OK() && len(r.Fork) > 0:
 		s.copyForked(o, r)
 		return false
+	case o.lacks(r):
+		s.lacked(o, r)
 	// The machinery failed and not the code: a worker was killed, or the function panicked. The task runs
 	// again elsewhere. It fails after Config.MaxCrashes, or if the same panic comes twice in a row.
 	case r.Crashed:

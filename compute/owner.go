@@ -81,6 +81,7 @@ type owned struct {
 	named    instant   // when its holder last named it
 	errors   int       // attempts in which the code returned an error
 	crashes  int       // attempts in which the machinery failed
+	lacking  int       // peers in Task.Avoid that cannot run it at all, see CodeLacking
 	lost     int       // attempts lost with the peer that ran them
 	deaths   []Death   // of peers that it may have ended, the oldest first
 	watch    Watch     // how its holder says that it watches the run

@@ -219,8 +219,10 @@ func (q *queue) remove(h *held) {
 	h.state = heldGone
 	if h.shelved {
 		h.shelved = false
+		// Tasks leave near the front, and the shelf may be long. So those before it move up.
 		i := slices.Index(q.shelf, h)
-		q.shelf = slices.Delete(q.shelf, i, i+1)
+		copy(q.shelf[1:], q.shelf[:i])
+		q.shelf[0], q.shelf = nil, q.shelf[1:]
 		return
 	}
 	l := q.lane(h.lane())
