@@ -40,6 +40,8 @@ func parseCommand(args []string, known func(name string) bool, warm bool) (comma
 			switch {
 			case !p.placeholder:
 				continue
+			case i == 0 && strings.Contains(arg, " "):
+				return command{}, fmt.Errorf("no shell splits %.60q into words; write the command without quotes around it", arg)
 			case i == 0:
 				return command{}, errors.New("the name of the program cannot have a placeholder")
 			case warm && builtIn(p.text):
@@ -56,6 +58,8 @@ func parseCommand(args []string, known func(name string) bool, warm bool) (comma
 	}
 	return c, nil
 }
+
+func (c command) usesItem() bool { return c.uses[""] || c.uses["in"] || c.uses["line"] }
 
 func parseArgument(arg string, known func(string) bool) (pieces []piece) {
 	text := func(s string) {

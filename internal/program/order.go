@@ -142,6 +142,8 @@ func (e *allowed) takes(req *Request) error {
 func (e *allowed) match(name, value string) error {
 	switch pattern := e.patterns[name]; {
 	case e.Name == Any:
+	case pattern == nil && name == "line":
+		return fail(Argument, `%s takes no line: its entry needs a pattern for it, such as args = { line = "[a-z]+" }`, e.Name)
 	case pattern == nil:
 		return fail(Argument, "%s takes no %s; its entry has patterns for %q", e.Name, name, slices.Sorted(maps.Keys(e.Args)))
 	case !pattern.MatchString(value):
@@ -156,7 +158,7 @@ func (o *Order) fill() (err error) {
 	if len(t.Line) > MaxLine {
 		return fail(Argument, "the line has %d bytes, and the limit is %d; pass it as a file", len(t.Line), MaxLine)
 	}
-	unused := !c.uses[""] && !c.uses["in"] && !c.uses["line"] && (t.HasLine || t.In != nil)
+	unused := !c.usesItem() && (t.HasLine || t.In != nil)
 	switch {
 	case o.warm:
 		err = o.checkWarm()

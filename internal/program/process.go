@@ -39,6 +39,7 @@ func (r *Runner) runOnce(ctx context.Context, o *Order, io IO) error {
 		return hostError(err)
 	}
 	defer stdin.Close()
+	given := f.given(o)
 
 	ctx, cancel := o.limitTime(ctx)
 	defer cancel(nil)
@@ -68,8 +69,12 @@ func (r *Runner) runOnce(ctx context.Context, o *Order, io IO) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err := p.failure(o); err != nil || !o.command.uses["out"] {
+	if err := p.failure(o); err != nil {
 		return err
+	}
+	if !o.command.uses["out"] {
+		f.noteLeftover(o, given, io.Log)
+		return nil
 	}
 	return f.collect(o, io)
 }

@@ -117,6 +117,12 @@ func (r Request) Check() error {
 	return nil
 }
 
+// UsesItem reports whether the command line of a request for Any has a placeholder for the task's line or file.
+func (r Request) UsesItem() bool {
+	c, err := r.command()
+	return err == nil && c.usesItem()
+}
+
 // command parses the command line of a request for Any.
 func (r Request) command() (command, error) {
 	return parseCommand(r.Command, func(name string) bool { _, ok := r.Args[name]; return ok }, r.Warm)

@@ -2,6 +2,7 @@ package program
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -153,8 +154,10 @@ func (w *worker) do(ctx context.Context, o *Order, to IO) error {
 		return err
 	}
 	var a *answer
-	switch err := json.Unmarshal(line, &a); {
-	case err != nil || a == nil || w.reader.Buffered() > 0:
+	strict := json.NewDecoder(bytes.NewReader(line))
+	strict.DisallowUnknownFields() // a mistyped key would lose the output, or hide the error
+	switch err := strict.Decode(&a); {
+	case err != nil || a == nil || len(bytes.TrimSpace(line[strict.InputOffset():])) > 0 || w.reader.Buffered() > 0:
 		return fail(Protocol, `the warm worker answered %.80q, and not one line such as {"output": "TEXT"} or {"error": "TEXT"}`, line)
 	case a.Error != nil:
 		return fail(Exit, "the warm worker reports: %.1000s", *a.Error)

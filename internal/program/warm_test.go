@@ -47,6 +47,7 @@ func BenchmarkWarm(b *testing.B) {
 // counter is a worker that answers with the number of its tasks, and misbehaves as a task's line says.
 func counter() Request {
 	r := shell(`n=0; while read -r task <&3; do n=$((n+1)); case $task in
+		*typo*) echo '{"result":"x"}' >&4; continue;;
 		*junk*) echo junk >&4; continue;; *die*) exit 4;; *hang*) sleep 60;; *file*) echo $n >out/result.txt;; *link*) ln -s /etc/passwd out/result;;
 		esac; echo '{"output":"'$n'"}' >&4; case $task in *last*) exit;; esac; done`)
 	r.Warm = true
@@ -69,7 +70,7 @@ func TestWarmWorkers(t *testing.T) {
 	}
 	s.run(ada, line("a")).prints(t, "4")
 	s.run(ada, line("last")).prints(t, "1")
-	for text, kind := range map[string]Kind{"junk": Protocol, "die": Exit, "link": BadOutput} {
+	for text, kind := range map[string]Kind{"junk": Protocol, "typo": Protocol, "die": Exit, "link": BadOutput} {
 		s.run(ada, line("a")).prints(t, "1")
 		s.run(ada, line(text)).fails(t, kind)
 	}
