@@ -34,6 +34,9 @@ type ListSpec struct {
 	Lines []string
 	Files []InputFile
 	Keys  []string
+	// Roots are folders that the names of Files keep their paths below, such as the part of each pattern before its first wildcard.
+	// With them an item's Name does not change when files appear in other subfolders.
+	Roots []string
 	// NoInput says that Lines only gives the number of tasks: a command gets no line as its last argument.
 	NoInput bool
 
@@ -53,7 +56,7 @@ type ListItem struct {
 	Number int    // its place in the list, from 0
 	Text   string // the line, the path or the key
 	// Name is a relative path for the item's outputs, which no other item has: the path of a file or a key below the folder that all have
-	// in common, or the number of a line.
+	// in common with each other and with ListSpec.Roots or the prefix of the keys, or the number of a line.
 	Name string
 	// Stem is Name without its extension, or Name itself if another item has the same stem.
 	Stem string

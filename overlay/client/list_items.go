@@ -37,6 +37,17 @@ func listUsage(why string) error { return &Error{Code: CodeUsage, Message: "subm
 // isProgram reports whether the tasks run a program, and not a function or a module.
 func (s *ListSpec) isProgram() bool { return s.Program != "" || len(s.Command) > 0 }
 
+// anchors returns paths or keys that are no items, and lie directly in the folders that names are relative to.
+func (s *ListSpec) anchors() (texts []string) {
+	if s.Job.Each != "" {
+		return []string{s.Job.Each}
+	}
+	for _, root := range s.Roots {
+		texts = append(texts, filepath.Join(root, "file"))
+	}
+	return texts
+}
+
 // check refuses a spec that contradicts itself.
 func (s *ListSpec) check() error {
 	count := func(given ...bool) int { return len(slices.DeleteFunc(given, func(g bool) bool { return !g })) }
@@ -66,7 +77,7 @@ func (c *Client) describeList(ctx context.Context, spec *ListSpec) (*describedLi
 		return nil, err
 	}
 	items := make([]wire.ListItem, len(texts))
-	names := outputNames(kind, texts)
+	names := outputNames(kind, texts, spec.anchors()...)
 	for i, ext := range extensions(names) {
 		items[i] = wire.ListItem{Number: i, Text: []byte(texts[i]), Name: []byte(names[i]), Ext: ext}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,7 +12,8 @@ import (
 )
 
 // outputNames returns ListItem.Name for each text. Names differ in more than case, because some file systems ignore it.
-func outputNames(kind string, texts []string) []string {
+// Anchors get no name, but count for the folder that all texts have in common.
+func outputNames(kind string, texts []string, anchors ...string) []string {
 	names := make([]string, len(texts))
 	if kind == wire.ListLines {
 		for i := range names {
@@ -20,6 +22,7 @@ func outputNames(kind string, texts []string) []string {
 		return names
 	}
 	root, _ := filepath.Abs(".") // if that fails, relative paths are compared as they are
+	texts = slices.Concat(texts, anchors)
 	paths := make([][]string, len(texts))
 	common := 0
 	for i, text := range texts {
@@ -40,7 +43,7 @@ func outputNames(kind string, texts []string) []string {
 		common = same
 	}
 	taken := make(map[string]int) // by folded name: how many items wanted it
-	for i, parts := range paths {
+	for i, parts := range paths[:len(names)] {
 		name := localPath(parts[common:])
 		wanted, ext := strings.ToLower(name), path.Ext(name)
 		for names[i] = name; taken[strings.ToLower(names[i])] > 0; {

@@ -31,6 +31,15 @@ func TestOutputNames(t *testing.T) {
 	}
 }
 
+// A name does not depend on which other files or keys exist.
+func TestNamesBelowRoots(t *testing.T) {
+	for kind, spec := range map[string]ListSpec{wire.ListFiles: {Roots: []string{"n"}}, wire.ListKeys: {Job: JobSpec{Each: "n/"}}} {
+		if names := outputNames(kind, []string{"n/x/a.txt"}, spec.anchors()...); !slices.Equal(names, []string{"x/a.txt"}) {
+			t.Errorf("%s: names %q", kind, names)
+		}
+	}
+}
+
 // The digest of an item changes with all that decides its output, and with nothing else.
 func TestDigests(t *testing.T) {
 	t.Chdir(t.TempDir())

@@ -32,6 +32,7 @@ type Driver struct {
 	// output reads the output of the job's one task, which j lacks if the query was bare.
 	SavedSteps func(ctx context.Context, j *client.Job, output func() []byte) []client.StepStats
 	runs       runs
+	plans      endedPlans
 	// ready is closed when tasks may run here. Before that the store is not open yet.
 	ready chan struct{}
 

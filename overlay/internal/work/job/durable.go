@@ -83,6 +83,7 @@ func (d *Driver) ShowDurable(ctx context.Context, id compute.ID, q client.JobQue
 	err = d.addResults(ctx, &j, id, ledger, q)
 	if err == nil && q.From == 0 {
 		d.addSteps(ctx, &j, id, ledger)
+		d.addPlan(ctx, &j, id)
 	}
 	// Results were placed by their index, so those before the first that is wanted are empty here.
 	j.Results = j.Results[min(q.From, len(j.Results)):]

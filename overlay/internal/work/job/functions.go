@@ -3,10 +3,14 @@ package job
 import (
 	"context"
 	"fmt"
+	"math"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
@@ -74,7 +78,7 @@ func (s *Scheduler) missing(ctx context.Context, code compute.Code) (e *client.E
 // noFunction returns the error for code that no known peer can run, and nil if one can. verb says what was
 // tried.
 func noFunction(verb string, code compute.Code, core *compute.Scheduler) *client.Error {
-	able, known := core.Able(code, functionsShown)
+	able, known := core.Able(code, math.MaxInt)
 	if able > 0 {
 		return nil
 	}
@@ -84,17 +88,57 @@ func noFunction(verb string, code compute.Code, core *compute.Scheduler) *client
 			Fix: "ask for less, or start a peer with enough (peer run --has, --label); peer top shows what each has",
 		}
 	}
-	what, have := fmt.Sprintf("function %q", code.Func), strings.Join(withoutVariants(known), ", ")
+	functions, programs := splitNames(known)
+	what, have := fmt.Sprintf("function %q", code.Func), firstNames(functions)
 	if code.Func == "" {
 		what = "a sandbox for WebAssembly"
 	}
 	if have == "" {
 		have = "none at all"
 	}
+	if len(programs) > 0 {
+		have += "; known programs are " + firstNames(programs)
+	}
 	return &client.Error{
 		Code: client.CodeUnknownFunction, Message: fmt.Sprintf("%s: no peer has %s; known functions are %s", verb, what, have),
 		Fix: "correct the name, or start a peer that has the function (Config.Funcs)",
 	}
+}
+
+// RepeatMark begins the function by which a peer announces that a program is repeatable.
+const RepeatMark = "repeat/"
+
+// splitNames returns the functions and the programs among what peers announce, as people name them.
+func splitNames(known []string) (functions, programs []string) {
+	for _, name := range withoutVariants(known) {
+		entry, _, ok := program.ParseCapability(name)
+		rest, marked := strings.CutPrefix(name, RepeatMark)
+		switch {
+		case ok && entry != program.Any:
+			programs = append(programs, entry)
+		case !ok && (!marked || strings.Count(rest, "/") < 2):
+			functions = append(functions, name)
+		}
+	}
+	slices.Sort(programs)
+	return functions, slices.Compact(programs)
+}
+
+func firstNames(names []string) string {
+	return strings.Join(names[:min(len(names), functionsShown)], ", ")
+}
+
+// capability matches the function of a program in a text of the scheduler's.
+var capability = regexp.MustCompile(`(?:the function )?program/[^/ ]+/[^/ ]+/v[0-9]+`)
+
+// namePrograms returns a text of the scheduler's with the names by which people know programs.
+func namePrograms(text string) string {
+	return capability.ReplaceAllStringFunc(text, func(found string) string {
+		if entry, _, _ := program.ParseCapability(strings.TrimPrefix(found, "the function ")); entry != program.Any {
+			return "the program " + entry
+		}
+		return "the command"
+	})
 }
 
 // whyWaiting returns the error of a wait for a job that was given up because of cause. If no peer has

@@ -60,6 +60,7 @@ func (d *Driver) Jobs(ctx context.Context) ([]client.Job, error) {
 	for i := range list {
 		jobs[i] = list[i].job
 	}
+	d.listPlans(ctx, jobs)
 	return jobs, nil
 }
 

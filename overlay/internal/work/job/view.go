@@ -14,7 +14,7 @@ import (
 // jobOf returns a job of the scheduler's as people see it.
 func (d *Driver) jobOf(st compute.JobStatus) client.Job {
 	j := client.Job{
-		ID: st.ID.String(), Code: st.Code.String(), State: string(st.State), Why: st.Why, Able: st.Able,
+		ID: st.ID.String(), Code: st.Code.String(), State: string(st.State), Why: namePrograms(st.Why), Able: st.Able,
 		Tasks: st.Tasks, Done: st.Done, Failed: st.Failed, ByPeer: make(map[string]int, len(st.ByPeer)),
 		Submitted: st.Submitted, Finished: st.Finished, By: d.mesh.FormatID(cmp.Or(st.By, d.mesh.Self.Peer)), Trouble: d.troubleOf(st.Trouble),
 		Priority: int(st.Priority), Deadline: st.Deadline, Verify: st.Verify, Near: st.Near, Backups: st.Backups, Overtook: st.Overtook,

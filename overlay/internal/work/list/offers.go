@@ -14,6 +14,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 
 // repeatableMark returns the function by which a peer announces that its entry for a capability is repeatable.
 func repeatableMark(capability string) string {
-	return "repeat/" + strings.TrimPrefix(capability, "program/")
+	return job.RepeatMark + strings.TrimPrefix(capability, "program/")
 }
 
 // await calls found on the scheduler's loop until it returns true, or until the time is over.

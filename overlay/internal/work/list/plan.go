@@ -41,6 +41,9 @@ func (l *Lists) Sign(req *wire.ListRequest) (err error) {
 	if err := r.Check(); err != nil {
 		return mesh.Usage("submit: %w", err)
 	}
+	if req.NoInput && r.UsesItem() {
+		return mesh.Usage("submit: the tasks have no line and no file for {}, {line} or {in}; {i} stands for the number of a task")
+	}
 	tasks := make([]program.Task, len(req.Items))
 	for i := range req.Items {
 		item := &req.Items[i]

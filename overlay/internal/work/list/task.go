@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/compute/worker"
 	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/internal/resource"
@@ -62,6 +63,7 @@ func (l *Lists) runTask(ctx context.Context, runner *program.Runner, t *steps.Ta
 var errorCodes = map[program.Kind]client.ErrorCode{
 	program.Refused: client.CodeRefused, program.Changed: client.CodeRefused, program.Expired: client.CodeExpired, program.Time: client.CodeTimeout,
 	program.Output: client.CodeValueTooLarge, program.DiskFull: client.CodeDiskFull,
+	program.Missing: compute.CodeLacking, // the scheduler then keeps the task from this peer
 }
 
 // taskError gives the failure of a program its code, and has another peer try the task if that may help.

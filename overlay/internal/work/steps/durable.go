@@ -27,7 +27,7 @@ const (
 	// DurableFunc is the function of a durable run's job. The owner of that job leads the run.
 	DurableFunc = "mapreduce-durable/v1"
 	// PlanFunc is that of a durable Plan. It has another name, so that a peer of a release without plans does not try to lead it.
-	PlanFunc = "plan-durable/v1"
+	PlanFunc = job.PlanFunc
 	// maxDurableSteps bounds the steps of a durable Plan, whose statistics are in the output of its job.
 	maxDurableSteps = 1024
 	// maxLed is the most durable runs that a peer leads at once. Further ones wait.
@@ -45,6 +45,8 @@ type durableInput struct {
 	Size int64 `json:"size"` // of the file specName
 	// Join is the final query of a durable query. Only Follow reads it, so owners need not know the field.
 	Join string `json:"join,omitempty"`
+	// Plan is what people see of a Plan. Owners need not know this field either.
+	Plan *job.Plan `json:"plan,omitempty"`
 }
 
 // durableSpec is the content of the file specName, as JSON: add fields, never rename one.
@@ -95,6 +97,9 @@ func (s *Steps) SubmitPlan(ctx context.Context, plan *Plan) (id compute.ID, err 
 	if len(plan.Steps) > maxDurableSteps {
 		return id, mesh.Usage("a durable plan has up to %d steps, and this one has %d; save a result in between", maxDurableSteps, len(plan.Steps))
 	}
+	if err := job.CheckOptions(&plan.Job); err != nil { // its submitter may be gone when the first step would be refused
+		return id, err
+	}
 	own := *plan // its inputs are marked when they are copied
 	own.Steps = slices.Clone(plan.Steps)
 	required := make(map[string]bool)
@@ -110,7 +115,8 @@ func (s *Steps) SubmitPlan(ctx context.Context, plan *Plan) (id compute.ID, err 
 			required[step.Func] = true
 		}
 	}
-	if _, err := s.runOfPlan(&own, s.Sizes, ""); err != nil {
+	run, err := s.runOfPlan(&own, s.Sizes, "")
+	if err != nil {
 		return id, err
 	}
 	if code := &own.Job.Code; len(code.Module) > 0 { // the plan names it by its hash
@@ -124,7 +130,13 @@ func (s *Steps) SubmitPlan(ctx context.Context, plan *Plan) (id compute.ID, err 
 	if plan.Job.Deadline > 0 {
 		spec.Deadline = time.Now().Add(plan.Job.Deadline)
 	}
-	return s.submit(ctx, PlanFunc, durableInput{}, spec, plan.Progress)
+	about := &job.Plan{
+		Name: plan.Name, Needs: plan.Job.Needs, Where: plan.Job.Where, Priority: plan.Job.Priority, Verify: plan.Job.Verify, Deadline: spec.Deadline,
+	}
+	for _, step := range run.stats.Steps {
+		about.Tasks += step.Planned
+	}
+	return s.submit(ctx, PlanFunc, durableInput{Plan: about}, spec, plan.Progress)
 }
 
 // inputs returns the inputs of all steps, in their order.

@@ -166,7 +166,8 @@ func (s *stage) accept(task int, w written, spoil func(*stage, int)) error {
 		differs = differs || changed(part)
 	}
 	switch {
-	case differs && (s.fixed || old.shown):
+	// The outputs of a list do not depend on each other, so the one that was handed out stands, whatever the task gives now.
+	case differs && (s.fixed || old.shown) && !s.MayFail:
 		return &client.Error{
 			Code: client.CodeTaskFailed, Err: ErrNotRepeatable,
 			Message: fmt.Sprintf("%s does not give the same each time: a peer was lost, and part %d of %s has other rows now that it was done again", s.Func, task, s.Name),
