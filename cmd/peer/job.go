@@ -175,6 +175,9 @@ func runsOfParts(c *cli.Console, job client.Job) string {
 // printTasks prints where each attempt at a task ran and how it ended. If there are many tasks, it leaves
 // out those that succeeded at the first attempt.
 func printTasks(c *cli.Console, out io.Writer, names cli.PeerNames, job client.Job) {
+	if job.Durable && job.Run == job.ID && job.Tasks != len(job.Results) {
+		return // its one result is that of the whole run
+	}
 	t, left := cli.NewTable("TASK\t", "STATE", "PEER", "ATTEMPTS"), 0
 	for _, r := range job.Results {
 		if len(job.Results) > shownResults && r.State == "done" && len(r.History) <= max(1, job.Verify) {

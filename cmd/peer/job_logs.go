@@ -49,9 +49,7 @@ one object on each line.`,
 // printLogs prints the logs of a job: as they come if it is followed, and otherwise by task.
 func printLogs(ctx context.Context, c *cli.Console, cl *client.Client, q client.LogQuery) error {
 	names := cli.NamesOf(ctx, cl)
-	if !q.Follow {
-		noteStepLogs(ctx, c, cl, names, q.ID)
-	}
+	noteStepLogs(ctx, c, cl, names, q.ID)
 	all, steps := []client.LogEntry{}, make(map[string]int)
 	for e, err := range cl.Logs(ctx, q) {
 		switch {
@@ -81,8 +79,11 @@ func printLogs(ctx context.Context, c *cli.Console, cl *client.Client, q client.
 
 // noteStepLogs says where the logs of a durable run's ended tasks are, if this peer does not have them.
 func noteStepLogs(ctx context.Context, c *cli.Console, cl *client.Client, names cli.PeerNames, id string) {
-	if job, err := cl.JobPart(ctx, withoutResults(id)); err == nil && job.Durable && len(job.Steps) > 0 && len(job.Jobs) == 0 {
+	if job, err := cl.JobPart(ctx, withoutResults(id)); err == nil && job.Durable && job.Run == job.ID && len(job.Jobs) == 0 {
 		c.Note("only the owner of a durable run has the logs of tasks that have ended, until it stops; that is %s", names.Name(job.Owner))
+		if strings.HasPrefix(job.Code, client.ListCode) {
+			c.Note("once the list has ended, each task's log is in: %s", c.AddHome("peer job get "+id+" -o json"))
+		}
 	}
 }
 

@@ -15,8 +15,11 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// durablePlan is the code of a durable list's job in the ring.
+// durablePlan is the code of a durable list's job at a peer that cannot read the list's name.
 const durablePlan = "plan-durable/v1"
+
+// defaultSuffix ends the names of files that hold standard output.
+const defaultSuffix = ".out"
 
 // listFlags are the flags of `peer submit` for lists and programs.
 type listFlags struct {
@@ -37,13 +40,14 @@ func (f *listFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.warm, "warm", false, "keep the process of the command, and give it one task after the other over a pipe")
 	flags.BoolVar(&f.resume, "resume", false, "leave out the tasks that an earlier run of this command has finished")
 	addOutputFlags(flags, &f.output)
+	flags.BoolVar(&f.output.Raw, "raw", false, "add no newlines between the outputs of a list")
 	flags.BoolVarP(&f.output.InOrder, "keep-order", "k", false, "print the outputs in the order of the list, instead of as the tasks end")
 }
 
 // addOutputFlags adds the flags that say where the outputs of a list go.
 func addOutputFlags(flags *pflag.FlagSet, o *batch.Options) {
 	flags.StringVar(&o.Folder, "out", "", "write the outputs of a list into this `folder`, named after their inputs")
-	flags.StringVar(&o.Suffix, "suffix", ".out", "with --out, the `ending` of the files that hold standard output")
+	flags.StringVar(&o.Suffix, "suffix", defaultSuffix, "with --out, the `ending` of the files that hold standard output")
 }
 
 // sources returns how many flags name the items of a list.
@@ -53,7 +57,7 @@ func (f *listFlags) sources() int {
 
 // given reports whether a flag asks for more than an ordinary job does.
 func (f *listFlags) given() bool {
-	return f.sources() > 0 || len(f.with)+len(f.args) > 0 || f.null || f.warm || f.resume || f.output.InOrder || f.output.Folder != ""
+	return f.sources() > 0 || len(f.with)+len(f.args) > 0 || f.null || f.warm || f.resume || f.output.InOrder || f.output.Raw || f.output.Folder != ""
 }
 
 // checkList refuses flags that contradict each other. command is what stands after --.
@@ -90,6 +94,9 @@ func submitList(ctx context.Context, c *cli.Console, cl *client.Client, f *submi
 		return nil
 	}
 	o := f.list.output
+	if o.Folder == "" && o.Suffix != defaultSuffix {
+		c.Warn("--suffix does nothing without --out")
+	}
 	o.Resume, o.Detach = f.list.resume, !f.wait
 	// The record of finished tasks belongs to these words. What their files hold is part of each task's digest.
 	o.Identity = fmt.Sprintf("%q", []any{
@@ -125,6 +132,7 @@ func (f *submitFlags) readList(c *cli.Console, spec *client.ListSpec) (err error
 			spec.Files, err = batch.OpenPaths(paths)
 		}
 	case len(l.files) > 0:
+		spec.Roots = batch.Roots(l.files)
 		spec.Files, err = client.OpenInputs(l.files...)
 	default:
 		for _, input := range inputs {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -40,7 +41,7 @@ func listRing(t *testing.T) *proctest.Ring {
 	for range 3 {
 		_, err := ring.Add()
 		wait.NoError(t, err)
-		flags = []string{"--workers", "2", "--allow-from", strings.TrimSpace(ring.Peers[0].Must("id"))}
+		flags = []string{"--workers", "2", "--has", "gpu=1", "--label", "site=lab", "--allow-from", strings.TrimSpace(ring.Peers[0].Must("id"))}
 	}
 	if strings.Contains(ring.Peers[1].Log(), "a program is not offered") {
 		t.Skip("this system cannot confine programs")
@@ -110,7 +111,7 @@ func TestLists(t *testing.T) {
 	ring := listRing(t)
 	for name, test := range map[string]func(desk){
 		"lines": testListLines, "files": testListFiles, "resume": testListResume, "functions": testListFunctions, "interrupt": testListInterrupt,
-		"refusals": testListRefusals, "http": testListHTTP,
+		"refusals": testListRefusals, "http": testListHTTP, "mistakes": testListMistakes, "needs": testListNeeds,
 		"durable": func(d desk) { testListDurable(d, ring.Peers[2]) }, "guest": func(d desk) { testListGuest(d, ring) },
 	} {
 		t.Run(name, func(t *testing.T) { test(desk{t, t.TempDir(), ring.Peers[0]}) })
@@ -195,7 +196,65 @@ func testListRefusals(d desk) {
 	d.run("", "mapreduce", "--map", "work.sh", "--reduce", "work.sh", "work.sh").fails(client.CodeNotWasm, "peer submit")
 	d.run("x\n", "submit", "--lines", "-", "--", "cp", "{in}", "{out}").fails(client.CodeUsage, "--out")
 	d.run("a\x00b\x00", "submit", "--lines", "-", "--", "true").fails(client.CodeBadFile, "--null")
+	if r := d.run("x\n", "submit", "thum", "--lines", "-"); !strings.Contains(r.err, "echo/v1") || strings.Contains(r.err, "program/") {
+		d.Errorf("a mistyped name: %s", r.err)
+	}
 	d.run("x\n", "submit", "thumb", "--lines", "-", "--arg", "w=1").fails(client.CodeUnknownFunction, "no peer offers")
+}
+
+// These are the habits of GNU parallel's users that could lose work in silence.
+func testListMistakes(d desk) {
+	d.write("in/x/a.txt", "a")
+	d.write("in/x/b.txt", "\x1f\x8b\x00")
+	submit := []string{"submit", "--files", "in/**/*.txt", "-k"}
+	if remarks := d.prints("a\n\x1f\x8b\x00", "", append(submit, "--", "cat")...); strings.Contains(remarks, "warning") {
+		d.Error(remarks)
+	}
+	d.prints("a\x1f\x8b\x00", "", append(submit, "--raw", "--", "cat")...)
+	d.says(d.prints("", "", append(submit, "--", "mv", "{}", "{}.gz")...), `wrote "in.txt.gz" in its folder, and that is not kept`)
+	d.says(d.prints("", "", append(submit, "--", "sh", "-c", "echo more >> {in}")...), "changed its copy of the input")
+	d.run("", append(submit, "--", "gzip -c {}")...).fails(client.CodeUsage, "no shell")
+	d.run("", "submit", "--n", "2", "--", "echo", "{}").fails(client.CodeUsage, "{i}")
+	d.prints("", "", append(submit, "--out", "out", "--", "cat")...)
+	d.write("in/y/a.txt", "y")
+	d.says(d.prints("", "", append(submit, "--out", "out", "--resume", "--", "cat")...), "2 more were done before")
+	d.holds("out", map[string]string{"x/a.txt.out": "a", "x/b.txt.out": "\x1f\x8b\x00", "y/a.txt.out": "y"})
+}
+
+// Only one peer may read the program. All tasks end up there, although the other one is idle.
+func TestListFindsItsProgram(t *testing.T) {
+	t.Parallel()
+	ring := listRing(t)
+	d := desk{t, t.TempDir(), ring.Peers[0]}
+	tool := filepath.Join(d.dir, "tool")
+	wait.NoError(t, os.WriteFile(tool, []byte("#!/bin/sh\nsleep 1; echo $1\n"), 0o700))
+	d.run("", "submit", "--", tool, "{i}").fails(client.CodeTaskFailed, "may not read")
+	host := ring.Prepare()
+	host.Flags = []string{"--workers", "1", "--allow-from", strings.TrimSpace(d.at.Must("id")), "--allow-read", d.dir}
+	wait.NoError(t, ring.Join(host))
+	wait.For(t, "the offer of the new peer", func() bool {
+		return strings.Contains(strings.ReplaceAll(d.at.Must("programs", "-o", "json"), " ", ""), `"peers":3`)
+	})
+	d.prints("0\n1\n2\n3\n4\n5\n6\n7\n", "", "submit", "--n", "8", "-k", "--", tool, "{i}")
+}
+
+// Warm workers keep their GPU from task to task, and give it up for another program. A list that fits nowhere says so.
+func testListNeeds(d desk) {
+	d.write("w.sh", `n=0; while read -r task <&3; do n=$((n+1)); echo "{\"output\": \"gpu $CUDA_VISIBLE_DEVICES task $n\"}" >&4; done`)
+	submit := []string{"submit", "--needs", "gpu=1", "--where", "site=lab", "--n", "6"}
+	r := d.run("", append(submit, "--warm", "--with", "w.sh", "--", "sh", "w.sh")...)
+	if r.code != 0 || strings.Count(r.out, "gpu 0 task") != 6 || !strings.Contains(r.out, "task 2") {
+		d.Errorf("exit %d with %q\n%s", r.code, r.out, r.err)
+	}
+	d.prints(strings.Repeat("0\n", 6), "", append(submit, "--", "printenv", "CUDA_VISIBLE_DEVICES")...)
+	d.run("", "submit", "--needs", "gpu=many", "--durable", "--wait=false", "--", "true", "x").fails(client.CodeUsage, "needs")
+
+	p := proctest.Run(d.T, "submit", d.at.Command("submit", "--needs", "gpu=2", "--durable", "--", "echo", "x"))
+	wait.For(d, "a warning", func() bool {
+		return strings.Contains(p.Log(), "warning: no peer known here fits the tasks of the command")
+	})
+	wait.NoError(d, p.Signal(os.Interrupt))
+	p.Wait()
 }
 
 // post starts a list over HTTP, and returns the answer.
@@ -279,4 +338,44 @@ func TestListSurvivesKills(t *testing.T) {
 		d.holds(out, want)
 		wait.NoError(t, victim.Start())
 	}
+}
+
+// The peer that has signed and owns a durable list is killed. Another one finishes the list, and tells its name and its counts.
+func TestDurableListSurvivesItsOwner(t *testing.T) {
+	t.Parallel()
+	ring := listRing(t)
+	d := desk{t, t.TempDir(), ring.Peers[0]}
+	want := make(map[string]string)
+	for i := 1; i < 16; i++ {
+		name := fmt.Sprintf("%02d", i)
+		want[name] = randomText(byte(i), 100<<10)
+		d.write("in/"+name, want[name])
+	}
+	d.write("in/00", "")
+	d.write("s.sh", `[ -s "$1" ] || { echo "it is empty" >&2; exit 1; }; sleep 1; cp "$1" "$2"`)
+	r := d.run("", "submit", "--files", "in/*", "--with", "s.sh", "--where", "site=lab", "--durable", "--wait=false", "-q", "--", "sh", "s.sh", "{in}", "{out}")
+	id := cmp.Or(strings.TrimSpace(r.out), r.err)
+	show := func() (job client.Job) {
+		wait.NoError(t, json.Unmarshal([]byte(d.at.Must("job", "show", id, "-o", "json")), &job))
+		return job
+	}
+	wait.For(t, "the first results", func() bool { job := show(); return job.Done > 0 && job.Failed > 0 })
+	d.says(d.at.Must("job", "logs", id), "it is empty")
+	d.at.Kill()
+	d.at = ring.Peers[1]
+	d.run("", "job", "get", id, "--out", "out").fails(client.CodeTaskFailed, "1 of 16", "it is empty")
+	d.holds("out", want)
+	for _, p := range ring.Peers[1:] { // a peer that is not the owner says where the logs are
+		if r := (desk{t, d.dir, p}).run("", "job", "logs", "-f", id); r.code != 0 || r.out == "" && p.Must("id") != show().Owner+"\n" && !strings.Contains(r.err, "-o json") {
+			t.Errorf("%s: exit %d with %q", r.line, r.code, r.err)
+		}
+	}
+	job := show()
+	t.Logf("owner number %d has finished the list", job.Epoch)
+	if job.Code != "list:sh" || job.State != "failed" || job.Tasks != 16 || job.Done != 15 || job.Failed != 1 || job.Where != "site=lab" {
+		t.Errorf("the job is %+v", job)
+	}
+	wait.For(t, "the job in the list", func() bool {
+		return strings.Contains(strings.Join(strings.Fields(d.at.Must("job", "ls")), " "), id+" list:sh failed 16 15 1")
+	})
 }

@@ -3,22 +3,29 @@ package batch
 import (
 	"cmp"
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// barEvery is how often the progress is drawn.
-const barEvery = 250 * time.Millisecond
+const (
+	// barEvery is how often the progress is drawn.
+	barEvery = 250 * time.Millisecond
+	// unfitLooks is how often a list must be seen to fit no peer before the one warning. Peers that have just met know little of each other.
+	unfitLooks = 4
+)
 
 // bar shows how far a list is. It asks the peer, because results that come in order may be far behind the tasks.
 type bar struct {
 	c       *cli.Console
 	results atomic.Int64
 	stop    func()
+	trouble string // the last failed attempt that was seen; it may be read after stop
 
 	mu    sync.Mutex // held while the terminal is written to
 	shown bool
@@ -31,7 +38,7 @@ func startBar(ctx context.Context, c *cli.Console, cl *client.Client, job string
 	drawing.Go(func() {
 		began, tick := time.Now(), time.NewTicker(barEvery)
 		defer tick.Stop()
-		for {
+		for unfit := 0; ; {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
@@ -39,8 +46,16 @@ func startBar(ctx context.Context, c *cli.Console, cl *client.Client, job string
 			}
 			ended, why := int(b.results.Load()), ""
 			if p, err := cl.JobPart(ctx, client.JobQuery{ID: job, Bytes: 1, Bare: true}); err == nil { // the results report any error
-				if why = cmp.Or(p.Why, p.Trouble); p.Tasks >= tasks {
+				if why, b.trouble = p.Why, cmp.Or(p.Trouble, b.trouble); p.Trouble != "" && !compute.Unfit(why) {
+					why = strings.TrimSuffix(p.Trouble+"; "+why, "; ") // a task that waits for its next attempt makes its peers look busy
+				}
+				if p.Tasks >= tasks {
 					ended = max(ended, min(p.Done+p.Failed, tasks))
+				}
+			}
+			if compute.Unfit(why) {
+				if unfit++; unfit == unfitLooks {
+					b.hidden(func() { c.Warn("%s", cli.OneLine(why)) })
 				}
 			}
 			b.draw(cli.TaskBar(ended, tasks, time.Since(began)), why)

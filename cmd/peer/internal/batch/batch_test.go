@@ -62,6 +62,28 @@ func TestFolderKeepsOutputsInside(t *testing.T) {
 	}
 }
 
+func TestHints(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, name := range []string{"sent.py", "forgotten.py", "cat"} {
+		wait.NoError(t, os.WriteFile(name, nil, 0o600))
+	}
+	for command, want := range map[string]string{
+		"cat ./sent.py {} {out}.x a{2} ${#} /bin/sh": "", "ffmpeg {.}.mp3": "{.} is no placeholder", "echo {1}": "{1} is no placeholder",
+		"python3 forgotten.py": "--with forgotten.py", "python3 /far/d.py": `under the name "d.py"`,
+	} {
+		spec := client.ListSpec{Command: strings.Fields(command), Shared: []client.InputFile{{Name: "sent.py"}, {Name: "/far/d.py"}}}
+		if got := strings.Join(hints(&spec), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestRoots(t *testing.T) {
+	if got := strings.Join(Roots([]string{"n/**/*.txt", "n/x/a*.txt", "*.txt", "/a/b.txt"}), " "); got != "n n/x . /a" {
+		t.Errorf("the roots are %s", got)
+	}
+}
+
 const goldenRecord = recordFormat + `{"digest":"d1","name":"MA==","files":[{"name":"MC5vdXQ=","size":3,"changed":7}]}
 {"digest":"d1","name":"MQ=="}
 `

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,20 @@ func OpenPaths(paths []string) ([]client.InputFile, error) {
 		}
 	}
 	return client.OpenInputs(paths...)
+}
+
+// Roots returns for each pattern the folder before its first wildcard.
+func Roots(patterns []string) []string {
+	roots := make([]string, len(patterns))
+	for i, pattern := range patterns {
+		if _, err := os.Lstat(pattern); err != nil { // a name that exists stands for itself
+			if at := strings.IndexAny(pattern, `*?[\`); at >= 0 {
+				pattern = pattern[:at]
+			}
+		}
+		roots[i] = filepath.Dir(pattern)
+	}
+	return roots
 }
 
 // ReadItems returns the items of a list file that are not empty. It may be compressed. Lines may come from any editor; items that end

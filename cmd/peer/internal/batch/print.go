@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"io"
+	"slices"
 
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -41,8 +42,8 @@ func (d *delivery) print(r *client.ListResult, stdout *client.ListOutput, files 
 }
 
 func (d *delivery) printText(stdout *client.ListOutput) error {
-	end := lastByte{w: d.out}
-	if err := copyOutput(&end, stdout); err != nil || end.last == '\n' || d.o.Raw {
+	text := textWatcher{w: d.out}
+	if err := copyOutput(&text, stdout); err != nil || text.last == '\n' || text.binary || d.o.Raw {
 		return err
 	}
 	return d.out.WriteByte('\n')
@@ -84,15 +85,23 @@ func copyOutput(to io.Writer, o *client.ListOutput) error {
 	return err
 }
 
-// lastByte is a writer that remembers the last byte.
-type lastByte struct {
-	w    io.Writer
-	last byte
+// textWatcher is a writer that remembers the last byte, and whether any byte was no text.
+type textWatcher struct {
+	w      io.Writer
+	last   byte
+	binary bool
 }
 
-func (l *lastByte) Write(p []byte) (int, error) {
+func (t *textWatcher) Write(p []byte) (int, error) {
 	if len(p) > 0 {
-		l.last = p[len(p)-1]
+		t.last = p[len(p)-1]
 	}
-	return l.w.Write(p)
+	t.binary = t.binary || slices.ContainsFunc(p, isBinary)
+	return t.w.Write(p)
+}
+
+// isBinary reports whether a byte is a control character that text for a terminal does not have, or one that UTF-8 never uses.
+func isBinary(b byte) bool {
+	const escape = 0x1b
+	return b < '\a' || b > '\r' && b < ' ' && b != escape || b > 0xf4
 }

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -26,7 +28,7 @@ type Options struct {
 	Folder  string // "": standard output
 	Suffix  string // of the files in Folder that hold standard output
 	InOrder bool
-	Raw     bool // no newline is added to an output that lacks one
+	Raw     bool // no newline is added to a text that lacks one
 
 	Identity string // tells this command from others in the record
 	Resume   bool
@@ -45,8 +47,10 @@ type delivery struct {
 	bar     *bar
 	job     string
 	durable bool
+	fetched bool // another command has started the list, so its time is not known
 	tasks   int
 	skipped int
+	warned  bool // of work that is not kept
 
 	mu        sync.Mutex // guards the counts; files are finished in the background
 	done      int
@@ -60,6 +64,9 @@ type delivery struct {
 func Run(ctx context.Context, c *cli.Console, cl *client.Client, spec client.ListSpec, o Options) (err error) {
 	d := newDelivery(ctx, c, cl, o)
 	d.durable = spec.Job.Durable
+	for _, hint := range hints(&spec) {
+		c.Warn("%s", hint)
+	}
 	if d.record, err = openRecord(c, o); err != nil {
 		return err
 	}
@@ -94,7 +101,7 @@ func Run(ctx context.Context, c *cli.Console, cl *client.Client, spec client.Lis
 // Fetch delivers the results of a durable list.
 func Fetch(ctx context.Context, c *cli.Console, cl *client.Client, job string, o Options) (err error) {
 	d := newDelivery(ctx, c, cl, o)
-	d.durable = true
+	d.durable, d.fetched = true, true
 	spec := client.ListSpec{InOrder: o.Folder == ""}
 	if o.Folder != "" {
 		if d.folder, err = openFolder(o, ""); err != nil {
@@ -193,6 +200,8 @@ func (d *delivery) take(r *client.ListResult) error {
 	}
 	if err != nil {
 		d.fail(r, err)
+	} else {
+		d.warnNotKept(r)
 	}
 	if err := d.print(r, stdout, files, err); err != nil {
 		return err
@@ -205,6 +214,19 @@ func (d *delivery) take(r *client.ListResult) error {
 		return d.folder.commit(files, func(written []fileState) { d.finished(item, written) })
 	}
 	return nil
+}
+
+// warnNotKept tells of the first task that has left work in its folder.
+func (d *delivery) warnNotKept(r *client.ListResult) {
+	at := strings.LastIndex(r.Task.Log, program.NotKept)
+	if at < 0 || d.warned {
+		return
+	}
+	d.warned = true
+	d.bar.hidden(func() {
+		d.c.Warn("task %d: %.200s, and that is not kept; only standard output and the files at {out} come back",
+			r.Task.Index, cli.OneLine(strings.TrimSpace(r.Task.Log[at+len(program.NotKept):])))
+	})
 }
 
 // place stages the outputs that become files, and returns the one that goes to standard output, if any.
@@ -251,7 +273,10 @@ func (d *delivery) fail(r *client.ListResult, err error) {
 	default:
 		d.failed++
 	}
-	text := fmt.Sprintf("%.200s: %s", cli.Visible(cli.Quoted(r.Item.Text)), cli.OneLine(err.Error()))
+	text := cli.OneLine(err.Error())
+	if r.Item.Text != "" {
+		text = fmt.Sprintf("%.200s: %s", cli.Visible(cli.Quoted(r.Item.Text)), text)
+	}
 	d.first = cmp.Or(d.first, text)
 	if d.c.JSON || d.failed > shownFailures {
 		return
@@ -273,7 +298,10 @@ func (d *delivery) summary(took time.Duration) string {
 	if d.job == "" {
 		return fmt.Sprintf("all %s were done before", cli.Count(d.skipped, "task"))
 	}
-	text := fmt.Sprintf("job %s: %s, %d done, %d failed, in %v", d.job, cli.Count(d.tasks, "task"), d.done, d.failed, took.Round(time.Millisecond))
+	text := fmt.Sprintf("job %s: %s, %d done, %d failed", d.job, cli.Count(d.tasks, "task"), d.done, d.failed)
+	if !d.fetched {
+		text += fmt.Sprintf(", in %v", took.Round(time.Millisecond))
+	}
 	if d.skipped > 0 {
 		text += fmt.Sprintf("; %d more were done before", d.skipped)
 	}
@@ -295,6 +323,9 @@ func (d *delivery) outcome() error {
 	case d.cancelled > 0:
 		return &client.Error{Code: client.CodeJobCancelled, Message: fmt.Sprintf("job %s was cancelled with %s", d.job, progress), Fix: d.again()}
 	case d.late > 0:
+		if d.bar.trouble != "" {
+			progress += "; before that, " + cli.OneLine(d.bar.trouble)
+		}
 		return &client.Error{Code: client.CodeDeadline, Message: "the deadline passed with " + progress, Fix: d.again()}
 	case d.failed > 0:
 		e := &client.Error{Code: client.CodeTaskFailed, Message: fmt.Sprintf("%d of %s failed; %s", d.failed, cli.Count(d.tasks, "task"), d.first), Fix: d.again()}
