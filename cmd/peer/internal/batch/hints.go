@@ -6,13 +6,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // foreign matches the placeholders of GNU parallel that are text here. After other characters, {2} is more likely a regular expression.
-var foreign = regexp.MustCompile(`(?:^|[^$])(\{(?:\.|/|//|/\.|#|%)\})|^(\{[1-9][./]{0,2}\})`)
+var foreign = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:^|[^$])(\{(?:\.|/|//|/\.|#|%)\})|^(\{[1-9][./]{0,2}\})`) })
 
 // hints returns warnings about arguments that are valid, but most likely do not mean what their writer expects.
 func hints(spec *client.ListSpec) (warnings []string) {
@@ -22,7 +23,7 @@ func hints(spec *client.ListSpec) (warnings []string) {
 	}
 	for i, arg := range spec.Command {
 		path := filepath.Clean(arg)
-		switch m := foreign.FindStringSubmatch(arg); {
+		switch m := foreign().FindStringSubmatch(arg); {
 		case m != nil:
 			warnings = append(warnings, fmt.Sprintf("%s is no placeholder here, and stays as it is; use {in}, {line}, {out} or {i}", m[1]+m[2]))
 		case shared[path] && !filepath.IsLocal(path):

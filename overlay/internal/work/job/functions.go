@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
@@ -129,11 +130,11 @@ func firstNames(names []string) string {
 }
 
 // capability matches the function of a program in a text of the scheduler's.
-var capability = regexp.MustCompile(`(?:the function )?program/[^/ ]+/[^/ ]+/v[0-9]+`)
+var capability = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:the function )?program/[^/ ]+/[^/ ]+/v[0-9]+`) })
 
 // namePrograms returns a text of the scheduler's with the names by which people know programs.
 func namePrograms(text string) string {
-	return capability.ReplaceAllStringFunc(text, func(found string) string {
+	return capability().ReplaceAllStringFunc(text, func(found string) string {
 		if entry, _, _ := program.ParseCapability(strings.TrimPrefix(found, "the function ")); entry != program.Any {
 			return "the program " + entry
 		}
