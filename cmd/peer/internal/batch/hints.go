@@ -13,7 +13,9 @@ import (
 )
 
 // foreign matches the placeholders of GNU parallel that are text here. After other characters, {2} is more likely a regular expression.
-var foreign = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?:^|[^$])(\{(?:\.|/|//|/\.|#|%)\})|^(\{[1-9][./]{0,2}\})`) })
+var foreign = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?:^|[^$])(\{(?:\.|/|//|/\.|#|%)\})|^(\{[1-9][./]{0,2}\})`)
+})
 
 // hints returns warnings about arguments that are valid, but most likely do not mean what their writer expects.
 func hints(spec *client.ListSpec) (warnings []string) {
