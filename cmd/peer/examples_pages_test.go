@@ -182,11 +182,12 @@ var examplePages = map[string]examplePage{
 		`peer sql "select max(n)`:            {prints: `\b2\n`},
 	}, fill: []string{"--from 201199", "--from 2"}},
 	"tasks.md": {notes: map[string]exampleNote{
-		"peer submit sha256":     {prints: `f5201cf555e7b13e0dc1d8c025407e0d2d96eb5728d49be67c29becdc1ee44ba(?s:.*)3 tasks, 3 done, 0 failed`},
-		"peer submit upper.wasm": {prints: `SHOUT THIS`},
-		"peer submit sleep":      {prints: `20 done`},
-		"// It may run":          notCommands,
-		"0 has 1000 bytes":       notCommands,
+		"peer submit sha256":                  {prints: `f5201cf555e7b13e0dc1d8c025407e0d2d96eb5728d49be67c29becdc1ee44ba(?s:.*)3 tasks, 3 done, 0 failed`},
+		"peer submit sha256 --text x --needs": {prints: `no peer known here fits`},
+		"peer submit upper.wasm":              {prints: `SHOUT THIS`},
+		"peer submit sleep":                   {prints: `20 done`},
+		"// It may run":                       notCommands,
+		"0 has 1000 bytes":                    notCommands,
 	}},
 	"testing.md": {notes: map[string]exampleNote{"the combine function": notCommands}},
 	"zookeeper.md": {notes: map[string]exampleNote{

@@ -28,8 +28,10 @@ const (
 // report returns the state of this peer and of the shards that it keeps.
 func (rp *Reporter) report(ctx context.Context) wire.PeerReport {
 	r := wire.PeerReport{
-		Has:     rp.job.Has(),
 		Version: Version(), Uptime: time.Since(rp.mesh.Started), Bytes: rp.replica.Disk.Totals().Bytes, Quota: rp.replica.Policy.Quota, Free: -1,
+	}
+	if rp.job != nil {
+		r.Has = rp.job.Has()
 	}
 	if free, known := rp.replica.Disk.Free(); known {
 		r.Free = free
