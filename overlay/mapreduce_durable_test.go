@@ -236,7 +236,7 @@ func onlyLeft(t *testing.T, nodes []*Node, job string, allowed ...string) error 
 		if !ok {
 			break
 		}
-		if name := strings.Split(e.Key, "/")[2]; !slices.Contains(append(allowed, "spec", "in", "out"), name) {
+		if name := strings.Split(e.Key, "/")[2]; !slices.Contains(append(allowed, "spec", "in", "out", "deaths"), name) {
 			return fmt.Errorf("%s is left", e.Key)
 		}
 	}

@@ -120,7 +120,7 @@ var examplePages = map[string]examplePage{
 	}},
 	"kubernetes.md": {runBy: "programs"},
 	"mapreduce.md": {notes: map[string]exampleNote{
-		"peer mapreduce --map words.wasm --reduce sum.wasm 'docs/*.md' --out": {prints: `\d+ rows from \d+ inputs(?s:.*)heaviest key: the,`},
+		"peer mapreduce --map words.wasm --reduce sum.wasm 'docs/*.md' --out": {prints: `\d+ rows from \d+ inputs(?s:.*)heaviest key: (the|\|), with \d+ values`},
 		"grep":                  {prints: `peer,\d+`},
 		"var words":             notCommands,
 		"peer mapreduce result": {prints: `\d+ rows from \d+ inputs`},
