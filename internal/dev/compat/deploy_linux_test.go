@@ -11,9 +11,6 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
-// checkout is the root of the source tree. Tests change their current folder.
-var checkout, _ = filepath.Abs("../../..")
-
 // testCompose runs the services of deploy/compose.yaml as Compose reads them.
 func testCompose(t *testing.T) {
 	text, err := output("docker-compose", "-f", checkout+"/deploy/compose.yaml", "config", "--format", "json")
