@@ -75,8 +75,8 @@ func (s *Scheduler) clientOf(p *peer) *client {
 }
 
 // searchClient returns where the client of an owner is in the sorted list, or belongs.
-func (h *holder) searchClient(p *peer) (int, bool) {
-	return slices.BinarySearchFunc(h.clients, p, func(c *client, p *peer) int {
+func (w *holder) searchClient(p *peer) (int, bool) {
+	return slices.BinarySearchFunc(w.clients, p, func(c *client, p *peer) int {
 		return strings.Compare(string(c.owner.id), string(p.id))
 	})
 }

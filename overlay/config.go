@@ -297,6 +297,11 @@ func (c Config) validate() error {
 	if _, err := p2p.ParseAnnounce(c.Announce); err != nil {
 		return fmt.Errorf("config Announce (--announce): %w", err)
 	}
+	return c.checkFuncs()
+}
+
+// checkFuncs returns an error for a function or a program that cannot be registered.
+func (c Config) checkFuncs() error {
 	names := make(map[string]bool)
 	for i, f := range c.Funcs {
 		err := errNil

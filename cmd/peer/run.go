@@ -94,12 +94,8 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	return cmd
 }
 
-// runPeer runs a peer until the process gets a signal, or until the peer has left the ring.
-func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
-	if err := limitMemory(f.memory); err != nil {
-		return err
-	}
-	defer trimMemory(ctx)()
+// complete puts those flags into the configuration that are not bound to its fields.
+func (f *runFlags) complete(c *cli.Console) error {
 	programs, err := f.allow.programs(c)
 	if err != nil {
 		return err
@@ -112,6 +108,18 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	f.config.Logger = c.Logger(f.logLevel.Value)
 	if engine, err := sql.Find(); err == nil {
 		f.config.SQL = engine
+	}
+	return nil
+}
+
+// runPeer runs a peer until the process gets a signal, or until the peer has left the ring.
+func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
+	if err := limitMemory(f.memory); err != nil {
+		return err
+	}
+	defer trimMemory(ctx)()
+	if err := f.complete(c); err != nil {
+		return err
 	}
 
 	probes, err := serveProbes(f.probes)

@@ -119,35 +119,35 @@ func (r *Runner) accept(a *accepted) (err error) {
 }
 
 // takes checks the arguments and the shared files of a request.
-func (e *allowed) takes(req *Request) error {
+func (a *allowed) takes(req *Request) error {
 	for _, name := range slices.Sorted(maps.Keys(req.Args)) {
-		if err := e.match(name, req.Args[name]); err != nil {
+		if err := a.match(name, req.Args[name]); err != nil {
 			return err
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.Args)) {
+	for _, name := range slices.Sorted(maps.Keys(a.Args)) {
 		if _, given := req.Args[name]; !given && name != "line" {
-			return fail(Argument, "%s needs the argument %s, which matches %s", e.Name, name, e.Args[name])
+			return fail(Argument, "%s needs the argument %s, which matches %s", a.Name, name, a.Args[name])
 		}
 	}
 	for _, f := range req.Shared {
-		if !e.AnyCode && !slices.Contains(e.Shared, f.Name) {
-			return fail(Argument, "%s takes no shared file %q; its entry lists %q", e.Name, f.Name, e.Shared)
+		if !a.AnyCode && !slices.Contains(a.Shared, f.Name) {
+			return fail(Argument, "%s takes no shared file %q; its entry lists %q", a.Name, f.Name, a.Shared)
 		}
 	}
 	return nil
 }
 
 // match checks a value against its pattern.
-func (e *allowed) match(name, value string) error {
-	switch pattern := e.patterns[name]; {
-	case e.Name == Any:
+func (a *allowed) match(name, value string) error {
+	switch pattern := a.patterns[name]; {
+	case a.Name == Any:
 	case pattern == nil && name == "line":
-		return fail(Argument, `%s takes no line: its entry needs a pattern for it, such as args = { line = "[a-z]+" }`, e.Name)
+		return fail(Argument, `%s takes no line: its entry needs a pattern for it, such as args = { line = "[a-z]+" }`, a.Name)
 	case pattern == nil:
-		return fail(Argument, "%s takes no %s; its entry has patterns for %q", e.Name, name, slices.Sorted(maps.Keys(e.Args)))
+		return fail(Argument, "%s takes no %s; its entry has patterns for %q", a.Name, name, slices.Sorted(maps.Keys(a.Args)))
 	case !pattern.MatchString(value):
-		return fail(Argument, "%s takes no %s %.60q: it must match %s", e.Name, name, value, e.Args[name])
+		return fail(Argument, "%s takes no %s %.60q: it must match %s", a.Name, name, value, a.Args[name])
 	}
 	return nil
 }

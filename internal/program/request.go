@@ -172,7 +172,7 @@ func checkPath(name string) error {
 	case len(name) > 1024 || slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 }):
 		return errors.New("it is too long")
 	case !fs.ValidPath(name) || name == ".":
-		return errors.New("it must be a relative path in UTF-8, without . and ..")
+		return errors.New("it must be a relative path in UTF-8, without . and .. as its parts")
 	case strings.ContainsFunc(name, unicode.IsControl):
 		return errors.New("it has a control character")
 	}

@@ -22,7 +22,7 @@ const (
 // Writer writes rows as a Parquet file. The same rows give the same bytes.
 type Writer struct {
 	layout *Layout
-	file   *parquet.Writer
+	file   *parquet.GenericWriter[any]
 	shred  shredder
 	leaves [][]parquet.Value // of the present row, for each column that has no columns
 	row    []parquet.Row
@@ -39,7 +39,7 @@ func (l *Layout) NewWriter(to io.Writer) *Writer {
 	w := &Writer{layout: l, row: make([]parquet.Row, 1)}
 	var root parquet.Node
 	root, w.shred = w.group(l.columns, 0)
-	w.file = parquet.NewWriter(to, parquet.NewSchema("row", root), parquet.Compression(&parquet.Snappy), parquet.CreatedBy("chorus", "1", ""))
+	w.file = parquet.NewGenericWriter[any](to, parquet.NewSchema("row", root), parquet.Compression(&parquet.Snappy), parquet.CreatedBy("chorus", "1", ""))
 	return w
 }
 
@@ -186,17 +186,17 @@ func scalar(t reflect.Type) (parquet.Node, func(reflect.Value) (parquet.Value, e
 	if kind := t.Kind(); kind != reflect.Int && kind != reflect.Uint {
 		bits = 8 * int(t.Size())
 	}
-	integer := func(n int64) (parquet.Value, error) {
+	integer := func(n int64) parquet.Value {
 		if bits < 64 {
-			return parquet.Int32Value(int32(n)), nil
+			return parquet.Int32Value(int32(n))
 		}
-		return parquet.Int64Value(n), nil
+		return parquet.Int64Value(n)
 	}
 	switch zero := reflect.Zero(t); {
 	case zero.CanInt():
-		return parquet.Int(bits), func(v reflect.Value) (parquet.Value, error) { return integer(v.Int()) }
+		return parquet.Int(bits), func(v reflect.Value) (parquet.Value, error) { return integer(v.Int()), nil }
 	case zero.CanUint():
-		return parquet.Uint(bits), func(v reflect.Value) (parquet.Value, error) { return integer(int64(v.Uint())) }
+		return parquet.Uint(bits), func(v reflect.Value) (parquet.Value, error) { return integer(int64(v.Uint())), nil }
 	case t.Kind() == reflect.Float32:
 		return parquet.Leaf(parquet.FloatType), func(v reflect.Value) (parquet.Value, error) { return parquet.FloatValue(float32(v.Float())), nil }
 	case t.Kind() == reflect.Float64:

@@ -31,7 +31,7 @@ func params(size int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(
 // mix is what mixFunc computes. Each byte that a task reads, and their order, changes all that it writes.
 func mix(params, item []byte, number, parts int, reads [][][]byte) (block [][]byte) {
 	h := sha256.New()
-	fmt.Fprintln(h, params, item, number)
+	fmt.Fprintf(h, "%v %v %v\n", params, item, number)
 	for _, sections := range reads {
 		for _, section := range sections {
 			fmt.Fprintln(h, len(section))

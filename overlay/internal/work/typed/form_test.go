@@ -19,7 +19,7 @@ type edge struct{ from, to int }
 
 type cached struct {
 	Name  string
-	mu    sync.Mutex
+	mu    sync.Mutex //nolint:unused // a field that cannot travel
 	count int
 	Token string `json:"-"`
 }

@@ -89,7 +89,7 @@ func TestMapReduceSortsKeysByValue(t *testing.T) {
 var lastDigits = overlay.MapReduce("digits/v1", func(_ context.Context, line overlay.Line, emit func(int, int)) error {
 	emit(-1, 1)
 	n, err := strconv.Atoi(line.Text())
-	emit(n%10, n/n)
+	emit(n%10, 2*n/(n+n)) // 1, or a panic for 0
 	return err
 }, func(_ context.Context, _ int, ones iter.Seq[int], emit func(int)) error {
 	emit(len(slices.Collect(ones)))
