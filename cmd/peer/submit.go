@@ -6,7 +6,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,28 +15,6 @@ import (
 
 // maxTasks is how many tasks a job may have.
 const maxTasks = 1 << 16
-
-// submitFlags are the flags of `peer submit`.
-type submitFlags struct {
-	input     string
-	inputFile string
-	text      string
-	each      string
-	n         int
-	wait      bool
-	limit     time.Duration
-	memory    int64
-
-	grant    string
-	durable  bool
-	verify   int
-	priority int
-	retries  int
-	deadline time.Duration
-	needs    needsFlags
-
-	list listFlags
-}
 
 // submitCommand returns the command `peer submit`.
 func submitCommand(c *cli.Console) *cobra.Command {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -244,4 +245,14 @@ func (f *folder) finish(s staged) (fileState, error) {
 func (f *folder) wait() error {
 	f.syncing.Wait()
 	return f.err
+}
+
+func copyOutput(to io.Writer, o *client.ListOutput) error {
+	from, err := o.Open()
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	_, err = io.Copy(to, from)
+	return err
 }

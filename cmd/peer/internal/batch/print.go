@@ -75,16 +75,6 @@ func (d *delivery) printJSON(r *client.ListResult, stdout *client.ListOutput, fi
 	return err
 }
 
-func copyOutput(to io.Writer, o *client.ListOutput) error {
-	from, err := o.Open()
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	_, err = io.Copy(to, from)
-	return err
-}
-
 // textWatcher is a writer that remembers the last byte, and whether any byte was no text.
 type textWatcher struct {
 	w      io.Writer

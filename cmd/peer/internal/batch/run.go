@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
@@ -22,43 +20,6 @@ const (
 	shownFailures = 20
 	shownLog      = 3
 )
-
-// Options say where the outputs of a list go.
-type Options struct {
-	Folder  string // "": standard output
-	Suffix  string // of the files in Folder that hold standard output
-	InOrder bool
-	Raw     bool // no newline is added to a text that lacks one
-
-	Identity string // tells this command from others in the record
-	Resume   bool
-	Detach   bool                // only start a durable list
-	Only     func(task int) bool // if not nil, selects the results
-}
-
-// delivery writes the results of one list.
-type delivery struct {
-	c       *cli.Console
-	o       Options
-	out     *bufio.Writer
-	names   func() cli.PeerNames
-	folder  *folder // nil: all goes to standard output
-	record  *record // nil: none is kept
-	bar     *bar
-	job     string
-	durable bool
-	fetched bool // another command has started the list, so its time is not known
-	tasks   int
-	skipped int
-	warned  bool // of work that is not kept
-
-	mu        sync.Mutex // guards the counts; files are finished in the background
-	done      int
-	failed    int
-	cancelled int
-	late      int
-	first     string // the first failure
-}
 
 // Run starts a list and delivers its results. The error tells of the tasks that failed.
 func Run(ctx context.Context, c *cli.Console, cl *client.Client, spec client.ListSpec, o Options) (err error) {
@@ -116,10 +77,6 @@ func Fetch(ctx context.Context, c *cli.Console, cl *client.Client, job string, o
 	}
 	defer run.Close()
 	return d.deliver(ctx, cl, run)
-}
-
-func newDelivery(ctx context.Context, c *cli.Console, cl *client.Client, o Options) *delivery {
-	return &delivery{c: c, o: o, out: bufio.NewWriter(c.Out), names: sync.OnceValue(func() cli.PeerNames { return cli.NamesOf(ctx, cl) })}
 }
 
 func printStarted(c *cli.Console, run *client.ListRun) error {

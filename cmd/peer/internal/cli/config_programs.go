@@ -34,28 +34,6 @@ func (p *Program) Check() error {
 	return nil
 }
 
-// loadProgram takes an entry of the config file that lies below programTable.
-func (s *Settings) loadProgram(path string, e entry) error {
-	parts := strings.SplitN(e.key, ".", 3)
-	if len(parts) < 3 && !e.table {
-		return badConfig(path, e.line, "key %q: each program has a table of its own, such as [program.thumb]", e.key)
-	}
-	if len(parts) == 1 {
-		return nil
-	}
-	i := slices.IndexFunc(s.Programs, func(p *Program) bool { return p.Name == parts[1] })
-	if i < 0 {
-		i, s.Programs = len(s.Programs), append(s.Programs, &Program{Entry: program.Entry{Name: parts[1]}, path: path, line: e.line})
-	}
-	if len(parts) == 2 {
-		return nil
-	}
-	if err := s.Programs[i].set(parts[2], e); err != nil {
-		return badConfig(path, e.line, "key %q: %v", e.key, err)
-	}
-	return nil
-}
-
 // set sets one key of the table.
 func (p *Program) set(key string, e entry) error {
 	lists := map[string]*[]string{"run": &p.Run, "from": &p.From, "shared": &p.Shared, "read": &p.Read, "write": &p.Write}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/internal/program"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -243,4 +244,26 @@ func ValueOf(f *pflag.Flag) string {
 		return strings.Join(values, ",")
 	}
 	return f.Value.String()
+}
+
+// loadProgram takes an entry of the config file that lies below programTable.
+func (s *Settings) loadProgram(path string, e entry) error {
+	parts := strings.SplitN(e.key, ".", 3)
+	if len(parts) < 3 && !e.table {
+		return badConfig(path, e.line, "key %q: each program has a table of its own, such as [program.thumb]", e.key)
+	}
+	if len(parts) == 1 {
+		return nil
+	}
+	i := slices.IndexFunc(s.Programs, func(p *Program) bool { return p.Name == parts[1] })
+	if i < 0 {
+		i, s.Programs = len(s.Programs), append(s.Programs, &Program{Entry: program.Entry{Name: parts[1]}, path: path, line: e.line})
+	}
+	if len(parts) == 2 {
+		return nil
+	}
+	if err := s.Programs[i].set(parts[2], e); err != nil {
+		return badConfig(path, e.line, "key %q: %v", e.key, err)
+	}
+	return nil
 }
