@@ -155,7 +155,7 @@ func (e *engine) exercise(home string, setToken func(string)) {
 		c.awaitReady()
 	}
 	all[0].must("peer", "wait", "--timeout", wait.Patience.String())
-	all[0].must("peer", "ns", "set", "app", "--ordered")
+	all[0].must("peer", "ns", "set", "app", "--class", "ordered")
 	var keys []string
 	write := func(at *container) {
 		for _, key := range []string{fmt.Sprint("plain", len(keys)), fmt.Sprint("app/", len(keys))} {
