@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -122,10 +123,12 @@ func TestLargeChange(t *testing.T) {
 
 // A log waits while the disk's queue is full. It could not go on without its writes.
 func TestBusyDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
 	s := newStorage(t)
+	resume, err := s.disk.Stall() // a disk that works may empty the queue as fast as it is filled
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resume()
 	w := []disk.Write{{Key: []byte("k"), Value: make([]byte, maxBatch)}}
 	for {
 		if _, err := s.disk.QueueBatch(2, w, true); errors.Is(err, disk.ErrBusy) {
@@ -134,6 +137,7 @@ func TestBusyDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	time.AfterFunc(10*queuePause, resume)
 	if err := s.put(t.Context(), w); err != nil {
 		t.Fatal(err)
 	}
