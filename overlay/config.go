@@ -110,7 +110,7 @@ type Config struct {
 	// must call [Init].
 	Programs []Program
 	// SQL is the path of the program peer-sql, by which this peer answers its part of SQL queries (sql.Find looks
-	// for it); default: none, and other peers answer them.
+	// for it); default: none, and other peers answer them. Streams and queries over HTTP take it too, and look for one by default.
 	SQL string
 	// ReplaceAfter is how long a voter must be unreachable before another peer takes its place in the shards; default
 	// 30 s. Its data is kept meanwhile, so a restart is cheap. While no peer of a Zone of several is live, it is ten times

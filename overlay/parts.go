@@ -73,7 +73,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.control.Lists, n.report.ProgramTasks = n.lists, n.lists.Stats
 	n.directory = directory.New(n.mesh, n.replica, n.ring, n.kv, n.ordered)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
-	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, cfg.engine)
+	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, n.streamEngine(keys))
 	n.calls.Calls = calls.Member{
 		Ordered: n.ordered, Store: n.kv, Blobs: n.blob, Driver: n.job, Placement: n.placement, Reporter: n.report, Watches: n.watch, Steps: n.steps,
 		Tables: n.tables,

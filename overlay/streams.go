@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 )
 
 // Streams: queries that are asked of each window of a table that grows.
@@ -34,4 +35,17 @@ func (n *Node) Streams(ctx context.Context) ([]StreamInfo, error) {
 // stream of the name.
 func (n *Node) StopStream(ctx context.Context, name string) error {
 	return n.streams.Stop(ctx, name)
+}
+
+// streamEngine returns what answers the queries of this peer's streams: peer-sql, unless a test has set another engine.
+func (n *Node) streamEngine(ring stream.Ring) stream.Engine {
+	if n.cfg.engine != nil {
+		return n.cfg.engine
+	}
+	return stream.NewDuckDB(ring, n.cfg.SQL, func() string {
+		if n.replica.InFolder() {
+			return n.mesh.Home.Path("streams")
+		}
+		return ""
+	})
 }

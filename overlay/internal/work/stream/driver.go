@@ -64,16 +64,8 @@ type Ring interface {
 	TryLock(ctx context.Context, name string, opts ...client.PutOption) (*client.Lock, error)
 }
 
-// New returns a driver. The engine is peer-sql, unless there is another one.
+// New returns a driver.
 func New(m *mesh.Peer, r *replica.Local, ring Ring, tables *table.Tables, engine Engine) *Driver {
-	if engine == nil {
-		engine = NewDuckDB(ring, func() string {
-			if r.InFolder() {
-				return m.Home.Path("streams")
-			}
-			return ""
-		})
-	}
 	d := &Driver{mesh: m, replica: r, ring: ring, catalog: NewCatalog(ring, tables), engine: engine, streams: make(map[string]*candidate)}
 	d.clock.mesh = m
 	return d

@@ -35,6 +35,7 @@ var _ Engine = (*DuckDB)(nil)
 // DuckDB is the engine in the program peer-sql.
 type DuckDB struct {
 	ring   Ring
+	path   string        // of peer-sql; "" has sql.Find look for it
 	parent func() string // of the folder; "": where the system keeps temporary files
 
 	mu     sync.Mutex
@@ -43,8 +44,8 @@ type DuckDB struct {
 }
 
 // NewDuckDB returns the engine. It makes a folder for its files in another one when it needs it.
-func NewDuckDB(ring Ring, parent func() string) *DuckDB {
-	return &DuckDB{ring: ring, parent: parent, files: make(map[string]string)}
+func NewDuckDB(ring Ring, path string, parent func() string) *DuckDB {
+	return &DuckDB{ring: ring, path: path, parent: parent, files: make(map[string]string)}
 }
 
 // open returns the folder. It removes those that processes left behind which were killed.
@@ -77,7 +78,10 @@ func (d *DuckDB) Close() {
 }
 
 // Ready implements Engine.
-func (*DuckDB) Ready() bool {
+func (d *DuckDB) Ready() bool {
+	if d.path != "" {
+		return true
+	}
 	_, err := sql.Find()
 	return err == nil
 }
@@ -93,7 +97,7 @@ func (d *DuckDB) study(ctx context.Context, q *live.Question) error {
 	if err != nil {
 		return err
 	}
-	return q.Study(ctx, live.Engine{Folder: folder})
+	return q.Study(ctx, live.Engine{Path: d.path, Folder: folder})
 }
 
 // Answer implements Engine.
@@ -102,7 +106,7 @@ func (d *DuckDB) Answer(ctx context.Context, s client.StreamSpec, q *live.Questi
 	if err != nil {
 		return nil, err
 	}
-	e := live.Engine{Folder: folder, Files: func(name string) ([]string, error) {
+	e := live.Engine{Path: d.path, Folder: folder, Files: func(name string) ([]string, error) {
 		if len(s.Files[name]) == 0 {
 			return nil, &live.Error{Problem: fmt.Sprintf("the stream has no file %q", name), Fix: "start it by peer stream run, which takes the files along"}
 		}
