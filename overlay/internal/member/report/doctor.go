@@ -70,7 +70,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	}
 	places := rp.layoutOf(own, visits, survey)
 	checks := append(checkPeers(visits, rp.mesh.WordFor),
-		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()),
+		rp.examineReach(),
 		CheckClock(rp.mesh.Now(), visits),
 		rp.withRoom(rp.checkDisk()),
 		checkAgreement(status),

@@ -1,13 +1,33 @@
 package report
 
 import (
+	"slices"
+
 	"github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
+
+// examineReach is checkReach for this peer. A ring of several peers that all listen on loopback was meant for one machine.
+func (rp *Reporter) examineReach() client.Check {
+	c := checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs())
+	if peers := rp.mesh.View().Peers(); c.State == client.CheckWarn && len(peers) > 1 && !slices.ContainsFunc(peers, beyondLoopback) {
+		return Fine("reach", "loopback only, like all peers of this ring; a peer on another machine can join only after --listen is changed")
+	}
+	return c
+}
+
+// beyondLoopback reports whether a peer may have an address other than loopback. One behind a NAT may tell none.
+func beyondLoopback(p chord.Peer) bool {
+	return len(p.Addrs) == 0 || slices.ContainsFunc(p.Addrs, func(s string) bool {
+		a, err := multiaddr.NewMultiaddr(s)
+		return err != nil || !manet.IsIPLoopback(a) || mesh.IsRelayed(a)
+	})
+}
 
 // checkReach says whether others can reach this peer. r is what others have found out. If nobody could
 // tell, the addresses of this peer decide.

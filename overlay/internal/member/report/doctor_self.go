@@ -59,7 +59,7 @@ func (rp *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte
 	ctx, cancel := context.WithTimeout(ctx, time.Until(req.Deadline)/2)
 	defer cancel()
 	checks := []client.Check{
-		checkReach(rp.mesh.Host.Reach(), rp.mesh.Host.Addrs()), rp.withRoom(rp.checkDisk()), rp.CheckPass(nil), rp.checkIdentity(),
+		rp.examineReach(), rp.withRoom(rp.checkDisk()), rp.CheckPass(nil), rp.checkIdentity(),
 		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	}
 	checks = slices.Concat(checks, rp.checkMisfit(), rp.checkPrograms(), rp.examineSpeed())
