@@ -20,7 +20,7 @@ func TestDemoOnce(t *testing.T) {
 	if r.code != 0 {
 		t.Fatalf("exit %d\n%s%s", r.code, r.out, r.err)
 	}
-	for _, word := range []string{"ada", "enzo", "songs/aria", "200 tasks", "is killed", "100 of 100 keys"} {
+	for _, word := range []string{"ada", "enzo", "songs/aria", "200 tasks", "a MapReduce", "takes the lock", "the table clicks", "is killed", "starts again", "100 of 100 keys"} {
 		if !strings.Contains(r.out, word) {
 			t.Errorf("the story lacks %q:\n%s", word, r.out)
 		}

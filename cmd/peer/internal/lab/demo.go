@@ -13,8 +13,7 @@ import (
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/cmd/peer/internal/page"
-	"github.com/chorus-net/chorus/netsim/cluster"
-	"github.com/chorus-net/chorus/overlay"
+	"github.com/chorus-net/chorus/compute/sql"
 )
 
 // minDemo is the least number of peers in a demo. With fewer than three, the others have no majority after
@@ -29,8 +28,10 @@ func DemoCommand(c *cli.Console) *cobra.Command {
 		Use:   "demo",
 		Short: "Run a demo ring on this machine, and kill a peer of it",
 		Long: `Run several real peers in this process, over libp2p on loopback, with their
-disks in a temporary folder. They store keys, share tasks, and survive the loss
-of one peer. Nothing else is changed, and the folder is removed at the end.
+disks in a temporary folder. They store keys, share tasks, run a MapReduce, hold
+a lock, append to a table, and survive the loss of one peer. If peer-sql is
+installed, a stream counts the events of the table. Nothing else is changed, and
+the folder is removed at the end.
 
 The demo stays up until you interrupt it. With --once it ends after the story,
 with exit status 0 if everything worked, and 5 if not.`,
@@ -62,16 +63,13 @@ func runDemo(ctx context.Context, c *cli.Console, n int, once bool) (err error) 
 	}
 	s := &story{c: c, out: out, start: time.Now(), doc: demoDoc{Peers: n, Failed: []string{}}}
 	s.tell("%s start, each with a disk of its own in %s", sentence(demoNames[:n]), dir)
-	s.ring, err = cluster.Start(ctx, cluster.Settings{
-		Peers: n,
-		Dir:   dir,
-		Names: demoNames[:n],
-		Node:  overlay.Config{Workers: 1}, // all peers share the cores of this machine
-	})
+	s.engine, _ = sql.Find() // without it the demo has no stream
+	ring, err := startDemoRing(ctx, dir, n, s.engine)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.ring.Close()) }()
+	defer func() { err = errors.Join(err, ring.close()) }()
+	s.ring, s.demo = ring.ring, ring
 	if err := s.play(ctx); err != nil {
 		return s.broken(ctx, err)
 	}
@@ -88,20 +86,21 @@ func runDemo(ctx context.Context, c *cli.Console, n int, once bool) (err error) 
 	case !held:
 		s.tell("not all of that held: %s", strings.Join(s.doc.Failed, "; "))
 	}
-	ring := &demoRing{ring: s.ring}
 	site, err := page.Listen(0, ring.connect, ring, c.Logger("error"))
 	if err != nil {
 		return err
 	}
 	s.tell("the ring stays up; watch it in a browser, where a click kills a peer or starts it again:\n\n        %s\n", site.URL())
 	fmt.Fprintln(out, "        Talk to it from another shell:")
-	for _, line := range []string{"get " + storyKey, "ring", "submit primes --input 1000000 --n 50"} {
+	lines := []string{"get " + storyKey, "ring", "submit primes --input 1000000 --n 50", "job show " + s.doc.Job}
+	if s.doc.Stream != "" {
+		lines = append(lines, `sql "select page, count(*) as clicks from `+storyTable+` group by page"`, "table read "+storyStream+" --follow")
+	}
+	for _, line := range lines {
 		fmt.Fprintf(out, "\n        %s %s --home %s", invocation(), line, s.ring.Home(0))
 	}
 	fmt.Fprint(out, "\n\n        Ctrl-C ends it and removes the folder.\n")
-	err = site.Serve(ctx)
-	ring.mu.Lock() // a peer that is being started must not write into the folder any more; nobody starts one afterwards
-	return err
+	return site.Serve(ctx)
 }
 
 // invocation returns how the program was started, for commands that people can copy.

@@ -4,20 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/page"
-	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// demoRing is the ring of a demo as its page uses it: a click kills a peer, or starts it again.
-type demoRing struct {
-	ring *cluster.Cluster
-	mu   sync.Mutex // held while a peer starts: a cluster starts one at a time
-}
-
+// The page of a demo can kill a peer, and start it again.
 var _ page.Switch = (*demoRing)(nil)
 
 // connect calls a function with a connection to the first peer that runs.
@@ -69,6 +62,9 @@ func (d *demoRing) Kill(id string) error {
 func (d *demoRing) Start(ctx context.Context, id string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.closed {
+		return client.ErrClosed
+	}
 	i, err := d.find(id)
 	if err != nil || d.ring.Nodes()[i].Alive() {
 		return err

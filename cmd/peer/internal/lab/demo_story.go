@@ -42,11 +42,13 @@ type demoDoc struct {
 	Peers   int            `json:"peers"`
 	AgreedS float64        `json:"agreed_s"` // seconds until all peers saw the same ring
 	Keys    int            `json:"keys"`
-	Tasks   int            `json:"tasks"`   // tasks that were done
-	ByPeer  map[string]int `json:"by_peer"` // how many tasks each peer ran
-	TasksS  float64        `json:"tasks_s"` // seconds that the tasks took
-	Killed  string         `json:"killed"`  // name of the peer that was killed
-	Read    int            `json:"read"`    // how many keys could be read after the kill
+	Tasks   int            `json:"tasks"`            // tasks that were done
+	ByPeer  map[string]int `json:"by_peer"`          // how many tasks each peer ran
+	TasksS  float64        `json:"tasks_s"`          // seconds that the tasks took
+	Job     string         `json:"job"`              // ID of the MapReduce
+	Stream  string         `json:"stream,omitempty"` // its name; there is none without peer-sql
+	Killed  string         `json:"killed"`           // name of the peer that was killed
+	Read    int            `json:"read"`             // how many keys could be read after the kill
 	ReadS   float64        `json:"read_s"`
 	Failed  []string       `json:"failed"` // what did not hold; empty if all is well
 	WallS   float64        `json:"wall_s"`
@@ -54,12 +56,14 @@ type demoDoc struct {
 
 // story runs the steps of the demo. It prints what happens, and checks that it is true.
 type story struct {
-	c     *cli.Console
-	out   io.Writer
-	ring  *cluster.Cluster
-	named cli.PeerNames // names of the peers by ID
-	start time.Time
-	doc   demoDoc
+	c      *cli.Console
+	out    io.Writer
+	ring   *cluster.Cluster
+	demo   *demoRing
+	engine string        // the path of peer-sql, or ""
+	named  cli.PeerNames // names of the peers by ID
+	start  time.Time
+	doc    demoDoc
 }
 
 // tell prints a line, with the time since the start.
@@ -100,7 +104,7 @@ func (s *story) play(ctx context.Context) error {
 	for _, node := range s.ring.Nodes() {
 		s.named[node.ID()] = node.Name()
 	}
-	for _, step := range []func(context.Context) error{s.agree, s.keep, s.read, s.work, s.kill} {
+	for _, step := range []func(context.Context) error{s.agree, s.keep, s.read, s.work, s.count, s.lock, s.click, s.kill, s.revive} {
 		if err := bounded(ctx, step); err != nil {
 			return err
 		}
@@ -204,9 +208,9 @@ func (s *story) read(ctx context.Context) error {
 	return nil
 }
 
-// work submits tasks to the second peer, and prints how many of them each peer ran.
+// work submits tasks to the first peer, and prints how many of them each peer ran.
 func (s *story) work(ctx context.Context) error {
-	busy := s.ring.Nodes()[1]
+	busy := s.first()
 	began := time.Now()
 	inputs := make([][]byte, storyTasks)
 	for i := range inputs {
@@ -263,6 +267,21 @@ func (s *story) kill(ctx context.Context) error {
 	return nil
 }
 
+// revive starts the killed peer again. Otherwise a visitor's first kill would be the second, and take the majority of some keys.
+func (s *story) revive(ctx context.Context) error {
+	began := time.Now()
+	for id := range s.demo.Stopped() {
+		if err := s.demo.Start(ctx, id); err != nil {
+			return err
+		}
+	}
+	if health, err := s.first().WaitWell(ctx, nil); err != nil {
+		return fmt.Errorf("%s: %w", strings.Join(health.Why, "; "), err)
+	}
+	s.tell("%s starts again from its disk; %s later every key has its three copies", s.doc.Killed, took(began))
+	return nil
+}
+
 // first returns the peer through which keys are stored and read.
 func (s *story) first() *overlay.Node { return s.ring.Nodes()[0] }
 
@@ -272,7 +291,7 @@ func (s *story) last() *overlay.Node {
 	return nodes[len(nodes)-1]
 }
 
-// victim returns the peer to kill: one that stores the record, but neither the first nor the second. There
+// victim returns the peer to kill: one that stores the record, but neither of the two that want the lock. There
 // is one, because a record has three replicas.
 func (s *story) victim(record overlay.Record) *overlay.Node {
 	for _, node := range slices.Backward(s.ring.Nodes()[2:]) {
