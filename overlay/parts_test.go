@@ -34,24 +34,27 @@ func (e fakeEngine) Name() string { return e.name }
 
 func (e fakeEngine) register(r *worker.Registry) error {
 	return r.Register(e.name, func(ctx context.Context, input []byte) ([]byte, error) {
-		return FromContext(ctx).steps.Task(ctx, input, func(ctx context.Context, _ []byte) (f steps.Functions, err error) {
-			f.Files = func(number int, files []steps.LocalFile, emit shuffle.Emit) error {
-				e.meet(ctx)
-				var all []string
-				for _, f := range files {
-					if e.read != nil {
-						e.read(f.Path)
-					}
-					b, err := os.ReadFile(f.Path)
-					if err != nil {
-						return err
-					}
-					all = append(all, f.Table+":"+string(b))
-				}
-				key := binary.BigEndian.AppendUint64(nil, uint64(number))
-				return emit(binary.BigEndian.AppendUint64(key, 0), []byte(strings.Join(all, ",")))
+		return FromContext(ctx).steps.DoSorted(ctx, input, func(ctx context.Context, t *steps.Task) error {
+			files, err := t.Files(ctx)
+			if err != nil {
+				return err
 			}
-			return f, nil
+			e.meet(ctx)
+			var all []string
+			for _, f := range files {
+				if e.read != nil {
+					e.read(f.Path)
+				}
+				b, err := os.ReadFile(f.Path)
+				if err != nil {
+					return err
+				}
+				all = append(all, f.Table+":"+string(b))
+			}
+			return t.Sort(steps.Combiner{}, func(emit shuffle.Emit) error {
+				key := binary.BigEndian.AppendUint64(nil, uint64(t.Number))
+				return emit(binary.BigEndian.AppendUint64(key, 0), []byte(strings.Join(all, ",")))
+			})
 		})
 	})
 }

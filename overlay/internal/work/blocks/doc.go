@@ -1,7 +1,7 @@
 // Package blocks keeps what the tasks of one job hand on to those of the next: files of this peer, beside its
 // store, that other peers read.
 //
-// A run is here a set of blocks that go together: those of a MapReduce, or of one step of another plan. It has an owner,
+// A run is here a set of blocks that go together: as a rule those of one step of a plan. It has an owner,
 // the peer that began it, and an ID that nobody can guess. A task writes
 // one block for all its readers, and each reads the ranges that are for it. Blocks are not replicated: if a
 // peer is lost, the tasks that wrote its blocks run again elsewhere. Which blocks count is decided by package

@@ -47,8 +47,8 @@ func (r *Run) newBatch(s *stage, numbers []int) *batch {
 	if list := s.missing(numbers, gone); len(list) == 0 || !s.ready(list, gone) {
 		return nil
 	}
-	if r.joins && len(s.reads) > 0 { // a shuffled query's blocks are keyed by chunk, not by join key
-		r.findHeaviestJoinKey(s.reads[0].from.tasks)
+	for _, e := range s.reads {
+		r.findHeaviestJoinKey(e.from.tasks)
 	}
 	if s.shareHeavy() {
 		r.journal.divided(s)
@@ -72,7 +72,10 @@ func (r *Run) newBatch(s *stage, numbers []int) *batch {
 // add describes a task, with the places of all blocks that it reads.
 func (b *batch) add(i int, owner chord.PeerID, verified bool) {
 	s := b.stage
-	step := &stepTask{Number: s.partOf(i), Parts: s.Parts, Inline: min(maxInline, inlineOfStep/len(s.tasks)), Pieces: s.shared}
+	step := &stepTask{Number: s.partOf(i), Parts: s.Parts, Inline: min(maxInline, inlineOfStep/len(s.tasks)), Pieces: s.shared, Sorted: s.Sorted}
+	if i >= s.width {
+		step.Share = i
+	}
 	if s.pieces != nil {
 		step.Pieces = slices.Concat(s.pieces[step.Number], s.shared)
 	}
@@ -81,7 +84,7 @@ func (b *batch) add(i int, owner chord.PeerID, verified bool) {
 	}
 	var near []chord.PeerID
 	var largest int64
-	room := int64(min(maxCarried, carriedOfJob/len(b.list)))
+	room := b.room()
 	known := make(map[chord.PeerID]int)
 	for read, e := range s.reads {
 		from := taskRead{Run: e.from.space.id[:], Whole: e.how != ByPart}
@@ -95,10 +98,7 @@ func (b *batch) add(i int, owner chord.PeerID, verified bool) {
 				at = len(step.Peers)
 				known[peer], step.Peers = at, append(step.Peers, []byte(peer))
 			}
-			x := blockRange{Task: task, Peer: at, Name: w.block, At: p.Offset, Size: p.Length, Sum: p.Sum[:]}
-			if !s.sorted {
-				x.Rows = p.Records
-			}
+			x := blockRange{Task: task, Peer: at, Name: w.block, At: p.Offset, Size: p.Length, Sum: p.Sum[:], Rows: p.Records}
 			if w.inline && p.Length <= room {
 				x.Data, room = w.data[p.Offset:p.Offset+p.Length], room-p.Length
 			}
@@ -109,22 +109,21 @@ func (b *batch) add(i int, owner chord.PeerID, verified bool) {
 		})
 		step.Reads = append(step.Reads, from)
 	}
-	t := task{Run: s.space.id[:], Owner: []byte(owner), Params: s.Params, Verified: verified}
-	switch {
-	case !s.sorted:
-		t.Step = step
-	case len(s.reads) == 0:
-		t.Map = &mapTask{Number: i, Parts: s.Parts, Pieces: step.Pieces}
-	default:
-		t.Reduce = &reduceTask{Number: i, Peers: step.Peers, Blocks: step.Reads[0].Blocks, Shared: s.shared}
-	}
 	if near != nil && !verified {
 		if b.near == nil {
 			b.near = make([][]chord.PeerID, len(b.list))
 		}
 		b.near[len(b.tasks)] = near
 	}
-	b.tasks = append(b.tasks, t)
+	b.tasks = append(b.tasks, task{Run: s.space.id[:], Owner: []byte(owner), Params: s.Params, Step: step, Verified: verified})
+}
+
+// room returns how many bytes of inline blocks the input of each task may carry. The places of very many blocks fill an input alone.
+func (b *batch) room() int64 {
+	if b.stage.blocksRead() > maxMaps/2 {
+		return 0
+	}
+	return int64(min(maxCarried, carriedOfJob/len(b.list)))
 }
 
 // runBatch runs a batch, and takes in each result as it comes.
@@ -178,7 +177,11 @@ func (r *Run) jobOf(ctx context.Context, b *batch) (client.JobSpec, error) {
 	}
 	spec.Code, spec.Keys, spec.Grant = client.Code{Func: b.stage.Func}, false, ""
 	for i := range b.tasks {
-		input, err := json.Marshal(&b.tasks[i])
+		t := &b.tasks[i]
+		if b.stage.older {
+			t = t.older()
+		}
+		input, err := json.Marshal(t)
 		if err != nil {
 			return spec, err
 		}
@@ -228,7 +231,7 @@ func (r *Run) take(b *batch, at int, res *client.TaskResult) error {
 		}
 		r.meet(b, peer)
 	}
-	if s == r.last && !s.sorted {
+	if s == r.last && !s.Sorted {
 		res.Index, res.Output = task, nil
 		w.result = res
 	}
@@ -268,8 +271,8 @@ func (r *Run) accept(b *batch, at int, w written, peer chord.PeerID) error {
 	r.journal.done(s, task, &w)
 	r.keepNote(s, task, w.note)
 	r.count(s, &w, again)
-	if step := b.tasks[at].Step; step != nil && !w.failed() { // the peer now has a copy of each whole block that the task read
-		for read, from := range step.Reads {
+	if !w.failed() { // the peer now has a copy of each whole block that the task read
+		for read, from := range b.tasks[at].Step.Reads {
 			for _, x := range from.Blocks {
 				if source := &b.reads[read].from.tasks[x.Task]; from.Whole && !x.carried() && slices.Equal(source.block, x.Name) {
 					source.addHolder(peer)
@@ -308,9 +311,8 @@ func (b *batch) read(at int, res *client.TaskResult) (w written, missed []miss, 
 	if err := json.Unmarshal(res.Output, &out); err != nil {
 		return w, nil, fmt.Errorf("read what it wrote: %w", err)
 	}
-	if len(out.Lost)+len(out.Missed) > 0 {
-		missed, err = b.tasks[at].misses(&out)
-		return w, missed, err
+	if out.readOlder(b.tasks[at].Step); len(out.Missed) > 0 {
+		return w, out.Missed, b.tasks[at].Step.checkMisses(out.Missed)
 	}
 	w = written{block: out.Block, figures: out.Figures, ms: res.MS, note: out.Note, inline: out.Inline, atOwner: out.Inline, data: out.Data}
 	if w.index, err = shuffle.DecodeIndex(out.Index); err != nil {
@@ -324,32 +326,18 @@ func (s *stage) checkBlock(w *written) error {
 	switch {
 	case len(w.index) != s.Parts:
 		return fmt.Errorf("it wrote %d parts instead of %d", len(w.index), s.Parts)
-	case len(w.block) != len(wire.BlockName{}), w.inline && (s.sorted || int64(len(w.data)) != w.size()):
+	case len(w.block) != len(wire.BlockName{}), w.inline && (s.older || int64(len(w.data)) != w.size()):
 		return errTask
 	}
 	return nil
 }
 
-// misses returns the blocks that a task has missed. It refuses one that the task was not told of.
-func (t *task) misses(out *result) ([]miss, error) {
-	var reads []taskRead
-	missed := out.Missed
-	if t.Step != nil {
-		reads = t.Step.Reads
-	}
-	if t.Reduce != nil {
-		reads = []taskRead{{Blocks: t.Reduce.Blocks}}
-		for _, x := range t.Reduce.Blocks {
-			if slices.Contains(out.Lost, x.Task) {
-				missed = append(missed, miss{Task: x.Task, Peer: t.Reduce.Peers[x.Peer]})
-			}
+// checkMisses refuses a block that the task was not told of.
+func (t *stepTask) checkMisses(missed []miss) error {
+	for _, m := range missed {
+		if m.Read < 0 || m.Read >= len(t.Reads) || !slices.ContainsFunc(t.Reads[m.Read].Blocks, func(x blockRange) bool { return x.Task == m.Task }) {
+			return errors.New("it misses a block that it does not read")
 		}
 	}
-	unknown := func(m miss) bool {
-		return m.Read < 0 || m.Read >= len(reads) || !slices.ContainsFunc(reads[m.Read].Blocks, func(x blockRange) bool { return x.Task == m.Task })
-	}
-	if len(missed) == 0 || slices.ContainsFunc(missed, unknown) {
-		return nil, errors.New("it misses a block that it does not read")
-	}
-	return missed, nil
+	return nil
 }

@@ -69,9 +69,10 @@ func (r *Run) checkpoint(ctx context.Context, s *stage) (lost bool, err error) {
 	return false, nil
 }
 
-// worthSaving returns the length of the lineage of a stage that is to be saved now, and 0 for any other. The caller holds the lock.
+// worthSaving returns the length of the lineage of a stage that is to be saved now, and 0 for any other. Sorted blocks are never
+// saved, since their sums are not those of their bytes. The caller holds the lock.
 func (r *Run) worthSaving(s *stage) (depth int) {
-	if s.saved || s.sorted || s == r.last && !s.Keep {
+	if s.saved || s.Sorted || s == r.last && !s.Keep {
 		return 0
 	}
 	var cost float64 // in milliseconds

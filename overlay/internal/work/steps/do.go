@@ -39,21 +39,26 @@ type Task struct {
 	cleanup []func() error
 	missed  []miss
 
-	index shuffle.Index // of the parts that have ended
-	part  shuffle.Part  // the present one
-	sum   hash.Hash     // of the present part
-	small []byte        // the block, while it may be inline
-	file  *blocks.File  // the block, once it is larger
+	block   block
+	index   shuffle.Index // of the parts that have ended
+	part    shuffle.Part  // the present one
+	sum     hash.Hash     // of the present part
+	figures figures
 }
 
 // Do runs a task of any peer's Plan. A registered function calls it with its input, and returns what it returns. If a block that the task
 // reads is lost, do is not called or its result does not count, and the task runs again once the block is back.
 func (s *Steps) Do(ctx context.Context, input []byte, do func(ctx context.Context, t *Task) error) ([]byte, error) {
-	var in task
-	if err := json.Unmarshal(input, &in); err != nil || in.check() != nil || in.Step == nil {
+	in, err := parseTask(input)
+	if err != nil || in.Step.Sorted {
 		return nil, mesh.Usage("this function runs the tasks of a list or a dataset, and cannot be submitted alone")
 	}
-	t := &Task{Number: in.Step.Number, Parts: in.Step.Parts, Params: in.Params, Item: in.Step.Item, steps: s, task: &in, sum: sha256.New()}
+	return s.do(ctx, in, do)
+}
+
+func (s *Steps) do(ctx context.Context, in *task, do func(ctx context.Context, t *Task) error) ([]byte, error) {
+	t := &Task{Number: in.Step.Number, Parts: in.Step.Parts, Params: in.Params, Item: in.Step.Item, steps: s, task: in, sum: sha256.New()}
+	t.block.task = t
 	defer t.close()
 	err := t.fetch(ctx)
 	if err == nil && len(t.missed) == 0 {
@@ -68,6 +73,7 @@ func (s *Steps) Do(ctx context.Context, input []byte, do func(ctx context.Contex
 			return nil, s.taskError(err)
 		}
 	}
+	in.answerOlder(&r)
 	return json.Marshal(&r)
 }
 
@@ -136,19 +142,7 @@ func (t *Task) Write(p []byte) (int, error) {
 	if len(t.index) == t.Parts {
 		return 0, errParts
 	}
-	if t.file == nil && len(t.small)+len(p) > t.task.Step.Inline {
-		file, err := t.steps.blocks.Create(t.task.run(), t.task.owner())
-		if err != nil {
-			return 0, err
-		}
-		t.file, t.cleanup = file, append(t.cleanup, file.Close)
-		if _, err := file.Write(t.small); err != nil {
-			return 0, err
-		}
-	}
-	if t.file == nil {
-		t.small = append(t.small, p...)
-	} else if n, err := t.file.Write(p); err != nil {
+	if n, err := t.block.Write(p); err != nil {
 		return n, err
 	}
 	t.part.Length += int64(len(p))
@@ -161,6 +155,7 @@ func (t *Task) EndPart(rows int64) error {
 		return errParts
 	}
 	t.part.Records, t.part.Bytes = max(rows, 0), t.part.Length
+	t.figures.Rows += t.part.Records
 	t.sum.Sum(t.part.Sum[:0])
 	t.sum.Reset()
 	t.index, t.part = append(t.index, t.part), shuffle.Part{Offset: t.part.Offset + t.part.Length}
@@ -172,22 +167,49 @@ func (t *Task) finish() (result, error) {
 	if len(t.Note) > MaxNote {
 		return result{}, fmt.Errorf("a task has a note of %d bytes, and %d are allowed", len(t.Note), MaxNote)
 	}
+	if t.task.Step.Sorted && len(t.index) == 0 {
+		return result{}, errors.New("a task of a sorted step has sorted nothing")
+	}
 	for t.EndPart(0) == nil {
 	}
-	name := blockName("step", t.Number, t.index)
-	r := result{Block: name[:], Index: t.index.AppendTo(nil), Note: t.Note}
-	for i := range t.index {
-		r.Figures.Rows += t.index[i].Records
+	name := blockName(t.task.blockKind(), t.Number, t.index)
+	r := result{Block: name[:], Index: t.index.AppendTo(nil), Note: t.Note, Figures: t.figures}
+	if r.Figures.Spilled = t.Spilled; t.task.Verified { // peers that compare their results may spill differently
+		r.Figures = figures{Rows: t.figures.Rows}
 	}
-	if !t.task.Verified { // peers that compare their results may spill differently
-		r.Figures.Spilled = t.Spilled
-	}
-	if t.file == nil {
-		r.Inline, r.Data = true, t.small
+	if t.block.file == nil {
+		r.Inline, r.Data = true, t.block.small
 		return r, nil
 	}
-	if t.file.Size() != t.part.Offset {
+	if t.block.file.Size() != t.part.Offset {
 		return result{}, errors.New("a task went on after it could not write its block")
 	}
-	return r, t.file.Keep(name)
+	return r, t.block.file.Keep(name)
+}
+
+// block has the bytes that a task has written.
+type block struct {
+	task  *Task
+	small []byte       // while it may be inline
+	file  *blocks.File // once it is larger
+}
+
+// Write implements io.Writer.
+func (b *block) Write(p []byte) (int, error) {
+	t := b.task
+	if b.file == nil && len(b.small)+len(p) <= t.task.Step.Inline {
+		b.small = append(b.small, p...)
+		return len(p), nil
+	}
+	if b.file == nil {
+		file, err := t.steps.blocks.Create(t.task.run(), t.task.owner())
+		if err != nil {
+			return 0, err
+		}
+		b.file, t.cleanup = file, append(t.cleanup, file.Close)
+		if _, err := file.Write(b.small); err != nil {
+			return 0, err
+		}
+	}
+	return b.file.Write(p)
 }

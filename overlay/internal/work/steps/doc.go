@@ -45,8 +45,8 @@
 //
 // # MapReduce and SQL
 //
-// A Spec is a plan of a map step and a reduce step (mapreduce.go). Its blocks are sorted by package shuffle, and Run.Rows merges them by key.
-// Its tasks have an older form, which Steps.Task runs, so that peers of all releases take part.
+// A sorted step writes records in the format of package shuffle (sorted.go), and Run.Rows merges those of the last step by key. A MapReduce
+// is a plan of two such steps (mapreduce.go, functions.go). Peers of the release a2b18ca know only that plan, and older.go translates for them.
 //
 // Package compute/sql plans a query. QueryFunc runs its partial query in map tasks, without a reduce step. ShuffleFunc has both steps: map
 // tasks partition files by the join key, and each reduce task runs the partial query on one partition. A peer that runs as the same user on the

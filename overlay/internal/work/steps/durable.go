@@ -51,8 +51,8 @@ type durableInput struct {
 
 // durableSpec is the content of the file specName, as JSON: add fields, never rename one.
 type durableSpec struct {
-	Spec     *Spec     `json:"spec,omitempty"`
-	Plan     *Plan     `json:"plan,omitempty"`    // in place of Spec
+	Spec     *Spec     `json:"spec,omitempty"` // in place of Plan, so that an older peer can take the run over
+	Plan     *Plan     `json:"plan,omitempty"`
 	Deadline time.Time `json:"deadline,omitzero"` // of the Plan
 	Sizes    Sizes     `json:"sizes"`             // all owners must split the inputs the same way
 }
@@ -82,7 +82,7 @@ func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compu
 	if err := s.job.RequireFunction(ctx, run.Func); err != nil {
 		return id, err
 	}
-	if _, err := s.runOf(run, run.sizes(s.Sizes)); err != nil { // it refuses a run that would have too many tasks
+	if _, _, err := run.plan(run.sizes(s.Sizes)); err != nil { // it refuses a run that would have too many tasks
 		return id, err
 	}
 	var in durableInput

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/chorus-net/chorus/chord"
-	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 )
@@ -16,16 +15,6 @@ type LocalFile struct {
 	Path   string
 	Name   string // of the input
 	Shared bool
-}
-
-// runFiles runs a map task whose function reads files.
-func (s *Steps) runFiles(ctx context.Context, t *task, f *Functions, emit shuffle.Emit) error {
-	files, copies, err := s.localFiles(ctx, t, t.Map.Pieces)
-	defer closeAll(copies)
-	if err != nil {
-		return err
-	}
-	return f.Files(t.Map.Number, files, emit)
 }
 
 // localFiles returns whole inputs as files. The caller closes the copies that were made for this task, also after an error.

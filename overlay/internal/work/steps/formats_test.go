@@ -38,8 +38,10 @@ func TestFormats(t *testing.T) {
 		if got, err := json.Marshal(c.into); err != nil || string(got) != c.golden {
 			t.Errorf("got  %s, %v\nwant %s", got, err, c.golden)
 		}
-		if in, ok := c.into.(*task); ok && (in.check() != nil || IsTask([]byte(c.golden)) != (in.Step != nil)) {
-			t.Errorf("%s is not taken for what it is", c.golden)
+		if _, ok := c.into.(*task); ok {
+			if _, err := parseTask([]byte(c.golden)); err != nil {
+				t.Errorf("%s is refused", c.golden)
+			}
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (s *Steps) Begin(ctx context.Context, spec client.MapReduceSpec) (*Run, err
 // describe validates a request, and resolves its functions and inputs.
 func (s *Steps) describe(ctx context.Context, spec *client.MapReduceSpec) (*Spec, error) {
 	run := &Spec{
-		Func: spec.Func, Maps: spec.Maps, By: mesh.CallerOf(ctx).ID, Time: spec.Time, Priority: spec.Priority, Retries: spec.Retries, Verify: spec.Verify, Progress: spec.Progress,
+		Func: spec.Func, Maps: spec.Maps, Time: spec.Time, Priority: spec.Priority, Retries: spec.Retries, Verify: spec.Verify, Progress: spec.Progress,
 	}
 	if spec.Maps < 0 || spec.Maps > maxTasks {
 		return nil, mesh.Usage("mapreduce: %d map tasks are asked for; take 1 to %d, or 0 to go by the size of the inputs", spec.Maps, maxTasks)

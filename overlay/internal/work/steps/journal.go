@@ -40,12 +40,12 @@ type journal struct {
 
 // entry names the valid block of a task, or says something of a whole step. It is stored as JSON: add fields, never rename one.
 type entry struct {
-	Reduce bool   `json:"reduce,omitempty"` // it is of the second step of a Spec
-	Step   int    `json:"step,omitempty"`   // of a Plan
-	Task   int    `json:"task"`
-	Peer   []byte `json:"peer,omitempty"` // empty: no peer has a valid block of the task
-	Block  []byte `json:"block,omitempty"`
-	Index  []byte `json:"index,omitempty"`
+	olderEntry
+	Step  int    `json:"step,omitempty"`
+	Task  int    `json:"task"`
+	Peer  []byte `json:"peer,omitempty"` // empty: no peer has a valid block of the task
+	Block []byte `json:"block,omitempty"`
+	Index []byte `json:"index,omitempty"`
 
 	Inline bool               `json:"inline,omitempty"`
 	Data   []byte             `json:"data,omitempty"`
@@ -76,8 +76,8 @@ func headName(epoch uint64) string { return fmt.Sprintf("head/%d", epoch) }
 
 // add records an entry of a stage.
 func (j *journal) add(s *stage, e entry) {
-	if e.Step = s.number; s.sorted {
-		e.Reduce, e.Step = s.number > 0, 0
+	if e.Step = s.number; s.older {
+		e.older()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -11,7 +11,6 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
-	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
@@ -79,7 +78,7 @@ func (l *Leader) Lead(ctx context.Context, j durable.Led) ([]byte, error) {
 	})
 	out := durableOutput{Epoch: j.Epoch}
 	var rows io.ReadCloser
-	if r.last.sorted {
+	if r.last.Sorted {
 		rows = newRowReader(r.Rows(ctx), &out)
 	} else {
 		rows = r.outputReader(ctx, &out)
@@ -106,7 +105,7 @@ func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
 	}
 	var spec durableSpec
 	err := json.Unmarshal(b, &spec)
-	if err != nil || (spec.Spec == nil) == (spec.Plan == nil) || spec.Sizes.Part < 1 || spec.Spec != nil && (spec.Spec.Parts < 0 || spec.Spec.Parts > shuffle.MaxParts) {
+	if err != nil || spec.Spec == nil && spec.Plan == nil || spec.Sizes.Part < 1 {
 		return nil, fmt.Errorf("read a durable run: %w", errors.Join(err, errTask))
 	}
 	for i, input := range spec.inputs() {
@@ -114,13 +113,10 @@ func (s *Steps) readRun(ctx context.Context, j durable.Led) (*Run, error) {
 			input.Source = &copied{s.durable, j.ID, copyName(i)}
 		}
 	}
-	var r *Run
-	if spec.Spec != nil {
-		spec.Spec.By = j.By
-		r, err = s.runOf(spec.Spec, spec.Sizes)
-	} else {
-		r, err = s.runOfPlan(spec.Plan, spec.Sizes, j.By)
+	if err := spec.readOlder(); err != nil {
+		return nil, fmt.Errorf("read a durable run: %w", err)
 	}
+	r, err := s.runOfPlan(spec.Plan, spec.Sizes, j.By)
 	if err != nil {
 		return nil, err
 	}

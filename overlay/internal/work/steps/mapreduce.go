@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
+	"github.com/chorus-net/chorus/overlay/internal/work/job"
 )
 
-// Spec describes a MapReduce, or the part of a query that peers answer.
+// Spec describes a MapReduce, or the part of a query that peers answer. It runs as a Plan.
 //
-// That of a durable run is kept in the ring, as JSON. Peers of other releases read it: add fields, never rename one.
+// That of a durable run is kept in the ring, as JSON, in place of the Plan. Peers of other releases read it: add fields, never rename one.
 type Spec struct {
 	Func   string  `json:"func"`             // the registered function that runs the tasks
 	Params []byte  `json:"params,omitempty"` // what the tasks hand to its Open
@@ -35,7 +36,6 @@ type Spec struct {
 	Priority int                         `json:"priority,omitempty"`
 	Verify   int                         `json:"verify,omitempty"` // how many peers run each task, as in client.JobSpec
 	Retries  int                         `json:"retries,omitempty"`
-	By       chord.PeerID                `json:"-"` // the guest that asked for it; "": the peer's owner
 	Progress func(client.MapReduceStats) `json:"-"`
 }
 
@@ -54,7 +54,12 @@ func (spec *Spec) sizes(s Sizes) Sizes {
 
 // Start runs all steps of a Spec, and returns when the rows can be read. The caller must close the Run.
 func (s *Steps) Start(ctx context.Context, spec *Spec) (*Run, error) {
-	r, err := s.runOf(spec, spec.sizes(s.Sizes))
+	plan, sizes, err := spec.plan(spec.sizes(s.Sizes))
+	if err != nil {
+		return nil, err
+	}
+	plan.older = !job.IsVariant(spec.Func) // older peers have no variants
+	r, err := s.runOfPlan(plan, sizes, mesh.CallerOf(ctx).ID)
 	if err != nil {
 		return nil, err
 	}
@@ -66,17 +71,15 @@ func (s *Steps) Start(ctx context.Context, spec *Spec) (*Run, error) {
 	return r, nil
 }
 
-// runOf returns the run of a Spec, which has not begun. Its plan is a map step, and unless the Spec is direct a reduce step. Both have
-// sorted blocks, and tasks in the form that peers of all releases read.
-func (s *Steps) runOf(spec *Spec, sizes Sizes) (*Run, error) {
+// plan returns the plan of a Spec, and the sizes to run it with. It has a map step and, unless the Spec is direct, a reduce step.
+func (spec *Spec) plan(sizes Sizes) (*Plan, Sizes, error) {
 	if spec.Direct { // the caller has already sized the inputs for tasks
 		sizes.Piece, sizes.Least = 4*sizes.Piece, 1
 	}
-	shared, total := sharedOf(spec.Inputs)
-	pieces := sizes.cut(spec.Inputs, 0)
-	if len(pieces) > maxMaps {
-		return nil, &client.Error{
-			Code: client.CodeOverloaded, Message: fmt.Sprintf("mapreduce: %d inputs are too many at once: they would make %d tasks, and %d are allowed", len(spec.Inputs), len(pieces), maxMaps),
+	tasks := sizes.Tasks(spec.Inputs, 0)
+	if tasks > maxMaps {
+		return nil, sizes, &client.Error{
+			Code: client.CodeOverloaded, Message: fmt.Sprintf("mapreduce: %d inputs are too many at once: they would make %d tasks, and %d are allowed", len(spec.Inputs), tasks, maxMaps),
 			Fix: "put small files together, or read them in several runs",
 		}
 	}
@@ -84,25 +87,27 @@ func (s *Steps) runOf(spec *Spec, sizes Sizes) (*Run, error) {
 		Name: cmp.Or(spec.Name, spec.Func), Progress: spec.Progress,
 		Job: client.JobSpec{Time: spec.Time, Priority: spec.Priority, Verify: spec.Verify, Retries: spec.Retries},
 	}
-	maps := &stage{
-		Step:   Step{Name: "map", Func: spec.Func, Params: spec.Params, Inputs: spec.Inputs, Parts: 1},
-		sorted: true, width: len(pieces), pieces: pieces, shared: shared,
+	maps := Step{Name: "map", Func: spec.Func, Params: spec.Params, Sorted: true, Inputs: spec.Inputs}
+	if spec.Direct || tasks == 0 { // without tasks no input has any records
+		plan.Steps = []Step{maps}
+		return plan, sizes, nil
 	}
-	if spec.Direct {
-		return s.newRun(plan, spec.By, []*stage{maps}), nil
+	reduces := Step{
+		Name: "reduce", Func: spec.Func, Params: spec.Params, Sorted: true, Heavy: spec.Heavy,
+		Reads: []Read{{Step: 0, How: ByPart, Spread: spec.Heavy > 0 && spec.Spread != nil, Tables: spec.Spread}},
 	}
-	maps.Parts = sizes.Parts(total)
-	reduces := &stage{
-		Step:   Step{Name: "reduce", Func: spec.Func, Params: spec.Params, Parts: 1},
-		sorted: true, number: 1, reads: []edge{{from: maps, how: ByPart, tables: spec.Spread}}, heavy: spec.Heavy,
+	if _, total := sharedOf(spec.Inputs); spec.Parts == 0 {
+		maps.Parts = sizes.Parts(total)
+	} else {
+		maps.Parts, maps.Inputs = spec.Parts, nil
+		for i, in := range spec.Inputs {
+			if in.number = i + 1; in.Shared { // peers may have a copy under that number from an earlier owner
+				reduces.Inputs = append(reduces.Inputs, in)
+			} else {
+				maps.Inputs = append(maps.Inputs, in)
+			}
+		}
 	}
-	if spec.Parts > 0 {
-		maps.Parts, maps.shared, reduces.shared = spec.Parts, nil, shared
-	}
-	if len(pieces) > 0 { // else no input has any records
-		reduces.width = maps.Parts
-	}
-	r := s.newRun(plan, spec.By, []*stage{maps, reduces})
-	r.joins = spec.Parts > 0
-	return r, nil
+	plan.Steps = []Step{maps, reduces}
+	return plan, sizes, nil
 }

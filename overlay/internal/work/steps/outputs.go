@@ -49,7 +49,7 @@ type outlet struct {
 }
 
 func (r *Run) outputs(ctx context.Context, inOrder bool, yield func(*Output, error) bool) error {
-	if r.last.Parts != 1 || r.last.sorted {
+	if r.last.Parts != 1 || r.last.Sorted {
 		return mesh.Usage("%s writes its blocks for another step, so they are no outputs", r.last.Name)
 	}
 	o := &outlet{Run: r, yield: yield, inOrder: inOrder, done: make(map[int]bool)}

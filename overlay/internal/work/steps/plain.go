@@ -21,7 +21,7 @@ const (
 // inlineBlock returns bytes that the owner has as the block of a task.
 func inlineBlock(task int, data []byte) written {
 	index := shuffle.Index{{Length: int64(len(data)), Bytes: int64(len(data)), Sum: sha256.Sum256(data)}}
-	name := blockName("step", task, index)
+	name := blockName(stepKind, task, index)
 	return written{block: name[:], index: index, data: data, inline: true, atOwner: true, ran: true}
 }
 

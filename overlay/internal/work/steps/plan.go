@@ -32,6 +32,8 @@ type Plan struct {
 	Job      client.JobSpec              `json:"job"`
 	Meta     []byte                      `json:"meta,omitempty"` // the caller's; StoredRows.Meta returns it
 	Progress func(client.MapReduceStats) `json:"-"`
+
+	older bool // see older.go
 }
 
 // Step is a number of tasks that run one function. Each writes one block.
@@ -58,6 +60,11 @@ type Step struct {
 	MayFail bool `json:"may_fail,omitempty"` // a task that fails is an Output, and does not end the run; for the last step only
 	// Plain has Plan.Job.Code run in place of Func, as in any job. A task's input is its one Input or else its item, and its output is its block.
 	Plain bool `json:"plain,omitempty"`
+	// Sorted says that its blocks are records in the format of package shuffle, and that Func calls Steps.DoSorted. Sorted steps read
+	// only each other, by part. Run.Rows merges the blocks of a last one.
+	Sorted bool `json:"sorted,omitempty"`
+	// Heavy is the size in bytes up to twice which a part is never divided: see Read.Spread. 0: Sizes.Piece.
+	Heavy int64 `json:"heavy,omitempty"`
 }
 
 // Read says which blocks of another step the tasks of a step read.
@@ -67,6 +74,8 @@ type Read struct {
 	How  How   `json:"how"`
 	// Spread allows to divide a heavy part among several tasks. Each gets some blocks of this read, and all of the other reads. It needs ByPart.
 	Spread bool `json:"spread,omitempty"`
+	// Tables, if not nil, limits Spread to the blocks that were computed from one of these tables alone: see Input.Table.
+	Tables map[string]bool `json:"tables,omitempty"`
 }
 
 // How is a way to read the blocks of a step.
@@ -99,10 +108,10 @@ func (s *Steps) runOfPlan(plan *Plan, sizes Sizes, by chord.PeerID) (*Run, error
 	defer func() { s.release(earlier...) }()
 	stages := make([]*stage, len(plan.Steps))
 	for i := range plan.Steps {
-		x := &stage{Step: plan.Steps[i], number: i}
+		x := &stage{Step: plan.Steps[i], number: i, older: plan.older}
 		x.Name, x.About, x.Parts = label(cmp.Or(x.Name, fmt.Sprint("step ", i+1))), label(x.About), cmp.Or(x.Parts, 1)
 		for _, read := range x.Reads {
-			e := edge{how: read.How, spread: read.Spread}
+			e := edge{how: read.How, spread: read.Spread, tables: read.Tables}
 			switch {
 			case read.Kept != nil:
 				if e.from = read.Kept.hold(s); e.from == nil {
@@ -115,7 +124,7 @@ func (s *Steps) runOfPlan(plan *Plan, sizes Sizes, by chord.PeerID) (*Run, error
 				return nil, mesh.Usage("%s reads step %d, which does not come before it", x.Name, read.Step)
 			}
 			if x.reads = append(x.reads, e); e.spread {
-				x.heavy = sizes.Piece
+				x.heavy = cmp.Or(x.Heavy, sizes.Piece)
 			}
 		}
 		x.Reads = nil // a Kept in it would hold its lineage in memory
@@ -172,23 +181,32 @@ func (s *stage) divideInputs(sizes Sizes) error {
 
 // checkReads refuses reads that do not fit the tasks of the stage.
 func (s *stage) checkReads() error {
-	blocks := 0 // that one task reads
 	for _, e := range s.reads {
 		switch {
 		case e.how < ByPart || e.how > Whole || e.spread && e.how != ByPart:
 			return fmt.Errorf("it reads %s in a way that is not known", e.from.Name)
+		case e.from.Sorted != s.Sorted || s.Sorted && e.how != ByPart:
+			return fmt.Errorf("it reads %s, and sorted steps read only each other, by part", e.from.Name)
 		case e.how != ByPart && e.from.Parts != 1:
 			return fmt.Errorf("it reads whole blocks of %s, which have %d parts", e.from.Name, e.from.Parts)
 		case e.how != Whole && e.readers() != s.width:
 			return fmt.Errorf("it has %d tasks, and %s has written for %d", s.width, e.from.Name, e.readers())
-		case e.how != ByTask:
-			blocks += e.from.width
 		}
 	}
-	if blocks > maxMaps {
+	if blocks := s.blocksRead(); blocks > maxMaps {
 		return fmt.Errorf("each of its tasks would read %d blocks, and %d are allowed; use fewer parts, or put small files together", blocks, maxMaps)
 	}
 	return nil
+}
+
+// blocksRead returns how many blocks of shuffles and broadcasts each task reads.
+func (s *stage) blocksRead() (blocks int) {
+	for _, e := range s.reads {
+		if e.how != ByTask {
+			blocks += e.from.width
+		}
+	}
+	return blocks
 }
 
 // checkOptions refuses fields that contradict each other. last says that the stage is the last of its plan.
@@ -200,6 +218,8 @@ func (s *stage) checkOptions(last bool) error {
 		return errors.New("only the tasks of a last step that is not kept may fail")
 	case s.Given != nil && (s.Parts > 1 || s.Items != nil || len(s.Inputs)+len(s.reads) > 0):
 		return errors.New("its blocks are given, so it has one part and reads nothing")
+	case s.Sorted && (s.Plain || s.MayFail || s.Given != nil):
+		return errors.New("its blocks are sorted, so each has to be written by its function")
 	case s.Plain && (s.Items == nil || s.Parts > 1 || len(s.shared)+len(s.reads) > 0):
 		return errors.New("a plain function takes an item or one file, and no files that are shared")
 	}

@@ -64,31 +64,30 @@ func (s *Steps) queryFunction(ctx context.Context, q *client.QuestionPart) (func
 // AnswerBy returns the implementation of QueryFunc and FunctionsFunc. engine is the path of peer-sql.
 func (s *Steps) AnswerBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {
-		return s.Task(ctx, input, func(ctx context.Context, params []byte) (f Functions, err error) {
-			var p part
-			if err := json.Unmarshal(params, &p); err != nil || p.SQL == "" {
-				return f, mesh.Usage("a part of a query without a text in SQL")
+		return s.DoSorted(ctx, input, func(ctx context.Context, t *Task) error {
+			var ask part
+			if err := json.Unmarshal(t.Params, &ask); err != nil || ask.SQL == "" {
+				return mesh.Usage("a part of a query without a text in SQL")
 			}
-			f.Figures = new(figures)
-			f.Files = func(number int, files []LocalFile, emit shuffle.Emit) error {
-				return s.answer(ctx, engine, &p, number, files, emit, f.Figures)
+			p, err := t.newPart(engine, ask.SQL)
+			if err != nil {
+				return err
 			}
-			return f, nil
+			for name, m := range ask.Functions {
+				if p.Functions[name], err = s.rowsOf(m); err != nil {
+					return err
+				}
+			}
+			return t.answer(ctx, p)
 		})
 	}
 }
 
-// answer answers a part of a query, and emits the file with its rows.
-func (s *Steps) answer(ctx context.Context, engine string, ask *part, number int, files []LocalFile, emit shuffle.Emit, done *figures) error {
-	p, err := s.newPart(engine, ask.SQL)
+// answer runs a partial query, with the task's inputs as further tables. The task's block has the file with the rows.
+func (t *Task) answer(ctx context.Context, p *sql.Part) error {
+	files, err := t.Files(ctx)
 	if err != nil {
 		return err
-	}
-	defer os.RemoveAll(p.Folder)
-	for name, m := range ask.Functions {
-		if p.Functions[name], err = s.rowsOf(m); err != nil {
-			return err
-		}
 	}
 	for _, f := range files {
 		p.Tables[f.Table] = append(p.Tables[f.Table], f.Path)
@@ -99,19 +98,18 @@ func (s *Steps) answer(ctx context.Context, engine string, ask *part, number int
 	if err != nil {
 		return err
 	}
-	*done = figures{Rows: did.Rows, Spilled: did.Spilled}
-	return emitFile(path, emit, func(chunk uint64) []byte {
-		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(number)), chunk)
+	err = t.Sort(Combiner{}, func(emit shuffle.Emit) error {
+		return emitFile(path, emit, func(chunk uint64) []byte {
+			return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(t.task.Step.place())), chunk)
+		})
 	})
+	t.figures.Rows, t.Spilled = did.Rows, t.Spilled+did.Spilled // Sort has counted chunks
+	return err
 }
 
-// newPart returns a part of a query that works in a new folder, which the caller removes.
-func (s *Steps) newPart(engine, text string) (*sql.Part, error) {
-	dir, err := s.blocks.Dir()
-	if err != nil {
-		return nil, err
-	}
-	folder, err := os.MkdirTemp(dir, "sql-")
+// newPart returns a part of a query, which works in a new folder of the task.
+func (t *Task) newPart(engine, text string) (*sql.Part, error) {
+	folder, err := t.Dir()
 	if err != nil {
 		return nil, err
 	}

@@ -96,9 +96,7 @@ func (r *Run) takeBlocks(ctx context.Context) {
 
 // replay applies an entry of the journal, and returns the stages that nobody needs any more. The caller holds the lock.
 func (r *Run) replay(e *entry) (released []*stage, err error) {
-	if e.Reduce {
-		e.Step = 1
-	}
+	e.readOlder()
 	if e.Step < 0 || e.Step >= len(r.stages) {
 		return nil, fmt.Errorf("a durable run of %d steps has saved one with number %d", len(r.stages), e.Step)
 	}

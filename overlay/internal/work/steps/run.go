@@ -26,7 +26,6 @@ type Run struct {
 	report   func(client.MapReduceStats)
 	by       chord.PeerID // the guest that asked for it; "": the peer's owner
 	deadline time.Time    // zero: none
-	joins    bool         // it is a shuffled query
 
 	id     wire.RunID
 	job    *job.Run // what people see of it
@@ -52,17 +51,12 @@ func (s *Steps) newRun(plan *Plan, by chord.PeerID, stages []*stage) *Run {
 	if plan.Job.Deadline > 0 {
 		r.deadline = time.Now().Add(plan.Job.Deadline)
 	}
-	common := new(space)
 	for _, x := range stages {
-		if x.space = common; !x.sorted {
-			x.space = new(space)
-		}
+		x.space = new(space)
 		if x.Keep || x == r.last {
 			r.held = append(r.held, x)
 		}
-		if x.width > 0 || !x.sorted {
-			r.rowOf(x)
-		}
+		r.rowOf(x)
 		r.stats.Inputs += len(x.Inputs)
 		for i := range x.Inputs {
 			r.stats.Bytes += x.Inputs[i].Size
@@ -93,17 +87,12 @@ func (r *Run) begin(id wire.RunID) {
 		r.job = r.steps.job.LeadRun(r.journal.job.ID, r.by)
 	}
 	for _, s := range r.stages {
-		if s.space.id = id; !s.sorted {
-			s.space.id = spaceID(id, s.number)
-		}
+		s.space.id = spaceID(id, s.number)
 		given := make([]written, len(s.Given))
 		for i, data := range s.Given {
 			given[i] = inlineBlock(i, data)
 		}
 		r.locked(func() {
-			if s.sorted { // the first stage has the inputs of both
-				r.steps.use(s)
-			}
 			if s.Given == nil || s.refs == 0 {
 				return
 			}
@@ -114,6 +103,7 @@ func (r *Run) begin(id wire.RunID) {
 			}
 		})
 	}
+	r.shareSpace()
 	r.job.Report(r.stats.Steps)
 }
 

@@ -2,6 +2,7 @@ package steps
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -51,65 +52,19 @@ func shuffledQuery(q *client.QuestionPart) (function string, params []byte, err 
 // ShuffleBy returns the implementation of ShuffleFunc. engine is the path of peer-sql.
 func (s *Steps) ShuffleBy(engine string) func(context.Context, []byte) ([]byte, error) {
 	return func(ctx context.Context, input []byte) ([]byte, error) {
-		p := partition{steps: s, ctx: ctx, engine: engine}
-		defer p.close()
-		return s.Task(ctx, input, p.open)
-	}
-}
-
-// partition is a task of a shuffled query. A map task partitions files by key. A reduce task runs the partial query on one partition.
-type partition struct {
-	steps  *Steps
-	ctx    context.Context //nolint:containedctx // that of the task
-	engine string
-	params shuffleParams
-
-	number int
-	part   *sql.Part // of the second step
-	file   *os.File  // that is being put together again
-	last   []byte    // key of its last chunk
-	done   figures
-}
-
-func (p *partition) open(_ context.Context, params []byte) (f Functions, err error) {
-	if err := json.Unmarshal(params, &p.params); err != nil {
-		return f, mesh.Usage("read the shuffles of a query: %v", err)
-	}
-	if err := p.params.check(); err != nil {
-		return f, err
-	}
-	if p.part, err = p.steps.newPart(p.engine, p.params.SQL); err != nil {
-		return f, err
-	}
-	p.part.Moves = p.params.Moves
-	write := p.steps.watchDisk(p.write)
-	return Functions{
-		Files: p.split,
-		Begin: func(number int, files []LocalFile) {
-			p.number = number
-			for _, f := range files {
-				p.part.Tables[f.Table] = append(p.part.Tables[f.Table], f.Path)
+		return s.DoSorted(ctx, input, func(ctx context.Context, t *Task) error {
+			var m shuffleParams
+			if err := json.Unmarshal(t.Params, &m); err != nil {
+				return mesh.Usage("read the shuffles of a query: %v", err)
 			}
-		},
-		Reduce: func(key []byte, values iter.Seq[[]byte], _ shuffle.Emit) error {
-			for v := range values {
-				if err := write(key, v); err != nil {
-					return err
-				}
+			if err := m.check(); err != nil {
+				return err
 			}
-			return nil
-		},
-		FlushReduce: p.answer,
-		Figures:     &p.done,
-	}, nil
-}
-
-func (p *partition) close() {
-	if p.file != nil {
-		p.file.Close()
-	}
-	if p.part != nil {
-		os.RemoveAll(p.part.Folder)
+			if len(t.Reads) == 0 {
+				return m.split(ctx, t, engine)
+			}
+			return m.join(ctx, t, engine)
+		})
 	}
 }
 
@@ -132,50 +87,83 @@ func keyFor(part, parts int, table, task, file int, chunk uint64) []byte {
 	return key
 }
 
-// split has the engine split the rows of some files, and emits what it writes.
-func (p *partition) split(number int, files []LocalFile, emit shuffle.Emit) error {
-	for at, move := range p.params.Moves {
-		part, err := p.steps.newPart(p.engine, move.Rows)
-		if err != nil {
-			return err
-		}
-		defer os.RemoveAll(part.Folder)
-		for _, f := range files {
-			if f.Table == move.Table {
-				part.Tables[f.Table] = append(part.Tables[f.Table], f.Path)
+// split has the engine partition the rows of the task's files by key.
+func (m *shuffleParams) split(ctx context.Context, t *Task, engine string) error {
+	files, err := t.Files(ctx)
+	if err != nil {
+		return err
+	}
+	rows := int64(0)
+	t.figures.Keys = make(map[string]sql.Keys)
+	err = t.Sort(Combiner{}, func(emit shuffle.Emit) error {
+		for at, move := range m.Moves {
+			p, err := t.newPart(engine, move.Rows)
+			if err != nil {
+				return err
 			}
-		}
-		if len(part.Tables) == 0 {
-			continue
-		}
-		var did sql.Figures
-		part.Key, part.Figures = move.Key, &did
-		written, _, err := part.Split(p.ctx, p.params.Partitions)
-		if err != nil {
-			return err
-		}
-		p.done.Rows, p.done.Spilled = p.done.Rows+did.Rows, p.done.Spilled+did.Spilled
-		if did.Keys != nil {
-			if p.done.Keys == nil {
-				p.done.Keys = make(map[string]sql.Keys)
+			for _, f := range files {
+				if f.Table == move.Table {
+					p.Tables[f.Table] = append(p.Tables[f.Table], f.Path)
+				}
 			}
-			p.done.Keys[move.Table+": "+move.Key] = *did.Keys
-		}
-		for n := range p.params.Partitions {
-			for i, path := range written[n] {
-				err := emitFile(path, emit, func(chunk uint64) []byte { return keyFor(n, p.params.Partitions, at, number, i, chunk) })
-				if err != nil {
-					return err
+			if len(p.Tables) == 0 {
+				continue
+			}
+			var did sql.Figures
+			p.Key, p.Figures = move.Key, &did
+			written, _, err := p.Split(ctx, m.Partitions)
+			if err != nil {
+				return err
+			}
+			if rows, t.Spilled = rows+did.Rows, t.Spilled+did.Spilled; did.Keys != nil {
+				t.figures.Keys[move.Table+": "+move.Key] = *did.Keys
+			}
+			for n := range m.Partitions {
+				for i, path := range written[n] {
+					if err := emitFile(path, emit, func(chunk uint64) []byte { return keyFor(n, m.Partitions, at, t.Number, i, chunk) }); err != nil {
+						return err
+					}
 				}
 			}
 		}
-	}
-	return nil
+		return nil
+	})
+	t.figures.Rows = rows // Sort has counted chunks
+	return err
 }
 
-// write reassembles the files that split emitted.
+// join runs the partial query on the task's partition.
+func (m *shuffleParams) join(ctx context.Context, t *Task, engine string) error {
+	part, err := t.newPart(engine, m.SQL)
+	if err != nil {
+		return err
+	}
+	part.Moves = m.Moves
+	p := partition{part: part}
+	write := t.steps.watchDisk(p.write)
+	err = t.Merge(Combiner{}, func(key []byte, chunks iter.Seq[[]byte], _ shuffle.Emit) error {
+		for chunk := range chunks {
+			if err := write(key, chunk); err != nil {
+				return err
+			}
+		}
+		return ctx.Err()
+	}, nil)
+	if err := cmp.Or(err, p.finish()); err != nil {
+		return err
+	}
+	return t.answer(ctx, part)
+}
+
+// partition reassembles the files that split emitted, as the tables of a part.
+type partition struct {
+	part *sql.Part
+	file *os.File // that is being written
+	last []byte   // key of its last chunk
+}
+
 func (p *partition) write(key, chunk []byte) error {
-	if len(key) != chunkKey || int(key[0]) >= len(p.params.Moves) {
+	if len(key) != chunkKey || int(key[0]) >= len(p.part.Moves) {
 		return fmt.Errorf("a chunk of a partition has the key %x", key)
 	}
 	if p.file == nil || !bytes.Equal(p.last[:fileKey], key[:fileKey]) {
@@ -186,7 +174,7 @@ func (p *partition) write(key, chunk []byte) error {
 		if err != nil {
 			return err
 		}
-		table := p.params.Moves[key[0]].Table
+		table := p.part.Moves[key[0]].Table
 		p.file, p.part.Tables[table] = file, append(p.part.Tables[table], file.Name())
 	}
 	p.last = append(p.last[:0], key...)
@@ -201,21 +189,4 @@ func (p *partition) finish() error {
 	err := p.file.Close()
 	p.file = nil
 	return err
-}
-
-// answer answers the query for the partition, and emits the file with its rows.
-func (p *partition) answer(emit shuffle.Emit) error {
-	if err := p.finish(); err != nil {
-		return err
-	}
-	var did sql.Figures
-	p.part.Figures = &did
-	path, err := p.part.Answer(p.ctx)
-	if err != nil {
-		return err
-	}
-	p.done = figures{Rows: did.Rows, Spilled: did.Spilled}
-	return emitFile(path, emit, func(chunk uint64) []byte {
-		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(p.number)), chunk)
-	})
 }

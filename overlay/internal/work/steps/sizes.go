@@ -1,6 +1,8 @@
 package steps
 
 import (
+	"cmp"
+
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 )
@@ -41,12 +43,17 @@ type Input struct {
 	Shared  bool           `json:"shared,omitempty"` // all tasks read it, instead of one
 	Task    int            `json:"task,omitempty"`   // if not 0, adjacent inputs with the same number go to one task; see also Step.Items
 	Offer   string         `json:"-"`                // see client.InputFile
+
+	number int // if not 0, one more than the number by which tasks ask for it
 }
 
-// piece returns a piece of an input, which is number i.
+// numberAt returns the number by which tasks ask for an input, which has a place among those of its step.
+func (in *Input) numberAt(place int) int { return cmp.Or(in.number, place+1) - 1 }
+
+// piece returns a piece of an input, which has place i among those of its step.
 func (in *Input) piece(i int, p shuffle.Piece) piece {
 	return piece{
-		Input: i, Name: in.Name, Size: in.Size, Key: in.Source == nil, Version: in.Version, Format: in.Format,
+		Input: in.numberAt(i), Name: in.Name, Size: in.Size, Key: in.Source == nil, Version: in.Version, Format: in.Format,
 		Table: in.Table, Shared: in.Shared, Offer: in.Offer, Piece: p,
 	}
 }
@@ -81,7 +88,7 @@ func (s Sizes) cut(inputs []Input, want int) (tasks [][]piece) {
 	}
 	var task []piece
 	var held int64
-	text := 0
+	text, group := 0, 0 // group is the Task of the first input of the task
 	for i := range inputs {
 		in := &inputs[i]
 		if in.Shared {
@@ -91,10 +98,13 @@ func (s Sizes) cut(inputs []Input, want int) (tasks [][]piece) {
 		for _, p := range shuffle.Cut(in.Size, shuffle.CutOptions{Format: in.Format, Piece: size}) {
 			full := held+p.Length > size || len(task) == maxPieces || text+described > maxText
 			if in.Task != 0 && len(task) > 0 {
-				full = inputs[task[0].Input].Task != in.Task
+				full = group != in.Task
 			}
 			if len(task) > 0 && full {
 				tasks, task, held, text = append(tasks, task), nil, 0, 0
+			}
+			if len(task) == 0 {
+				group = in.Task
 			}
 			text += described
 			task = append(task, in.piece(i, p))

@@ -74,18 +74,19 @@ func TestTasksFit(t *testing.T) {
 	offered := DefaultSizes.cut(inputs, 0)
 	tasks = append(tasks, offered...)
 	for i := range tasks {
-		if b, err := json.Marshal(&task{Run: make([]byte, 16), Owner: make([]byte, 40), Map: &mapTask{Pieces: tasks[i]}}); err != nil || len(b) > most {
+		if b, err := json.Marshal(&task{Run: make([]byte, 16), Owner: make([]byte, 40), Step: &stepTask{Pieces: tasks[i]}}); err != nil || len(b) > most {
 			t.Fatalf("a map task of %d bytes, %v", len(b), err)
 		}
 	}
-	reduce := reduceTask{Peers: make([][]byte, 256), Blocks: make([]blockRange, maxMaps)}
+	blocks := make([]blockRange, maxMaps)
+	reduce := stepTask{Peers: make([][]byte, 256), Reads: []taskRead{{Run: make([]byte, 16), Blocks: blocks}}}
 	for i := range reduce.Peers {
 		reduce.Peers[i] = make([]byte, 40)
 	}
-	for i := range reduce.Blocks {
-		reduce.Blocks[i] = blockRange{Task: maxMaps, Peer: 255, Name: make([]byte, 16), At: 1 << 33, Size: 1 << 27, Sum: make([]byte, 32)}
+	for i := range blocks {
+		blocks[i] = blockRange{Task: maxMaps, Peer: 255, Name: make([]byte, 16), At: 1 << 33, Size: 1 << 27, Sum: make([]byte, 32), Rows: 1 << 23}
 	}
-	if b, err := json.Marshal(&task{Run: make([]byte, 16), Owner: make([]byte, 40), Reduce: &reduce}); err != nil || len(b) > most {
+	if b, err := json.Marshal(&task{Run: make([]byte, 16), Owner: make([]byte, 40), Step: &reduce}); err != nil || len(b) > most {
 		t.Errorf("a reduce task of %d bytes, %v", len(b), err)
 	}
 }

@@ -51,10 +51,7 @@ func (s *stage) shareHeavy() bool {
 		}
 	}
 	sorted := slices.Sorted(slices.Values(sizes))
-	usual := max(2*sorted[len(sorted)/2], s.heavy)
-	if !s.sorted { // of two parts, the lighter one is usual
-		usual = max(2*sorted[(len(sorted)-1)/2], s.heavy)
-	}
+	usual := max(2*sorted[(len(sorted)-1)/2], s.heavy) // of two parts, the lighter one is usual
 	shares := make([]share, s.width)
 	for p, size := range sizes {
 		shares[p].Part = p
@@ -86,7 +83,7 @@ func (s *stage) divide(part int, total int64, most int) []share {
 	}
 	var groups []group
 	for read, e := range s.reads {
-		if !e.spread && e.tables == nil {
+		if !e.spread {
 			continue
 		}
 		for i := range e.from.tasks {

@@ -12,7 +12,7 @@ import (
 // the other one each.
 func TestShareHeavy(t *testing.T) {
 	// Tasks 0 to 5 read table a, and the others b.
-	maps := &stage{Step: Step{Parts: 4}, sorted: true, width: 8, space: new(space)}
+	maps := &stage{Step: Step{Parts: 4, Sorted: true}, width: 8, space: new(space)}
 	maps.link()
 	for i := range maps.tasks {
 		table := "a"
@@ -31,7 +31,7 @@ func TestShareHeavy(t *testing.T) {
 	}
 	maps.tasks[3].index[2].Records = 0
 	reducesOf := func(tables map[string]bool) *stage {
-		s := &stage{sorted: true, width: 4, heavy: 10, reads: []edge{{from: maps, tables: tables}}}
+		s := &stage{Step: Step{Sorted: true}, width: 4, heavy: 10, reads: []edge{{from: maps, spread: true, tables: tables}}}
 		s.link()
 		s.shareHeavy()
 		return s

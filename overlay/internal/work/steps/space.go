@@ -14,7 +14,7 @@ import (
 )
 
 // space is what package blocks calls a run: blocks that come and go together. Each step of a Plan has its own, so that its blocks can
-// outlive the run or go before its end. The steps of a Spec have one, since their tasks name only one. Steps.graph guards it.
+// outlive the run or go before its end. Steps.graph guards it.
 type space struct {
 	id    wire.RunID
 	peers map[chord.PeerID]bool // that may have blocks; nil until the space is in use
@@ -33,16 +33,16 @@ func spaceID(run wire.RunID, step int) wire.RunID {
 
 // use makes this peer the owner of the space of a stage, and serves its inputs from then on. The caller holds the lock.
 func (s *Steps) use(x *stage) {
-	if x.space.peers != nil {
-		return
+	if x.space.peers == nil {
+		x.space.peers = make(map[chord.PeerID]bool)
+		s.blocks.Take(x.space.id)
 	}
-	x.space.peers = make(map[chord.PeerID]bool)
-	s.blocks.Take(x.space.id)
-	for i := range x.Inputs {
-		if source := x.Inputs[i].Source; source != nil {
-			s.blocks.AddSource(x.space.id, sourceName(i), source)
+	for i := 0; !x.served && i < len(x.Inputs); i++ {
+		if in := &x.Inputs[i]; in.Source != nil {
+			s.blocks.AddSource(x.space.id, sourceName(in.numberAt(i)), in.Source)
 		}
 	}
+	x.served = true
 }
 
 // release takes a reference away from each stage, and removes the blocks that nobody needs any more.

@@ -20,7 +20,7 @@ type stage struct {
 	// These fields do not change.
 	Step
 	number int       // in its plan
-	sorted bool      // it is of a Spec: blocks are sorted, never inline and never saved
+	older  bool      // see older.go
 	width  int       // tasks before heavy parts are divided
 	pieces [][]piece // of each task; nil: it has no inputs of its own
 	shared []piece   // inputs of all tasks
@@ -31,6 +31,7 @@ type stage struct {
 	readers []*stage  // whose reads name it
 	tasks   []written // nil once it is released
 	shares  []share   // of each task; nil until that is decided
+	served  bool      // the owner serves its inputs
 	refs    int       // readers, runs and Kepts that need it
 	spoiled int       // counts how often its tasks were spoiled, so that results of earlier inputs are told apart
 	fixed   bool      // its blocks were used in a way that cannot be undone, so they must not change
@@ -42,7 +43,7 @@ type edge struct {
 	from   *stage
 	how    How
 	spread bool
-	tables map[string]bool // see Spec.Spread
+	tables map[string]bool
 }
 
 // readers returns how many tasks a stage must have that reads by part or by task.
@@ -100,7 +101,7 @@ func (w *written) dropHolders(gone func(chord.PeerID) bool) {
 }
 
 // isEmpty reports whether nobody needs to read a part of a block of the stage.
-func (s *stage) isEmpty(p *shuffle.Part) bool { return p.Length == 0 || s.sorted && p.Records == 0 }
+func (s *stage) isEmpty(p *shuffle.Part) bool { return p.Length == 0 || s.Sorted && p.Records == 0 }
 
 // missing returns the tasks with some numbers (nil: all) that have to run. It first forgets the copies of peers that are gone.
 func (s *stage) missing(numbers []int, gone func(chord.PeerID) bool) (list []int) {

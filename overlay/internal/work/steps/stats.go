@@ -61,7 +61,7 @@ func (r *Run) count(s *stage, w *written, again bool) {
 		}
 	})
 	// Of two keys with as many values the first counts, whichever task ends first.
-	if st := &r.stats; !r.joins && (w.Most > st.HeaviestRecords || w.Most == st.HeaviestRecords && w.Heaviest < st.Heaviest) {
+	if st := &r.stats; w.Most > st.HeaviestRecords || w.Most == st.HeaviestRecords && w.Heaviest < st.Heaviest {
 		st.Heaviest, st.HeaviestRecords = w.Heaviest, w.Most
 	}
 	if w.Median > 0 {
@@ -74,7 +74,7 @@ func (r *Run) count(s *stage, w *written, again bool) {
 // sampledKeys is how many keys the median of a table is taken of.
 const sampledKeys = 64
 
-// findHeaviestJoinKey finds the most frequent key of all shuffled tables, and the median number of rows per key in its table.
+// findHeaviestJoinKey finds the most frequent key of all tables that some tasks have shuffled, and the median number of rows per key in its table.
 func (r *Run) findHeaviestJoinKey(blocks []written) {
 	type key struct{ of, text string }
 	rows, samples := make(map[key]int64), make(map[string]map[uint64]int64)

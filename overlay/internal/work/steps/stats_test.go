@@ -12,7 +12,7 @@ func TestWeigh(t *testing.T) {
 	keys := func(heaviest string, rows int64, sample ...[2]uint64) sql.Keys {
 		return sql.Keys{Heaviest: heaviest, Rows: rows, Sample: sample}
 	}
-	r, blocks := &Run{joins: true}, []written{
+	r, blocks := new(Run), []written{
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("7", 50, [2]uint64{1, 2}, [2]uint64{2, 5}, [2]uint64{3, 1})}}},
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("7", 50, [2]uint64{1, 2}, [2]uint64{9, 1}), "b: of": keys("7", 90, [2]uint64{1, 70})}}},
 		{figures: figures{Keys: map[string]sql.Keys{"a: id": keys("8", 99)}}},

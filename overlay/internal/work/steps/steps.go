@@ -2,10 +2,8 @@ package steps
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"sync"
 	"syscall"
 
@@ -47,10 +45,6 @@ type Bounds struct {
 	Sources int   // so many blocks are merged at once, each of which takes 128 KiB; more are made fewer first
 }
 
-// memoryOfTask estimates the bytes that a task needs for its Sorter, its part and its functions. Running tasks may use a quarter of
-// the peer's memory, and further ones wait. That cannot deadlock, because a running task waits for no other.
-const memoryOfTask = 128 << 20
-
 // New returns what runs jobs of steps at a peer.
 func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
 	memory, _ := machine.Usable()
@@ -70,62 +64,6 @@ func (s *Steps) With(ctx context.Context) context.Context {
 func Of(ctx context.Context) *Steps {
 	s, _ := ctx.Value(contextKey{}).(*Steps)
 	return s
-}
-
-// Functions are what the run of a Spec does with records.
-type Functions struct {
-	// Map reads the records of a piece of the input called name, and emits keyed values.
-	Map func(name string, records iter.Seq2[shuffle.Record, error], emit shuffle.Emit) error
-	// Files, if not nil, is called instead of Map, once for each task, with all its inputs as files of this peer.
-	Files func(number int, files []LocalFile, emit shuffle.Emit) error
-	// Begin, if not nil, is called once before Reduce, with the number of the part and the inputs that all parts read.
-	Begin func(part int, files []LocalFile)
-	// Combine may be nil.
-	Combine shuffle.Reducer
-	Reduce  shuffle.Reducer
-	// A function that buffers its output emits the rest through its Flush function. These may be nil.
-	FlushMap, FlushCombine, FlushReduce func(emit shuffle.Emit) error
-	// KeyText, if not nil, returns an encoded key as people read it.
-	KeyText func(key []byte) []byte
-	// Figures, if not nil, says what the functions did, once they have returned.
-	Figures *figures
-}
-
-// Open makes the functions of a task. The parameters are those that the run was started with.
-type Open func(ctx context.Context, params []byte) (Functions, error)
-
-// Task runs a task of a Spec, for any peer's run. A registered function calls it with its input, and returns what it returns.
-func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, error) {
-	var t task
-	if err := json.Unmarshal(input, &t); err != nil || t.check() != nil || t.Step != nil {
-		return nil, mesh.Usage("this function runs in steps, and cannot be submitted alone: call its Run method, or peer mapreduce")
-	}
-	f, err := open(ctx, t.Params)
-	if err != nil {
-		return nil, err
-	}
-	release, err := worker.Hold(ctx, s.room)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	var r result
-	if t.Map != nil {
-		r, err = s.runMap(ctx, &t, &f)
-	} else {
-		r, err = s.runReduce(ctx, &t, &f)
-	}
-	if err != nil {
-		return nil, s.taskError(err)
-	}
-	if f.Figures != nil {
-		f.Figures.Spilled += r.Figures.Spilled
-		r.Figures = *f.Figures
-	}
-	if t.Verified {
-		r.Figures = figures{}
-	}
-	return json.Marshal(&r)
 }
 
 // taskError returns the error of a task as the scheduler needs it, which runs a task at another peer if this one is at fault.

@@ -1,7 +1,7 @@
 package steps
 
 import (
-	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -12,23 +12,14 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
-// task is the input of a task, as JSON. Peers of other releases read it: add fields, never rename one. Exactly one
-// of Map, Reduce and Step is set. Map and Reduce are those of a Spec, which peers of all releases run.
+// task is the input of a task, as JSON. Peers of other releases read it: add fields, never rename one.
 type task struct {
-	Run      []byte      `json:"run"`
-	Owner    []byte      `json:"owner"`
-	Params   []byte      `json:"params,omitempty"`
-	Map      *mapTask    `json:"map,omitempty"`
-	Reduce   *reduceTask `json:"reduce,omitempty"`
-	Step     *stepTask   `json:"step,omitempty"`
-	Verified bool        `json:"alike,omitempty"` // several peers run it, and compare their results
-}
-
-// mapTask writes one block from some pieces of inputs.
-type mapTask struct {
-	Number int     `json:"number"`
-	Parts  int     `json:"parts"`
-	Pieces []piece `json:"pieces"`
+	Run    []byte `json:"run"` // under which peers keep the blocks of its step
+	Owner  []byte `json:"owner"`
+	Params []byte `json:"params,omitempty"`
+	olderTask
+	Step     *stepTask `json:"step,omitempty"`
+	Verified bool      `json:"alike,omitempty"` // several peers run it, and compare their results
 }
 
 // piece is a part of an input.
@@ -45,15 +36,7 @@ type piece struct {
 	shuffle.Piece
 }
 
-// reduceTask writes one block from a part of all blocks of the map tasks.
-type reduceTask struct {
-	Number int          `json:"number"`
-	Peers  [][]byte     `json:"peers"`
-	Blocks []blockRange `json:"blocks"`
-	Shared []piece      `json:"shared,omitempty"` // whole inputs that the task reads beside them
-}
-
-// stepTask is a task of a step of a Plan.
+// stepTask says what a task reads and writes.
 type stepTask struct {
 	Number int        `json:"number"`
 	Parts  int        `json:"parts"`
@@ -62,7 +45,12 @@ type stepTask struct {
 	Pieces []piece    `json:"pieces,omitempty"`
 	Peers  [][]byte   `json:"peers,omitempty"`
 	Reads  []taskRead `json:"reads,omitempty"`
+	Sorted bool       `json:"sorted,omitempty"` // see Step
+	Share  int        `json:"share,omitempty"`  // its place among the tasks of the step, if it is a further share of a heavy part
 }
+
+// place returns a number that no other task of the step has.
+func (t *stepTask) place() int { return cmp.Or(t.Share, t.Number) }
 
 // taskRead is what a task reads of the blocks of one step.
 type taskRead struct {
@@ -87,9 +75,8 @@ type blockRange struct {
 type result struct {
 	Block []byte `json:"block,omitempty"`
 	Index []byte `json:"index,omitempty"` // of the block
-	// Lost has the numbers of map tasks whose blocks could not be read. There is no block then.
-	Lost []int `json:"lost,omitempty"`
-	// The task of a Plan has Missed in place of Lost.
+	olderResult
+	// Missed has the blocks that could not be read. There is no block then.
 	Missed []miss `json:"missed,omitempty"`
 	Inline bool   `json:"inline,omitempty"` // the block is Data, and no file
 	Data   []byte `json:"data,omitempty"`
@@ -107,26 +94,20 @@ type miss struct {
 
 var errTask = errors.New("no task of a run")
 
-// check refuses a task that no run has made.
-func (t *task) check() error {
-	ok := len(t.Run) == len(wire.RunID{}) && len(t.Owner) > 0
-	switch {
-	case t.Map != nil && t.Reduce == nil && t.Step == nil:
-		ok = ok && t.Map.Parts >= 1 && t.Map.Parts <= shuffle.MaxParts
-	case t.Reduce != nil && t.Map == nil && t.Step == nil:
-		ok = ok && validRanges(t.Reduce.Blocks, len(t.Reduce.Peers))
-	case t.Step != nil && t.Map == nil && t.Reduce == nil:
-		ok = ok && t.Step.Parts >= 1 && t.Step.Parts <= shuffle.MaxParts && t.Step.Inline <= maxInline
-		for _, read := range t.Step.Reads {
-			ok = ok && len(read.Run) == len(wire.RunID{}) && validRanges(read.Blocks, len(t.Step.Peers))
-		}
-	default:
-		ok = false
+// parseTask reads the input of a task, and refuses one that no run has made.
+func parseTask(input []byte) (*task, error) {
+	t := new(task)
+	if json.Unmarshal(input, t) != nil || !t.readOlder() || t.Step == nil {
+		return nil, errTask
+	}
+	ok := len(t.Run) == len(wire.RunID{}) && len(t.Owner) > 0 && t.Step.Parts >= 1 && t.Step.Parts <= shuffle.MaxParts && t.Step.Inline <= maxInline
+	for _, read := range t.Step.Reads {
+		ok = ok && len(read.Run) == len(wire.RunID{}) && validRanges(read.Blocks, len(t.Step.Peers)) && !(read.Whole && t.Step.Sorted)
 	}
 	if !ok {
-		return errTask
+		return nil, errTask
 	}
-	return nil
+	return t, nil
 }
 
 // validRanges reports whether ranges can be those of blocks at so many peers.
@@ -140,12 +121,6 @@ func validRanges(ranges []blockRange, peers int) bool {
 	return true
 }
 
-// IsTask reports whether the input of a function is a task of a Plan, which Do runs.
-func IsTask(input []byte) bool {
-	var t task
-	return bytes.HasPrefix(input, []byte(`{"run":`)) && json.Unmarshal(input, &t) == nil && t.check() == nil && t.Step != nil
-}
-
 func (t *task) run() wire.RunID { return wire.RunID(t.Run) }
 
 func (t *task) owner() chord.PeerID { return chord.PeerID(t.Owner) }
@@ -156,10 +131,13 @@ func sourceName(input int) (name wire.BlockName) {
 	return name
 }
 
+// stepKind goes into the names of blocks.
+const stepKind = "step"
+
 // blockName names a block after its task and its records.
-func blockName(step string, number int, index shuffle.Index) wire.BlockName {
+func blockName(kind string, number int, index shuffle.Index) wire.BlockName {
 	h := sha256.New()
-	h.Write([]byte(step))
+	h.Write([]byte(kind))
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], uint64(number))
 	h.Write(b[:])

@@ -9,32 +9,6 @@ import (
 	"github.com/chorus-net/chorus/compute/tabular"
 )
 
-// runMap runs a map task.
-func (s *Steps) runMap(ctx context.Context, t *task, f *Functions) (result, error) {
-	dir, err := s.blocks.Dir()
-	if err != nil {
-		return result{}, err
-	}
-	sorter, err := shuffle.NewSorter(shuffle.Options{Parts: t.Map.Parts, Memory: s.Bounds.Sort, Dir: dir, Combine: f.Combine, Flush: f.FlushCombine})
-	if err != nil {
-		return result{}, err
-	}
-	defer sorter.Close()
-	add := s.watchDisk(sorter.Add)
-	if f.Files != nil {
-		err = s.runFiles(ctx, t, f, add)
-	} else {
-		err = s.eachPiece(ctx, t, t.Map.Pieces, func(name string, records iter.Seq2[shuffle.Record, error]) error { return f.Map(name, records, add) })
-		if err == nil && f.FlushMap != nil {
-			err = f.FlushMap(add)
-		}
-	}
-	if err != nil {
-		return result{}, err
-	}
-	return s.finish(t, "map", t.Map.Number, sorter)
-}
-
 // eachPiece calls read with the records of each piece, and the name of its input.
 func (s *Steps) eachPiece(ctx context.Context, t *task, pieces []piece, read func(name string, records iter.Seq2[shuffle.Record, error]) error) (err error) {
 	var next input // opened already, or nil
@@ -66,50 +40,13 @@ func (s *Steps) eachPiece(ctx context.Context, t *task, pieces []piece, read fun
 	return nil
 }
 
-// watchDisk wraps add so that it fails before the disk is full. It checks after each 16 MiB.
-func (s *Steps) watchDisk(add shuffle.Emit) shuffle.Emit {
-	const every = 16 << 20 // bytes
-	since := 0
-	return func(key, value []byte) error {
-		if since += len(key) + len(value); since >= every {
-			since = 0
-			if err := s.blocks.CheckDisk(0); err != nil {
-				return err
-			}
-		}
-		return add(key, value)
-	}
-}
-
-// finish writes the records of a sorter as a task's block.
-func (s *Steps) finish(t *task, step string, number int, sorter *shuffle.Sorter) (result, error) {
-	file, err := s.blocks.Create(t.run(), t.owner())
-	if err != nil {
-		return result{}, err
-	}
-	defer file.Close()
-	index, err := sorter.Finish(file)
-	if err != nil {
-		return result{}, err
-	}
-	name := blockName(step, number, index)
-	if err := file.Keep(name); err != nil {
-		return result{}, err
-	}
-	r := result{Block: name[:], Index: index.AppendTo(nil), Figures: figures{Spilled: sorter.Spilled()}}
-	for i := range index {
-		r.Figures.Rows += index[i].Records
-	}
-	return r, nil
-}
-
-// input is an input of a map task.
+// input is an input of a task.
 type input interface {
 	ReadAt(p []byte, at int64) (int, error)
 	Close() error
 }
 
-// openInput opens an input of a map task. That is a file on this machine, a key's value from its replicas, or a file that the owner serves.
+// openInput opens an input of a task. That is a file on this machine, a key's value from its replicas, or a file that the owner serves.
 func (s *Steps) openInput(ctx context.Context, t *task, p *piece) (input, error) {
 	if file, ok := tabular.Offered(p.Offer, p.Size); ok {
 		return file, nil
