@@ -2,6 +2,7 @@
 //
 //	build.go     builds the binary, and has it write its manual pages and completions
 //	engine.go    builds peer-sql, where the builder has a C++ compiler for the system
+//	licences.go  collects the licences of the code that is linked in
 //	contents.go  which file is where in an archive and in a package
 //	archive.go   writes an archive
 //	linux.go     writes a deb and an rpm, by nfpm

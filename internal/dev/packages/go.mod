@@ -2,10 +2,7 @@ module github.com/chorus-net/chorus/internal/dev/packages
 
 go 1.26.4
 
-require (
-	github.com/goreleaser/nfpm/v2 v2.48.0
-	golang.org/x/mod v0.42.0
-)
+require github.com/goreleaser/nfpm/v2 v2.48.0
 
 require (
 	dario.cat/mergo v1.0.2 // indirect

@@ -3,9 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"flag"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/cookiejar"
@@ -16,10 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
-
-	"golang.org/x/mod/module"
-	"golang.org/x/mod/zip"
 )
 
 var system = flag.String("system", "/", "root of the `system` in which the deb is installed; it is not changed")
@@ -107,23 +101,26 @@ func installDeb(t *testing.T, deb string) {
 	}
 }
 
-// go install of a version works outside the checkout, with no network, and brings the page.
+// go install works outside the checkout, from a git repository on this machine and with no network. It brings the page.
 func TestGoInstall(t *testing.T) {
-	m := module.Version{Path: "github.com/chorus-net/chorus", Version: "v0.0.1"}
-	proxy := t.TempDir()
-	publish(t, m, filepath.Join(proxy, filepath.FromSlash(m.Path), "@v"))
-	bin := t.TempDir()
-	cmd := exec.Command("go", "install", m.Path+"/cmd/peer@"+m.Version)
+	const module, version = "github.com/chorus-net/chorus", "v0.0.1"
+	source, bin := clone(t), t.TempDir()
+	if out, err := exec.Command("git", "-C", source, "tag", version).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	cmd := exec.Command("go", "install", module+"/cmd/peer@latest")
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(os.Environ(), "GOBIN="+bin, "GOMODCACHE="+t.TempDir(), "GOSUMDB=off", "GOTOOLCHAIN=local", "CGO_ENABLED=0",
 		"GOFLAGS=-trimpath -modcacherw", // what the tests have compiled serves here too, and the cache can be removed
-		fmt.Sprintf("GOPROXY=file://%s,file://%s/cache/download", proxy, goEnv(t, "GOMODCACHE")))
+		"GOPROXY=file://"+goEnv(t, "GOMODCACHE")+"/cache/download", "GONOPROXY="+module, "GIT_ALLOW_PROTOCOL=file",
+		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+source+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	t.Run("README", func(t *testing.T) { runReadme(t, bin, source) })
 
 	peer, home := filepath.Join(bin, "peer"), filepath.Join(t.TempDir(), "home")
-	if out, err := exec.Command(peer, "version").CombinedOutput(); err != nil || !strings.Contains(string(out), m.Version) {
+	if out, err := exec.Command(peer, "version").CombinedOutput(); err != nil || !strings.Contains(string(out), version) {
 		t.Errorf("peer version prints %q, %v", out, err)
 	}
 	if out, err := exec.Command(peer, "init", "--home", home).CombinedOutput(); err != nil {
@@ -147,31 +144,20 @@ func TestGoInstall(t *testing.T) {
 	}
 }
 
-// publish writes the module, as it is committed, to a folder from which Go reads versions.
-func publish(t *testing.T, m module.Version, dir string) {
+// runReadme runs the ring of the README in source with the peer in the folder bin.
+func runReadme(t *testing.T, bin, source string) {
 	t.Helper()
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
+	isolate := []string{"--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"}
+	if out, err := exec.Command("unshare", append(isolate, "ip", "link")...).CombinedOutput(); err != nil {
+		t.Skipf("needs Linux, root, unshare and ip: %v %s", err, out)
 	}
-	source := clone(t)
-	var packed bytes.Buffer
-	if err := zip.CreateFromVCS(&packed, m, source, "HEAD", ""); err != nil {
-		t.Fatal(err)
-	}
-	mod, err := os.ReadFile(filepath.Join(source, "go.mod"))
+	// The new /tmp hides the folders of the test, so the files are opened before.
+	const script = `exec 4<"$0/peer" 5<"$1/README.md" 6<testdata/readme.sh && ip link set lo up && mount -t tmpfs tmpfs /tmp && cd /tmp &&
+		cat <&4 >peer && chmod +x peer && cat <&5 >README.md && cat <&6 >readme.sh && PATH=/tmp:$PATH TMPDIR=/tmp bash readme.sh /tmp/README.md`
+	out, err := exec.Command("unshare", append(isolate, "sh", "-c", script, bin, source)...).CombinedOutput()
+	t.Logf("%s", out)
 	if err != nil {
-		t.Fatal(err)
-	}
-	info, err := json.Marshal(map[string]any{"Version": m.Version, "Time": time.Unix(0, 0).UTC()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, data := range map[string][]byte{
-		m.Version + ".zip": packed.Bytes(), m.Version + ".mod": mod, m.Version + ".info": info, "list": []byte(m.Version + "\n"),
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		t.Error(err)
 	}
 }
 

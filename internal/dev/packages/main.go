@@ -56,7 +56,11 @@ func run(source, out string, targets []string) error {
 		} else if err != nil {
 			return err
 		}
-		files, err := pack(b, texts, work)
+		others, err := licences(source, b)
+		if err != nil {
+			return err
+		}
+		files, err := pack(b, append(slices.Clone(texts), others), work)
 		if err != nil {
 			return fmt.Errorf("pack %s: %w", target, err)
 		}
@@ -74,7 +78,7 @@ func run(source, out string, targets []string) error {
 // pack returns the packages of one binary.
 func pack(b binary, texts []file, work string) ([]file, error) {
 	if b.engine == nil {
-		texts = append(slices.Clone(texts), file{path: "peer-sql.txt", data: []byte(engineAdvice)})
+		texts = append(texts, file{path: "peer-sql.txt", data: []byte(engineAdvice)})
 	}
 	a, err := archive(b, texts)
 	if err != nil || b.system != "linux" {

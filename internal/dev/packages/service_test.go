@@ -15,7 +15,7 @@ func bootDeb(t *testing.T, deb string) {
 		t.Skip("needs systemd-nspawn, of Debian's package systemd-container")
 	}
 	if _, err := os.Stat(filepath.Join(*system, "lib/systemd/systemd")); err != nil || *system == "/" {
-		t.Skip("needs a system to boot, as -system: debootstrap --include=systemd,systemd-sysv,dbus bookworm FOLDER")
+		t.Skip("needs a system to boot, as -system: debootstrap --include=systemd,systemd-sysv,dbus,curl bookworm FOLDER")
 	}
 	dir := t.TempDir()
 	module := exec.Command("go", "build", "-o", filepath.Join(dir, "upper.wasm"), "./compute/wasm/example/upper")

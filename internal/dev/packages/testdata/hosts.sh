@@ -68,6 +68,11 @@ status=0
 chroot "$root" peer run --home /var/lib/chorus 2>"$dir/second" || status=$?
 [ $status = 7 ] && grep -q home-locked "$dir/second" || { cat "$dir/second"; echo "a second peer in the home ended with $status"; exit 1; }
 
+host readme
+cp testdata/readme.sh "$root/tmp"
+dpkg-deb --fsys-tarfile "$deb" | tar -xO ./usr/share/doc/chorus/README.md >"$root/tmp/README.md" # a system may install no manuals
+chroot "$root" bash /tmp/readme.sh /tmp/README.md
+
 began=$(now)
 host two
 printf 'PEER_RUN_JOIN=%s\nPEER_RUN_LISTEN=/ip4/127.0.0.1/tcp/4748\n' "$token" >"$root/etc/chorus.env"

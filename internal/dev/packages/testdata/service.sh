@@ -21,6 +21,17 @@ active active
 peer put greeting hello --quiet
 peer submit upper.wasm --text hello # in its sandbox, within that of the service
 
+# Programs and queries confine themselves, within the filters of the service.
+printf 'PEER_RUN_ALLOW_FROM=%s\n' "$(peer id)" >/etc/chorus.env
+systemctl restart chorus
+[ "$(echo hello | peer submit --quiet --lines - -- echo {})" = hello ]
+! echo /var/lib/chorus/ring.json | peer submit --quiet --lines - -- cat {} || { echo "a program has read the home"; exit 1; }
+if command -v peer-sql >/dev/null && command -v curl >/dev/null; then
+	printf '{"n": 20}\n{"n": 22}\n' >n.jsonl
+	peer append numbers n.jsonl --quiet
+	[ "$(curl -sS --unix-socket "$PEER_HOME/http.sock" -d 'select sum(n) from numbers' 'http://localhost/v1/sql?format=csv' | tail -n 1)" = 42 ]
+fi
+
 [ "$(systemctl show --property OOMPolicy --value chorus)" = continue ]
 
 systemctl restart chorus
