@@ -10,6 +10,8 @@ type Format struct {
 	// UTF16 says that the input is text in UTF-16 with a byte-order mark. Its lines are returned in UTF-8. A compressed input needs no
 	// such setting.
 	UTF16 bool `json:"utf16,omitempty"`
+	// CR says that a carriage return alone ends a line too, as in the files of old Macs.
+	CR bool `json:"cr,omitempty"`
 	// MaxRecord is the largest size of a record in bytes. The default is 16 MiB, the most is [MaxRecord].
 	MaxRecord int `json:"maxRecord,omitempty"`
 }

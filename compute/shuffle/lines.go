@@ -16,12 +16,13 @@ type lines struct {
 	at, end int64 // at is where the next line begins
 	buffer  []byte
 	rest    []byte // the part of buffer that is read, but not yielded yet
+	cr      bool   // see Format.CR
 	ended   bool   // the input has nothing after rest
 }
 
 // yieldLines yields the lines of a piece. It returns where an error happened.
 func yieldLines(in Input, p Piece, f Format, yield func(Record, error) bool) (int64, error) {
-	l := lines{at: p.Offset, end: p.Offset + p.Length}
+	l := lines{at: p.Offset, end: p.Offset + p.Length, cr: f.CR}
 	size := in.Size - p.Offset
 	switch {
 	case f.Gzip || f.UTF16:
@@ -79,13 +80,43 @@ func (l *lines) dropLine() error {
 		if err := l.fill(); err != nil {
 			return err
 		}
-		if n := bytes.IndexByte(l.rest, '\n') + 1; n > 0 {
-			l.at, l.rest = l.at+int64(n), l.rest[n:]
+		n, found := l.lineEnd(0)
+		if found {
+			n++
+		}
+		if l.at, l.rest = l.at+int64(n), l.rest[n:]; found {
 			return nil
 		}
-		l.at, l.rest = l.at+int64(len(l.rest)), nil
 	}
 	return nil
+}
+
+// lineEnd returns where the last byte of the first line end is in rest, which has none before from. If there is none yet, it returns
+// where to search once more is read.
+func (l *lines) lineEnd(from int) (at int, found bool) {
+	step := len(l.rest)
+	if l.cr {
+		step = 512 // so that a text without LF is not searched to its end for each line
+	}
+	for ; from < len(l.rest); from += step {
+		text := l.rest[from:min(from+step, len(l.rest))]
+		lf := bytes.IndexByte(text, '\n')
+		if lf >= 0 {
+			text = text[:lf]
+		}
+		if l.cr {
+			if cr := bytes.IndexByte(text, '\r'); cr >= 0 {
+				if at = from + cr; at+1 < len(l.rest) && l.rest[at+1] == '\n' {
+					return at + 1, true
+				}
+				return at, at+1 < len(l.rest) || l.ended // else an LF may follow
+			}
+		}
+		if lf >= 0 {
+			return from + lf, true
+		}
+	}
+	return len(l.rest), false
 }
 
 var errUTF16 = errors.New("this is text in UTF-16: convert it to UTF-8, as with iconv -f UTF-16 -t UTF-8")
@@ -111,9 +142,9 @@ func (l *lines) dropMark() error {
 func (l *lines) each(limit int, yield func(Record, error) bool) error {
 	searched := 0 // this much of rest has no line end
 	for l.at < l.end {
-		n := bytes.IndexByte(l.rest[searched:], '\n')
-		if n < 0 && !l.ended {
-			if searched = len(l.rest); searched > limit+1 {
+		n, found := l.lineEnd(searched)
+		if !found && !l.ended {
+			if searched = n; searched > limit+1 {
 				return tooLong(limit)
 			}
 			if err := l.fill(); err != nil {
@@ -122,8 +153,8 @@ func (l *lines) each(limit int, yield func(Record, error) bool) error {
 			continue
 		}
 		line, size := l.rest, len(l.rest)
-		if n >= 0 {
-			line, size = l.rest[:searched+n], searched+n+1
+		if found {
+			line, size = l.rest[:n], n+1
 			if last := len(line) - 1; last >= 0 && line[last] == '\r' {
 				line = line[:last]
 			}

@@ -41,7 +41,7 @@ func (e *RecordError) Unwrap() error { return e.Err }
 // IsGzip reports whether an input that begins with these bytes is compressed by gzip.
 func IsGzip(first []byte) bool { return bytes.HasPrefix(first, []byte{0x1f, 0x8b, 8}) }
 
-// Records reads the records of one piece of an input. A line ends with LF or CRLF, or where the input ends; it belongs
+// Records reads the records of one piece of an input. A line ends with LF or CRLF (see also [Format.CR]), or where the input ends; it belongs
 // to the piece in which it begins, and is read beyond that piece if it is longer. A byte-order mark is no part of the
 // first line. After an error, a [RecordError], there are no more records.
 func Records(in Input, p Piece, f Format) iter.Seq2[Record, error] {

@@ -58,6 +58,11 @@ func gzipped(t testing.TB, text string) string {
 	return b.String()
 }
 
+// byteByByte has each read end after one byte, so also between CR and LF.
+type byteByByte struct{ io.ReaderAt }
+
+func (r byteByByte) ReadAt(p []byte, at int64) (int, error) { return r.ReaderAt.ReadAt(p[:1], at) }
+
 // Each line is read once, wherever the input is cut.
 func TestCuts(t *testing.T) {
 	r := seeded.Rand(t)
@@ -74,6 +79,14 @@ func TestCuts(t *testing.T) {
 		for size := int64(1); size <= int64(len(text))+1; size++ {
 			if got := reading(t, textInput(text), CutOptions{Piece: size}); !slices.Equal(got, want) {
 				t.Fatalf("%q in pieces of %d: %q, want %q", text, size, got, want)
+			}
+			want := linesOf(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text))
+			in := textInput(text)
+			in.Reader = byteByByte{in.Reader}
+			for _, in := range []Input{textInput(text), in} {
+				if got := reading(t, in, CutOptions{Piece: size, Format: Format{CR: true}}); !slices.Equal(got, want) {
+					t.Fatalf("%q in pieces of %d, with CR: %q, want %q", text, size, got, want)
+				}
 			}
 		}
 		packed := gzipped(t, text) + gzipped(t, text)
