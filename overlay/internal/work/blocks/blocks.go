@@ -61,7 +61,7 @@ type Blocks struct {
 	lines   map[chord.PeerID]*line // by owner; see ReadSource
 	bytes   int64                  // of all files
 	files   uint64
-	scratch string // the temporary folder, once there is one
+	scratch *temporary // nil until it is needed
 	opened  time.Time
 	ended   map[wire.RunID]bool // runs of this peer that ended while it might still take runs over; see ServeRuns
 	closed  bool
@@ -97,6 +97,7 @@ func New(mesh *mesh.Peer) *Blocks {
 func (b *Blocks) Open(cfg Config) error {
 	b.cfg, b.opened = cfg, time.Now()
 	if cfg.Dir == "" {
+		removeAbandoned(os.TempDir())
 		return nil
 	}
 	if err := os.RemoveAll(cfg.Dir); err != nil {
@@ -116,10 +117,11 @@ func (b *Blocks) Close() error {
 	for _, r := range b.runs {
 		b.drop(r)
 	}
-	if b.scratch == "" {
+	scratch := b.scratch
+	if b.scratch = nil; scratch == nil {
 		return nil
 	}
-	return os.RemoveAll(b.scratch)
+	return scratch.remove()
 }
 
 // Begin starts a run that this peer owns.
@@ -219,12 +221,15 @@ func (b *Blocks) dir() (string, error) {
 		return "", ErrOver
 	case b.cfg.Dir != "":
 		return b.cfg.Dir, noRoom(os.MkdirAll(b.cfg.Dir, 0o700))
-	case b.scratch != "":
-		return b.scratch, nil
+	case b.scratch != nil:
+		return b.scratch.path, nil
 	}
-	scratch, err := os.MkdirTemp("", "chorus-blocks-")
+	scratch, err := newTemporary(os.TempDir())
+	if err != nil {
+		return "", noRoom(err)
+	}
 	b.scratch = scratch
-	return scratch, noRoom(err)
+	return scratch.path, nil
 }
 
 // newFile makes a file in the folder of blocks.
