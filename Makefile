@@ -151,6 +151,7 @@ soak-jobs:
 	$(SOAK) ./cmd/peer -run TestListSurvivesKills -list.kills $(call scaled,20)
 	$(SOAK) ./overlay -run TestMapReduceLostWork -mapreduce.kills $(call scaled,100)
 	$(SOAK) ./overlay/internal/work/steps -run 'TestLostWork|TestPlansAgainstTwin' -kills $(call scaled,50) -plans $(call scaled,200)
+	$(SOAK) ./overlay/data -run TestPeerDiesInARound -kills $(call scaled,50)
 	$(SOAK) ./netsim/cluster -run TestDurableKills -kills $(call scaled,1000)
 
 soak-floods:

@@ -66,3 +66,26 @@ func TestPrograms(t *testing.T) {
 		})
 	}
 }
+
+// A program with a dataset has at most 1.3 times the lines of Spark's. On both sides a line counts unless it is blank, a comment, an
+// import or the package clause. The numbers are those of the examples in Python that come with Spark 4.1. It has none for a join, so
+// testdata/join.py is its word count with a join in place of the counting.
+func TestProgramsAreShort(t *testing.T) {
+	uncounted := regexp.MustCompile(`(?m)^(import \([^)]*\)|(package|import|from) .*|\s*(//|#).*)$`)
+	count := func(path string) (lines int) {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range bytes.Lines(uncounted.ReplaceAll(source, nil)) {
+			lines += min(len(bytes.TrimSpace(line)), 1)
+		}
+		return lines
+	}
+	for name, spark := range map[string]int{"words": 16, "pagerank": 29, "kmeans": 40, "join": count("testdata/join.py")} {
+		lines := count(filepath.Join(name, "main.go"))
+		if t.Logf("%s has %d lines, and %d in Spark", name, lines, spark); 10*lines > 13*spark {
+			t.Fail()
+		}
+	}
+}

@@ -91,7 +91,7 @@ type Config struct {
 	// Quota bounds the keys and values that the peer keeps, in bytes as they are encoded; default: no bound. Beyond it
 	// writes are refused, deletes are not.
 	Quota int64
-	// Scratch bounds the files that tasks of MapReduce write for each other on this peer's disk, in bytes; default: 64
+	// Scratch bounds the files that tasks write for each other on this peer's disk, kept datasets too, in bytes; default: 64
 	// GiB. 1 GiB of the disk stays free in any case. Beyond the bound, tasks go to other peers.
 	Scratch int64
 	// Workers is the number of tasks that run at once; default: one a core. Negative means none: the peer submits tasks

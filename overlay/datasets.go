@@ -2,6 +2,7 @@ package overlay
 
 import (
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/work/dataset"
 )
 
@@ -15,5 +16,15 @@ func init() {
 		default:
 			return n.datasets, nil
 		}
+	}
+}
+
+// datasetFigures returns what this peer holds of datasets, for the metrics and the doctor.
+func (n *Node) datasetFigures() report.Datasets {
+	s := n.datasets.Stats()
+	_, files := n.blocks.Size()
+	return report.Datasets{
+		Budget: s.Budget, Bytes: s.Bytes, Parts: s.Parts, Hits: s.Hits, Misses: s.Misses, Refused: s.Refused, Changed: s.Changed,
+		Files: files, Scratch: n.cfg.Scratch,
 	}
 }

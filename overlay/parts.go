@@ -98,7 +98,7 @@ func (n *Node) connectUpward(meter *report.Meter) {
 
 	// The reporter counts operations, knows which peers are away and what they hold, shows how far a leave is, and checks the ports.
 	n.kv.Metrics, n.placement.Away, n.report.Leaving = meter, n.report.Away, n.leave.Waiting
-	n.report.Datasets = func() report.Datasets { return report.Datasets(n.datasets.Stats()) }
+	n.report.Datasets = n.datasetFigures
 	n.report.Programs = func() []program.Problem { return n.programs.Problems() }
 	n.report.Ports, n.control.Waiting = n.directory.Ports, n.probes.Waiting
 	n.placement.Survey = func(ctx context.Context) map[store.ShardID]wire.ShardReport { return n.report.Survey(ctx).Shards }

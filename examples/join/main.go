@@ -3,8 +3,8 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"log"
 	"os"
 	"strings"
 
@@ -21,21 +21,15 @@ var (
 )
 
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("usage: join FILE FILE")
-	}
-	ctx := context.Background()
-	node := must(overlay.Join(ctx, overlay.Config{Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{family}}))
-	defer node.Close()
-	joined := data.Join(parse.Of(data.Lines(os.Args[1])), parse.Of(data.Lines(os.Args[2])))
-	for _, row := range must(joined.Sort().Collect(ctx, node)) {
-		fmt.Println(row.Key, row.Value.Left, row.Value.Right)
-	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return v
+	data.Main(family, func(ctx context.Context, node *overlay.Node) error {
+		if len(os.Args) != 3 {
+			return errors.New("usage: join FILE FILE")
+		}
+		left, right := parse.Of(data.Lines(os.Args[1])), parse.Of(data.Lines(os.Args[2]))
+		rows, err := data.Join(left, right).Sort().Collect(ctx, node)
+		for _, row := range rows {
+			fmt.Println(row.Key, row.Value.Left, row.Value.Right)
+		}
+		return err
+	})
 }

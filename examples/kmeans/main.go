@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"log"
 	"math"
 	"os"
 
@@ -36,22 +35,19 @@ var (
 )
 
 func main() {
-	ctx := context.Background()
-	node := must(overlay.Join(ctx, overlay.Config{Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{family}}))
-	defer node.Close()
-	points := parse.Of(data.Lines(os.Args[1:]...)).Keep()
-	centres := []point{{0, 0}, {1, 1}}
-	for range 10 {
-		for _, row := range must(nearest.With(centres).Of(points).ReduceByKey(add).Collect(ctx, node)) {
-			centres[row.Key] = point{row.Value.x / row.Value.n, row.Value.y / row.Value.n}
+	data.Main(family, func(ctx context.Context, node *overlay.Node) error {
+		points := parse.Of(data.Lines(os.Args[1:]...)).Keep()
+		centres := []point{{0, 0}, {1, 1}}
+		for range 10 {
+			clusters, err := nearest.With(centres).Of(points).ReduceByKey(add).Collect(ctx, node)
+			if err != nil {
+				return err
+			}
+			for _, c := range clusters {
+				centres[c.Key] = point{c.Value.x / c.Value.n, c.Value.y / c.Value.n}
+			}
 		}
-	}
-	fmt.Println(centres)
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return v
+		fmt.Println(centres)
+		return nil
+	})
 }

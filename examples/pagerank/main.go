@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"log"
 	"os"
 
 	"github.com/chorus-net/chorus/overlay"
@@ -29,22 +28,17 @@ var (
 )
 
 func main() {
-	ctx := context.Background()
-	node := must(overlay.Join(ctx, overlay.Config{Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{family}}))
-	defer node.Close()
-	links := data.Group(parse.Of(data.Lines(os.Args[1:]...)).Distinct()).Keep()
-	ranks := one.Of(links)
-	for range 20 {
-		ranks = damp.Of(spread.Of(data.Join(links, ranks)).ReduceByKey(add))
-	}
-	for _, row := range must(ranks.Sort().Collect(ctx, node)) {
-		fmt.Printf("%s %.3f\n", row.Key, row.Value)
-	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return v
+	data.Main(family, func(ctx context.Context, node *overlay.Node) error {
+		links := data.Group(parse.Of(data.Lines(os.Args[1:]...)).Distinct()).Keep()
+		ranks := one.Of(links)
+		for range 20 {
+			shares := spread.Of(data.Join(links, ranks))
+			ranks = damp.Of(shares.ReduceByKey(add))
+		}
+		rows, err := ranks.Sort().Collect(ctx, node)
+		for _, row := range rows {
+			fmt.Printf("%s %.3f\n", row.Key, row.Value)
+		}
+		return err
+	})
 }

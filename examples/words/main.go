@@ -4,7 +4,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"log"
 	"os"
 	"strings"
 
@@ -24,17 +23,12 @@ var (
 )
 
 func main() {
-	ctx := context.Background()
-	node := must(overlay.Join(ctx, overlay.Config{Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{family}}))
-	defer node.Close()
-	for _, row := range must(split.Of(data.Lines(os.Args[1:]...)).ReduceByKey(add).Sort().Collect(ctx, node)) {
-		fmt.Println(row.Key, row.Value)
-	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return v
+	data.Main(family, func(ctx context.Context, node *overlay.Node) error {
+		counts := split.Of(data.Lines(os.Args[1:]...)).ReduceByKey(add)
+		rows, err := counts.Sort().Collect(ctx, node)
+		for _, row := range rows {
+			fmt.Println(row.Key, row.Value)
+		}
+		return err
+	})
 }

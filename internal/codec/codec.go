@@ -65,6 +65,9 @@ func (c *Codec[T]) Fingerprint() uint64 { return c.fingerprint }
 // Flat reports whether the type holds no slice, map, pointer or interface. A copy of a value then shares nothing that can change.
 func (c *Codec[T]) Flat() bool { return c.root.flat() }
 
+// HoldsMap reports whether a value may hold a map: in its type, behind an interface, or in a type with its own marshalling.
+func (c *Codec[T]) HoldsMap() bool { return c.root.holdsMap(map[*node]bool{}) }
+
 // AppendLen begins the encoding of a slice that is a value, for callers that have its n elements encoded already. These follow it, and
 // have size bytes in all.
 func AppendLen(b []byte, n, size int) []byte {

@@ -118,6 +118,15 @@ func (n *node) flat() bool {
 	}
 }
 
+func (n *node) holdsMap(seen map[*node]bool) bool {
+	if n == nil || seen[n] {
+		return false
+	}
+	seen[n] = true
+	return n.form == formMap || n.form == formAny || n.form == formOwn || n.elem.holdsMap(seen) ||
+		slices.ContainsFunc(n.fields, func(f field) bool { return f.holdsMap(seen) })
+}
+
 // describe writes the shape of a type. within has the depth of each node that it is inside of.
 func (n *node) describe(w *strings.Builder, within map[*node]int, depth int) {
 	if at, ok := within[n]; ok {

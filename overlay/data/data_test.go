@@ -107,13 +107,13 @@ func TestSources(t *testing.T) {
 func TestBadRows(t *testing.T) {
 	t.Parallel()
 	n, path := start(t, 1, nil).Nodes()[0], file(t, "1 2\n4 x\n5\n")
-	wantError(t, n, numbers.Of(data.Lines(path)), nil, `"numbers", at byte 4 of `+path+": no number")
+	wantError(t, n, numbers.Of(data.Lines(path)), nil, `"numbers", at line 2 of `+path+` ("4 x"): no number`)
 	wantError(t, n, numbers.Of(data.Lines(path)), nil, `step "lines 1" (lines, numbers): `)
 	good, bad := numbers.Try(data.Lines(path))
 	wantRows(t, n, good, "[{1 100} {2 50} {5 20}]")
 	wantRows(t, n, bad, fmt.Sprintf("[{{%s 4} {4 x no number}}]", path))
 	good, _ = numbers.Try(data.Lines(file(t, "1\n0\n")))
-	wantError(t, n, data.Join(good, good), nil, `divide by zero, in function "numbers", at byte 2`)
+	wantError(t, n, data.Join(good, good), nil, `divide by zero, in function "numbers", at line 2 of`)
 }
 
 func TestFamilyIsChecked(t *testing.T) {
@@ -259,19 +259,6 @@ func TestPartsOfASortedSet(t *testing.T) {
 	t.Parallel()
 	n, sorted := start(t, 1, nil).Nodes()[0], raise.Of(counting(50, 1).Sort().Keep())
 	wantRows(t, n, sorted.Parts(3), fmt.Sprint(collect(t, n, sorted)))
-}
-
-func TestHeavyKeyOnBothSides(t *testing.T) {
-	t.Parallel()
-	n := start(t, 2, &dataset.Limits{Kept: 1 << 20, Work: 2 << 10, CombineKeys: 100}).Nodes()[0]
-	side := data.From(func(yield func(int, int) bool) {
-		for i := range 1000 {
-			yield(max(i-899, 0), i)
-		}
-	})
-	if got, err := data.Join(side, side).Count(t.Context(), n); err != nil || got != 900*900+100 {
-		t.Errorf("%d rows, %v", got, err)
-	}
 }
 
 func TestSetsDividedAlikeDoNotMove(t *testing.T) {

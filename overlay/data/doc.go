@@ -1,6 +1,6 @@
 // Package data computes with typed datasets on all peers of a ring, as Spark does with RDDs.
 //
-// Go cannot send a function to another machine. So each function has a name in a [Family], and each peer has the family in Config.Funcs:
+// Go cannot send a function to another machine. So each function has a name in a [Family], and each peer has the family:
 //
 //	var (
 //		words = data.NewFamily("words/v1")
@@ -13,8 +13,13 @@
 //		add = data.Reduce(words, "add", func(a, b int) int { return a + b })
 //	)
 //
-//	node, err := overlay.Join(ctx, overlay.Config{Funcs: []overlay.AnyFunc{words}, ...})
-//	counts, err := split.Of(data.Lines("books/*.txt")).ReduceByKey(add).Sort().Collect(ctx, node)
+//	data.Main(words, func(ctx context.Context, node *overlay.Node) error {
+//		counts, err := split.Of(data.Lines("books/*.txt")).ReduceByKey(add).Sort().Collect(ctx, node)
+//		fmt.Println(counts)
+//		return err
+//	})
+//
+// [Main] starts the peer. A program that starts its own puts the family into Config.Funcs.
 //
 // A [Set] is a plan, and nothing runs until a method asks for its result. Iteration is a loop in Go. [Set.Keep] holds a set in the memory of
 // the peers for later runs.

@@ -15,8 +15,10 @@ type ParamFunc[P, K, V, K2, V2 any] struct {
 }
 
 // With returns the function with a copy of a parameter. A small one travels with each task. A larger one is broadcast: in each run, a peer
-// fetches and decodes it once, and its tasks share it. So the function must not change its parameter; the run fails if it does. It also
-// fails, with [overlay.ErrTooLarge], if the parameter does not fit into the memory that a peer has for datasets.
+// fetches and decodes it once, and its tasks share it. If it holds a map, each running task has a copy of its own, as far as they fit.
+//
+// The function must not change its parameter; the run fails if it does. It also fails, with [overlay.ErrTooLarge], if the parameter does
+// not fit into the memory that a peer has for datasets.
 func (f *ParamFunc[P, K, V, K2, V2]) With(param P) *Func[K, V, K2, V2] {
 	p := new(dataset.Param)
 	if f.coder != nil {

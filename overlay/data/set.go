@@ -14,11 +14,22 @@ type Set[K, V any] struct{ node *dataset.Node }
 
 // ReduceByKey returns one row for each key, with what a reducer makes of its values. Values are combined before they move, so a key may
 // have any number of them.
-func (s Set[K, V]) ReduceByKey(r *Reducer[V]) Set[K, V] { return Set[K, V]{s.node.Reduce(r.function)} }
+func (s Set[K, V]) ReduceByKey(r *Reducer[V]) Set[K, V] {
+	return Set[K, V]{s.node.Reduce(r.function, keyShape[K]())}
+}
 
 // Group returns one row for each key, with its values in the order of their rows. The values of one key may take 64 MiB when they are
 // encoded; more is [overlay.ErrTooLarge].
-func Group[K, V any](s Set[K, V]) Set[K, []V] { return Set[K, []V]{s.node.Group()} }
+func Group[K, V any](s Set[K, V]) Set[K, []V] { return Set[K, []V]{s.node.Group(keyShape[K]())} }
+
+// keyShape lets errors name a key of an operator that does not know its type.
+func keyShape[K any]() uint64 {
+	keys, err := dataset.Keys[K]()
+	if err != nil {
+		return 0 // the set has that error already
+	}
+	return keys.Shape()
+}
 
 // Distinct returns each row once. Two rows are the same if their keys and their values are.
 func (s Set[K, V]) Distinct() Set[K, V] { return Set[K, V]{s.node.Distinct()} }
@@ -62,7 +73,8 @@ type Joined[V, W any] struct {
 // Join returns one row for each pair of rows of the two sets that have the same key.
 //
 // A set that is divided by key into the join's number of parts stays where it is. That holds for the results of ReduceByKey, Group,
-// Distinct, Union and joins, and after MapValues, Filter and Keep of those. Neither side has to fit into memory.
+// Distinct, Union and joins, and after MapValues, Filter and Keep of those. Neither side has to fit into memory. A key that has most
+// of the rows is spread over several tasks, unless the result is kept or has to stay divided by key.
 func Join[K, V, W any](left Set[K, V], right Set[K, W]) Set[K, Joined[V, W]] {
 	return join(left, right, false, false)
 }

@@ -10,8 +10,8 @@ import (
 // Place is the key of a line. Its field Input is the path of the file or the key, and Offset says where the line begins there, in bytes.
 type Place = dataset.Place
 
-// Lines returns the lines of some files, without their ends. A pattern is a path of this process, such as "logs/*.txt". Compressed files
-// are unpacked. The files are looked for when a run begins. This process reads them, and peers get the pieces that they work on.
+// Lines returns the lines of some files, without their ends: LF, CR LF or CR. A pattern is a path of this process, such as "logs/*.txt".
+// Compressed files are unpacked. The files are looked for when a run begins. This process reads them, and peers get their pieces.
 func Lines(patterns ...string) Set[Place, string] {
 	return Set[Place, string]{dataset.Read(dataset.Source{Patterns: slices.Clone(patterns)})}
 }

@@ -1,17 +1,22 @@
 package data_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
+	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/data"
+	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 func rowKeys(t *testing.T, n *overlay.Node, table string) []string {
@@ -62,19 +67,97 @@ func TestFailedSaveLeavesNothing(t *testing.T) {
 	}
 }
 
-// The task that publishes may go on after its run was cancelled, so the files have to stay.
+// A Save that is cancelled at its last task has published all of its files, or leaves none.
 func TestSaveCancelledWhilePublishing(t *testing.T) {
-	n := start(t, 1, nil).Nodes()[0]
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	err := counting(8, 1).Parts(2).Save(ctx, n, "saved", data.WithProgress(func(s data.Stats) {
-		if s.Step == s.Steps[len(s.Steps)-1].Step {
-			cancel()
+	inRing(t, 1, nil, func(t *testing.T, ring *overlaytest.Ring) {
+		n := ring.Nodes()[0]
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		_ = counting(8, 1).Parts(2).Save(ctx, n, "saved", data.WithProgress(func(s data.Stats) {
+			if s.Step == s.Steps[len(s.Steps)-1].Step {
+				cancel()
+			}
+		}))
+		if _, err := n.TableInfo(t.Context(), "saved"); err == nil {
+			wantRows(t, n, data.Load[int, []int]("saved"), fmt.Sprint(collect(t, n, counting(8, 1))))
+		} else if keys := rowKeys(t, n, "saved"); ctx.Err() == nil || len(keys) != 0 {
+			t.Errorf("%v; the keys are %q", err, keys)
 		}
-	}))
-	if keys := rowKeys(t, n, "saved"); ctx.Err() == nil || len(keys) != 2 {
-		t.Errorf("%v; the keys are %q", err, keys)
+	})
+}
+
+// The ring deletes the files of a Save whose program has died, also of a first one. It leaves those of a slow Save, and of the last version.
+func TestKilledSaveLeavesNothing(t *testing.T) {
+	inRing(t, 3, nil, func(t *testing.T, ring *overlaytest.Ring) {
+		for _, before := range []int{0, 2} { // files of the last version
+			owner, other := ring.Nodes()[0], ring.Nodes()[1]
+			killed := false
+			err := counting(9, 1).Parts(3).Save(t.Context(), owner, "saved", data.WithProgress(func(s data.Stats) {
+				if !killed && len(rowKeys(t, other, "saved")) == before+3 {
+					killed = true
+					owner.Kill()
+				}
+			}))
+			if err == nil || !killed {
+				t.Fatalf("Save gives %v", err)
+			}
+			wait.For(t, "only the last version is left", func() bool {
+				time.Sleep(10 * time.Second)
+				own, err := other.List(t.Context(), "saved/", "", 0)
+				return err == nil && len(own) == before/2 && len(rowKeys(t, other, "saved")) == before
+			})
+			if before > 0 {
+				wantRows(t, other, data.Load[int, []int]("saved"), "[{0 [0]} {1 [1]}]")
+				break
+			}
+			slept := false
+			err = counting(2, 1).Parts(2).Save(t.Context(), ring.Restart(owner), "saved", data.WithProgress(func(data.Stats) {
+				if !slept && len(rowKeys(t, other, "saved")) == 2 {
+					slept = true
+					time.Sleep(4 * time.Minute)
+				}
+			}))
+			if err != nil || !slept {
+				t.Fatalf("the slow Save gives %v", err)
+			}
+		}
+	})
+}
+
+func TestBackupHasSavedSets(t *testing.T) {
+	t.Parallel()
+	from, to, rows := start(t, 2, nil).Nodes()[0], start(t, 1, nil).Nodes()[0], counting(500, 3).Parts(4)
+	var file bytes.Buffer
+	for _, s := range []set{counting(5, 1), rows} {
+		if err := s.Save(t.Context(), from, "saved"); err != nil {
+			t.Fatal(err)
+		}
 	}
+	if _, err := from.Backup(t.Context(), &file, client.BackupOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := to.Restore(t.Context(), bytes.NewReader(file.Bytes()), client.RestoreOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	wantRows(t, to, data.Load[int, []int]("saved"), fmt.Sprint(collect(t, from, rows)))
+	if err := raise.Of(data.Load[int, []int]("saved")).Save(t.Context(), to, "saved"); err != nil {
+		t.Errorf("saving over the restored set: %v", err)
+	}
+}
+
+// A Save beyond the quota is refused by name, and leaves the last version and none of its own files.
+func TestSaveBeyondTheQuota(t *testing.T) {
+	t.Parallel()
+	n := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Funcs, c.Quota = []overlay.AnyFunc{family}, 1<<20 }).Nodes()[0]
+	if err := counting(1, 1).Save(t.Context(), n, "saved"); err != nil {
+		t.Fatal(err)
+	}
+	err := noise.With(200).Of(counting(12, 1).Parts(12)).Save(t.Context(), n, "saved")
+	if err == nil || !strings.Contains(err.Error(), "quota") {
+		t.Errorf("error is %v", err)
+	}
+	wait.For(t, "only the last version is left", func() bool { return len(rowKeys(t, n, "saved")) == 1 })
+	wantRows(t, n, data.Load[int, []int]("saved"), "[{0 [0]}]")
 }
 
 // Dropping a table also deletes the files of a first Save that has not published them. That Save then publishes nothing.

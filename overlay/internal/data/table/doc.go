@@ -10,7 +10,7 @@
 //	read.go                reading and following
 //	compact.go, sweep.go   retention, merging and moving batches; the same for idle tables
 //	drop.go, made.go       dropping a table; materialised tables
-//	saved.go               materialised tables that datasets save
+//	saved.go               materialised tables that datasets save, and the files of saves that died
 //	stats.go               counters and log lines
 //
 // # Keys

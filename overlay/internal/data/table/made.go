@@ -84,6 +84,11 @@ func (ts *Tables) NextVersion(ctx context.Context, name string, anew bool) (wire
 // Publish makes the rows under t.Key the table's next version, if its present one is still v.Follows. Readers see all of the
 // new rows or none.
 func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.ControlTableVersion) (client.MadeTable, error) {
+	return ts.publish(ctx, t, v, client.Txn{})
+}
+
+// publish is Publish with more conditions and steps in its transaction.
+func (ts *Tables) publish(ctx context.Context, t client.MadeTable, v wire.ControlTableVersion, also client.Txn) (client.MadeTable, error) {
 	last, version, err := ts.made(ctx, t.Name)
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return t, err
@@ -106,8 +111,8 @@ func (ts *Tables) Publish(ctx context.Context, t client.MadeTable, v wire.Contro
 		return t, err
 	}
 	r, err := ts.keys.Txn(ctx, client.Txn{
-		If:   []client.Condition{atVersion(t.Name+tablefmt.MadeKey, version), {Key: t.Name + tablefmt.HeadKey, Missing: true}},
-		Then: []client.Step{putJSON(t.Name+tablefmt.MadeKey, next)},
+		If:   append(also.If, atVersion(t.Name+tablefmt.MadeKey, version), client.Condition{Key: t.Name + tablefmt.HeadKey, Missing: true}),
+		Then: append(also.Then, putJSON(t.Name+tablefmt.MadeKey, next)),
 	})
 	if err != nil {
 		return t, err

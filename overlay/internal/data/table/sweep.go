@@ -84,6 +84,11 @@ func (ts *Tables) sweep(ctx context.Context, before map[string]*swept) map[strin
 			s.changed = time.Time{}
 		}
 		s.info, s.isTable, s.due = ts.pass(ctx, due[i])
+		if ts.mayHaveSaves(ctx, due[i]) {
+			if clean, _ := ts.sweepSaves(ctx, due[i], true); !clean { // after an error, too
+				s.due = time.Now().Add(compactEvery)
+			}
+		}
 		return nil
 	})
 	var tables []client.TableInfo

@@ -178,6 +178,22 @@ func (ts *Tables) isTurn(ctx context.Context, key, table string) bool {
 	return err == nil && bad == nil && len(rec.Value) == 16
 }
 
+// hasOtherKeys reports whether a namespace has keys beside those that an append or a save may leave without a table.
+func (ts *Tables) hasOtherKeys(ctx context.Context, name string) (bool, error) {
+	const page = 4
+	for after := ""; ; {
+		keys, err := ts.keys.List(ctx, name+"/", after, page)
+		for _, after = range keys {
+			if !ts.isTurn(ctx, after, name) && !ts.isSaving(ctx, after, name) {
+				return true, nil
+			}
+		}
+		if err != nil || len(keys) < page {
+			return false, err
+		}
+	}
+}
+
 // newTable prepares the namespace of a new table, and returns its first head, which it does not store.
 func (ts *Tables) newTable(ctx context.Context, name string) (tablefmt.Head, error) {
 	head := tablefmt.Head{Format: tablefmt.HeadFormat, Next: 1}
@@ -188,11 +204,11 @@ func (ts *Tables) newTable(ctx context.Context, name string) (tablefmt.Head, err
 	if err := checkNewName(name); err != nil {
 		return head, err
 	}
-	keys, err := ts.keys.List(ctx, name+"/", "", 2)
+	inUse, err := ts.hasOtherKeys(ctx, name)
 	if err != nil {
 		return head, fmt.Errorf("table %q: %w", name, err)
 	}
-	if len(keys) > 1 || len(keys) == 1 && !ts.isTurn(ctx, keys[0], name) {
+	if inUse {
 		if _, _, err := ts.tableHead(ctx, name); err == nil {
 			return head, nil // another caller has created it meanwhile, which the transaction will find
 		}

@@ -104,7 +104,8 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
-	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", "programs", KindKeys, KindOrdered, KindTables, KindStreams,
+	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", "programs", "datasets",
+	KindKeys, KindOrdered, KindTables, KindStreams,
 	"ports", "history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 
@@ -149,7 +150,7 @@ func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []clien
 		addPlace(c, name)
 		all = append(all, c)
 	}
-	for _, c := range slices.Concat(rp.checkMisfit(), rp.checkPrograms(), rp.examineSpeed()) {
+	for _, c := range slices.Concat(rp.checkMisfit(), rp.checkPrograms(), rp.examineDatasets(), rp.examineSpeed()) {
 		add(rp.mesh.DisplayName(rp.mesh.Self.Peer), c)
 	}
 	for _, v := range visits {

@@ -24,6 +24,7 @@ type Coder[T any] struct {
 	shape uint64      // the same at all peers that have this type
 	raw   bool        // T is Raw
 	flat  bool        // a copy of a T shares nothing that a function could change
+	maps  bool        // a T may hold a map
 	fixed bool        // a T refers to no other memory
 	bytes int         // of a fixed T, see plainSize
 	width int         // bytes of an element, if T is a slice whose elements refer to no other memory
@@ -40,7 +41,14 @@ var rawCoder = &Coder[Raw]{
 
 // Keys returns the coder for keys of type T. It fails if such keys cannot be sent or sorted. Times of the same instant are one key, as in SQL.
 func Keys[T any]() (*Coder[T], error) {
-	return newCoder(codec.With[T](codec.Options{Key: true, UTC: true}))
+	c, err := newCoder(codec.With[T](codec.Options{Key: true, UTC: true}))
+	if err == nil {
+		keyTypes.LoadOrStore(c.shape, func(b Raw) any {
+			key, _ := c.Decode(b) // the operator has it from this coder
+			return key
+		})
+	}
+	return c, err
 }
 
 // Values returns the coder for values of type T. It fails if such values cannot be sent.
@@ -51,7 +59,7 @@ func newCoder[T any](c *codec.Codec[T], err error) (*Coder[T], error) {
 		return nil, err
 	}
 	t := reflect.TypeFor[T]()
-	coder := &Coder[T]{Append: c.Append, Decode: c.Decode, size: c.Size, shape: c.Fingerprint(), flat: c.Flat()}
+	coder := &Coder[T]{Append: c.Append, Decode: c.Decode, size: c.Size, shape: c.Fingerprint(), flat: c.Flat(), maps: c.HoldsMap()}
 	coder.bytes, coder.fixed = plainSize(t)
 	if t.Kind() == reflect.Slice {
 		if _, plain := plainSize(t.Elem()); plain {

@@ -9,6 +9,8 @@
 // union and join need the rows of a key in one task. They move an input unless it is hashed into the right number of parts already. A
 // hashed part is always sorted by key, so a join is a merge that streams both sides. A node with two readers becomes a step of its own.
 //
+// The engine may divide a heavy part of a join among several tasks, where nothing that follows relies on its parts (skew.go).
+//
 // # Operators
 //
 // An operator is a [Stream] that pushes rows to the next one. Between two functions rows keep their types, and are not encoded. Operators
@@ -31,6 +33,7 @@
 // Functions may change the values that they get. A reducer gets copies, and so does each pair of a join that shares a value. So does a
 // function after one that may emit a value twice, or take it from its parameter. A kept part is lent to one task at a time, and is dropped
 // from the cache if its hash has changed afterwards. Only a parameter is shared by tasks that run at once, so changing one is an error.
+// One that holds a map is not shared, since Go would end the process before that error could be found.
 //
 // # Other peers
 //

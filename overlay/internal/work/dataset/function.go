@@ -45,11 +45,12 @@ func (f *Family) Refuse(name string, reason error) *Function {
 // maxName is the length of the longest name of a function, in bytes.
 const maxName = 64
 
-func (f *Family) add(name string, types uint64, open func(*Task, *expr) views) *Function {
+func (f *Family) add(function *Function) *Function {
+	name := function.name
 	if name == "" || len(name) > maxName {
 		return f.Refuse(name, fmt.Errorf("a name has 1 to %d bytes", maxName))
 	}
-	function := &Function{family: f, name: name, types: types, open: open}
+	function.family = f
 	f.mu.Lock()
 	_, taken := f.functions[name]
 	if !taken {
@@ -77,6 +78,7 @@ type Function struct {
 	whole     bool // it is called once for a part, and not for each row
 	shares    bool // a value that it emits may be emitted again, or be a part of its parameter
 	open      func(*Task, *expr) views
+	take      func(*Task, *expr) any // gets its parameter; nil for a reducer
 }
 
 func shapeOf(kind string, shapes ...uint64) uint64 {
@@ -111,8 +113,9 @@ type RowFunc[K, V, K2, V2 any] func(ctx context.Context, key K, value V, emit fu
 
 // NewRowFunc adds a function over single rows to a family. Each task calls bind once, with the parameter.
 func NewRowFunc[P, K, V, K2, V2 any](family *Family, name string, kind Kind, c Types[P, K, V, K2, V2], bind func(P) RowFunc[K, V, K2, V2]) *Function {
-	f := family.add(name, c.shape(string(kind)), func(t *Task, e *expr) views {
-		fn, in := repeatable(t, name, &c, bind(parameter(t, e, c.Param))), changeable(t, e.In[0], c.Key, c.Value)
+	f := &Function{name: name, types: c.shape(string(kind)), take: taker(c.Param), keepsKeys: kind == SameKey, shares: kind == Many || !c.Param.flat}
+	f.open = func(t *Task, e *expr) views {
+		fn, in := repeatable(t, name, &c, bind(parameter[P](t, e))), changeable(t, e.In[0], c.Key, c.Value)
 		if e.Try == Bad {
 			return views{encoded: apply(t, name, in, failures(t, fn, c.Key, c.Value), false)}
 		}
@@ -120,9 +123,8 @@ func NewRowFunc[P, K, V, K2, V2 any](family *Family, name string, kind Kind, c T
 			fn = allOrNothing(t, fn, c.OutKey, c.OutValue)
 		}
 		return viewsOf(t, apply(t, name, in, fn, e.Try == Good), c.OutKey, c.OutValue)
-	})
-	f.keepsKeys, f.shares = kind == SameKey, kind == Many || !c.Param.flat
-	return f
+	}
+	return family.add(f)
 }
 
 // changeable returns the rows of an expression with values that a function may change. They are copies if the function before still needs them.
@@ -139,7 +141,7 @@ func apply[K, V, K2, V2 any](t *Task, name string, in Stream[K, V], fn RowFunc[K
 	return func(emit func(K2, V2)) {
 		var last K
 		call := call{name: name}
-		defer t.blame(&call, func() string { return at(last) })
+		defer t.blame(&call, func() string { return ", " + t.at(last) })
 		in(func(key K, value V) {
 			last, call.running = key, true
 			err := fn(t.ctx, key, value, emit)
@@ -147,19 +149,11 @@ func apply[K, V, K2, V2 any](t *Task, name string, in Stream[K, V], fn RowFunc[K
 			if err != nil {
 				t.must(t.ctx.Err()) // a row at which the task was cancelled is not a bad one
 				if !skip {
-					t.fail(fmt.Errorf("function %q, %s: %w", name, at(key), err))
+					t.fail(fmt.Errorf("function %q, %s: %w", name, t.at(key), err))
 				}
 			}
 		})
 	}
-}
-
-// at names a row in an error.
-func at(key any) string {
-	if p, ok := key.(Place); ok {
-		return fmt.Sprintf("at byte %d of %s", p.Offset, p.Input)
-	}
-	return fmt.Sprintf("at key %.100q", fmt.Sprint(key))
 }
 
 // allOrNothing holds back what a function emits for a row, and drops it if the function fails.
@@ -200,35 +194,47 @@ type PartFunc[K, V, K2, V2 any] func(ctx context.Context, rows iter.Seq2[K, V], 
 
 // NewPartFunc adds a function over whole parts to a family. Each task calls bind once, with the parameter.
 func NewPartFunc[P, K, V, K2, V2 any](family *Family, name string, c Types[P, K, V, K2, V2], bind func(P) PartFunc[K, V, K2, V2]) *Function {
-	f := family.add(name, c.shape("part"), func(t *Task, e *expr) views {
-		fn, in := bind(parameter(t, e, c.Param)), open(t, e.In[0], c.Key, c.Value)
+	f := &Function{name: name, types: c.shape("part"), take: taker(c.Param), whole: true, shares: true}
+	f.open = func(t *Task, e *expr) views {
+		fn, in := bind(parameter[P](t, e)), open(t, e.In[0], c.Key, c.Value)
 		return viewsOf(t, func(emit func(K2, V2)) {
 			call, begun := call{name: name, running: true}, false
-			defer t.blame(&call, nil)
+			var last K
+			atRow := false // the function has stopped at the row of last
+			where := func() string {
+				if !atRow {
+					return ""
+				}
+				return ", " + t.at(last)
+			}
+			defer t.blame(&call, where)
 			err := fn(t.ctx, func(yield func(K, V) bool) {
 				if begun {
 					t.fail(fmt.Errorf("function %q ranges over its rows twice; collect them in a slice for that", name))
 				}
 				begun, call.running = true, false
-				more := true
-				defer t.blame(&call, nil)
+				more, line := true, t.line
+				defer t.blame(&call, where)
 				in(func(key K, value V) {
 					if more {
 						if e.In[0].Op == opApply { // this function may hold on to a row whose memory the one before uses again
 							key, value = c.Key.clone(t, key), c.Value.clone(t, value)
 						}
-						call.running = true
-						more = yield(key, value)
+						last, atRow, call.running = key, true, true
+						if more = yield(key, value); !more {
+							line = t.line
+						}
 						call.running = false
 					}
 				})
-				call.running = true
+				if atRow, call.running = !more, true; !more {
+					t.line = line
+				}
 			}, emit)
 			if call.running = false; err != nil {
-				t.fail(fmt.Errorf("function %q: %w", name, err))
+				t.fail(fmt.Errorf("function %q%s: %w", name, where(), err))
 			}
 		}, c.OutKey, c.OutValue)
-	})
-	f.whole, f.shares = true, true
-	return f
+	}
+	return family.add(f)
 }

@@ -47,6 +47,7 @@ type Node struct {
 	rows     []byte // of kindRows, as records
 	count    int    // of these
 	function *Function
+	key      uint64 // the shape of the keys of kindReduce and kindGroup
 	param    *Param
 	try      Try
 	outer    [2]bool
@@ -131,8 +132,12 @@ func (n *Node) with(kind kind, f *Function) *Node {
 	return next
 }
 
-// Reduce returns one row for each key.
-func (n *Node) Reduce(f *Function) *Node { return n.with(kindReduce, f) }
+// Reduce returns one row for each key. key is the shape of the keys.
+func (n *Node) Reduce(f *Function, key uint64) *Node {
+	next := n.with(kindReduce, f)
+	next.key = key
+	return next
+}
 
 // Fold returns one row for each part that has rows, with the sum of its values.
 func (n *Node) Fold(f *Function) *Node { return n.with(kindFold, f) }
@@ -140,8 +145,12 @@ func (n *Node) Fold(f *Function) *Node { return n.with(kindFold, f) }
 // Count returns one row for each part, whose value is the number of its rows as a uvarint.
 func (n *Node) Count() *Node { return newNode(kindCount, n) }
 
-// Group returns one row for each key, with a slice of its values.
-func (n *Node) Group() *Node { return newNode(kindGroup, n) }
+// Group returns one row for each key, with a slice of its values. key is the shape of the keys.
+func (n *Node) Group(key uint64) *Node {
+	next := newNode(kindGroup, n)
+	next.key = key
+	return next
+}
 
 // Distinct returns each row once.
 func (n *Node) Distinct() *Node { return newNode(kindDistinct, n) }

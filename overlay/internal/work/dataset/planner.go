@@ -75,7 +75,7 @@ func (p *Peer) plan(ctx context.Context, root *Node, durable bool) (*planner, er
 	if err := pl.visit(ctx, root); err != nil {
 		return nil, err
 	}
-	pl.addStep(pl.chain(root), 1, nil)
+	pl.addStep(spread(pl.chain(root)), 1, nil)
 	return pl, pl.err
 }
 
@@ -182,12 +182,12 @@ func (c chain) then(e *expr) chain {
 }
 
 func (n *Node) call(op op) *expr {
-	return &expr{Op: op, Func: n.function.name, Types: n.function.types}
+	return &expr{Op: op, Func: n.function.name, Types: n.function.types, Key: n.key}
 }
 
 func (pl *planner) apply(n *Node, in chain) chain {
 	e := n.call(opApply)
-	e.Try = n.try
+	e.Try, e.whole = n.try, n.function.whole
 	switch {
 	case n.param == nil:
 	case len(n.param.Bytes) <= maxInline:
@@ -207,13 +207,13 @@ func (pl *planner) apply(n *Node, in chain) chain {
 
 // byKey plans an operator that needs all rows of a key in one task. Only inputs that are not in the right parts are moved.
 func (pl *planner) byKey(n *Node, in []chain) chain {
-	out := chain{layout: layout{parts: cmp.Or(n.parts, partsFor(in)), hashed: true}, rows: new(expr)}
+	out := chain{layout: layout{parts: cmp.Or(n.parts, partsFor(in)), hashed: true}, rows: &expr{Key: n.key}}
 	for _, c := range in {
 		if !c.hashed || c.parts != out.parts {
 			if n.kind == kindReduce {
 				c = c.then(n.call(opCombine))
 			}
-			c = chain{rows: &expr{Op: opRead, from: steps.Read{Step: pl.addStep(c, out.parts, nil), How: steps.ByPart}}}
+			c = chain{rows: &expr{Op: opRead, from: steps.Read{Step: pl.addStep(spread(c), out.parts, nil), How: steps.ByPart}}}
 			if n.kind == kindGroup || n.kind == kindJoin {
 				c = c.then(&expr{Op: opSort})
 			}
@@ -279,6 +279,9 @@ func (pl *planner) addStep(c chain, parts int, samples *steps.Read) int {
 	step := steps.Step{About: c.rows.String(), Func: pl.name(), Inputs: c.inputs, Tasks: c.tasks, Parts: parts}
 	p := program{Format: format, Rows: c.rows}
 	c.rows.walk(func(e *expr) {
+		if e.from.Spread {
+			step.Heavy = heavyBytes
+		}
 		if e.Op == opRead || e.Broadcast {
 			e.Read, step.Reads = len(step.Reads), append(step.Reads, e.from)
 		}

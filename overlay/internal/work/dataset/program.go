@@ -65,6 +65,8 @@ type expr struct {
 	Param     []byte `json:"param,omitempty"`
 	Broadcast bool   `json:"broadcast,omitempty"` // the parameter is the block of Read
 
+	Key uint64 `json:"key,omitempty,string"` // of a reducer or a group: the shape of its keys, for errors
+
 	Read int    `json:"read,omitempty"` // number of one of the step's reads
 	Kept uint64 `json:"kept,omitempty"` // if it reads a kept set, a number that tells it from others
 
@@ -72,7 +74,8 @@ type expr struct {
 	Zero  [2][]byte `json:"zero,omitzero"`   // of a join: the encoded zero values of both sides
 	Count int       `json:"count,omitempty"` // of samples
 
-	from steps.Read // at the owner: what Read will stand for
+	from  steps.Read // at the owner: what Read will stand for
+	whole bool       // at the owner: the function takes whole parts
 }
 
 var errProgram = errors.New("no step of a dataset")

@@ -28,6 +28,7 @@ var (
 func records(t *Task, emit func(input string, r shuffle.Record)) {
 	t.must(t.step.Records(t.ctx, func(input string, all iter.Seq2[shuffle.Record, error]) error {
 		defer t.catch() // so that the engine closes the input
+		t.line.count = -1
 		for r, err := range all {
 			t.must(err)
 			t.poll()
@@ -40,7 +41,15 @@ func records(t *Task, emit func(input string, r shuffle.Record)) {
 
 func lines(t *Task) views {
 	return viewsOf(t, func(emit func(Place, string)) {
-		records(t, func(input string, r shuffle.Record) { emit(Place{input, r.Offset}, string(r.Data)) })
+		records(t, func(input string, r shuffle.Record) {
+			l := &t.line
+			if l.count++; l.count == 0 {
+				l.first = r.Offset
+			}
+			l.place, l.text = Place{input, r.Offset}, string(r.Data)
+			emit(l.place, l.text)
+		})
+		t.line = lineCount{}
 	}, placeKeys, textValues)
 }
 

@@ -23,17 +23,17 @@ type reducer[V any] struct {
 
 // NewReducer adds a function to a family that makes one value of two.
 func NewReducer[V any](family *Family, name string, values *Coder[V], add func(a, b V) V) *Function {
-	return family.add(name, shapeOf("reduce", values.shape), func(t *Task, e *expr) views {
+	return family.add(&Function{name: name, types: shapeOf("reduce", values.shape), open: func(t *Task, e *expr) views {
 		r := &reducer[V]{name: name, values: values, add: lawful(t, name, values, add)}
 		switch e.Op {
 		case opCombine:
-			return viewsOf(t, r.combine(t, e.In[0]), rawCoder, values)
+			return viewsOf(t, r.combine(t, e), rawCoder, values)
 		case opReduce:
-			return viewsOf(t, r.reduce(t, e.In[0]), rawCoder, values)
+			return viewsOf(t, r.reduce(t, e), rawCoder, values)
 		default:
 			return viewsOf(t, r.fold(t, e.In[0]), rawCoder, values)
 		}
-	})
+	}})
 }
 
 // input returns the rows of an expression with values of their own, so that add may change its arguments and return either.
@@ -81,10 +81,10 @@ func (g *gauge[V]) full(tab *table[V], key Raw, v V) bool {
 }
 
 // combine returns fewer rows that reduce to the same.
-func (r *reducer[V]) combine(t *Task, from *expr) Stream[Raw, V] {
+func (r *reducer[V]) combine(t *Task, e *expr) Stream[Raw, V] {
 	return func(emit func(Raw, V)) {
 		tab, call := r.newTable(), call{name: r.name}
-		defer t.blame(&call, nil)
+		defer t.blame(&call, func() string { return ", " + t.atEncoded(e, call.key) })
 		g := gauge[V]{limit: combineBytes, value: func(v V) int {
 			t.scratch = r.values.encode(t, t.scratch[:0], v)
 			return len(t.scratch)
@@ -93,7 +93,7 @@ func (r *reducer[V]) combine(t *Task, from *expr) Stream[Raw, V] {
 		if r.values.fixed {
 			most = min(most, combineBytes/max(r.values.bytes, 1)+1)
 		}
-		in := r.input(t, from)
+		in := r.input(t, e.In[0])
 		if r.values.fixed {
 			direct := in
 			in = func(emit func(Raw, V)) { tab.warmed(direct, emit) }
@@ -113,7 +113,7 @@ func (r *reducer[V]) put(tab *table[V], call *call, key Raw, v V) {
 	if sum, isNew := tab.find(key); isNew {
 		*sum = v
 	} else {
-		call.running = true
+		call.running, call.key = true, key
 		*sum = r.add(*sum, v)
 		call.running = false
 	}
@@ -121,10 +121,10 @@ func (r *reducer[V]) put(tab *table[V], call *call, key Raw, v V) {
 
 // reduce returns one row for each key, sorted. It adds a key's values strictly from first to last, so that its memory has no effect on the
 // result: when the table is full, the sums so far go to a sorter, and all later values follow them there.
-func (r *reducer[V]) reduce(t *Task, from *expr) Stream[Raw, V] {
+func (r *reducer[V]) reduce(t *Task, e *expr) Stream[Raw, V] {
 	return func(emit func(Raw, V)) {
 		tab, call := r.newTable(), call{name: r.name}
-		defer t.blame(&call, nil)
+		defer t.blame(&call, func() string { return ", " + t.atEncoded(e, call.key) })
 		g := gauge[V]{limit: t.work / 2, entry: int(unsafe.Sizeof(entry[V]{})) + 16}
 		if !r.values.fixed {
 			g.value = r.values.size
@@ -135,7 +135,7 @@ func (r *reducer[V]) reduce(t *Task, from *expr) Stream[Raw, V] {
 			b = r.values.encode(t, b[:0], v)
 			rest.add(key, b)
 		}
-		r.input(t, from)(func(key Raw, v V) {
+		r.input(t, e.In[0])(func(key Raw, v V) {
 			if rest == nil && g.full(tab, key, v) {
 				rest = newSorter(t, false)
 				tab.drain(toSorter)
@@ -173,7 +173,7 @@ func (r *reducer[V]) addSorted(in Stream[Raw, V], call *call, emit func(Raw, V))
 	begun := false
 	in(func(key Raw, v V) {
 		if begun && bytes.Equal(key, last) {
-			call.running = true
+			call.running, call.key = true, key
 			sum = r.add(sum, v)
 			call.running = false
 			return

@@ -42,7 +42,7 @@ func repeatable[P, K, V, K2, V2 any](t *Task, name string, c *Types[P, K, V, K2,
 			}
 		}
 		if !bytes.Equal(encoded[0], encoded[1]) {
-			t.broken(name, "it depends on more than its arguments: %s it gave %.200s, and then %.200s", at(key), shown[0], shown[1])
+			t.broken(name, "it depends on more than its arguments: %s it gave %.200s, and then %.200s", t.at(key), shown[0], shown[1])
 		}
 		return fn(ctx, key, value, emit)
 	}
@@ -57,7 +57,7 @@ func unchanged[K, V any](t *Task, e *expr, values *Coder[V], emit func(K, V)) fu
 		before := values.clone(t, value)
 		t.atEnd(func() {
 			if t.err == nil && !Alike(before, value) {
-				t.err = fmt.Errorf("a function %w: it changes a value of a kept set, %s from %v to %v; change a copy of it", ErrRule, at(key), before, value)
+				t.err = fmt.Errorf("a function %w: it changes a value of a kept set, %s from %v to %v; change a copy of it", ErrRule, t.at(key), before, value)
 			}
 		})
 		emit(key, value)

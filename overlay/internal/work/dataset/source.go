@@ -31,6 +31,9 @@ func (p *Peer) find(ctx context.Context, s Source) ([]steps.Input, error) {
 	if err == nil && len(inputs) == 0 {
 		err = &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no key begins with %q", s.Prefix)}
 	}
+	for i := range inputs {
+		inputs[i].Format.CR = !s.Whole
+	}
 	return inputs, err
 }
 

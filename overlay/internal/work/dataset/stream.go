@@ -83,7 +83,7 @@ func builtin(t *Task, e *expr) Stream[Raw, Raw] {
 	case opDistinct:
 		return distinct(sorted(t, e.In, true))
 	case opGroup:
-		return group(t, openEncoded(t, e.In[0]))
+		return group(t, e)
 	case opTable:
 		return readTable(t, e)
 	case opSave:
@@ -123,7 +123,8 @@ func distinct(in Stream[Raw, Raw]) Stream[Raw, Raw] {
 }
 
 // group makes one row of neighbouring rows with the same key. Its value is the encoding of a slice of their values.
-func group(t *Task, in Stream[Raw, Raw]) Stream[Raw, Raw] {
+func group(t *Task, e *expr) Stream[Raw, Raw] {
+	in := openEncoded(t, e.In[0])
 	return func(emit func(Raw, Raw)) {
 		var last, values, b Raw
 		n := 0
@@ -139,7 +140,7 @@ func group(t *Task, in Stream[Raw, Raw]) Stream[Raw, Raw] {
 				last, values, n = append(last[:0], key...), values[:0], 0
 			}
 			if values, n = append(values, value...), n+1; len(values) > maxRow {
-				t.must(tooLarge("group: the values of one key have more than %d MiB; use ReduceByKey, which does not hold them", maxRow>>20))
+				t.must(tooLarge("group, %s: the values have more than %d MiB; use ReduceByKey, which does not hold them", t.atEncoded(e, key), maxRow>>20))
 			}
 		})
 		flush()

@@ -40,6 +40,10 @@ func (p *tableParam) encode() []byte {
 	return b
 }
 
+func (p *tableParam) save() ringtable.Save {
+	return ringtable.Save{Table: p.Table, Version: p.Version, Follows: p.Follows}
+}
+
 // layoutOf returns the parameter of an operator, and what converts its rows.
 func layoutOf(t *Task, e *expr) (p tableParam, layout *tablerows.Layout) {
 	t.must(json.Unmarshal(e.Param, &p))

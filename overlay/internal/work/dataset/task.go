@@ -20,6 +20,9 @@ type Task struct {
 	family      *Family
 	work        int // bytes that one operator may hold
 	combineKeys int
+	params      map[*expr]any   // see takeParameters
+	broadcasts  map[slotKey]any // those of them that the cache has lent
+	line        lineCount
 
 	cancelled atomic.Bool
 	err       error // the first one
@@ -38,11 +41,7 @@ func (t *Task) run(p *program) error {
 	defer context.AfterFunc(t.ctx, func() { t.cancelled.Store(true) })()
 	func() {
 		defer t.catch()
-		p.Rows.walk(func(e *expr) {
-			if e.Func != "" {
-				t.function(e)
-			}
-		})
+		t.takeParameters(p)
 		write(t, p)
 	}()
 	if t.panicked != nil && t.running != nil { // only now has the panic passed all operators
@@ -90,15 +89,16 @@ func (t *Task) catch() {
 type call struct {
 	name    string
 	running bool
+	key     Raw // of the row, for a reducer
 }
 
 // blame is deferred by each operator that calls a function. A panic passes the operators in the order in which rows do, so the last one
-// whose function is running is the one that panicked. where may be nil.
+// whose function is running is the one that panicked. where names the row after a comma, and may be nil.
 func (t *Task) blame(c *call, where func() string) {
 	if c.running {
 		t.running, t.where = c, ""
 		if where != nil {
-			t.where = ", " + where()
+			t.where = where()
 		}
 	}
 }
