@@ -49,7 +49,6 @@ one object on each line.`,
 // printLogs prints the logs of a job: as they come if it is followed, and otherwise by task.
 func printLogs(ctx context.Context, c *cli.Console, cl *client.Client, q client.LogQuery) error {
 	names := cli.NamesOf(ctx, cl)
-	noteStepLogs(ctx, c, cl, names, q.ID)
 	all, steps := []client.LogEntry{}, make(map[string]int)
 	for e, err := range cl.Logs(ctx, q) {
 		switch {
@@ -57,6 +56,8 @@ func printLogs(ctx context.Context, c *cli.Console, cl *client.Client, q client.
 			return jobError(q.ID, err)
 		case e.Silent:
 			c.Warn("%s does not tell the logs of its running tasks; they are shown once the tasks have ended", names.Name(e.Peer))
+		case e.Lost:
+			warnOfLostLogs(ctx, c, cl, q.ID, names.Name(e.Peer))
 		case q.Follow:
 			if err := c.Print(e, func(out io.Writer) { printLog(c, out, names, e) }); err != nil {
 				return err
@@ -77,13 +78,11 @@ func printLogs(ctx context.Context, c *cli.Console, cl *client.Client, q client.
 	})
 }
 
-// noteStepLogs says where the logs of a durable run's ended tasks are, if this peer does not have them.
-func noteStepLogs(ctx context.Context, c *cli.Console, cl *client.Client, names cli.PeerNames, id string) {
-	if job, err := cl.JobPart(ctx, withoutResults(id)); err == nil && job.Durable && job.Run == job.ID && len(job.Jobs) == 0 {
-		c.Note("only the owner of a durable run has the logs of tasks that have ended, until it stops; that is %s", names.Name(job.Owner))
-		if strings.HasPrefix(job.Code, client.ListCode) {
-			c.Note("once the list has ended, each task's log is in: %s", c.AddHome("peer job get "+id+" -o json"))
-		}
+// warnOfLostLogs says that the owner of a durable run cannot tell the logs of its tasks.
+func warnOfLostLogs(ctx context.Context, c *cli.Console, cl *client.Client, id, owner string) {
+	c.Warn("the logs of this run's tasks were at its owner %s, which does not answer or no longer has them", owner)
+	if job, err := cl.JobPart(ctx, withoutResults(id)); err == nil && strings.HasPrefix(job.Code, client.ListCode) {
+		c.Note("each task's log is also in: %s", c.AddHome("peer job get "+id+" -o json"))
 	}
 }
 

@@ -43,6 +43,8 @@ const (
 	MethodLive rpc.Method = 34 // the state of a durable job at its owner, for people
 	MethodLogs rpc.Method = 79 // the logs of a job's tasks that have not ended
 
+	MethodRunLogs rpc.Method = 91 // the logs of a durable run of steps, from its owner
+
 	MethodTimes    rpc.Method = 38 // how long the stages of a peer's work take, for people
 	MethodFindings rpc.Method = 39 // what a peer finds wrong with itself, for the doctor of another
 	MethodRunLog   rpc.Method = 51 // which tasks a peer ran lately, for people

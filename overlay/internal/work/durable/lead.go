@@ -44,6 +44,9 @@ type Led struct {
 // LeadBy has jobs of a function led. It must be called before Open.
 func (js *Jobs) LeadBy(function string, l Leader) { js.leaders[function] = l }
 
+// Leads reports whether jobs of a function are led.
+func (js *Jobs) Leads(function string) bool { return js.leaders[function] != nil }
+
 // SubmitLed starts a led job, under an ID that was never used.
 func (js *Jobs) SubmitLed(ctx context.Context, id compute.ID, function string, input []byte, by chord.PeerID) error {
 	spec := compute.Spec{Code: compute.Code{Func: function}, Inputs: [][]byte{input}, MaxErrors: 1}

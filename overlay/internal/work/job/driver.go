@@ -57,6 +57,7 @@ func (d *Driver) Register(add rpc.Add) {
 		return d.Scheduler.Receive(ctx, req)
 	})
 	add(wire.MethodLogs, rpc.Spec{Name: "task.logs", MaxBytes: maxMessage}, d.serveLogs)
+	add(wire.MethodRunLogs, rpc.Spec{Name: "task.runlogs", MaxBytes: maxMessage}, d.serveRunLogs)
 	d.Durable.Register(add)
 }
 

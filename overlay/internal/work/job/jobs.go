@@ -96,7 +96,7 @@ func (d *Driver) CancelJob(ctx context.Context, id string) error {
 func ParseJob(id string) (compute.ID, error) {
 	job, err := compute.ParseID(id)
 	if err != nil {
-		return compute.ID{}, mesh.Usage("job %q: %w", id, err)
+		return compute.ID{}, mesh.Usage("job %.80q: %w", id, err)
 	}
 	return job, nil
 }

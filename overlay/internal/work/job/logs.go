@@ -33,7 +33,7 @@ func (d *Driver) LogsPart(ctx context.Context, q client.LogQuery) (p client.LogP
 	if q.LastLine {
 		q.Follow, q.After = false, ""
 	}
-	r := logReader{d: d, lastLine: q.LastLine, part: client.LogPart{Entries: []client.LogEntry{}}}
+	r := logReader{d: d, lastLine: q.LastLine, bytes: logsPart, part: client.LogPart{Entries: []client.LogEntry{}}}
 	if err := r.parse(q.After); err != nil {
 		return p, mesh.Usage("logs of job %s: %.40q is no place in them; take it from the answer before", q.ID, q.After)
 	}
@@ -66,6 +66,7 @@ func (d *Driver) LogsPart(ctx context.Context, q client.LogQuery) (p client.LogP
 type logReader struct {
 	d        *Driver
 	lastLine bool
+	bytes    int              // from how many bytes of ended tasks on the answer is full
 	seen     []*wire.TaskLogs // what the reader has of each job
 	part     client.LogPart
 }
@@ -114,7 +115,7 @@ func (r *logReader) seenOf(id compute.ID) *wire.TaskLogs {
 func (r *logReader) read(ctx context.Context, id compute.ID) error {
 	run := r.d.runs.get(id)
 	if run == nil {
-		return r.readJob(ctx, id, true)
+		return r.readElsewhere(ctx, id)
 	}
 	j, parts, _ := run.state()
 	for i := range parts {
@@ -156,7 +157,7 @@ func (r *logReader) readStep(ctx context.Context, id compute.ID) error {
 // meanwhile is in neither list, and not in both.
 func (r *logReader) readJob(ctx context.Context, id compute.ID, live bool) error {
 	seen := r.seenOf(id)
-	q := client.ResultsQuery{From: seen.Ended, Bytes: logsPart}
+	q := client.ResultsQuery{From: seen.Ended, Bytes: r.bytes}
 	if r.lastLine {
 		q.From = math.MaxInt32
 	}
@@ -173,7 +174,7 @@ func (r *logReader) readJob(ctx context.Context, id compute.ID, live bool) error
 		size += sizeOfTask(&ended.Results[i], false)
 	}
 	seen.Ended += len(ended.Results)
-	if r.part.Ended, r.part.More = ended.Last, size >= logsPart; r.part.Ended || r.part.More || !live {
+	if r.part.Ended, r.part.More = ended.Last, size >= r.bytes; r.part.Ended || r.part.More || !live {
 		return nil
 	}
 	ask := wire.TaskLogs{Job: id, Durable: !known, LastLine: r.lastLine, Logs: seen.Logs}
