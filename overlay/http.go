@@ -37,18 +37,25 @@ type HTTPConfig struct {
 // Answers may take long, as values may be large: the server needs ReadHeaderTimeout rather than WriteTimeout.
 // The error has code "usage" for a role that there is not, and for a token that is too short.
 func (n *Node) HTTP(c HTTPConfig) (http.Handler, error) {
-	api, err := httpapi.New(n.calls, n.control.Client(), httpapi.Parts{Probes: n.probes, Queries: n.queries(), CheckWrite: n.checkWrite}, httpapi.Config(c))
+	api, err := httpapi.New(n.calls, n.control.Client(), httpapi.Parts{ID: n.ID(), Probes: n.probes, Queries: n.queries(), CheckWrite: n.checkWrite}, httpapi.Config(c))
 	if err != nil {
 		return nil, err
 	}
 	return n.mesh.Panics.Handler("http", api), nil
 }
 
+// minQueryRoom is how many bytes the files of queries may take at a peer whose quota is used up. Otherwise they get what the quota
+// has left. They do not count against it, since then a caller who may only read could make writes fail.
+const minQueryRoom = 256 << 20
+
 // newQueries returns the runner that all handlers of the peer share, with its bounds.
 func (n *Node) newQueries() *query.Runner {
 	c := query.Config{Engine: n.cfg.SQL}
 	if n.mesh.Home != nil {
 		c.Cache = n.mesh.Home.Path("queries")
+		if n.cfg.Quota > 0 {
+			c.Room = func() int64 { return max(n.cfg.Quota-n.replica.Disk.Totals().Bytes, minQueryRoom) }
+		}
 	}
 	return query.NewRunner(n.control.Client(), c)
 }

@@ -9,7 +9,8 @@
 //
 // Such a query names no file of the host. It is refused before a name is looked up, so its error does not tell which files
 // exist. The engine runs in a process of its own, which may use only the query's folder and the copies of its tables. Time,
-// memory, disk and the number of queries are bounded, and a query ends with its context.
+// memory, disk and the number of queries are bounded, and a query ends with its context. The copies of tables stay for later
+// queries, as far as they have room: see copies.go.
 //
 // The engine writes all rows to a file before the caller gets the first. So a query fails as a whole, its length is known in
 // advance, and a slow reader keeps no engine alive.

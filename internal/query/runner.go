@@ -5,13 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/chorus-net/chorus/compute/live"
 	"github.com/chorus-net/chorus/compute/sql"
@@ -29,7 +25,6 @@ const (
 	defaultTimeout = time.Minute
 	turnWait       = 10 * time.Second // how long a query waits for one of the others to end
 	memory         = 512 << 20        // bytes that the engine uses before it spills to disk
-	maxDisk        = 16 << 30         // bytes of a query's rows and temporary files
 	maxWarnings    = 8
 )
 
@@ -38,6 +33,9 @@ type Config struct {
 	Engine string // the path of peer-sql; "" has sql.Find look for it
 	Cache  string // the folder for copies of tables, and for rows; "" is that of peer sql
 	Disk   int64  // bytes that one query may take in Cache; 0 is 16 GiB. It never gets more than a tenth of the free space
+	// Room, if not nil, returns how many bytes all files in Cache may take now. The copies of tables get half of that, and each
+	// of the AtOnce queries an equal part of the other half.
+	Room func() int64
 }
 
 // Runner answers queries about the tables of a ring, within bounds.
@@ -45,6 +43,7 @@ type Runner struct {
 	peer   *client.Client
 	config Config
 	turns  chan struct{} // has an element for each query under way
+	copies copies
 }
 
 // NewRunner returns a runner that reads tables from a peer.
@@ -112,8 +111,19 @@ func (r *Runner) ask(ctx context.Context, in Request, a *Answer) (err error) {
 			return client.CacheEvents(ctx, r.peer, name, cache)
 		},
 	}
-	if q.Cache, q.Disk, err = r.disk(); err != nil {
+	room, err := r.room()
+	if err != nil {
 		return err
+	}
+	q.Cache, q.Disk = room.folder, room.query
+	if r.config.Cache != "" { // the folder of peer sql is not ours alone
+		var stop func() error
+		ctx, stop = r.copies.watch(ctx, room)
+		defer func() {
+			if full := stop(); full != nil && err != nil {
+				err = full
+			}
+		}()
 	}
 	var mu sync.Mutex
 	q.Options.Note = func(e *tabular.Error) {
@@ -219,25 +229,6 @@ func (r *Runner) takeTurn(ctx context.Context) (end func(), err error) {
 	}
 }
 
-// disk returns the folder for the files of queries, and how many bytes the next one may take there. The peer may need the same disk.
-func (r *Runner) disk() (folder string, limit int64, err error) {
-	if folder = r.config.Cache; folder == "" {
-		if folder, err = os.UserCacheDir(); err != nil {
-			return "", 0, fmt.Errorf("find a folder for the rows of queries: %w", err)
-		}
-		folder = filepath.Join(folder, "chorus", "tables")
-	}
-	if err := os.MkdirAll(folder, 0o700); err != nil {
-		return "", 0, err
-	}
-	limit = cmp.Or(r.config.Disk, maxDisk)
-	var st unix.Statfs_t
-	if unix.Statfs(folder, &st) == nil {
-		limit = min(limit, max(int64(st.Bavail)*int64(st.Bsize)/10, 1)) //nolint:unconvert // the types differ by system
-	}
-	return folder, limit, nil
-}
-
 // within calls run with a time limit, and gives its error a code. The advice names no flag for what callers cannot change.
 func within(ctx context.Context, limit time.Duration, run func(context.Context) error) error {
 	limit = min(cmp.Or(limit, defaultTimeout), MaxTimeout)
@@ -261,7 +252,9 @@ func within(ctx context.Context, limit time.Duration, run func(context.Context) 
 			explained.Fix = "correct the query; the query `describe TABLE` shows the columns of a table"
 		case sql.KindRefused:
 			explained.Fix = "write a select statement about tables of the ring"
-		case sql.KindMemory, sql.KindDisk:
+		case sql.KindDisk:
+			explained.Fix = "ask for fewer rows or groups, give the peer more disk or a larger --quota, or run the query with peer sql"
+		case sql.KindMemory:
 			explained.Fix = "ask for fewer rows or groups, or run the query with peer sql, which may take more"
 		default:
 		}
