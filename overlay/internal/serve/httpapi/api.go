@@ -34,6 +34,7 @@ type Config struct {
 
 // Parts are what the handlers of one peer share.
 type Parts struct {
+	ID      string // of the peer
 	Probes  http.Handler
 	Queries *query.Runner
 	// CheckWrite refuses a put or a delete of an ordered key that belongs to a table or a stream.

@@ -45,13 +45,13 @@ func bank(t *testing.T, c ...func(int, *overlay.Config)) *site {
 }
 
 // bankWithSQL is bank with the engine, and a home for the files of queries.
-func bankWithSQL(t *testing.T) (s *site, home string) {
+func bankWithSQL(t *testing.T, more ...func(int, *overlay.Config)) (s *site, home string) {
 	engine, err := exec.LookPath(cmp.Or(os.Getenv("CHORUS_SQL"), "peer-sql"))
 	if err != nil {
 		t.Skip("peer-sql is not installed, and CHORUS_SQL does not name it")
 	}
 	home = t.TempDir()
-	return bank(t, func(_ int, c *overlay.Config) { c.SQL, c.Home, c.Memory, c.Engine = engine, home, nil, "memory" }), home
+	return bank(t, append(more, func(_ int, c *overlay.Config) { c.SQL, c.Home, c.Memory, c.Engine = engine, home, nil, "memory" })...), home
 }
 
 func TestOrderedKeys(t *testing.T) {

@@ -70,7 +70,10 @@ func postJob(w http.ResponseWriter, r request) error {
 
 // readJob reads the body into doc, of which job is a part, and returns that job if the caller may submit it.
 func readJob(w http.ResponseWriter, r request, doc any, job *jobDoc) (spec client.JobSpec, err error) {
-	err = decodeStrictly(http.MaxBytesReader(w, r.Body, maxSubmission), doc)
+	err = &http.MaxBytesError{Limit: maxSubmission}
+	if r.ContentLength <= maxSubmission {
+		err = decodeStrictly(http.MaxBytesReader(w, r.Body, maxSubmission), doc)
+	}
 	var long *http.MaxBytesError
 	switch {
 	case errors.As(err, &long):

@@ -33,6 +33,7 @@ type listDoc struct {
 var listRoutes = map[string]route{
 	"POST /v1/lists":      {roleSubmit, nil, postList},
 	"GET /v1/lists/{job}": {roleSubmit, []string{"in_order"}, getList},
+	"GET /v1/programs":    {roleSubmit, nil, listPrograms},
 }
 
 // postList starts a list, and answers with its results as they come. Of a durable list it sends only the first line.
@@ -86,10 +87,7 @@ func (a *API) listSpec(doc *listDoc, job client.JobSpec) (client.ListSpec, error
 	if len(doc.Command) > 0 {
 		name = anyCommand
 	}
-	same := func(allowed string) bool {
-		return strings.TrimSuffix(allowed, "/v1") == strings.TrimSuffix(name, "/v1")
-	}
-	if name != "" && !slices.ContainsFunc(a.programs, same) {
+	if name != "" && !a.allows(name) {
 		return spec, &client.Error{
 			Code: client.CodeRefused, Message: fmt.Sprintf("submit: callers over HTTP may not run the program %.100q in this peer's name", name),
 			Fix: "the owner of the peer can allow it: peer run --http-program NAME, where the name any stands for all command lines",
@@ -115,6 +113,27 @@ func (a *API) listSpec(doc *listDoc, job client.JobSpec) (client.ListSpec, error
 	job.Inputs, job.Keys = nil, false
 	spec.Job = job
 	return spec, nil
+}
+
+// allows reports whether the peer's owner has opened a program to callers.
+func (a *API) allows(program string) bool {
+	return slices.ContainsFunc(a.programs, func(allowed string) bool {
+		return strings.TrimSuffix(allowed, "/v1") == strings.TrimSuffix(program, "/v1")
+	})
+}
+
+// listPrograms answers with the programs that peers offer, and says which of them callers of this peer can run.
+func listPrograms(w http.ResponseWriter, r request) error {
+	type offerDoc struct {
+		client.ProgramOffer
+		Allowed bool `json:"allowed"`
+	}
+	offers, err := r.api.peer.Programs(r.Context())
+	docs := make([]offerDoc, len(offers))
+	for i, o := range offers {
+		docs[i] = offerDoc{o, o.From == r.api.parts.ID && r.api.allows(o.Program)}
+	}
+	return respond(w, map[string]any{"programs": docs}, err)
 }
 
 func textsOf(inputs [][]byte) (texts []string) {

@@ -23,6 +23,8 @@ type mapReduceDoc struct {
 	Prefix   string      `json:"prefix"`
 	Keys     []string    `json:"keys"`
 	Whole    bool        `json:"whole"`
+	Maps     int         `json:"maps"`
+	SkipBad  bool        `json:"skip_bad"`
 	Time     string      `json:"time"`
 	Priority int         `json:"priority"`
 	Retries  int         `json:"retries"`
@@ -48,7 +50,10 @@ func postMapReduce(w http.ResponseWriter, r request) error {
 	}
 	spec := client.MapReduceSpec{
 		Func: d.Func, Map: d.Map, Combine: d.Combine, Reduce: d.Reduce, Prefix: d.Prefix, Keys: d.Keys, Whole: d.Whole,
-		Time: limit, Priority: d.Priority, Retries: d.Retries, Verify: d.Verify,
+		Maps: d.Maps, SkipBad: d.SkipBad, Types: client.AnyTypes, Time: limit, Priority: d.Priority, Retries: d.Retries, Verify: d.Verify,
+	}
+	if named, modules := d.Func != "", d.Map.Hash != "" || len(d.Map.Module) > 0; named == modules {
+		return usage("name them either with func, or with the modules map and reduce", "mapreduce: it is not clear which functions to run")
 	}
 	if !d.Durable {
 		return r.sendRows(w, spec)
@@ -82,14 +87,23 @@ func (r request) sendRows(w http.ResponseWriter, spec client.MapReduceSpec) erro
 	}
 	return sendLines(w, func(yield func([]byte, error) bool) {
 		for row, err := range run.Rows(r.Context()) {
-			doc := map[string]any{"key": string(row.Key), "value": string(row.Value)}
-			if !utf8.Valid(row.Key) || !utf8.Valid(row.Value) {
-				doc["key_base64"], doc["value_base64"] = orEmpty(row.Key), orEmpty(row.Value)
-			}
-			line, _ := json.Marshal(doc) // it is plain data
+			line, _ := json.Marshal(rowDoc(row)) // it is plain data
 			if !yield(line, err) {
 				return
 			}
 		}
 	})
+}
+
+// rowDoc returns a row as peer mapreduce shows it, or the record that skip_bad has set aside.
+func rowDoc(row client.MapReduceRow) map[string]any {
+	if bad := row.Bad(); bad != nil {
+		return map[string]any{"bad": map[string]any{"input": bad.Input, "offset": bad.Offset, "reason": bad.Reason, "data": orEmpty(bad.Data)}}
+	}
+	key, value := row.Text()
+	doc := map[string]any{"key": string(key), "value": string(value)}
+	if !utf8.Valid(key) || !utf8.Valid(value) {
+		doc["key_base64"], doc["value_base64"] = orEmpty(key), orEmpty(value)
+	}
+	return doc
 }

@@ -41,7 +41,7 @@ func askSQL(w http.ResponseWriter, r request) error {
 	defer end()
 	a, err := r.api.parts.Queries.Ask(r.Context(), in)
 	if e := client.AsError(err); e != nil {
-		if strings.Contains(e.Fix, "--") {
+		if strings.Contains(e.Fix, "--") && e.Code != client.CodeDiskFull {
 			e.Fix += " (over HTTP a flag is a parameter: --text id is text=id)"
 		}
 		return e
