@@ -33,6 +33,7 @@ func bootDeb(t *testing.T, deb string) {
 		}
 	}
 	boot := exec.Command("systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--volatile=overlay", "--private-network",
+		"--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self", // a host allows them
 		"--directory="+*system, "--bind="+dir+":/test", "--boot", "systemd.run=/test/service.sh")
 	if groups, err := os.ReadFile("/proc/self/cgroup"); err == nil && strings.Contains(string(groups), "name=systemd") {
 		boot.Env = append(os.Environ(), "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=0") // the kernel here has the older control groups

@@ -50,7 +50,7 @@ began=$(now)
 host one
 if [ -e "$root/usr/bin/peer-sql" ]; then
 	printf 'n\n20\n22\n' >"$root/tmp/n.csv"
-	[ "$(chroot "$root" peer sql --quiet --format csv "select sum(n) from '/tmp/n.csv'" | tail -n 1)" = 42 ]
+	[ "$(chroot "$root" peer sql --quiet -o csv "select sum(n) from '/tmp/n.csv'" | tail -n 1)" = 42 ]
 	echo "from the deb to an answer of peer sql: $(($(now) - began)) ms"
 else
 	dpkg-deb -c "$deb" | grep 'peer-sql\.txt' >/dev/null || { echo "the deb has no peer-sql, and does not say how to get it"; exit 1; }

@@ -11,7 +11,7 @@ while read -r line <&3; do
 		eval "$line" >out
 		case $line in
 		"peer get "*) [ "$(cat out)" = hello ] ;;
-		"peer submit "*) [ "$(wc -l <out)" -ge 1000 ] ;;
+		"peer submit "*) grep -q "1000 done, 0 failed" out ;;
 		"peer ring "*) grep -q ada out && grep -q bob out && grep -q cyd out ;;
 		esac || { cat out; exit 1; }
 		continue

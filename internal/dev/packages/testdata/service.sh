@@ -22,7 +22,7 @@ peer put greeting hello --quiet
 peer submit upper.wasm --text hello # in its sandbox, within that of the service
 
 # Programs and queries confine themselves, within the filters of the service.
-printf 'PEER_RUN_ALLOW_FROM=%s\n' "$(peer id)" >/etc/chorus.env
+printf 'PEER_RUN_ALLOW_FROM=self\nPEER_RUN_HTTP=unix\n' >/etc/chorus.env
 systemctl restart chorus
 [ "$(echo hello | peer submit --quiet --lines - -- echo {})" = hello ]
 ! echo /var/lib/chorus/ring.json | peer submit --quiet --lines - -- cat {} || { echo "a program has read the home"; exit 1; }

@@ -121,7 +121,7 @@ func notOffered(name, submitter string, known []string) error {
 	}
 	if name == program.Any {
 		e.Code, e.Message = client.CodeRefused, "submit: no peer allows any command from this peer"
-		e.Fix = fmt.Sprintf("start the peers that are to run your commands with --allow-from %s", submitter)
+		e.Fix = fmt.Sprintf("start the peers that are to run your commands with --allow-from %s; where you have, peer doctor says what is wrong", submitter)
 	}
 	var allowed []string
 	for _, f := range known {
