@@ -2,6 +2,8 @@ package table
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/tablefmt"
@@ -63,5 +65,26 @@ func TestVersionsAtTheSameTime(t *testing.T) {
 	}
 	if n := len(m.list("daily"+tablefmt.RowsKey, "", 100)); n > 6 {
 		t.Errorf("%d keys with rows are left of three versions with two each", n)
+	}
+}
+
+// The manifests of a query's table and of a saved dataset are read whole: they come out the same when they are written again.
+func TestManifestsArePinned(t *testing.T) {
+	const made = `"rows":3,"made":"2026-01-01T00:00:00Z",`
+	for golden, rows := range map[string][]string{
+		`{"format":1,"name":"t","question":"select 1","folder":"/f","setup":{},` + made + `"parts":1,"fresh":1,"key":"t.rows/a","bytes":9,"kept":["t.rows/p"],"old":["t.rows/o"]}`: {"t.rows/a"},
+		`{"format":2,"name":"t","question":"","folder":"",` + made + `"parts":0,"fresh":0,"key":"t.rows/v","bytes":9,` +
+			`"files":[{"key":"t.rows/v0","rows":1,"bytes":4},{"key":"t.rows/v1","rows":2,"bytes":5}],"kept":null}`: {"t.rows/v0", "t.rows/v1"},
+	} {
+		var m madeManifest
+		if err := json.Unmarshal([]byte(golden), &m); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := json.Marshal(m); err != nil || string(got) != golden {
+			t.Errorf("got  %s, %v\nwant %s", got, err, golden)
+		}
+		if where, err := tablefmt.ParseMade([]byte(golden)); err != nil || !slices.Equal(where.RowKeys(), rows) {
+			t.Errorf("the rows are at %v, %v; want %v", where.RowKeys(), err, rows)
+		}
 	}
 }
