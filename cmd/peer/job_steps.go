@@ -15,15 +15,24 @@ func printSteps(c *cli.Console, out io.Writer, job client.Job) {
 		return
 	}
 	t := cli.NewTable("STEP", "TASKS\t", "ROWS\t", "TIME\t", "MOVED\t", "SPILLED\t", "AGAIN\t", "JOB", "DOES")
-	for _, s := range job.Steps {
-		tasks := fmt.Sprint(s.Tasks)
-		if s.Tasks < s.Planned {
-			tasks = fmt.Sprintf("%d of %d", s.Tasks, s.Planned)
-		}
-		took := time.Duration(s.MS * float64(time.Millisecond)).Round(time.Millisecond)
-		t.Row(cli.Visible(s.Step), tasks, s.Rows, took, cli.ByteCount(s.Moved), cli.ByteCount(s.Spilled), s.Again, s.Job, cli.Visible(s.About))
+	for i := range job.Steps {
+		s := &job.Steps[i]
+		t.Row(cli.Visible(s.Step), tasksOfStep(s), s.Rows, timeOfStep(s), cli.ByteCount(s.Moved), cli.ByteCount(s.Spilled), s.Again, s.Job, cli.Visible(s.About))
 	}
 	t.Write(c, out)
+}
+
+// tasksOfStep says how many tasks of a step are done.
+func tasksOfStep(s *client.StepStats) string {
+	if s.Tasks < s.Planned {
+		return fmt.Sprintf("%d of %d", s.Tasks, s.Planned)
+	}
+	return fmt.Sprint(s.Tasks)
+}
+
+// timeOfStep returns how long a step has run, rounded for people.
+func timeOfStep(s *client.StepStats) time.Duration {
+	return time.Duration(s.MS * float64(time.Millisecond)).Round(time.Millisecond)
 }
 
 // taskOf names a task among those of its job. In a run of several steps, the name begins with that of its step.

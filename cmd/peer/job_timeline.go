@@ -63,11 +63,11 @@ timeline, and that of the job of each step, shows all, with a row for the steps.
 	return cmd
 }
 
-// stepJobs returns the IDs of the jobs that the steps of a run ran as.
-func stepJobs(ctx context.Context, cl *client.Client, run string) (ids []string, err error) {
+// stepJobs returns the IDs of the jobs that the steps of a run ran as, and what the steps did.
+func stepJobs(ctx context.Context, cl *client.Client, run string) (ids []string, steps []client.StepStats, err error) {
 	whole, err := cl.JobPart(ctx, withoutResults(run))
 	if !errors.Is(err, client.ErrNotFound) {
-		return whole.Jobs, err
+		return whole.Jobs, whole.Steps, err
 	}
 	all, err := cl.Jobs(ctx) // a peer of an earlier release lists the steps, and not their run
 	for i := range all {
@@ -75,16 +75,16 @@ func stepJobs(ctx context.Context, cl *client.Client, run string) (ids []string,
 			ids = append(ids, all[i].ID)
 		}
 	}
-	return ids, err
+	return ids, nil, err
 }
 
-// otherSteps returns the jobs of the steps of a run, or the other ones of the run that a job is a step of.
+// otherSteps returns the jobs of the steps of a run, or the other ones of the run that a job is a step of. It sets job.Steps.
 func otherSteps(ctx context.Context, cl *client.Client, job *client.Job) (others []client.Job, err error) {
 	if job.Run == "" {
 		return nil, nil
 	}
-	ids, err := stepJobs(ctx, cl, job.Run)
-	if err != nil {
+	var ids []string
+	if ids, job.Steps, err = stepJobs(ctx, cl, job.Run); err != nil {
 		return nil, err
 	}
 	for _, id := range ids {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -187,8 +188,9 @@ func TestJobTimeline(t *testing.T) {
 // The steps of a run are on one timeline, with a row of their own.
 func TestTimelineOfSteps(t *testing.T) {
 	at := func(ms int) time.Time { return time.UnixMilli(1_000_000 + int64(ms)) }
+	plan := []client.StepStats{{Step: "map", About: "<split>", Tasks: 2, Rows: 1234, MS: 20, Moved: 2048}, {Step: "reduce", Tasks: 2, Planned: 3}}
 	step := func(name string, from, to int) client.Job {
-		return client.Job{ID: name, Run: "r", Step: name, Results: []client.TaskResult{
+		return client.Job{ID: name, Run: "r", Step: name, Steps: plan, Results: []client.TaskResult{
 			{Index: 0, History: []client.Attempt{{Peer: "A", Outcome: "ok", MS: 5, Started: at(from)}}},
 			{Index: 1, History: []client.Attempt{{Peer: "B", Outcome: "ok", MS: 3, Started: at(to - 3)}}},
 		}}
@@ -211,6 +213,16 @@ func TestTimelineOfSteps(t *testing.T) {
 	}
 	if text := string(page); !strings.Contains(text, "4 runs in") || strings.Count(text, `<rect class="step"`) != 2 {
 		t.Error(text)
+	}
+	for _, want := range []string{"<td>map</td><td>2</td><td>1234</td><td>20ms</td><td>2.0 KiB</td>", "&lt;split&gt;", "<td>2 of 3</td>", "; 1234 rows, 2.0 KiB</title>"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the page lacks %s:\n%s", want, page)
+		}
+	}
+	if !slices.ContainsFunc(l.trace(), func(e traceEvent) bool {
+		return e.Name == "map" && e.Args["rows"] == int64(1234) && e.Args["moved"] == int64(2048)
+	}) {
+		t.Errorf("the trace lacks what the map step did: %v", l.trace())
 	}
 	if l.Rows[0] != stepsRow {
 		t.Errorf("the rows are %v", l.Rows)

@@ -15,13 +15,14 @@ import (
 type timeline struct {
 	Job   string
 	Code  string
-	Rows  []timelineRow // ordered by the names of peers
-	Runs  []timelineRun // ordered by their start
-	Lost  int           // number of attempts whose time is not known
-	Parts int           // number of attempts at parts of tasks that are left out
-	Steps int           // number of runs that are steps
-	Start time.Time     // start of the first run
-	End   time.Time     // end of the last run
+	Rows  []timelineRow      // ordered by the names of peers
+	Runs  []timelineRun      // ordered by their start
+	Lost  int                // number of attempts whose time is not known
+	Parts int                // number of attempts at parts of tasks that are left out
+	Steps int                // number of runs that are steps
+	Plan  []client.StepStats // of a run: what each step did
+	Start time.Time          // start of the first run
+	End   time.Time          // end of the last run
 }
 
 // timelineRow is a worker of a peer, or with the number queueRow its queue, from which tasks were stolen.
@@ -57,7 +58,7 @@ const queueRow = -1
 // newTimeline returns the timeline of a job, and of others that are steps of the same run. owner is the ID of the peer that has
 // them, from whose queue others stole.
 func newTimeline(job client.Job, owner string, names cli.PeerNames, others ...client.Job) *timeline {
-	l := &timeline{Job: job.ID, Code: job.Code}
+	l := &timeline{Job: job.ID, Code: job.Code, Plan: job.Steps}
 	for _, j := range append([]client.Job{job}, others...) {
 		l.add(&j, owner, names)
 	}
@@ -122,6 +123,14 @@ func (l *timeline) add(job *client.Job, owner string, names cli.PeerNames) {
 	step.Took = end.Sub(step.Start)
 	l.Runs = append(l.Runs, step)
 	l.Steps++
+}
+
+// figuresOf returns what a step did in all the jobs that it ran as, or nil if that is not known.
+func (l *timeline) figuresOf(step string) *client.StepStats {
+	if i := slices.IndexFunc(l.Plan, func(s client.StepStats) bool { return s.Step == step }); i >= 0 {
+		return &l.Plan[i]
+	}
+	return nil
 }
 
 // row returns the index of a row, and adds the row if need be.

@@ -6,6 +6,8 @@ import (
 	"html/template"
 	"sync"
 	"time"
+
+	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 )
 
 // These are the measures of the page, in pixels.
@@ -76,6 +78,9 @@ func (l *timeline) page() ([]byte, error) {
 		switch {
 		case r.Whole:
 			class, title = "step", fmt.Sprintf("%s: %v, begun at %v", r.Step, r.Took.Round(time.Microsecond), r.Start.Sub(l.Start).Round(time.Microsecond))
+			if s := l.figuresOf(r.Step); s != nil {
+				title += fmt.Sprintf("; %d rows, %v", s.Rows, cli.ByteCount(s.Moved))
+			}
 		case r.Outcome == "overtaken":
 			class = "late"
 		case r.Outcome != "ok" && r.Outcome != "forked":
@@ -112,6 +117,15 @@ func (d pageDoc) Round() time.Duration { return d.Took.Round(tick(d.Took) / 100)
 // Tasks returns how many bars are runs of tasks. The template calls it.
 func (d pageDoc) Tasks() int { return len(d.Runs) - d.Steps }
 
+// PlanRows returns the cells of the table of steps. The template calls it.
+func (d pageDoc) PlanRows() (rows [][]any) {
+	for i := range d.Plan {
+		s := &d.Plan[i]
+		rows = append(rows, []any{s.Step, tasksOfStep(s), s.Rows, timeOfStep(s), cli.ByteCount(s.Moved), cli.ByteCount(s.Spilled), s.Again, s.About})
+	}
+	return rows
+}
+
 // pageTemplate is the HTML of the page.
 var pageTemplate = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("page").Parse(`<!DOCTYPE html>
@@ -126,6 +140,8 @@ text { font: 11px system-ui, sans-serif; fill: #444 }
 .good { fill: #4c8f5f } .bad { fill: #c0504d } .copy { fill: #4a7fb5 } .late { fill: #aaa } .step { fill: #8878b0 }
 .good, .bad, .copy, .late, .step { stroke: #fff; stroke-width: .5 } .good:hover, .bad:hover, .copy:hover, .late:hover { fill: #222 }
 .steal { stroke: #d99000; stroke-width: 1; opacity: .4 }
+table { margin-top: 24px; border-collapse: collapse } th, td { padding: 2px 12px 2px 0; text-align: right }
+tr > :first-child, tr > :last-child { text-align: left }
 </style>
 <h1>job {{.Job}}</h1>
 <p>{{.Code}}: {{.Tasks}} runs in {{.Round}}, {{len .Arrows}} of them stolen{{with .Lost}}; {{.}} more were lost with their peer and are not shown{{end}}{{with .Parts}}; {{.}} more, of parts, are left out{{end}}.
@@ -139,6 +155,10 @@ where nobody knows when it left. Each peer's times are by its own clock.</p>
 {{end}}{{range .Bars}}<rect class="{{.Class}}" x="{{.X}}" y="{{.Y}}" width="{{.W}}" height="{{$.Bar}}"><title>{{.Title}}</title></rect>
 {{end}}{{range .Arrows}}<line class="steal" x1="{{.X1}}" y1="{{.Y1}}" x2="{{.X2}}" y2="{{.Y2}}" marker-end="url(#tip)"/>
 {{end}}</svg>
-</html>
+{{with .PlanRows}}<table>
+<tr><th>step</th><th>tasks</th><th>rows</th><th>time</th><th>moved</th><th>spilled</th><th>again</th><th>does</th></tr>
+{{range .}}<tr>{{range .}}<td>{{.}}</td>{{end}}</tr>
+{{end}}</table>
+{{end}}</html>
 `))
 })

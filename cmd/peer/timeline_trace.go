@@ -38,6 +38,9 @@ func (l *timeline) trace() []traceEvent {
 		}
 		if r.Whole {
 			run.Cat, run.Args = "step", nil
+			if s := l.figuresOf(r.Step); s != nil {
+				run.Args = map[string]any{"tasks": s.Tasks, "rows": s.Rows, "moved": s.Moved, "spilled": s.Spilled, "again": s.Again, "about": s.About}
+			}
 		}
 		if r.Error != "" {
 			run.Args["error"] = r.Error
