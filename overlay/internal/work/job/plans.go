@@ -16,11 +16,16 @@ import (
 const (
 	// PlanFunc is the function of a durable list or dataset run. For the ring such a job has one task, which its owner does.
 	PlanFunc = "plan-durable/v1"
+	// MapReduceFunc is that of a durable MapReduce or query, which older peers can lead too.
+	MapReduceFunc = "mapreduce-durable/v1"
 	// plansTimeout is how long a list of jobs waits for the records of such jobs. Those that are not read by then show as the ring has them.
 	plansTimeout = 2 * time.Second
 )
 
-// Plan is what people see of a job of PlanFunc. The job's input has it under the key "plan", as JSON: add fields, never rename one.
+// IsRun reports whether a function is that of durable runs.
+func IsRun(function string) bool { return function == PlanFunc || function == MapReduceFunc }
+
+// Plan is what people see of a durable run. The job's input has it under the key "plan", as JSON: add fields, never rename one.
 type Plan struct {
 	Name     string    `json:"name"`
 	Tasks    int       `json:"tasks"` // of all steps, as they were planned at first
@@ -31,7 +36,7 @@ type Plan struct {
 	Deadline time.Time `json:"deadline,omitzero"`
 }
 
-// endedPlans remembers the listed jobs of PlanFunc that have ended, since these no longer change.
+// endedPlans remembers the listed durable runs that have ended, since these no longer change.
 type endedPlans struct {
 	mu   sync.Mutex
 	jobs map[string]client.Job // it is replaced, and never changed
@@ -43,10 +48,10 @@ func CheckOptions(o *client.JobSpec) error {
 	return cmp.Or(checkSpec(&client.JobSpec{Priority: o.Priority, Verify: o.Verify, Retries: o.Retries, Deadline: o.Deadline}, false), err)
 }
 
-// addPlan gives a job of PlanFunc its name, its options, and the counts of the tasks in j.Steps. Its results stay as they are. If the
+// addPlan gives a durable run its name, its options, and the counts of the tasks in j.Steps. Its results stay as they are. If the
 // job's input or output cannot be read now, nothing changes.
 func (d *Driver) addPlan(ctx context.Context, j *client.Job, id compute.ID) {
-	if j.Code != PlanFunc || j.State == "done" && j.Steps == nil {
+	if !IsRun(j.Code) || j.State == "done" && j.Steps == nil {
 		return
 	}
 	var in struct {
@@ -97,7 +102,7 @@ func printable(text string) string {
 	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
 }
 
-// listPlans replaces the jobs of PlanFunc in a list by what addPlan makes of them.
+// listPlans replaces the durable runs in a list by what addPlan makes of them.
 func (d *Driver) listPlans(ctx context.Context, jobs []client.Job) {
 	d.plans.mu.Lock()
 	before := d.plans.jobs
@@ -105,7 +110,7 @@ func (d *Driver) listPlans(ctx context.Context, jobs []client.Job) {
 	var all, unread []*client.Job
 	for i := range jobs {
 		j := &jobs[i]
-		if !j.Durable || j.Code != PlanFunc {
+		if !j.Durable || !IsRun(j.Code) {
 			continue
 		}
 		all = append(all, j)
@@ -131,7 +136,8 @@ func (d *Driver) listPlans(ctx context.Context, jobs []client.Job) {
 	})
 	ended := make(map[string]client.Job)
 	for _, j := range all {
-		if j.Code != PlanFunc && !j.Finished.IsZero() {
+		// The MapReduce of an older peer has no plan in its input, and keeps its code.
+		if (!IsRun(j.Code) || j.Run != "" && j.Code == MapReduceFunc) && !j.Finished.IsZero() {
 			ended[j.ID] = *j
 		}
 	}

@@ -36,6 +36,7 @@ type batch struct {
 	tasks   []task
 	near    [][]chord.PeerID // of each task; nil: any peer will do
 	again   bool             // all of them have run before
+	done    int              // tasks whose results were taken in
 }
 
 // newBatch describes the tasks that are missing among those with some numbers. It returns nil if there are none, or if a block is
@@ -148,7 +149,7 @@ func (r *Run) runBatch(ctx context.Context, b *batch) (err error) {
 	began, before := time.Now(), 0.0
 	r.change(s, func(row *client.StepStats) { row.Job, before = id.String(), row.MS })
 	r.progress()
-	for res, err := range client.Results(ctx, client.ResultsQuery{ID: id.String()}, r.steps.job.ResultsPart) {
+	for res, err := range client.Results(ctx, client.ResultsQuery{ID: id.String()}, r.results) {
 		if err != nil && !r.tolerates(s, &res) {
 			return r.failed(s, &res, err)
 		}
@@ -247,7 +248,8 @@ func (r *Run) take(b *batch, at int, res *client.TaskResult) error {
 	if err != nil {
 		return err
 	}
-	r.stats.Done++
+	b.done++
+	r.stats.Step, r.stats.Done = s.Name, b.done
 	r.progress()
 	if accepted && s == r.last && r.ended != nil {
 		return r.ended(task)

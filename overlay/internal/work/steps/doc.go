@@ -13,13 +13,14 @@
 //	defer run.Close()
 //	for out, err := range run.Outputs(ctx, true) { ... }
 //
-// A registered function runs such a task by Steps.Do. One goroutine uses a Run. Any may use Steps and a Kept.
+// A registered function runs such a task by Steps.Do. One goroutine uses a Run, but Progress may be called from others, one at a time. Any
+// may use Steps and a Kept.
 //
 // # One rule
 //
-// To have a block, have those that it reads (Run.have). The first run of a step, and its repair after a loss, both follow from that. Steps run
-// one after another. The number of tasks and parts follows from the plan and the size of its inputs, and a task gets blocks in the order of
-// the tasks that wrote them. So results depend neither on the number of peers nor on which of them were lost.
+// To have a block, have those that it reads (Run.have). The first run of a step, and its repair after a loss, both follow from that. The steps
+// that one step reads run at the same time (abreast.go). The number of tasks and parts follows from the plan and the size of its inputs, and a
+// task gets blocks in the order of the tasks that wrote them. So results depend neither on the number of peers nor on which of them were lost.
 //
 // The scheduler accepts the result of one attempt at each task, and only the block that this result names is read. A block's name is
 // derived from the hash of its bytes, and readers check that hash.

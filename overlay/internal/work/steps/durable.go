@@ -25,11 +25,12 @@ import (
 
 const (
 	// DurableFunc is the function of a durable run's job. The owner of that job leads the run.
-	DurableFunc = "mapreduce-durable/v1"
+	DurableFunc = job.MapReduceFunc
 	// PlanFunc is that of a durable Plan. It has another name, so that a peer of a release without plans does not try to lead it.
 	PlanFunc = job.PlanFunc
-	// maxDurableSteps bounds the steps of a durable Plan, whose statistics are in the output of its job.
-	maxDurableSteps = 1024
+	// maxDurableSteps bounds the steps of a durable Plan, and maxDurableStats the bytes of their statistics. These are in the output of
+	// its job and in the head of its journal, each of which is one record. The figures of a step take about figuresBytes beside its texts.
+	maxDurableSteps, maxDurableStats, figuresBytes = 1024, 400 << 10, 128
 	// maxLed is the most durable runs that a peer leads at once. Further ones wait.
 	maxLed = 64
 	// parallelCopies is how many files are copied into the ring at once.
@@ -45,7 +46,7 @@ type durableInput struct {
 	Size int64 `json:"size"` // of the file specName
 	// Join is the final query of a durable query. Only Follow reads it, so owners need not know the field.
 	Join string `json:"join,omitempty"`
-	// Plan is what people see of a Plan. Owners need not know this field either.
+	// Plan is what people see of the run. Owners need not know this field either.
 	Plan *job.Plan `json:"plan,omitempty"`
 }
 
@@ -82,10 +83,15 @@ func (s *Steps) Submit(ctx context.Context, spec client.MapReduceSpec) (id compu
 	if err := s.job.RequireFunction(ctx, run.Func); err != nil {
 		return id, err
 	}
-	if _, _, err := run.plan(run.sizes(s.Sizes)); err != nil { // it refuses a run that would have too many tasks
+	plan, sizes, err := run.plan(run.sizes(s.Sizes))
+	if err != nil {
 		return id, err
 	}
-	var in durableInput
+	planned, err := s.runOfPlan(plan, sizes, "")
+	if err != nil {
+		return id, err
+	}
+	in := durableInput{Plan: planned.about(time.Time{})}
 	if spec.Part != nil {
 		in.Join = spec.Part.Join
 	}
@@ -119,6 +125,9 @@ func (s *Steps) SubmitPlan(ctx context.Context, plan *Plan) (id compute.ID, err 
 	if err != nil {
 		return id, err
 	}
+	if b, _ := json.Marshal(run.stats.Steps); len(b)+figuresBytes*len(own.Steps) > maxDurableStats { // it has only texts and numbers
+		return id, mesh.Usage("the names of %d steps and their functions are too long for a durable plan; shorten them, or save a result in between", len(own.Steps))
+	}
 	if code := &own.Job.Code; len(code.Module) > 0 { // the plan names it by its hash
 		stored, err := s.job.StoreModule(ctx, *code)
 		if err != nil {
@@ -130,13 +139,17 @@ func (s *Steps) SubmitPlan(ctx context.Context, plan *Plan) (id compute.ID, err 
 	if plan.Job.Deadline > 0 {
 		spec.Deadline = time.Now().Add(plan.Job.Deadline)
 	}
-	about := &job.Plan{
-		Name: plan.Name, Needs: plan.Job.Needs, Where: plan.Job.Where, Priority: plan.Job.Priority, Verify: plan.Job.Verify, Deadline: spec.Deadline,
-	}
-	for _, step := range run.stats.Steps {
+	return s.submit(ctx, PlanFunc, durableInput{Plan: run.about(spec.Deadline)}, spec, plan.Progress)
+}
+
+// about returns what people see of a durable run, which has not begun.
+func (r *Run) about(deadline time.Time) *job.Plan {
+	o := &r.options
+	about := &job.Plan{Name: r.name, Needs: o.Needs, Where: o.Where, Priority: o.Priority, Verify: o.Verify, Deadline: deadline}
+	for _, step := range r.stats.Steps {
 		about.Tasks += step.Planned
 	}
-	return s.submit(ctx, PlanFunc, durableInput{Plan: about}, spec, plan.Progress)
+	return about
 }
 
 // inputs returns the inputs of all steps, in their order.
@@ -158,15 +171,9 @@ func (d *durableSpec) inputs() (all []*Input) {
 
 // submit stores a run in the ring, and starts its job, which has a function and an input.
 func (s *Steps) submit(ctx context.Context, function string, in durableInput, spec *durableSpec, progress func(client.MapReduceStats)) (id compute.ID, err error) {
-	id = compute.ID(newRunID())
-	defer func() {
-		if err != nil {
-			s.mesh.Group.Start(func() { s.clean(s.mesh.Ctx, id, "") })
-		}
-	}()
-	expires, inputs := time.Now().Add(durable.Retention), spec.inputs()
-	if err := s.copyFiles(ctx, id, inputs, progress, expires); err != nil {
-		return id, err
+	inputs := spec.inputs()
+	for _, input := range inputs {
+		input.Copied = input.Source != nil
 	}
 	b, err := json.Marshal(spec)
 	if err != nil {
@@ -175,9 +182,19 @@ func (s *Steps) submit(ctx context.Context, function string, in durableInput, sp
 	if len(b) > maxSpec {
 		return id, &client.Error{
 			Code:    client.CodeOverloaded,
-			Message: fmt.Sprintf("the names of %d inputs and the values in the plan take %d MiB, and a durable run has room for %d", len(inputs), len(b)>>20, maxSpec>>20),
-			Fix:     "put small files together, or read them in several runs",
+			Message: fmt.Sprintf("the names of %d inputs and the values in the plan take %d MiB, and a durable run has room for %d", len(inputs), len(b)>>20+1, maxSpec>>20),
+			Fix:     "put small files together; save large parameters and lists of rows as tables, and read those",
 		}
+	}
+	id = compute.ID(newRunID())
+	defer func() {
+		if err != nil {
+			s.mesh.Group.Start(func() { s.clean(s.mesh.Ctx, id, "") })
+		}
+	}()
+	expires := time.Now().Add(durable.Retention)
+	if err := s.copyFiles(ctx, id, inputs, progress, expires); err != nil {
+		return id, err
 	}
 	if in.Size, err = s.durable.WriteFile(ctx, id, specName, bytes.NewReader(b), expires); err != nil {
 		return id, err
@@ -229,7 +246,6 @@ func (s *Steps) copyFiles(ctx context.Context, id compute.ID, inputs []*Input, p
 		if _, err := s.durable.WriteFile(ctx, id, copyName(files[i]), io.NewSectionReader(reader, 0, in.Size), expires); err != nil {
 			return err
 		}
-		in.Copied = true
 		mu.Lock()
 		defer mu.Unlock()
 		if stats.Done++; progress != nil {

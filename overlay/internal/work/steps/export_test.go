@@ -15,6 +15,15 @@ func (s *Steps) ShownSteps(ctx context.Context, id compute.ID) ([]client.StepSta
 	return j.Steps, err
 }
 
+// Older marks a plan as one in which older peers may take part.
+func (p *Plan) Older() { p.older = true }
+
+// JournalFiles returns how many files the head of a durable run's journal lists, as the first owner has saved it.
+func (s *Steps) JournalFiles(ctx context.Context, id compute.ID) (int, error) {
+	head, err := s.readHead(ctx, id, 1)
+	return len(head.Saved), err
+}
+
 // Held returns of how many steps the peer has blocks, and their bytes.
 func (s *Steps) Held() (spaces int, bytes int64) { return s.blocks.Size() }
 

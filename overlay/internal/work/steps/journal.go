@@ -18,8 +18,13 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 )
 
-// saveEvery is how often the owner of a durable run saves its journal, if that has changed.
-const saveEvery = time.Second
+const (
+	// saveEvery is how often the owner of a durable run saves its journal, if that has changed.
+	saveEvery = time.Second
+	// The head lists all files of entries, and has to fit into one record for as long as a run takes. So each mergedFiles files are
+	// written once more as one, unless they have more than mergedBytes.
+	mergedFiles, mergedBytes = 256, 32 << 20
+)
 
 // journal records the valid blocks of a durable run, so that another owner can continue with them. Entries are saved in order, so the ring
 // always holds a past state of the run. Each record's name includes the owner's epoch, so a replaced owner cannot overwrite what its successor
@@ -36,6 +41,14 @@ type journal struct {
 	dirty bool // the head has changed
 
 	files int // files that this owner began to write; numbers the next one
+	tail  tail
+}
+
+// tail is what the last files of a journal's head have, which were not merged yet.
+type tail struct {
+	entries []entry
+	files   int
+	bytes   int64
 }
 
 // entry names the valid block of a task, or says something of a whole step. It is stored as JSON: add fields, never rename one.
@@ -174,8 +187,12 @@ func (j *journal) save(ctx context.Context) error {
 
 // write writes entries, and then a head that names them.
 func (j *journal) write(ctx context.Context, entries []entry, head *journalHead) error {
-	jobs := j.steps.durable
+	jobs, next := j.steps.durable, j.tail
 	if len(entries) > 0 {
+		next.entries, next.files = append(next.entries, entries...), next.files+1
+		if head.Saved = slices.Clip(head.Saved); next.files == mergedFiles {
+			entries, head.Saved = next.entries, slices.Clip(head.Saved[:len(head.Saved)-j.tail.files])
+		}
 		b, err := json.Marshal(entries)
 		if err != nil {
 			return err
@@ -185,13 +202,19 @@ func (j *journal) write(ctx context.Context, entries []entry, head *journalHead)
 		if file.Size, err = jobs.WriteFile(ctx, j.job.ID, file.Name, bytes.NewReader(b), j.job.Expires); err != nil {
 			return err
 		}
-		head.Saved = append(slices.Clip(head.Saved), file)
+		head.Saved = append(head.Saved, file)
+		if next.bytes += file.Size; next.files == mergedFiles || next.bytes > mergedBytes {
+			next = tail{}
+		}
 	}
 	b, err := json.Marshal(head)
-	if err != nil {
-		return err
+	if err == nil {
+		err = jobs.Put(ctx, j.job.ID, headName(j.job.Epoch), b, j.job.Expires)
 	}
-	return jobs.Put(ctx, j.job.ID, headName(j.job.Epoch), b, j.job.Expires)
+	if err == nil {
+		j.tail = next
+	}
+	return err
 }
 
 // readHead returns the latest head that was saved in the given epoch or before. Its Run is nil if there is none.

@@ -63,6 +63,7 @@ func (r *Run) plainInputs(ctx context.Context, b *batch, spec *client.JobSpec) e
 			return err
 		}
 	}
+	b.done = all.done
 	return nil
 }
 

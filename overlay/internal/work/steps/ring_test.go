@@ -66,6 +66,9 @@ func startRing(t testing.TB, size int, pause time.Duration) *ring {
 	r.nodes = overlaytest.Start(t, size, func(i int, c *overlay.Config) {
 		c.Workers, c.Funcs = 1, []overlay.AnyFunc{
 			overlay.Func(mixFunc, func(ctx context.Context, input []byte) ([]byte, error) { return steps.Of(ctx).Do(ctx, input, r.task) }),
+			overlay.Func(countFunc, func(ctx context.Context, input []byte) ([]byte, error) {
+				return steps.Of(ctx).DoSorted(ctx, input, r.count)
+			}),
 			overlay.Func(fmt.Sprint("find", i), func(ctx context.Context, _ []byte) ([]byte, error) {
 				r.steps[i] = steps.Of(ctx)
 				return nil, nil

@@ -40,13 +40,14 @@ type Run struct {
 	given   int64                // rows that the present reader has
 	ended   func(task int) error // is called when a task of the last step has a result; may be nil
 	journal *journal             // of a durable run; else nil
+	turns   turns
 }
 
 // newRun adds stages to the graph, and returns their run. It has no ID yet.
 func (s *Steps) newRun(plan *Plan, by chord.PeerID, stages []*stage) *Run {
 	r := &Run{
 		steps: s, name: plan.Name, options: plan.Job, meta: plan.Meta, report: plan.Progress, by: by, stages: stages, last: stages[len(stages)-1],
-		rows: make(map[*stage]int), notes: make(map[int][][]byte),
+		rows: make(map[*stage]int), notes: make(map[int][][]byte), turns: newTurns(stages),
 	}
 	if plan.Job.Deadline > 0 {
 		r.deadline = time.Now().Add(plan.Job.Deadline)
@@ -181,6 +182,13 @@ func (r *Run) work(ctx context.Context) error {
 // have runs tasks until those with some numbers (nil: all) of a stage have their blocks. It is the one rule of the engine: to have a
 // block, have those that it reads. The caller holds a reference to the stage.
 func (r *Run) have(ctx context.Context, s *stage, numbers []int) error {
+	if s != r.last { // only the caller's goroutine computes the last stage, but it may do so again while it hands out a block
+		done, err := r.turns.claim(ctx, s)
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
 	for range maxRounds {
 		var tasks []int
 		gone := r.steps.gone()
@@ -201,19 +209,27 @@ func (r *Run) have(ctx context.Context, s *stage, numbers []int) error {
 // compute makes one try at the tasks that are missing among those with some numbers. If a block that they read is lost meanwhile, some
 // are still missing afterwards.
 func (r *Run) compute(ctx context.Context, s *stage, numbers, tasks []int) error {
-	var reads []edge
-	var needs [][]int
 	var sources []*stage
+	var missing, whole []func(context.Context) error
+	gone := r.steps.gone()
 	r.locked(func() {
-		reads = s.reads
-		for _, e := range reads {
+		for _, e := range s.reads {
 			e.from.refs++ // another run may save s meanwhile, which lets go of them
-			needs, sources = append(needs, s.needs(e, tasks)), append(sources, e.from)
+			needs := s.needs(e, tasks)
+			have := func(ctx context.Context) error { return r.have(ctx, e.from, needs) }
+			if sources = append(sources, e.from); len(e.from.missing(needs, gone)) > 0 {
+				missing = append(missing, have)
+			} else {
+				whole = append(whole, have) // it may be worth a checkpoint
+			}
 		}
 	})
 	defer r.steps.release(sources...)
-	for i, e := range reads {
-		if err := r.have(ctx, e.from, needs[i]); err != nil {
+	if err := r.turns.all(ctx, missing); err != nil {
+		return err
+	}
+	for _, have := range whole {
+		if err := have(ctx); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,7 @@ func (s *Steps) Follow(ctx context.Context, id compute.ID, progress func(client.
 		return nil, job.ErrNoJob(id)
 	case err != nil:
 		return nil, err
-	case spec.Code.Func != DurableFunc && spec.Code.Func != PlanFunc:
+	case !job.IsRun(spec.Code.Func):
 		return nil, &client.Error{
 			Code: client.CodeUsage, Message: fmt.Sprintf("job %s is no durable MapReduce, but runs %s", id, spec.Code), Fix: "peer job get " + id.String(),
 		}
@@ -172,7 +172,7 @@ func (s *Steps) stored(ctx context.Context, id compute.ID, j *client.Job) (*Stor
 // that cannot be read now.
 func (s *Steps) savedSteps(ctx context.Context, j *client.Job, output func() []byte) []client.StepStats {
 	id, err := compute.ParseID(j.ID)
-	if err != nil || j.Code != DurableFunc && j.Code != PlanFunc {
+	if err != nil || !job.IsRun(j.Code) {
 		return nil
 	}
 	var out durableOutput
