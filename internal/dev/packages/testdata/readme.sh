@@ -3,6 +3,9 @@
 # They use fixed ports and /tmp/chorus, so the script needs a network and a /tmp of its own. Its peers end with its namespace.
 set -euo pipefail
 cd "$(mktemp -d)"
+echo "a passphrase for the test" >passphrase
+chmod 600 passphrase
+export PEER_BACKUP_PASSPHRASE_FILE=$PWD/passphrase # there is no terminal at which to type it
 declare -A running # the process of each home
 
 while read -r line <&3; do
