@@ -30,6 +30,7 @@ var (
 	// Namespaces.
 	MethodCtlNamespace       = row(125, "namespace", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards) // settings of a namespace
 	MethodCtlNamespaces      = row(126, "namespaces", rpc.RoleRead, small, plainLimit, repeatable, GuestForwards)
+	MethodCtlNamespaceSize   = row(247, "namespacesize", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)
 	MethodCtlSetNamespace    = row(127, "setnamespace", rpc.RoleMember, small, plainLimit, once, GuestForwards)
 	MethodCtlChangeNamespace = row(170, "changenamespace", rpc.RoleMember, small, plainLimit, once, GuestForwards) // change only the settings that are named
 	MethodCtlGrant           = row(143, "grant", rpc.RoleControl, small, plainLimit, once, GuestRefuses)           // let a peer write in the namespace that this one owns
@@ -39,6 +40,7 @@ var (
 	MethodCtlLeader   = row(173, "leader", rpc.RoleRead, small, watchLimit, repeatable, GuestForwards) // who leads an election
 	MethodCtlGuard    = row(174, "guard", rpc.RoleMember, small, keyLimit, once, GuestForwards)        // have a lock protect keys
 	MethodCtlGuards   = row(177, "guards", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)   // which locks protect keys
+	MethodCtlLocks    = row(248, "locks", rpc.RoleRead, small, keyLimit, repeatable, GuestForwards)    // a page of the locks that are held
 	MethodCtlBackedUp = row(187, "backedup", rpc.RoleMember, small, plainLimit, once, GuestForwards)   // whether a backup holds what an ordered namespace refers to
 
 	// Watches. A guest keeps a watch of its own, which continues at another member if one is lost.

@@ -71,6 +71,12 @@ type (
 		Held     bool  `json:"held,omitempty"`     // by the candidate that asks
 		Revision int64 `json:"revision,omitempty"` // of the candidate; 0: it did not enter the queue
 	}
+	// ControlLocks asks for a page of the locks of a namespace.
+	ControlLocks struct {
+		Namespace string `json:"namespace"`
+		After     uint64 `json:"after,omitempty"` // the last lease that the page before has covered
+	}
+
 	// ControlLeader asks who leads an election. If Seen is set, and the version is still that, the answer
 	// waits for a change for up to half a minute. The answer is a ControlLed, with the value as its body.
 	ControlLeader struct {

@@ -72,6 +72,31 @@ func (c *Client) leader(ctx context.Context, name string, seen *int64) (Leader, 
 	return Leader{Value: value, Token: Token{Lock: name, Revision: now.Revision}}, now.Version, err
 }
 
+// LockQueue is a lock that is held, or an election that has a leader. Values are cut after 256 bytes.
+type LockQueue struct {
+	Holder  Leader        `json:"holder"`
+	Left    time.Duration `json:"left_ns"` // until the holder loses the lock unless it renews it, in whole seconds
+	Waiters []Leader      `json:"waiters"` // the first 20, in the order in which they get the lock
+	Waiting int64         `json:"waiting"` // how many wait in all
+}
+
+// LockPage has some locks of a namespace, sorted by name.
+type LockPage struct {
+	Locks []LockQueue `json:"locks"`
+	Next  uint64      `json:"next,omitempty"` // after for the next page; 0: this is the last one
+}
+
+// Locks returns a page of the locks that are held in an ordered namespace, including those of etcd's clients. after is 0 for the
+// first page. A page covers up to 512 leases, and each key with a time to live has one. So a page may be empty although others
+// follow, and a lock with waiters may be in several.
+func (c *Client) Locks(ctx context.Context, ns string, after uint64) (p LockPage, err error) {
+	if err := checkKey(ns); err != nil {
+		return p, err
+	}
+	_, err = c.call(ctx, wire.MethodCtlLocks, wire.ControlLocks{Namespace: ns, After: after}, nil, &p)
+	return p, err
+}
+
 // passes reports whether an error is transient.
 func passes(err error) bool {
 	for _, code := range []ErrorCode{CodeTimeout, CodeQuorumLost, CodeNoAnswer, CodeOverloaded} {

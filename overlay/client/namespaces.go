@@ -71,6 +71,26 @@ func (c *Client) Namespaces(ctx context.Context, after string, limit int) ([]Nam
 	return list, err
 }
 
+// NamespaceSize says how large a namespace is.
+type NamespaceSize struct {
+	Keys  int64 `json:"keys"`
+	Bytes int64 `json:"bytes"` // of one copy of the values, and of the keys without the namespace
+	// KeysExact and BytesExact are false for estimates. An eventual namespace is counted up to 1,000 keys, and its bytes up to 64 keys.
+	KeysExact  bool   `json:"keys_exact"`
+	BytesExact bool   `json:"bytes_exact"`
+	AtLeast    bool   `json:"at_least,omitempty"` // the namespace is too large for an estimate, and has more
+	Leader     string `json:"leader,omitempty"`   // name of the peer that leads an ordered namespace
+}
+
+// NamespaceSize returns the size of a namespace. It takes a sample of a large one, so the time does not grow with the keys.
+func (c *Client) NamespaceSize(ctx context.Context, name string) (size NamespaceSize, err error) {
+	if err := checkKey(name); err != nil {
+		return size, err
+	}
+	_, err = c.call(ctx, wire.MethodCtlNamespaceSize, wire.ControlName{ID: name}, nil, &size)
+	return size, err
+}
+
 // SetNamespace changes the settings W, R and TTL of a namespace to those of ns, and Replicas and Class unless
 // they are zero. [Client.ChangeNamespace] changes single settings.
 func (c *Client) SetNamespace(ctx context.Context, ns Namespace) (Receipt, error) {

@@ -21,6 +21,8 @@ type PeerOverview struct {
 	Owns      float64   `json:"owns"`           // share of the key space
 	Positions []string  `json:"positions"`      // on the ring, in order; 64 hex digits each
 	Load      *PeerLoad `json:"load,omitempty"` // nil: it did not tell
+	// Newcomer tells that the peer has joined so lately that it keeps few keys or none, whatever its share of the key space.
+	Newcomer bool `json:"newcomer,omitempty"`
 }
 
 // Overview returns what Health, Peers, Ring and Top tell, and asks each peer only once for it. It takes 2 seconds at the most.

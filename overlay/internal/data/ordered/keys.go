@@ -202,6 +202,19 @@ func (lg *Logs) List(ctx context.Context, ns, prefix, after string, limit int) (
 	}
 }
 
+// Size does the work of Client.NamespaceSize for an ordered namespace. Its leader keeps the totals.
+func (lg *Logs) Size(ctx context.Context, ns string) (client.NamespaceSize, error) {
+	s, err := lg.Status(ctx, ns)
+	if err != nil {
+		return client.NamespaceSize{}, clientError("size of", ns, err)
+	}
+	size := client.NamespaceSize{Keys: s.Keys, Bytes: s.Bytes, KeysExact: true, BytesExact: true}
+	if leader := lg.LastLeader(ctx, ns); leader != "" {
+		size.Leader = lg.mesh.DisplayName(leader)
+	}
+	return size, nil
+}
+
 // prefixEnd returns the end of the range of all keys that begin with a prefix.
 func prefixEnd(prefix string) []byte {
 	end := []byte(prefix)

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/store"
 )
 
 // Overview returns the ring at a glance. overlay/client documents it.
@@ -27,13 +28,15 @@ func (rp *Reporter) Overview(ctx context.Context) (client.Overview, error) {
 		}
 	}
 	stands := make(map[string]client.PeerInfo)
+	newcomers, tenure := make(map[string]bool), rp.replica.Tenure.Known()
 	v := rp.mesh.View()
 	for _, p := range v.Peers() {
 		info := rp.infoOf(v, p)
 		stands[info.ID] = info
+		newcomers[info.ID] = !tenure.Proven(store.Voter{Peer: p.ID, Incarnation: p.Incarnation})
 	}
 	for _, p := range rp.healthOf(found) {
-		one := client.PeerOverview{PeerHealth: p, Positions: []string{}, Load: load[p.ID]}
+		one := client.PeerOverview{PeerHealth: p, Positions: []string{}, Load: load[p.ID], Newcomer: newcomers[p.ID]}
 		if info, ok := stands[p.ID]; ok {
 			one.Owns, one.Positions = info.Owns, info.Positions
 		}

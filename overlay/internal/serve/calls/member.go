@@ -126,16 +126,20 @@ func (m Member) List(ctx context.Context, prefix, after string, limit int) ([]st
 		return nil, err
 	}
 	for _, ns := range names {
+		if len(keys) == limit && keys[limit-1] < ns+"/" {
+			continue // its keys come after the page
+		}
 		more, err := m.Ordered.List(ctx, ns, prefix, after, limit)
 		if err != nil {
 			return nil, err
 		}
-		keys = append(keys, more...)
+		if len(more) > 0 {
+			keys = append(keys, more...)
+			slices.Sort(keys)
+			keys = keys[:min(len(keys), limit)]
+		}
 	}
-	if len(names) > 0 {
-		slices.Sort(keys)
-	}
-	return keys[:min(len(keys), limit)], nil
+	return keys, nil
 }
 
 // Watch implements control.Calls.

@@ -98,6 +98,24 @@ func (d *Handlers) list(ctx context.Context, in wire.ControlList) (any, error) {
 	return exact, nil
 }
 
+// namespaceSize answers with the size of a namespace of either class.
+func (d *Handlers) namespaceSize(ctx context.Context, ns string) (size client.NamespaceSize, err error) {
+	if ns == "" || strings.Contains(ns, "/") {
+		return size, mesh.Usage("%.40q is no name of a namespace", ns)
+	}
+	if err := mesh.CheckKey(ns, ""); err != nil {
+		return size, err
+	}
+	banks, err := d.server.kv.BankMapOf(ctx, ns+"/")
+	if err != nil {
+		return size, err
+	}
+	if len(banks.Ordered()) > 0 {
+		return d.server.ordered.Size(ctx, ns)
+	}
+	return d.server.kv.Size(ctx, ns)
+}
+
 // deletePrefix deletes one page of the keys with a prefix.
 func (d *Handlers) deletePrefix(ctx context.Context, in client.DeletePrefixSpec) (part client.DeletePrefixPart, err error) {
 	s := d.server

@@ -25,6 +25,9 @@ func (d *Handlers) lockMethods() []method {
 		answers(d, wire.MethodCtlGuards, inTime(forward(func(ctx context.Context, in wire.ControlName) (any, error) {
 			return locks.GuardList(ctx, in.ID)
 		}))),
+		answers(d, wire.MethodCtlLocks, inTime(forward(func(ctx context.Context, in wire.ControlLocks) (any, error) {
+			return locks.Locks(ctx, in.Namespace, in.After)
+		}))),
 		answers(d, wire.MethodCtlBackedUp, byName(locks.BackedUp)),
 	}
 	for i := range list {

@@ -21,6 +21,7 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlNamespaces, forward(func(ctx context.Context, in wire.ControlList) (any, error) {
 			return c.Namespaces(ctx, string(in.After), in.Limit)
 		})),
+		answers(d, wire.MethodCtlNamespaceSize, byName(d.namespaceSize)),
 		answers(d, wire.MethodCtlSetNamespace, forward(c.SetNamespace)),
 		answers(d, wire.MethodCtlChangeNamespace, forward(func(ctx context.Context, in wire.ControlChange[client.Namespace]) (any, error) {
 			return c.ChangeNamespace(ctx, in.To, in.Names...)
