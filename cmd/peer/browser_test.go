@@ -216,9 +216,10 @@ func (b *browser) open(address string) {
 // press presses a key by its name.
 func (b *browser) press(key string) {
 	b.t.Helper()
-	code := map[string]int{"Tab": 9, "ArrowLeft": 37}[key]
+	code := map[string]int{"Tab": 9, "Enter": 13, "ArrowLeft": 37}[key]
+	text := map[string]string{"Enter": "\r"}[key] // without it no form is sent
 	for _, kind := range []string{"keyDown", "keyUp"} {
-		b.do("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key, "windowsVirtualKeyCode": code}, nil)
+		b.do("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key, "windowsVirtualKeyCode": code, "text": text}, nil)
 	}
 }
 

@@ -18,15 +18,14 @@ func pageCommand(c *cli.Console) *cobra.Command {
 	port := 0
 	cmd := &cobra.Command{
 		Use:   "page",
-		Short: "Show the ring in a browser",
+		Short: "Show the ring and its data in a browser",
 		Long: `Serve a web page that shows the ring, live, until the command is interrupted. It
-has the health of the ring with the findings of peer doctor, the peers with
-their positions on the ring, the lookup path of a key, which peer ran which task
-and where it was stolen, and where the time of the last 15 minutes went.
+has the health of the ring, its peers, and its data: namespaces, keys, locks,
+tables, streams and jobs. A box runs SQL on the ring's tables.
 
-Open the address that the command prints. Its last part is a secret key, and
-other machines cannot connect. The page is read-only, and can save each view as
-one file that works offline.`,
+Open the address that the command prints. Its last part is a secret key: whoever
+has it on this machine can read all that this peer may read. Other machines
+cannot connect. The page is read-only.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return servePage(cmd.Context(), c, port) },
 	}
@@ -39,14 +38,13 @@ func servePage(ctx context.Context, c *cli.Console, port int) error {
 	if port < 0 || port > 65535 {
 		return cli.Usage("peer page", "--port must be from 0 to 65535, not %d", port)
 	}
-	connect := func(ctx context.Context, use func(context.Context, page.Ring) error) error {
-		return c.WithClient(ctx, func(ctx context.Context, cl *client.Client) error { return use(ctx, cl) })
-	}
 	// A peer that does not run is an error now, not on a page.
 	if err := c.WithClient(ctx, func(ctx context.Context, cl *client.Client) error { _, err := cl.Status(ctx); return err }); err != nil {
 		return err
 	}
-	s, err := page.Listen(port, connect, nil, c.Logger("error"))
+	quiet := *c
+	quiet.Waiter = nil // the browser says what it waits for
+	s, err := page.Listen(port, quiet.WithPatientClient, nil, c.Logger("error"))
 	if err != nil {
 		return err
 	}

@@ -14,13 +14,11 @@ import (
 var _ page.Switch = (*demoRing)(nil)
 
 // connect calls a function with a connection to the first peer that runs.
-func (d *demoRing) connect(ctx context.Context, use func(context.Context, page.Ring) error) error {
+func (d *demoRing) connect(ctx context.Context, use func(context.Context, *client.Client) error) error {
 	i := slices.IndexFunc(d.ring.Nodes(), (*overlay.Node).Alive)
 	if i < 0 {
 		return &client.Error{Code: client.CodeNoPeer, Message: "all peers are stopped", Fix: "click on Start"}
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
 	cl, err := client.Dial(ctx, d.ring.Home(i))
 	if err != nil {
 		return err

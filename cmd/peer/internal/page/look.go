@@ -12,18 +12,9 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Ring is what the page needs of a peer. [client.Client] has it.
-type Ring interface {
-	Doctor(ctx context.Context) (client.Diagnosis, error)
-	Overview(ctx context.Context) (client.Overview, error)
-	Ping(ctx context.Context, peer string) (client.Pong, error)
-	Runs(ctx context.Context, spec client.RunsSpec) ([]client.PeerRuns, error)
-	Times(ctx context.Context) ([]client.PeerTimes, error)
-	Trace(ctx context.Context, key string) (client.Trace, error)
-}
-
-// Connect calls a function with a connection to a peer. A peer that was restarted needs a new one.
-type Connect func(ctx context.Context, use func(context.Context, Ring) error) error
+// Connect calls a function with a connection to a peer. A peer that was restarted needs a new one. The page sets the
+// time limits.
+type Connect func(ctx context.Context, use func(context.Context, *client.Client) error) error
 
 // Switch kills peers and starts them again. Only a ring for trying things out has one.
 type Switch interface {
@@ -40,6 +31,7 @@ type Peers struct {
 	Fix    string        `json:"fix,omitempty"`
 	Asked  string        `json:"asked"` // name of the peer that told all this
 	Ring   string        `json:"ring"`
+	Guest  string        `json:"guest,omitempty"` // the role of the peer if it is a guest, which sees no health and no peers
 	Health client.Health `json:"health"`
 	Peers  []Peer        `json:"peers"`
 	// Switch tells that the page can kill peers and start them.
@@ -60,6 +52,8 @@ type Checkup struct {
 	Checks []client.Check     `json:"checks"`
 	Times  []client.PeerTimes `json:"times"`
 	Ways   map[string]string  `json:"ways"` // how calls reach a peer, by its ID: direct or relay
+
+	alive []string // the IDs of the peers that answered then
 }
 
 // Runs are the tasks that the peers ran lately.
@@ -95,7 +89,9 @@ func (c *cached[T]) get(ctx context.Context, fresh time.Duration, ask func(conte
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(c.asked) >= fresh {
-		c.value = ask(context.WithoutCancel(ctx), c.value) // all browsers share the result, so none may cancel it
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTime) // all browsers share the result, so none may cancel it
+		defer cancel()
+		c.value = ask(ctx, c.value)
 		c.asked = time.Now()
 	}
 	return c.value
@@ -113,17 +109,28 @@ func NewLooker(connect Connect, control Switch) *Looker {
 	return l
 }
 
-// answerTime is how long the peer may take to tell how the ring is. It waits 2 seconds for others.
-const answerTime = 5 * time.Second
+const (
+	// answerTime is how long the peer may take to tell how the ring is. It waits 2 seconds for others.
+	answerTime = 5 * time.Second
+	// reportTime is how long it may take for the other reports.
+	reportTime = 30 * time.Second
+)
 
 // Peers returns how the ring is, or was a second ago.
 func (l *Looker) Peers(ctx context.Context) Peers {
 	return l.peers.get(ctx, l.pace(), func(ctx context.Context, last Peers) Peers {
 		var o client.Overview
+		var guest string
 		ctx, cancel := context.WithTimeout(ctx, answerTime)
 		defer cancel()
-		err := l.connect(ctx, func(ctx context.Context, r Ring) (err error) {
-			o, err = r.Overview(ctx)
+		err := l.connect(ctx, func(ctx context.Context, r *client.Client) (err error) {
+			if o, err = r.Overview(ctx); err == nil || ctx.Err() != nil {
+				return err
+			}
+			if s, bad := r.Status(ctx); bad == nil && s.Role != "member" {
+				o, guest = client.Overview{ID: s.ID, Name: s.Name, Ring: s.Ring}, s.Role
+				return nil
+			}
 			return err
 		})
 		next := last
@@ -133,7 +140,7 @@ func (l *Looker) Peers(ctx context.Context) Peers {
 		}
 		if err == nil {
 			next.At, next.Asked, next.Ring, next.Health = time.Now(), cmp.Or(o.Name, o.ID), o.Ring, o.Health
-			next.Peers = follow(last.Peers, o.Peers, next.At)
+			next.Guest, next.Peers = guest, follow(last.Peers, o.Peers, next.At)
 		}
 		if l.stopped != nil {
 			next.Switch = true
@@ -195,23 +202,29 @@ func mark(peers []Peer, stopped map[string]string) []Peer {
 }
 
 // Checkup returns what the doctor finds and where the time went. It asks every 15 seconds, every 5 while not all is well, and
-// 3 seconds after the last time when that has changed.
+// a second after the last time when that has changed, or a peer has come or gone.
 func (l *Looker) Checkup(ctx context.Context) Checkup {
 	l.peers.mu.Lock()
 	health, peers := l.peers.value.Health, l.peers.value.Peers
 	l.peers.mu.Unlock()
+	var alive []string
+	for _, p := range peers {
+		if p.State == "alive" {
+			alive = append(alive, p.ID)
+		}
+	}
 	l.checkup.mu.Lock()
 	fresh := 15 * time.Second
 	switch {
-	case health.Well != l.checkup.value.Well:
-		fresh = 3 * time.Second
+	case health.Well != l.checkup.value.Well, !slices.Equal(alive, l.checkup.value.alive):
+		fresh = time.Second
 	case !health.Well:
 		fresh = 5 * time.Second
 	}
 	l.checkup.mu.Unlock()
 	return l.checkup.get(ctx, fresh, func(ctx context.Context, last Checkup) Checkup {
-		next := Checkup{At: time.Now(), Well: health.Well}
-		err := l.connect(ctx, func(ctx context.Context, r Ring) error {
+		next := Checkup{At: time.Now(), Well: health.Well, alive: alive}
+		err := l.connect(ctx, func(ctx context.Context, r *client.Client) error {
 			var wg sync.WaitGroup
 			var failed [2]error
 			wg.Go(func() {
@@ -233,7 +246,7 @@ func (l *Looker) Checkup(ctx context.Context) Checkup {
 }
 
 // ways finds out whether each peer is reached directly or by a relay.
-func ways(ctx context.Context, r Ring, peers []Peer) map[string]string {
+func ways(ctx context.Context, r *client.Client, peers []Peer) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	peers = peers[:min(len(peers), maxPinged)]
@@ -266,7 +279,7 @@ func (l *Looker) Runs(ctx context.Context) Runs {
 			after[p.ID] = p.Last
 		}
 		var told []client.PeerRuns
-		err := l.connect(ctx, func(ctx context.Context, r Ring) (err error) {
+		err := l.connect(ctx, func(ctx context.Context, r *client.Client) (err error) {
 			told, err = r.Runs(ctx, client.RunsSpec{After: after})
 			return err
 		})
@@ -315,7 +328,9 @@ func merge(last, told []client.PeerRuns) []client.PeerRuns {
 
 // Trace tells how a key is found.
 func (l *Looker) Trace(ctx context.Context, key string) (t client.Trace, err error) {
-	err = l.connect(ctx, func(ctx context.Context, r Ring) error {
+	ctx, cancel := context.WithTimeout(ctx, reportTime)
+	defer cancel()
+	err = l.connect(ctx, func(ctx context.Context, r *client.Client) error {
 		t, err = r.Trace(ctx, key)
 		return err
 	})

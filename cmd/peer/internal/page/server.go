@@ -1,7 +1,6 @@
 package page
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -13,10 +12,7 @@ import (
 	"net"
 	"net/http"
 	"path"
-	"regexp"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/panics"
@@ -29,10 +25,13 @@ var static embed.FS
 // Server serves the page to whoever has its key.
 type Server struct {
 	looker  *Looker
+	reader  *reader
 	control Switch   // nil: nothing in the ring must change
 	hosts   []string // what the browser may have in its address bar
-	cookie  string   // name of the cookie with the key: browsers share cookies between ports
 	key     string
+	// Browsers send a cookie to all ports of a host, and another user may listen at one. So the cookie has a secret of its own,
+	// which opens no data.
+	cookie http.Cookie
 
 	listener net.Listener
 	http     *http.Server
@@ -48,11 +47,12 @@ func Listen(port int, connect Connect, control Switch, log *slog.Logger) (*Serve
 	}
 	at, _ := listener.Addr().(*net.TCPAddr)
 	s := &Server{
-		looker: NewLooker(connect, control), control: control, key: rand.Text(), cookie: fmt.Sprintf("chorus-page-%d", at.Port),
-		hosts: []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)}, listener: listener, panics: panics.New(log),
+		looker: NewLooker(connect, control), reader: newReader(connect), control: control, key: rand.Text(),
+		cookie: http.Cookie{Name: fmt.Sprintf("chorus-page-%d", at.Port), Value: rand.Text(), Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode},
+		hosts:  []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)}, listener: listener, panics: panics.New(log),
 	}
 	s.http = &http.Server{
-		Handler: s.panics.Handler("page", s.handler()), ReadTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler: s.panics.Handler("page", s.handler()), ReadTimeout: 5 * time.Second, WriteTimeout: 2 * queryTime, IdleTimeout: time.Minute, MaxHeaderBytes: 128 << 10,
 	}
 	return s, nil
 }
@@ -81,13 +81,12 @@ func (s *Server) URL() string { return "http://" + s.hosts[0] + "/?key=" + s.key
 // handler returns what answers browsers.
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
-	for _, name := range []string{"page.css", "parts.js", "ring.js", "tasks.js", "page.js", "index.html"} {
-		at := "GET /" + name
-		if name == "index.html" {
-			at = "GET /{$}"
-		}
-		mux.HandleFunc(at, func(w http.ResponseWriter, _ *http.Request) { serveFile(w, name) })
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { serveFile(w, "index.html") })
+	files, _ := static.ReadDir("static") // it is embedded
+	for _, f := range files {
+		mux.HandleFunc("GET /"+f.Name(), func(w http.ResponseWriter, _ *http.Request) { serveFile(w, f.Name()) })
 	}
+	s.reader.register(mux)
 	mux.HandleFunc("GET /peers", func(w http.ResponseWriter, r *http.Request) { answer(w, s.looker.Peers(r.Context()), nil) })
 	mux.HandleFunc("GET /checkup", func(w http.ResponseWriter, r *http.Request) { answer(w, s.looker.Checkup(r.Context()), nil) })
 	mux.HandleFunc("GET /runs", func(w http.ResponseWriter, r *http.Request) {
@@ -100,7 +99,11 @@ func (s *Server) handler() http.Handler {
 	})
 	mux.HandleFunc("GET /trace", func(w http.ResponseWriter, r *http.Request) {
 		t, err := s.looker.Trace(r.Context(), r.URL.Query().Get("of"))
-		answer(w, t, err)
+		if err != nil {
+			answer(w, problemOf(err), nil) // a wrong key is no fault of the page
+			return
+		}
+		answer(w, t, nil)
 	})
 	mux.HandleFunc("GET /save", s.save)
 	if s.control != nil {
@@ -135,12 +138,17 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			http.Error(w, "this page is for this machine: open the address that peer page printed", http.StatusForbidden)
 			return
 		}
-		if key := r.URL.Query().Get("key"); r.URL.Path == "/" && s.isKey(key) {
-			http.SetCookie(w, &http.Cookie{Name: s.cookie, Value: key, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode})
-			http.Redirect(w, r, "/", http.StatusSeeOther)
-			return
+		var allowed bool
+		switch c, err := r.Cookie(s.cookie.Name); {
+		case strings.HasPrefix(r.URL.Path, dataPath):
+			allowed = same(r.Header.Get(keyHeader), s.key)
+		case r.URL.Path == "/" && same(r.URL.Query().Get("key"), s.key):
+			http.SetCookie(w, &s.cookie)
+			allowed = true
+		default:
+			allowed = err == nil && same(c.Value, s.cookie.Value)
 		}
-		if c, err := r.Cookie(s.cookie); err != nil || !s.isKey(c.Value) {
+		if !allowed {
 			http.Error(w, "open the whole address that peer page printed: it has a key at its end", http.StatusForbidden)
 			return
 		}
@@ -148,9 +156,8 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	})
 }
 
-func (s *Server) isKey(key string) bool {
-	return subtle.ConstantTimeCompare([]byte(key), []byte(s.key)) == 1
-}
+// same compares two secrets.
+func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
 func serveFile(w http.ResponseWriter, name string) {
 	b, err := static.ReadFile("static/" + name)
@@ -173,62 +180,4 @@ func answer(w http.ResponseWriter, doc any, err error) {
 		doc = map[string]string{"error": e.Message, "fix": e.Fix}
 	}
 	_ = json.NewEncoder(w).Encode(doc) // the browser may have gone
-}
-
-// Saved is the data of a page that was saved.
-type Saved struct {
-	View    string        `json:"view"` // which of the views is shown first
-	Peers   Peers         `json:"peers"`
-	Checkup Checkup       `json:"checkup"`
-	Runs    Runs          `json:"runs"`
-	Trace   *client.Trace `json:"trace,omitempty"` // of the key that was looked for
-}
-
-// save answers with one file that shows the same without a network. It has the data as JSON.
-func (s *Server) save(w http.ResponseWriter, r *http.Request) {
-	ctx, q := r.Context(), r.URL.Query()
-	d := Saved{View: q.Get("view"), Peers: s.looker.Peers(ctx), Checkup: s.looker.Checkup(ctx), Runs: s.looker.Runs(ctx)}
-	d.Peers.Switch = false
-	if key := q.Get("key"); key != "" {
-		if t, err := s.looker.Trace(ctx, key); err == nil {
-			d.Trace = &t
-		}
-	}
-	b, err := d.file()
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Content-Disposition", "attachment; filename=ring-"+time.Now().Format("2006-01-02-150405")+".html")
-	_, _ = w.Write(b) // the browser may have gone
-}
-
-// links are the elements of index.html that name other files.
-var links = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`<link rel="stylesheet" href="([a-z.]+)">|<script src="([a-z.]+)" defer></script>`)
-})
-
-// file puts the page, its style, its programs and the data into one file.
-func (d *Saved) file() ([]byte, error) {
-	data, err := json.Marshal(d) // it escapes <, so that no text ends the element
-	if err != nil {
-		return nil, err
-	}
-	page, err := static.ReadFile("static/index.html")
-	if err != nil {
-		return nil, err
-	}
-	programs := []byte(`<script type="application/json" id="saved">` + string(data) + "</script>\n")
-	page = links().ReplaceAllFunc(page, func(link []byte) []byte {
-		names := links().FindSubmatch(link)
-		text, failed := static.ReadFile("static/" + string(names[1]) + string(names[2]))
-		if err = errors.Join(err, failed); len(names[1]) > 0 {
-			return slices.Concat([]byte("<style>\n"), text, []byte("</style>"))
-		}
-		programs = slices.Concat(programs, []byte("<script>\n"), text, []byte("</script>\n"))
-		return nil
-	})
-	// The programs follow the elements that they use.
-	return bytes.Replace(page, []byte("</body>"), append(programs, "</body>"...), 1), err
 }

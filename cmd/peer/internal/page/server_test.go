@@ -7,12 +7,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // A panic of the page fails its request, and is logged with the stack.
 func TestPagePanic(t *testing.T) {
 	var log strings.Builder
-	s, err := Listen(0, func(context.Context, func(context.Context, Ring) error) error { panic("boom") }, nil, slog.New(slog.NewTextHandler(&log, nil)))
+	s, err := Listen(0, func(context.Context, func(context.Context, *client.Client) error) error { panic("boom") }, nil, slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,6 @@
 'use strict';
-// The page asks for data while it can be seen, and only for what the view shows. A saved page has its data within itself.
+// The page follows its address, and asks for data while it can be seen, and only for what the view shows.
+// A saved page has its data within itself.
 (() => {
   const saved = byID('saved') && JSON.parse(byID('saved').textContent);
   let data = null, checkup = null, runs = null, trace = null; // as the server told them
@@ -7,113 +8,29 @@
   let answered = 0;         // when the server answered last
   let ahead = -Infinity;    // milliseconds by which its clock is ahead of the browser's
   const busy = new Set();   // peers that are being killed or started
-  const speeds = new Map(); // by peer: tasks that were done at the last look, when that was, and tasks a second
+  let loader = null;        // of the view, if it shows data
   const stream = new Stream(byID('stream'));
 
-  const now = () => saved ? Date.parse(data.at) : Date.now() + ahead;
-  const ago = at => duration((now() - Date.parse(at)) / 1000) + ' ago';
-  const nameOfID = id => { const p = data.peers.find(p => p.id === id); return p ? nameOf(p) : id.slice(-8); };
+  const now = ring.now = () => saved ? Date.parse(data.at) : Date.now() + (isFinite(ahead) ? ahead : 0);
 
   function showHealth() {
     const { health } = data, e = byID('health');
-    e.className = health.well ? 'good' : 'bad';
-    const why = health.why.join('; '), peers = health.peers === 1 ? 'The one peer answers' : `All ${health.peers} peers answer`;
-    const text = health.well ? `All is well. ${peers}, and every key has its copies.` : `Not all is well: ${why}.`;
-    if (e.textContent !== text) e.textContent = text;
-    document.title = `${health.well ? '' : '! '}${data.ring} - Chorus`;
-    show('title', 'Chorus ', make('span', {}, data.ring));
+    e.className = data.guest ? 'faint' : health.well ? 'good' : 'bad';
+    const peers = health.peers === 1 ? 'The one peer answers' : `All ${health.peers} peers answer`;
+    show('health', data.guest ? `This peer is a guest with the role ${data.guest}. It does not see the health of the ring, or its peers.`
+      : health.well ? `All is well. ${peers}, and every key has its copies.` : `Not all is well: ${health.why.join('; ')}.`);
+    show('title', data.ring);
   }
 
   function showAge() {
     let text = '', old = true;
     if (saved) text = `Saved on ${new Date(data.at).toLocaleString()}, as ${data.asked} saw it.`;
-    else if (data && data.error) text = `${data.error}. What is below is from ${ago(data.at)}.${data.fix ? ' Try: ' + data.fix : ''}`;
+    else if (data && data.error) text = `${data.error}.${data.ring ? ` What is below is from ${ago(data.at)}.` : ''}${data.fix ? ' Try: ' + data.fix : ''}`;
     else if (answered && Date.now() - answered > 4000) text = `peer page does not answer any more. What is below is ${duration((Date.now() - answered) / 1000)} old. Start it again, and open the address that it prints.`;
     else if (data) { text = `As ${data.asked} sees it, ${now() - Date.parse(data.at) > 4000 ? ago(data.at) : 'live'}.`; old = false; }
     show('age', text);
     byID('age').className = old && !saved ? 'bad' : 'faint';
     document.body.classList.toggle('old', old && !saved && !!data);
-  }
-
-  // Failures come first, then what a peer that comes or goes changes.
-  const urgent = c => (c.state === 'fail' ? 0 : 2) + (['keys', 'ordered', 'peers', 'ring'].includes(c.name) ? 0 : 1);
-  function showFindings() {
-    const found = checkup ? checkup.checks.filter(c => c.state !== 'ok').sort((a, b) => urgent(a) - urgent(b)) : [];
-    show('findings', found.map(c => make('div', { class: `finding ${c.state}` },
-      make('p', {}, make('b', {}, c.name), (c.peers || []).length ? make('span', { title: c.peers.join(', ') }, ` at ${c.peers.slice(0, 5).join(', ')}${c.peers.length > 5 ? ` and ${c.peers.length - 5} more` : ''}`) : '', `: ${c.detail}`),
-      make('dl', {}, [['Do', c.fix], ['At', c.remedy && (c.remedy.at || []).join(', ')], ['Brings', c.gain], ['Costs', c.cost], ['Undo', c.undo]].filter(([, text]) => text)
-        .map(([title, text]) => make('div', {}, make('dt', {}, title), make('dd', {}, title === 'Do' ? make('code', {}, text) : text)))))));
-  }
-
-  // slowest returns the stage of a peer's own work with the highest 99th percentile.
-  function slowest(p) {
-    const times = checkup && checkup.times.find(t => t.id === p.id);
-    const own = times ? times.stages.filter(s => !s.of && !['put', 'get', 'task.run', 'task.queue'].includes(s.stage) && s.count >= 20) : [];
-    const worst = own.reduce((worst, s) => !worst || s.p99_ms > worst.p99_ms ? s : worst, null);
-    return worst ? `${worst.stage} ${millis(worst.p99_ms)}` : '';
-  }
-
-  function tasksOf(p) {
-    if (!p.load) return '';
-    const t = p.load.tasks, was = speeds.get(p.id), at = Date.parse(data.at);
-    let speed = was ? was.speed : 0;
-    if (!was || at > was.at) {
-      speed = was && t.done >= was.done ? (t.done - was.done) * 1000 / (at - was.at) : 0;
-      speeds.set(p.id, { done: t.done, at, speed });
-    }
-    const parts = [t.running && `${t.running} run`, t.queued && `${t.queued.toLocaleString('en')} wait`, speed >= 0.5 && `${Math.round(speed)}/s`].filter(Boolean);
-    return parts.join(', ') || 'idle';
-  }
-
-  function stateOf(p) {
-    const good = p.state === 'alive', told = !good && p.seen_at ? `told ${ago(p.seen_at)}` : '';
-    const more = p.state === 'gone' ? [p.since ? `missed ${ago(p.since)}` : told, 'keys still count on it'].filter(Boolean).join('; ') : told;
-    return make('td', { 'data-label': 'State' }, make('span', { class: 'state ' + (good ? 'good' : p.state === 'leaving' || p.state === 'suspect' ? 'warn' : 'bad') }, p.state), more && make('small', {}, more) || '');
-  }
-
-  function showPeers() {
-    byID('click').hidden = !data.switch;
-    const zones = data.peers.some(p => p.zone);
-    byID('zone').hidden = !zones;
-    show('rows', data.peers.map(p => {
-      const told = p.version !== undefined, cell = (label, text, kind) => make('td', { 'data-label': label, class: [kind, text === '' && 'none'].filter(Boolean).join(' ') || undefined }, text);
-      const share = make('span', { class: 'share' }), way = checkup && checkup.ways[p.id] || '', up = !['stopped', 'gone', 'silent'].includes(p.state);
-      share.style.width = Math.round(60 * Math.min(1, p.owns * data.peers.length / 2)) + 'px';
-      const room = !told ? '' : (p.quota ? `${bytes(p.bytes)} of ${bytes(p.quota)}` : bytes(p.bytes)) + (p.free >= 0 ? `, ${bytes(p.free)} free` : '');
-      return make('tr', { class: up ? undefined : 'silent' },
-        make('th', { scope: 'row', title: p.id }, nameOf(p), p.server ? make('small', {}, 'server') : ''), stateOf(p), zones ? cell('Zone', p.zone || '', 'zone') : '',
-        make('td', { 'data-label': 'Share', class: 'number' }, share, (100 * p.owns).toFixed(1) + '%'),
-        cell('Keys', told ? p.keys.toLocaleString('en') : '', 'number'), cell('Lack copies', told ? p.lacking.toLocaleString('en') : '', 'number' + (p.lacking ? ' warn' : '')),
-        cell('Space', room), cell('Connection', (way === 'self' ? 'here' : way) + (way && p.rtt_us ? ', ' + millis(p.rtt_us / 1000) : '')), cell('Slowest stage', slowest(p)), cell('Tasks', tasksOf(p)),
-        data.switch ? make('td', {}, make('button', { type: 'button', 'aria-disabled': busy.has(p.id) && 'true', 'data-focus': p.id, 'data-do': p.state === 'stopped' ? 'start' : 'kill', 'aria-label': `${p.state === 'stopped' ? 'Start' : 'Kill'} ${nameOf(p)}` }, p.state === 'stopped' ? 'Start' : 'Kill')) : '');
-    }));
-  }
-
-  const about = {
-    put: 'from the call until it was done', get: 'from the call until it was done', 'put.send': 'a write waits until the next call to its replica starts',
-    answer: 'a replica answers a write', 'answer.read': 'a replica answers a read', 'disk.queue': 'a write waits until the disk takes it', 'disk.sync': 'the disk writes and syncs',
-    'task.queue': 'a task waits until it runs', 'task.steal': 'another peer answers a request for tasks', 'task.run': 'a task runs', late: 'work waits for a processor', awake: 'a timer fires late',
-  };
-
-  // showTimes groups the peers by stage, the slowest first, so that one that stands out is seen.
-  function showTimes() {
-    const stages = new Map(), all = byID('all').checked, share = ms => Math.min(1, Math.max(0, Math.log10(Math.max(ms, 0.01) / 0.01) / 6)) * 100;
-    for (const p of checkup ? checkup.times : []) {
-      for (const s of p.stages) if (!s.of) stages.set(s.stage, [...stages.get(s.stage) || [], { p, s }]);
-    }
-    show('stages', stages.size ? [...stages].sort((a, b) => a[0] < b[0] ? -1 : 1).map(([stage, rows]) => {
-      rows.sort((a, b) => b.s.p99_ms - a.s.p99_ms);
-      const shown = all ? rows : rows.slice(0, 5);
-      return make('table', { class: 'plain stage' }, make('caption', {}, stage, make('small', {}, about[stage] || ''), rows.length > shown.length ? make('small', {}, `${shown.length} of ${rows.length} peers`) : ''),
-        make('thead', {}, make('tr', {}, ...['Peer', 'Count', 'Half', '99 of 100', 'Range'].map((h, i) => make('th', { scope: 'col', class: i > 0 && i < 4 ? 'number' : undefined }, h)))),
-        make('tbody', {}, shown.map(({ p, s }) => {
-          const bar = make('div');
-          bar.style.left = share(s.p50_ms) + '%';
-          bar.style.width = share(s.p99_ms) - share(s.p50_ms) + '%';
-          return make('tr', {}, make('th', { scope: 'row' }, nameOf(p)), ...[s.count.toLocaleString('en'), millis(s.p50_ms), millis(s.p99_ms)].map(t => make('td', { class: 'number' }, t)),
-            make('td', {}, make('div', { class: 'track' }, bar)));
-        })));
-    }) : make('p', {}, 'No peer has reported its times yet.'));
   }
 
   // drawTasks draws the stream up to now, or up to when it was held.
@@ -124,33 +41,43 @@
   }
   function showTasks() {
     drawTasks();
-    show('run', runs ? stream.describe(data.peers) : 'Asking the peers\u2026');
-    show('jobs', (stream.jobs || []).map(j => {
-      const dot = make('span', { class: 'dot' });
-      dot.style.background = j.colour;
-      return make('li', {}, dot, `${j.code} ${j.id.slice(0, 8)}`);
-    }));
+    show('run', runs ? stream.describe() : 'Asking the peers\u2026');
+    show('jobs', (stream.jobs || []).map(j => make('li', {}, make('span', { class: 'dot', style: 'background: ' + j.colour }), `${j.code} ${j.id.slice(0, 8)}`)));
     show('sums', stream.sums().map(s => make('tr', {}, make('th', { scope: 'row' }, s.name), ...[s.runs, s.stolen, s.failed].map(n => make('td', { class: 'number' }, n.toLocaleString('en'))),
       make('td', { class: 'number' }, Math.round(100 * s.busy) + '%'))));
   }
 
-  const views = {
-    peers: () => { showFindings(); showPeers(); }, ring: () => showRing(data.peers, chosen, trace), tasks: showTasks, times: showTimes,
+  // ringViews show the ring itself. Each has a section of its own in index.html.
+  const ringViews = {
+    peers: () => { showFindings(checkup); showPeers(data, checkup, busy); }, ring: () => showRing(data.peers, chosen, trace), tasks: showTasks, times: () => showTimes(checkup),
   };
 
-  // The part of the address behind # names the view and, as in #ring=KEY, the key that is looked for.
-  const viewOf = () => { const name = (location.hash.slice(1) || saved && saved.view || 'peers').split('=')[0]; return Object.hasOwn(views, name) ? name : 'peers'; };
+  // The part of the address behind # names the view, with parameters as in #keys?prefix=a/, or with a key as in #ring=KEY.
+  function viewOf() {
+    const name = (location.hash.slice(1) || saved && saved.view || '').split(/[=?]/)[0], isRing = Object.hasOwn(ringViews, name);
+    if (saved) return isRing ? name : 'peers';
+    return isRing && !data?.guest || Object.hasOwn(dataViews, name) ? name : 'overview';
+  }
+  const sectionOf = () => viewOf() === 'overview' && !data?.guest ? 'peers' : viewOf();
 
   function showAll() {
-    const view = viewOf();
-    for (const name of Object.keys(views)) {
-      byID('view-' + name).hidden = name !== view;
-      const link = document.querySelector(`nav a[href="#${name}"]`);
-      if (name === view) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
+    const view = viewOf(), section = sectionOf(), menu = dataViews[view]?.menu || view, isRing = Object.hasOwn(ringViews, section);
+    for (const name of Object.keys(ringViews)) byID('view-' + name).hidden = name !== section;
+    byID('view-data').hidden = !loader;
+    document.body.dataset.view = view;
+    for (const link of document.querySelectorAll('#menu a')) {
+      if (link.hash === '#' + menu) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
     }
+    byID('ring-menu').hidden = !!data?.guest;
+    byID('save').hidden = !!saved || !!loader;
     byID('save').href = `save?view=${view}` + (trace ? '&key=' + encodeURIComponent(trace.key) : '');
     showAge();
-    if (data && data.ring) { showHealth(); views[view](); }
+    if (!data?.ring) return;
+    const name = loader ? loader.view.title(loader.parameters) : view[0].toUpperCase() + view.slice(1);
+    document.title = visible(`${data.health.well || data.guest ? '' : '! '}${name} - ${data.ring} - Chorus`);
+    showHealth();
+    if (isRing) ringViews[section]();
+    if (loader?.view.every) loader.draw(); // it has ages, and the names of peers
   }
 
   // ask returns what the server answers, undefined if that is nothing new or if it does not answer.
@@ -186,28 +113,48 @@
     show('found', make('p', {}, 'Looking for it\u2026'));
     try {
       const answer = await fetch('trace?of=' + encodeURIComponent(key)), found = await answer.json();
-      trace = answer.ok ? found : null;
-      if (trace) showTrace(trace, nameOfID); else show('found', make('p', { class: 'bad' }, found.error), found.fix ? make('code', {}, found.fix) : '');
+      trace = found.error ? null : found;
+      if (trace) showTrace(trace); else show('found', make('p', { class: 'bad' }, found.error), found.fix ? make('code', {}, found.fix) : '');
     } catch { show('found', make('p', { class: 'bad' }, 'peer page does not answer')); }
     showAll();
   }
 
-  function follow() {
-    const at = location.hash.indexOf('=');
-    if (!saved && at > 0) {
-      let key = location.hash.slice(at + 1);
+  // follow shows the view that the address names.
+  function follow(event) {
+    const view = viewOf(), [, mark, rest] = location.hash.match(/^[^=?]*(.?)(.*)$/s), inside = byID('main').contains(document.activeElement);
+    if (!saved && view === 'ring' && mark === '=') {
+      let key = rest;
       try { key = decodeURIComponent(key); } catch { /* it was typed into the address as it is */ }
       byID('key').value = key;
       find(key);
     }
+    if (loader?.view !== dataViews[view]) show('head');
+    loader?.end();
+    loader = Object.hasOwn(dataViews, view) ? new Loader(dataViews[view], Object.fromEntries(new URLSearchParams(rest))) : null;
+    for (const form of byID('head').querySelectorAll('form')) form.reset(); // to what the address says
     askNow();
     showAll();
+    if (!event) return;
+    scrollTo(0, 0);
+    if (inside && !document.activeElement.closest('form, .tabs')) focusView();
   }
+  const focusView = () => byID('main').querySelector('section:not([hidden]) h2').focus({ preventScroll: true });
+  const goTo = hash => { if (location.hash === hash) follow(); else location.hash = hash; };
 
+  byID('skip').onclick = focusView;
+  byID('head').onsubmit = event => {
+    event.preventDefault();
+    goTo(address(event.target.dataset.view, Object.fromEntries(new FormData(event.target))));
+  };
+  byID('head').onkeydown = event => { if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) event.target.form?.requestSubmit(); };
+  byID('head').onclick = event => {
+    if (event.target.id !== 'stop') return;
+    event.preventDefault(); // the element becomes the button Run, which must not get this click
+    loader.stop();
+  };
   byID('find').onsubmit = event => {
     event.preventDefault();
-    const hash = '#ring=' + encodeURIComponent(byID('key').value);
-    if (location.hash === hash) follow(); else location.hash = hash;
+    goTo('#ring=' + encodeURIComponent(byID('key').value));
   };
   byID('legend').onclick = event => {
     const button = event.target.closest('button');
@@ -243,19 +190,24 @@
   if (saved) {
     ({ peers: data, checkup, runs, trace = null } = saved);
     stream.take(runs.peers);
-    byID('find').hidden = byID('save').hidden = byID('hold').parentElement.hidden = true;
-    if (trace) showTrace(trace, nameOfID);
+    ring.peers = data.peers;
+    for (const part of document.querySelectorAll('#menu .live')) part.hidden = true;
+    byID('find').hidden = byID('hold').parentElement.hidden = true;
+    if (trace) showTrace(trace);
     showAll();
     return;
   }
   document.addEventListener('visibilitychange', () => { if (!document.hidden) askNow(); });
   every(1000, () => 'peers', d => {
-    const worse = !data || data.health.well !== d.health.well;
+    const states = d => d.health.well + d.peers.map(p => p.state).join(), changed = !data || states(data) !== states(d);
+    const view = viewOf();
     data = d;
-    ahead = Math.max(ahead, Date.parse(d.at) - Date.now());
-    if (worse) askNow();
+    Object.assign(ring, { peers: d.peers, asked: d.asked });
+    if (viewOf() !== view) follow();
+    if (d.ring) ahead = Math.max(ahead, Date.parse(d.at) - Date.now());
+    if (changed) askNow();
   });
-  every(3000, () => data && ['peers', 'times'].includes(viewOf()) && 'checkup', c => { checkup = c; });
+  every(1500, () => data && ['peers', 'times'].includes(sectionOf()) && 'checkup', c => { checkup = c; });
   every(1000, () => data && viewOf() === 'tasks' && 'runs?seen=' + (runs ? runs.tag : ''), r => { runs = r; stream.take(r.peers); });
   setInterval(() => { if (data && !document.hidden && viewOf() === 'tasks' && !held) drawTasks(); }, matchMedia('(prefers-reduced-motion: reduce)').matches ? 1000 : 200);
   follow();

@@ -36,7 +36,7 @@ function showRing(peers, chosen, trace) {
 }
 
 // showTrace tells who keeps a key, and what it took to find them.
-function showTrace(trace, nameOfID) {
+function showTrace(trace) {
   const voters = trace.voters.map(v => make('li', {}, `${v.name || nameOfID(v.id)}${v.zone ? ' in zone ' + v.zone : ''}: ${v.state}${v.rtt_us ? ', ' + millis(v.rtt_us / 1000) + ' away' : ''}${v.next ? ', gets a vote soon' : ''}`));
   const ways = trace.walks.map(w => {
     const path = w.path.map(h => (h.name || nameOfID(h.peer)) + (h.error ? ' (no answer)' : '')).join(', ');
@@ -44,6 +44,6 @@ function showTrace(trace, nameOfID) {
       make('td', { class: 'number' }, millis(w.us / 1000)), make('td', {}, w.error || path || 'nobody'));
   });
   show('found', make('h3', {}, trace.voters.length ? `Shard ${trace.shard} keeps ${trace.key} at` : `Nobody keeps shard ${trace.shard} yet`), make('ul', {}, voters),
-    make('table', { class: 'plain' }, make('thead', {}, make('tr', {}, ...['Way', 'Hops', 'Messages', 'Time', 'Asked'].map((h, i) => make('th', { scope: 'col', class: i > 0 && i < 4 ? 'number' : undefined }, h)))),
+    make('table', { class: 'plain' }, make('thead', {}, make('tr', {}, ...['Lookup', 'Hops', 'Messages', 'Time', 'Asked'].map((h, i) => make('th', { scope: 'col', class: i > 0 && i < 4 ? 'number' : undefined }, h)))),
       make('tbody', {}, ways)));
 }

@@ -137,7 +137,7 @@ class Stream {
       c.lineTo(at, height);
       c.stroke();
       c.textAlign = s ? 'center' : 'right';
-      const label = s < 1 ? s.toFixed(1) + ' s' : duration(s), since = (now - this.end) / 1000;
+      const label = step < 1 ? s.toFixed(1) + ' s' : setting(s * 1e9), since = (now - this.end) / 1000;
       if (s || at > this.left + 80) c.fillText(s ? '\u2212' + label : since < 1 ? 'now' : duration(since) + ' ago', at, 10);
     }
     c.textAlign = 'left';
@@ -166,10 +166,9 @@ class Stream {
   }
 
   // describe tells of the chosen run, or else of all that can be seen.
-  describe(peers) {
-    const name = id => { const p = peers.find(p => p.id === id); return p ? nameOf(p) : id.slice(-8); };
+  describe() {
     if (this.chosen) {
-      const r = this.chosen.of, steal = r.from ? `, stolen from ${name(r.from)}` : '', waited = r.waited_ms >= 1 ? ` after ${millis(r.waited_ms)} in the queue` : '';
+      const r = this.chosen.of, steal = r.from ? `, stolen from ${nameOfID(r.from)}` : '', waited = r.waited_ms >= 1 ? ` after ${millis(r.waited_ms)} in the queue` : '';
       return `${this.rows[this.chosen.row].name}, worker ${this.chosen.lane}: ${r.part ? 'part' : 'task'} ${r.task} of job ${r.job.slice(0, 8)} (${r.code})${steal}; ran for ${millis(r.ms)}${waited}: ${r.outcome}.`;
     }
     const seen = this.runs.filter(r => r.end >= this.start && r.start <= this.end);
