@@ -39,9 +39,9 @@ func TestPrograms(t *testing.T) {
 		"leader":     {nil, `turn 1: \w+ leads\nturn 2: \w+ leads\nturn 3: \w+ leads\n`},
 		"wordcount":  {[]string{song}, `boat 1\nrow 3\nyour 1\n`},
 		"words":      {[]string{file("words", "to be or\nnot to be\n")}, `be 2\nnot 1\nor 1\nto 2\n`},
-		"join":       {[]string{file("names", "1 Ada\n2 Bob\n"), file("orders", "2 tea\n3 jam\n2 rye\n")}, `2 Bob tea\n2 Bob rye\n`},
-		"pagerank":   {[]string{file("links", "a b\na c\nb c\nc a\na b\n")}, `a 1\.163\nb 0\.644\nc 1\.192\n`},
-		"kmeans":     {[]string{file("points", "0 0\n0 2\n8 8\n10 8\n")}, `\[\{0 1\} \{9 8\}\]\n`},
+		"join":       {[]string{file("names", "1 Ada\n2 Bob \n\n"), file("orders", "2 tea\r3 jam\r\r2 rye\r")}, `2 Bob tea\n2 Bob rye\n`},
+		"pagerank":   {[]string{file("links", "a b\na c\nb c\nc a\n \na b\n")}, `a 1\.163\nb 0\.644\nc 1\.192\n`},
+		"kmeans":     {[]string{file("points", "0 0\n0 2\n8 8\n10 8\n\n")}, `\[\{0 1\} \{9 8\}\]\n`},
 	}
 	sources, err := filepath.Glob("*/main.go")
 	if err != nil || len(sources) != len(programs) {

@@ -14,9 +14,11 @@ import (
 
 var (
 	family = data.NewFamily("join/v1")
-	parse  = data.Map(family, "parse", func(_ context.Context, _ data.Place, line string) (string, string, error) {
-		word, rest, _ := strings.Cut(line, " ")
-		return word, rest, nil
+	parse  = data.FlatMap(family, "parse", func(_ context.Context, _ data.Place, line string, emit func(string, string)) error {
+		if word, rest, _ := strings.Cut(strings.TrimSpace(line), " "); word != "" {
+			emit(word, rest)
+		}
+		return nil
 	})
 )
 

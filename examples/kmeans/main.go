@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"strings"
 
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -18,6 +19,7 @@ type cluster struct{ x, y, n float64 }
 
 var (
 	family = data.NewFamily("kmeans/v1")
+	filled = data.Filter(family, "filled", func(_ data.Place, line string) bool { return strings.TrimSpace(line) != "" })
 	parse  = data.Map(family, "parse", func(_ context.Context, at data.Place, line string) (_ int64, p point, err error) {
 		_, err = fmt.Sscan(line, &p.x, &p.y)
 		return at.Offset, p, err
@@ -36,7 +38,7 @@ var (
 
 func main() {
 	data.Main(family, func(ctx context.Context, node *overlay.Node) error {
-		points := parse.Of(data.Lines(os.Args[1:]...)).Keep()
+		points := parse.Of(filled.Of(data.Lines(os.Args[1:]...))).Keep()
 		centres := []point{{0, 0}, {1, 1}}
 		for range 10 {
 			clusters, err := nearest.With(centres).Of(points).ReduceByKey(add).Collect(ctx, node)

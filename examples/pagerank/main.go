@@ -3,8 +3,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -12,9 +14,13 @@ import (
 
 var (
 	family = data.NewFamily("pagerank/v1")
-	parse  = data.Map(family, "parse", func(_ context.Context, _ data.Place, line string) (from, to string, err error) {
-		_, err = fmt.Sscan(line, &from, &to)
-		return from, to, err
+	parse  = data.FlatMap(family, "parse", func(_ context.Context, _ data.Place, line string, emit func(string, string)) error {
+		if pages := strings.Fields(line); len(pages) == 2 {
+			emit(pages[0], pages[1])
+		} else if len(pages) > 0 {
+			return errors.New("a line has two pages")
+		}
+		return nil
 	})
 	one    = data.MapValues(family, "one", func(context.Context, string, []string) (float64, error) { return 1, nil })
 	spread = data.FlatMap(family, "spread", func(_ context.Context, _ string, page data.Joined[[]string, float64], emit func(string, float64)) error {
