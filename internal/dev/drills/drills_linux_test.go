@@ -67,7 +67,9 @@ var drills = []drill{
 	{name: "full-voter", peers: 5, servers: true, setup: ownDisk, run: fillVoter},
 	{name: "guest", peers: 3, servers: true, zones: 3, run: readAtGuest},
 	{name: "stream-mended", peers: 3, servers: true, zones: 3, run: mendStream},
+	{name: "datasets", peers: 3, servers: true, run: loseDatasets},
 	{name: "last-release", peers: 3, setup: useLastRelease, run: upgrade},
+	{name: "datasets-upgraded", peers: 3, setup: useLastRelease, run: upgradeWithDatasets},
 }
 
 // binary is today's program.
