@@ -32,6 +32,8 @@ func split(key string) (ns, name string, err error) {
 	ns, name = store.SplitKey(key)
 	if err = mesh.CheckKey(ns, name); err == nil && name == "" {
 		err = &client.Error{Code: client.CodeBadKey, Message: fmt.Sprintf("key %q: it has no name after its namespace", key)}
+	} else if err == nil && ns == "" {
+		err = &client.Error{Code: client.CodeWrongClass, Message: fmt.Sprintf("key %q: it has no namespace, and this needs an ordered one", key), Fix: "name it NS/" + key + ", where NS is an ordered namespace"}
 	}
 	return ns, name, err
 }

@@ -161,7 +161,7 @@ func (lg *Logs) waitersChanged(ctx context.Context, ns, prefix string, from int6
 // Guard makes a lock protect the keys under a prefix of its namespace. An empty lock removes the guard.
 func (lg *Logs) Guard(ctx context.Context, in wire.ControlGuard) error {
 	ns, prefix, found := strings.Cut(in.Prefix, "/")
-	if !found {
+	if !found || ns == "" {
 		return mesh.Usage("guard %q: want NS/PREFIX", in.Prefix)
 	}
 	g := mvcc.Guard{Prefix: []byte(prefix)}
