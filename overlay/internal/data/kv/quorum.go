@@ -42,24 +42,30 @@ type sendFunc[R any] func(to store.Voter, by replica.CallOptions, s replySlot[R]
 // When runQuorum has returned, no late answer touches op any more.
 func runQuorum[R any](ctx context.Context, kv *Store, op operation[R], st store.Step, send sendFunc[R], hedge time.Duration, slow func() store.Step) (end store.Outcome, why error) {
 	r := &execution[R]{store: kv, op: op, send: send, until: time.Now().Add(mesh.OpTimeout), ended: make(chan struct{}), progress: rpc.ProgressOf(ctx)}
-	r.step(func() store.Step { return st })
-	var late <-chan time.Time
-	if hedge > 0 {
-		t := time.NewTicker(hedge)
-		defer t.Stop()
-		late = t.C
-	}
-	for {
-		select {
-		case <-r.ended:
-			return r.outcome, r.why
-		case <-late:
-			if !r.moving() { // else a spare replica would send a second copy over the same slow line
-				r.step(slow)
-			}
-		case <-ctx.Done():
-			return r.abandon(ctx.Err())
+	r.step(func() store.Step {
+		if hedge > 0 {
+			r.hedge = time.AfterFunc(hedge, func() { r.askMore(hedge, slow) })
 		}
+		return st
+	})
+	select {
+	case <-r.ended:
+		return r.outcome, r.why
+	case <-ctx.Done():
+		return r.abandon(ctx.Err())
+	}
+}
+
+// askMore sends the requests that slow returns, and has itself called again after a time.
+func (r *execution[R]) askMore(after time.Duration, slow func() store.Step) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.op == nil {
+		return
+	}
+	r.hedge.Reset(after)
+	if !r.moving() { // else a spare replica would send a second copy over the same slow line
+		r.take(slow())
 	}
 }
 
@@ -77,6 +83,7 @@ type execution[R any] struct {
 	mu      sync.Mutex
 	missing []replySlot[R] // requests without an answer to replicas that are missing from the ring
 	expiry  *time.Timer    // gives up on them; nil if there were none
+	hedge   *time.Timer    // asks spare replicas; nil if the operation has none
 	op      operation[R]   // nil once the operation has ended
 	outcome store.Outcome
 	why     error
@@ -188,6 +195,9 @@ func (r *execution[R]) finish() {
 	r.over.Store(true)
 	if r.expiry != nil {
 		r.expiry.Stop()
+	}
+	if r.hedge != nil {
+		r.hedge.Stop()
 	}
 }
 

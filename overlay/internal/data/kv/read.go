@@ -122,6 +122,7 @@ func (kv *Store) foundRecord(key string, r *store.Read) (rec client.Record, foun
 	if at := v.Expires(); at != 0 {
 		rec.Expires = time.UnixMilli(at)
 	}
+	rec.Holders = make([]string, 0, len(r.Config().Voters))
 	for _, voter := range r.Config().Voters {
 		rec.Holders = append(rec.Holders, kv.mesh.FormatID(voter.Peer))
 	}
@@ -132,11 +133,11 @@ func (kv *Store) foundRecord(key string, r *store.Read) (rec client.Record, foun
 // does not wait for them.
 func (kv *Store) repairStale(shard store.ShardID, r *store.Read) {
 	stale := r.Stale()
-	encoded, _ := r.Result()
-	if stale == 0 || len(encoded) == 0 {
+	newest, _ := r.Result()
+	if stale == 0 || len(newest) == 0 {
 		return
 	}
-	encoded = bytes.Clone(encoded) // the user has the value already, and may change it
+	encoded := bytes.Clone(newest) // the user has the value already, and may change it
 	by := replica.CallOptions{Config: r.Config()}
 	for i := range stale.All() {
 		to := r.Member(i)
