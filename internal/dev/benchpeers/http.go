@@ -142,6 +142,36 @@ func (o *overHTTP) close() error {
 	return errors.Join(o.web.close(), o.server.Close(), o.chorus.close())
 }
 
+// emptyWeb is a server of net/http that answers each request at once, and stores nothing. It is the floor of a request over HTTP.
+type emptyWeb struct {
+	*web
+	server *http.Server
+}
+
+func startEmptyWeb(context.Context, string) (system, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	value := make([]byte, 100)
+	answer := func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(value) } // the caller notices
+	e := emptyWeb{newWeb(l.Addr().String()), &http.Server{Handler: http.HandlerFunc(answer), ReadHeaderTimeout: 10 * time.Second}}
+	go e.server.Serve(l) //nolint:errcheck // it ends with close
+	return e, nil
+}
+
+func (e emptyWeb) put(ctx context.Context, key string, value []byte) error {
+	return e.do(ctx, http.MethodPut, "/v1/keys/"+key, value)
+}
+
+func (e emptyWeb) get(ctx context.Context, key string) error {
+	return e.do(ctx, http.MethodGet, "/v1/keys/"+key, nil)
+}
+
+func (emptyWeb) calls(context.Context) (uint64, error) { return 0, nil }
+
+func (e emptyWeb) close() error { return errors.Join(e.web.close(), e.server.Close()) }
+
 // overSocket is a ring whose first peer is called by a Go program over its control socket.
 type overSocket struct {
 	*chorus

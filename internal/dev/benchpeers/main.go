@@ -34,6 +34,7 @@ var contestants = []struct {
 	{"chorus-socket", []int{64}, 100, startOverSocket},
 	{"chorus-http", []int{64}, 100, startOverHTTP},
 	{"etcd-http", []int{64}, 100, startGateway},
+	{"http-empty", []int{64}, 100, startEmptyWeb},
 	{"chorus-repairs", []int{16}, 100, startRepairing},
 	{"chorus-repaired", []int{16}, 100, startRepaired},
 	{"kad-dht-20", []int{1, 16, 64, 256}, 100, startKad(20)},

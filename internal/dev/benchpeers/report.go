@@ -114,6 +114,7 @@ var goals = []goal{
 	{"chorus-etcd", "etcd", "get", 64, "rate", rate, "at least 1", atLeast(1)},
 	{"chorus-http", "chorus-socket", "put", 64, "rate", rate, "at least 0.6", atLeast(0.6)},
 	{"chorus-http", "chorus-socket", "get", 64, "rate", rate, "at least 0.6", atLeast(0.6)},
+	{"chorus-http", "http-empty", "get", 64, "CPU", cpu, "", nil},
 	{"chorus-http", "etcd-http", "put", 64, "rate", rate, "", nil},
 	{"chorus-http", "etcd-http", "get", 64, "rate", rate, "at least 3", atLeast(3)},
 	{"chorus-repairs", "chorus-repaired", "put", 16, "p99", p99, "at most 1.5", atMost(1.5)},

@@ -123,6 +123,15 @@ func getOpenAPI(w http.ResponseWriter, _ request) error {
 	return nil
 }
 
+// Values of headers that all answers share, so that none has to make them. Nobody may change them.
+var (
+	noSniff       = []string{"nosniff"}
+	noContentRuns = []string{"default-src 'none'; sandbox"}
+	noCache       = []string{"no-cache"}
+	octetStream   = []string{"application/octet-stream"}
+	inBytes       = []string{"bytes"}
+)
+
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r, done := withBody(w, r)
@@ -132,9 +141,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h := w.Header()
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
-	h.Set("Cache-Control", "no-cache")
+	h["X-Content-Type-Options"], h["Content-Security-Policy"], h["Cache-Control"] = noSniff, noContentRuns, noCache
 	by := a.callerOf(r)
 	if by.role == roleNone {
 		h.Set("Connection", "close") // there is a bound on connections, and strangers keep none
@@ -251,7 +258,26 @@ func newErrorDoc(e *client.Error) (doc errorDoc) {
 	if e.Fix == "" && e.Code.Exit() == client.CodeUsage.Exit() {
 		doc.Error.Fix = "GET /v1/openapi.json says what is right"
 	}
+	for _, same := range sameAsCommand {
+		if strings.HasPrefix(e.Fix, same.command) {
+			doc.Error.Fix += "; over HTTP: " + same.request
+		}
+	}
 	return doc
+}
+
+// sameAsCommand has requests for the commands that errors advise. A caller over HTTP may have no command line.
+var sameAsCommand = []struct{ command, request string }{
+	{"peer ls", "GET /v1/keys"},
+	{"peer ns set NAMESPACE --class ordered", `PATCH /v1/namespaces/NAMESPACE with {"class":"ordered"}`},
+	{"peer txn", "POST /v1/txn"},
+	{"peer table ls", "GET /v1/tables"},
+	{"peer append", "POST /v1/events/TABLE"},
+	{"peer stream ls", "GET /v1/streams"},
+	{"peer stream stop", "DELETE /v1/streams/STREAM"},
+	{"peer job ls", "GET /v1/jobs"},
+	{"peer job show", "GET /v1/jobs/JOB"},
+	{"peer job get", "GET /v1/jobs/JOB"},
 }
 
 // writeError answers with an error.

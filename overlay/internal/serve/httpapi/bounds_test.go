@@ -116,6 +116,22 @@ func TestHugeBodies(t *testing.T) {
 	}
 }
 
+// A name without a namespace, or in one that is not ordered, gets advice that a caller over HTTP can follow.
+func TestNamesThatAreNotOrdered(t *testing.T) {
+	t.Parallel()
+	s := bank(t)
+	for _, request := range []string{
+		"POST /v1/locks/x", "GET /v1/locks/x", "PUT /v1/locks/x?lease=1-1", "PUT /v1/guards/%2Fx?lock=bank/l", "DELETE /v1/guards/%2Fx", "PUT /v1/guards/bank/x?lock=l",
+		"PUT /v1/keys/x?token=bank/l@1", "POST /v1/txn",
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		if got := s.plain(method, path, `{"then":[{"do":"get","key":"x"}]}`); got.StatusCode != 400 || got.code() == "" {
+			t.Errorf("%s: %d %s", request, got.StatusCode, got.body)
+		}
+	}
+	s.want(400, "PATCH /v1/namespaces/", "POST", "/v1/locks/{lock}", "plain/x")
+}
+
 // An event stays one line, and an error one JSON text, whatever callers have sent.
 func TestOddText(t *testing.T) {
 	t.Parallel()

@@ -70,17 +70,21 @@ func newCaller(has role) *caller {
 
 // room bounds how many things go on at the same time. It may be used from any goroutine.
 type room struct {
-	taken chan struct{} // has an element for each
-	what  string        // they are, for errors
+	taken    chan struct{} // has an element for each
+	what     string        // they are, for errors
+	giveBack func()
 }
 
-func newRoom(most int, what string) room { return room{make(chan struct{}, most), what} }
+func newRoom(most int, what string) room {
+	taken := make(chan struct{}, most)
+	return room{taken, what, func() { <-taken }}
+}
 
 // take takes a place, which the caller gives back.
 func (r room) take() (giveBack func(), err error) {
 	select {
 	case r.taken <- struct{}{}:
-		return func() { <-r.taken }, nil
+		return r.giveBack, nil
 	default:
 		return nil, &client.Error{
 			Code: client.CodeOverloaded, Message: fmt.Sprintf("HTTP: with this token %d %s, and more are not allowed", cap(r.taken), r.what),
@@ -95,7 +99,7 @@ func (r room) wait(ctx context.Context) (giveBack func(), err error) {
 	defer late.Stop()
 	select {
 	case r.taken <- struct{}{}:
-		return func() { <-r.taken }, nil
+		return r.giveBack, nil
 	case <-late.C:
 		return r.take()
 	case <-ctx.Done():

@@ -39,27 +39,30 @@ var keyRoutes = map[string]route{
 
 // getKey answers with a value, or a part of it.
 func getKey(w http.ResponseWriter, r request) error {
-	level := client.WithR(client.Level(r.query.Get("r")))
-	record, err := r.api.calls.Get(r.Context(), r.key, level)
+	var opts []client.GetOption
+	if level := r.query.Get("r"); level != "" {
+		opts = append(opts, client.WithR(client.Level(level)))
+	}
+	record, err := r.api.calls.Get(r.Context(), r.key, opts...)
 	switch {
 	case errors.Is(err, client.ErrTooLarge):
-		return r.getLarge(w, level)
+		return r.getLarge(w, opts)
 	case errors.Is(err, client.ErrNotFound):
 		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("there is no key %q", r.key), Fix: "GET /v1/keys lists the keys; a register or a counter is at /v1/registers/" + encodeKey(r.key)}
 	case err != nil:
 		return err
 	}
-	return serveValue(w, r, value{of: r.key, version: record.Version, expires: record.Expires, size: int64(len(record.Value)), ReadSeeker: bytes.NewReader(record.Value)})
+	return serveSmall(w, r, value{of: r.key, version: record.Version, expires: record.Expires}, record.Value)
 }
 
 // getLarge is getKey for a value that is not in one piece.
-func (r request) getLarge(w http.ResponseWriter, level client.GetOption) error {
+func (r request) getLarge(w http.ResponseWriter, opts []client.GetOption) error {
 	end, err := r.by.large.take()
 	if err != nil {
 		return err
 	}
 	defer end()
-	s, err := r.api.calls.GetStream(r.Context(), r.key, level)
+	s, err := r.api.calls.GetStream(r.Context(), r.key, opts...)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -48,9 +47,7 @@ func getRegister(w http.ResponseWriter, r request) error {
 	case reg.Version == 0:
 		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("the register %q has no value", r.key), Fix: "PUT with 'If-None-Match: *' sets it"}
 	}
-	return serveValue(w, r, value{
-		of: r.key, version: strconv.FormatUint(reg.Version, 10), expires: reg.Expires, size: int64(len(reg.Value)), ReadSeeker: bytes.NewReader(reg.Value),
-	})
+	return serveSmall(w, r, value{of: r.key, version: strconv.FormatUint(reg.Version, 10), expires: reg.Expires}, reg.Value)
 }
 
 // putRegister sets a register if it is at the version that the request names.

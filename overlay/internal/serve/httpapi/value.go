@@ -21,23 +21,34 @@ type value struct {
 	size    int64
 }
 
-// serveValue answers with a value, or with the range of it that was asked for. http.ServeContent does the work, but answers
-// errors as plain text, and begins before it has read anything. So it is given a reader that remembers errors, and a writer
-// that waits for the first byte. An error before that can still be answered as any other; after it the connection is cut.
-// Most requests are for all of a small value, which needs none of this.
-func serveValue(w http.ResponseWriter, r request, v value) error {
-	h := w.Header()
-	h.Set("Content-Type", "application/octet-stream")
-	h.Set("ETag", strconv.Quote(v.version))
+// describe sets the headers of an answer with the value.
+func (v *value) describe(h http.Header) {
+	own := []string{`"` + v.version + `"`, strconv.FormatInt(v.size, 10)} // a version needs no escapes
+	h["Content-Type"], h["Accept-Ranges"], h["Etag"], h["Content-Length"] = octetStream, inBytes, own[:1:1], own[1:]
 	if !v.expires.IsZero() {
 		h.Set("Chorus-Expires", v.expires.UTC().Format(time.RFC3339Nano))
 	}
-	if small, ok := v.ReadSeeker.(*bytes.Reader); ok && !isConditional(r.Header) {
-		h.Set("Accept-Ranges", "bytes")
-		h.Set("Content-Length", strconv.FormatInt(v.size, 10))
-		_, _ = small.WriteTo(w) // the caller may have gone
-		return nil
+}
+
+// serveSmall is serveValue for a value that is in memory. Most requests are for all of it, and take a short way.
+func serveSmall(w http.ResponseWriter, r request, v value, content []byte) error {
+	v.size = int64(len(content))
+	if isConditional(r.Header) {
+		v.ReadSeeker = bytes.NewReader(content)
+		return serveValue(w, r, v)
 	}
+	v.describe(w.Header())
+	_, _ = w.Write(content) // the caller may have gone
+	return nil
+}
+
+// serveValue answers with a value, or with the range of it that was asked for. http.ServeContent does the work, but answers
+// errors as plain text, and begins before it has read anything. So it is given a reader that remembers errors, and a writer
+// that waits for the first byte. An error before that can still be answered as any other; after it the connection is cut.
+func serveValue(w http.ResponseWriter, r request, v value) error {
+	h := w.Header()
+	v.describe(h)
+	h.Del("Content-Length") // that of a range is another
 	from, to := &valueReader{ReadSeeker: v}, &valueWriter{ResponseWriter: w}
 	http.ServeContent(to, withUsableRange(r.Request), "", time.Time{}, from)
 	switch {
