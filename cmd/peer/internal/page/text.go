@@ -35,7 +35,7 @@ func valueOf(b []byte, size int64, most int) value {
 		return value{Text: text, Shown: len(text), Size: size}
 	}
 	if most <= cellBytes {
-		b = b[:min(len(b), 16)]
+		b = b[:min(len(b), 12)]
 		return value{Text: fmt.Sprintf("% x", b), Binary: true, Shown: len(b), Size: size}
 	}
 	b = b[:min(len(b), dumpBytes)]

@@ -224,10 +224,10 @@ func testJob(t *testing.T, s *site) {
 	}
 }
 
-// A guest's page shows what its role allows.
+// A guest's page shows what its role allows. A member that has just joined is a newcomer.
 func TestRoleOfGuest(t *testing.T) {
 	t.Parallel()
-	ring := startRing(t, cluster.Settings{Peers: 1, Invite: &client.InviteSpec{}})
+	ring := startRing(t, cluster.Settings{Peers: 1, Invite: &client.InviteSpec{}, Node: overlay.Config{SeatAfter: time.Hour}})
 	member := openSite(t, ring.Home(0))
 	member.order("bank")
 	member.must(member.cl.Elect(t.Context(), "bank/door", []byte("ada"), client.WithTTL(time.Hour)))
@@ -258,6 +258,14 @@ func TestRoleOfGuest(t *testing.T) {
 		var list struct{ Total int }
 		if p := s.try(t.Context(), "jobs", "", &list); list.Total > 0 || (p.Code == client.CodeRefused) != (role == "read") {
 			t.Errorf("%s sees %d jobs: %+v", role, list.Total, p)
+		}
+	}
+	join("member") // it is new for three times as long as the ring has been there
+	var o client.Overview
+	wait.Holds(t, func() bool { o, _ = member.cl.Overview(t.Context()); return len(o.Peers) == 2 }, func() string { return "the member has not joined" })
+	for _, p := range o.Peers {
+		if p.Newcomer != (p.Name == "member") {
+			t.Errorf("%s is a newcomer: %v", p.Name, p.Newcomer)
 		}
 	}
 }

@@ -27,7 +27,7 @@ function drawKeys(p, { keys, next, searching }, view) {
     const to = link(plain ? 'key' : 'register', { key: k.key }, name);
     if (k.problem) return [to, k.problem.code === 'not-found' ? faint('just deleted') : make('span', { class: 'bad' }, k.problem.error)];
     return [to, preview(k.value), bytes(k.value.size), make('span', { class: 'version', title: k.version }, k.version),
-      ...plain ? [(k.replicas || []).map(nameOfID).sort().join(', ')] : [], ...expiry ? [until(k.expires)] : []];
+      ...plain ? [make('span', { class: 'peers' }, (k.replicas || []).map(nameOfID).sort().join(', '))] : [], ...expiry ? [until(k.expires)] : []];
   };
   const what = plain ? 'key' : 'register', none = p.after ? `There are no further ${what}s.` : p.prefix ? `No ${what} begins with this prefix.` : `The ring has no ${what}s yet.`;
   return card(keys.length ? table([plain ? 'Key' : 'Register', '*Value', '#Size', 'Version', ...plain ? ['Replicas'] : [], ...expiry ? ['Expires'] : []], keys.map(row))
@@ -116,7 +116,7 @@ function sizeCells(name) {
   if (!s) return [faint('\u2026'), faint('\u2026'), ''];
   if (s.problem) return [make('span', { class: 'bad', title: s.problem.error }, 'not known'), '', ''];
   const about = exact => exact ? '' : faint(s.at_least ? 'over ' : 'about '), round = n => Number(n.toPrecision(2));
-  return [[about(s.keys_exact), count(s.keys_exact ? s.keys : round(s.keys))], [about(s.bytes_exact), bytes(s.bytes)], s.leader];
+  return [[about(s.keys_exact), count(s.keys_exact ? s.keys : round(s.keys))], [about(s.bytes_exact), bytes(s.bytes)], s.leader && named(s.leader)];
 }
 
 const namespaceLink = ns => link('keys', { prefix: ns.name + '/' }, named(ns.name));

@@ -15,9 +15,10 @@
 
   function showHealth() {
     const { health } = data, e = byID('health');
-    e.className = data.guest ? 'faint' : health.well ? 'good' : 'bad';
+    const old = document.body.classList.contains('old');
+    e.className = data.guest || old ? 'faint' : health.well ? 'good' : 'bad';
     const peers = health.peers === 1 ? 'The one peer answers' : `All ${health.peers} peers answer`;
-    show('health', data.guest ? `This peer is a guest with the role ${data.guest}. It does not see the health of the ring, or its peers.`
+    show('health', old && 'Last known: ', data.guest ? `This peer is a guest with the role ${data.guest}. It does not see the health of the ring, or its peers.`
       : health.well ? `All is well. ${peers}, and every key has its copies.` : `Not all is well: ${health.why.join('; ')}.`);
     show('title', data.ring);
   }

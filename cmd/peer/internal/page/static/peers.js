@@ -62,6 +62,8 @@ function showPeers(data, checkup, busy) {
     }
     return body;
   }));
+  // Where peers have buttons, findings come below them, so that no button moves away from under the pointer.
+  if (data.switch && byID('findings').nextElementSibling) byID('view-peers').append(byID('findings'));
   show('rows', all, data.peers.some(p => p.newcomer) && note('A newcomer has joined within the last minutes. It keeps few keys until it has stayed, or ', make('code', {}, 'peer promote'), ' makes it a server.'));
 }
 
