@@ -50,8 +50,11 @@ func Main(family *Family, run func(ctx context.Context, node *overlay.Node) erro
 
 func runMain(ctx context.Context, family *Family, run func(context.Context, *overlay.Node) error) (err error) {
 	config := overlay.Config{Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{family}}
-	token := os.Getenv(joinVariable)
-	if token != "" {
+	token, joins := os.LookupEnv(joinVariable)
+	if joins && token == "" { // as after a peer invite that failed; what the program saves would be lost
+		return fmt.Errorf("%s is empty; set it to a token of peer invite, or leave it out", joinVariable)
+	}
+	if joins {
 		config.Create, config.Peers, config.Listen = false, []string{token}, []string{"/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}
 		config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
@@ -59,7 +62,7 @@ func runMain(ctx context.Context, family *Family, run func(context.Context, *ove
 	case serve == "" || serve == "0":
 	case serve != "1":
 		return fmt.Errorf("%s is %q; set it to 1, or leave it out", serveVariable, serve)
-	case token == "":
+	case !joins:
 		return fmt.Errorf("%s needs a ring to work for: set %s to a token of peer invite", serveVariable, joinVariable)
 	default:
 		run = serveTasks
@@ -69,7 +72,7 @@ func runMain(ctx context.Context, family *Family, run func(context.Context, *ove
 		return err
 	}
 	defer func() { // also if run panics
-		if token != "" && node.Alive() {
+		if joins && node.Alive() {
 			err = errors.Join(err, leave(ctx, node))
 		}
 		err = errors.Join(err, node.Close())
@@ -88,7 +91,7 @@ func serveTasks(ctx context.Context, node *overlay.Node) error {
 	}
 }
 
-// leave takes a peer out of its ring. It cannot come back, and a small ring would else wait for its votes.
+// leave takes a peer out of its ring. It cannot come back, so nobody should wait for its copies or votes.
 func leave(ctx context.Context, node *overlay.Node) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTime)
 	defer cancel()

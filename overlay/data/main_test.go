@@ -60,6 +60,7 @@ func TestMainLeavesNoFiles(t *testing.T) {
 		{role: "exit", status: 3, folders: 1},
 		{role: "save"},
 		{role: "fail", prints: "error: table \"absent\"", status: 1},
+		{role: "save", env: "CHORUS_JOIN=", prints: "CHORUS_JOIN is empty", status: 1},
 		{role: "save", env: "CHORUS_SERVE=1", prints: "set CHORUS_JOIN", status: 1},
 	} {
 		cmd := program(t, dir, c.role, c.env)
