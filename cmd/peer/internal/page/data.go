@@ -2,11 +2,13 @@ package page
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,18 +41,6 @@ func newReader(connect Connect) *reader {
 	return &reader{connect: connect, reads: make(chan struct{}, readsAtOnce), queries: make(chan struct{}, query.AtOnce)}
 }
 
-func (d *reader) register(mux *http.ServeMux) {
-	for name, read := range map[string]read{
-		"namespaces": readNamespaces, "size": readSize, "locks": readLocks,
-		"keys": readKeys, "key": readKey, "registers": readRegisters, "register": readRegister,
-		"tables": readTables, "table": readTable, "streams": readStreams,
-		"jobs": readJobs, "job": readJob, "failures": readFailures, "logs": readLogs,
-	} {
-		mux.HandleFunc("GET "+dataPath+name, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, d.reads, readTime, read) })
-	}
-	mux.HandleFunc("POST "+dataPath+"query", d.serveQuery)
-}
-
 // problem is an error as the page shows it.
 type problem struct {
 	Code  client.ErrorCode `json:"code"`
@@ -63,7 +53,9 @@ func problemOf(err error) *problem {
 	if e == nil {
 		return nil
 	}
-	return &problem{e.Code, cut(e.Message, errorBytes), cut(e.Fix, errorBytes)}
+	// The settings of namespaces are keys of the system, which users do not know.
+	message := strings.Replace(e.Message, `list "_ns/"`, "the namespaces cannot be listed while some keys are unavailable", 1)
+	return &problem{e.Code, cut(message, errorBytes), cut(e.Fix, errorBytes)}
 }
 
 // serve waits for one of the turns, and answers with what read returns. It ends when the browser goes away. An error is an answer
@@ -90,6 +82,18 @@ func (d *reader) serve(w http.ResponseWriter, r *http.Request, turns chan struct
 		doc = problemOf(err)
 	}
 	answer(w, doc, nil)
+}
+
+// answer writes a document as JSON, or an error with what to do.
+func answer(w http.ResponseWriter, doc any, err error) {
+	w.Header().Set("Content-Type", "application/json")
+	if err != nil {
+		e := &client.Error{Message: err.Error()}
+		errors.As(err, &e)
+		w.WriteHeader(http.StatusBadGateway)
+		doc = map[string]string{"error": e.Message, "fix": e.Fix}
+	}
+	_ = json.NewEncoder(w).Encode(doc) // the browser may have gone
 }
 
 // each calls do for the numbers below n, callsAtOnce at a time.

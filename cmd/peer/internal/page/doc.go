@@ -3,7 +3,7 @@
 // It is a client of a running peer. So it sees what that peer's role allows, and costs nothing while nobody looks. The page asks no
 // other host for anything, and changes nothing in the ring, unless it has a [Switch].
 //
-//	server.go    who is served
+//	server.go    the routes, and who is served
 //	look.go      the ring: health, peers, runs and times
 //	save.go      those in one file
 //	data.go      what each request for data goes through

@@ -144,7 +144,7 @@ func (l *Looker) Peers(ctx context.Context) Peers {
 		}
 		if l.stopped != nil {
 			next.Switch = true
-			next.Peers = mark(next.Peers, l.stopped())
+			next.Peers = mark(next.Peers, last.Peers, l.stopped())
 		}
 		return next
 	})
@@ -186,8 +186,8 @@ func follow(last []Peer, peers []client.PeerOverview, now time.Time) []Peer {
 	return all
 }
 
-// mark names the peers that can be started. The ring may have forgotten them.
-func mark(peers []Peer, stopped map[string]string) []Peer {
+// mark names the peers that can be started. The ring may have forgotten them, so they keep what was known last.
+func mark(peers, last []Peer, stopped map[string]string) []Peer {
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.State == "stopped" && stopped[p.ID] == "" })
 	for id, name := range stopped {
 		i := slices.IndexFunc(peers, func(p Peer) bool { return p.ID == id })
@@ -195,7 +195,14 @@ func mark(peers []Peer, stopped map[string]string) []Peer {
 			i = len(peers)
 			peers = append(peers, Peer{PeerOverview: client.PeerOverview{PeerHealth: client.PeerHealth{ID: id, Name: name}, Positions: []string{}}})
 		}
-		peers[i].State = "stopped"
+		p := &peers[i]
+		if was := slices.IndexFunc(last, func(p Peer) bool { return p.ID == id }); was >= 0 {
+			p.Zone, p.Server = cmp.Or(p.Zone, last[was].Zone), p.Server || last[was].Server
+			if p.PeerReport == nil {
+				p.PeerReport, p.Seen = last[was].PeerReport, last[was].Seen
+			}
+		}
+		p.State = "stopped"
 	}
 	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	return peers

@@ -39,7 +39,7 @@ func TestMergeRuns(t *testing.T) {
 // A peer that falls silent keeps what it told last, and when. One that was stopped can be started, whether or not the ring knows it.
 func TestSilentPeers(t *testing.T) {
 	peer := func(state string, report *client.PeerReport) client.PeerOverview {
-		return client.PeerOverview{PeerHealth: client.PeerHealth{ID: "a", Name: "ada", State: state, PeerReport: report}}
+		return client.PeerOverview{PeerHealth: client.PeerHealth{ID: "a", Name: "ada", Zone: "north", Server: true, State: state, PeerReport: report}}
 	}
 	peers := follow(nil, []client.PeerOverview{peer("alive", &client.PeerReport{Keys: 7})}, at(1))
 	peers = follow(peers, []client.PeerOverview{peer("silent", nil)}, at(2))
@@ -47,11 +47,14 @@ func TestSilentPeers(t *testing.T) {
 	if p := peers[0]; p.State != "gone" || p.PeerReport == nil || p.Keys != 7 || !p.Seen.Equal(at(1)) {
 		t.Errorf("%+v", p)
 	}
-	peers = mark(peers, map[string]string{"a": "ada", "b": "bela"})
+	peers = mark(peers, nil, map[string]string{"a": "ada", "b": "bela"})
 	if len(peers) != 2 || peers[0].State != "stopped" || peers[1].Name != "bela" || peers[1].State != "stopped" {
 		t.Errorf("%+v", peers)
 	}
-	if peers = mark(peers, nil); len(peers) != 0 {
+	if p := mark(nil, peers, map[string]string{"a": "ada"})[0]; p.Zone != "north" || !p.Server || p.Keys != 7 {
+		t.Errorf("the ring has forgotten it: %+v", p)
+	}
+	if peers = mark(peers, peers, nil); len(peers) != 0 {
 		t.Errorf("started again, and still there: %+v", peers)
 	}
 }

@@ -2,6 +2,7 @@ package page
 
 import (
 	"bytes"
+	"embed"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -13,6 +14,11 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
+// static has the files of the page.
+//
+//go:embed static
+var static embed.FS
+
 // Saved is what a saved page shows. It has none of the users' data, so it can be passed on with the report of a fault.
 type Saved struct {
 	View    string        `json:"view"` // which of the views is shown first
@@ -23,12 +29,12 @@ type Saved struct {
 }
 
 // save answers with one file that shows the same without a network. It has the data as JSON.
-func (s *Server) save(w http.ResponseWriter, r *http.Request) {
+func (l *Looker) save(w http.ResponseWriter, r *http.Request) {
 	ctx, q := r.Context(), r.URL.Query()
-	d := Saved{View: q.Get("view"), Peers: s.looker.Peers(ctx), Checkup: s.looker.Checkup(ctx), Runs: s.looker.Runs(ctx)}
+	d := Saved{View: q.Get("view"), Peers: l.Peers(ctx), Checkup: l.Checkup(ctx), Runs: l.Runs(ctx)}
 	d.Peers.Switch = false
 	if key := q.Get("key"); key != "" {
-		if t, err := s.looker.Trace(ctx, key); err == nil {
+		if t, err := l.Trace(ctx, key); err == nil {
 			d.Trace = &t
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
-	"embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,9 +16,6 @@ import (
 	"github.com/chorus-net/chorus/internal/panics"
 	"github.com/chorus-net/chorus/overlay/client"
 )
-
-//go:embed static
-var static embed.FS
 
 // Server serves the page to whoever has its key.
 type Server struct {
@@ -105,7 +100,7 @@ func (s *Server) handler() http.Handler {
 		}
 		answer(w, t, nil)
 	})
-	mux.HandleFunc("GET /save", s.save)
+	mux.HandleFunc("GET /save", s.looker.save)
 	if s.control != nil {
 		mux.HandleFunc("POST /kill", func(w http.ResponseWriter, r *http.Request) {
 			answer(w, struct{}{}, s.control.Kill(r.URL.Query().Get("peer")))
@@ -115,6 +110,19 @@ func (s *Server) handler() http.Handler {
 		})
 	}
 	return s.guard(mux)
+}
+
+// register adds the routes for data.
+func (d *reader) register(mux *http.ServeMux) {
+	for name, read := range map[string]read{
+		"namespaces": readNamespaces, "size": readSize, "locks": readLocks,
+		"keys": readKeys, "key": readKey, "registers": readRegisters, "register": readRegister,
+		"tables": readTables, "table": readTable, "streams": readStreams,
+		"jobs": readJobs, "job": readJob, "failures": readFailures, "logs": readLogs,
+	} {
+		mux.HandleFunc("GET "+dataPath+name, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, d.reads, readTime, read) })
+	}
+	mux.HandleFunc("POST "+dataPath+"query", d.serveQuery)
 }
 
 // guard refuses requests that lack the key, name another host, or come from another origin.
@@ -168,16 +176,4 @@ func serveFile(w http.ResponseWriter, name string) {
 	kind := map[string]string{".html": "text/html", ".css": "text/css", ".js": "text/javascript"}[path.Ext(name)]
 	w.Header().Set("Content-Type", kind+"; charset=utf-8")
 	_, _ = w.Write(b) // the browser may have gone
-}
-
-// answer writes a document as JSON, or an error with what to do.
-func answer(w http.ResponseWriter, doc any, err error) {
-	w.Header().Set("Content-Type", "application/json")
-	if err != nil {
-		e := &client.Error{Message: err.Error()}
-		errors.As(err, &e)
-		w.WriteHeader(http.StatusBadGateway)
-		doc = map[string]string{"error": e.Message, "fix": e.Fix}
-	}
-	_ = json.NewEncoder(w).Encode(doc) // the browser may have gone
 }

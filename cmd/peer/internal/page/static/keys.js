@@ -146,7 +146,8 @@ const candidate = c => c.value.size ? preview(c.value) : faint('no value');
 
 dataViews.locks = {
   menu: 'locks', every: 2, title: () => 'Locks',
-  head: p => heading(p.ns ? ['Locks of ', named(p.ns)] : 'Locks', 'The locks and elections that have a holder. Waiters get a lock in the order shown.', p.ns && [link('locks', {}, 'Locks')]),
+  head: p => [heading(p.ns ? ['Locks of ', named(p.ns)] : 'Locks', 'The locks and elections that have a holder. Waiters get a lock in the order shown.', p.ns && [link('locks', {}, 'Locks')]),
+    make('div', { class: 'tools' }, search('locks', 'ns', 'Namespace', p.ns))],
   load: (p, get) => get('locks', p),
   draw(p, state) {
     const locks = locksIn(state), partly = state.namespaces.filter(ns => ns.next), whole = !partly.length && !state.next && !p.lease && !p.after && !state.namespaces.some(ns => ns.problem);

@@ -50,7 +50,7 @@
 
   // ringViews show the ring itself. Each has a section of its own in index.html.
   const ringViews = {
-    peers: () => { showFindings(checkup); showPeers(data, checkup, busy); }, ring: () => showRing(data.peers, chosen, trace), tasks: showTasks, times: () => showTimes(checkup),
+    peers: () => { showFindings(checkup, data.peers); showPeers(data, checkup, busy); }, ring: () => showRing(data.peers, chosen, trace), tasks: showTasks, times: () => showTimes(checkup),
   };
 
   // The part of the address behind # names the view, with parameters as in #keys?prefix=a/, or with a key as in #ring=KEY.

@@ -4,9 +4,10 @@
 // Failures come first, then what a peer that comes or goes changes.
 const urgent = c => (c.state === 'fail' ? 0 : 2) + (['keys', 'ordered', 'peers', 'ring'].includes(c.name) ? 0 : 1);
 
-function showFindings(checkup) {
+function showFindings(checkup, peers) {
   const found = checkup ? checkup.checks.filter(c => c.state !== 'ok').sort((a, b) => urgent(a) - urgent(b)) : [];
-  show('findings', found.map(c => make('div', { class: `finding ${c.state === 'fail' ? 'fail' : ''}` },
+  const stopped = peers.filter(p => p.state === 'stopped').map(nameOf);
+  show('findings', found.length && stopped.length && make('p', { class: 'about' }, `Click Start to bring back ${stopped.join(', ')}. This is what peer doctor would advise for a ring on real machines:`), found.map(c => make('div', { class: `finding ${c.state === 'fail' ? 'fail' : ''}` },
     make('p', {}, make('b', {}, c.name), (c.peers || []).length && make('span', { title: c.peers.join(', ') }, ` at ${c.peers.slice(0, 5).join(', ')}${c.peers.length > 5 ? ` and ${c.peers.length - 5} more` : ''}`), `: ${c.detail}`),
     make('dl', {}, [['Do', c.fix], ['At', c.remedy && (c.remedy.at || []).join(', ')], ['Brings', c.gain], ['Costs', c.cost], ['Undo', c.undo]].filter(([, text]) => text)
       .map(([title, text]) => make('div', {}, make('dt', {}, title), make('dd', {}, title === 'Do' ? make('code', {}, text) : text)))))));
