@@ -81,17 +81,15 @@ func TestWaiterThatVanishes(t *testing.T) {
 	t.Parallel()
 	s := bank(t)
 	s.want(200, "token", "POST", "/v1/locks/{lock}?ttl=1h", "bank/l")
-	queue := func(n int) func() bool {
-		return func() bool {
-			return strings.Count(string(s.plain("GET", "/v1/keys?prefix=bank/l/").body), "bank/l/") == n
-		}
+	queue := func(has string) func() bool {
+		return func() bool { return strings.Contains(string(s.call("GET", "/v1/locks?namespace=bank", "").body), has) }
 	}
 	ctx, leave := context.WithCancel(t.Context())
 	r, _ := http.NewRequestWithContext(ctx, "POST", s.url+"/v1/locks/bank/l?ttl=1h&wait=10m", strings.NewReader("bob"))
 	go http.DefaultClient.Do(r) //nolint:bodyclose // it is cancelled
-	wait.For(t, "the caller waits", queue(2))
+	wait.For(t, "the caller waits", queue(`"waiting":1,"waiters":["Ym9i"]`))
 	leave()
-	wait.For(t, "it has left the queue", queue(1))
+	wait.For(t, "it has left the queue", queue(`"waiting":0`))
 }
 
 // A body that is said to have 4 GiB is refused before it has come, wherever it would have to fit into memory.

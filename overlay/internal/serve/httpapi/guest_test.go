@@ -44,6 +44,7 @@ func TestRoutesAtAGuest(t *testing.T) {
 			{"read", "GET", "/v1/keys?prefix=bank/a&values=true", "", "", `"value":"MTAKMgoyCg=="`},
 			{"read", "GET", "/v1/namespaces", "", "", `"ordered"`},
 			{"read", "GET", "/v1/locks/{lock}", "bank/l", "", `"held":true`},
+			{"read", "GET", "/v1/locks?namespace=bank", "", "", `"lock":"bank/l"`},
 			{"read", "GET", "/v1/guards?namespace=bank", "", "", `"guards"`},
 			{"read", "GET", "/v1/tables", "", "", `"clicks"`},
 			{"read", "GET", "/v1/events/{table}", "clicks", "", "2026"},

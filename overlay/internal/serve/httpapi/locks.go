@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/chorus-net/chorus/overlay/client"
@@ -20,6 +21,7 @@ const (
 // The peer keeps nothing for a holder, and renews nothing for it. So a holder that vanishes loses the lock after its time to
 // live, and one whose peer fails goes on at another peer.
 var lockRoutes = map[string]route{
+	"GET /v1/locks":           {roleRead, []string{"namespace", "after"}, listLocks},
 	"GET /v1/locks/{lock}":    {roleRead, []string{"seen", "wait"}, getLock},
 	"POST /v1/locks/{lock}":   {roleMember, []string{"ttl", "wait"}, postLock},
 	"PUT /v1/locks/{lock}":    {roleMember, []string{"lease"}, renewLock},
@@ -144,4 +146,35 @@ func getLock(w http.ResponseWriter, r request) error {
 		}
 	}
 	return writeJSON(w, http.StatusOK, doc)
+}
+
+// listLocks answers with a page of the locks that are held in a namespace, and their waiters.
+func listLocks(w http.ResponseWriter, r request) error {
+	ns := r.query.Get("namespace")
+	if ns == "" {
+		return usage("name one: /v1/locks?namespace=bank", "locks: the request names no namespace")
+	}
+	after, err := strconv.ParseUint(cmp.Or(r.query.Get("after"), "0"), 16, 64)
+	if err != nil {
+		return usage("send next of the page before, unchanged", "after: %.40q", r.query.Get("after"))
+	}
+	page, err := r.api.peer.Locks(r.Context(), ns, after)
+	type queueDoc struct {
+		holderDoc
+		Left    int64    `json:"left_s"`
+		Waiting int64    `json:"waiting"`
+		Waiters [][]byte `json:"waiters"`
+	}
+	locks := make([]queueDoc, len(page.Locks))
+	for i, q := range page.Locks {
+		locks[i] = queueDoc{holderDoc{q.Holder.Token.Lock, true, q.Holder.Token.Revision, q.Holder.Value}, int64(q.Left / time.Second), q.Waiting, [][]byte{}}
+		for _, waiter := range q.Waiters {
+			locks[i].Waiters = append(locks[i].Waiters, orEmpty(waiter.Value))
+		}
+	}
+	doc := map[string]any{"locks": locks}
+	if page.Next != 0 {
+		doc["next"] = strconv.FormatUint(page.Next, 16) // JavaScript would round the number
+	}
+	return respond(w, doc, err)
 }
