@@ -121,15 +121,30 @@ func (d *decoder) elements(elem *node, p unsafe.Pointer, count int) {
 	case elem.verbatim():
 		size := uintptr(count) * elem.size
 		copy(unsafe.Slice((*byte)(p), size), d.take(uint64(size)))
-	case elem.form == formInt:
-		for i := range uintptr(count) {
-			d.storeInt(unsafe.Add(p, i*elem.size), elem.size, d.varint())
-		}
+	case elem.form == formInt && elem.size == 8:
+		readInts(d, unsafe.Slice((*int64)(p), count))
+	case elem.form == formInt && elem.size == 4:
+		readInts(d, unsafe.Slice((*int32)(p), count))
 	default:
 		for i := uintptr(0); i < uintptr(count) && d.err == nil; i++ {
 			d.read(elem, unsafe.Add(p, i*elem.size))
 		}
 	}
+}
+
+// readInts decodes whole numbers. It keeps its place in a local variable, which is several times as fast as a call of varint for each.
+func readInts[T int32 | int64](d *decoder, to []T) {
+	b, at := d.b, 0
+	for i := range to {
+		u, n := binary.Uvarint(b[at:])
+		v := int64(u>>1) ^ -int64(u&1)
+		if n <= 0 || int64(T(v)) != v {
+			d.fail(ErrBytes)
+			return
+		}
+		to[i], at = T(v), at+n
+	}
+	d.b = b[at:]
 }
 
 func (d *decoder) entries(n *node, m reflect.Value) {

@@ -20,14 +20,15 @@ type Coder[T any] struct {
 	// Join is set if T is the value of a join. It then joins without encoding the values.
 	Join Joiner
 
-	size  func(T) int // bytes of memory
-	shape uint64      // the same at all peers that have this type
-	raw   bool        // T is Raw
-	flat  bool        // a copy of a T shares nothing that a function could change
-	maps  bool        // a T may hold a map
-	fixed bool        // a T refers to no other memory
-	bytes int         // of a fixed T, see plainSize
-	width int         // bytes of an element, if T is a slice whose elements refer to no other memory
+	size    func(T) int // bytes of memory
+	shape   uint64      // the same at all peers that have this type
+	raw     bool        // T is Raw
+	flat    bool        // a copy of a T shares nothing that a function could change
+	maps    bool        // a T may hold a map
+	fixed   bool        // a T refers to no other memory
+	bytes   int         // of a fixed T, see plainSize
+	width   int         // bytes of an element, if T is a slice whose elements refer to no other memory
+	numbers bool        // T is a slice of numbers, without an encoding of its own
 }
 
 // rawCoder leaves keys and values encoded.
@@ -64,6 +65,8 @@ func newCoder[T any](c *codec.Codec[T], err error) (*Coder[T], error) {
 	if t.Kind() == reflect.Slice {
 		if _, plain := plainSize(t.Elem()); plain {
 			coder.width = int(t.Elem().Size())
+			kind, methods := t.Elem().Kind(), reflect.PointerTo(t).NumMethod()+reflect.PointerTo(t.Elem()).NumMethod()
+			coder.numbers = kind != reflect.Array && kind != reflect.Struct && methods == 0
 		}
 	}
 	return coder, nil
@@ -114,8 +117,24 @@ func (c *Coder[T]) clone(t *Task, v T) T {
 	if c.flat && !c.raw {
 		return v
 	}
+	if c.numbers {
+		return copyNumbers(v, c.width)
+	}
 	t.scratch = c.encode(t, t.scratch[:0], v)
 	return c.own(t, t.scratch)
+}
+
+// copyNumbers returns a copy of a slice whose elements are numbers of so many bytes.
+func copyNumbers[T any](v T, width int) T {
+	header := (*[]byte)(unsafe.Pointer(&v)) // its length counts elements
+	if *header == nil {
+		return v
+	}
+	size := len(*header) * width
+	to := (*byte)(unsafe.Pointer(unsafe.SliceData(make([]uint64, (size+7)/8))))
+	copy(unsafe.Slice(to, size), unsafe.Slice(unsafe.SliceData(*header), size))
+	*header = unsafe.Slice(to, len(*header))
+	return v
 }
 
 // own decodes a value that does not refer to b.
