@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -215,6 +216,39 @@ func TestSharedBroadcast(t *testing.T) {
 		t.Errorf("no shared value was dropped: %+v", s)
 	}
 	holdsNothing(t, n)
+}
+
+// copies has the first element of each decoded parameter that noteCopy has seen.
+var (
+	copies   sync.Map
+	noteCopy = data.MapValuesWith(family, "note copy", func(_ ctx, table []int, k int, _ []int) (int, error) {
+		copies.Store(&table[0], true)
+		return table[k], nil
+	})
+)
+
+// A broadcast that runs use again is decoded for the first two of them only. It goes a while after the last one, and comes back with the next.
+func TestBroadcastOfManyRuns(t *testing.T) { synctest.Test(t, testBroadcastOfManyRuns) }
+
+func testBroadcastOfManyRuns(t *testing.T) {
+	t.Cleanup(func() { time.Sleep(10 * time.Minute) }) // goroutines that end by a timer must do so before the bubble ends
+	n := start(t, 1, nil).Nodes()[0]
+	f := noteCopy.With(slices.Repeat([]int{5, 6, 7}, 40_000))
+	for _, want := range []int{2, 1} {
+		copies.Clear()
+		for range 5 {
+			wantRows(t, n, f.Of(counting(4, 1)), "[{0 5} {1 6} {2 7} {3 5}]")
+		}
+		decoded := 0
+		for range copies.Range {
+			decoded++
+		}
+		if decoded != want {
+			t.Errorf("five runs have decoded it %d times, want %d", decoded, want)
+		}
+		time.Sleep(time.Minute)
+		holdsNothing(t, n)
+	}
 }
 
 var (

@@ -14,8 +14,9 @@ type ParamFunc[P, K, V, K2, V2 any] struct {
 	coder    *dataset.Coder[P] // nil if the function was refused
 }
 
-// With returns the function with a copy of a parameter. A small one travels with each task. A larger one is broadcast: in each run, a peer
-// fetches and decodes it once, and its tasks share it. If it holds a map, each running task has a copy of its own, as far as they fit.
+// With returns the function with a copy of a parameter. A small one travels with each task. A larger one is broadcast: a peer fetches and
+// decodes it once, and its tasks share it. If it holds a map, each running task has a copy of its own, as far as they fit. From the second
+// run with the same result of With, peers keep it for further runs, until none has used it for a minute.
 //
 // The function must not change its parameter; the run fails if it does. It also fails, with [overlay.ErrTooLarge], if the parameter does
 // not fit into the memory that a peer has for datasets.

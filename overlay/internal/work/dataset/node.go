@@ -67,6 +67,8 @@ type Source struct {
 type Param struct {
 	Bytes []byte
 	Err   error // why it could not be encoded
+
+	reuses sync.Map // has a *reuse for each *Peer that has broadcast it
 }
 
 var errNoSet = mesh.Usage("a dataset is the zero Set; make one with Lines, Files, Keys, From, Load or Table")

@@ -48,11 +48,14 @@ func (p *Peer) Rows(ctx context.Context, r *Request, emit Emit) error {
 	if err != nil {
 		return err
 	}
+	done := pl.reuseBroadcasts()
 	run, err := p.steps.Open(ctx, pl.finish(r))
 	if err != nil {
+		done(nil)
 		return err
 	}
 	defer run.Close()
+	defer done(run)
 	if err := readOutputs(run.Outputs(ctx, true), emit); err != nil {
 		return err
 	}

@@ -19,8 +19,8 @@ type Kept struct {
 	bytes, rows  int64
 }
 
-// Kept returns the result of a step that has Keep set, and nil for any other. Call it after Wait or Outputs has succeeded, and before Close.
-// Each result of a call has to be dropped.
+// Kept returns the result of a step that has Keep set, and nil for any other. Call it before Close, and after Wait or Outputs has
+// succeeded unless the blocks are given. Each result of a call has to be dropped.
 func (r *Run) Kept(step int) *Kept {
 	r.steps.graph.Lock()
 	defer r.steps.graph.Unlock()
