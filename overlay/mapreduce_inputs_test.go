@@ -61,7 +61,10 @@ func TestMapReduceInputs(t *testing.T) {
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{words}}
 	a := joinTest(t, nil, cfg)
 	b := joinTest(t, a, cfg)
-	for key, value := range map[string]string{"songs/1": "la la\nla", "songs/2": "", "songs/3": "do la", "tune": "so"} {
+	if _, err := a.ChangeNamespace(t.Context(), Namespace{Name: "log", Class: client.ClassOrdered}, "class"); err != nil {
+		t.Fatal(err)
+	}
+	for key, value := range map[string]string{"log/a1": "re mi", "log/a2": "mi", "log/b": "fa", "songs/1": "la la\nla", "songs/2": "", "songs/3": "do la", "tune": "so"} {
 		if _, err := a.Put(t.Context(), key, []byte(value)); err != nil {
 			t.Fatal(err)
 		}
@@ -88,6 +91,8 @@ func TestMapReduceInputs(t *testing.T) {
 		{"an empty file", "", "", Inputs{Files: []string{empty}}},
 		{"a prefix", "do 1, la 4", "", Inputs{Prefix: "songs/"}},
 		{"keys and a file", "do 1, la 1, one 1, so 1, two 2", "", Inputs{Files: []string{plain}, Keys: []string{"songs/3", "tune"}}},
+		{"ordered keys", "fa 1, mi 2, re 1", "", Inputs{Prefix: "log/a", Keys: []string{"log/b"}}},
+		{"no such ordered keys", "", "no key begins with", Inputs{Prefix: "log/c"}},
 		{"a large value", "word 300000", "", Inputs{Keys: []string{"long"}}},
 		{"zstd and UTF-16", "a 4, fox 2, é 2", "", Inputs{Files: []string{zst, wide, wideGz}}},
 		{"such values", "a 2, fox 2, é 1", "", Inputs{Prefix: "packed/"}},

@@ -58,7 +58,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.tables = table.New(n.mesh, keys, n.ordered)
 	n.streams = stream.NewCatalog(keys, n.tables)
 	n.blocks = blocks.New(n.mesh)
-	n.steps = steps.New(n.mesh, n.kv, n.blob, n.job, n.blocks)
+	n.steps = steps.New(n.mesh, n.kv, n.ordered, n.blob, n.job, n.blocks)
 	n.datasets = dataset.NewPeer(n.steps)
 	n.datasets.UseTables(n.tables, n.calls)
 	n.access = access.New(n.mesh, n.replica, cfg.access())

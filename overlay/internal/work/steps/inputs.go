@@ -2,11 +2,15 @@ package steps
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/internal/unpack"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
@@ -94,24 +98,65 @@ func (s *Steps) FindInputs(ctx context.Context, files []client.InputFile, prefix
 		})
 	}
 	if prefix != "" {
-		found, err := s.kv.ListInputs(ctx, prefix)
+		found, err := s.listKeys(ctx, prefix)
 		if err != nil {
 			return nil, err
 		}
-		keys = slices.Clip(keys)
-		for _, key := range found {
-			keys = append(keys, string(key))
-		}
+		keys = slices.Concat(keys, found)
 	}
 	values, err := s.findValues(ctx, keys, whole)
 	return append(inputs, values...), err
+}
+
+// listKeys returns the keys that begin with a prefix. It has those of an ordered namespace only if it names that namespace, since the
+// keys of tables and streams are no inputs.
+func (s *Steps) listKeys(ctx context.Context, prefix string) (keys []string, err error) {
+	const page = 1000
+	ns, _, named := strings.Cut(prefix, "/")
+	for more := named && s.ordered.Serves(ctx, prefix); more; {
+		after := ""
+		if len(keys) > 0 {
+			after = keys[len(keys)-1]
+		}
+		next, err := s.ordered.List(ctx, ns, prefix, after, page)
+		if err != nil {
+			return nil, err
+		}
+		if keys, more = append(keys, next...), len(next) > 0; len(keys) > kv.MaxInputs {
+			return nil, &client.Error{
+				Code: client.CodeOverloaded, Message: fmt.Sprintf("more than %d keys begin with %q", kv.MaxInputs, prefix), Fix: "make a run for each of several longer prefixes",
+			}
+		}
+	}
+	if len(keys) > 0 {
+		return keys, nil
+	}
+	found, err := s.kv.ListInputs(ctx, prefix) // it says so if there are none
+	for _, key := range found {
+		keys = append(keys, string(key))
+	}
+	return keys, err
+}
+
+// openValue returns the value of a key, in a namespace of any class.
+func (s *Steps) openValue(ctx context.Context, key string) (*client.Stream, error) {
+	if !s.ordered.Serves(ctx, key) {
+		if value, err := s.blob.GetStream(ctx, key); !errors.Is(err, kv.ErrOrdered) {
+			return value, err
+		}
+	}
+	rec, err := s.ordered.Get(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	return client.NewStream(ctx, rec), nil
 }
 
 // findValues returns the values of keys as inputs, each pinned to its current version.
 func (s *Steps) findValues(ctx context.Context, keys []string, whole bool) ([]Input, error) {
 	inputs := make([]Input, len(keys))
 	err := s.mesh.Each(ctx, len(keys), func(ctx context.Context, i int) error {
-		value, err := s.blob.GetStream(ctx, keys[i])
+		value, err := s.openValue(ctx, keys[i])
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func (s *Steps) openInput(ctx context.Context, t *task, p *piece) (input, error)
 	if !p.Key {
 		return s.openSource(ctx, t, p), nil
 	}
-	value, err := s.blob.GetStream(ctx, p.Name)
+	value, err := s.openValue(ctx, p.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
@@ -29,6 +30,7 @@ type Steps struct {
 	graph   sync.Mutex    // guards the stages of all runs that this peer owns
 	mesh    *mesh.Peer
 	kv      *kv.Store
+	ordered *ordered.Logs
 	blob    *blob.Blobs
 	job     *job.Driver
 	durable *durable.Jobs
@@ -46,11 +48,11 @@ type Bounds struct {
 }
 
 // New returns what runs jobs of steps at a peer.
-func New(mesh *mesh.Peer, kv *kv.Store, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
+func New(mesh *mesh.Peer, kv *kv.Store, ordered *ordered.Logs, blob *blob.Blobs, job *job.Driver, blocks *blocks.Blocks) *Steps {
 	memory, _ := machine.Usable()
 	tasks := min(max(memory/4/memoryOfTask, 1), 1024)
 	bounds := Bounds{Sort: 64 << 20, Part: 32 << 20, Sources: 256}
-	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, blob: blob, job: job, durable: job.Durable, blocks: blocks}
+	return &Steps{Sizes: DefaultSizes, Bounds: bounds, room: make(chan struct{}, tasks), mesh: mesh, kv: kv, ordered: ordered, blob: blob, job: job, durable: job.Durable, blocks: blocks}
 }
 
 type contextKey struct{}
