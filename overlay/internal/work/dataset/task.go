@@ -68,8 +68,9 @@ func (t *Task) fail(err error) {
 	panic(abort{})
 }
 
-// poll fails the task if it was cancelled.
+// poll fails the task if it was cancelled. Operators call it for each row.
 func (t *Task) poll() {
+	t.step.Yield()
 	if t.cancelled.Load() {
 		t.fail(t.ctx.Err())
 	}

@@ -44,6 +44,7 @@ type Task struct {
 	part    shuffle.Part  // the present one
 	sum     hash.Hash     // of the present part
 	figures figures
+	yielder yielder
 }
 
 // Do runs a task of any peer's Plan. A registered function calls it with its input, and returns what it returns. If a block that the task
@@ -62,7 +63,7 @@ func (s *Steps) do(ctx context.Context, in *task, do func(ctx context.Context, t
 	defer t.close()
 	err := t.fetch(ctx)
 	if err == nil && len(t.missed) == 0 {
-		err = do(ctx, t)
+		err = t.compute(ctx, do)
 	}
 	r := result{Missed: t.missed}
 	if len(t.missed) == 0 {
@@ -75,6 +76,15 @@ func (s *Steps) do(ctx context.Context, in *task, do func(ctx context.Context, t
 	}
 	in.answerOlder(&r)
 	return json.Marshal(&r)
+}
+
+// compute calls the task's function. Messages that are about to leave go first: they may bring other peers their tasks.
+func (t *Task) compute(ctx context.Context, do func(ctx context.Context, t *Task) error) error {
+	computing.Add(1)
+	defer computing.Add(-1)
+	t.yielder.alone = len(t.steps.mesh.Others()) == 0
+	t.yield()
+	return do(ctx, t)
 }
 
 func (t *Task) close() {

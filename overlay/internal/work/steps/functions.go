@@ -40,7 +40,12 @@ func (s *Steps) Task(ctx context.Context, input []byte, open Open) ([]byte, erro
 func (f *Functions) mapInputs(ctx context.Context, t *Task) error {
 	return t.Sort(Combiner{f.Combine, f.FlushCombine}, func(emit shuffle.Emit) error {
 		err := t.steps.eachPiece(ctx, t.task, t.task.Step.Pieces, func(name string, records iter.Seq2[shuffle.Record, error]) error {
-			return f.Map(name, records, emit)
+			return f.Map(name, func(yield func(shuffle.Record, error) bool) {
+				records(func(record shuffle.Record, err error) bool {
+					t.Yield()
+					return yield(record, err)
+				})
+			}, emit)
 		})
 		if err != nil || f.FlushMap == nil {
 			return err
@@ -57,6 +62,7 @@ func (f *Functions) reduceBlocks(ctx context.Context, t *Task) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}
+			t.Yield()
 			defer keys.end(key)
 			return f.Reduce(key, keys.count(values), emit)
 		}, emit)
