@@ -54,9 +54,10 @@ func runMain(ctx context.Context, family *Family, run func(context.Context, *ove
 	if joins && token == "" { // as after a peer invite that failed; what the program saves would be lost
 		return fmt.Errorf("%s is empty; set it to a token of peer invite, or leave it out", joinVariable)
 	}
-	if joins {
+	var level slog.LevelVar
+	if level.Set(slog.LevelWarn); joins {
 		config.Create, config.Peers, config.Listen = false, []string{token}, []string{"/ip4/0.0.0.0/tcp/0", "/ip4/0.0.0.0/udp/0/quic-v1"}
-		config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: &level}))
 	}
 	switch serve := os.Getenv(serveVariable); {
 	case serve == "" || serve == "0":
@@ -73,6 +74,7 @@ func runMain(ctx context.Context, family *Family, run func(context.Context, *ove
 	}
 	defer func() { // also if run panics
 		if joins && node.Alive() {
+			level.Set(slog.LevelError) // a peer that leaves warns that the others are gone
 			err = errors.Join(err, leave(ctx, node))
 		}
 		err = errors.Join(err, node.Close())

@@ -65,7 +65,7 @@ func TestHeapStaysWithinTheBudget(t *testing.T) {
 	for k := 9; k < rows; k += 10 {
 		light += k % 256
 	}
-	twice := data.From(func(yield func(int, []int) bool) { _ = yield(0, nil) && yield(0, nil) })
+	twice := counting(1, 0).Union(counting(1, 0))
 	wantSum(t, n, weigh.Of(data.OuterJoin(twice, hot.Of(kept))), 2*all-light)
 	close(stop)
 	peak := <-peaks

@@ -114,6 +114,13 @@ func TestKilledSaveLeavesNothing(t *testing.T) {
 			err = counting(2, 1).Parts(2).Save(t.Context(), ring.Restart(owner), "saved", data.WithProgress(func(data.Stats) {
 				if !slept && len(rowKeys(t, other, "saved")) == 2 {
 					slept = true
+					id := rowKeys(t, other, "saved")[0][len("saved.rows/"):][:16]
+					keys, _ := other.List(t.Context(), "saved/", "", 0)
+					lease, _ := other.Get(t.Context(), "saved/saving/"+id+"/lease")
+					// Peers of other releases read these keys.
+					if got := strings.ReplaceAll(fmt.Sprintf("%s %s", keys, lease.Value), id, "ID"); got != "[saved/saving saved/saving/ID saved/saving/ID/lease] save of a dataset, format 1" {
+						t.Errorf("a Save has the keys %s", got)
+					}
 					time.Sleep(4 * time.Minute)
 				}
 			}))
