@@ -2,8 +2,10 @@ package page
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -22,7 +24,9 @@ const (
 // readJobs returns a page of the jobs that the peer knows, newest first.
 func readJobs(ctx context.Context, cl *client.Client, q url.Values) (any, error) {
 	all, err := cl.Jobs(ctx)
-	if err != nil {
+	if e := client.AsError(err); e != nil && e.Code == client.CodeRefused {
+		return nil, &client.Error{Code: e.Code, Message: "the role of this guest does not let it see jobs", Fix: e.Fix}
+	} else if err != nil {
 		return nil, err
 	}
 	doc := struct {
@@ -44,6 +48,22 @@ func readJobs(ctx context.Context, cl *client.Client, q url.Values) (any, error)
 		doc.Jobs = append(doc.Jobs, brief(j))
 	}
 	return doc, nil
+}
+
+// fullID returns the ID of the one job that begins with some digits.
+func fullID(ctx context.Context, cl *client.Client, start string) (string, error) {
+	const digits = 32
+	if len(start) >= digits {
+		return start, nil
+	}
+	all, err := cl.Jobs(ctx)
+	if err != nil {
+		return "", err
+	}
+	if all = slices.DeleteFunc(all, func(j client.Job) bool { return !strings.HasPrefix(j.ID, start) }); len(all) != 1 {
+		return "", &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("this peer knows %d jobs whose ID begins with %q", len(all), start), Fix: "give the full ID"}
+	}
+	return all[0].ID, nil
 }
 
 // brief returns a job without its tasks.
@@ -76,7 +96,11 @@ func readJob(ctx context.Context, cl *client.Client, q url.Values) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	p, err := cl.JobPart(ctx, client.JobQuery{ID: q.Get("id"), From: int(from), Bytes: tasksBytes, Bare: true})
+	id, err := fullID(ctx, cl, strings.TrimSpace(q.Get("id")))
+	if err != nil {
+		return nil, err
+	}
+	p, err := cl.JobPart(ctx, client.JobQuery{ID: id, From: int(from), Bytes: tasksBytes, Bare: true})
 	if err != nil {
 		return nil, err
 	}

@@ -127,7 +127,7 @@ func readLocks(ctx context.Context, cl *client.Client, q url.Values) (any, error
 		for _, l := range p.Locks {
 			one := lockDoc{Name: l.Holder.Token.Lock, Waiting: l.Waiting, LeftS: l.Left.Seconds()}
 			for _, c := range slices.Insert(l.Waiters, 0, l.Holder) {
-				one.Queue = append(one.Queue, candidate{valueOf(c.Value, int64(len(c.Value)), cellBytes), strconv.FormatInt(c.Token.Revision, 10)})
+				one.Queue = append(one.Queue, candidate{valueOf(c.Value, int64(len(c.Value)), cellBytes), c.Token.String()})
 			}
 			of.Locks = append(of.Locks, one)
 		}

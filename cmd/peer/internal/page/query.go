@@ -7,8 +7,10 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
+	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/internal/csvtext"
 	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -34,22 +36,35 @@ type rowsDoc struct {
 // serveQuery answers the query in the body. It runs on this machine alone, since sharing it with peers would make a job.
 func (d *reader) serveQuery(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(io.LimitReader(r.Body, query.MaxText+1)) // the runner refuses what is longer
-	d.serve(w, r, d.queries, queryTime+readTime, func(ctx context.Context, cl *client.Client, _ url.Values) (any, error) {
+	d.serve(w, r, d.queries, queryTime+readTime, func(ctx context.Context, cl *client.Client, q url.Values) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return ask(ctx, cl, string(text))
+		return ask(ctx, cl, query.Request{SQL: string(text), Options: tabular.Options{Text: listed(q.Get("text")), Null: listed(q.Get("null"))}})
 	})
 }
 
-func ask(ctx context.Context, cl *client.Client, text string) (any, error) {
+// listed returns the words of a field, which have commas between them.
+func listed(field string) (words []string) {
+	for word := range strings.SplitSeq(field, ",") {
+		if word = strings.TrimSpace(word); word != "" {
+			words = append(words, word)
+		}
+	}
+	return words
+}
+
+func ask(ctx context.Context, cl *client.Client, in query.Request) (any, error) {
 	began := time.Now()
-	a, err := query.NewRunner(cl, query.Config{}).Ask(ctx, query.Request{SQL: text, Format: "cells", Timeout: queryTime})
-	if e := client.AsError(err); e != nil && e.Code == client.CodeTimeout && time.Since(began) >= queryTime {
-		e.Fix = "run it with peer sql, which has no limit"
+	in.Format, in.Timeout = "cells", queryTime
+	a, err := query.NewRunner(cl, query.Config{}).Ask(ctx, in)
+	if e := client.AsError(err); e != nil {
+		if e.Code == client.CodeTimeout && time.Since(began) >= queryTime {
+			e.Fix = "run it with peer sql, which has no limit"
+		} else if strings.Contains(e.Fix, "--") {
+			e.Fix += " (--text and --null are the fields below the box; other flags need peer sql)"
+		}
 		return nil, e
-	} else if err != nil {
-		return nil, err
 	}
 	defer a.Close()
 	doc := rowsDoc{Total: a.Rows, MS: time.Since(began).Milliseconds()}

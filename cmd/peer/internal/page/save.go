@@ -19,7 +19,7 @@ import (
 //go:embed static
 var static embed.FS
 
-// Saved is what a saved page shows. It has none of the users' data, so it can be passed on with the report of a fault.
+// Saved is what a saved page shows. It has no view of users' data, but a finding may quote a key or a value.
 type Saved struct {
 	View    string        `json:"view"` // which of the views is shown first
 	Peers   Peers         `json:"peers"`

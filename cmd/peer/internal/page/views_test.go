@@ -208,6 +208,9 @@ func testJob(t *testing.T, s *site) {
 			t.Errorf("%s: task %d is missing", route, next)
 		}
 	}
+	if got := get[struct{ Job client.Job }](s, "job?id="+id[:8]).Job; got.ID != id || got.Failed != 30 {
+		t.Errorf("by the beginning of its ID: %+v", got)
+	}
 	logged := make(map[int]bool)
 	for from, more := int64(0), true; more; more = from != 0 {
 		page := get[logsDoc](s, fmt.Sprintf("logs?id=%s&from=%d", id, from))
@@ -287,6 +290,13 @@ func TestQuery(t *testing.T) {
 		if p := s.try(t.Context(), "query", text, nil); p.Code != code {
 			t.Errorf("%.20s: %+v", text, p)
 		}
+	}
+	s.must(s.cl.Append(t.Context(), client.AppendSpec{Table: "mixed", Events: append(slices.Repeat([][]byte{[]byte(`{"v":2}`)}, 200), []byte(`{"v":"x"}`))}))
+	if p := s.try(t.Context(), "query", "select sum(v) from mixed", nil); !strings.Contains(p.Fix, "fields below the box") {
+		t.Errorf("a word among numbers: %+v", p)
+	}
+	if p := s.try(t.Context(), "query?null=n/a,+x", "select sum(v) from mixed", &doc); p.Error != "" || *doc.Rows[0][0] != "400" {
+		t.Errorf("with that word as NULL: %+v", p)
 	}
 	ctx, leave := context.WithCancel(t.Context())
 	ended := make(chan problem)

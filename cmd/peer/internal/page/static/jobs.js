@@ -56,7 +56,7 @@ dataViews.job = {
   async load(p, get, part) {
     const state = await get('job', { id: p.id, from: p.from });
     part(state);
-    const more = name => get(name, { id: p.id, from: p[name] }).catch(asProblem), [failures, logs] = await Promise.all([state.job.failed && more('failures'), more('logs')]);
+    const more = name => get(name, { id: state.job.job, from: p[name] }).catch(asProblem), [failures, logs] = await Promise.all([state.job.failed && more('failures'), more('logs')]);
     return { ...state, failures, logs };
   },
   isFinal: state => hasEnded(state.job) && !state.logs.problem && !state.failures.problem,

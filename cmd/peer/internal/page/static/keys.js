@@ -153,8 +153,8 @@ dataViews.locks = {
     const locks = locksIn(state), partly = state.namespaces.filter(ns => ns.next), whole = !partly.length && !state.next && !p.lease && !p.after && !state.namespaces.some(ns => ns.problem);
     const waiters = l => l.waiting ? [make('ol', {}, l.queue.slice(1).map(c => make('li', {}, candidate(c)))), l.waiting >= l.queue.length && faint(`and ${count(l.waiting - l.queue.length + 1)} more`)] : faint('none');
     return [state.namespaces.map(ns => problem(ns.problem, ns.namespace)),
-      card(locks.length ? table(['Lock', '*Holder', '#Token', '#Lease left', '*Waiters'], locks.map(l => [
-        link('keys', { prefix: l.name + '/' }, named(l.name)), candidate(l.queue[0]), l.queue[0].token, duration(l.left_s), waiters(l)]))
+      card(locks.length ? table(['Lock', '*Holder', '*Token', '#Lease left', '*Waiters'], locks.map(l => [
+        link('keys', { prefix: l.name + '/' }, named(l.name)), candidate(l.queue[0]), make('code', {}, l.queue[0].token), duration(l.left_s), waiters(l)]))
         : whole ? empty('Nobody holds a lock.', 'peer lock bank/nightly -- ./backup.sh') : empty('No lock was found so far.'),
       partly.map(ns => note(named(ns.namespace), ' has many leases, and may have more locks. ', link('locks', { ns: ns.namespace, lease: ns.next }, 'Look further'), '.')),
       pager('locks', '', state.next && ['Further namespaces', { after: state.next }]))];

@@ -58,9 +58,11 @@ dataViews.query = {
   menu: 'query', title: () => 'Query', waiting: p => p.q && 'The query runs\u2026',
   head: (p, busy) => [heading('Query', 'SQL on the tables of the ring. A query reads no file of this machine, and is stopped after a minute.'),
     make('form', { class: 'panel query', 'data-view': 'query' },
-      make('textarea', { name: 'q', id: 'sql', rows: 5, spellcheck: 'false', 'aria-label': 'query in SQL', placeholder: 'select page, count(*) from clicks group by page' }, p.q),
-      make('div', { class: 'pager' }, faint('Ctrl+Enter runs it'), busy && p.q && make('button', { type: 'button', id: 'stop' }, 'Stop'), make('button', { class: 'primary', 'data-focus': 'run' }, 'Run')))],
-  load: (p, get) => p.q ? get('query', {}, p.q) : get('tables'),
+      make('textarea', { name: 'q', id: 'sql', rows: 5, required: true, spellcheck: 'false', 'aria-label': 'query in SQL', placeholder: 'Write a query, such as: select page, count(*) from clicks group by page' }, p.q),
+      make('div', { class: 'pager' }, make('span', { class: 'fields' }, [['text', 'Columns that are text', 'id, zip'], ['null', 'Values that are NULL', 'n/a, -']].map(([name, label, placeholder]) =>
+        make('label', {}, label, make('input', { name, placeholder, value: p[name] || '', size: 12, autocomplete: 'off', spellcheck: 'false' })))),
+      faint('Ctrl+Enter'), busy && p.q && make('button', { type: 'button', id: 'stop' }, 'Stop'), make('button', { class: 'primary', 'data-focus': 'run' }, 'Run')))],
+  load: (p, get) => p.q ? get('query', { text: p.text, null: p.null }, p.q) : get('tables'),
   draw(p, a) {
     if (!p.q) return a.tables.length ? panel('Start with a table', '', table(['*Table', '#Rows'], a.tables.map(t => [link('query', { q: selectAll(t.name, 100) }, named(t.name)), count(rowsOf(t))]))) : card(empty('The ring has no tables yet.'));
     return [(a.warnings || []).map(text => make('div', { class: 'finding' }, text)),
