@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -357,4 +358,46 @@ func testLockEnteredTwice(t *testing.T) {
 			t.Errorf("%s: %+v, %v, and at first %+v", do, again, err, first)
 		}
 	}
+}
+
+// Names that would make a lock or a guard useless are refused at once.
+func TestLockNamesThatClash(t *testing.T) { virtual(t, testLockNamesThatClash) }
+
+func testLockNamesThatClash(t *testing.T) {
+	n, ctx := orderedRing(t, 1)[0], t.Context()
+	refused := func(what string, err error, code client.ErrorCode, text string) {
+		t.Helper()
+		if !errors.Is(err, &client.Error{Code: code}) || !strings.Contains(err.Error(), text) {
+			t.Errorf("%s: got %v, want %s with %q", what, err, code, text)
+		}
+	}
+	refused("a guard under its own lock", n.Guard(ctx, "bank/orders/", "bank/orders"), client.CodeUsage, "its own name")
+
+	if _, err := n.Put(ctx, "bank/users/1", nil); err != nil {
+		t.Fatal(err)
+	}
+	_, err := n.Lock(ctx, "bank/users")
+	refused("a lock above a key", err, client.CodeBadKey, "bank/users/1")
+	_, err = n.TryLock(ctx, "bank/users")
+	refused("a try above a key", err, client.CodeBadKey, "bank/users/1")
+	_, err = n.Leader(ctx, "bank/users")
+	refused("the leader above a key", err, client.CodeBadKey, "bank/users/1")
+	if _, err := n.Delete(ctx, "bank/users/1"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Leader(ctx, "bank/users"); !errors.Is(err, ErrNotFound) {
+		t.Errorf("a refused caller has stayed in the queue: %v", err)
+	}
+
+	if err := n.Guard(ctx, "bank/", "bank/door"); err != nil {
+		t.Fatal(err)
+	}
+	_, err = n.Lock(ctx, "bank/other")
+	refused("a lock under a guard", err, client.CodeBadKey, "another lock guards")
+
+	if _, err := n.Append(ctx, AppendSpec{Table: "clicks", Events: events("a", 0, 1)}); err != nil {
+		t.Fatal(err)
+	}
+	refused("a guard of a table", n.Guard(ctx, "clicks/", "clicks/door"), client.CodeBadKey, "the table clicks")
+	refused("a guard of a namespace that is not ordered", n.Guard(ctx, "plain/", "plain/door"), client.CodeWrongClass, "plain")
 }

@@ -50,8 +50,14 @@ func (lg *Logs) Lock(ctx context.Context, in wire.ControlLock, value []byte) (no
 	default:
 		err = mesh.Usage("lock %q: %.20q is no step", in.Lock, in.Do)
 	}
-	if errors.Is(err, mvcc.ErrLeaseNotFound) {
+	switch {
+	case errors.Is(err, mvcc.ErrLeaseNotFound):
 		err = mvcc.ErrTokenLost
+	case errors.Is(err, mvcc.ErrGuarded): // with the code of a lost token, the caller would try for ever
+		err = &client.Error{
+			Code: client.CodeBadKey, Message: fmt.Sprintf("lock %q: its name lies among the keys that another lock guards", in.Lock),
+			Fix: "name it outside the guarded prefix, which peer ns guard " + ns + " shows",
+		}
 	}
 	return now, holder, clientError("lock", in.Lock, err)
 }
@@ -89,6 +95,9 @@ func (lg *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, i
 		return now, nil, errors.New("malformed answer about a lock")
 	}
 	leader := r.Responses[1].Range.KVs[0]
+	if err := checkHolder(ns, string(lock), &leader); err != nil {
+		return now, nil, err
+	}
 	if r.Succeeded {
 		now.Revision = r.Revision
 	} else if own := r.Responses[0].Range; own != nil && len(own.KVs) == 1 {
@@ -96,6 +105,19 @@ func (lg *Logs) enter(ctx context.Context, ns string, lock, key, value []byte, i
 	}
 	now.Held = now.Revision == leader.Create
 	return now, leader.Value, nil
+}
+
+// checkHolder returns an error if the oldest key under the name of a lock is an ordinary key that never ends. It would hold the lock
+// for ever. A client of etcd may take a lock without a lease, and its key is then named 0.
+func checkHolder(ns, lock string, oldest *mvcc.KV) error {
+	if oldest.Lease != 0 || string(oldest.Key) == lock+"/0" {
+		return nil
+	}
+	return &client.Error{
+		Code:    client.CodeBadKey,
+		Message: fmt.Sprintf("lock %q: the key %.200q lies under its name, where a lock keeps its holder and waiters", ns+"/"+lock, ns+"/"+string(oldest.Key)),
+		Fix:     "give the lock a name that no keys have as their folder, such as " + ns + "/locks/NAME",
+	}
 }
 
 // renewLock renews the lease of a holder or waiter, and checks that its key still exists.
@@ -126,6 +148,9 @@ func (lg *Logs) Leader(ctx context.Context, in wire.ControlLeader) (now wire.Con
 		}
 		now, value = wire.ControlLed{}, nil
 		if len(page.KVs) > 0 {
+			if err := checkHolder(ns, lock, &page.KVs[0]); err != nil {
+				return now, nil, err
+			}
 			now.Revision, now.Version, value = page.KVs[0].Create, page.KVs[0].Mod, page.KVs[0].Value
 		}
 		if in.Seen == nil || *in.Seen != now.Version {
@@ -172,6 +197,12 @@ func (lg *Logs) Guard(ctx context.Context, in wire.ControlGuard) error {
 		}
 		if of != ns {
 			return mesh.Usage("guard %q: the lock %q is in another namespace", in.Prefix, in.Lock)
+		}
+		if strings.HasPrefix(prefix, lock+"/") {
+			return &client.Error{
+				Code: client.CodeUsage, Fix: "give the lock another name, such as " + ns + "/locks/NAME",
+				Message: fmt.Sprintf("guard %q: the lock %q keeps its holder and waiters under its own name, so it cannot guard keys there", in.Prefix, in.Lock),
+			}
 		}
 		g.Lock = []byte(lock)
 	}

@@ -3,6 +3,7 @@ package table
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -77,5 +78,25 @@ func (ts *Tables) CheckWrite(ctx context.Context, key string, deletes bool) erro
 	return &client.Error{
 		Code: client.CodeBadKey, Message: fmt.Sprintf("key %.80q: it belongs to the table %s, which a direct write would damage", key, name),
 		Fix: "take a key in another namespace; peer table drop " + name + " deletes the table",
+	}
+}
+
+// CheckGuard refuses to have a lock guard a prefix that has keys of a table. Appends show no token, so they would all fail.
+func (ts *Tables) CheckGuard(ctx context.Context, prefix string) error {
+	name, _ := store.SplitKey(prefix)
+	part := prefix[len(name):]
+	own := []string{tablefmt.HeadKey, tablefmt.KeptKey, tablefmt.TurnKey, tablefmt.MadeKey, tablefmt.EventsKey, tablefmt.SenderKey}
+	covers := func(key string) bool {
+		return strings.HasPrefix(key, part) || strings.HasSuffix(key, "/") && strings.HasPrefix(part, key)
+	}
+	if CheckName(name) != nil || !slices.ContainsFunc(own, covers) {
+		return nil
+	}
+	if isTable, err := ts.isDescribed(ctx, name, tablefmt.HeadKey, tablefmt.KeptKey, tablefmt.MadeKey); !isTable {
+		return err
+	}
+	return &client.Error{
+		Code: client.CodeBadKey, Message: fmt.Sprintf("guard %.80q: these keys belong to the table %s, which could then not be written", prefix, name),
+		Fix: "guard keys of another namespace",
 	}
 }

@@ -20,6 +20,11 @@ func (d *Handlers) lockMethods() []method {
 			return three(locks.Leader(ctx, in))
 		})),
 		answers(d, wire.MethodCtlGuard, inTime(forward(func(ctx context.Context, in wire.ControlGuard) (any, error) {
+			if in.Lock != "" {
+				if err := d.server.tables.CheckGuard(ctx, in.Prefix); err != nil {
+					return nil, err
+				}
+			}
 			return nil, locks.Guard(ctx, in)
 		}))),
 		answers(d, wire.MethodCtlGuards, inTime(forward(func(ctx context.Context, in wire.ControlName) (any, error) {
