@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/data"
+	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 // roleVariable makes the test's program one that calls Main, and says how its function ends.
@@ -97,4 +99,19 @@ func TestMainJoinsAndLeaves(t *testing.T) {
 	}
 	wait.NoError(t, errors.Join(worker.Process.Signal(os.Interrupt), worker.Wait()))
 	wait.NoError(t, n.DropTable(t.Context(), "saved"))
+}
+
+// A program that has not stayed long enough to get keys has nothing to hand over. The others must not take its quick leave for a crash.
+func TestQuickLeaveIsNoCrash(t *testing.T) {
+	t.Parallel()
+	ring := overlaytest.Start(t, 3, func(_ int, c *overlay.Config) { c.SeatAfter = 0 })
+	n, err := overlay.Join(t.Context(), ring.Config())
+	wait.NoError(t, err)
+	wait.NoError(t, n.Leave(t.Context()))
+	for _, other := range ring.Nodes() {
+		d, err := other.Doctor(t.Context())
+		if err != nil || slices.ContainsFunc(d.Checks, func(c client.Check) bool { return c.Name == "peers" && slices.Contains(c.Peers, n.Name()) }) {
+			t.Errorf("%s finds %+v, %v", other.Name(), d.Checks, err)
+		}
+	}
 }

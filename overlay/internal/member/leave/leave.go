@@ -20,6 +20,7 @@ const (
 	poll      = 50 * time.Millisecond
 	heldUpFor = 10 * time.Second // beyond Policy.ReplaceAfter: with shards that wait for peers out of reach, the leave ends
 	aloneFor  = 10 * time.Second // without any other peer in the ring, the leave ends: there is nobody to take the keys
+	notice    = time.Second      // for the others to see the record of a leaving peer; else they take its leave for a crash
 	farewell  = time.Second      // for those who check to hear that this peer left
 )
 
@@ -161,10 +162,14 @@ func (l *Leaver) prepare(ctx context.Context, force bool) (left client.Left, err
 		return left, fmt.Errorf("leave: %w", err)
 	}
 	l.kv.RefuseHints(true)
-	if left, err = l.unburden(ctx, force); err == nil && ctx.Err() != nil {
-		err = fmt.Errorf("leave: %w", ctx.Err())
+	noticed := time.Now().Add(notice)
+	if left, err = l.unburden(ctx, force); err != nil {
+		return left, err
 	}
-	return left, err
+	if mesh.Sleep(ctx, max(time.Until(noticed), 0)); ctx.Err() != nil { // a peer without keys is done at once
+		return left, fmt.Errorf("leave: %w", ctx.Err())
+	}
+	return left, nil
 }
 
 // stay undoes prepare, also one that failed: an announcement that did not go out has changed the record all the same.
