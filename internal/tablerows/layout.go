@@ -144,7 +144,11 @@ func (l *Layout) Event(position int64, event []byte, emit Emit) error {
 			var mismatch *json.UnmarshalTypeError
 			if errors.As(err, &mismatch) { // its text names the made-up fields
 				field := mismatch.Field[strings.LastIndexByte(mismatch.Field, '.')+1:]
-				err = fmt.Errorf("%q has the %.60s, which does not fit into the type %s", field, mismatch.Value, mismatch.Type.Kind())
+				what := "a value in it"
+				if field != "" { // the members of a map have no name here
+					what = fmt.Sprintf("%q", field)
+				}
+				err = fmt.Errorf("%s is a JSON %.60s, which does not fit into the type %s", what, mismatch.Value, mismatch.Type.Kind())
 			}
 			return fmt.Errorf("event %d: %w", position, err)
 		}

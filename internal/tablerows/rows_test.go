@@ -249,7 +249,7 @@ func TestEvents(t *testing.T) {
 	if want := []row[int64, click]{{5, click{user{1<<60 + 1}, "/", json.RawMessage(`{"a":1}`)}}}; !reflect.DeepEqual(clicks, want) {
 		t.Errorf("%+v", clicks)
 	}
-	fails(t, l.Event(6, []byte(`{"id":"x"}`), nil), `event 6: "id" has the string`)
+	fails(t, l.Event(6, []byte(`{"id":"x"}`), nil), `event 6: "id" is a JSON string`)
 	var texts []row[int64, string]
 	if err := layoutOf(t, nil, reflect.TypeFor[string]()).Event(7, []byte(event), collect(t, &texts)); err != nil || texts[0].value != event {
 		t.Errorf("%+v, %v", texts, err)

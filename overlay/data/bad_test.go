@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http/httptest"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -160,6 +161,8 @@ func TestErrorsNameTheRow(t *testing.T) {
 			t.Errorf("%d numbers in lines that end with %q: %v", count, end, err)
 		}
 	}
+	// The task has a further file after the one at which its function panics.
+	wantError(t, n, numbers.Of(data.Lines(file(t, "1\n0\n"), file(t, "1\n"))), nil, `divide by zero, in function "numbers", at line 2 of`)
 	path := file(t, "a\nx\nb\n")
 	wantError(t, n, numbers.Of(data.Lines(path).Sort()), nil, `"numbers", at byte 0 of `+path)
 	wantError(t, n, refuse.Of(data.Lines(path)), nil, `"refuse", at line 2 of `+path+` ("x"): no x`)
@@ -169,6 +172,18 @@ func TestErrorsNameTheRow(t *testing.T) {
 		words := numbers.Of(data.Lines(file(t, "25\n10\n25\n")).Parts(parts))
 		wantError(t, n, words.ReduceByKey(burst), nil, `boom, in function "burst", at key "25"`)
 	}
+}
+
+func TestInputOfAKeptSetHasChanged(t *testing.T) {
+	t.Parallel()
+	ring := overlaytest.Start(t, 2, func(i int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 3*i-1 })
+	path := file(t, strings.Repeat("1 2 3\n", 10_000))
+	kept := numbers.Of(data.Lines(path)).Keep()
+	collect(t, ring.Nodes()[0], kept)
+	ring.Nodes()[1].Kill()
+	ring.Restart(ring.Nodes()[1])
+	wait.NoError(t, os.WriteFile(path, []byte("4\n"), 0o600))
+	wantError(t, ring.Nodes()[0], kept, nil, "a part of a kept set was lost, and cannot be computed again")
 }
 
 func TestGuestIsRefused(t *testing.T) {

@@ -195,7 +195,9 @@ func TestEventsAreRows(t *testing.T) {
 		User int
 	}
 	wantRows(t, n, data.Table[click]("clicks").Parts(2), "[{1 {/ 7}} {2 {/help 0}} {3 {/ 9}}]")
-	wantError(t, n, data.Table[struct{ Page int }]("clicks"), nil, "event 1")
+	wantError(t, n, data.Table[struct{ Page int }]("clicks").Parts(1), nil, `event 1: "Page" is a JSON string`)
+	wantError(t, n, data.Table[map[string]string]("clicks").Parts(1), nil, "event 1: a value in it is a JSON number")
+	wantError(t, n, data.Load[int, click]("clicks"), nil, "is no saved set")
 	if err := counting(1, 1).Save(t.Context(), n, "clicks"); !errors.Is(err, overlay.ErrConflict) {
 		t.Errorf("saving over events: %v", err)
 	}

@@ -28,7 +28,11 @@ func Version() string {
 		return info.Main.Version
 	}
 	for _, m := range info.Deps {
-		if m.Path == path {
+		switch {
+		case m.Path != path:
+		case m.Replace != nil: // a folder has the version "(devel)"
+			return m.Replace.Version
+		default:
 			return m.Version
 		}
 	}

@@ -26,8 +26,9 @@ var (
 
 // records calls emit with each record of the task's pieces of inputs.
 func records(t *Task, emit func(input string, r shuffle.Record)) {
-	t.must(t.step.Records(t.ctx, func(input string, all iter.Seq2[shuffle.Record, error]) error {
-		defer t.catch() // so that the engine closes the input
+	t.must(t.step.Records(t.ctx, func(input string, all iter.Seq2[shuffle.Record, error]) (failed error) {
+		defer func() { failed = t.err }() // so that the engine reads no further piece
+		defer t.catch()                   // so that it closes the input
 		t.line.count = -1
 		for r, err := range all {
 			t.must(err)
@@ -36,7 +37,6 @@ func records(t *Task, emit func(input string, r shuffle.Record)) {
 		}
 		return nil
 	}))
-	t.must(t.err)
 }
 
 func lines(t *Task) views {

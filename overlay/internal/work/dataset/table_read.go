@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/internal/tablerows"
 	"github.com/chorus-net/chorus/overlay/client"
 	ringtable "github.com/chorus-net/chorus/overlay/internal/data/table"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 )
 
 // Streams writes and reads the large values of the ring, which hold the files of tables.
@@ -80,6 +81,9 @@ func (pl *planner) tablePieces(ctx context.Context, n *Node) (*Node, error) {
 	add := func(p tablePiece) {
 		b, _ := json.Marshal(&p) // it has only strings and numbers
 		pieces.rows, pieces.count = appendRecord(pieces.rows, nil, b), pieces.count+1
+	}
+	if info.Made == nil && n.table.Shape.Key != nil { // an event that lacks the members would give a row of zeros
+		return nil, mesh.Usage("table %q has events, and is no saved set; read it with data.Table in place of data.Load", n.table.Table)
 	}
 	if info.Made == nil {
 		for i, events, parts := int64(0), info.Next-info.First, int64(pieces.parts); i < parts; i++ {

@@ -215,7 +215,12 @@ func (r *Run) failed(s *stage, res *client.TaskResult, err error) error {
 	if s.About != "" && s.Items == nil { // a time limit, for one, names no function
 		message = fmt.Sprintf("step %q (%s): %s", s.Name, s.About, message)
 	}
-	return &client.Error{Code: client.CodeTaskFailed, Message: message, Err: err, Fix: "peer job show " + r.ID()}
+	fix := "peer job show " + r.ID()
+	if !r.owns(s) {
+		message = "a part of a kept set was lost, and cannot be computed again: " + message
+		fix = "if an input has changed since the set was kept, drop the set and run again"
+	}
+	return &client.Error{Code: client.CodeTaskFailed, Message: message, Err: err, Fix: fix}
 }
 
 // take takes in the result of the task at an index of a batch.
