@@ -59,6 +59,8 @@ type walker struct {
 	found   []string
 	deep    bool           // the pattern has **, so a folder that matches its end is searched and not returned
 	visited map[visit]bool // ends loops of links
+
+	resolved map[string]string // folders without their links
 }
 
 // visit is a folder, without links in its path, and the number of parts of the pattern that are left there.
@@ -187,6 +189,16 @@ func unlessAbsent(path string, err error) error {
 // resolve returns the absolute path of a name without links, as far as that can be found.
 func (w *walker) resolve(name string) string {
 	path := In(w.folder, name)
+	if info, err := os.Lstat(path); err == nil && info.Mode().IsRegular() && filepath.IsAbs(path) { // many files share the links of one folder
+		folder, file := filepath.Split(path)
+		if w.resolved == nil {
+			w.resolved = make(map[string]string)
+		}
+		if w.resolved[folder] == "" {
+			w.resolved[folder] = w.resolve(folder)
+		}
+		return filepath.Join(w.resolved[folder], file)
+	}
 	if resolved, err := filepath.EvalSymlinks(path); err == nil {
 		return resolved
 	}
