@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -205,5 +206,21 @@ func TestTimeZoneAtPeers(t *testing.T) {
 	s.ok("table", "refresh", "days")
 	if got, want := s.ok("sql", "from days", "-o", "csv"), "day,n\n2024-01-31,9007199254740993\n2024-02-01,9007199254740993\n"; got != want {
 		t.Errorf("in Berlin: %s, want %s", got, want)
+	}
+}
+
+// The engine ignores the case of names, so a query that has two which differ in nothing else is refused.
+func TestNamesThatDifferInCase(t *testing.T) {
+	t.Parallel()
+	s, _, file := outputShell(t)
+	s.ok("init")
+	s.start()
+	s.ok("sql", "create table CaseA as select 1 x")
+	s.ok("sql", "create table casea as select 2 x")
+	s.run("sql", "from CaseA union all from casea").fails(client.CodeBadQuestion, "differ only in case")
+	lower, upper := file("a.csv", "x\n1\n"), file("A.csv", "x\n2\n")
+	s.run("sql", "from '"+lower+"' union all from '"+upper+"'").fails(client.CodeBadQuestion, "differ only in case")
+	if got := s.ok("sql", "from '"+lower+"' union all from '/"+upper+"'", "-o", "csv"); got != "x\n1\n2\n" && runtime.GOOS == "linux" {
+		t.Errorf("with the advice: %q", got)
 	}
 }

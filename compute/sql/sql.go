@@ -326,6 +326,9 @@ func (q Question) readAll(ctx context.Context, need needs, open openTables) ([]i
 	if q.Options.Progress != nil {
 		q.Options.Progress("", 0)
 	}
+	if err := q.checkCase(need.Files); err != nil {
+		return nil, err
+	}
 	for _, name := range need.Files { // only now is it known which columns a union matches by position
 		if err := need.refuse(name, open); err != nil {
 			return nil, err

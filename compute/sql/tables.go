@@ -37,6 +37,29 @@ func (q Question) quoteTables(need needs) (Question, error) {
 	return q, nil
 }
 
+// checkCase refuses names that differ only in the case of their ASCII letters. The engine would read one of them in place of both.
+func (q Question) checkCase(names []string) error {
+	seen := make(map[string]string)
+	for _, name := range names {
+		key := []byte(name)
+		for i, b := range key {
+			if 'A' <= b && b <= 'Z' {
+				key[i] += 'a' - 'A'
+			}
+		}
+		other, ok := seen[string(key)]
+		if seen[string(key)] = name; !ok || other == name {
+			continue
+		}
+		fix := "put ./ before the name of one of the files, or / before an absolute path"
+		if q.tables[name] && q.tables[other] {
+			fix = "copy one of them first, by: create table NAME as from " + name
+		}
+		return &Error{KindQuestion, fmt.Sprintf("the names %s and %s differ only in case, and one query cannot tell them apart; %s", other, name, fix)}
+	}
+	return nil
+}
+
 // open examines the table that a name stands for.
 func (q Question) open(ctx context.Context, name string, o tabular.Options) (*tabular.Table, error) {
 	if q.tables[name] && q.Events != nil && (o.Format == "" || o.Format == "jsonl") {
