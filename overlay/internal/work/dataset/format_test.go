@@ -20,7 +20,7 @@ func TestFormatsArePinned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, _ := json.Marshal(p); string(b) != goldenProgram || p.Rows.String() != "sort, join, f (good rows), combine by add" {
+	if b, _ := json.Marshal(p); string(b) != goldenProgram || p.Rows.String() != "join, f (good rows), combine by add" {
 		t.Errorf("the program is %s: %s", p.Rows, b)
 	}
 	if got := appendRecord(nil, []byte("k"), []byte("vw")); string(got) != "\x01\x02kvw" {

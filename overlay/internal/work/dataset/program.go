@@ -128,12 +128,18 @@ func (e *expr) walk(visit func(*expr)) {
 	visit(e)
 }
 
-// String lists the operators in the order in which rows pass them.
+// String lists the operators in the order in which rows pass them. The sorts that a join or a group needs count as a part of it.
 func (e *expr) String() string {
+	inner := make(map[*expr]bool)
+	e.walk(func(e *expr) {
+		for _, in := range e.In {
+			inner[in] = in.Op == opSort && (e.Op == opJoin || e.Op == opGroup) && len(in.In) == 1 && in.In[0].Op == opRead
+		}
+	})
 	var words []string
 	e.walk(func(e *expr) {
 		switch {
-		case e.Op == opRead:
+		case e.Op == opRead, inner[e]:
 		case e.Op == opApply && e.Try != "":
 			words = append(words, fmt.Sprintf("%s (%s rows)", e.Func, e.Try))
 		case e.Op == opApply:
