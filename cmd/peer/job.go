@@ -294,6 +294,10 @@ The outputs of a durable list can also go into the folder after --out.`,
 				if c.JSON {
 					return firstError(c.Print(job, nil), cli.JobOutcome(job))
 				}
+				if job.Run == job.ID { // what the tasks of its steps put out means nothing to people
+					noteRows(c, job)
+					return cli.JobOutcome(job)
+				}
 				for _, r := range results {
 					output := r.Output
 					if len(results) > 1 && !raw && !bytes.HasSuffix(output, []byte("\n")) {

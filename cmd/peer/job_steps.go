@@ -42,3 +42,14 @@ func taskOf(job *client.Job, r *client.TaskResult) string {
 	}
 	return fmt.Sprint(r.Index)
 }
+
+// noteRows says where the rows of a run are that has ended well.
+func noteRows(c *cli.Console, job client.Job) {
+	switch {
+	case job.State != "done":
+	case job.Durable:
+		c.Note("the rows of this run are in the ring: peer mapreduce result %s, peer sql result for a query, or data.Result in Go for a dataset", job.ID)
+	default:
+		c.Note("the rows of this run went to the command or program that started it; its steps are in: %s", c.AddHome("peer job show "+job.ID))
+	}
+}

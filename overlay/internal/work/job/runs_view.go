@@ -29,6 +29,9 @@ func (r *Run) view(status func(compute.ID) (compute.JobStatus, bool)) client.Job
 		for peer, tasks := range step.ByPeer {
 			j.ByPeer[peer] += tasks
 		}
+		if j.State == "failed" { // its owner has stopped counting at the first failure
+			j.Steps = withDone(j.Steps, step.ID, step.Done)
+		}
 		if !j.Ended() && !step.Ended() {
 			j.State, j.Why, j.Able, j.Trouble = step.State, step.Why, step.Able, step.Trouble
 		}
@@ -37,6 +40,15 @@ func (r *Run) view(status func(compute.ID) (compute.JobStatus, bool)) client.Job
 		j.Done += step.Tasks
 	}
 	return j
+}
+
+// withDone returns steps in which the one that ran as a job has at least so many tasks done, up to those that are planned.
+func withDone(steps []client.StepStats, job string, done int) []client.StepStats {
+	if i := slices.IndexFunc(steps, func(s client.StepStats) bool { return s.Job == job }); i >= 0 && steps[i].Tasks < min(done, steps[i].Planned) {
+		steps = slices.Clone(steps)
+		steps[i].Tasks = min(done, steps[i].Planned)
+	}
+	return steps
 }
 
 // listRuns returns the runs that are jobs by themselves, and the jobs of the scheduler that are no steps of runs.

@@ -196,7 +196,7 @@ func (r *StoredRows) Close() {}
 func (r *StoredRows) Rows(ctx context.Context) iter.Seq2[client.MapReduceRow, error] {
 	return func(yield func(client.MapReduceRow, error) bool) {
 		if r.out.Head > 0 {
-			yield(client.MapReduceRow{}, mesh.Usage("job %s is no MapReduce; read a list with peer job get, and a dataset with data.Result in Go", r.id))
+			yield(client.MapReduceRow{}, mesh.Usage("job %s is no MapReduce or query; read a list with peer job get, and a dataset with data.Result in Go", r.id))
 			return
 		}
 		file := r.steps.openFile(ctx, r.id, rowsName(r.out.Epoch), r.out.Bytes)
