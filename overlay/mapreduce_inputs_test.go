@@ -267,3 +267,31 @@ func testMapReduceLeavesNothing(t *testing.T) {
 		return nil
 	})
 }
+
+// Lines end with CR where most of them do, in files and in values. Elsewhere a CR is a byte of its line.
+func TestMapReduceOfCRLines(t *testing.T) { virtual(t, testMapReduceOfCRLines) }
+
+func testMapReduceOfCRLines(t *testing.T) {
+	lines := MapReduce("lines/v1", func(_ context.Context, line Line, emit func(string, int)) error {
+		emit(line.Text(), 1)
+		return nil
+	}, func(_ context.Context, _ string, counts iter.Seq[int], emit func(int)) error {
+		emit(addUp(counts))
+		return nil
+	})
+	n := joinTest(t, nil, Config{Workers: 1, Funcs: []AnyFunc{lines}})
+	for text, want := range map[string]string{
+		strings.Repeat("a,x\rb,y\r", 5000): "a,x 5000, b,y 5000", // it is cut into several pieces
+		"a\rb\r\nb\ra":                     "a 2, b 2",
+		"a\r\nb\rb\n":                      "a 1, b\rb 1",
+	} {
+		if _, err := n.Put(t.Context(), "text", []byte(text)); err != nil {
+			t.Fatal(err)
+		}
+		for _, in := range []Inputs{{Keys: []string{"text"}}, {Files: []string{file(t, "a.txt", []byte(text))}}, {Files: []string{file(t, "a.gz", zipped(t, text))}}} {
+			if got, err := runWords(t, n, lines, in); got != want || err != nil {
+				t.Errorf("%.20q in %v%v: got %.40q, %v", text, in.Keys, in.Files, got, err)
+			}
+		}
+	}
+}

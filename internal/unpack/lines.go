@@ -12,6 +12,7 @@ import (
 type Lines struct {
 	Compression string // "gzip", "zstd" or ""
 	UTF16       bool
+	CR          bool  // most of its first lines end with a carriage return alone, as in the files of old Macs
 	Binary      *Kind // not nil if the file has no lines
 }
 
@@ -25,6 +26,7 @@ func Examine(file io.Reader) (Lines, error) {
 	r, _ := Open(io.MultiReader(bytes.NewReader(first[:n]), file), HeadSize) // after an error it has no Head
 	defer r.Close()
 	l := Lines{Compression: r.Compression, UTF16: r.Mark == "UTF-16"}
+	l.CR = bytes.Count(r.Head, []byte{'\r'}) > 2*bytes.Count(r.Head, []byte{'\n'})
 	if l.Binary = r.Binary(); l.Binary == nil && (r.ManyZeros() || r.Mark == "" && isNoise(r.Head)) {
 		l.Binary = &Kind{Name: "binary data, or UTF-16 without a byte-order mark", Fix: "convert it to UTF-8"}
 	}

@@ -23,6 +23,7 @@ type InputFile struct {
 	Size  int64  `json:"size"`
 	Gzip  bool   `json:"gzip,omitempty"`  // it is compressed, by gzip or by zstd
 	UTF16 bool   `json:"utf16,omitempty"` // it is text in UTF-16, with a byte-order mark
+	CR    bool   `json:"cr,omitempty"`    // a carriage return alone ends a line of it too
 	// Table is the name in a query whose rows the file has, and Shared says that each task reads it: see QuestionPart.
 	Table  string `json:"table,omitempty"`
 	Shared bool   `json:"shared,omitempty"`
@@ -90,7 +91,7 @@ func openInput(path string) (InputFile, error) {
 	if err != nil {
 		return none(err.Error(), err)
 	}
-	return InputFile{Name: path, Size: info.Size(), Gzip: lines.Compression != "", UTF16: lines.UTF16, changed: info.ModTime(), lines: lines}, nil
+	return InputFile{Name: path, Size: info.Size(), Gzip: lines.Compression != "", UTF16: lines.UTF16, CR: lines.CR, changed: info.ModTime(), lines: lines}, nil
 }
 
 // CheckFiles returns an error if the MapReduce would read lines of a file that OpenInputs found to hold no text, such as Parquet.

@@ -93,7 +93,7 @@ func (s *Steps) FindInputs(ctx context.Context, files []client.InputFile, prefix
 	for i := range files {
 		f := &files[i]
 		inputs = append(inputs, Input{
-			Name: f.Name, Size: f.Size, Source: f, Format: shuffle.Format{Whole: whole, Gzip: f.Gzip, UTF16: f.UTF16},
+			Name: f.Name, Size: f.Size, Source: f, Format: shuffle.Format{Whole: whole, Gzip: f.Gzip, UTF16: f.UTF16, CR: f.CR && !whole},
 			Table: f.Table, Shared: f.Shared, Task: f.Task, Offer: f.Offer,
 		})
 	}
@@ -170,7 +170,7 @@ func (s *Steps) findValues(ctx context.Context, keys []string, whole bool) ([]In
 		}
 		inputs[i] = Input{
 			Name: keys[i], Size: value.Record.Size, Version: value.Record.Version,
-			Format: shuffle.Format{Whole: whole, Gzip: lines.Compression != "", UTF16: lines.UTF16},
+			Format: shuffle.Format{Whole: whole, Gzip: lines.Compression != "", UTF16: lines.UTF16, CR: lines.CR && !whole},
 		}
 		return nil
 	})
