@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -111,11 +112,11 @@ func decodeList(value []byte) (accessList, error) {
 func listKey(path string) []byte { return counterKey(path, storedList) }
 
 // distinguishedName matches a name of RFC 2253, with the keywords that Java knows. Like Java, it takes the empty name.
-var distinguishedName = func() *regexp.Regexp {
+var distinguishedName = sync.OnceValue(func() *regexp.Regexp {
 	const part = `\s*(CN|C|L|ST?|OU?|T|IP|STREET|DC|DNQ(UALIFIER)?|SURNAME|GIVENNAME|INITIALS|GENERATION|EMAIL(ADDRESS)?|UID|SERIALNUMBER|(OID\.)?\d+(\.\d+)+)` +
 		`\s*=(\s*"([^"\\]|\\.)*"\s*|([^,;+"<>\\]|\\.)*)`
 	return regexp.MustCompile(`(?is)^(` + part + `([,;+]` + part + `)*)?$`)
-}()
+})
 
 // fault says what is wrong with an identity in a list, or returns "".
 func (i identity) fault() string {
@@ -129,7 +130,7 @@ func (i identity) fault() string {
 		_, err := port.ParseNetwork(i.id)
 		valid, want = err == nil, "an address, or ADDRESS/BITS"
 	case schemeX509:
-		valid, want = distinguishedName.MatchString(i.id), "the subject of a certificate, such as CN=app,O=example"
+		valid, want = distinguishedName().MatchString(i.id), "the subject of a certificate, such as CN=app,O=example"
 	default:
 		return fmt.Sprintf("the scheme %.40q is not supported", i.scheme)
 	}
