@@ -60,7 +60,7 @@ func TestClosedRing(t *testing.T) {
 
 	var d client.Diagnosis
 	ada.doc(&d, "doctor")
-	if out := ada.ok("doctor"); d.Failed() > 0 || len(d.Checks) < 8 || !strings.Contains(out, "warn  reach") || !strings.Contains(out, "fix: at ada, bob: peer run --listen") {
+	if out := ada.ok("doctor"); d.Failed() > 0 || len(d.Checks) < 8 || !strings.Contains(out, "ok    reach   loopback only, like all peers") {
 		t.Errorf("%+v\n%s", d, out)
 	}
 	t.Run("refused", func(t *testing.T) { testRefused(t, first, second, token) })

@@ -103,16 +103,32 @@ func runDemo(ctx context.Context, c *cli.Console, n int, once bool) (err error) 
 	return site.Serve(ctx)
 }
 
+// play runs all steps. An error ends the story. What did not hold is in doc.Failed, and the story goes on.
+func (s *story) play(ctx context.Context) error {
+	defer func() { s.doc.WallS = time.Since(s.start).Seconds() }()
+	s.named = make(cli.PeerNames)
+	for _, node := range s.ring.Nodes() {
+		s.named[node.ID()] = node.Name()
+	}
+	for _, step := range []func(context.Context) error{s.agree, s.keep, s.read, s.work, s.count, s.lock, s.click, s.kill, s.revive} {
+		if err := bounded(ctx, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// bounded runs a step with a time limit.
+func bounded(ctx context.Context, step func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	return step(ctx)
+}
+
 // invocation returns how the program was started, for commands that people can copy.
 func invocation() string {
 	if exe, err := os.Executable(); err == nil && strings.Contains(exe, "go-build") {
 		return "go run ./cmd/peer"
 	}
 	return os.Args[0]
-}
-
-// demoNames are the names of the peers in a demo.
-var demoNames = []string{
-	"ada", "bela", "ciro", "dora", "enzo", "fina", "gino", "hana", "ivo", "juno",
-	"kira", "luca", "mira", "nico", "olga", "pia", "quin", "rosa", "saul", "tess",
 }

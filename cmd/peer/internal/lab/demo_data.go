@@ -3,11 +3,8 @@ package lab
 import (
 	"context"
 	"fmt"
-	"iter"
 	"math/rand/v2"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/chorus-net/chorus/internal/query"
 	"github.com/chorus-net/chorus/overlay"
@@ -22,28 +19,6 @@ const (
 	storyStream    = "views"
 	storyQuery     = "select page, count(*) as views from " + storyTable + " group by page, window(5 seconds)"
 )
-
-// demoWords returns a MapReduce that counts words. Its tasks write logs.
-func demoWords() *overlay.MapReducer[string, int, int] {
-	return overlay.MapReduce("words/v1",
-		func(ctx context.Context, line overlay.Line, emit func(string, int)) error {
-			words := strings.FieldsFunc(line.Text(), func(r rune) bool { return !unicode.IsLetter(r) })
-			fmt.Fprintf(overlay.Log(ctx), "%s has %d words\n", line.Input, len(words))
-			for _, word := range words {
-				emit(word, 1)
-			}
-			return nil
-		},
-		func(ctx context.Context, word string, counts iter.Seq[int], emit func(int)) error {
-			sum := 0
-			for n := range counts {
-				sum += n
-			}
-			fmt.Fprintf(overlay.Log(ctx), "%s: %d\n", word, sum)
-			emit(sum)
-			return nil
-		})
-}
 
 // count counts the words of the songs by a durable MapReduce, which stays to be seen when its peer is killed.
 func (s *story) count(ctx context.Context) (err error) {

@@ -11,6 +11,18 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
+const (
+	replicas = 3 // of each key, the default of a ring
+	// stepTimeout is how long each step of the story may take, and the start of a peer.
+	stepTimeout = 30 * time.Second
+)
+
+// demoNames are the names of the peers in a demo.
+var demoNames = []string{
+	"ada", "bela", "ciro", "dora", "enzo", "fina", "gino", "hana", "ivo", "juno",
+	"kira", "luca", "mira", "nico", "olga", "pia", "quin", "rosa", "saul", "tess",
+}
+
 // demoZones are given to the peers in turn. There is one for each replica of a key.
 var demoZones = [replicas]string{"north", "south", "west"}
 

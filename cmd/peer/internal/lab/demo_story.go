@@ -18,14 +18,11 @@ const (
 	// storyKey is the key that is read in the story.
 	storyKey    = "songs/aria"
 	storyKeys   = 100       // how many keys are stored
-	replicas    = 3         // of each key, the default of a ring
 	storyTasks  = 200       // how many tasks are submitted
 	storyPrimes = 2_500_000 // input of the first task, for a few milliseconds of work
 	// agreeSoon is how long the peers take to agree on an idle machine. If it takes longer, the
 	// demo says so.
 	agreeSoon = 3 * time.Second
-	// stepTimeout is how long each step may take.
-	stepTimeout = 30 * time.Second
 )
 
 // songs are the keys that the story prints, with their values.
@@ -95,28 +92,6 @@ func (s *story) show(t *cli.Table) {
 	for _, line := range cli.Lines(b.String()) {
 		fmt.Fprintf(s.out, "        %s\n", line)
 	}
-}
-
-// play runs all steps. An error ends the story. What did not hold is in doc.Failed, and the story goes on.
-func (s *story) play(ctx context.Context) error {
-	defer func() { s.doc.WallS = time.Since(s.start).Seconds() }()
-	s.named = make(cli.PeerNames)
-	for _, node := range s.ring.Nodes() {
-		s.named[node.ID()] = node.Name()
-	}
-	for _, step := range []func(context.Context) error{s.agree, s.keep, s.read, s.work, s.count, s.lock, s.click, s.kill, s.revive} {
-		if err := bounded(ctx, step); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// bounded runs a step with a time limit.
-func bounded(ctx context.Context, step func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
-	return step(ctx)
 }
 
 // agree waits until all peers see the same ring, and prints which share of the keys each one owns.
