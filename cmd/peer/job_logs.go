@@ -80,7 +80,7 @@ func printLogs(ctx context.Context, c *cli.Console, cl *client.Client, q client.
 
 // warnOfLostLogs says that the owner of a durable run cannot tell the logs of its tasks.
 func warnOfLostLogs(ctx context.Context, c *cli.Console, cl *client.Client, id, owner string) {
-	c.Warn("the logs of this run's tasks were at its owner %s, which does not answer or no longer has them", owner)
+	c.Warn("logs of this run's tasks may be missing: they were at %s, which has stopped since or does not answer", owner)
 	if job, err := cl.JobPart(ctx, withoutResults(id)); err == nil && strings.HasPrefix(job.Code, client.ListCode) {
 		c.Note("each task's log is also in: %s", c.AddHome("peer job get "+id+" -o json"))
 	}

@@ -37,7 +37,7 @@ type LogEntry struct {
 	// Silent says that Peer has tasks of the job and does not answer, or is of a release that cannot. Their logs come when they end.
 	// Index is -1 then, and the entry has nothing else.
 	Silent bool `json:"silent,omitempty"`
-	// Lost says that the logs of a durable run's tasks are missing. Peer owned the run, and has stopped since, does not answer, or
+	// Lost says that logs of a durable run's tasks may be missing. Peer owned the run, and has stopped since, does not answer, or
 	// is of a release that cannot. Index is -1 then, and the entry has nothing else.
 	Lost bool `json:"lost,omitempty"`
 }

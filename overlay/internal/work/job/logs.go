@@ -136,7 +136,7 @@ func (r *logReader) read(ctx context.Context, id compute.ID) error {
 		}
 	}
 	if r.part.Ended = j.Ended(); run.led {
-		return r.readJob(ctx, id, r.d.Durable.Owned(id) == nil)
+		return r.readLed(ctx, id)
 	}
 	return nil
 }

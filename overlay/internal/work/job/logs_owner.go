@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,6 +38,18 @@ func (r *logReader) readElsewhere(ctx context.Context, id compute.ID) error {
 	}
 	if err = r.readJob(ctx, id, true); err == nil && r.part.Ended && !r.lastLine {
 		r.part.Entries = append(r.part.Entries, client.LogEntry{Index: -1, Peer: r.d.mesh.FormatID(ledger.Owner), Lost: true})
+	}
+	return err
+}
+
+// readLed ends read for a durable run of this peer. The logs that earlier owners had are not here.
+func (r *logReader) readLed(ctx context.Context, id compute.ID) error {
+	if err := r.readJob(ctx, id, r.d.Durable.Owned(id) == nil); err != nil || !r.part.Ended || r.lastLine {
+		return err
+	}
+	s, err := r.d.Durable.Read(ctx, id)
+	if err == nil && s.Ledger.Epoch > 1 {
+		r.part.Entries = append(r.part.Entries, client.LogEntry{Index: -1, Peer: r.d.mesh.FormatID(cmp.Or(s.Origin.By, s.Ledger.Owner)), Lost: true})
 	}
 	return err
 }

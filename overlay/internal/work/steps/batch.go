@@ -316,7 +316,10 @@ func (b *batch) read(at int, res *client.TaskResult) (w written, missed []miss, 
 	}
 	var out result
 	if err := json.Unmarshal(res.Output, &out); err != nil {
-		return w, nil, fmt.Errorf("read what it wrote: %w", err)
+		return w, nil, &client.Error{
+			Code: client.CodeUsage, Message: fmt.Sprintf("the function is no MapReduce, and no dataset: its output is not that of a step (%v)", err),
+			Fix: "name a function that overlay.MapReduce has made, or the modules of a map and a reduce function; run any other function as a job",
+		}
 	}
 	if out.readOlder(b.tasks[at].Step); len(out.Missed) > 0 {
 		return w, out.Missed, b.tasks[at].Step.checkMisses(out.Missed)
