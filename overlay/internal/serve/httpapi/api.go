@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/chorus-net/chorus/internal/probe"
@@ -100,14 +101,16 @@ type route struct {
 }
 
 // routes are all routes, by the method and the path as openapi.json has them. Those of keys, registers, jobs and the weight
-// stand beside their functions.
-var routes = joinRoutes(keyRoutes, registerRoutes, jobRoutes, logRoutes, listRoutes, serverRoutes, weightRoutes,
-	txnRoutes, lockRoutes, namespaceRoutes, tableRoutes, sqlRoutes, mapReduceRoutes, healthRoutes, map[string]route{
-		"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
-		"GET " + probe.Ready:   {},
-		"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
-		"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
-	})
+// stand beside their functions. They are made when they are first used, since most commands serve no HTTP.
+var routes = sync.OnceValue(func() map[string]route {
+	return joinRoutes(keyRoutes(), registerRoutes(), jobRoutes(), logRoutes(), listRoutes(), serverRoutes(), weightRoutes(),
+		txnRoutes(), lockRoutes(), namespaceRoutes(), tableRoutes(), sqlRoutes(), mapReduceRoutes(), healthRoutes(), map[string]route{
+			"GET " + probe.Live:    {}, // ServeHTTP answers the probes before it looks at the caller
+			"GET " + probe.Ready:   {},
+			"GET /v1/openapi.json": {roleNone, nil, getOpenAPI},
+			"GET /v1/changes":      {roleRead, []string{"prefix", "cursor", "existing", "registers"}, getChanges},
+		})
+})
 
 func joinRoutes(groups ...map[string]route) map[string]route {
 	all := make(map[string]route)
@@ -159,7 +162,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, by *caller) error {
 	if err != nil {
 		return err
 	}
-	to, ok := routes[r.Method+" "+path]
+	to, ok := routes()[r.Method+" "+path]
 	if !ok {
 		return noRoute(w, r.Method, path)
 	}
@@ -257,6 +260,9 @@ func newErrorDoc(e *client.Error) (doc errorDoc) {
 	doc.Error.Code, doc.Error.Message, doc.Error.Fix = e.Code, e.Message, e.Fix
 	if e.Fix == "" && e.Code.Exit() == client.CodeUsage.Exit() {
 		doc.Error.Fix = "GET /v1/openapi.json says what is right"
+	}
+	if e.Fix == "" && e.Code == client.CodeNotFound {
+		doc.Error.Fix = "check the names in the request; GET /v1/keys lists the keys"
 	}
 	for _, same := range sameAsCommand {
 		if strings.HasPrefix(e.Fix, same.command) {

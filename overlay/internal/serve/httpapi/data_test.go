@@ -66,6 +66,11 @@ func TestOrderedKeys(t *testing.T) {
 	s.want(200, `"succeeded":true`, "POST", "/v1/txn", "", move)
 	s.want(200, `"value":"NDA="`, "POST", "/v1/txn", "", move)
 	s.want(400, "exactly one", "POST", "/v1/txn", "", `{"if":[{"key":"bank/a","missing":true,"text":"1"}]}`)
+	s.want(200, `"succeeded":false`, "POST", "/v1/txn", "", `{"if":[{"key":"bank/ada","version":`+strings.Trim(tag, `"`)+`}]}`)
+	s.want(200, `"succeeded":true`, "POST", "/v1/txn", "", `{"if":[{"key":"bank/ada","version":`+s.call("GET", key, "bank/ada").Header.Get("ETag")+`}]}`)
+	s.want(400, "text in place of value", "POST", "/v1/txn", "", `{"then":[{"do":"put","key":"bank/a","value":"100"}]}`)
+	s.want(400, "key has the JSON type number, and must be a string", "POST", "/v1/txn", "", `{"if":[{"key":1}]}`)
+	s.want(400, "must be a string", "PATCH", "/v1/namespaces/{namespace}", "cache", `{"w":2}`)
 	s.want(400, "twice", "POST", "/v1/txn", "", `{"then":[{"do":"get","key":"bank/a","key":"bank/b"}]}`)
 	s.want(200, `"value":"MzA="`, "GET", "/v1/keys?prefix=bank/&values=true", "")
 	s.want(200, "version", "PUT", key, "big/a", strings.Repeat("x", 600<<10))
@@ -170,6 +175,9 @@ func TestSQL(t *testing.T) {
 
 	s.want(200, `"into":"counts"`, "POST", "/v1/streams", "", `{"query":"select count(*) n from clicks group by window(1 minute)","into":"counts"}`)
 	s.want(200, `"counts"`, "GET", "/v1/streams", "")
+	s.want(409, "DELETE /v1/streams", "DELETE", "/v1/tables/{table}", "clicks")
+	s.want(200, "", "POST", "/v1/events/{table}", "odd", strings.Repeat(`{"v":1}`, 200)+`{"v":"x"}`)
+	s.want(422, "bad-file", "POST", "/v1/sql", "", "select sum(v) from odd")
 	s.want(204, "", "DELETE", "/v1/streams/{stream}", "counts")
 }
 

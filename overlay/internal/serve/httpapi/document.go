@@ -2,10 +2,13 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"strings"
 
 	"github.com/chorus-net/chorus/internal/units"
@@ -28,9 +31,35 @@ func decodeStrictly(r io.Reader, doc any) error {
 	in = json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(doc); err != nil {
-		return err
+		return inJSONTerms(err)
 	}
 	return checkOnce(text, maxDepth)
+}
+
+// inJSONTerms returns an error of encoding/json without the names of Go's types.
+func inJSONTerms(err error) error {
+	if e, ok := errors.AsType[base64.CorruptInputError](err); ok {
+		return fmt.Errorf("a field that holds bytes is not in base64 (at byte %d); send plain text as text in place of value, or as texts in place of inputs", int64(e))
+	}
+	e, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	if !ok {
+		return err
+	}
+	want := "a whole number"
+	switch kind := e.Type.Kind(); {
+	case kind == reflect.String:
+		want = "a string"
+	case kind == reflect.Bool:
+		want = "true or false"
+	case kind == reflect.Slice && e.Type.Elem().Kind() == reflect.Uint8:
+		want = "a string in base64"
+	case kind == reflect.Slice:
+		want = "an array"
+	case kind == reflect.Struct || kind == reflect.Map:
+		want = "an object"
+	}
+	field := cmp.Or(e.Field[strings.LastIndexByte(e.Field, '.')+1:], "the value")
+	return fmt.Errorf("%s has the JSON type %s, and must be %s", field, e.Value, want)
 }
 
 // checkOnce returns an error if an object, or one that is nested in it, has a field twice. text is valid JSON.

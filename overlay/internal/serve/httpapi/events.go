@@ -37,7 +37,7 @@ func postEvents(w http.ResponseWriter, r request) error {
 		return err
 	}
 	done, err := r.api.peer.Append(r.Context(), spec)
-	return respond(w, done, err)
+	return respond(w, done, inUse(err))
 }
 
 // splitEvents returns the events of JSON Lines, or of a JSON array.

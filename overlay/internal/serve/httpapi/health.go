@@ -13,10 +13,12 @@ import (
 const healthFor = time.Second
 
 // The status of these is 200 also if the ring is not well: a program that takes peers out by their status would take out all of them.
-var healthRoutes = map[string]route{
-	"GET /v1/health":   {roleRead, nil, getHealth},
-	"GET /v1/peers":    {roleRead, nil, getPeers},
-	"GET /v1/findings": {roleMember, nil, getFindings}, // they name homes and ports of other machines
+func healthRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/health":   {roleRead, nil, getHealth},
+		"GET /v1/peers":    {roleRead, nil, getPeers},
+		"GET /v1/findings": {roleMember, nil, getFindings}, // they name homes and ports of other machines
+	}
 }
 
 // health has the latest answers about the ring.

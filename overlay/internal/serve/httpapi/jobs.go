@@ -32,11 +32,13 @@ type jobDoc struct {
 	Memory   size     `json:"memory"`
 }
 
-var jobRoutes = map[string]route{
-	"GET /v1/jobs":          {roleMember, nil, listJobs},
-	"POST /v1/jobs":         {roleSubmit, nil, postJob},
-	"GET /v1/jobs/{job}":    {roleSubmit, []string{"from", "wait"}, getJob},
-	"DELETE /v1/jobs/{job}": {roleSubmit, nil, deleteJob},
+func jobRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/jobs":          {roleMember, nil, listJobs},
+		"POST /v1/jobs":         {roleSubmit, nil, postJob},
+		"GET /v1/jobs/{job}":    {roleSubmit, []string{"from", "wait"}, getJob},
+		"DELETE /v1/jobs/{job}": {roleSubmit, nil, deleteJob},
+	}
 }
 
 // postJob submits a job, and answers with its ID.

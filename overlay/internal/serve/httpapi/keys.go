@@ -28,13 +28,15 @@ const (
 	binaryMark = "_base64/"
 )
 
-var keyRoutes = map[string]route{
-	"GET /v1/keys":          {roleRead, []string{"prefix", "after", "limit", "values"}, listKeys},
-	"DELETE /v1/keys":       {roleMember, []string{"prefix", "any-namespace", "w"}, deletePrefix},
-	"GET /v1/keys/{key}":    {roleRead, []string{"r"}, getKey},
-	"HEAD /v1/keys/{key}":   {roleRead, []string{"r"}, getKey},
-	"PUT /v1/keys/{key}":    {roleMember, []string{"w", "ttl", "token"}, putKey},
-	"DELETE /v1/keys/{key}": {roleMember, []string{"w", "token"}, deleteKey},
+func keyRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/keys":          {roleRead, []string{"prefix", "after", "limit", "values"}, listKeys},
+		"DELETE /v1/keys":       {roleMember, []string{"prefix", "any-namespace", "w"}, deletePrefix},
+		"GET /v1/keys/{key}":    {roleRead, []string{"r"}, getKey},
+		"HEAD /v1/keys/{key}":   {roleRead, []string{"r"}, getKey},
+		"PUT /v1/keys/{key}":    {roleMember, []string{"w", "ttl", "token"}, putKey},
+		"DELETE /v1/keys/{key}": {roleMember, []string{"w", "token"}, deleteKey},
+	}
 }
 
 // getKey answers with a value, or a part of it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -30,10 +31,12 @@ type listDoc struct {
 	InOrder bool              `json:"in_order"`
 }
 
-var listRoutes = map[string]route{
-	"POST /v1/lists":      {roleSubmit, nil, postList},
-	"GET /v1/lists/{job}": {roleSubmit, []string{"in_order"}, getList},
-	"GET /v1/programs":    {roleSubmit, nil, listPrograms},
+func listRoutes() map[string]route {
+	return map[string]route{
+		"POST /v1/lists":      {roleSubmit, nil, postList},
+		"GET /v1/lists/{job}": {roleSubmit, []string{"in_order"}, getList},
+		"GET /v1/programs":    {roleSubmit, nil, listPrograms},
+	}
 }
 
 // postList starts a list, and answers with its results as they come. Of a durable list it sends only the first line.
@@ -155,6 +158,11 @@ func getList(w http.ResponseWriter, r request) error {
 		return usage("take true or false", "in_order: %.40q", order)
 	}
 	run, err := r.api.peer.FollowList(r.Context(), r.key, client.ListSpec{InOrder: order == "true"})
+	if errors.Is(err, client.ErrNotFound) {
+		if job, bad := r.api.calls.JobPart(r.Context(), client.JobQuery{ID: r.key, Bytes: 1, Bare: true}); bad == nil && !job.Durable {
+			return usage(`start it with "durable":true`, "job %s is not durable, so only the request that started it gets its results", r.key)
+		}
+	}
 	if err != nil {
 		return err
 	}

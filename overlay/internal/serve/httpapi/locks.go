@@ -20,12 +20,14 @@ const (
 
 // The peer keeps nothing for a holder, and renews nothing for it. So a holder that vanishes loses the lock after its time to
 // live, and one whose peer fails goes on at another peer.
-var lockRoutes = map[string]route{
-	"GET /v1/locks":           {roleRead, []string{"namespace", "after"}, listLocks},
-	"GET /v1/locks/{lock}":    {roleRead, []string{"seen", "wait"}, getLock},
-	"POST /v1/locks/{lock}":   {roleMember, []string{"ttl", "wait"}, postLock},
-	"PUT /v1/locks/{lock}":    {roleMember, []string{"lease"}, renewLock},
-	"DELETE /v1/locks/{lock}": {roleMember, []string{"lease"}, deleteLock},
+func lockRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/locks":           {roleRead, []string{"namespace", "after"}, listLocks},
+		"GET /v1/locks/{lock}":    {roleRead, []string{"seen", "wait"}, getLock},
+		"POST /v1/locks/{lock}":   {roleMember, []string{"ttl", "wait"}, postLock},
+		"PUT /v1/locks/{lock}":    {roleMember, []string{"lease"}, renewLock},
+		"DELETE /v1/locks/{lock}": {roleMember, []string{"lease"}, deleteLock},
+	}
 }
 
 // postLock takes a lock, or wins an election. The body is the value that others see while the caller holds it.

@@ -6,8 +6,10 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-var logRoutes = map[string]route{
-	"GET /v1/jobs/{job}/logs": {roleSubmit, []string{"after", "follow", "last_line"}, getLogs},
+func logRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/jobs/{job}/logs": {roleSubmit, []string{"after", "follow", "last_line"}, getLogs},
+	}
 }
 
 // getLogs answers with the next pieces of the logs of a job's tasks.

@@ -9,9 +9,11 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-var mapReduceRoutes = map[string]route{
-	"POST /v1/mapreduce":      {roleSubmit, nil, postMapReduce},
-	"GET /v1/mapreduce/{job}": {roleSubmit, nil, getMapReduce},
+func mapReduceRoutes() map[string]route {
+	return map[string]route{
+		"POST /v1/mapreduce":      {roleSubmit, nil, postMapReduce},
+		"GET /v1/mapreduce/{job}": {roleSubmit, nil, getMapReduce},
+	}
 }
 
 // mapReduceDoc is the part of a client.MapReduceSpec that names no file of the host.

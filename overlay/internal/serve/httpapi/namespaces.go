@@ -13,13 +13,15 @@ import (
 // maxNamespaces bounds a page of namespaces.
 const maxNamespaces = 100
 
-var namespaceRoutes = map[string]route{
-	"GET /v1/namespaces":               {roleRead, []string{"after"}, listNamespaces},
-	"GET /v1/namespaces/{namespace}":   {roleRead, nil, getNamespace},
-	"PATCH /v1/namespaces/{namespace}": {roleMember, nil, patchNamespace},
-	"GET /v1/guards":                   {roleRead, []string{"namespace"}, listGuards},
-	"PUT /v1/guards/{key}":             {roleMember, []string{"lock"}, putGuard},
-	"DELETE /v1/guards/{key}":          {roleMember, nil, deleteGuard},
+func namespaceRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/namespaces":               {roleRead, []string{"after"}, listNamespaces},
+		"GET /v1/namespaces/{namespace}":   {roleRead, nil, getNamespace},
+		"PATCH /v1/namespaces/{namespace}": {roleMember, nil, patchNamespace},
+		"GET /v1/guards":                   {roleRead, []string{"namespace"}, listGuards},
+		"PUT /v1/guards/{key}":             {roleMember, []string{"lock"}, putGuard},
+		"DELETE /v1/guards/{key}":          {roleMember, nil, deleteGuard},
+	}
 }
 
 func listNamespaces(w http.ResponseWriter, r request) error {
@@ -51,7 +53,7 @@ func patchNamespace(w http.ResponseWriter, r request) error {
 		known = append(known, s.Heading())
 		if text, ok := doc[s.Heading()]; ok {
 			if err := decodeSetting(text, s.Field(&ns)); err != nil {
-				return usage("", "settings: %s: %v", s.Heading(), err)
+				return usage(`spell them as in {"class":"eventual","w":"quorum","r":"one","ttl":"24h"}`, "settings: %s: %v", s.Heading(), inJSONTerms(err))
 			}
 			names = append(names, s.Name)
 			delete(doc, s.Heading())

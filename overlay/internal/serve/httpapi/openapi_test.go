@@ -17,7 +17,7 @@ var rewrite = flag.Bool("rewrite", false, "add new routes and parameters to the 
 // Programs name routes and parameters, and their tokens have roles.
 func TestRoutesArePinned(t *testing.T) {
 	var lines []string
-	for name, r := range routes {
+	for name, r := range routes() {
 		lines = append(lines, name+" for "+r.role.String())
 		for _, param := range r.params {
 			lines = append(lines, name+"?"+param)
@@ -40,7 +40,7 @@ func TestRoutesAreDescribed(t *testing.T) {
 		for method, op := range item.Operations() {
 			name := method + " " + path
 			described[name] = true
-			r, ok := routes[name]
+			r, ok := routes()[name]
 			if !ok {
 				t.Errorf("%s is described, and there is no such route", name)
 				continue
@@ -59,7 +59,7 @@ func TestRoutesAreDescribed(t *testing.T) {
 			}
 		}
 	}
-	for name := range maps.Keys(routes) {
+	for name := range maps.Keys(routes()) {
 		if !described[name] {
 			t.Errorf("%s is not described", name)
 		}

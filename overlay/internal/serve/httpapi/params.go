@@ -114,6 +114,14 @@ func noContent(w http.ResponseWriter, err error) error {
 	return err
 }
 
+// inUse gives a conflict the status 409. Its usual status, 412, is for the conditions of a request.
+func inUse(err error) error {
+	if errors.Is(err, client.ErrConflict) {
+		return &statusError{http.StatusConflict, err}
+	}
+	return err
+}
+
 // respond answers with a document, unless there is an error.
 func respond(w http.ResponseWriter, doc any, err error) error {
 	if err != nil {

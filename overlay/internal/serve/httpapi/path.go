@@ -61,7 +61,7 @@ func encodeKey(key string) string {
 // noRoute returns the error of a path or a method that the API does not have.
 func noRoute(w http.ResponseWriter, method, path string) error {
 	var allowed []string
-	for r := range routes {
+	for r := range routes() {
 		if has, at, _ := strings.Cut(r, " "); at == path {
 			allowed = append(allowed, has)
 		}

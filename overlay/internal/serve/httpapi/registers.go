@@ -29,13 +29,15 @@ type registerDoc struct {
 	Expires time.Time `json:"expires,omitzero"`
 }
 
-var registerRoutes = map[string]route{
-	"GET /v1/registers":          {roleRead, []string{"prefix", "after", "limit"}, listRegisters},
-	"GET /v1/registers/{key}":    {roleRead, nil, getRegister},
-	"HEAD /v1/registers/{key}":   {roleRead, nil, getRegister},
-	"PUT /v1/registers/{key}":    {roleMember, []string{"ttl"}, putRegister},
-	"POST /v1/registers/{key}":   {roleMember, []string{"by"}, countRegister},
-	"DELETE /v1/registers/{key}": {roleMember, nil, deleteRegister},
+func registerRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/registers":          {roleRead, []string{"prefix", "after", "limit"}, listRegisters},
+		"GET /v1/registers/{key}":    {roleRead, nil, getRegister},
+		"HEAD /v1/registers/{key}":   {roleRead, nil, getRegister},
+		"PUT /v1/registers/{key}":    {roleMember, []string{"ttl"}, putRegister},
+		"POST /v1/registers/{key}":   {roleMember, []string{"by"}, countRegister},
+		"DELETE /v1/registers/{key}": {roleMember, nil, deleteRegister},
+	}
 }
 
 // getRegister answers with the value of a register.

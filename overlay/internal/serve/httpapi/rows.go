@@ -23,9 +23,11 @@ var (
 	rowTypes = map[string]string{"jsonl": "application/x-ndjson", "csv": "text/csv; charset=utf-8", "parquet": "application/vnd.apache.parquet"}
 )
 
-var sqlRoutes = map[string]route{
-	"GET /v1/sql":  {roleRead, append([]string{"q"}, sqlParams...), askSQL},
-	"POST /v1/sql": {roleRead, sqlParams, askSQL},
+func sqlRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/sql":  {roleRead, append([]string{"q"}, sqlParams...), askSQL},
+		"POST /v1/sql": {roleRead, sqlParams, askSQL},
+	}
 }
 
 // askSQL answers a query with its rows. They are complete before the first is sent, so the answer has its length.
@@ -42,7 +44,10 @@ func askSQL(w http.ResponseWriter, r request) error {
 	a, err := r.api.parts.Queries.Ask(r.Context(), in)
 	if e := client.AsError(err); e != nil {
 		if strings.Contains(e.Fix, "--") && e.Code != client.CodeDiskFull {
-			e.Fix += " (over HTTP a flag is a parameter: --text id is text=id)"
+			e.Fix += " (over HTTP a flag is a parameter: --text id is text=id. --bad has none)"
+		}
+		if e.Code == client.CodeBadFile { // the peer has not failed, and a repeat would not help
+			return &statusError{http.StatusUnprocessableEntity, e}
 		}
 		return e
 	}

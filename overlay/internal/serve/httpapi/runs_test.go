@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -113,7 +114,7 @@ func TestMapReduce(t *testing.T) {
 	}
 	const bad = `{"key":"2","value":"1"}` + "\n" + `{"bad":{"data":"bWFueQ==","input":"odd","offset":2,"reason":`
 	a.want(200, bad, "POST", path, "", `{"func":"tally/v1","keys":["odd"],"skip_bad":true}`)
-	for _, body := range []string{`{"prefix":"n/"}`, `{"func":"tally/v1"}`, `{"func":"tally/v1","files":[{"name":"a"}]}`, `{"func":"nobody/v1","prefix":"n/"}`, `{"func":"tally/v1","prefix":"none/"}`} {
+	for _, body := range []string{`{"prefix":"n/"}`, `{"func":"tally/v1"}`, `{"func":"tally/v1","files":[{"name":"a"}]}`, `{"func":"nobody/v1","prefix":"n/"}`, `{"func":"wordcount","prefix":"n/"}`, `{"func":"tally/v1","prefix":"none/"}`} {
 		if got := a.call("POST", path, "", body); got.StatusCode/100 != 4 || got.code() == "" {
 			t.Errorf("%s: %d %s", body, got.StatusCode, got.body)
 		}
@@ -129,6 +130,20 @@ func TestMapReduce(t *testing.T) {
 	b.want(404, "not-found", "GET", path+"/{job}", strings.Repeat("0", len(job)))
 	b.want(200, `"step":"map"`, "GET", "/v1/jobs/{job}/logs", job)
 	owner.Kill()
+	b.want(200, `"lost":true`, "GET", "/v1/jobs/{job}/logs", job)
+}
+
+// A run that another peer has taken over says that logs may be missing.
+func TestLogsAfterATakeover(t *testing.T) {
+	t.Parallel()
+	owner, a, b := numbers(t)
+	job := jobOf(a.want(200, "job", "POST", "/v1/lists", "", `{"code":{"func":"sleep"},"texts":["1h"],"durable":true}`))
+	owner.Kill()
+	wait.For(t, "another peer owns the job", func() bool {
+		var run client.Job
+		return json.Unmarshal(b.plain("GET", "/v1/jobs/"+job).body, &run) == nil && run.Epoch > 1
+	})
+	b.want(204, "", "DELETE", "/v1/jobs/{job}", job)
 	b.want(200, `"lost":true`, "GET", "/v1/jobs/{job}/logs", job)
 }
 
@@ -164,8 +179,10 @@ func TestLists(t *testing.T) {
 	t.Parallel()
 	_, a, b := numbers(t)
 	const outputs = `"outputs":[{"file":false,"suffix":"","data":"QQ=="}]}` + "\n" + `{"end":true}`
-	a.want(200, outputs, "POST", "/v1/lists", "", `{"code":{"func":"upper/v1"},"texts":["a"]}`)
-	job := jobOf(a.want(200, `"tasks":2`, "POST", "/v1/lists", "", `{"code":{"func":"primes"},"texts":["10","many"],"durable":true}`))
+	job := jobOf(a.want(200, outputs, "POST", "/v1/lists", "", `{"code":{"func":"upper/v1"},"texts":["a"]}`))
+	a.want(400, "not durable", "GET", "/v1/lists/{job}", job)
+	a.want(404, "GET /v1/keys", "POST", "/v1/lists", "", `{"code":{"func":"upper/v1"},"texts":["none"],"keys":true}`)
+	job = jobOf(a.want(200, `"tasks":2`, "POST", "/v1/lists", "", `{"code":{"func":"primes"},"texts":["10","many"],"durable":true}`))
 	b.want(200, `"data":"NA=="`, "GET", "/v1/lists/{job}?in_order=true", job)
 	if text := b.logs(job); !strings.Contains(text, "want a number") {
 		t.Errorf("the logs are %q", text)

@@ -7,9 +7,11 @@ import (
 )
 
 // serverRoutes promote and demote peers. No route makes an inviter or a token: who may write keys may not let peers in.
-var serverRoutes = map[string]route{
-	"PUT /v1/servers/{peer}":    {roleMember, nil, putServer},
-	"DELETE /v1/servers/{peer}": {roleMember, nil, deleteServer},
+func serverRoutes() map[string]route {
+	return map[string]route{
+		"PUT /v1/servers/{peer}":    {roleMember, nil, putServer},
+		"DELETE /v1/servers/{peer}": {roleMember, nil, deleteServer},
+	}
 }
 
 func putServer(w http.ResponseWriter, r request) error {

@@ -10,16 +10,18 @@ import (
 // maxStreamDoc bounds the body that starts a stream.
 const maxStreamDoc = 256 << 10
 
-var tableRoutes = map[string]route{
-	"GET /v1/tables":              {roleRead, nil, listTables},
-	"GET /v1/tables/{table}":      {roleRead, nil, getTable},
-	"PUT /v1/tables/{table}":      {roleMember, nil, putTable},
-	"DELETE /v1/tables/{table}":   {roleMember, nil, deleteTable},
-	"GET /v1/events/{table}":      {roleRead, []string{"from", "limit", "follow"}, getEvents},
-	"POST /v1/events/{table}":     {roleMember, []string{"sender", "number"}, postEvents},
-	"GET /v1/streams":             {roleRead, nil, listStreams},
-	"POST /v1/streams":            {roleMember, nil, postStream},
-	"DELETE /v1/streams/{stream}": {roleMember, nil, deleteStream},
+func tableRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/tables":              {roleRead, nil, listTables},
+		"GET /v1/tables/{table}":      {roleRead, nil, getTable},
+		"PUT /v1/tables/{table}":      {roleMember, nil, putTable},
+		"DELETE /v1/tables/{table}":   {roleMember, nil, deleteTable},
+		"GET /v1/events/{table}":      {roleRead, []string{"from", "limit", "follow"}, getEvents},
+		"POST /v1/events/{table}":     {roleMember, []string{"sender", "number"}, postEvents},
+		"GET /v1/streams":             {roleRead, nil, listStreams},
+		"POST /v1/streams":            {roleMember, nil, postStream},
+		"DELETE /v1/streams/{stream}": {roleMember, nil, deleteStream},
+	}
 }
 
 func listTables(w http.ResponseWriter, r request) error {
@@ -29,7 +31,7 @@ func listTables(w http.ResponseWriter, r request) error {
 
 func getTable(w http.ResponseWriter, r request) error {
 	info, err := r.api.peer.TableInfo(r.Context(), r.key)
-	return respond(w, info, err)
+	return respond(w, info, inUse(err))
 }
 
 // putTable makes a table unless there is one, and changes the bounds that the body names.
@@ -45,7 +47,7 @@ func putTable(w http.ResponseWriter, r request) error {
 	}
 	info, err := r.api.peer.MakeTable(r.Context(), r.key)
 	if err != nil || doc.Age == "" && doc.Size == nil {
-		return respond(w, info, err)
+		return respond(w, info, inUse(err))
 	}
 	if doc.Age != "" {
 		info.Age = age
@@ -54,11 +56,11 @@ func putTable(w http.ResponseWriter, r request) error {
 		info.Size = int64(*doc.Size)
 	}
 	info, err = r.api.peer.KeepTable(r.Context(), r.key, info.TableKeep)
-	return respond(w, info, err)
+	return respond(w, info, inUse(err))
 }
 
 func deleteTable(w http.ResponseWriter, r request) error {
-	return noContent(w, r.api.peer.DropTable(r.Context(), r.key))
+	return noContent(w, inUse(r.api.peer.DropTable(r.Context(), r.key)))
 }
 
 func listStreams(w http.ResponseWriter, r request) error {
@@ -98,7 +100,7 @@ func postStream(w http.ResponseWriter, r request) error {
 		Dates: d.Dates, Decimal: d.Decimal, TimeZone: d.TimeZone,
 	})
 	warn(w, notes)
-	return respond(w, info, err)
+	return respond(w, info, inUse(err))
 }
 
 func deleteStream(w http.ResponseWriter, r request) error {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -16,13 +17,16 @@ import (
 // maxTxnDoc bounds the body of a transaction: 1.5 MiB of keys and values, also in base64.
 const maxTxnDoc = 3 << 20
 
-var txnRoutes = map[string]route{"POST /v1/txn": {roleMember, []string{"token"}, postTxn}}
+func txnRoutes() map[string]route {
+	return map[string]route{"POST /v1/txn": {roleMember, []string{"token"}, postTxn}}
+}
 
 // txnDoc is a client.Txn whose values may be text, and whose times people can write.
 type txnDoc struct {
 	If []struct {
 		client.Condition
-		Text *string `json:"text"`
+		Version json.Number `json:"version"` // a number, or one in quotes
+		Text    *string     `json:"text"`
 	} `json:"if"`
 	Then []stepDoc `json:"then"`
 	Else []stepDoc `json:"else"`
@@ -64,11 +68,12 @@ func (d txnDoc) txn() (t client.Txn, err error) {
 	for _, c := range d.If {
 		tests := []bool{c.Missing, c.Exists, c.Version != "", c.Value != nil, c.Text != nil}
 		if first := slices.Index(tests, true); first < 0 || slices.Contains(tests[first+1:], true) || c.Is != "" && first < 3 {
-			return t, usage("give it one of missing, exists, version, value and text; is goes with the last two", "transaction: the condition on %.80q does not have exactly one test", c.Key)
+			return t, usage(`give it one of "missing":true, "exists":true, "version", "value" and "text". Only the last two take an operator, such as "is":"<"`, "transaction: the condition on %.80q does not have exactly one test", c.Key)
 		}
 		if c.Text != nil {
 			c.Value = []byte(*c.Text)
 		}
+		c.Condition.Version = c.Version.String()
 		t.If = append(t.If, c.Condition)
 	}
 	if t.Then, err = stepsOf(d.Then); err == nil {

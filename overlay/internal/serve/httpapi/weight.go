@@ -5,9 +5,11 @@ import "net/http"
 // maxWeightDoc bounds the body that sets a weight, in bytes.
 const maxWeightDoc = 1 << 10
 
-var weightRoutes = map[string]route{
-	"GET /v1/weight": {roleRead, nil, getWeight},
-	"PUT /v1/weight": {roleMember, nil, putWeight},
+func weightRoutes() map[string]route {
+	return map[string]route{
+		"GET /v1/weight": {roleRead, nil, getWeight},
+		"PUT /v1/weight": {roleMember, nil, putWeight},
+	}
 }
 
 func getWeight(w http.ResponseWriter, r request) error {
