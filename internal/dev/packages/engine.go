@@ -35,14 +35,22 @@ func (b *binary) programs(folder string) []file {
 	return list
 }
 
-// buildEngine builds peer-sql. It is static, so that it runs on any Linux.
+// isStatic reports whether peer-sql is linked statically, and so runs on any Linux. On arm64 that fails: the code of the static C library
+// reaches only 4,096 entries of the global offset table, and DuckDB needs more.
+func isStatic(arch string) bool { return arch != "arm64" }
+
+// buildEngine builds peer-sql.
 func buildEngine(source, work, system, arch string) ([]byte, error) {
 	prefix, err := findCompilers(work, system, arch)
 	if err != nil {
 		return nil, err
 	}
 	path := filepath.Join(work, "peer-sql-"+arch)
-	cmd := exec.Command("go", "build", "-trimpath", "-tags=osusergo,netgo", "-ldflags=-s -w -linkmode=external -extldflags=-static", "-o", path, ".")
+	link := "-ldflags=-s -w -linkmode=external"
+	if isStatic(arch) {
+		link += " -extldflags=-static"
+	}
+	cmd := exec.Command("go", "build", "-trimpath", "-tags=osusergo,netgo", link, "-o", path, ".")
 	cmd.Dir = filepath.Join(source, "cmd", "peer-sql")
 	cmd.Env = append(environment(system, arch), "CGO_ENABLED=1", "CC="+prefix+"gcc", "CXX="+prefix+"g++", "CGO_CFLAGS=", "CGO_CXXFLAGS=", "CGO_LDFLAGS=")
 	if out, err := cmd.CombinedOutput(); err != nil {

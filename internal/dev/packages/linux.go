@@ -42,6 +42,9 @@ func linuxPackage(format string, b binary, texts []file, dir string) (file, erro
 		Description: "peer-to-peer ring that keeps replicated keys and shares work\nEvery peer runs the same binary. There is no master.",
 	}
 	info.RPM.BuildHost = "localhost"
+	if b.engine != nil && !isStatic(b.arch) {
+		info.Depends = []string{map[string]string{"deb": "libstdc++6", "rpm": "libstdc++.so.6()(64bit)"}[format]}
+	}
 	info.DisableGlobbing = true
 	for _, f := range list {
 		path := filepath.Join(dir, filepath.FromSlash(f.path))
