@@ -524,3 +524,22 @@ func testJobsOfThousands(t *testing.T) {
 		}
 	}
 }
+
+func TestTaskForEachOrderedKey(t *testing.T) { virtual(t, testTaskForEachOrderedKey) }
+
+func testTaskForEachOrderedKey(t *testing.T) {
+	n, ctx := orderedRing(t, 1)[0], t.Context()
+	for _, key := range []string{"bank/a/1", "bank/a/2", "bank/b"} {
+		if _, err := n.Put(ctx, key, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	id, err := n.Submit(ctx, JobSpec{Code: Code{Func: "echo"}, Each: "bank/a/"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	job, err := n.Wait(ctx, id)
+	if err != nil || job.Done != 2 || string(job.Results[0].Output) != "bank/a/1" || string(job.Results[1].Output) != "bank/a/2" {
+		t.Errorf("%+v, %v", job, err)
+	}
+}

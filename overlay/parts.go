@@ -53,7 +53,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.placement = placement.New(n.mesh, n.replica, n.repair, n.kv, n.ordered)
 	n.blob = blob.New(n.mesh, n.replica, n.kv, cfg.chunkTimes)
 	n.watch = watch.New(n.mesh, n.replica, n.repair, n.kv, cfg.watchStall)
-	n.job = job.New(n.mesh, n.replica, n.kv)
+	n.job = job.New(n.mesh, n.replica, n.kv, n.ordered)
 	keys := calls.Ring{Switch: n.calls, Locks: n.locker}
 	n.tables = table.New(n.mesh, keys, n.ordered)
 	n.streams = stream.NewCatalog(keys, n.tables)

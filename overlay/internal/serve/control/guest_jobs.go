@@ -26,7 +26,7 @@ func (g *GuestServer) submit(ctx context.Context, in client.JobSpec, body []byte
 		return nil, nil, err
 	}
 	if in.Each != "" && len(in.Inputs) == 0 { // one task a key: they are listed here, since the bound on tasks needs their number
-		keys, err := g.server.kv.ListInputs(ctx, in.Each)
+		keys, err := g.server.ordered.ListInputs(ctx, in.Each)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
@@ -25,6 +26,7 @@ type Driver struct {
 	mesh    *mesh.Peer
 	replica *replica.Local
 	kv      *kv.Store
+	ordered *ordered.Logs
 
 	// Durable has the jobs that go on when their owner is gone.
 	Durable *durable.Jobs
@@ -47,8 +49,8 @@ type Driver struct {
 const maxMessage = 1<<20 - 4<<10
 
 // New returns a driver, for which OpenTasks and Start have yet to be called.
-func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store) *Driver {
-	return &Driver{mesh: mesh, replica: replica, kv: kv, Durable: durable.New(mesh, replica, kv), ready: make(chan struct{})}
+func New(mesh *mesh.Peer, replica *replica.Local, kv *kv.Store, ordered *ordered.Logs) *Driver {
+	return &Driver{mesh: mesh, replica: replica, kv: kv, ordered: ordered, Durable: durable.New(mesh, replica, kv), ready: make(chan struct{})}
 }
 
 // Register adds the calls of other peers that this part serves. The scheduler does not exist yet when the calls are registered.

@@ -29,7 +29,7 @@ func alone(t *testing.T) *Driver {
 	m.Self.Peer = "a"
 	m.Ctx, m.Cancel = context.WithCancel(t.Context())
 	m.Current.Store(chord.NewView("a", []chord.Peer{{ID: "a", Indexes: []uint32{0}}}))
-	d := New(m, replica.New(m, replica.Policy{}, disk.Options{}), nil)
+	d := New(m, replica.New(m, replica.Policy{}, disk.Options{}), nil, nil)
 	if err := d.OpenTasks(WorkerConfig{Slots: 3, Base: t.Context()}); err != nil {
 		t.Fatal(err)
 	}

@@ -81,7 +81,7 @@ func (d *Driver) submitNear(ctx context.Context, spec client.JobSpec, kept *Kept
 	}
 	s.Code.Needs = needs
 	if spec.Each != "" {
-		if s.Inputs, err = d.kv.ListInputs(ctx, spec.Each); err != nil {
+		if s.Inputs, err = d.ordered.ListInputs(ctx, spec.Each); err != nil {
 			return id, err
 		}
 	}

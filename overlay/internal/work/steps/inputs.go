@@ -3,9 +3,7 @@ package steps
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
 	"github.com/chorus-net/chorus/internal/unpack"
@@ -98,44 +96,17 @@ func (s *Steps) FindInputs(ctx context.Context, files []client.InputFile, prefix
 		})
 	}
 	if prefix != "" {
-		found, err := s.listKeys(ctx, prefix)
+		found, err := s.ordered.ListInputs(ctx, prefix)
 		if err != nil {
 			return nil, err
 		}
-		keys = slices.Concat(keys, found)
+		keys = slices.Clip(keys)
+		for _, key := range found {
+			keys = append(keys, string(key))
+		}
 	}
 	values, err := s.findValues(ctx, keys, whole)
 	return append(inputs, values...), err
-}
-
-// listKeys returns the keys that begin with a prefix. It has those of an ordered namespace only if it names that namespace, since the
-// keys of tables and streams are no inputs.
-func (s *Steps) listKeys(ctx context.Context, prefix string) (keys []string, err error) {
-	const page = 1000
-	ns, _, named := strings.Cut(prefix, "/")
-	for more := named && s.ordered.Serves(ctx, prefix); more; {
-		after := ""
-		if len(keys) > 0 {
-			after = keys[len(keys)-1]
-		}
-		next, err := s.ordered.List(ctx, ns, prefix, after, page)
-		if err != nil {
-			return nil, err
-		}
-		if keys, more = append(keys, next...), len(next) > 0; len(keys) > kv.MaxInputs {
-			return nil, &client.Error{
-				Code: client.CodeOverloaded, Message: fmt.Sprintf("more than %d keys begin with %q", kv.MaxInputs, prefix), Fix: "make a run for each of several longer prefixes",
-			}
-		}
-	}
-	if len(keys) > 0 {
-		return keys, nil
-	}
-	found, err := s.kv.ListInputs(ctx, prefix) // it says so if there are none
-	for _, key := range found {
-		keys = append(keys, string(key))
-	}
-	return keys, err
 }
 
 // openValue returns the value of a key, in a namespace of any class.
