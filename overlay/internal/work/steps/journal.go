@@ -53,12 +53,12 @@ type tail struct {
 
 // entry names the valid block of a task, or says something of a whole step. It is stored as JSON: add fields, never rename one.
 type entry struct {
-	olderEntry
-	Step  int    `json:"step,omitempty"`
-	Task  int    `json:"task"`
-	Peer  []byte `json:"peer,omitempty"` // empty: no peer has a valid block of the task
-	Block []byte `json:"block,omitempty"`
-	Index []byte `json:"index,omitempty"`
+	Reduce bool   `json:"reduce,omitempty"` // in place of Step, see older.go
+	Step   int    `json:"step,omitempty"`
+	Task   int    `json:"task"`
+	Peer   []byte `json:"peer,omitempty"` // empty: no peer has a valid block of the task
+	Block  []byte `json:"block,omitempty"`
+	Index  []byte `json:"index,omitempty"`
 
 	Inline bool               `json:"inline,omitempty"`
 	Data   []byte             `json:"data,omitempty"`

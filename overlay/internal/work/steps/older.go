@@ -13,12 +13,6 @@ import (
 // release may have its function, or may take over its durable job. Its tasks, results and journal entries are translated here on their way
 // out, and those of older peers on their way in. Its two steps keep their blocks under one ID, since an older task names only one.
 
-// olderTask is in a task in place of its Step, as JSON. One of the fields is set.
-type olderTask struct {
-	Map    *mapTask    `json:"map,omitempty"`
-	Reduce *reduceTask `json:"reduce,omitempty"`
-}
-
 type mapTask struct {
 	Number int     `json:"number"`
 	Parts  int     `json:"parts"`
@@ -30,16 +24,6 @@ type reduceTask struct {
 	Peers  [][]byte     `json:"peers"`
 	Blocks []blockRange `json:"blocks"`
 	Shared []piece      `json:"shared,omitempty"`
-}
-
-// olderResult is in a result in place of Missed, as JSON.
-type olderResult struct {
-	Lost []int `json:"lost,omitempty"` // the map tasks whose blocks could not be read
-}
-
-// olderEntry is in an entry of a journal in place of its Step, as JSON.
-type olderEntry struct {
-	Reduce bool `json:"reduce,omitempty"`
 }
 
 // shareSpace gives all stages of an older run the space of the run itself. Call it before they are used.
@@ -94,7 +78,7 @@ func (t *task) blockKind() string {
 
 // answerOlder puts the result of a task into the form in which the task has come.
 func (t *task) answerOlder(r *result) {
-	if t.olderTask == (olderTask{}) {
+	if t.Map == nil && t.Reduce == nil {
 		return
 	}
 	for _, m := range r.Missed {

@@ -14,12 +14,13 @@ import (
 
 // task is the input of a task, as JSON. Peers of other releases read it: add fields, never rename one.
 type task struct {
-	Run    []byte `json:"run"` // under which peers keep the blocks of its step
-	Owner  []byte `json:"owner"`
-	Params []byte `json:"params,omitempty"`
-	olderTask
-	Step     *stepTask `json:"step,omitempty"`
-	Verified bool      `json:"alike,omitempty"` // several peers run it, and compare their results
+	Run      []byte      `json:"run"` // under which peers keep the blocks of its step
+	Owner    []byte      `json:"owner"`
+	Params   []byte      `json:"params,omitempty"`
+	Map      *mapTask    `json:"map,omitempty"` // this or Reduce is in place of Step, see older.go
+	Reduce   *reduceTask `json:"reduce,omitempty"`
+	Step     *stepTask   `json:"step,omitempty"`
+	Verified bool        `json:"alike,omitempty"` // several peers run it, and compare their results
 }
 
 // piece is a part of an input.
@@ -75,7 +76,7 @@ type blockRange struct {
 type result struct {
 	Block []byte `json:"block,omitempty"`
 	Index []byte `json:"index,omitempty"` // of the block
-	olderResult
+	Lost  []int  `json:"lost,omitempty"`  // in place of Missed, see older.go: the map tasks whose blocks could not be read
 	// Missed has the blocks that could not be read. There is no block then.
 	Missed []miss `json:"missed,omitempty"`
 	Inline bool   `json:"inline,omitempty"` // the block is Data, and no file
