@@ -56,7 +56,7 @@ var examplePages = map[string]examplePage{
 		notes: map[string]exampleNote{
 			"go run ./cmd/peer demo": {runsOn: true, prints: `still reads 100 of 100 keys`},
 			"0.0s  ada":              notCommands,
-			"go install":             {leftOut: "it needs the network; make install-test runs it with a module proxy of its own"},
+			"go install":             {leftOut: "it needs the network; make install-test runs it from a local git repository"},
 			"peer get greeting":      {prints: `^hello`},
 			"peer submit sha256":     {prints: `1000 done`},
 			"peer run --home /tmp/chorus/bob --name bob --listen /ip4/127.0.0.1/tcp/4802":        {before: "peer wait --home /tmp/chorus/bob --timeout 3m"},
@@ -99,6 +99,9 @@ var examplePages = map[string]examplePage{
 		"peer completion powershell": {leftOut: "it needs PowerShell"},
 	}},
 	"containers.md": {runBy: "programs PROGRAMS=deploy"},
+	"datasets.md": {notes: map[string]exampleNote{
+		"CHORUS_JOIN=": {leftOut: "it needs the reader's program; the tests of overlay/data run one so"},
+	}},
 	"etcd.md": {notes: map[string]exampleNote{
 		"etcdctl lock":                {prints: `mylock/\w+ has token \d+`},
 		"peer get app/foo":            {needs: "etcdctl"},
