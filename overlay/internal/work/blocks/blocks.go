@@ -222,14 +222,14 @@ func (b *Blocks) dir() (string, error) {
 	case b.cfg.Dir != "":
 		return b.cfg.Dir, noRoom(os.MkdirAll(b.cfg.Dir, 0o700))
 	case b.scratch != nil:
-		return b.scratch.path, nil
+		return b.scratch.blocks(), nil
 	}
 	scratch, err := newTemporary(os.TempDir())
 	if err != nil {
 		return "", noRoom(err)
 	}
 	b.scratch = scratch
-	return scratch.path, nil
+	return scratch.blocks(), nil
 }
 
 // newFile makes a file in the folder of blocks.

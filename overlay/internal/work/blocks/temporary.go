@@ -31,6 +31,9 @@ func newTemporary(parent string) (*temporary, error) {
 		return nil, errors.Join(err, os.Remove(path))
 	}
 	t := &temporary{path, lock}
+	if err := os.Mkdir(t.blocks(), 0o700); err != nil {
+		return nil, errors.Join(err, t.remove())
+	}
 	// The file gets its name only once it is locked. Without that name, as on a file system that has no locks, nobody removes the folder.
 	if syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil {
 		if err := os.Rename(lock.Name(), filepath.Join(path, lockName)); err != nil {
@@ -39,6 +42,9 @@ func newTemporary(parent string) (*temporary, error) {
 	}
 	return t, nil
 }
+
+// blocks returns the folder for the blocks, which has no other files.
+func (t *temporary) blocks() string { return filepath.Join(t.path, "blocks") }
 
 func (t *temporary) remove() error { return errors.Join(os.RemoveAll(t.path), t.lock.Close()) }
 
