@@ -81,8 +81,12 @@ func TestLongJournal(t *testing.T) {
 		stored, err := r.steps[(owner+1)%3].Follow(t.Context(), id, nil)
 		must(t, err)
 		got, err := outputs(t, stored)
-		if must(t, err); !reflect.DeepEqual(got, twin(list)) || r.all > tasks+10 {
-			t.Errorf("%d tasks ran for %d, or the outputs are not those of the twin", r.all, tasks)
+		if must(t, err); !reflect.DeepEqual(got, twin(list)) {
+			t.Error("the outputs are not those of the twin")
+		}
+		// A task that the journal lacks may run for the dead owner, and again for the next one.
+		if unsaved := tasks - j.Done; r.all > tasks+unsaved {
+			t.Errorf("%d tasks ran for %d, of which the journal lacked %d", r.all, tasks, unsaved)
 		}
 	})
 }
