@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/sockets"
 	"github.com/chorus-net/chorus/internal/wire"
 )
 
@@ -53,11 +55,7 @@ func New(conn Conn) *Client { return &Client{conn: conn, appends: make(chan stru
 // Dial connects to the peer that runs in the folder home. The context bounds
 // connecting only. ErrNoPeer means that no peer runs there.
 func Dial(ctx context.Context, home string) (*Client, error) {
-	path, err := socketOf(home)
-	var stream net.Conn
-	if err == nil {
-		stream, err = new(net.Dialer).DialContext(ctx, "unix", path)
-	}
+	stream, err := dialSocket(ctx, home)
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
@@ -80,6 +78,19 @@ func Dial(ctx context.Context, home string) (*Client, error) {
 		MaxFrame:    wire.MaxControl,
 		MaxQueue:    2 * wire.MaxControl,
 	})}, nil
+}
+
+// dialSocket connects to the control socket of a home.
+func dialSocket(ctx context.Context, home string) (net.Conn, error) {
+	link := filepath.Join(home, SocketName)
+	if network := sockets.Mounted(link); network != nil {
+		return network.Dial(ctx, link)
+	}
+	path, err := socketOf(home)
+	if err != nil {
+		return nil, err
+	}
+	return new(net.Dialer).DialContext(ctx, "unix", path)
 }
 
 // Close ends the connection; calls under way fail with ErrClosed. The peer

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/chorus-net/chorus/internal/sockets"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -73,6 +74,10 @@ func (s removedSocket) Close() error {
 // listenSocketBy is listenSocket for a socket of any name, with the two system calls that may not work in a home.
 func listenSocketBy(home, name string, listen func(path string) (net.Listener, error), symlink func(old, new string) error) (*socketListener, error) {
 	link := filepath.Join(home, name)
+	if network := sockets.Mounted(link); network != nil {
+		l, err := network.Listen(link)
+		return &socketListener{Listener: l}, err
+	}
 	place := link + strings.TrimPrefix(client.SocketPlaceName, client.SocketName)
 	if err := removeStale(link, place); err != nil {
 		return nil, err

@@ -1,0 +1,33 @@
+package sockets
+
+import (
+	"context"
+	"net"
+	"path/filepath"
+	"sync"
+)
+
+// Network has sockets that are named by paths.
+type Network interface {
+	Listen(path string) (net.Listener, error)
+	Dial(ctx context.Context, path string) (net.Conn, error)
+}
+
+// mounts holds a Network for each folder.
+var mounts sync.Map
+
+// Mount puts the sockets below dir, a clean and absolute path, into n until unmount is called.
+func Mount(dir string, n Network) (unmount func()) {
+	mounts.Store(dir, n)
+	return func() { mounts.Delete(dir) }
+}
+
+// Mounted returns the network that has the socket at path. It returns nil if that is a socket of the operating system.
+func Mounted(path string) Network {
+	for dir := filepath.Dir(path); dir != path; dir, path = filepath.Dir(dir), dir {
+		if n, ok := mounts.Load(dir); ok {
+			return n.(Network)
+		}
+	}
+	return nil
+}
