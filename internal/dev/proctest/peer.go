@@ -3,12 +3,13 @@ package proctest
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/programs"
 )
 
 // Peer is a member of a Ring. Its fields may be changed between starts.
@@ -46,8 +47,7 @@ func (p *Peer) Command(args ...string) *exec.Cmd {
 		args = append([]string{"ip", "netns", "exec", p.Netns}, args...)
 	}
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = []string{"PEER_HOME=" + p.Home, "HOME=" + filepath.Dir(p.Home), "TMPDIR=" + os.TempDir(), "PATH=" + os.Getenv("PATH")}
-	cmd.Env = append(cmd.Env, p.Env...)
+	cmd.Env = slices.Concat([]string{"PEER_HOME=" + p.Home, "HOME=" + filepath.Dir(p.Home)}, programs.Env(), p.Env)
 	return cmd
 }
 
@@ -82,6 +82,3 @@ type Failure struct {
 
 // Error implements error.
 func (f *Failure) Error() string { return fmt.Sprintf("%s: exit %d\n%s", f.Line, f.Status, f.Stderr) }
-
-// Timeout reports whether the command gave up at its --timeout.
-func (f *Failure) Timeout() bool { return strings.Contains(f.Stderr, "error timeout:") }

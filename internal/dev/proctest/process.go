@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -29,6 +30,7 @@ type Process struct {
 // Messages call the process by name.
 func Run(t testing.TB, name string, cmd *exec.Cmd) *Process {
 	t.Helper()
+	tier.Require(t)
 	p, err := start(t, name, cmd)
 	if err != nil {
 		t.Fatal(err)

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Config describes a ring. The zero value is a closed ring on loopback, with the default settings.
 type Config struct {
-	Binary string   // the program peer; empty: Start builds it
+	Binary string   // the program peer; empty: programs.Peer
 	Dir    string   // the folder of the homes; empty: a temporary one
 	Names  []string // of the first peers; the others are peer0, peer1 and so on, by their place in the ring's Peers
 	Init   []string // flags of `peer init`
@@ -38,14 +40,12 @@ type Ring struct {
 // Start starts a ring of n peers, and returns when all are members. See Settle for when one may stop.
 func Start(t testing.TB, n int, c Config) *Ring {
 	t.Helper()
+	tier.Require(t)
 	if c.Dir == "" {
 		c.Dir = t.TempDir()
 	}
 	if c.Binary == "" {
-		var err error
-		if c.Binary, err = Build(t.TempDir()); err != nil {
-			t.Fatal(err)
-		}
+		c.Binary = programs.Peer(t)
 	}
 	r := &Ring{t: t, config: c}
 	for range n {

@@ -1,6 +1,7 @@
-// Package programs finds the programs that some tests need and `go test` does not build: peer-sql, and peer of earlier releases.
+// Package programs gives the tests of the second tier the programs that they start. It is the one place where tests run `go build`.
 //
-// By default it looks in the folder bin of the checkout, and skips the test if the program is not there.
+// It builds peer, the examples and modules of WebAssembly into the folder bin of the checkout. It does not build peer-sql, nor peer
+// of earlier releases. It looks for those in bin, and skips the test if the program is not there.
 // An environment variable can name another place. Then the program must be there, or the test fails.
-// .ci/run sets these variables, so that it skips no such test unnoticed.
+// `make e2e` sets these variables, so that it skips no such test unnoticed.
 package programs
