@@ -163,7 +163,7 @@ func TestBackupWhoseCommandDies(t *testing.T) {
 		if r.keepNothing(); len(r.copies()) != len(r.moved) {
 			t.Errorf("of %q the hold has kept %q", r.moved, r.copies())
 		}
-		wait.Strict.Until(t, "retention goes on", func() error {
+		wait.Until(t, "retention goes on", func() error {
 			if left := r.copies(); len(left) > 0 {
 				return fmt.Errorf("%q are left", left)
 			}

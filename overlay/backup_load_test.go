@@ -234,7 +234,7 @@ func (b madeBackup) check(t *testing.T, n *overlay.Node) {
 	for i := range int64(5) {
 		must(n.Append(ctx, overlay.AppendSpec{Table: "clicks", Events: [][]byte{click(i)}}))(t)
 	}
-	wait.Strict.Within(30*time.Second).Until(t, "each click is counted once, or is late", func() error { return allCounted(ctx, n) })
+	wait.Within(30*time.Second).Until(t, "each click is counted once, or is late", func() error { return allCounted(ctx, n) })
 }
 
 // allCounted returns an error unless each click is in one result of the stream, or is late.

@@ -66,12 +66,12 @@ func TestExportAndGather(t *testing.T) { virtual(t, testExportAndGather) }
 func testExportAndGather(t *testing.T) {
 	first := joinTest(t, nil, Config{Shards: 4})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
-	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	for i := range 50 {
 		mustPut(t, first, fmt.Sprintf("key/%02d", i), "value")
 	}
 	mustPut(t, first, "short", "lived", WithTTL(time.Millisecond))
-	wait.Strict.Until(t, "it has expired", func() error {
+	wait.Until(t, "it has expired", func() error {
 		if _, err := first.Get(t.Context(), "short"); !errors.Is(err, ErrNotFound) {
 			return fmt.Errorf("get: %w", err)
 		}
@@ -155,7 +155,7 @@ func testRestoreMerge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Strict.Until(t, "the deleted keys are forgotten", func() error { // and versions as old as theirs are refused
+	wait.Until(t, "the deleted keys are forgotten", func() error { // and versions as old as theirs are refused
 		if _, tombstones := records(n); tombstones != 0 {
 			return fmt.Errorf("%d tombstones", tombstones)
 		}
@@ -188,7 +188,7 @@ func TestRestoreHalfWritten(t *testing.T) { virtual(t, testRestoreHalfWritten) }
 func testRestoreHalfWritten(t *testing.T) {
 	first := joinTest(t, nil, Config{Shards: 4})
 	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
-	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	rec := store.Record{Key: "k", Position: store.Route("", "k"), Version: store.Version{Clock: store.ClockAt(time.Now()), Writer: 1}}
 	shard := store.Shard(rec.Position, 4)
 	if _, err := first.replica.Disk.Apply(t.Context(), shard, rec.AppendTo(nil)); err != nil {
@@ -361,7 +361,7 @@ func TestReturningPeerHandsBack(t *testing.T) {
 	n.mesh.Host.AddPeer(old.mesh.Self.Peer, old.mesh.Host.Addrs())
 	n.ring.Healer.Try(t.Context(), []chord.PeerID{old.mesh.Self.Peer}, ring.ByMemory)
 	for _, at := range []*Node{n, old} {
-		wait.Strict.Until(t, "all that was written after the backup", func() error {
+		wait.Until(t, "all that was written after the backup", func() error {
 			for key, value := range want {
 				if rec, err := at.Get(t.Context(), key); string(rec.Value) != value || err != nil && !errors.Is(err, ErrNotFound) {
 					return fmt.Errorf("%s is %q, %w", key, rec.Value, err)

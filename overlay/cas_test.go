@@ -45,7 +45,7 @@ func testCompareAndSwap(t *testing.T) {
 	}
 
 	nodes = append(nodes, joinTest(t, nodes[0], cfg), joinTest(t, nodes[1], cfg))
-	wait.Strict.Until(t, "four peers", func() error { return alike(nodes, 3) })
+	wait.Until(t, "four peers", func() error { return alike(nodes, 3) })
 	for _, n := range nodes {
 		if reg, err := n.ReadRegister(ctx, "ns/leader"); err != nil || !is(reg, 2, "") {
 			t.Errorf("read at %s: %+v, %v", n.Name(), reg, err)

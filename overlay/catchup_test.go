@@ -20,7 +20,7 @@ func testCatchUpResumes(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 
 	// Some pages of versions, for their keys are long, and beyond two thirds of them a
 	// record that nobody takes.
@@ -81,7 +81,7 @@ func testCatchUpAfterClean(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Minute}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Put(t.Context(), "k/0", []byte("v"), WithW(All)); err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func testCatchUpAfterClean(t *testing.T) {
 	if err := <-learned; err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "synchronised", func() error {
+	wait.Until(t, "synchronised", func() error {
 		if !slices.Contains(second.repair.Synced(id, back), first.mesh.Self) {
 			return errors.New("not yet")
 		}

@@ -76,7 +76,7 @@ func TestCopiedHomeIsRefused(t *testing.T) {
 		}
 		return nil
 	})
-	wait.Strict.Until(t, "the original goes on", func() error {
+	wait.Until(t, "the original goes on", func() error {
 		if _, err := first.Ping(t.Context(), original.ID()); err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func TestCopyHandsOverWhatItTook(t *testing.T) {
 	}
 	n = joinTest(t, first, Config{Home: original})
 	for _, key := range keys {
-		wait.Strict.Until(t, key, func() error {
+		wait.Until(t, key, func() error {
 			_, err := n.Get(t.Context(), key)
 			return err
 		})

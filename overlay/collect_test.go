@@ -80,7 +80,7 @@ func TestChunksThatComeBackAreCollected(t *testing.T) {
 	away.Home, away.markEvery = t.TempDir(), time.Hour // marks count as records
 	third := joinTest(t, first, away)
 	nodes := []*Node{first, second, third}
-	wait.Strict.Until(t, "three replicas", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	upload(t, first, "large", noise(7, 6*chunk.Size))
 	raiseAll(t, first)
 	// As if it were a voter of the chunks' shards only: with the note it would lead there itself.
@@ -96,7 +96,7 @@ func TestChunksThatComeBackAreCollected(t *testing.T) {
 	if _, err := first.Delete(t.Context(), "large"); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "no trace of chunks", func() error {
+	wait.Until(t, "no trace of chunks", func() error {
 		for _, n := range nodes[:2] {
 			for id := range n.replica.Shards.All() {
 				page, err := n.replica.Disk.Scan(id, disk.Query{Prefix: replica.ChunkNamespace + "/"})

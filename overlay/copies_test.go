@@ -30,7 +30,7 @@ func five(t *testing.T, cfg Config) (nodes []*Node, again func() *Node) {
 	cfg.Memory, cfg.Weight = NewMemory(), 4*chord.DefaultWeight
 	again = func() *Node { return joinTest(t, first, cfg) }
 	nodes = append(nodes, again())
-	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) })
+	wait.Until(t, "five peers", func() error { return alike(nodes, 3) })
 	return nodes, again
 }
 
@@ -119,7 +119,7 @@ func testCopies(t *testing.T) {
 		}
 		return alike(nodes, 3)
 	}
-	wait.Strict.Until(t, "all is there", func() error { return whole(nodes) })
+	wait.Until(t, "all is there", func() error { return whole(nodes) })
 
 	if testing.Short() {
 		return
@@ -130,25 +130,25 @@ func testCopies(t *testing.T) {
 	for _, ns := range []string{"three", "five"} {
 		for i := range nodes {
 			key := fmt.Sprintf("%s/%d", ns, i)
-			wait.Strict.Until(t, key, func() error { _, err := nodes[0].Get(ctx, key); return err })
+			wait.Until(t, key, func() error { _, err := nodes[0].Get(ctx, key); return err })
 		}
 	}
 	if _, err := nodes[0].Get(ctx, "one/"+alone); !errors.Is(err, ErrQuorum) {
 		t.Errorf("a key whose one replica is dead: %v", err)
 	}
 	nodes[4] = again()
-	wait.Strict.Until(t, "all is back", func() error { return whole(nodes) })
+	wait.Until(t, "all is back", func() error { return whole(nodes) })
 
 	// Movement.
 	nodes = append(nodes, joinTest(t, nodes[0], Config{ReplaceAfter: 5 * time.Second, RepairEvery: 500 * time.Millisecond}))
-	wait.Strict.Until(t, "a sixth has its share", func() error { return whole(nodes) })
+	wait.Until(t, "a sixth has its share", func() error { return whole(nodes) })
 	leave, cancel := context.WithTimeout(ctx, giveUp)
 	defer cancel()
 	if err := nodes[4].Leave(leave); err != nil {
 		t.Fatal(err)
 	}
 	nodes = slices.Delete(nodes, 4, 5)
-	wait.Strict.Until(t, "the share of one who left is with the others", func() error { return whole(nodes) })
+	wait.Until(t, "the share of one who left is with the others", func() error { return whole(nodes) })
 }
 
 // under returns the keys that begin with a prefix.
@@ -374,7 +374,7 @@ func testCopiesRefused(t *testing.T) {
 		want := 1
 		if finish {
 			// A replica that no fence has reached yet would keep what the put below leaves there.
-			wait.Strict.Until(t, "all replicas fence it off", func() error {
+			wait.Until(t, "all replicas fence it off", func() error {
 				for _, r := range nodes {
 					if !r.replica.Fences.IsFenced(store.Shard(store.Route(name, "k"), n.mesh.Ring.Shards), name, "k") {
 						return fmt.Errorf("%s does not", r.Name())

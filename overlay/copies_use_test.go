@@ -74,14 +74,14 @@ func testCopiesInUse(t *testing.T) {
 			insist(t, func() error { _, err := nodes[4].Delete(ctx, fmt.Sprintf("%s/%d", ns, i)); return err })
 		}
 	}
-	wait.Strict.Until(t, "what was deleted is gone from all disks", func() error {
+	wait.Until(t, "what was deleted is gone from all disks", func() error {
 		if _, tombstones := records(nodes...); tombstones != 0 {
 			return fmt.Errorf("%d tombstones", tombstones)
 		}
 		return nil
 	})
 	for ns := range of {
-		wait.Strict.Until(t, "the others are there", func() error {
+		wait.Until(t, "the others are there", func() error {
 			got, err := nodes[0].List(ctx, ns+"/", "", 0)
 			if err == nil && len(got) != keys-keys/4 {
 				err = fmt.Errorf("%d keys of %s", len(got), ns)

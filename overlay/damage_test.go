@@ -142,7 +142,7 @@ func TestDamageHalfRestored(t *testing.T) {
 	if r, err := last.Get(t.Context(), damageKey(k)); err != nil || string(r.Value) != string(damageValue(k)) {
 		t.Errorf("read %q, %v", r.Value, err)
 	}
-	wait.Strict.Until(t, "the shard is restored", func() error {
+	wait.Until(t, "the shard is restored", func() error {
 		if last.repair.IsDamaged(id) {
 			return errors.New("not yet")
 		}
@@ -202,7 +202,7 @@ func TestDamagedDelete(t *testing.T) {
 	if h := leader.replica.Shards.Config(id).Horizon; h != 0 {
 		t.Errorf("the horizon is at %d", h)
 	}
-	wait.Strict.Until(t, "the record is whole again", func() error {
+	wait.Until(t, "the record is whole again", func() error {
 		r, _, err := leader.replica.Disk.Get(id, ns, name)
 		if err == nil && r.Version != dead.Version {
 			err = errors.New("it is another")

@@ -49,7 +49,7 @@ func (d *damageTest) last() *Node { return d.nodes[2] }
 
 func (d *damageTest) alike(what string) {
 	d.t.Helper()
-	wait.Strict.Until(d.t, what, func() error { return alike(d.nodes, 3) })
+	wait.Until(d.t, what, func() error { return alike(d.nodes, 3) })
 }
 
 // restart closes the last peer, has something done to its data, and starts it
@@ -139,7 +139,7 @@ func TestSegmentGoneWhileDown(t *testing.T) {
 	d.alike("three replicas of the large value")
 	d.restart(func(dir string) { wait.NoError(t, os.RemoveAll(filepath.Join(dir, "annex"))) })
 	shard := store.Shard(store.Route("k", "large"), d.last().mesh.Ring.Shards)
-	wait.Strict.Until(t, "fetched again", func() error {
+	wait.Until(t, "fetched again", func() error {
 		r, _, err := d.last().replica.Disk.Get(shard, "k", "large") // which reports no damage to the peer
 		if err == nil && !bytes.Equal(r.Value, value) {
 			err = fmt.Errorf("a value of %d bytes", len(r.Value))
@@ -163,7 +163,7 @@ func TestFlippedWhileUp(t *testing.T) {
 	if err != nil || !bytes.Equal(r.Value, damageValue(7)) {
 		t.Errorf("get at the damaged replica: %q, %v", r.Value, err)
 	}
-	wait.Strict.Until(t, "put right", d.held)
+	wait.Until(t, "put right", d.held)
 }
 
 // A damaged record that nobody can be asked for is put right later, and counts as one that lacks
@@ -182,7 +182,7 @@ func TestFlippedWhileAlone(t *testing.T) {
 		_, under := d.last().report.CountKeys()
 		return under
 	}
-	wait.Strict.Until(t, "all have their copies", func() error {
+	wait.Until(t, "all have their copies", func() error {
 		if n := lacking(); n > 0 {
 			return fmt.Errorf("%d lack one", n)
 		}
@@ -200,7 +200,7 @@ func TestFlippedWhileAlone(t *testing.T) {
 	}
 	others(true)
 	p.Kick()
-	wait.Strict.Until(t, "put right", func() error {
+	wait.Until(t, "put right", func() error {
 		if err := d.held(); err != nil || p.IsDamaged(shard) || lacking() > 0 {
 			return fmt.Errorf("%w; known as damaged: %t, %d keys lack a copy", err, p.IsDamaged(shard), lacking())
 		}

@@ -19,7 +19,7 @@ func TestDatastoreOfBlocks(t *testing.T) { onlyVirtual(t, testDatastoreOfBlocks)
 func testDatastoreOfBlocks(t *testing.T) {
 	// The only replica of each key is at one of two peers, so the other one has to fetch it.
 	nodes := closedRing(t, 2, func(cfg *Config) { cfg.Replicas, cfg.Shards = 1, 4 })
-	wait.Strict.Until(t, "the shards have settled", func() error { return alike(nodes, 1) })
+	wait.Until(t, "the shards have settled", func() error { return alike(nodes, 1) })
 	ctx, d := t.Context(), nodes[0].Datastore("blocks")
 	blocks := make(map[string][]byte)
 	batch, err := d.Batch(ctx)

@@ -122,7 +122,7 @@ func TestWatchPlacesOfTheDead(t *testing.T) {
 		t.Errorf("one watch too many: %v", err)
 	}
 	dead.Close()
-	wait.Strict.For(t, "the places are free", func() bool {
+	wait.For(t, "the places are free", func() bool {
 		return n.control.Socket.Handlers.Watches() == 0
 	})
 	w, err := cl.Watch(t.Context(), client.WatchSpec{Existing: true})

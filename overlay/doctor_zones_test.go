@@ -20,7 +20,7 @@ import (
 // doctorSays waits until the checks of a name have all the parts, and returns them. Each is a line of state, peers, detail and fix.
 func doctorSays(t *testing.T, n *Node, name string, parts ...string) (found []client.Check) {
 	t.Helper()
-	wait.Strict.Until(t, "the doctor finds it", func() error {
+	wait.Until(t, "the doctor finds it", func() error {
 		d, err := n.Doctor(t.Context())
 		if err != nil {
 			return err
@@ -52,7 +52,7 @@ func (l *sharedLog) Write(b []byte) (int, error) {
 
 func (l *sharedLog) await(t *testing.T, part string) {
 	t.Helper()
-	wait.Strict.Until(t, "the log tells it", func() error {
+	wait.Until(t, "the log tells it", func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if !strings.Contains(l.text.String(), part) {
@@ -98,7 +98,7 @@ func testDoctorOfZones(t *testing.T) {
 	doctorSays(t, a, "zones", `warn [c1]: zone "c" is away`)
 	log.await(t, `msg="all peers of a zone are gone" zone=c`)
 	want := []client.Zone{{Name: "a", Peers: 2}, {Name: "b", Peers: 1}, {Name: "c", Away: 1}}
-	wait.Strict.Until(t, "status and metrics miss the zone", func() error {
+	wait.Until(t, "status and metrics miss the zone", func() error {
 		status, err := a.Status(t.Context())
 		page := httptest.NewRecorder()
 		a.Metrics().ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
@@ -131,7 +131,7 @@ func testDoctorOfHosts(t *testing.T) {
 		}
 	}, 1, 3, 1)
 	a, onHost := s.all[0], s.at[1]
-	wait.Strict.Until(t, "the doctor names the share", func() error {
+	wait.Until(t, "the doctor names the share", func() error {
 		if err := alike(s.all, 3); err != nil {
 			return err
 		}

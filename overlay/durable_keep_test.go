@@ -38,7 +38,7 @@ func testDurableOwnerIsTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range []compute.ID{claimed, cancelled} {
-		wait.Strict.Until(t, "the owner stops", func() error {
+		wait.Until(t, "the owner stops", func() error {
 			if j := a.job.Durable.Owned(id); j != nil {
 				return errors.New("it goes on")
 			}
@@ -69,7 +69,7 @@ func testDurableStopsWhenThereIsRoom(t *testing.T) {
 		j.DropRun()
 		close(stopped)
 	}()
-	wait.Strict.Until(t, "the stop is refused", func() error {
+	wait.Until(t, "the stop is refused", func() error {
 		if n.job.Scheduler.Loop.Stats().Refused == refused {
 			return errors.New("not yet")
 		}
@@ -77,7 +77,7 @@ func testDurableStopsWhenThereIsRoom(t *testing.T) {
 	})
 	release()
 	<-stopped
-	wait.Strict.Until(t, "its tasks are gone", func() (err error) {
+	wait.Until(t, "its tasks are gone", func() (err error) {
 		looked := n.job.Scheduler.Look(ctx, func(core *compute.Scheduler) {
 			if st := core.Stats(); st.Jobs+st.Running > 0 {
 				err = fmt.Errorf("%+v", st)

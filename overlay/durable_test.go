@@ -96,7 +96,7 @@ func testDurableOutlives(t *testing.T) {
 		}
 		live[at].Kill()
 		live = slices.Delete(slices.Clone(live), at, at+1)
-		wait.Strict.Until(t, "the others have its seats", func() error { return alike(live, 3) })
+		wait.Until(t, "the others have its seats", func() error { return alike(live, 3) })
 	}
 	bound.Store(tasks)
 	for _, n := range live {
@@ -146,7 +146,7 @@ func testDurableDeposed(t *testing.T) {
 			t.Errorf("at %s: %v, owner %s of epoch %d", n.Name(), err, job.Owner, job.Epoch)
 		}
 	}
-	wait.Strict.Until(t, "the first owner stops", func() error {
+	wait.Until(t, "the first owner stops", func() error {
 		if j := a.job.Durable.Owned(id); j == old {
 			return errors.New("it goes on")
 		}
@@ -177,7 +177,7 @@ func testDurableEnds(t *testing.T) {
 	if job, err := a.Wait(ctx, cancelled); err != nil || job.State != "cancelled" || job.Results[0].State != "cancelled" {
 		t.Errorf("cancelled at another peer: %+v, %v", job, err)
 	}
-	wait.Strict.Until(t, "its tasks stop", func() error {
+	wait.Until(t, "its tasks stop", func() error {
 		if s, err := a.Jobs(t.Context()); err == nil && len(s) > 0 && s[0].State == "running" {
 			return fmt.Errorf("%+v", s)
 		}
@@ -215,7 +215,7 @@ func testDurableWaitOutlastsSilence(t *testing.T) {
 	cfg := Config{Workers: 2, Funcs: []AnyFunc{answering(&bound, &runs)}}
 	a := joinTest(t, nil, cfg)
 	b := joinTest(t, a, cfg)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
 	id, err := a.Submit(t.Context(), JobSpec{Code: Code{Func: "answer"}, Inputs: numbered(2), Durable: true})
 	if err != nil {
 		t.Fatal(err)
@@ -293,7 +293,7 @@ func testDurableLooksAgain(t *testing.T) {
 	if err := n.job.Durable.Own(j); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "the owner is refused", func() error {
+	wait.Until(t, "the owner is refused", func() error {
 		if n.job.Scheduler.Loop.Stats().Refused == refused {
 			return errors.New("not yet")
 		}
@@ -348,7 +348,7 @@ func testDurableStaysListed(t *testing.T) {
 		return nil
 	})
 	bound.Store(1) // both have a result, and want to commit it
-	wait.Strict.Until(t, "the first owner stops", func() error {
+	wait.Until(t, "the first owner stops", func() error {
 		if j := a.job.Durable.Owned(taken); j != nil {
 			return errors.New("it goes on")
 		}
@@ -356,7 +356,7 @@ func testDurableStaysListed(t *testing.T) {
 	})
 	bound.Store(2)
 	for _, id := range []compute.ID{own, taken} {
-		wait.Strict.Until(t, "it is listed as done", func() error {
+		wait.Until(t, "it is listed as done", func() error {
 			jobs, err := a.Jobs(t.Context())
 			for _, j := range jobs {
 				if j.ID == id.String() && j.State == "done" && j.Done == 2 {
@@ -376,13 +376,13 @@ func testDurableStateElsewhere(t *testing.T) {
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{holding(&running)}}
 	a := joinTest(t, nil, cfg)
 	b := joinTest(t, a, cfg)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{a, b}, 2) })
 	for name, want := range map[string]string{"nowhere": "waiting", "hold": "running"} {
 		id, err := a.Submit(t.Context(), JobSpec{Code: Code{Func: name}, Inputs: make([][]byte, 2), Durable: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		wait.Strict.Until(t, "both tell the same", func() error {
+		wait.Until(t, "both tell the same", func() error {
 			here, err := a.Job(t.Context(), id)
 			if err != nil {
 				return err
@@ -440,7 +440,7 @@ func testDurableOpenUnheard(t *testing.T) {
 		if err := j.Open(ctx, step); err != nil {
 			t.Fatalf("claimed by another peer %v: %v", claimed, err)
 		}
-		wait.Strict.Until(t, "the job's end", func() error {
+		wait.Until(t, "the job's end", func() error {
 			job, err := nodes[2].Job(t.Context(), j.ID.String())
 			if err != nil {
 				return err

@@ -52,7 +52,7 @@ func testPassExpires(t *testing.T) {
 	}
 	ahead.Store(int64(2 * time.Hour))
 	for _, n := range nodes {
-		wait.Strict.For(t, "its connections end", func() bool {
+		wait.For(t, "its connections end", func() bool {
 			return !n.mesh.Host.Connected(brief.mesh.Self.Peer) && !reaches(t, brief, n) && !reaches(t, n, brief)
 		})
 	}

@@ -32,10 +32,10 @@ func farRing(t *testing.T, trip time.Duration) *sites {
 // and the other peers.
 func (s *sites) calm(t *testing.T) (leader *Node, others []*Node) {
 	t.Helper()
-	wait.Strict.Until(t, "all shards have their replicas", func() error { return alike(s.all, 3) })
+	wait.Until(t, "all shards have their replicas", func() error { return alike(s.all, 3) })
 	for _, pause := range []time.Duration{10 * time.Second, 0} {
 		for _, n := range s.all {
-			wait.Strict.Until(t, "a put at "+n.Name(), func() error {
+			wait.Until(t, "a put at "+n.Name(), func() error {
 				r, err := n.Put(t.Context(), "bank/calm", nil)
 				if err == nil {
 					leader = s.all[slices.IndexFunc(s.all, func(n *Node) bool { return n.ID() == r.Acks[0].Peer })]
@@ -170,7 +170,7 @@ func (s *sites) locksLostByCut(t *testing.T, prefix string, ttl, after time.Dura
 	doomed := locks[2].Context(ctx)
 	time.Sleep(ttl * 2 / 3) // the holders are the only callers meanwhile
 	var next *Lock
-	wait.Strict.Until(t, "the lock of the lost peer is free", func() (err error) {
+	wait.Until(t, "the lock of the lost peer is free", func() (err error) {
 		next, err = others[0].Lock(ctx, prefix+leader.Name())
 		return err
 	})

@@ -27,7 +27,7 @@ func testForgetByForce(t *testing.T) {
 	homes := []Config{home(), home(), home()}
 	first := joinTest(t, nil, homes[0])
 	second, third := joinTest(t, first, homes[1]), joinTest(t, first, homes[2])
-	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
 	put := func(by *Node, i int, level Level) {
 		t.Helper()
 		if _, err := by.Put(t.Context(), fmt.Sprintf("k/%d", i), []byte("v"), WithW(level)); err != nil {
@@ -67,7 +67,7 @@ func testForgetByForce(t *testing.T) {
 	if f := forget(third, true); len(f.Forced) != first.mesh.Ring.Shards || len(f.Waits) != 0 {
 		t.Errorf("forced: %+v", f)
 	}
-	wait.Strict.Until(t, "one voter", func() error { return alike([]*Node{first}, 1) })
+	wait.Until(t, "one voter", func() error { return alike([]*Node{first}, 1) })
 	for i := range keys {
 		if _, err := first.Get(t.Context(), fmt.Sprintf("k/%d", i)); err != nil {
 			t.Error(err)
@@ -84,14 +84,14 @@ func testForgetByForce(t *testing.T) {
 	check()
 
 	second, third = joinTest(t, first, homes[1]), joinTest(t, first, homes[2])
-	wait.Strict.Until(t, "three voters again", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three voters again", func() error { return alike([]*Node{first, second, third}, 3) })
 	for i := range 2 * keys {
 		if _, err := third.Get(t.Context(), fmt.Sprintf("k/%d", i)); err != nil {
 			t.Error(err)
 		}
 	}
 	check()
-	wait.Strict.Until(t, "the forces are done", func() error {
+	wait.Until(t, "the forces are done", func() error {
 		for _, f := range first.placement.Forgotten.List().Forces {
 			if !f.Done {
 				return fmt.Errorf("that of %s is not", first.mesh.FormatID(f.Voter.Peer))

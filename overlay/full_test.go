@@ -109,7 +109,7 @@ func TestOneFullDisk(t *testing.T) {
 				"unlock":    lock.Unlock(ctx),
 				"plain put": errorOf(other.Put(ctx, "plain/k", []byte("v"))),
 			})
-			wait.Strict.For(t, "the peer with the full disk does not lead", func() bool { return full.ordered.Leading() == 0 })
+			wait.For(t, "the peer with the full disk does not lead", func() bool { return full.ordered.Leading() == 0 })
 			full.cfg.Memory.disk.Fail(nil)
 			setFree(t, roomy, full)
 			id, err := other.kv.OrderedShard(ctx, "app")

@@ -164,7 +164,7 @@ func TestRevokedWhileItStalls(t *testing.T) {
 	if _, err := ada.Revoke(t.Context(), p2p.FormatPeerID(eve.ID())); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.For(t, "who was put out is cut off", func() bool { return !bob.mesh.Host.Connected(eve.ID()) })
+	wait.For(t, "who was put out is cut off", func() bool { return !bob.mesh.Host.Connected(eve.ID()) })
 }
 
 // The files of the first home, without its data, are a backup: who starts from them is in the ring, and rules it.
@@ -184,7 +184,7 @@ func TestRestoredHome(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Strict.Until(t, "three replicas", func() error { return alike(append(others, first), 3) })
+	wait.Until(t, "three replicas", func() error { return alike(append(others, first), 3) })
 	if _, err := first.RotateKey(t.Context(), time.Hour); err != nil {
 		t.Fatal(err)
 	}

@@ -186,7 +186,7 @@ func TestGuestDurable(t *testing.T) {
 
 func testGuestDurable(t *testing.T) {
 	nodes := closedRing(t, 4, gossiping)
-	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	ctx := t.Context()
 	g, other := asGuest(t, nodes[0], "submit", nil), asGuest(t, nodes[0], "submit", nil)
 	id, err := g.Submit(ctx, JobSpec{Code: Code{Func: "sleep"}, Inputs: [][]byte{[]byte("1s"), []byte("1ms")}, Durable: true})

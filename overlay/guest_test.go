@@ -264,7 +264,7 @@ func TestGuestWatchWithoutQuorum(t *testing.T) { virtual(t, testGuestWatchWithou
 
 func testGuestWatchWithoutQuorum(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
-	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	g := asGuest(t, nodes[0], "read", nil)
 	wait.For(t, "it knows all members", func() bool { return len(g.guest.Contacts()) == len(nodes) })
 	at := g.guest.Contacts()[0]
@@ -297,7 +297,7 @@ func testGuestWatchWithoutQuorum(t *testing.T) {
 func TestGuestOutlivesContacts(t *testing.T) {
 	t.Parallel()
 	nodes := closedRing(t, 6, func(c *Config) { gossiping(c); c.Replicas = 5 })
-	wait.Strict.Until(t, "five voters each, of whom two may die", func() error { return alike(nodes, 5) })
+	wait.Until(t, "five voters each, of whom two may die", func() error { return alike(nodes, 5) })
 	ctx := t.Context()
 	home := t.TempDir()
 	g := asGuest(t, nodes[0], "read", func(c *Config) { c.Home = home })
@@ -320,7 +320,7 @@ func TestGuestOutlivesContacts(t *testing.T) {
 		kill(first)
 		key := fmt.Sprintf("k/%d", round)
 		wait.For(t, "a member writes", func() bool { _, err := left[0].Put(ctx, key, []byte("v")); return err == nil })
-		wait.Strict.For(t, "the guest reads", func() bool { rec, err := g.Get(ctx, key); return err == nil && string(rec.Value) == "v" })
+		wait.For(t, "the guest reads", func() bool { rec, err := g.Get(ctx, key); return err == nil && string(rec.Value) == "v" })
 		watchFor(t, w, key)
 		wait.For(t, "its contacts are of those who live", func() bool {
 			ids := g.guest.Contacts()
@@ -400,7 +400,7 @@ func TestGuestSpeaksOfItself(t *testing.T) {
 	if _, err := nodes[0].Revoke(t.Context(), g.ID()); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.For(t, "who was revoked reads no more", func() bool {
+	wait.For(t, "who was revoked reads no more", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := g.Get(ctx, "k")

@@ -15,7 +15,7 @@ import (
 // healthOf waits until the health of the ring, as a peer sees it, is as wanted.
 func healthOf(t *testing.T, n *Node, what string, want func(client.Health) bool) (h client.Health) {
 	t.Helper()
-	wait.Strict.Until(t, what, func() (err error) {
+	wait.Until(t, what, func() (err error) {
 		h, err = n.Health(t.Context())
 		if err == nil && !want(h) {
 			err = fmt.Errorf("%+v", h)
@@ -96,7 +96,7 @@ func TestHealth(t *testing.T) {
 	}
 
 	// What is known of those who are away outlives the peer that knows it.
-	wait.Strict.Until(t, "names are on disk", func() error {
+	wait.Until(t, "names are on disk", func() error {
 		b, _, err := first.replica.Disk.GetMeta(replica.MetaNames)
 		if err == nil && strings.Count(string(b), `"since"`) != 2 {
 			err = fmt.Errorf("%s", b)
@@ -133,7 +133,7 @@ func TestForgetNames(t *testing.T) { virtual(t, testForgetNames) }
 func testForgetNames(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada", ReplaceAfter: time.Minute})
 	second, third := joinTest(t, first, Config{Name: "bob", ReplaceAfter: time.Minute}), joinTest(t, first, Config{Name: "bob", ReplaceAfter: time.Minute})
-	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
 	for who, want := range map[string]client.ErrorCode{"bob": client.CodeUsage, "eve": client.CodeNotFound, "": client.CodeNotFound, "ada": client.CodeUsage, second.ID()[:8]: client.CodeUsage} {
 		if _, err := first.PlanForget(t.Context(), who); codeOf(err) != string(want) {
 			t.Errorf("forget %q: %v", who, err)

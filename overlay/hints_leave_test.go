@@ -26,13 +26,13 @@ func leaverWithHint(t *testing.T, peers int, home string) (leaver *Node, dead []
 		nodes[i] = joinTest(t, nodes[0], cfg)
 		homes[nodes[i]] = cfg
 	}
-	wait.Strict.Until(t, "seats", func() error { return alike(nodes, 3) })
+	wait.Until(t, "seats", func() error { return alike(nodes, 3) })
 	leaver = nodes[peers-1]
 	if err := leaver.ring.Publish(t.Context(), func(p *chord.Peer) { p.Weight = 0 }); err != nil {
 		t.Fatal(err)
 	}
 	// While a shard counts on it, it could not leave without those that are killed.
-	wait.Strict.Until(t, "no seats", func() error {
+	wait.Until(t, "no seats", func() error {
 		if seats := leaver.leave.Seats(); len(seats) > 0 {
 			return fmt.Errorf("%d are left", len(seats))
 		}
@@ -77,7 +77,7 @@ func testLeavePassesHintsOn(t *testing.T) {
 	for _, cfg := range dead {
 		joinTest(t, voters[0], cfg)
 	}
-	wait.Strict.Until(t, "the write", func() error {
+	wait.Until(t, "the write", func() error {
 		rec, err := voters[0].Get(t.Context(), "k")
 		if err == nil && string(rec.Value) != "hinted" {
 			t.Fatalf("read %q", rec.Value)

@@ -115,7 +115,7 @@ func TestInventedAddresses(t *testing.T) {
 	t.Parallel()
 	a := joinTest(t, nil, Config{core: chord.Config{TableSize: 64}})
 	b := joinTest(t, a, Config{})
-	wait.Strict.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
 	const messages, each = 40, 256
 	var invented []chord.PeerID
 	for i := range messages {

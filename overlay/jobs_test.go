@@ -55,7 +55,7 @@ func testDeadlineStopsTasksEverywhere(t *testing.T) {
 		if e := job.Results[5].Error; !strings.Contains(e, "deadline") {
 			t.Errorf("durable %t: the error of a task: %q", durable, e)
 		}
-		wait.Strict.Until(t, "its tasks stop", func() error {
+		wait.Until(t, "its tasks stop", func() error {
 			if n := running.Load(); n > 0 {
 				return fmt.Errorf("%d tasks run on", n)
 			}
@@ -276,7 +276,7 @@ func stragglerIsOvertaken(t *testing.T, durable bool) {
 	if err := complete(job, 100); err != nil || job.Backups == 0 || job.Overtook == 0 || job.ByPeer[slow.ID()] > 0 {
 		t.Errorf("%v; %d backups, %d first, %v", err, job.Backups, job.Overtook, job.ByPeer)
 	}
-	wait.Strict.Until(t, "the task that hangs is stopped", func() error {
+	wait.Until(t, "the task that hangs is stopped", func() error {
 		if n := running.Load(); n > 0 {
 			return fmt.Errorf("%d run on", n)
 		}
@@ -298,7 +298,7 @@ func testEachKeyAtItsReplicas(t *testing.T) {
 	for range 4 {
 		nodes = append(nodes, joinTest(t, a, cfg))
 	}
-	wait.Strict.Until(t, "five peers", func() error { return alike(nodes, 3) }) // where keys are is to be the same before and after
+	wait.Until(t, "five peers", func() error { return alike(nodes, 3) }) // where keys are is to be the same before and after
 	const keys = 60
 	for i := range keys {
 		// A peer sends tasks where it last heard that a key is. After a put it knows the present replicas.

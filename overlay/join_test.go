@@ -52,7 +52,7 @@ func ringOf(t testing.TB, peers int, cfg Config) []*Node {
 func settledRing(t testing.TB, peers int, cfg Config) []*Node {
 	t.Helper()
 	nodes := ringOf(t, peers, cfg)
-	wait.Strict.Until(t, "all shards have their replicas", func() error { return alike(nodes, min(peers, 3)) })
+	wait.Until(t, "all shards have their replicas", func() error { return alike(nodes, min(peers, 3)) })
 	return nodes
 }
 

@@ -181,7 +181,7 @@ func TestEveryKindOfState(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", kind.Name, err)
 		}
-		wait.Strict.Within(30*time.Second).Until(t, kind.Name+" count", func() error {
+		wait.Within(30*time.Second).Until(t, kind.Name+" count", func() error {
 			if keptNow, shownNow := bytesOf(t, n, kind); shownNow <= shown || float64(keptNow-kept) < (shownNow-shown)/2 {
 				return fmt.Errorf("the quota counted %d bytes and counts %d, the metrics showed %v and show %v", kept, keptNow, shown, shownNow)
 			}

@@ -19,7 +19,7 @@ func testLags(t *testing.T) {
 	n, late := nodes[0], nodes[2]
 	lack := func(what string, want int) {
 		t.Helper()
-		wait.Strict.Until(t, what, func() error {
+		wait.Until(t, what, func() error {
 			if held, under := n.report.CountKeys(); held != keys || under != want {
 				return fmt.Errorf("%d keys of %d are under-replicated, want %d of %d", under, held, want, keys)
 			}

@@ -122,7 +122,7 @@ func testLeaveToSmallQuota(t *testing.T) {
 	}
 	cfg := Config{Name: "heir", Memory: NewMemory(), Quota: 3 * size}
 	heir := joinTest(t, nodes[0], cfg)
-	wait.Strict.Until(t, "all see the new peer", func() error { return sees(4, append(nodes, heir)...) })
+	wait.Until(t, "all see the new peer", func() error { return sees(4, append(nodes, heir)...) })
 	const why = "needs 2.0 MiB, and the quota has 1.5 MiB left"
 	short, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -134,9 +134,9 @@ func testLeaveToSmallQuota(t *testing.T) {
 	wait.NoError(t, heir.Close())
 	cfg.Quota = 2 * keys * size
 	heir = joinTest(t, nodes[0], cfg)
-	wait.Strict.Until(t, "all see the peer again", func() error { return sees(4, append(nodes, heir)...) })
+	wait.Until(t, "all see the peer again", func() error { return sees(4, append(nodes, heir)...) })
 	wait.NoError(t, nodes[1].Leave(ctx))
-	wait.Strict.For(t, "the keys are charged, and no more", func() bool { return heir.replica.Disk.Totals().Bytes/size == keys })
+	wait.For(t, "the keys are charged, and no more", func() bool { return heir.replica.Disk.Totals().Bytes/size == keys })
 	if heir.replica.Short.Load() {
 		t.Error("the history has made the peer short of room")
 	}

@@ -23,7 +23,7 @@ func testCostFollowsPeers(t *testing.T) {
 	const trip = 100 * time.Millisecond
 	// The sites move apart once the shards have settled, which is quicker.
 	s := ringOnSites(t, memnet.Line{}, func(cfg *Config) { cfg.Shards = *listShards }, 2, 2, 1)
-	wait.Strict.Until(t, "each shard has a voter on each site", func() error {
+	wait.Until(t, "each shard has a voter on each site", func() error {
 		for id := range s.all[0].replica.Shards.All() {
 			zones := make(map[string]bool)
 			for _, v := range newestConfig(s.all, id).Voters {

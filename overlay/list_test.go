@@ -114,7 +114,7 @@ func TestListWhileTheRingMoves(t *testing.T) {
 		t.Error(err)
 	}
 	nodes[2].Kill()
-	wait.Strict.Until(t, "others have taken over", func() error { return alike([]*Node{nodes[0], fourth, fifth}, 3) })
+	wait.Until(t, "others have taken over", func() error { return alike([]*Node{nodes[0], fourth, fifth}, 3) })
 	close(stop)
 	if n := <-done; n < 3 {
 		t.Errorf("%d listings while the ring moved", n)

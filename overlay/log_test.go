@@ -37,7 +37,7 @@ func (l *logLines) all() []string {
 // await waits for a line that has all the parts.
 func (l *logLines) await(t *testing.T, parts ...string) {
 	t.Helper()
-	wait.Strict.Holds(t, func() bool {
+	wait.Holds(t, func() bool {
 		return slices.ContainsFunc(l.all(), func(line string) bool {
 			return !slices.ContainsFunc(parts, func(p string) bool { return !strings.Contains(line, p) })
 		})

@@ -75,7 +75,7 @@ func durableRing(t *testing.T, size int, f AnyFunc) []*Node {
 	for _, n := range nodes {
 		makeSmall(n)
 	}
-	wait.Strict.Until(t, "all peers", func() error { return alike(nodes, min(size, 3)) })
+	wait.Until(t, "all peers", func() error { return alike(nodes, min(size, 3)) })
 	return nodes
 }
 
@@ -109,7 +109,7 @@ func killOwner(t *testing.T, nodes []*Node, job string) []*Node {
 	}
 	nodes[at].Kill()
 	rest := slices.Delete(slices.Clone(nodes), at, at+1)
-	wait.Strict.Until(t, "the others have its seats", func() error { return alike(rest, 3) })
+	wait.Until(t, "the others have its seats", func() error { return alike(rest, 3) })
 	return rest
 }
 
@@ -222,7 +222,7 @@ func testDurableMapReduceDeposed(t *testing.T) {
 			t.Errorf("at %s: %s", n.Name(), d)
 		}
 	}
-	wait.Strict.Until(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
+	wait.Until(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
 }
 
 // onlyLeft returns an error if there is more of a durable run than the records of its job and those that are named.
@@ -266,7 +266,7 @@ func testDurableMapReduceLeavesNothing(t *testing.T) {
 	if err := nodes[1].CancelJob(t.Context(), job); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "a cancelled run is gone", func() error { return onlyLeft(t, nodes, job) })
+	wait.Until(t, "a cancelled run is gone", func() error { return onlyLeft(t, nodes, job) })
 	for _, err := range words.Result(t.Context(), nodes[1], job) {
 		if err == nil || !strings.Contains(err.Error(), "was cancelled") {
 			t.Errorf("its rows: %v", err)
@@ -278,7 +278,7 @@ func testDurableMapReduceLeavesNothing(t *testing.T) {
 	if d := cmp.Diff(want, rowsOf(t, words.Run(t.Context(), nodes[0], in))); d != "" {
 		t.Error(d)
 	}
-	wait.Strict.Until(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
+	wait.Until(t, "only the rows are left", func() error { return onlyLeft(t, nodes, job, "rows") })
 	if d := cmp.Diff(want, rowsOf(t, words.Result(t.Context(), nodes[1], job))); d != "" {
 		t.Error(d)
 	}

@@ -258,7 +258,7 @@ func testMapReduceLeavesNothing(t *testing.T) {
 		}
 		break // who has enough of the rows ends the run as well
 	}
-	wait.Strict.Until(t, "all blocks are gone", func() error {
+	wait.Until(t, "all blocks are gone", func() error {
 		for _, n := range []*Node{a, b} {
 			if runs, size := n.blocks.Size(); runs+int(size) != 0 {
 				return fmt.Errorf("%s has %d bytes of %d runs", n.Name(), size, runs)

@@ -39,7 +39,7 @@ func testReadsStayInZone(t *testing.T) {
 	for i := range keys {
 		mustPut(t, far[0], fmt.Sprint("k", i), "v")
 	}
-	wait.Strict.Until(t, "all replicas have all", func() error { return alike(s.all, 3) })
+	wait.Until(t, "all replicas have all", func() error { return alike(s.all, 3) })
 	small := func(n *Node) {
 		for i := range keys {
 			_, err := n.Get(t.Context(), fmt.Sprint("k", i), client.WithR(client.LevelOne))

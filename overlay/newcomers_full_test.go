@@ -36,7 +36,7 @@ func TestFullNewcomer(t *testing.T) {
 			for i := range 40 {
 				put([]*Node{first, large}[i%2], fmt.Sprintf("after/%d", i))
 			}
-			wait.Strict.Until(t, "the newcomer with room has all copies, the other none", func() error {
+			wait.Until(t, "the newcomer with room has all copies, the other none", func() error {
 				for id := range first.replica.Shards.All() {
 					c := first.replica.Shards.Config(id)
 					if c.IsMember(small.mesh.Self) || !c.IsMember(large.mesh.Self) || !first.placement.AtRest(id) {

@@ -20,7 +20,7 @@ func joinOld(t *testing.T, founders int, cfg Config) []*Node {
 	for _, n := range nodes {
 		remember(n, nodes)
 	}
-	wait.Strict.Until(t, "all founders vote", func() error { return alike(nodes, founders) })
+	wait.Until(t, "all founders vote", func() error { return alike(nodes, founders) })
 	return nodes
 }
 

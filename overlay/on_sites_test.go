@@ -39,7 +39,7 @@ func ringOnSites(t *testing.T, line memnet.Line, edit func(*Config), sizes ...in
 			s.add(t, site, edit)
 		}
 	}
-	wait.Strict.Until(t, "all shards have their replicas", func() error { return alike(s.all, min(len(s.all), 3)) })
+	wait.Until(t, "all shards have their replicas", func() error { return alike(s.all, min(len(s.all), 3)) })
 	return s
 }
 

@@ -220,7 +220,7 @@ func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.Close()
-	wait.Strict.Until(t, "the old peer has a seat, and all is well", func() error {
+	wait.Until(t, "the old peer has a seat, and all is well", func() error {
 		h, err := old.Health(ctx)
 		if err == nil && (!h.Well || h.Peers != 2) {
 			err = fmt.Errorf("%+v", h)

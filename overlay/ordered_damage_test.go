@@ -32,9 +32,9 @@ func TestOrderedDamageHeals(t *testing.T) {
 		}
 		return err
 	}
-	wait.Strict.Until(t, "the replica has all keys", own)
+	wait.Until(t, "the replica has all keys", own)
 	var writes []disk.Write
-	wait.Strict.Until(t, "its state is on disk", func() error {
+	wait.Until(t, "its state is on disk", func() error {
 		writes = nil
 		keys := 0
 		err := hurt.replica.Disk.WalkKeys(id, []byte("s"), nil, func(key []byte) bool {
@@ -72,7 +72,7 @@ func TestOrderedDamageHeals(t *testing.T) {
 		}
 		return err
 	}
-	wait.Strict.Until(t, "the replica has copied the others' state", sane)
+	wait.Until(t, "the replica has copied the others' state", sane)
 	nodes[1].Kill()
 	if _, err := nodes[0].Put(ctx, "bank/0", []byte("again")); err != nil {
 		t.Errorf("the replica does not count again: %v", err)

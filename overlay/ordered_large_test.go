@@ -93,7 +93,7 @@ func testOrderedLongExpiry(t *testing.T) {
 	}
 	put, err := doInBank(t, n, mvcc.Command{Txn: &mvcc.Txn{Then: ops, Leases: []mvcc.Lease{{ID: 7, TTL: 5}, {ID: 8, TTL: 5}}}})
 	wait.NoError(t, err)
-	wait.Strict.Until(t, "both leases end", func() error {
+	wait.Until(t, "both leases end", func() error {
 		s, err := n.ordered.Status(t.Context(), "bank")
 		if gone := s.Revision - put.Revision; s.Keys != 0 && err == nil && s.Keys/4000 != 2-gone {
 			t.Fatalf("%d keys are seen after %d leases have ended", s.Keys, gone)
@@ -116,7 +116,7 @@ func testOrderedLargeBesideOlderPeer(t *testing.T) {
 	older := nodes[2]
 	setLevel := func(level uint32) {
 		wait.NoError(t, older.ring.Publish(ctx, func(p *chord.Peer) { p.Level = level }))
-		wait.Strict.For(t, "all know the level", func() bool {
+		wait.For(t, "all know the level", func() bool {
 			return !slices.ContainsFunc(nodes, func(n *Node) bool { p, _ := n.mesh.View().Peer(older.mesh.Self.Peer); return p.Level != level })
 		})
 	}
@@ -143,7 +143,7 @@ func testOrderedLargeBesideOlderPeer(t *testing.T) {
 	id, err := nodes[0].kv.OrderedShard(ctx, "bank")
 	wait.NoError(t, err)
 	config := nodes[0].replica.Shards.Config(id)
-	wait.Strict.For(t, "a move to the older peer is refused", func() bool {
+	wait.For(t, "a move to the older peer is refused", func() bool {
 		err := nodes[0].ordered.Prepare(ctx, id, config, config.Voters)
 		return err != nil && strings.Contains(err.Error(), name)
 	})
@@ -165,14 +165,14 @@ func testLevelOutlastsRestart(t *testing.T, level uint32) {
 	wait.NoError(t, down.ring.Publish(ctx, func(p *chord.Peer) { p.Level = level }))
 	saved := fmt.Sprintf(`"name":%q,"level":%d`, down.Name(), level)
 	for _, n := range nodes[:2] {
-		wait.Strict.For(t, "the level is on disk", func() bool {
+		wait.For(t, "the level is on disk", func() bool {
 			b, _, err := n.replica.Disk.GetMeta(replica.MetaNames)
 			return err == nil && strings.Contains(string(b), saved)
 		})
 	}
 	wait.NoError(t, down.Close())
 	for i, n := range nodes[:2] {
-		wait.Strict.Until(t, "the peer is missed", func() error { return sees(2, nodes[:2]...) })
+		wait.Until(t, "the peer is missed", func() error { return sees(2, nodes[:2]...) })
 		wait.NoError(t, n.Close())
 		nodes[i] = joinTest(t, nodes[1-i], Config{Name: n.Name(), Memory: n.cfg.Memory, Shards: 4})
 	}
@@ -181,7 +181,7 @@ func testLevelOutlastsRestart(t *testing.T, level uint32) {
 		want = []string{down.Name()}
 	}
 	for _, n := range nodes[:2] {
-		wait.Strict.Until(t, "writes go on", func() error { return errorOf(n.Put(ctx, "app/small", nil)) })
+		wait.Until(t, "writes go on", func() error { return errorOf(n.Put(ctx, "app/small", nil)) })
 		_, err := n.Put(ctx, "app/large", make([]byte, 1<<20))
 		if want == nil {
 			wait.NoError(t, err)

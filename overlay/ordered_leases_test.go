@@ -52,11 +52,11 @@ func testLeaseWithoutCaller(t *testing.T) {
 	if _, err := n.ordered.ServeLog(leftCaller{ctx}, &rpc.Request{Header: h, Payload: wire.AppendLogRequest(nil, &req)}); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "the key is there", func() error {
+	wait.Until(t, "the key is there", func() error {
 		_, err := n.Get(ctx, "bank/door")
 		return err
 	})
-	wait.Strict.Until(t, "the key ends with its lease", func() error {
+	wait.Until(t, "the key ends with its lease", func() error {
 		if rec, err := n.Get(ctx, "bank/door"); err == nil {
 			return fmt.Errorf("%+v", rec)
 		}

@@ -279,7 +279,7 @@ func testElection(t *testing.T) {
 		}
 		next <- l
 	}()
-	wait.Strict.Until(t, "the second candidate waits", func() error {
+	wait.Until(t, "the second candidate waits", func() error {
 		keys, err := nodes[0].List(ctx, "bank/head/", "", 0)
 		if err == nil && len(keys) != 2 {
 			err = fmt.Errorf("candidates: %q", keys)

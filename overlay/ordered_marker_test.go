@@ -37,7 +37,7 @@ func testMissedMarker(t *testing.T) {
 		}
 		return nil
 	}
-	wait.Strict.Until(t, "all have the first marker", func() error { return marked(newestConfig(s.all, id), s.all...) })
+	wait.Until(t, "all have the first marker", func() error { return marked(newestConfig(s.all, id), s.all...) })
 
 	// The same move begins anew while c hears nothing.
 	s.cutOff(c)
@@ -46,13 +46,13 @@ func testMissedMarker(t *testing.T) {
 	for _, n := range []*Node{b, a} {
 		wait.NoError(t, n.replica.Server.Learn(t.Context(), id, config))
 	}
-	wait.Strict.Until(t, "two have the second marker", func() error { return marked(config, a, b) })
+	wait.Until(t, "two have the second marker", func() error { return marked(config, a, b) })
 	time.Sleep(200 * time.Millisecond) // a saves what it has applied, so that it needs no leader after its restart
 	a.Kill()
 	s.Heal()
 	wait.NoError(t, c.replica.Server.Learn(t.Context(), id, config))
 	s.again(t, a, "", nil)
-	wait.Strict.Until(t, "the third has it too", func() error { return marked(config, c) })
+	wait.Until(t, "the third has it too", func() error { return marked(config, c) })
 }
 
 // A member of an earlier release that lacks the marker of a move only campaigns. The others, who have the marker and no leader, then
@@ -68,7 +68,7 @@ func testOlderMemberCampaignsInVain(t *testing.T) {
 	id, err := s.all[0].kv.OrderedShard(t.Context(), "app")
 	wait.NoError(t, err)
 	older, other := s.add(t, 0, edit), s.add(t, 0, edit) // newcomers, so the move stays open
-	wait.Strict.Until(t, "all have the marker", func() error {
+	wait.Until(t, "all have the marker", func() error {
 		c := newestConfig(s.all, id)
 		if len(c.Next) != 3 || slices.ContainsFunc(s.all, func(n *Node) bool { return !n.ordered.IsMarked(id, c) }) {
 			return fmt.Errorf("not that of %+v", c)
@@ -98,6 +98,6 @@ func testOlderMemberCampaignsInVain(t *testing.T) {
 		}
 		return led
 	}
-	wait.Strict.For(t, "a late request for votes deposes the leader", func() bool { return !campaign(vote) })
-	wait.Strict.For(t, "the others elect a leader", func() bool { return campaign(preVote) })
+	wait.For(t, "a late request for votes deposes the leader", func() bool { return !campaign(vote) })
+	wait.For(t, "the others elect a leader", func() bool { return campaign(preVote) })
 }

@@ -31,7 +31,7 @@ func testOrderedReports(t *testing.T) {
 		mustPut(t, first, fmt.Sprint("bank/", i), "x")
 	}
 	for _, n := range nodes {
-		wait.Strict.Until(t, "all keys are counted", func() error {
+		wait.Until(t, "all keys are counted", func() error {
 			s, err := n.Status(ctx)
 			if err == nil && (s.Keys < before.Keys+keys || s.Unavailable != nil) {
 				err = fmt.Errorf("%d keys, and %d before; %+v", s.Keys, before.Keys, s.Unavailable)

@@ -78,7 +78,7 @@ func TestOrderedSegmentsHeal(t *testing.T) {
 	})
 	heals := func(p *segmentPeer, what string) {
 		t.Helper()
-		wait.Strict.Until(t, what+" is mended", func() error {
+		wait.Until(t, what+" is mended", func() error {
 			account.Verify(t, p.conn)
 			account.Write(t.Context(), p.conn, 1)
 			if !strings.Contains(p.log.String(), "damaged") {

@@ -131,7 +131,7 @@ func TestOrderedThroughMoves(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		wait.Strict.Until(t, what, func() error {
+		wait.Until(t, what, func() error {
 			now, err := first.Get(ctx, "bank/sum")
 			if err == nil && now.Version == rec.Version {
 				err = fmt.Errorf("no change since %s", now.Version)
@@ -198,7 +198,7 @@ func TestOrderedRoom(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Strict.Until(t, "little is left", func() error {
+	wait.Until(t, "little is left", func() error {
 		left := 0
 		for id := range n.replica.Shards.All() {
 			if !id.HasLog(n.mesh.Ring.Shards) {
@@ -257,7 +257,7 @@ func testOrderedForce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var after Receipt
-	wait.Strict.Until(t, "the survivor goes on", func() (err error) {
+	wait.Until(t, "the survivor goes on", func() (err error) {
 		after, err = first.Put(ctx, "bank/sum", []byte("2")) // it may be in the log already, since the put above
 		return err
 	})
@@ -270,7 +270,7 @@ func testOrderedForce(t *testing.T) {
 	}
 	home.Create, home.Peers = false, first.Addrs()
 	third = joinTest(t, first, home)
-	wait.Strict.Until(t, "a peer that is back reads what counts", func() error {
+	wait.Until(t, "a peer that is back reads what counts", func() error {
 		rec, err := third.Get(ctx, "bank/sum")
 		if err == nil && string(rec.Value) != "3" {
 			err = fmt.Errorf("%q", rec.Value)
@@ -404,7 +404,7 @@ func TestOrderedLeaderFollowsCallers(t *testing.T) {
 	}
 	for end := time.Now().Add(time.Minute); leader(caller) != caller.ID(); { // without a pause: the lead moves to a busy caller
 		if time.Now().After(end) {
-			wait.Expired(t, "the lead has not moved")
+			t.Fatalf("the lead has not moved")
 		}
 	}
 	if err := lock.Unlock(ctx); err != nil {

@@ -12,7 +12,7 @@ import (
 func TestOutboxGathers(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	second := joinTest(t, first, Config{})
-	wait.Strict.Until(t, "two replicas", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two replicas", func() error { return alike([]*Node{first, second}, 2) })
 	const callers, each = 64, 8
 	before := first.mesh.Host.Stats().Calls
 	var wg sync.WaitGroup

@@ -99,7 +99,7 @@ func testOwned(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := "by bob"
-	wait.Strict.For(t, "the grant expires", func() bool {
+	wait.For(t, "the grant expires", func() bool {
 		value := fmt.Sprint("at ", time.Now())
 		err = put(bob, value)
 		if err == nil {
@@ -194,7 +194,7 @@ func ownedPut(t *testing.T, n *Node, key string) (full string, rec store.Record)
 	if _, err := n.Put(t.Context(), full, []byte("true")); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.For(t, "its own replica has it", func() bool { // a quorum may do without
+	wait.For(t, "its own replica has it", func() bool { // a quorum may do without
 		rec = heldBy(t, n, ns, key)
 		return rec.Key == key
 	})
@@ -221,7 +221,7 @@ func testForgedIsRefused(t *testing.T) {
 	nodes := closedRing(t, 3, gossiping)
 	ctx := t.Context()
 	ada, mallory, voter := nodes[0], nodes[1], nodes[2]
-	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	full, good := ownedPut(t, ada, "k")
 	for _, f := range forgeries(t, mallory, good) {
 		what, r := f.what, f.record
@@ -272,7 +272,7 @@ func TestForgedByAllVoters(t *testing.T) { virtual(t, testForgedByAllVoters) }
 func testForgedByAllVoters(t *testing.T) {
 	nodes := closedRing(t, 4, gossiping)
 	ctx := t.Context()
-	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	ada, mallory := nodes[0], nodes[1]
 	full, good := ownedPut(t, ada, keptKey(nodes, ada))
 	shard := store.Shard(good.Position, mallory.mesh.Ring.Shards)

@@ -27,7 +27,7 @@ func records(nodes ...*Node) (live, tombstones int64) {
 // gone waits until peers hold so many live records and no tombstone.
 func gone(t *testing.T, what string, want int64, nodes ...*Node) {
 	t.Helper()
-	wait.Strict.Until(t, what, func() error {
+	wait.Until(t, what, func() error {
 		if live, tombstones := records(nodes...); live != want || tombstones != 0 {
 			return fmt.Errorf("%d records and %d tombstones", live, tombstones)
 		}
@@ -70,7 +70,7 @@ func TestReclaim(t *testing.T) {
 	put(keys, keys+10, WithTTL(100*time.Millisecond))
 	del(0, keys/4)
 	gone(t, "deleted and expired keys", 3*(keys-keys/4), nodes...)
-	wait.Strict.Until(t, "all alike", func() error { return alike(nodes, 3) })
+	wait.Until(t, "all alike", func() error { return alike(nodes, 3) })
 
 	third.Kill()
 	del(keys/4, keys/2)
@@ -86,7 +86,7 @@ func TestReclaim(t *testing.T) {
 	if err := fourth.Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "seats taken again", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "seats taken again", func() error { return alike([]*Node{first, second, third}, 3) })
 	for i := range keys {
 		_, err := third.Get(t.Context(), key(i), WithR(One))
 		if there := err == nil; there != (i >= keys/2) || !there && !errors.Is(err, ErrNotFound) {
@@ -108,7 +108,7 @@ func testForget(t *testing.T) {
 	away := cfg
 	away.Memory = NewMemory()
 	third := joinTest(t, first, away)
-	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
 	for i := range keys {
 		if _, err := first.Put(t.Context(), fmt.Sprintf("k/%d", i), []byte("v")); err != nil {
 			t.Fatal(err)
@@ -123,14 +123,14 @@ func testForget(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Strict.Until(t, "the status names who is missing", func() error {
+	wait.Until(t, "the status names who is missing", func() error {
 		s, err := second.Status(t.Context())
 		if err != nil || s.Deleted != keys/2 || len(s.Blockers) != 1 || s.Blockers[0].Peer != third.ID() || s.Blockers[0].Keys != keys/2 {
 			return fmt.Errorf("%d deleted, waiting for %v, %w", s.Deleted, s.Blockers, err)
 		}
 		return nil
 	})
-	wait.Strict.Until(t, "forgotten", func() error { // not before the ring has missed it
+	wait.Until(t, "forgotten", func() error { // not before the ring has missed it
 		f, err := first.Forget(t.Context(), client.ForgetSpec{Peer: third.ID()[len(third.ID())-8:]})
 		if err == nil && (f.ID != third.ID() || f.Shards != first.mesh.Ring.Shards || f.Told != 2 || f.Of != 2) {
 			t.Errorf("forgotten: %+v", f)
@@ -138,7 +138,7 @@ func testForget(t *testing.T) {
 		return err
 	})
 	gone(t, "without the peer that was forgotten", keys, first, second)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Forget(t.Context(), client.ForgetSpec{Peer: third.ID()}); err == nil {
 		t.Error("forgot a peer that no shard counts on")
 	}
@@ -147,7 +147,7 @@ func testForget(t *testing.T) {
 	}
 
 	third = joinTest(t, second, away)
-	wait.Strict.Until(t, "three voters again", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three voters again", func() error { return alike([]*Node{first, second, third}, 3) })
 	gone(t, "in the end", 3*keys/2, first, second, third)
 }
 
@@ -169,7 +169,7 @@ func testStatusNamesWhoRefuses(t *testing.T) {
 	}
 	third := joinTest(t, first, cfg)
 	nodes := []*Node{first, second, third}
-	wait.Strict.Until(t, "three voters", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters", func() error { return alike(nodes, 3) })
 	in1970.Store(true)
 	for i := range deleted + expired {
 		var opts []PutOption
@@ -185,7 +185,7 @@ func testStatusNamesWhoRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait.Strict.Until(t, "the status names who refuses", func() error {
+	wait.Until(t, "the status names who refuses", func() error {
 		keys := 0 // each of which one peer leads
 		for _, n := range nodes {
 			s, err := n.Status(t.Context())
@@ -223,7 +223,7 @@ func testForgetNotAMajority(t *testing.T) {
 	cfg := Config{ReplaceAfter: time.Minute}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	second.Kill()
 	wait.Until(t, "the peer is missed", func() error {
 		_, err := first.Forget(t.Context(), client.ForgetSpec{Peer: second.ID()})
@@ -243,7 +243,7 @@ func testReclaimOvertaken(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Minute, ReclaimAfter: time.Hour}
 	first := joinTest(t, nil, cfg)
 	second := joinTest(t, first, cfg)
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	rec := store.Record{Namespace: "k", Tombstone: true, Version: store.Version{Clock: store.ClockAt(time.Now().Add(-2 * time.Hour)), Writer: 7}}
 	var id store.ShardID
 	for i := 0; ; i++ {

@@ -196,7 +196,7 @@ func testRegisterDeletedAndExpired(t *testing.T) {
 	if second.Version <= first.Version+1 || time.Until(second.Expires) > time.Minute || second.Expires.IsZero() {
 		t.Errorf("made again, it is %+v", second)
 	}
-	wait.Strict.Until(t, "the register expires", func() error {
+	wait.Until(t, "the register expires", func() error {
 		reg, err := nodes[1].ReadRegister(ctx, "ns/lock")
 		if err == nil && reg.Version != 0 {
 			err = fmt.Errorf("it is %+v", reg)
@@ -225,7 +225,7 @@ func testExpiredRegistersMakeRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := store.Shard(store.Route(store.RegisterNamespace, "k"), 16)
-	wait.Strict.Until(t, "its value is dropped", func() error {
+	wait.Until(t, "its value is dropped", func() error {
 		rec, _, err := nodes[0].replica.Disk.Get(id, store.RegisterNamespace, "k")
 		if err == nil && len(rec.Value) > 1<<10 {
 			err = fmt.Errorf("%d bytes are kept", len(rec.Value))

@@ -24,7 +24,7 @@ func testReopenLost(t *testing.T) {
 	first := joinTest(t, nil, cfg)
 	second, lost := joinTest(t, first, cfg), joinTest(t, first, home)
 	nodes := []*Node{first, second, lost}
-	wait.Strict.Until(t, "three voters", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters", func() error { return alike(nodes, 3) })
 	ctx := t.Context()
 	if _, err := second.SetNamespace(ctx, Namespace{Name: "solo", Replicas: 1}); err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func testReopenLost(t *testing.T) {
 	if err != nil || len(f.Lost) == 0 || !slices.Equal(f.Lost, f.Forced) || len(f.Waits) != 0 || f.Told != 2 {
 		t.Errorf("forget by force: %+v, %v", f, err)
 	}
-	wait.Strict.Until(t, "its keys are gone", func() error {
+	wait.Until(t, "its keys are gone", func() error {
 		for _, key := range theirs {
 			for _, n := range nodes {
 				if _, err := n.Get(ctx, key); !errors.Is(err, ErrNotFound) {
@@ -102,7 +102,7 @@ func testReopenLost(t *testing.T) {
 
 	nodes = append(nodes, joinTest(t, first, home))
 	want := map[string]string{theirs[0]: "new", theirs[1]: "old"}
-	wait.Strict.Until(t, "what it held is back, and no older than what was written since", func() error {
+	wait.Until(t, "what it held is back, and no older than what was written since", func() error {
 		for key, value := range want {
 			for _, n := range nodes {
 				if rec, err := n.Get(ctx, key); err != nil || string(rec.Value) != value {

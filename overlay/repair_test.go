@@ -58,7 +58,7 @@ func testRepairCost(t *testing.T) {
 	cfg := Config{RepairEvery: time.Hour}
 	first := joinTest(t, nil, cfg)
 	nodes := []*Node{first, joinTest(t, first, cfg), joinTest(t, first, cfg)}
-	wait.Strict.Until(t, "three voters", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters", func() error { return alike(nodes, 3) })
 
 	release := holdPulls(nodes[2])
 	clock := uint64(time.Now().UnixMilli()) << 16
@@ -73,8 +73,8 @@ func testRepairCost(t *testing.T) {
 	before, pulled := meta(), nodes[2].replica.Repairs.Records.Load()
 	release()
 	nodes[2].repair.Kick()
-	wait.Strict.Until(t, "repaired", func() error { return alike(nodes, 3) })
-	wait.Strict.Until(t, "counted", func() error { // a moment after they are there
+	wait.Until(t, "repaired", func() error { return alike(nodes, 3) })
+	wait.Until(t, "counted", func() error { // a moment after they are there
 		if n := nodes[2].replica.Repairs.Records.Load() - pulled; n < differ {
 			return fmt.Errorf("%d records", n)
 		}

@@ -98,7 +98,7 @@ func testReplicasBecomeAlike(t *testing.T) {
 		}
 	}
 	write(0, 100, All)
-	wait.Strict.Until(t, "three replicas", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three replicas", func() error { return alike([]*Node{first, second, third}, 3) })
 
 	third.Kill()
 	write(50, 150, Quorum)
@@ -108,13 +108,13 @@ func testReplicasBecomeAlike(t *testing.T) {
 		}
 	}
 	third = joinTest(t, second, Config{Memory: home, ReplaceAfter: cfg.ReplaceAfter, RepairEvery: cfg.RepairEvery})
-	wait.Strict.Until(t, "caught up after a restart", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "caught up after a restart", func() error { return alike([]*Node{first, second, third}, 3) })
 
 	nodes := []*Node{first, second, third}
 	for range 2 {
 		nodes = append(nodes, joinTest(t, second, cfg))
 		write(100, 200, All)
-		wait.Strict.Until(t, fmt.Sprintf("%d peers", len(nodes)), func() error { return alike(nodes, 3) })
+		wait.Until(t, fmt.Sprintf("%d peers", len(nodes)), func() error { return alike(nodes, 3) })
 	}
 	for _, n := range nodes {
 		for i := range 200 {
@@ -143,7 +143,7 @@ func testReadRepairs(t *testing.T) {
 	if got, err := nodes[1].Get(t.Context(), "lonely", WithR(All)); err != nil || string(got.Value) != "v" {
 		t.Fatalf("get: %q, %v", got.Value, err)
 	}
-	wait.Strict.Until(t, "repaired by a read", func() error { return alike(nodes, 3) })
+	wait.Until(t, "repaired by a read", func() error { return alike(nodes, 3) })
 }
 
 // A program that does not lend itself gets advice instead of a WebAssembly job.

@@ -190,7 +190,7 @@ func TestRestorePrefixMeansAll(t *testing.T) {
 				case "daily/":
 					must(overlay.Rows(t.Context(), n, "daily"))(t)
 				case "counts/":
-					wait.Strict.Until(t, "the stream goes on", func() error { return allCounted(t.Context(), n) })
+					wait.Until(t, "the stream goes on", func() error { return allCounted(t.Context(), n) })
 				default:
 					if first, last, err := readLogs(t, n, 0); err != nil || last-first < 50 {
 						t.Errorf("the events from %d to %d can be read: %v", first, last, err)
@@ -213,7 +213,7 @@ func TestRestoreStreamNeedsItsResults(t *testing.T) {
 				must(n.Append(ctx, overlay.AppendSpec{Table: "clicks", Events: [][]byte{click(i + 1)}}))(t)
 				time.Sleep(300 * time.Millisecond)
 			}
-			wait.Strict.Until(t, "each click is counted once, or is late", func() error { return allCounted(ctx, n) })
+			wait.Until(t, "each click is counted once, or is late", func() error { return allCounted(ctx, n) })
 		}
 		clicks()
 		file := fileOf(t, n)

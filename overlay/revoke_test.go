@@ -51,12 +51,12 @@ func testRevoke(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	for i, n := range nodes[:3] {
-		wait.Strict.For(t, fmt.Sprintf("peer %d keeps it out", i), func() bool {
+		wait.For(t, fmt.Sprintf("peer %d keeps it out", i), func() bool {
 			return !n.mesh.Host.Connected(out.mesh.Self.Peer) && !reaches(t, out, n) && !reaches(t, n, out)
 		})
 		wait.For(t, fmt.Sprintf("peer %d has it out of its view", i), func() bool { return !inView(n, out.mesh.Self.Peer) })
 	}
-	wait.Strict.For(t, "the key is read", func() bool {
+	wait.For(t, "the key is read", func() bool {
 		got, err := nodes[1].Get(t.Context(), "k")
 		return err == nil && string(got.Value) == "v"
 	})

@@ -54,7 +54,7 @@ func testUnreadableRingMessages(t *testing.T) {
 		send([]byte("no ring message"))
 		send(wire.AppendRing(nil, &chord.Message{Kind: chord.KindAsk, Req: 1, Peers: []*chord.Record{{Peer: chord.Peer{Record: forged}}}}))
 	}
-	wait.Strict.Until(t, "all are counted", func() error {
+	wait.Until(t, "all are counted", func() error {
 		_, values := scrape(t, a)
 		for _, reason := range []chord.Reason{chord.ReasonMessage, chord.ReasonPeer} {
 			name := fmt.Sprintf("chorus_ring_refused_total{reason=%q}", reason)
@@ -108,7 +108,7 @@ func TestLostIsNotUnreachable(t *testing.T) { virtual(t, testLostIsNotUnreachabl
 func testLostIsNotUnreachable(t *testing.T) {
 	a := joinTest(t, nil, Config{})
 	b := joinTest(t, a, Config{})
-	wait.Strict.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
+	wait.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })
 	suspected := func() (n uint64) {
 		if err := a.ring.Driver.Loop.Do(t.Context(), func(core *chord.Ring) { n = core.Stats().Suspected }); err != nil {
 			t.Fatal(err)

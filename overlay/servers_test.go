@@ -82,7 +82,7 @@ func votersAre(voters ...*Node) error {
 // knowServers waits until each of some peers knows exactly these servers.
 func knowServers(t *testing.T, nodes []*Node, servers ...*Node) {
 	t.Helper()
-	wait.Strict.Until(t, "all know the servers", func() error {
+	wait.Until(t, "all know the servers", func() error {
 		for _, n := range nodes {
 			if len(n.mesh.Servers()) != len(servers) || slices.ContainsFunc(servers, func(s *Node) bool { return !n.mesh.IsServer(s.mesh.Self.Peer) }) {
 				return fmt.Errorf("%s knows %d servers", n.Name(), len(n.mesh.Servers()))
@@ -95,7 +95,7 @@ func knowServers(t *testing.T, nodes []*Node, servers ...*Node) {
 // riskAt waits until a peer tells of a risk whose detail has a text, and returns it.
 func riskAt(t *testing.T, n *Node, spec client.RiskSpec, text string) (found client.Check) {
 	t.Helper()
-	wait.Strict.Until(t, n.Name()+" says: "+text, func() error {
+	wait.Until(t, n.Name()+" says: "+text, func() error {
 		risks, err := n.Risks(t.Context(), spec)
 		i := slices.IndexFunc(risks, func(c client.Check) bool { return strings.Contains(c.Detail, text) })
 		if i < 0 {
@@ -110,7 +110,7 @@ func riskAt(t *testing.T, n *Node, spec client.RiskSpec, text string) (found cli
 func noRisks(t *testing.T, nodes ...*Node) {
 	t.Helper()
 	for _, n := range nodes {
-		wait.Strict.Until(t, n.Name()+" tells of no risk", func() error {
+		wait.Until(t, n.Name()+" tells of no risk", func() error {
 			if risks, err := n.Risks(t.Context(), client.RiskSpec{}); err != nil || len(risks) > 0 {
 				return fmt.Errorf("%+v, %v", risks, err)
 			}
@@ -133,7 +133,7 @@ func carryOut(t *testing.T, c client.Check, nodes ...*Node) {
 
 func putSoon(t *testing.T, n *Node, key string) {
 	t.Helper()
-	wait.Strict.Until(t, "put "+key+" at "+n.Name(), func() error {
+	wait.Until(t, "put "+key+" at "+n.Name(), func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		_, err := n.Put(ctx, key, []byte("v"))
@@ -159,7 +159,7 @@ func TestThreeServers(t *testing.T) {
 				putSoon(t, ada, "app/before")
 				putSoon(t, ada, "before")
 				nodes := []*Node{ada, r.join("bob", ada, asServer), r.join("cyd", ada, asServer)}
-				wait.Strict.Until(t, "all three vote", func() error { return votersAre(nodes...) })
+				wait.Until(t, "all three vote", func() error { return votersAre(nodes...) })
 				t.Logf("all three vote after %v", time.Since(began))
 				if took := time.Since(began); took > time.Minute {
 					t.Errorf("votes after %v", took)
@@ -176,7 +176,7 @@ func TestThreeServers(t *testing.T) {
 					}
 				}
 				dot := r.join("dot", nodes[1], client.InviteSpec{Server: true})
-				wait.Strict.For(t, "the new peer is a server", func() bool { return nodes[0].mesh.IsServer(dot.mesh.Self.Peer) })
+				wait.For(t, "the new peer is a server", func() bool { return nodes[0].mesh.IsServer(dot.mesh.Self.Peer) })
 			})
 		})
 	}
@@ -194,10 +194,10 @@ func testServersVanish(t *testing.T) {
 	putSoon(t, ada, "k")
 
 	cyd, dot := r.join("cyd", ada, asServer), r.join("dot", ada, asServer)
-	wait.Strict.Until(t, "all three vote", func() error { return votersAre(ada, cyd, dot) })
+	wait.Until(t, "all three vote", func() error { return votersAre(ada, cyd, dot) })
 	cyd.Kill()
 	dot.Kill()
-	wait.Strict.Until(t, "the doctor names them", func() error {
+	wait.Until(t, "the doctor names them", func() error {
 		d, err := ada.Doctor(t.Context())
 		wait.NoError(t, err)
 		if c := checkNamed(t, d, "keys"); c.State != client.CheckFail || len(c.Peers) != 2 || !strings.Contains(c.Fix, "peer forget") {
@@ -205,7 +205,7 @@ func testServersVanish(t *testing.T) {
 		}
 		return nil
 	})
-	wait.Strict.Until(t, "they are given up", func() error {
+	wait.Until(t, "they are given up", func() error {
 		_, err := ada.ForgetAll(t.Context(), client.ForgetAllSpec{Peers: []string{"cyd", "dot"}, Force: true})
 		return err
 	})
@@ -244,7 +244,7 @@ func testRisksAndTheirCommands(t *testing.T) {
 	d, err := dot.Doctor(t.Context())
 	wait.NoError(t, err)
 	carryOut(t, checkNamed(t, d, "voters"), nodes...)
-	wait.Strict.Until(t, "the servers vote, and the visitor does not", func() error { return votersAre(ada, bob, cyd) })
+	wait.Until(t, "the servers vote, and the visitor does not", func() error { return votersAre(ada, bob, cyd) })
 	carryOut(t, checkNamed(t, d, "inviter"), nodes...)
 	noRisks(t, nodes...)
 
@@ -267,12 +267,12 @@ func testServersOfOpenRing(t *testing.T) {
 		nodes = append(nodes, joinTest(t, nodes[0], Config{Name: name, SeatAfter: 10 * time.Minute}))
 	}
 	bob := nodes[1]
-	wait.Strict.Until(t, "three peers", func() error { return sees(3, nodes...) })
+	wait.Until(t, "three peers", func() error { return sees(3, nodes...) })
 	if _, err := bob.Promote(t.Context(), client.PromoteSpec{Peers: []string{"cyd", "bob"}}); codeOf(err) != "refused" || len(bob.mesh.Servers()) > 0 {
 		t.Errorf("a peer promotes itself: %v", err)
 	}
 	carryOut(t, riskAt(t, bob, client.RiskSpec{}, "the keys depend on ada"), nodes...)
-	wait.Strict.Until(t, "all three vote", func() error { return votersAre(nodes...) })
+	wait.Until(t, "all three vote", func() error { return votersAre(nodes...) })
 }
 
 // A promotion spreads, survives restarts and a new ring key, can be taken back, and ends with a revocation.
@@ -285,7 +285,7 @@ func testPromotions(t *testing.T) {
 	bob, dot := r.join("bob", ada, asServer), r.join("dot", ada, asVisitor)
 	guest := asGuest(t, ada, "submit", nil)
 	nodes := []*Node{ada, bob, cyd, dot}
-	wait.Strict.Until(t, "four peers", func() error { return sees(4, nodes...) })
+	wait.Until(t, "four peers", func() error { return sees(4, nodes...) })
 	for _, tt := range []struct {
 		at   *Node
 		spec client.PromoteSpec
@@ -328,7 +328,7 @@ func testPromotions(t *testing.T) {
 	nodes = []*Node{ada, bob, cyd, dot}
 	knowServers(t, nodes, ada, bob, dot)
 
-	wait.Strict.Until(t, "four peers", func() error { return sees(4, nodes...) })
+	wait.Until(t, "four peers", func() error { return sees(4, nodes...) })
 	_, err = ada.RotateKey(t.Context(), 2*time.Minute)
 	wait.NoError(t, err)
 	time.Sleep(150 * time.Second)
@@ -359,7 +359,7 @@ func testServersBesideOlderPeer(t *testing.T) {
 		t.Errorf("promote an older peer: %v", err)
 	}
 	setLevel(self.Level)
-	wait.Strict.Until(t, "all three vote", func() error { return votersAre(ada, bob, cyd) })
+	wait.Until(t, "all three vote", func() error { return votersAre(ada, bob, cyd) })
 }
 
 // The only voter cannot hand over to three newcomers. The command that its leave prints lets it.
@@ -368,12 +368,12 @@ func TestLeaveOfOnlyVoter(t *testing.T) { onlyVirtual(t, testLeaveOfOnlyVoter) }
 func testLeaveOfOnlyVoter(t *testing.T) {
 	r, ada := foundAged(t, year, true)
 	others := []*Node{r.join("bob", ada, asVisitor), r.join("cyd", ada, asVisitor), r.join("dot", ada, asVisitor)}
-	wait.Strict.Until(t, "four peers", func() error { return sees(4, append(others, ada)...) })
+	wait.Until(t, "four peers", func() error { return sees(4, append(others, ada)...) })
 	c := riskAt(t, ada, client.RiskSpec{Leaving: true}, "the keys depend on ada")
 	left := make(chan error, 1)
 	go func() { left <- ada.Leave(t.Context()) }()
 	time.Sleep(10 * time.Second)
 	carryOut(t, c, ada)
 	wait.NoError(t, <-left)
-	wait.Strict.Until(t, "the others vote", func() error { return votersAre(others...) })
+	wait.Until(t, "the others vote", func() error { return votersAre(others...) })
 }

@@ -267,7 +267,7 @@ func testFullZone(t *testing.T) {
 	doctorSays(t, a, "zones", `zone "a" or "b" would stop writes to all keys and ordered namespace "app": there is no room for them at c1`)
 	b.Kill()
 	for _, n := range []*Node{a, full} {
-		wait.Strict.Until(t, "the error names both peers", func() error {
+		wait.Until(t, "the error names both peers", func() error {
 			_, err := n.Put(t.Context(), "more", make([]byte, unit))
 			if err == nil {
 				t.Fatal("the put succeeds")
@@ -279,8 +279,8 @@ func testFullZone(t *testing.T) {
 			return nil
 		})
 	}
-	wait.Strict.Until(t, "the lost peer is missed", func() error { return sees(2, a, full) }) // until then the leader counts on its room
-	wait.Strict.Until(t, "the error of an ordered write names both, too", func() error {
+	wait.Until(t, "the lost peer is missed", func() error { return sees(2, a, full) }) // until then the leader counts on its room
+	wait.Until(t, "the error of an ordered write names both, too", func() error {
 		_, err := a.Put(t.Context(), fmt.Sprint("app/", time.Now().UnixNano()), make([]byte, unit))
 		if err != nil && strings.HasPrefix(client.AsError(err).Fix, "start b1, or ") && strings.Contains(err.Error(), "used up at c1; out of reach b1") {
 			return nil

@@ -130,7 +130,7 @@ func TestGuestLeavesSilentMembers(t *testing.T) {
 				for range 4 {
 					s.add(t, 0, func(c *Config) { c.Replicas = 7 })
 				}
-				wait.Strict.Until(t, "seven voters each", func() error { return alike(s.all, 7) })
+				wait.Until(t, "seven voters each", func() error { return alike(s.all, 7) })
 				ctx := t.Context()
 				g := asGuest(t, s.all[0], "submit", func(c *Config) { s.Place(1, c.Network.(*memnet.Host)) })
 				s.Link(0, 1, memnet.Line{Delay: 50 * time.Millisecond})

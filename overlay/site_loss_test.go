@@ -158,7 +158,7 @@ func (l *siteLoad) progress(when string, kinds []siteCall) {
 		before = append(before, count(c))
 	}
 	for i, c := range kinds {
-		wait.Strict.For(l.t, c.name+" go on "+when, func() bool { return count(c) >= before[i]+2 || l.t.Failed() })
+		wait.For(l.t, c.name+" go on "+when, func() bool { return count(c) >= before[i]+2 || l.t.Failed() })
 	}
 }
 
@@ -210,7 +210,7 @@ func testSiteLoss(t *testing.T) {
 	wait.NoError(t, err)
 	var runner *Node
 	wait.Until(t, "a peer runs the stream", func() (err error) { runner, err = runnerOf(ctx, s.all); return err })
-	wait.Strict.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
+	wait.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
 
 	lost := s.at[slices.IndexFunc(s.at, func(site []*Node) bool { return slices.Contains(site, runner) })]
 	rest := slices.DeleteFunc(slices.Clone(s.all), func(n *Node) bool { return slices.Contains(lost, n) })
@@ -225,15 +225,15 @@ func testSiteLoss(t *testing.T) {
 	s.cutOff(lost...)
 	load.progress("without the site", kinds)
 	load.check(rest[0])
-	wait.Strict.Until(t, "another site runs the stream", func() error { _, err := runnerOf(ctx, rest); return err })
+	wait.Until(t, "another site runs the stream", func() error { _, err := runnerOf(ctx, rest); return err })
 	since := time.Now()
-	wait.Strict.Until(t, "the stream has new answers", func() error { return completeSince(ctx, rest[0], since) })
+	wait.Until(t, "the stream has new answers", func() error { return completeSince(ctx, rest[0], since) })
 
 	s.Heal()
-	wait.Strict.Until(t, "the site is back", func() error { return sees(len(s.all), s.all...) })
+	wait.Until(t, "the site is back", func() error { return sees(len(s.all), s.all...) })
 	load.progress("with the site", kinds[:len(kinds)-1])
 	end()
-	wait.Strict.Until(t, "every shard has all sites again", func() error { return spread(s.all, 3) })
+	wait.Until(t, "every shard has all sites again", func() error { return spread(s.all, 3) })
 	healthOf(t, lost[0], "the ring is well", func(h client.Health) bool { return h.Well })
 	load.check(lost[0])
 	checkCounts(t, lost[0])

@@ -46,7 +46,7 @@ func testSloppy(t *testing.T) {
 		n := joinTest(t, contact, c)
 		nodes, homes[n.mesh.Self.Peer] = append(nodes, n), c
 	}
-	wait.Strict.Until(t, "seats", func() error { return alike(nodes, 3) })
+	wait.Until(t, "seats", func() error { return alike(nodes, 3) })
 	voters, others := seatsOfKey(nodes, "k")
 	by := others[0]
 	// Whoever takes too long to answer is out of reach for a sloppy put.
@@ -103,13 +103,13 @@ func testSloppy(t *testing.T) {
 	for _, v := range voters[1:] {
 		joinTest(t, by, homes[v.mesh.Self.Peer])
 	}
-	wait.Strict.Until(t, "handed over", func() error {
+	wait.Until(t, "handed over", func() error {
 		if n := kept(); n > 0 {
 			return fmt.Errorf("%d are kept", n)
 		}
 		return nil
 	})
-	wait.Strict.Until(t, "all are back", func() error {
+	wait.Until(t, "all are back", func() error {
 		rec, err := by.Get(t.Context(), "k")
 		if err == nil && string(rec.Value) != "sloppy" {
 			t.Fatalf("read %q", rec.Value)
@@ -147,7 +147,7 @@ func testHintsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.kv.Hints.Kick()
-	wait.Strict.Until(t, "refused or too old", func() error {
+	wait.Until(t, "refused or too old", func() error {
 		if n.kv.Hints.Count() > 0 || n.kv.Hints.Refused.Load()+n.kv.Hints.Expired.Load() != 1 {
 			return fmt.Errorf("%d kept, %d refused, %d too old", n.kv.Hints.Count(), n.kv.Hints.Refused.Load(), n.kv.Hints.Expired.Load())
 		}

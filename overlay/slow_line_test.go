@@ -170,7 +170,7 @@ func testGetsOverThinLine(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(cfg *Config) { cfg.Zone = "" }, 5, 1)
 	n, large, whole := s.at[1][0], noise(1, 6<<20), noise(2, store.MaxValue)
 	together(t, putter(t, n, "large", large), putter(t, n, "whole", whole), putter(t, n, "small", nil))
-	wait.Strict.Until(t, "all have the values", func() error { return alike(s.all, 3) })
+	wait.Until(t, "all have the values", func() error { return alike(s.all, 3) })
 	s.Link(0, 1, memnet.Line{Delay: thinTrip / 2, Rate: thinRate})
 	lacks := 0
 	for part := range slices.Chunk(large, chunk.Size) {
@@ -200,7 +200,7 @@ func testMovesOverThinLine(t *testing.T) {
 	s.add(t, 1, nil)
 	s.add(t, 2, nil)
 	time.Sleep(2 * time.Minute) // the line needs 26 s
-	wait.Strict.Until(t, "the shards have moved", func() error { return alike(s.all, 3) })
+	wait.Until(t, "the shards have moved", func() error { return alike(s.all, 3) })
 }
 
 // A put and a get outlast a stall of their line.
@@ -220,7 +220,7 @@ func TestLineStalls(t *testing.T) {
 				}
 				stalled(s.all[0], putter(t, s.all[0], "large", value))
 				s.Uplink(hostOf(s.all[0]), 0)
-				wait.Strict.Until(t, "the ring is whole", func() error { return alike(s.all, 3) })
+				wait.Until(t, "the ring is whole", func() error { return alike(s.all, 3) })
 				for site := range s.at {
 					s.Link(site, 99, memnet.Line{Delay: thinTrip / 2, Rate: thinRate})
 				}

@@ -93,7 +93,7 @@ func testDisksThatStall(t *testing.T) {
 	}
 	resumeOne()
 	resumeTwo()
-	wait.Strict.Until(t, "all have everything", func() error { return alike(nodes, 3) })
+	wait.Until(t, "all have everything", func() error { return alike(nodes, 3) })
 	for i := range 50 {
 		if _, err := nodes[1].Get(t.Context(), fmt.Sprint("k", i), WithR(One)); err != nil {
 			t.Error(err)
@@ -116,7 +116,7 @@ func testPeerThatNeverSyncs(t *testing.T) {
 		}
 	}
 	resume()
-	wait.Strict.Until(t, "all have everything", func() error { return alike(nodes, 3) })
+	wait.Until(t, "all have everything", func() error { return alike(nodes, 3) })
 	nodes[0].Kill()
 	want, _ := io.ReadAll(value())
 	if got, err := getAll(t, nodes[2], "k"); err != nil || !bytes.Equal(got, want) {

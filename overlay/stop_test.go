@@ -21,7 +21,7 @@ func TestLeaveLeftAlone(t *testing.T) {
 
 func testLeaveLeftAlone(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
-	wait.Strict.Until(t, "two voters each", func() error { return alike(nodes, 2) })
+	wait.Until(t, "two voters each", func() error { return alike(nodes, 2) })
 	if _, err := nodes[0].Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func testLeaveHeldUp(t *testing.T) {
 		gossiping(c)
 		c.ReplaceAfter = time.Second // the leave waits for ten seconds more
 	})
-	wait.Strict.Until(t, "three voters each", func() error { return alike(nodes, 3) })
+	wait.Until(t, "three voters each", func() error { return alike(nodes, 3) })
 	gone := nodes[2].ID()
 	nodes[2].Kill()
 	err := nodes[1].Leave(context.WithoutCancel(t.Context()))

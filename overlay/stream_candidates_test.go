@@ -117,7 +117,7 @@ func testStreamReplacedUnseen(t *testing.T) {
 	o := runStreams(t, n)
 	counted := func(page string) {
 		t.Helper()
-		wait.Strict.Until(t, page+" are counted", func() error {
+		wait.Until(t, page+" are counted", func() error {
 			counts, err := answers(ctx, n, spec.Into)
 			for key := range counts {
 				var start, got string
@@ -138,7 +138,7 @@ func testStreamReplacedUnseen(t *testing.T) {
 	if _, err := n.StartStream(ctx, spec); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "its watch has ended", func() error {
+	wait.Until(t, "its watch has ended", func() error {
 		if o.refused.Load() == 0 {
 			return errors.New("it waits")
 		}

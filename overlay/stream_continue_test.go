@@ -100,7 +100,7 @@ func (r *dailyRing) idle() {
 // noted waits until the note of the stream meets a condition.
 func (r *dailyRing) noted(what string, ok func(StreamNote) bool) {
 	r.t.Helper()
-	wait.Strict.Until(r.t, what, func() error {
+	wait.Until(r.t, what, func() error {
 		list, err := r.Streams(r.t.Context())
 		if err == nil && (len(list) != 1 || !ok(list[0].Note)) {
 			err = fmt.Errorf("%+v", list)
@@ -112,7 +112,7 @@ func (r *dailyRing) noted(what string, ok func(StreamNote) bool) {
 // expect waits until the results are these counts, by "DAY PAGE", and the note has these numbers.
 func (r *dailyRing) expect(want map[string]int, late, failed int64) {
 	r.t.Helper()
-	wait.Strict.Until(r.t, "the results are complete", func() error {
+	wait.Until(r.t, "the results are complete", func() error {
 		counts, err := answers(r.t.Context(), r.Node, r.spec.Into)
 		got := map[string]int{}
 		for key, n := range counts {

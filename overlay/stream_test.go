@@ -310,7 +310,7 @@ func testChunksAreCollected(t *testing.T) {
 	if n := chunks(nodes[0]); n < 20 && time.Since(began) < quickChunks.Keep {
 		t.Fatalf("%d chunks before anything is old", n)
 	}
-	wait.Strict.Until(t, "garbage is gone", func() error {
+	wait.Until(t, "garbage is gone", func() error {
 		for _, n := range nodes {
 			if have := chunks(n); have != 6 {
 				return fmt.Errorf("%d chunks, not 6", have)

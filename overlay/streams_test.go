@@ -161,7 +161,7 @@ func checkCounts(t *testing.T, n *Node) {
 	t.Helper()
 	ctx, apart := t.Context(), 0
 	var want map[string]int
-	wait.Strict.Until(t, "the answers are those of the whole table", func() error {
+	wait.Until(t, "the answers are those of the whole table", func() error {
 		late := map[string]int{}
 		apart = 0
 		for e, err := range n.ReadTable(ctx, ReadTableSpec{Table: pageCounts.LateTable()}) {
@@ -367,7 +367,7 @@ func testStreamProblem(t *testing.T) {
 		if _, err := n.StartStream(ctx, StreamSpec{Question: c.query, Into: "counts"}); err != nil {
 			t.Fatal(err)
 		}
-		wait.Strict.Until(t, c.want, func() error {
+		wait.Until(t, c.want, func() error {
 			list, err := n.Streams(ctx)
 			if err == nil && (len(list) != 1 || !strings.Contains(list[0].Note.Problem, c.want) || list[0].Note.Fix == "") {
 				err = fmt.Errorf("%+v", list)

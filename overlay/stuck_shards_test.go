@@ -29,7 +29,7 @@ func testStuckShardsHoldUpNoOthers(t *testing.T) {
 			nodes[len(nodes)-1] = joinTest(t, nodes[0], cfg)
 		}
 	}
-	wait.Strict.Until(t, "seats", func() error { return alike(nodes, 3) })
+	wait.Until(t, "seats", func() error { return alike(nodes, 3) })
 	third := nodes[2]
 	weigh := func(weight uint32) {
 		t.Helper()
@@ -38,7 +38,7 @@ func testStuckShardsHoldUpNoOthers(t *testing.T) {
 		}
 	}
 	weigh(0)
-	wait.Strict.Until(t, "no seats", func() error {
+	wait.Until(t, "no seats", func() error {
 		if seats := third.leave.Seats(); len(seats) > 0 {
 			return fmt.Errorf("%d are left", len(seats))
 		}
@@ -68,5 +68,5 @@ func testStuckShardsHoldUpNoOthers(t *testing.T) {
 	for id := range store.ShardID(stuck) {
 		<-third.replica.Shards.At(id).Change
 	}
-	wait.Strict.Until(t, "all seats", func() error { return alike(nodes, 3) })
+	wait.Until(t, "all seats", func() error { return alike(nodes, 3) })
 }

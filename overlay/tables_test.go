@@ -171,7 +171,7 @@ func tableThroughKill(t *testing.T, victim int) {
 	progress := func(what string) {
 		t.Helper()
 		from := acked[1].Load()
-		wait.Strict.Until(t, what, func() error {
+		wait.Until(t, what, func() error {
 			if now := acked[1].Load(); now < from+10*size {
 				return fmt.Errorf("%d events since", now-from)
 			}
@@ -187,7 +187,7 @@ func tableThroughKill(t *testing.T, victim int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "the reader has seen all", func() error {
+	wait.Until(t, "the reader has seen all", func() error {
 		if now := last.Load(); now != info.Next-1 {
 			return fmt.Errorf("%d of %+v", now, info)
 		}
@@ -333,7 +333,7 @@ func testTableKeeps(t *testing.T) {
 		}
 	}
 	var now TableInfo
-	wait.Strict.Until(t, "appends delete the oldest", func() (err error) {
+	wait.Until(t, "appends delete the oldest", func() (err error) {
 		if _, err = n.Append(ctx, AppendSpec{Table: "clicks", Events: noise(0)}); err == nil {
 			now, err = n.TableInfo(ctx, "clicks")
 		}
@@ -358,7 +358,7 @@ func testTableKeeps(t *testing.T) {
 	if _, err := n.KeepTable(ctx, "clicks", TableKeep{Age: time.Second}); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Until(t, "all is too old", func() error {
+	wait.Until(t, "all is too old", func() error {
 		info, err := n.KeepTable(ctx, "clicks", TableKeep{Age: time.Second})
 		if err == nil && (info.First != info.Next || info.Bytes != 0) {
 			err = fmt.Errorf("%+v", info)

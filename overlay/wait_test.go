@@ -73,7 +73,7 @@ func TestWaitNamesReplicas(t *testing.T) {
 	home := t.TempDir()
 	first := joinTest(t, nil, Config{Home: home})
 	second := joinTest(t, first, Config{})
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
@@ -104,11 +104,11 @@ func TestWaitNamesReplicas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// On its way back the answer may be late by more than what is left for it.
-			wait.Strict.Until(t, "short of patience", func() error { return named(within(time.Second, op)) })
+			wait.Until(t, "short of patience", func() error { return named(within(time.Second, op)) })
 			if testing.Short() {
 				return
 			}
-			wait.Strict.Until(t, "without a limit of its caller's", func() error { return named(op(t.Context())) })
+			wait.Until(t, "without a limit of its caller's", func() error { return named(op(t.Context())) })
 		})
 	}
 }
@@ -120,7 +120,7 @@ func testDeadReplicaIsNamedAlone(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada"})
 	second := joinTest(t, first, Config{Name: "bob"})
 	third := joinTest(t, first, Config{Name: "cyd"})
-	wait.Strict.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
+	wait.Until(t, "three voters", func() error { return alike([]*Node{first, second, third}, 3) })
 	mute(t, second)
 	third.Kill()
 	_, err := first.Get(t.Context(), "k", WithR(All))
@@ -140,7 +140,7 @@ func TestPingOfDeadPeer(t *testing.T) { virtual(t, testPingOfDeadPeer) }
 func testPingOfDeadPeer(t *testing.T) {
 	first := joinTest(t, nil, Config{Name: "ada"})
 	second := joinTest(t, first, Config{Name: "bob"})
-	wait.Strict.Until(t, "two peers", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two peers", func() error { return alike([]*Node{first, second}, 2) })
 	held, release := make(chan struct{}), make(chan struct{})
 	defer close(release)
 	first.mesh.Group.Start(func() {
@@ -167,7 +167,7 @@ func TestWaitAsLongAsTold(t *testing.T) {
 	home := t.TempDir()
 	first := joinTest(t, nil, Config{Home: home, RepairEvery: time.Hour})
 	second := joinTest(t, first, Config{RepairEvery: time.Hour})
-	wait.Strict.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
+	wait.Until(t, "two voters", func() error { return alike([]*Node{first, second}, 2) })
 	if _, err := first.Put(t.Context(), "k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ func TestZonesInNewbornRing(t *testing.T) { onlyVirtual(t, testZonesInNewbornRin
 func testZonesInNewbornRing(t *testing.T) {
 	const trial = 10 * time.Hour // so the ring is newborn for an hour, and no wait of the test outlasts that
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) { c.SeatAfter = trial }, 3, 1, 1)
-	wait.Strict.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
+	wait.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
 }
 
 // A peer keeps its zone over a restart. If it gets another one, or none, it says so, and shards move with all their keys. Two zones,
@@ -83,7 +83,7 @@ func testZoneChangesAtRestart(t *testing.T) {
 			c.Weight = 1
 		}
 	}, 3, 2)
-	wait.Strict.Until(t, "every shard has both sites", func() error { return spread(s.all, 2) })
+	wait.Until(t, "every shard has both sites", func() error { return spread(s.all, 2) })
 	want := make(map[string]string)
 	for i := range 40 {
 		key := fmt.Sprint("key", i)
@@ -103,7 +103,7 @@ func testZoneChangesAtRestart(t *testing.T) {
 			t.Errorf("with the setting %q the log is:\n%s", step.setting, text)
 		}
 		if step.zone == "c" {
-			wait.Strict.Until(t, "every shard has three zones", func() error { return spread(s.all, 3) })
+			wait.Until(t, "every shard has three zones", func() error { return spread(s.all, 3) })
 			wantValues(t, n, want)
 		}
 	}
@@ -128,12 +128,12 @@ func testZonesBesideOlderPeer(t *testing.T) {
 	level := func(level uint32) {
 		older := s.at[0][1]
 		wait.NoError(t, older.ring.Publish(t.Context(), func(p *chord.Peer) { p.Level = level }))
-		wait.Strict.For(t, "all see the level", func() bool {
+		wait.For(t, "all see the level", func() bool {
 			return !slices.ContainsFunc(s.all, func(n *Node) bool { p, _ := n.mesh.View().Peer(older.mesh.Self.Peer); return p.Level != level })
 		})
-		wait.Strict.Until(t, "the ring is at rest", func() error { return alike(s.all, 3) })
+		wait.Until(t, "the ring is at rest", func() error { return alike(s.all, 3) })
 	}
-	wait.Strict.Until(t, "every shard has both sites", func() error { return spread(s.all, 2) })
+	wait.Until(t, "every shard has both sites", func() error { return spread(s.all, 2) })
 	level(0)
 	if err := spread(s.all, 2); err != nil {
 		t.Errorf("a shard has moved back: %v", err)
@@ -147,7 +147,7 @@ func testZonesBesideOlderPeer(t *testing.T) {
 		}
 	}
 	level(c.ring.Self().Level)
-	wait.Strict.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
+	wait.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
 }
 
 // A dead voter is replaced within its zone. The voters of a zone that is away as a whole keep their seats ten times as long, also if
@@ -158,22 +158,22 @@ func testZoneAway(t *testing.T) {
 	const replaceAfter, trial = 10 * time.Second, 20 * time.Second
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) { remembered(c); c.ReplaceAfter, c.SeatAfter = replaceAfter, trial }, 2, 1, 3)
 	for _, n := range s.all {
-		wait.Strict.For(t, "no peer is a newcomer", func() bool { return n.replica.Tenure.Known().Of(s.all[5].mesh.Self) > trial })
+		wait.For(t, "no peer is a newcomer", func() bool { return n.replica.Tenure.Known().Of(s.all[5].mesh.Self) > trial })
 	}
-	wait.Strict.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
+	wait.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
 	s.all[5].Kill()
 	s.all = s.all[:5]
-	wait.Strict.Until(t, "its zone has taken its seats", func() error { return spread(s.all, 3) })
+	wait.Until(t, "its zone has taken its seats", func() error { return spread(s.all, 3) })
 
 	cut := time.Now()
 	s.cutOff(s.all[3:]...)
 	s.all = s.all[:3]
-	wait.Strict.Until(t, "the site is missed", func() error { return sees(3, s.all...) })
+	wait.Until(t, "the site is missed", func() error { return sees(3, s.all...) })
 	wait.NoError(t, s.all[0].Close())
 	if n := s.again(t, s.all[0], "", nil); n.mesh.ZoneOf(s.at[2][0].mesh.Self.Peer) != "c" {
 		t.Error("the zone of an absent peer is forgotten after a restart")
 	}
-	wait.Strict.Within(30*replaceAfter).Until(t, "other zones have taken the seats", func() error {
+	wait.Within(30*replaceAfter).Until(t, "other zones have taken the seats", func() error {
 		for id := range s.all[0].replica.Shards.All() {
 			if away := time.Since(cut); zonesOf(s.all, id)[""] == 0 && away < 10*replaceAfter {
 				t.Fatalf("shard %d has replaced its voter after %v", id, away)
@@ -188,14 +188,14 @@ func TestHintsGoToOtherZones(t *testing.T) { onlyVirtual(t, testHintsGoToOtherZo
 
 func testHintsGoToOtherZones(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) { c.ReplaceAfter = time.Hour }, 3, 2, 1)
-	wait.Strict.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
+	wait.Until(t, "every shard has all sites", func() error { return spread(s.all, 3) })
 	n, dead, holder := s.all[0], s.at[1][0], s.at[1][1]
 	if !newestConfig(s.all, 0).IsVoter(dead.mesh.Self) {
 		dead, holder = holder, dead
 	}
 	dead.Kill()
 	s.at[2][0].Kill()
-	wait.Strict.Until(t, "both are missed", func() error { return sees(4, n) })
+	wait.Until(t, "both are missed", func() error { return sees(4, n) })
 	for i, puts := 0, 0; puts < 5; i++ {
 		key := fmt.Sprint("key", i)
 		if id := store.Shard(store.Route("", key), n.mesh.Ring.Shards); !newestConfig(s.all, id).IsVoter(dead.mesh.Self) {

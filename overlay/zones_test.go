@@ -25,7 +25,7 @@ func testPeersKnowSites(t *testing.T) {
 		t.Errorf("a round trip of %v", got)
 	}
 	s.cutOff(c)
-	wait.Strict.Until(t, "the site is missed", func() error {
+	wait.Until(t, "the site is missed", func() error {
 		if a.mesh.Present(c.mesh.Self) {
 			return fmt.Errorf("%s is in the view", c.Name())
 		}

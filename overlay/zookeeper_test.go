@@ -83,7 +83,7 @@ func TestZooKeeperSessionGoesOn(t *testing.T) {
 	case <-time.After(giveUp):
 		t.Error("the watch tells nothing")
 	}
-	wait.Strict.Until(t, "read after the move", func() error {
+	wait.Until(t, "read after the move", func() error {
 		data, stat, err := c.Get("/mine")
 		if err == nil && (string(data) != "y" || stat.EphemeralOwner != id || c.SessionID() != id) {
 			t.Errorf("session %x has %q with %+v, and was %x", c.SessionID(), data, stat, id)

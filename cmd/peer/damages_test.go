@@ -63,7 +63,7 @@ func TestDamages(t *testing.T) {
 func (x *killing) repaired() {
 	x.t.Helper()
 	var last client.Status
-	wait.Strict.Holds(x.t, func() bool {
+	wait.Holds(x.t, func() bool {
 		for _, p := range x.peers {
 			if p.doc(&last, "status"); last.UnderReplicated > 0 {
 				return false

@@ -265,7 +265,7 @@ func (r *pageReader) do(s exampleStep) {
 	check := func() error { return r.compare(s, p.Log()) }
 	if s.runsOn {
 		r.running[s.text] = p
-		wait.Strict.Until(t, where, func() error {
+		wait.Until(t, where, func() error {
 			if !p.Running() {
 				t.Fatalf("%s has ended", where)
 			}
@@ -280,9 +280,6 @@ func (r *pageReader) do(s exampleStep) {
 	wait.Within(limit).For(t, where+" ends", func() bool { return !p.Running() })
 	r.status = p.Wait()
 	if fails := len(s.shown) > 0 && errorShown.MatchString(s.shown[0]); fails != (r.status != 0) {
-		if strings.Contains(p.Log(), "error timeout:") {
-			wait.Expired(t, "%s", where)
-		}
 		t.Fatalf("%s: exit status %d", where, r.status)
 	}
 	if err := check(); err != nil {

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
-	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -110,7 +109,7 @@ func (s *sick) diagnosed(f fault) {
 	var found []client.Check
 	for !f.named(found) {
 		if time.Since(began) > diagnosedWithin {
-			wait.Expired(s.t, "after %v: %s", diagnosedWithin, showFindings(found))
+			s.t.Fatalf("after %v: %s", diagnosedWithin, showFindings(found))
 		}
 		time.Sleep(time.Second)
 		found = s.findings(asked)

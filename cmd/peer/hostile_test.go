@@ -201,7 +201,7 @@ func TestSandboxKilled(t *testing.T) {
 		t.Errorf("the attempt that was killed: %+v", a)
 	}
 	peer.ok("job", "cancel", id)
-	wait.Strict.Holds(t, func() bool { return syscall.Kill(second, 0) != nil },
+	wait.Holds(t, func() bool { return syscall.Kill(second, 0) != nil },
 		func() string { return "a sandbox outlived its job" })
 	s := peer.submitModule("echo", wasmtest.Echo, "--input", "still here")
 	if len(s.Results) != 1 || string(s.Results[0].Output) != "still here" {

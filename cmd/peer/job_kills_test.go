@@ -94,7 +94,7 @@ func (x *jobKilling) ended(at int, id string, killed time.Time) (job client.Job)
 	x.t.Helper()
 	var last error
 	owned := false
-	wait.Strict.Within(2*time.Minute).Holds(x.t, func() bool {
+	wait.Within(2*time.Minute).Holds(x.t, func() bool {
 		c, err := x.links[at].client(x.t.Context())
 		if err == nil {
 			job, err = c.Job(x.t.Context(), id)

@@ -131,7 +131,7 @@ func TestPausedHolder(t *testing.T) {
 	if err := holder.Start(); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.Holds(t, func() bool { return p.run("get", "bank/by").out == "old" }, func() string { return "the command does not run" })
+	wait.Holds(t, func() bool { return p.run("get", "bank/by").out == "old" }, func() string { return "the command does not run" })
 	if err := holder.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func TestPausedHolder(t *testing.T) {
 	if out := p.ok("get", "bank/by"); out != "new" {
 		t.Errorf("a stale holder wrote %q", out)
 	}
-	wait.Strict.Holds(t, func() bool { return p.run("get", "bank/free").out == "stale" }, func() string { return "without a token a stale write is taken, or this test is void" })
+	wait.Holds(t, func() bool { return p.run("get", "bank/free").out == "stale" }, func() string { return "without a token a stale write is taken, or this test is void" })
 	if err := holder.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

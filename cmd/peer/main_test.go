@@ -18,7 +18,6 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
-	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -147,9 +146,6 @@ func (s *shell) run(args ...string) result {
 func (s *shell) ok(args ...string) string {
 	s.t.Helper()
 	r := s.run(args...)
-	if strings.Contains(r.err, "error "+string(client.CodeTimeout)+":") && r.code != 0 {
-		wait.Expired(s.t, "%s: %s", r.line, r.err)
-	}
 	if r.code != 0 {
 		s.t.Fatalf("%s: exit %d\n%s%s", r.line, r.code, r.out, r.err)
 	}

@@ -52,7 +52,7 @@ func TestDurableMapReduceOutlivesProcess(t *testing.T) {
 	peers[1].doc(&started, append(functions, pattern, "--durable", "--wait=false")...)
 	peers[2].ok("job", "cancel", started.Job)
 	peers[3].run("mapreduce", "result", started.Job).fails(client.CodeTaskFailed, "was cancelled")
-	wait.Strict.Within(time.Minute).Holds(t, func() bool {
+	wait.Within(time.Minute).Holds(t, func() bool {
 		peers[1].doc(&job, "job", "show", started.Job)
 		return job.State == "cancelled"
 	}, func() string { return fmt.Sprintf("it goes on: %+v", job) })

@@ -113,7 +113,7 @@ func TestNexmark(t *testing.T) {
 		if strings.Count(want, "\n") < 5 {
 			t.Fatalf("%s: the table gives\n%s", q.name, want)
 		}
-		wait.Strict.Holds(t, func() bool {
+		wait.Holds(t, func() bool {
 			var info client.TableInfo
 			if ada.doc(&info, "table", "show", q.name); info.Next-info.First < int64(strings.Count(want, "\n")-1) {
 				return false

@@ -114,7 +114,7 @@ func TestPage(t *testing.T) {
 	peers[0].ok("submit", "primes", "--input", "2000000", "--n", "60")
 	var runs page.Runs
 	ran, stolen := 0, 0
-	wait.Strict.Holds(t, func() bool {
+	wait.Holds(t, func() bool {
 		runs, ran = page.Runs{}, 0
 		read("/runs", &runs)
 		for _, p := range runs.Peers {

@@ -88,7 +88,7 @@ func testKeys(t *testing.T, s *shell) {
 		s.ok("del", key)
 	}
 	s.ok("put", "brief", "v", "--ttl", "300ms")
-	wait.Strict.Within(5*time.Second).Holds(t, func() bool { return s.run("get", "brief").code == 4 }, func() string { return "a key outlived its time" })
+	wait.Within(5*time.Second).Holds(t, func() bool { return s.run("get", "brief").code == 4 }, func() string { return "a key outlived its time" })
 }
 
 func testBadKeys(t *testing.T, s *shell) {

@@ -16,7 +16,6 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/spelled"
-	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -120,7 +119,7 @@ func (c *spellingCase) try(args ...string) (string, *refusal) {
 	}
 	found, fix := errorLine.FindStringSubmatch(r.err), fixLine.FindStringSubmatch(r.err)
 	if found != nil && found[1] == string(client.CodeTimeout) {
-		wait.Expired(c.t, "%s: %s", r.line, r.err)
+		c.t.Fatalf("%s: %s", r.line, r.err)
 	}
 	named := found != nil && found[1] == string(client.CodeBadFile) && namesPlace.MatchString(found[2])
 	if args[0] == "stream" { // it has one table, whose first events it judges together

@@ -23,7 +23,7 @@ func engineShell(t *testing.T) *shell {
 func (s *shell) shows(table string, want ...string) {
 	s.t.Helper()
 	var got []string
-	wait.Strict.Holds(s.t, func() bool {
+	wait.Holds(s.t, func() bool {
 		got = strings.Split(strings.TrimSpace(s.run("table", "read", table).out), "\n")
 		same := len(got) == len(want)
 		for i := 0; same && i < len(got); i++ {
@@ -39,7 +39,7 @@ func (s *shell) shows(table string, want ...string) {
 func (s *shell) lists(text string) {
 	s.t.Helper()
 	out := ""
-	wait.Strict.Holds(s.t, func() bool {
+	wait.Holds(s.t, func() bool {
 		out = strings.Join(strings.Fields(s.ok("stream", "ls")), " ")
 		return strings.Contains(out, text)
 	}, func() string { return "peer stream ls does not say " + text + ": " + out })

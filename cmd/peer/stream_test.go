@@ -122,7 +122,7 @@ func TestStreamOutlivesPeers(t *testing.T) {
 	counted := 0
 	seen := map[string]bool{}
 	total := 0.0
-	wait.Strict.Holds(t, func() bool {
+	wait.Holds(t, func() bool {
 		counted, total = 0, 0
 		clear(seen)
 		for line := range strings.Lines(ada.ok("table", "read", "counts")) {

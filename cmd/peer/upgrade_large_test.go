@@ -70,7 +70,7 @@ func TestUpgradeLargeValues(t *testing.T) {
 	wait.NoError(t, os.WriteFile(file, []byte(value), 0o600))
 	has := func(key, want string) {
 		t.Helper()
-		wait.Strict.For(t, "elder has "+key, func() bool {
+		wait.For(t, "elder has "+key, func() bool {
 			out, err := elder.Run("get", key, "--r", "one")
 			return err == nil && strings.TrimSpace(out) == want
 		})

@@ -72,7 +72,7 @@ func TestUpgradeTables(t *testing.T) {
 	bela.by(old, "").ok("table", "drop", "clicks")
 	// The new peer may be moving a batch just now. It deletes the copy when it finds the table gone.
 	left := ""
-	wait.Strict.Holds(t, func() bool {
+	wait.Holds(t, func() bool {
 		left = bela.ok("ls", "clicks")
 		return left == ""
 	}, func() string { return "after the earlier client has dropped the table: " + left })

@@ -54,7 +54,7 @@ func upgradePeerByPeer(t *testing.T, oldBinary string) {
 			written[key] = value
 			// An answer that was lost leaves open whether the register changed. Each try may lose its answer.
 			next := fmt.Sprint(version)
-			wait.Strict.For(t, "the register is at "+next, func() bool {
+			wait.For(t, "the register is at "+next, func() bool {
 				return p.run("put", "counter", next, "--if-version", next).code == 0 ||
 					strings.TrimSpace(p.run("get", "counter", "--register", "-q").out) == next
 			})
@@ -87,7 +87,7 @@ func upgradePeerByPeer(t *testing.T, oldBinary string) {
 func succeeds(t *testing.T, p *process, args ...string) string {
 	t.Helper()
 	var r result
-	wait.Strict.Holds(t, func() bool {
+	wait.Holds(t, func() bool {
 		r = p.run(args...)
 		return r.code == 0
 	}, func() string { return fmt.Sprintf("%s: exit %d\n%s", r.line, r.code, r.err) })

@@ -54,5 +54,5 @@ func TestUpgradeOrderedTTL(t *testing.T) {
 	if age := time.Since(began); age < ttl {
 		t.Errorf("the key has ended after %v of %v", age, ttl)
 	}
-	wait.Strict.For(t, "the old replica has applied the key's end", func() bool { return isGone(elder, "--r", "one") })
+	wait.For(t, "the old replica has applied the key's end", func() bool { return isGone(elder, "--r", "one") })
 }

@@ -69,9 +69,9 @@ func TestKilledWhileIdle(t *testing.T) {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		wait.Strict.For(t, "the process is gone", func() bool { return gone(pid) })
+		wait.For(t, "the process is gone", func() bool { return gone(pid) })
 	}
-	wait.Strict.For(t, "the child is reaped", func() bool { // reaped
+	wait.For(t, "the child is reaped", func() bool { // reaped
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return !p.idle[0].alive()
@@ -121,7 +121,7 @@ func TestDiesWithParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = parent.Wait()
-	wait.Strict.For(t, "the process is gone", func() bool { return gone(pid) })
+	wait.For(t, "the process is gone", func() bool { return gone(pid) })
 }
 
 // startAlone starts a child that no pool owns.

@@ -284,7 +284,7 @@ func TestClose(t *testing.T) {
 func TestIdleChildrenEnd(t *testing.T) {
 	p := newPool(t, func(c *Config) { c.Idle = 100 * time.Millisecond })
 	mustEcho(t, p, "one")
-	wait.Strict.For(t, "no child is left", func() bool { return p.Stats().Children == 0 })
+	wait.For(t, "no child is left", func() bool { return p.Stats().Children == 0 })
 	mustEcho(t, p, "two")
 }
 

@@ -180,7 +180,7 @@ func TestReactorOfKilledChild(t *testing.T) {
 			if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
-			wait.Strict.For(t, "the process is gone", func() bool { return gone(pid) && !p.anyAlive() })
+			wait.For(t, "the process is gone", func() bool { return gone(pid) && !p.anyAlive() })
 		}
 	}
 	if s := p.Stats(); s.Started != 3 {

@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/rpc/rpctest"
@@ -34,7 +33,7 @@ func TestConformance(t *testing.T) {
 				case u := <-incoming:
 					return s, u
 				case <-time.After(patience):
-					wait.Expired(t, "the stream never arrived")
+					t.Fatalf("the stream never arrived")
 					return nil, nil
 				}
 			})

@@ -173,7 +173,7 @@ func TestHostRestart(t *testing.T) {
 			t.Errorf("%s went, want %s", p2p.FormatPeerID(id), p2p.FormatPeerID(b.ID()))
 		}
 	case <-time.After(patience):
-		wait.Expired(t, "nobody noticed the crash")
+		t.Fatalf("nobody noticed the crash")
 	}
 	err := echo(t, a, b.ID())
 	for errors.Is(err, rpc.ErrConnLost) { // such a connection, whose end a had not seen

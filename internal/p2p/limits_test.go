@@ -147,7 +147,7 @@ func TestIdleConnectionsMakeWay(t *testing.T) {
 	for range 2 * most {
 		visitor()
 	}
-	wait.Strict.For(t, "idle connections are closed", func() bool { return len(h.Libp2p().Network().Conns()) == most })
+	wait.For(t, "idle connections are closed", func() bool { return len(h.Libp2p().Network().Conns()) == most })
 	close(release)
 	for range most {
 		if err := <-ended; err != nil {

@@ -100,7 +100,7 @@ func TestAnnouncedAfterMove(t *testing.T) {
 	if err := h.Libp2p().Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.For(t, "that is forgotten after the move", func() bool { return !h.Reach().WAN && len(h.Addrs()) > 0 })
+	wait.For(t, "that is forgotten after the move", func() bool { return !h.Reach().WAN && len(h.Addrs()) > 0 })
 	if d := time.Since(begin); d > patience/2 {
 		t.Errorf("it takes %v", d)
 	}

@@ -22,7 +22,7 @@ func TestRelayPauses(t *testing.T) {
 	serves := func() bool { return slices.Contains(relay.Libp2p().Mux().Protocols(), proto.ProtoIDv2Hop) }
 	own := relay.Libp2p().Addrs()
 	p2p.SayReached(relay, nil)
-	wait.Strict.For(t, "the relay stops", func() bool { return !serves() })
+	wait.For(t, "the relay stops", func() bool { return !serves() })
 	p2p.SayReached(relay, own[:1])
 	wait.For(t, "the relay serves again", serves)
 	connect(t, caller, relay)

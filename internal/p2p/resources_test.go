@@ -37,7 +37,7 @@ func TestSilentStrangersMakeWay(t *testing.T) {
 				break
 			}
 			if time.Since(began) > 10*time.Second { // libp2p gives the silent ones 15
-				wait.Expired(t, "with %d files an honest peer is kept out: %v", files, err)
+				t.Fatalf("with %d files an honest peer is kept out: %v", files, err)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -50,7 +50,7 @@ func TestQUICIsRefusedBeforeHandshakes(t *testing.T) {
 	h := start(t, behind(newGate("member"), "/ip4/127.0.0.1/udp/0/quic-v1"))
 	from := ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
 	var held []network.ConnManagementScope
-	wait.Strict.For(t, "one too many is refused", func() bool {
+	wait.For(t, "one too many is refused", func() bool {
 		for {
 			s, err := h.Libp2p().Network().ResourceManager().OpenConnection(network.DirInbound, false, from)
 			if err != nil {

@@ -60,7 +60,7 @@ func TestSimultaneousDials(t *testing.T) {
 				}
 			}
 			wg.Wait()
-			wait.Strict.For(t, "one stream is left", func() bool { return streamsBetween(a, b) == 1 && streamsBetween(b, a) == 1 })
+			wait.For(t, "one stream is left", func() bool { return streamsBetween(a, b) == 1 && streamsBetween(b, a) == 1 })
 			if err := errors.Join(echo(t, a, b.ID()), echo(t, b, a.ID())); err != nil {
 				t.Error(err)
 			}
@@ -178,7 +178,7 @@ func TestTooManyPeers(t *testing.T) {
 		}
 		return n
 	}
-	wait.Strict.For(t, "two streams are left", func() bool { return connected() == 2 })
+	wait.For(t, "two streams are left", func() bool { return connected() == 2 })
 	for _, b := range others {
 		if err := echo(t, a, b.ID()); err != nil {
 			t.Error(err)

@@ -157,14 +157,14 @@ func TestBackupUnderLoad(t *testing.T) {
 		}
 		defer old.Close()
 	}
-	wait.Strict.Until(t, "the old peers brought what is newer", func() error {
+	wait.Until(t, "the old peers brought what is newer", func() error {
 		rec, err := n.Get(ctx, "late")
 		if err == nil && string(rec.Value) != "news" {
 			err = fmt.Errorf("it is %q", rec.Value)
 		}
 		return err
 	})
-	wait.Strict.Until(t, "an old peer reads all", func() error {
+	wait.Until(t, "an old peer reads all", func() error {
 		for i := range w.keys {
 			if err := w.keys[i].Get(ctx, old); err != nil {
 				return err

@@ -50,7 +50,7 @@ func TestDurableKills(t *testing.T) {
 		}
 		var job overlay.Job
 		var after time.Duration // when another peer owned it
-		wait.Strict.Until(t, "the job ends", func() (err error) {
+		wait.Until(t, "the job ends", func() (err error) {
 			job, err = c.Nodes()[(victim+1)%5].Job(t.Context(), id)
 			if err == nil && job.Epoch > 1 && after == 0 {
 				after = time.Since(began)
@@ -168,7 +168,7 @@ func TestDurablePair(t *testing.T) {
 	c.Network().Cut(0, 1)
 	for _, id := range ids {
 		var job overlay.Job
-		wait.Strict.Until(t, "the job ends", func() (err error) {
+		wait.Until(t, "the job ends", func() (err error) {
 			if job, err = nodes[2].Job(t.Context(), id); err == nil && !job.Ended() {
 				err = fmt.Errorf("%d of %d done, epoch %d", job.Done, job.Tasks, job.Epoch)
 			}

@@ -42,7 +42,7 @@ func TestGrow(t *testing.T) {
 		}
 		agree(t, c)
 		if size == 3 {
-			wait.Strict.Until(t, "three replicas of a write", func() error {
+			wait.Until(t, "three replicas of a write", func() error {
 				r, err := first.Put(ctx, "alone/0", []byte("value of alone/0"))
 				if err != nil || r.N != 3 || r.W != 2 {
 					return fmt.Errorf("receipt %+v, %w", r, err)
@@ -57,7 +57,7 @@ func TestGrow(t *testing.T) {
 	for _, node := range c.Live() {
 		readAll(t, ctx, node, "alone/", keys)
 	}
-	wait.Strict.Until(t, "three voters of each key", func() error {
+	wait.Until(t, "three voters of each key", func() error {
 		copies := 0
 		for _, node := range c.Live() {
 			s, err := node.Status(ctx)

@@ -124,7 +124,7 @@ func TestKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, node := range nodes {
-			wait.Strict.Until(t, "expiry at "+node.Name(), func() error {
+			wait.Until(t, "expiry at "+node.Name(), func() error {
 				_, err := node.Get(ctx, "ttl/short")
 				if !errors.Is(err, overlay.ErrNotFound) {
 					return fmt.Errorf("get: %w", err)

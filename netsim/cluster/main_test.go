@@ -112,7 +112,7 @@ func readAll(t *testing.T, ctx context.Context, node *overlay.Node, prefix strin
 // should, all of them running, and no peer misses a replica.
 func settled(t *testing.T, ctx context.Context, c *cluster.Cluster, prefix string, n, voters int) {
 	t.Helper()
-	wait.Strict.Until(t, fmt.Sprintf("%d voters of each key", voters), func() error {
+	wait.Until(t, fmt.Sprintf("%d voters of each key", voters), func() error {
 		running := make(map[string]bool)
 		keys := 0
 		for _, node := range c.Live() {

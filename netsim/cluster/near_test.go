@@ -97,7 +97,7 @@ func TestAgreementOfDistantPeers(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 5, Network: &simnet.Settings{Latency: 100 * time.Millisecond}})
 	agree(t, c)
 	for _, n := range c.Live() {
-		wait.Strict.Until(t, "all agree at "+n.Name(), func() error {
+		wait.Until(t, "all agree at "+n.Name(), func() error {
 			began := time.Now()
 			ring, err := n.Ring(ctx)
 			if err != nil || ring.Agree == len(c.Live()) && len(ring.Disagrees) == 0 {

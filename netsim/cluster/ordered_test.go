@@ -96,7 +96,7 @@ func (x *orderedHistory) run() {
 		}
 	}
 	for _, key := range keys[:2] {
-		wait.Strict.Until(x.T, "the watches have shown all", func() error { return x.shown(ctx, key) })
+		wait.Until(x.T, "the watches have shown all", func() error { return x.shown(ctx, key) })
 	}
 	x.Logf("%+v, %d locks lost", calls.h.Counts(), x.lost.Load())
 	if err := calls.h.Check(time.Minute); err != nil {

@@ -50,7 +50,7 @@ func TestRestartCatchesUp(t *testing.T) {
 		if back, err = c.Restart(ctx, 2); err != nil {
 			t.Fatal(err)
 		}
-		wait.Strict.Until(t, "the peer that was down holds what the others do", func() error {
+		wait.Until(t, "the peer that was down holds what the others do", func() error {
 			s, err := back.Status(ctx)
 			other, otherErr := c.Live()[0].Status(ctx)
 			// After a minute each peer adds one record of its own, which says how far its disk has come.
@@ -162,7 +162,7 @@ func TestRestartWithoutDisk(t *testing.T) {
 			t.Errorf("came back as %s, was %s", back.ID(), id)
 		}
 		agree(t, c)
-		wait.Strict.Until(t, "it holds all keys again", func() error {
+		wait.Until(t, "it holds all keys again", func() error {
 			s, err := back.Status(ctx)
 			if err != nil || s.Keys < keys || s.UnderReplicated != 0 {
 				return fmt.Errorf("%d keys of %d, %d lack a replica, %w", s.Keys, keys, s.UnderReplicated, err)

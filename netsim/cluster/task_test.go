@@ -218,7 +218,7 @@ func TestTasksFail(t *testing.T) {
 	if j, err = owner.Wait(ctx, job); err != nil || j.State != "cancelled" {
 		t.Errorf("cancelled job is %s, %v", j.State, err)
 	}
-	wait.Strict.Until(t, "all workers are free", func() error {
+	wait.Until(t, "all workers are free", func() error {
 		for _, n := range c.Live() {
 			s, err := n.Status(ctx)
 			if err != nil || s.Tasks.Running+s.Tasks.Queued > 0 {

@@ -49,12 +49,12 @@ func TestSoakWatch(t *testing.T) {
 		t.Fatal("the watch's peer holds no key")
 	}
 	c.Network().Partition([]int{0, 1, 2, 3}, []int{4})
-	wait.Strict.Until(t, "deleted", func() error {
+	wait.Until(t, "deleted", func() error {
 		_, err := nodes[0].Delete(ctx, victim)
 		return err
 	})
 	deleted := time.Now()
-	wait.Strict.Until(t, "forgotten", func() error {
+	wait.Until(t, "forgotten", func() error {
 		for _, n := range nodes[:4] {
 			if s, err := n.Status(ctx); err != nil || s.Deleted > 0 {
 				return fmt.Errorf("%d deleted, %w", s.Deleted, err)

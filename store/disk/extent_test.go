@@ -74,7 +74,7 @@ func TestCopyOfRemovedSegment(t *testing.T) {
 	s := h.open()
 	h.writePlain(s, Write{Key: []byte("a"), Value: noise(1, 6000)})
 	h.writePlain(s, Write{Key: []byte("a")})
-	wait.Strict.For(t, "the segment is removed", func() bool { return h.plainBytes() == 0 })
+	wait.For(t, "the segment is removed", func() bool { return h.plainBytes() == 0 })
 	h, want := h.killed(t), make(map[string][]byte)
 	s = h.open()
 	h.writePlain(s, note(want, Write{Key: []byte("b"), Value: noise(2, loneBytes)})...)

@@ -408,6 +408,6 @@ func TestReadsComeBack(t *testing.T) {
 	if err := os.Remove(filepath.Join(h.dir, obstacle)); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.For(t, "the key is read", func() bool { _, found, err := s.Get(shard, "", "k"); return found && err == nil })
+	wait.For(t, "the key is read", func() bool { _, found, err := s.Get(shard, "", "k"); return found && err == nil })
 	h.want(s, "k", "value")
 }

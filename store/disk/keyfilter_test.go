@@ -104,7 +104,7 @@ func TestKeyFilterAgain(t *testing.T) {
 	if got := fill(0, 1); got != 0 {
 		t.Errorf("right after a kill, %d newer records were replaced", got)
 	}
-	if wait.Strict.For(t, "the key filter is complete", complete); fill(0, 1) != 0 {
+	if wait.For(t, "the key filter is complete", complete); fill(0, 1) != 0 {
 		t.Error("after a kill, newer records were replaced")
 	}
 	s = intact
@@ -114,7 +114,7 @@ func TestKeyFilterAgain(t *testing.T) {
 	if got := fill(n, 2); got != n { // while the filter is made again
 		t.Errorf("%d of %d are stored", got, n)
 	}
-	wait.Strict.For(t, "the key filter is complete", complete)
+	wait.For(t, "the key filter is complete", complete)
 	s.filter.mu.Lock()
 	if len(s.filter.layers) > 4 {
 		t.Errorf("%d layers: the filter was not made again", len(s.filter.layers))

@@ -107,7 +107,7 @@ func TestMediumRecordsOverwritten(t *testing.T) {
 				}
 			}
 		}
-		wait.Strict.For(t, "the garbage is collected", func() bool {
+		wait.For(t, "the garbage is collected", func() bool {
 			size := int64(0)
 			for _, path := range h.segments() {
 				if info, err := os.Stat(path); err == nil {

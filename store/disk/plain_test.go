@@ -254,7 +254,7 @@ func TestPlainValuesWithLongKeys(t *testing.T) {
 		}
 		h.writePlain(s, writes...)
 	}
-	wait.Strict.For(t, "the values are moved", moved)
+	wait.For(t, "the values are moved", moved)
 	h.wantPlain(s, want)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)

@@ -112,7 +112,7 @@ func TestSharedValuesMove(t *testing.T) {
 		mu.Unlock()
 	}
 	h.writePlain(s, Write{Key: []byte("busy")}, Write{Key: fmt.Append(nil, "l", runs-1)}, Write{Key: fmt.Append(nil, "l", runs-2)})
-	wait.Strict.For(t, "the garbage is collected", func() bool { return h.plainBytes() < 2*runs*size+2*128<<10 })
+	wait.For(t, "the garbage is collected", func() bool { return h.plainBytes() < 2*runs*size+2*128<<10 })
 	h.wantPlain(s, kept)
 	end(s)
 	h.o.step = nil

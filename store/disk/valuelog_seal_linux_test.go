@@ -22,7 +22,7 @@ func TestOverwritesOnSmallDisk(t *testing.T) {
 	h.putLarge(s, "k/stays", 1)
 	for clock := 1; clock <= puts; clock++ {
 		shard, b := record(fmt.Sprint("k/", clock%keys), clock, value(clock))
-		wait.Strict.For(t, "the store takes a put", func() bool {
+		wait.For(t, "the store takes a put", func() bool {
 			_, err := s.Apply(t.Context(), shard, b)
 			if err != nil && !errors.Is(err, ErrFull) {
 				t.Fatal(err)

@@ -159,7 +159,7 @@ func TestValueLogSteps(t *testing.T) {
 				mu.Unlock()
 			}
 		}
-		wait.Strict.For(t, "two files are removed", func() bool { return times("remove") >= 2 })
+		wait.For(t, "two files are removed", func() bool { return times("remove") >= 2 })
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -261,7 +261,7 @@ func TestValueLogSpace(t *testing.T) {
 			}
 		}
 		bound := func(live int) int { return (2*live+1)/4 + 2 } // segments, half full, and the one at hand
-		wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= bound(keys) })
+		wait.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= bound(keys) })
 		check := func() {
 			for i := range keys {
 				full, clock := fmt.Sprint("k/", i), 5
@@ -295,7 +295,7 @@ func TestValueLogSpace(t *testing.T) {
 				h.apply(s, shard, b)
 			}
 		}
-		wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= bound(keys/8) })
+		wait.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= bound(keys/8) })
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -334,7 +334,7 @@ func TestValueLogSqueeze(t *testing.T) {
 	if _, err := s.ApplyMany(t.Context(), 0, deletes); err != nil {
 		t.Fatal(err)
 	}
-	wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= before-2 })
+	wait.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= before-2 })
 	for i := 1; i < keys; i += 5 {
 		r, found, err := s.Get(0, "k", fmt.Sprint(i))
 		if err != nil || !found || string(r.Value) != largeValue(fmt.Sprint("k/", i), 1) {
@@ -365,7 +365,7 @@ func TestValueLogIdle(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 3 })
+		wait.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 3 })
 		for i := 0; i < keys; i += 5 {
 			full := fmt.Sprint("k/", i)
 			r, found, err := s.Get(0, "k", fmt.Sprint(i))
@@ -450,7 +450,7 @@ func TestValueLogHarmed(t *testing.T) {
 						h.putLarge(s, fmt.Sprint("k/", i), clock)
 					}
 				}
-				wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 2*keys/4+2 })
+				wait.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 2*keys/4+2 })
 			})
 		})
 	}
@@ -502,7 +502,7 @@ func TestValueLogConcurrent(t *testing.T) {
 		}
 		writers.Wait()
 		if h.o.Engine != Memory {
-			wait.Strict.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 2*keys/4+2 })
+			wait.For(t, "the files of the value log shrink", func() bool { return len(h.segments()) <= 2*keys/4+2 })
 		}
 		done.Store(true)
 		readers.Wait()

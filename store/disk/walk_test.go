@@ -41,7 +41,7 @@ func TestWalkShowsOneMoment(t *testing.T) {
 			t.Errorf("%d values, %v, want %d", seen, err, keys)
 		}
 		put(4)
-		wait.Strict.For(t, "the files are removed", func() bool { return segments() <= before+1 })
+		wait.For(t, "the files are removed", func() bool { return segments() <= before+1 })
 	}
 	diskEngines(t, func(t *testing.T, h *home) {
 		h.o.NoSync = true

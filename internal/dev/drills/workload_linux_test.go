@@ -149,7 +149,7 @@ func (w *workload) check(at *site, acked account, except ...string) {
 		if slices.Contains(except, k.name) {
 			continue
 		}
-		wait.Strict.Until(w.t, k.name+" at "+at.Name, func() error {
+		wait.Until(w.t, k.name+" at "+at.Name, func() error {
 			err := call(w.t.Context(), time.Minute, at, k.check, acked[i])
 			if errors.As(err, new(wrong)) {
 				w.t.Errorf("%s at %s: %v", k.name, at.Name, err)

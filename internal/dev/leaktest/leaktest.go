@@ -14,7 +14,6 @@ import (
 const patience = time.Minute
 
 // Run runs the tests of m and ends the process: with 1 if goroutines are left that known does not have.
-// It looks after failed tests too, so that a test that only ran out of time does not hide a leak.
 func Run(m *testing.M, known ...goleak.Option) {
 	code := m.Run()
 	if err := Find(known...); err != nil {

@@ -267,7 +267,7 @@ func TestOrderedNoticesMissingSync(t *testing.T) {
 			r.deaf = func(name string) bool { return kindOf(name) == kind }
 			for range patience {
 				if err := r.lose(afterRemoval); errors.Is(err, context.DeadlineExceeded) {
-					wait.Expired(t, "%v", err)
+					t.Fatalf("%v", err)
 				} else if err != nil {
 					t.Logf("life %d, as it should be: %.300s", r.lives, err)
 					return

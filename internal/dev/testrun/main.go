@@ -5,12 +5,6 @@
 //
 // It ends with an error if the command does. With -v among the arguments it prints what tests that
 // passed have to say, too.
-//
-// Many tests here run several peers, which must answer each other in time. On a machine that is too busy for a while they
-// cannot. So if up to three tests failed, and all by nothing but a time limit of package wait, each runs once more, alone. If they pass then, the
-// command counts as passed. Their first output stays in the report, and their names stand under "ran out of time".
-//
-// Every other failure is final: a wrong result, a lost write, a leak, a data race, a panic, and the time limit of a whole package.
 package main
 
 import (
@@ -22,6 +16,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -40,7 +35,7 @@ func main() {
 
 // run runs the command and writes its report to w.
 func run(command []string, w io.Writer) error {
-	cmd := exec.Command(command[0], slices.Insert(slices.Clone(command[1:]), 1, "-fullpath")...) // see onlyLogs
+	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {
@@ -56,9 +51,6 @@ func run(command []string, w io.Writer) error {
 		_ = cmd.Process.Kill() // nobody reads what it has to say
 	}
 	err = errors.Join(err, cmd.Wait())
-	if err != nil && cmd.ProcessState.ExitCode() == 1 && r.again(command) {
-		err = nil
-	}
 	r.end()
 	return err
 }
@@ -95,8 +87,6 @@ type report struct {
 	said            map[test][]string // by tests that have not ended
 	packages, tests []timed
 	failed, skipped []test
-	alone           []test            // ran out of time, and passed when they ran again alone
-	final           bool              // something failed that no second run excuses
 	why             map[test][]string // why a test was skipped, or a package failed without a failed test
 }
 
@@ -147,13 +137,8 @@ func (r *report) ended(t test, failed bool, seconds float64) {
 		said, r.said[pkg] = said[:at+1], append(r.said[pkg], said[at+1:]...)
 	}
 	within := func(f test) bool { return f.pkg == t.pkg && (t.name == "" || strings.HasPrefix(f.name, t.name+"/")) }
-	if failed {
-		own := !slices.ContainsFunc(r.failed, within) // else a subtest, or a test of the package, has failed it
-		if own {
-			r.failed = append(r.failed, t)
-		}
-		timeouts, others := failures(said)
-		r.final = r.final || others > 0 || own && (timeouts == 0 || t.name == "")
+	if failed && !slices.ContainsFunc(r.failed, within) { // else a subtest, or a test of the package, has failed it
+		r.failed = append(r.failed, t)
 	}
 	switch {
 	case t.name != "":
@@ -165,7 +150,6 @@ func (r *report) ended(t test, failed bool, seconds float64) {
 		for other, said := range r.said {
 			if other.pkg == t.pkg {
 				r.print(said)
-				r.final = true
 				all = append(said[:len(said):len(said)], all...)
 				delete(r.said, other)
 			}
@@ -221,7 +205,7 @@ func (r *report) end() {
 	for _, list := range []struct {
 		title string
 		all   []test
-	}{{"skipped", r.skipped}, {"ran out of time, and passed when tried again", r.alone}, {"FAILED", r.failed}} {
+	}{{"skipped", r.skipped}, {"FAILED", r.failed}} {
 		if len(list.all) == 0 {
 			continue
 		}
@@ -233,4 +217,30 @@ func (r *report) end() {
 			}
 		}
 	}
+}
+
+// message matches the first line of what t.Log, t.Skip or t.Fatal print.
+var message = regexp.MustCompile(`^    \S.*?\.go:\d+: (.*\n)`)
+
+// lastMessage returns the first line of the last message in a test's output, if there is one.
+func lastMessage(said []string) []string {
+	for _, line := range slices.Backward(said) {
+		if m := message.FindStringSubmatch(line); m != nil {
+			return m[1:]
+		}
+	}
+	return nil
+}
+
+// crash matches the first line of a failure that belongs to no test.
+var crash = regexp.MustCompile(`DATA RACE|panic: |fatal error: |signal: killed|found unexpected goroutines`)
+
+// reason returns a few lines that tell why a package failed although none of its tests did: the start of a crash, or else the last ones.
+func reason(said []string) []string {
+	const lines = 12
+	at := slices.IndexFunc(said, crash.MatchString)
+	if at < 0 {
+		at = max(0, len(said)-lines)
+	}
+	return said[at:min(at+lines, len(said))]
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -22,72 +21,6 @@ var files = map[string]string{
 	"build/a_test.go": "package build\nvar x int = \"text\"\n",
 }
 
-// firstRun is a package with a test for each way to fail. Each fails only in its first run, so a second run would excuse it.
-// The package wait is a copy of the real one.
-const firstRun = `package first
-
-import (
-	"flag"
-	"fmt"
-	"os"
-	"testing"
-	"time"
-
-	"example.org/trial/wait"
-)
-
-var _ = flag.Int("kills", 0, "a flag that go test does not know")
-
-var leaks bool
-
-func TestMain(m *testing.M) {
-	if m.Run(); leaks {
-		fmt.Println("found unexpected goroutines:")
-	}
-}
-
-func first(t *testing.T) {
-	if os.Mkdir("DIR/"+t.Name(), 0o700) != nil {
-		t.SkipNow()
-	}
-}
-
-func never() bool { return false }
-
-func late(t *testing.T) { wait.Within(time.Millisecond).For(t, "a leader", never) }
-
-func TestLate(t *testing.T) {
-	first(t)
-	t.Log("a log is no failure")
-	t.Cleanup(func() { t.Logf("nor is one at the end:\nx.go:1: of two lines") })
-	t.Run("part", late)
-}
-
-func TestAlwaysLate(t *testing.T) { late(t) }
-
-func TestWrong(t *testing.T) { first(t); t.Error("one is two") }
-
-func TestSilent(t *testing.T) { first(t); t.Fail() }
-
-func TestLost(t *testing.T) { first(t); wait.Strict.Within(time.Millisecond).For(t, "the write", never) }
-
-func TestWrongThenLate(t *testing.T) { first(t); t.Error("one is two"); late(t) }
-
-func TestLateThenWrong(t *testing.T) { first(t); defer t.Error("one is two"); late(t) }
-
-func TestWrongParent(t *testing.T) { first(t); t.Error("one is two"); t.Run("part", late) }
-
-func TestWrongSibling(t *testing.T) { first(t); t.Run("a", late); t.Run("b", func(t *testing.T) { t.Fail() }) }
-
-func TestQuotesMark(t *testing.T) { first(t); t.Errorf("got %s", wait.Mark) }
-
-func TestLateWithLeak(t *testing.T) { first(t); leaks = true; late(t) }
-
-func TestLateWithRace(t *testing.T) { first(t); fmt.Println("WARNING: DATA RACE"); late(t) }
-
-func TestLateWithPanic(t *testing.T) { first(t); defer func() { panic("no") }(); late(t) }
-`
-
 // module writes the files of a module into a new folder, and makes that the current one.
 func module(t *testing.T, files map[string]string) {
 	dir := t.TempDir()
@@ -102,26 +35,6 @@ func module(t *testing.T, files map[string]string) {
 	}
 	t.Chdir(dir)
 	t.Setenv("GOWORK", "off")
-}
-
-// Only a test that failed by nothing but a time limit is tried again.
-func TestOnlyTimeoutsAreTriedAgain(t *testing.T) {
-	source, err := os.ReadFile("../wait/wait.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	module(t, map[string]string{"go.mod": "module example.org/trial\ngo 1.26\n", "wait/wait.go": string(source), "first/a_test.go": firstRun})
-	const tried, excused = "is tried again alone: ", "ran out of time, and passed when tried again:\n  example.org/trial/first TestLate\n"
-	for _, m := range regexp.MustCompile(`func (Test\w+)\(t `).FindAllStringSubmatch(firstRun, -1) {
-		name := m[1]
-		var out strings.Builder
-		err := run([]string{"go", "test", "-json", "./first", "-kills", "1", "-run", "^" + name + "$"}, &out)
-		said, passes := out.String(), name == "TestLate"
-		if (err == nil) != passes || strings.Contains(said, excused) != passes ||
-			strings.Contains(said, tried) != (passes || name == "TestAlwaysLate") || !strings.Contains(said, "--- FAIL: "+name) {
-			t.Errorf("%s: %v\n%s", name, err, said)
-		}
-	}
 }
 
 func TestReport(t *testing.T) {
@@ -141,10 +54,10 @@ func TestReport(t *testing.T) {
 			`cannot use "text"`, "  example.org/trial/build\n",
 		}, []string{"all is well", "\n  example.org/trial/bad\n"}},
 		{"./skip", false, []string{"skipped:\n  example.org/trial/skip TestSkip\n    | needs a browser\n"}, nil},
-		{"./crash -parallel=2", true, []string{"    | panic: out of the blue\n"}, []string{"tried again"}},
+		{"./crash -parallel=2", true, []string{"    | panic: out of the blue\n"}, nil},
 		{"./nowhere", true, nil, nil},
-		{"./bad", true, []string{"FAILED:\n  example.org/trial/bad TestBad/part\n"}, []string{"tried again"}},
-		{"./exit", true, []string{"FAILED:\n  example.org/trial/exit\n"}, []string{"tried again"}},
+		{"./bad", true, []string{"FAILED:\n  example.org/trial/bad TestBad/part\n"}, nil},
+		{"./exit", true, []string{"FAILED:\n  example.org/trial/exit\n"}, nil},
 	} {
 		var out strings.Builder
 		err := run(append([]string{"go", "test", "-json"}, strings.Fields(tt.args)...), &out)

@@ -23,7 +23,7 @@ const checkTime = time.Minute
 // Verify repeats Check until the peer answers, and ends the test if an answer is wrong.
 func (a *Account) Verify(t testing.TB, conn *grpc.ClientConn) {
 	t.Helper()
-	wait.Strict.Until(t, "the namespace has all that it has confirmed", func() error {
+	wait.Until(t, "the namespace has all that it has confirmed", func() error {
 		err := a.Check(t.Context(), conn)
 		if errors.Is(err, ErrWrong) {
 			t.Fatal(err)

@@ -1,15 +1,10 @@
 package wait
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
 )
-
-// Mark begins the message of a test that failed only because it ran out of time. The command testrun looks for it.
-const Mark = "[out of time]"
 
 // Patience is the default time limit. It is generous, since only a test that fails waits that long.
 const Patience = 3 * time.Minute
@@ -20,23 +15,11 @@ const (
 	maxPause = 50 * time.Millisecond
 )
 
-// Limit says how long to wait, and how the test fails afterwards. The zero value waits for [Patience], and fails with [Mark].
-type Limit struct {
-	time   time.Duration
-	strict bool
-}
+// Limit says how long to wait. The zero value waits for [Patience].
+type Limit struct{ time time.Duration }
 
-// Strict is the limit for data that must be there. Its failure is a wrong result, and the test is not run again.
-var Strict = Limit{strict: true}
-
-// Within returns a limit of d that fails with [Mark].
+// Within returns a limit of d.
 func Within(d time.Duration) Limit { return Limit{time: d} }
-
-// Within returns l with a time limit of d.
-func (l Limit) Within(d time.Duration) Limit {
-	l.time = d
-	return l
-}
 
 // For waits until holds returns true. The text what names the condition.
 func (l Limit) For(t testing.TB, what string, holds func() bool) {
@@ -65,10 +48,8 @@ func (l Limit) Holds(t testing.TB, holds func() bool, why func() string) {
 			return
 		case waited < l.time:
 			time.Sleep(min(max(waited/8, minPause), maxPause))
-		case l.strict:
-			t.Fatalf("still wrong after %v: %s", l.time, why())
 		default:
-			Expired(t, "waited %v: %s", l.time, why())
+			t.Fatalf("waited %v: %s", l.time, why())
 		}
 	}
 }
@@ -97,30 +78,15 @@ func Receive[T any](t testing.TB, what string, c <-chan T) (v T) {
 	select {
 	case v = <-c:
 	case <-time.After(Patience):
-		Expired(t, "waited %v: %s", Patience, what)
+		t.Fatalf("waited %v: %s", Patience, what)
 	}
 	return v
 }
 
-// NoError ends the test if err is not nil. If err says that a deadline passed, the test ran out of time.
-// So do not use it for a call that waits for data, such as the next event of a watch.
+// NoError ends the test if err is not nil.
 func NoError(t testing.TB, err error) {
 	t.Helper()
-	var timeout interface{ Timeout() bool }
-	switch {
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		Expired(t, "%v", err)
-	case err != nil:
+	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// Expired ends a test that ran out of time by a limit of its own, such as a case of a select statement.
-// If the test has failed before, the message has no [Mark], because time was not its only trouble.
-func Expired(t testing.TB, format string, args ...any) {
-	t.Helper()
-	if !t.Failed() {
-		format = Mark + " " + format
-	}
-	t.Fatalf(format, args...)
 }

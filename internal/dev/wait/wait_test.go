@@ -1,7 +1,6 @@
 package wait
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -16,7 +15,6 @@ type recorder struct {
 	said string
 }
 
-func (r *recorder) Failed() bool      { return r.said != "" }
 func (r *recorder) Error(args ...any) { r.said += fmt.Sprint(args...) }
 func (r *recorder) Fatal(args ...any) { r.Fatalf("%s", fmt.Sprint(args...)) }
 
@@ -43,15 +41,12 @@ func TestWaits(t *testing.T) {
 			checks := 0
 			For(t, "x", func() bool { time.Sleep(time.Hour); checks++; return checks == 2 })
 		}, 2 * time.Hour, ""},
-		{"never", func(t testing.TB) { For(t, "a leader", never) }, Patience, Mark + " waited 3m0s: a leader"},
-		{"own limit", func(t testing.TB) { Within(time.Second).Until(t, "get", lost) }, time.Second, Mark + " waited 1s: get: not found"},
-		{"strict", func(t testing.TB) { Strict.Within(time.Second).Until(t, "get", lost) }, time.Second, "still wrong after 1s: get: not found"},
-		{"failed before", func(t testing.TB) { t.Error("wrong; "); For(t, "x", never) }, Patience, "wrong; waited 3m0s: x"},
-		{"silent channel", func(t testing.TB) { Receive(t, "x", make(chan int)) }, Patience, Mark + " waited 3m0s: x"},
+		{"never", func(t testing.TB) { For(t, "a leader", never) }, Patience, "waited 3m0s: a leader"},
+		{"own limit", func(t testing.TB) { Within(time.Second).Until(t, "get", lost) }, time.Second, "waited 1s: get: not found"},
+		{"silent channel", func(t testing.TB) { Receive(t, "x", make(chan int)) }, Patience, "waited 3m0s: x"},
 		{"channel", func(t testing.TB) { t.Error(Receive(t, "x", time.After(time.Second)).Second()) }, time.Second, "1"},
 		{"no error", func(t testing.TB) { NoError(t, nil) }, 0, ""},
 		{"error", func(t testing.TB) { NoError(t, lost()) }, 0, "not found"},
-		{"deadline", func(t testing.TB) { NoError(t, fmt.Errorf("get: %w", context.DeadlineExceeded)) }, 0, Mark + " get: context deadline exceeded"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

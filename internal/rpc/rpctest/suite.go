@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
 
@@ -93,7 +92,7 @@ func (p *Peer) await(t *testing.T, want string) {
 			t.Fatalf("handler saw %q, want %q", got, want)
 		}
 	case <-time.After(patience):
-		wait.Expired(t, "handler never saw %q", want)
+		t.Fatalf("handler never saw %q", want)
 	}
 }
 
@@ -104,7 +103,7 @@ func (p *Peer) awaitClose(t *testing.T) error {
 	case err := <-p.closed:
 		return err
 	case <-time.After(patience):
-		wait.Expired(t, "connection never ended")
+		t.Fatalf("connection never ended")
 		return nil
 	}
 }

@@ -43,7 +43,7 @@ func TestTurnIsLeft(t *testing.T) {
 	if _, err := c.Append(ctx, client.AppendSpec{Table: "t", Events: [][]byte{[]byte("{}")}}); err == nil {
 		t.Fatal("an append that is always too late was done")
 	}
-	wait.Strict.Within(time.Minute).For(t, "the turn is free", func() bool {
+	wait.Within(time.Minute).For(t, "the turn is free", func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		_, taken := m.keys["t"+tablefmt.TurnKey]

@@ -83,7 +83,7 @@ func overJSON(client *http.Client, url string) way {
 
 func awaitUse(t *testing.T, b *port.Budget, what string, holds func(port.Use) bool) {
 	t.Helper()
-	wait.Strict.Until(t, what, func() error {
+	wait.Until(t, what, func() error {
 		if use := b.Use(); !holds(use) {
 			return fmt.Errorf("%+v", use)
 		}
@@ -290,7 +290,7 @@ func TestUnreadWatchersAreBounded(t *testing.T) {
 				r := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
 				disconnects = append(disconnects, ask(t, addr, pb.Watch_Watch_FullMethodName, "/v3/watch", r))
 			}
-			wait.Strict.Until(t, "the watches", func() error {
+			wait.Until(t, "the watches", func() error {
 				s.feed.mu.Lock()
 				defer s.feed.mu.Unlock()
 				if s.feed.watches < watchers {

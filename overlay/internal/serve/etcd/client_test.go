@@ -119,7 +119,7 @@ func TestLockGivenUp(t *testing.T) {
 // awaitKeys returns when a prefix has so many keys.
 func awaitKeys(t *testing.T, c *clientv3.Client, prefix string, want int64) {
 	t.Helper()
-	wait.Strict.Until(t, "the keys below "+prefix, func() error {
+	wait.Until(t, "the keys below "+prefix, func() error {
 		res, err := c.Get(t.Context(), prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 		check(t, err)
 		if res.Count != want {

@@ -31,7 +31,7 @@ func serveNarrow(t *testing.T, patience time.Duration) (*port.Budget, func() *ra
 
 func awaitUse(t *testing.T, b *port.Budget, what string, holds func(port.Use) bool) {
 	t.Helper()
-	wait.Strict.Until(t, what, func() error {
+	wait.Until(t, what, func() error {
 		if use := b.Use(); !holds(use) {
 			return fmt.Errorf("%+v", use)
 		}
@@ -102,7 +102,7 @@ func TestUnreadAnswersAndEvents(t *testing.T) {
 	})
 	check(t, err)
 	nodes := 0
-	wait.Strict.Until(t, "the watcher to be cut", func() error {
+	wait.Until(t, "the watcher to be cut", func() error {
 		for range 100 {
 			other.create(fmt.Sprint("/", longName, nodes))
 			nodes++

@@ -23,7 +23,6 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
-	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 )
@@ -75,7 +74,7 @@ func embedEtcd(t *testing.T, config *embed.Config) *embed.Etcd {
 	select {
 	case <-real.Server.ReadyNotify():
 	case <-time.After(time.Minute):
-		wait.Expired(t, "etcd does not start")
+		t.Fatalf("etcd does not start")
 	}
 	return real
 }
