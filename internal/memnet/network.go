@@ -14,6 +14,8 @@ import (
 
 // Network connects hosts within the process. Each has an address of its own.
 type Network struct {
+	loopback *Host
+
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*listener
 	conns     map[*conn]struct{} // both ends of each
@@ -26,10 +28,12 @@ type Network struct {
 
 // New returns a network without hosts.
 func New() *Network {
-	return &Network{
+	n := &Network{
 		listeners: make(map[netip.AddrPort]*listener), conns: make(map[*conn]struct{}), groups: make(map[netip.Addr]int), rewired: make(chan struct{}),
 		sites: make(map[netip.Addr]int), between: make(map[[2]int]*line), uplinks: make(map[netip.Addr]*line),
 	}
+	n.loopback = &Host{network: n, ip: netip.AddrFrom4([4]byte{127, 0, 0, 1})}
+	return n
 }
 
 // backlog is how many connections wait to be accepted.
@@ -48,6 +52,9 @@ type Host struct {
 func (n *Network) Host(i int) *Host {
 	return &Host{network: n, ip: netip.AddrFrom4([4]byte{10, byte(i >> 14), byte(i >> 7 & 127), byte(i&127 + 1)}), port: 1 << 15}
 }
+
+// Loopback returns the one host that has the address 127.0.0.1. Servers that trust only their own machine let its clients in.
+func (n *Network) Loopback() *Host { return n.loopback }
 
 // IP returns the address of the host.
 func (h *Host) IP() netip.Addr { return h.ip }
