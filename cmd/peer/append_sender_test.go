@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -69,6 +70,7 @@ func TestSenderTellsLogsApart(t *testing.T) {
 
 // A log that an earlier release has begun is resumed, and is not taken for another one.
 func TestUpgradeSenders(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	old := programs.Release(t, tablesRelease)
 	first := newShell(t)

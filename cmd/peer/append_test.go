@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -103,6 +104,7 @@ func TestAppend(t *testing.T) {
 
 // A command that follows something ends when the program behind the pipe does, though nothing more comes.
 func TestFollowUnread(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ada := startPeers(t, "ada")[0]
 	in := ada.shell

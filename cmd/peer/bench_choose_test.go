@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A ring of one has one choice, and is told to grow.
 func TestBenchChooseAlone(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("measures for a second")
-	}
 	p := startPeers(t, "anna")[0]
 	var doc bench.ChooseDoc
 	p.doc(&doc, "bench", "choose", "--duration", "1s")

@@ -7,11 +7,13 @@ import (
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // TestBenchWASM: a module is called at a new ring, and at a running peer.
 func TestBenchWASM(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	dir := t.TempDir()

@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestBenchTask: what is measured was run, by two peers and by the running one.
 func TestBenchTask(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
 	check := func(doc bench.TaskDoc, peers int) {
 		t.Helper()
 		done := 0

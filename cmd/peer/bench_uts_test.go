@@ -5,15 +5,14 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestBenchUTS: the count is the published one, although two of five peers were
 // killed while they searched.
 func TestBenchUTS(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a ring and searches millions of nodes")
-	}
 	var doc bench.TreeDoc
 	newShell(t).doc(&doc, "bench", "uts", "--tree", "T1", "--peers", "5", "--kill", "2", "--grain", "20000")
 	if doc.Nodes != 4130071 || doc.Depth != 10 || doc.Leaves != 3305118 || doc.Killed != 2 {

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A token leads to a host on whose bridges many containers live, though it has room for six addresses: that of the
 // network comes before those of the bridges, which mean nothing elsewhere.
 func TestTokenOfHostWithBridges(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	m := netns.NewNetwork(t)
 	host, other := m.Add("host"), m.Add("other")

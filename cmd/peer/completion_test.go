@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestCompletesValues(t *testing.T) {
@@ -42,6 +45,7 @@ func TestCompletesValues(t *testing.T) {
 
 // Bash completes also where the package bash-completion is not installed.
 func TestCompletesInPlainBash(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {
@@ -56,7 +60,7 @@ func TestCompletesInPlainBash(t *testing.T) {
 		COMP_LINE="peer job s" COMP_POINT=10 COMP_TYPE=9 COMP_WORDS=(peer job s) COMP_CWORD=2
 		__start_peer
 		printf '%s\n' "${COMPREPLY[@]}"`, "bash", script)
-	cmd.Env = append(s.command().Env, "PEER="+binary)
+	cmd.Env = append(s.command().Env, "PEER="+programs.Peer(t))
 	out, err := cmd.Output()
 	if err != nil || !strings.HasPrefix(string(out), "show") {
 		t.Errorf("%v: %s", err, out)

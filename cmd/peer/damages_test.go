@@ -10,6 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/disk/disktest"
@@ -21,9 +22,7 @@ var damages = flag.Int("damages", 3, "how often TestDamages harms the files of a
 // cut, while it is dead and others write and read: no acknowledged write is lost, no
 // read is stale, and the peer has its keys again.
 func TestDamages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("kills many processes")
-	}
+	tier.Real(t)
 	t.Parallel()
 	x := newKilling(t, "anna", "bert", "carl", "dora", "emil")
 	rng, victim := seeded.Rand(t), len(x.peers)-1

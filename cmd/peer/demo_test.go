@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestDemoOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	tmp := t.TempDir()
@@ -35,9 +36,7 @@ func TestDemoOnce(t *testing.T) {
 
 // TestDemoStaysUp talks to a demo by the command that it prints, and ends it.
 func TestDemoStaysUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	tmp := t.TempDir()
@@ -54,7 +53,7 @@ func TestDemoStaysUp(t *testing.T) {
 	defer stuck.Stop()
 	var printed []string // commands to run
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if words := strings.Fields(lines.Text()); len(words) > 2 && words[0] == binary {
+		if words := strings.Fields(lines.Text()); len(words) > 2 && words[0] == programs.Peer(t) {
 			printed = words[1:]
 			if printed[0] == "get" {
 				if got := s.ok(printed...); !strings.Contains(got, "one voice") {

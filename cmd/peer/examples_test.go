@@ -16,6 +16,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/port/porttest"
 )
@@ -25,10 +26,8 @@ var longExamples = flag.Bool("examples.long", false, "also run the examples of t
 // TestExamples types the commands of the README and of each page of the manual into a shell, in their order, at a ring of processes.
 // Each must succeed, or fail as the page shows, and print what the page shows. examples_pages_test.go has the exceptions.
 func TestExamples(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
 	var engine string
 	t.Run("peer-sql", func(t *testing.T) { engine = programs.SQL(t) })
 	files, err := filepath.Glob("../../docs/*.md")
@@ -129,7 +128,7 @@ func (r *pageReader) begin() {
 	wait.NoError(t, err)
 	bin := filepath.Join(r.dir, "bin")
 	wait.NoError(t, os.Mkdir(bin, 0o700))
-	links := map[string]string{"bin/peer": binary, "bin/peer-sql": r.engine}
+	links := map[string]string{"bin/peer": programs.Peer(t), "bin/peer-sql": r.engine}
 	for _, name := range []string{"go.mod", "go.sum", "compute", "docs"} {
 		links[name] = filepath.Join(root, name)
 	}

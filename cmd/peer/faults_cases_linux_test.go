@@ -14,6 +14,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/dev/netns"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/disk/disktest"
 )
@@ -186,7 +187,7 @@ func rebuilt(t *testing.T, file, old, line string) string {
 func (s *sick) script(line string) string {
 	s.t.Helper()
 	path := filepath.Join(s.t.TempDir(), "peer")
-	if err := os.WriteFile(path, []byte("#!/bin/sh\nPEER="+binary+"\n"+line+"\n"), 0o700); err != nil {
+	if err := os.WriteFile(path, []byte("#!/bin/sh\nPEER="+programs.Peer(s.t)+"\n"+line+"\n"), 0o700); err != nil {
 		s.t.Fatal(err)
 	}
 	return path

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -70,9 +71,7 @@ const diagnosedWithin = 3 * time.Minute
 
 // `peer doctor`, asked at another peer, names the peer at fault and the cause before everything else.
 func TestFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	tier.Real(t)
 	if *faults == "" { // the other faults are judged by times, which tests beside them would spoil
 		t.Parallel()
 	}
@@ -119,6 +118,7 @@ func (s *sick) diagnosed(f fault) {
 
 // Rings in use in which nothing is wrong have no finding.
 func TestHealthyRings(t *testing.T) {
+	tier.Real(t)
 	if *healthy == 0 {
 		t.Skip("make doctor runs it")
 	}
@@ -168,6 +168,7 @@ func (s *sick) use() {
 
 // In a ring of 50 peers of which five have just died the doctor answers within 3 s, and names all five.
 func TestDoctorOfMany(t *testing.T) {
+	tier.Real(t)
 	if *healthy == 0 {
 		t.Skip("make doctor runs it")
 	}

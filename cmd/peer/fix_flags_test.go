@@ -8,6 +8,7 @@ import (
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -40,6 +41,7 @@ func peerWithEngine(t *testing.T) *process {
 
 // The remedies for a table with a bad row work: --bad, and the command that makes the table anew.
 func TestTableRemedies(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ada, dir := peerWithEngine(t), t.TempDir()
 	in, bad := filepath.Join(dir, "in.csv"), filepath.Join(dir, "bad.txt")
@@ -69,6 +71,7 @@ func TestTableRemedies(t *testing.T) {
 
 // A stream says how to join a file that needs a flag, refuses a running total, and may follow a table that is still empty.
 func TestStreamRemedies(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ada, dir := peerWithEngine(t), t.TempDir()
 	file, copied := filepath.Join(dir, "t.csv"), filepath.Join(dir, "copy.parquet")

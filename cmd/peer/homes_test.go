@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -58,6 +59,7 @@ func unpack(t *testing.T, archive, dir string) {
 // What a peer of the first release, ab00735, kept is there, whole, whichever engine kept it, and whether the
 // peer was stopped or killed. Disk format 2, home format 1.
 func TestHomesOfTheFirstRelease(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	dir := t.TempDir()
 	unpack(t, "testdata/homes-disk2-home1.tar.gz", dir)
@@ -76,6 +78,7 @@ func TestHomesOfTheFirstRelease(t *testing.T) {
 // What a peer of release a2b18ca kept is there, whether the peer was stopped or killed, and so is what it wrote to a backup file.
 // The ring has one durable job, too, which is not checked: that release keeps a job for a week.
 func TestHomesOfTheSecondRelease(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	dir := t.TempDir()
 	unpack(t, "testdata/homes-a2b18ca.tar.gz", dir)

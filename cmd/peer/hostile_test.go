@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -44,9 +45,7 @@ func (p *process) submitModule(name string, module []byte, flags ...string) subm
 // A peer outlives twenty hostile modules in a row. Each is over soon after its
 // limit, and the peer stays small.
 func TestHostileModules(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	tier.Real(t)
 	t.Parallel()
 	peer := startPeersWith(t, []string{"--workers", "1", "--metrics", ":0"}, "anna")[0]
 	const limit = 200 * time.Millisecond
@@ -169,9 +168,7 @@ func (p *process) sandboxes() (pids []int) {
 // A sandbox that is killed costs an attempt, and one whose job is cancelled is
 // killed.
 func TestSandboxKilled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	tier.Real(t)
 	t.Parallel()
 	peer := startPeersWith(t, []string{"--workers", "1"}, "anna")[0]
 	var shown submitted

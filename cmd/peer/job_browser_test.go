@@ -9,10 +9,13 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A browser draws the page of a timeline: bars of every kind, and an arrow.
 func TestTimelineInBrowser(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	browser := chromium(t)
 	page, err := handMade().page()

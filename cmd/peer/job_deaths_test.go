@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -20,6 +22,7 @@ const deadlyHome = "CHORUS_TEST_DEADLY_HOME"
 
 // In a ring of one that is started again and again, a durable task that ends its peer fails by name. The other tasks are done.
 func TestTaskEndsItsPeer(t *testing.T) {
+	tier.Real(t)
 	if home := os.Getenv(deadlyHome); home != "" {
 		runDeadlyPeer(t, home)
 		return
@@ -27,8 +30,8 @@ func TestTaskEndsItsPeer(t *testing.T) {
 	s := newShell(t)
 	var ended chan struct{}
 	start := func() {
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestTaskEndsItsPeer$", "-built", binary)
-		cmd.Env = append(os.Environ(), deadlyHome+"="+s.home, "TMPDIR="+scratch)
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestTaskEndsItsPeer$")
+		cmd.Env = append(os.Environ(), deadlyHome+"="+s.home, "TMPDIR="+filepath.Dir(s.home))
 		wait.NoError(t, cmd.Start())
 		done := make(chan struct{})
 		go func() {
@@ -57,7 +60,6 @@ func TestTaskEndsItsPeer(t *testing.T) {
 	if job.Done != 5 || job.Results[3].Code != string(client.CodeEndsPeer) || deaths != 3 {
 		t.Fatalf("after %d deaths: %+v", deaths, job)
 	}
-	meet(client.CodeEndsPeer)
 	out := s.ok("job", "logs", "--follow", id)
 	if !strings.Contains(out, "task 3 of deadly/v1 has ended its peer 3 times (solo)") || !strings.Contains(out, `5 solo: \x1b[2Jitem 5`) {
 		t.Errorf("job logs:\n%s", out)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -18,6 +19,7 @@ var jobKills = flag.Int("jobkills", 0, "how many processes TestJobKills kills, i
 // Processes are killed with -9 while they own or run tasks: each job that was taken on
 // ends with one right result for each task, and all peers show the same ones, whoever was killed.
 func TestJobKills(t *testing.T) {
+	tier.Real(t)
 	if *jobKills == 0 {
 		t.Skip("make kills runs it")
 	}

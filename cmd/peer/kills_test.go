@@ -14,6 +14,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
@@ -27,6 +28,7 @@ var kills = flag.Int("kills", 0, "how many processes TestKills kills; 0: it is l
 // others write and read: no acknowledged write is lost, no read is stale, and what a
 // receipt says to be on a peer's disk is found there while the peer is dead.
 func TestKills(t *testing.T) {
+	tier.Real(t)
 	if *kills == 0 {
 		t.Skip("make kills runs it")
 	}

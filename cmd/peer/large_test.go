@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -92,10 +94,9 @@ func TestLargeValues(t *testing.T) {
 	}
 	ada.run("put", "huge", "--file", sparse).fails(client.CodeValueTooLarge, "5368709120 bytes, the limit is 4294705152")
 	r = bob.run("get", "zeros", "-o", "json")
-	if meet(client.CodeValueTooLarge); r.code != 2 || !strings.Contains(r.err, "value-too-large") || !strings.Contains(r.err, "peer get zeros --file F") {
+	if r.code != 2 || !strings.Contains(r.err, "value-too-large") || !strings.Contains(r.err, "peer get zeros --file F") {
 		t.Errorf("%s: exit %d, %s", r.line, r.code, r.err)
 	}
-	meet(client.CodeValueDamaged) // by damaged replicas, in package overlay
 }
 
 func sameFile(t *testing.T, path string, want []byte) {
@@ -111,6 +112,7 @@ func sameFile(t *testing.T, path string, want []byte) {
 
 // What shows progress on a terminal says nothing anywhere else.
 func TestProgressIsForTerminals(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	peers := startPeers(t, "ada")
 	in := filepath.Join(t.TempDir(), "in")
@@ -121,7 +123,7 @@ func TestProgressIsForTerminals(t *testing.T) {
 	if _, err := exec.LookPath("script"); err != nil {
 		t.Skip("no program here makes a terminal")
 	}
-	line := fmt.Sprintf("%s put k2 --file %s --home %s", binary, in, peers[0].home)
+	line := fmt.Sprintf("%s put k2 --file %s --home %s", programs.Peer(t), in, peers[0].home)
 	shown, err := exec.Command("script", "-qec", line, "/dev/null").CombinedOutput()
 	if err != nil || !strings.Contains(string(shown), "% ") || !strings.Contains(string(shown), "stored k2") {
 		t.Errorf("%v: a terminal shows %q", err, shown)

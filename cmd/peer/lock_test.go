@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -82,8 +84,9 @@ func TestOrderedCommands(t *testing.T) {
 
 // A command runs under a lock, with its token and to its own exit status. A guard has all others refused.
 func TestLockCommand(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	p := startOrdered(t)
+	p, binary := startOrdered(t), programs.Peer(t)
 	p.ok("ns", "guard", "bank/safe/", "bank/door")
 	if out := p.ok("ns", "guard", "bank"); !strings.Contains(out, "bank/safe/  bank/door") {
 		t.Errorf("guards:\n%s", out)
@@ -117,8 +120,9 @@ func TestLockCommand(t *testing.T) {
 // A holder that is stopped for longer than its time to live cannot write with its token any more, and could without. Its
 // command is ended when it goes on.
 func TestPausedHolder(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	p := startOrdered(t)
+	p, binary := startOrdered(t), programs.Peer(t)
 	dir := t.TempDir()
 	resumed, tried := filepath.Join(dir, "resumed"), filepath.Join(dir, "tried")
 	// The command ignores TERM, as one that hangs, and writes as soon as the test lets it.
@@ -157,10 +161,8 @@ func TestPausedHolder(t *testing.T) {
 // A command under a lock outlives a restart of its peer, but not the loss of it: it is stopped before the lock can
 // pass on.
 func TestLockAndPeer(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes a minute")
-	}
 	peers := startPeers(t, "ada", "bob", "cyd", "dan")
 	p := peers[3]
 	p.ok("ns", "set", "bank", "--class", "ordered")

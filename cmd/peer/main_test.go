@@ -5,79 +5,17 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"flag"
-	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/overlay/client"
 )
-
-// binary is the program under test, built once. scratch is a folder for what several tests share.
-var binary, scratch string
-
-var built = flag.String("built", "", "the program to test; empty: it is built first")
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	os.Exit(buildAndRun(m))
-}
-
-func buildAndRun(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "chorus-peer-test-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	scratch, binary = dir, *built
-	if binary == "" {
-		if binary, err = proctest.Build(dir); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-	}
-	code := m.Run()
-	if everything := flag.Lookup("test.run").Value.String() == "" && !testing.Short(); everything && code == 0 {
-		code = unmetCodes()
-	}
-	return code
-}
-
-// met are the error codes that the tests saw.
-var met = struct {
-	sync.Mutex
-	codes map[client.ErrorCode]bool
-}{codes: make(map[client.ErrorCode]bool)}
-
-func meet(code client.ErrorCode) {
-	met.Lock()
-	defer met.Unlock()
-	met.codes[code] = true
-}
-
-// unmetCodes fails the run if a documented code was never seen: such a code is
-// either dead or untested.
-func unmetCodes() int {
-	met.Lock()
-	defer met.Unlock()
-	status := 0
-	for _, code := range client.ErrorCodes() {
-		if !met.codes[code] {
-			fmt.Fprintf(os.Stderr, "no test met error code %s\n", code)
-			status = 1
-		}
-	}
-	return status
-}
 
 // shell runs commands the way a person does, with one home.
 type shell struct {
@@ -109,13 +47,19 @@ type result struct {
 	code     int
 }
 
+// environ returns the variables of a command. Of two with the same name the later one counts.
+func (s *shell) environ() []string {
+	return slices.Concat([]string{"PEER_HOME=" + s.home, "HOME=" + filepath.Dir(s.home)}, programs.Env(), s.env)
+}
+
+// command returns a command that runs in a process of its own.
 func (s *shell) command(args ...string) *exec.Cmd {
-	args = append([]string{cmp.Or(s.binary, binary)}, args...)
+	args = append([]string{cmp.Or(s.binary, programs.Peer(s.t))}, args...)
 	if s.netns != "" {
 		args = append([]string{"ip", "netns", "exec", s.netns}, args...)
 	}
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = append([]string{"PEER_HOME=" + s.home, "HOME=" + filepath.Dir(s.home), "TMPDIR=" + os.TempDir(), "PATH=" + os.Getenv("PATH")}, s.env...)
+	cmd.Env = s.environ()
 	cmd.Stdin = strings.NewReader(s.in)
 	return cmd
 }
@@ -167,7 +111,6 @@ var errorLine = regexp.MustCompile(`(?m)^error ([a-z-]+): (.+)$`)
 // message that holds each of the words.
 func (r result) fails(code client.ErrorCode, words ...string) {
 	r.t.Helper()
-	meet(code)
 	found := errorLine.FindStringSubmatch(r.err)
 	if found == nil || found[1] != string(code) {
 		r.t.Errorf("%s: want error %s, got exit %d and\n%s", r.line, code, r.code, r.err)

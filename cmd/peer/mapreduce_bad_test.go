@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 )
 
@@ -50,10 +51,8 @@ func TestMapReducePrintsKeysAndSetsRecordsAside(t *testing.T) {
 
 // A module that is no map function fails at each record.
 func TestMapReduceSetsRecordsOfModulesAside(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("compiles modules")
-	}
 	sum, s := buildFunction(t, "sum"), newShell(t)
 	s.ok("init", "--open")
 	s.start()

@@ -13,16 +13,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // The peer that was asked for a durable MapReduce is killed. Others go on with it, and any of them gives the rows.
 func TestDurableMapReduceOutlivesProcess(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("compiles modules")
-	}
 	words, sum := buildFunction(t, "mapwords"), buildFunction(t, "sum")
 	pattern, want := writeBooks(t, longBook)
 	peers := startPeersWith(t, []string{"--workers", "1"}, "anna", "bert", "carl", "dora")

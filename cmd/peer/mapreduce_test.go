@@ -5,44 +5,25 @@ import (
 	"encoding/csv"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// functions are the modules that were built, by the names of their examples. Go's library for WebAssembly takes long
-// to compile, so that two tests must not begin it at the same time.
-var functions = struct {
-	sync.Mutex
-	built map[string]string
-}{built: make(map[string]string)}
-
-// buildFunction builds an example function of a MapReduce, once for all tests.
+// buildFunction builds an example function of a MapReduce.
 func buildFunction(t *testing.T, example string) string {
 	t.Helper()
-	functions.Lock()
-	defer functions.Unlock()
-	if path := functions.built[example]; path != "" {
-		return path
-	}
-	path := filepath.Join(scratch, example+".wasm")
-	cmd := exec.Command("go", "build", "-buildmode=c-shared", "-o", path, "../../compute/wasm/example/"+example)
-	cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	functions.built[example] = path
-	return path
+	return programs.Wasm(t, example+".wasm", "-buildmode=c-shared", "./compute/wasm/example/"+example)
 }
 
 // longBook is a number of words that keeps a ring busy long enough for a kill to interrupt it.
@@ -77,10 +58,8 @@ func writeBooks(t *testing.T, words int) (pattern string, rows [][]string) {
 
 // Words are counted by two modules: at one peer, and at three of which one is killed meanwhile.
 func TestMapReduce(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("compiles modules")
-	}
 	words, sum := buildFunction(t, "mapwords"), buildFunction(t, "sum")
 	pattern, want := writeBooks(t, longBook/10)
 	s := newShell(t)

@@ -6,11 +6,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Every command pays for what packages do before main. Most of them then end before their first garbage
 // collection.
 func TestInitAllocatesLittle(t *testing.T) {
+	tier.Real(t)
 	const most = 2_300_000 // bytes
 	s := newShell(t)
 	s.env = append(s.env, "GODEBUG=inittrace=1")
@@ -34,6 +37,7 @@ func TestInitAllocatesLittle(t *testing.T) {
 
 // A peer that has just started has little memory of its own. TestTrim in internal/heap sees to what it keeps later.
 func TestStartedPeerIsSmall(t *testing.T) {
+	tier.Real(t)
 	// It has 9 MiB, or 20 if Go clears the memory that Badger sets aside for what is written.
 	const most = 26 << 10 // KiB
 	s := newShell(t)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -23,11 +24,12 @@ var busyNamespaces = flag.Int("namespaces", 0, "how many ordered namespaces Test
 // Many ordered namespaces take several times as many bytes as their peer has memory. It stays near its target, also after a kill, and
 // has all values.
 func TestBusyNamespaces(t *testing.T) {
+	tier.Real(t)
 	if *busyNamespaces == 0 {
 		t.Skip("takes a minute: -namespaces 1000 runs it, on Linux")
 	}
 	const target, callers, keys, rounds = 128 << 20, 32, 20, 80
-	p := proctest.Start(t, 1, proctest.Config{Binary: binary, Flags: []string{"--memory", strconv.Itoa(target)}}).Peers[0]
+	p := proctest.Start(t, 1, proctest.Config{Flags: []string{"--memory", strconv.Itoa(target)}}).Peers[0]
 	value := func(ns, round int) []byte {
 		b := make([]byte, 2<<10+(ns+round*997)%(6<<10))
 		rand.NewChaCha8([32]byte{byte(ns), byte(ns >> 8), byte(round)}).Read(b)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -20,10 +21,8 @@ const natPatience = 90 * time.Second
 // addresses. No port is forwarded, and those of the routers cannot be foretold, so the host of
 // an office is reached from the other only through a relay.
 func TestBehindNAT(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
 	m := netns.NewNetwork(t)
 	ada, bob := shellAt(t, "ada", m.Public("ada")), shellAt(t, "bob", m.Public("bob"))
 	cyd, dot := shellAt(t, "cyd", m.Office("cyd", 1, true)), shellAt(t, "dot", m.Office("dot", 2, true))
@@ -108,10 +107,8 @@ func TestBehindNAT(t *testing.T) {
 // Routers that keep the port of a connection can be got through: two offices' hosts meet at a
 // relay, and then do without it.
 func TestHolePunching(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes some seconds")
-	}
 	m := netns.NewNetwork(t)
 	ada := shellAt(t, "ada", m.Public("ada"))
 	ada.ok("init", "--open", "--ring", "choir")

@@ -1,24 +1,19 @@
 package main
 
 import (
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // brokenBinary links the command anew, with a ring that does not copy its successors' lists.
 func brokenBinary(t *testing.T) string {
 	t.Helper()
-	bin := filepath.Join(t.TempDir(), "peer")
-	plant := "-ldflags=-s -w -X=github.com/chorus-net/chorus/chord.planted=skip-copy"
-	if out, err := exec.Command("go", "build", plant, "-o", bin, ".").CombinedOutput(); err != nil {
-		t.Fatalf("build a broken peer: %v\n%s", err, out)
-	}
-	return bin
+	return programs.Build(t, "peer-skip-copy", "-ldflags=-s -w -X=github.com/chorus-net/chorus/chord.planted=skip-copy", "./cmd/peer")
 }
 
 var (
@@ -30,9 +25,7 @@ var (
 // TestFailingSeedReplays plays histories with a broken ring, and then the command that
 // the failure names: it shows the same violation, with all that led to it.
 func TestFailingSeedReplays(t *testing.T) {
-	if testing.Short() {
-		t.Skip("links the command once more")
-	}
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	s.binary = brokenBinary(t)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // terminal opens a pseudo-terminal: what is written to it can be read from screen.
@@ -36,6 +38,7 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 // TestNetsimModelShowsProgress runs models whose errors go to a terminal, and whose
 // results do not.
 func TestNetsimModelShowsProgress(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	showsProgress(t, s, "joining|agreeing|lookups", "--peers", "200", "--fingers-only", "--duration", "20s")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -58,9 +59,7 @@ func auctionHouse(t *testing.T, bids int) (persons, auctions, bid string) {
 
 // The queries of NEXMark that follow one table give window by window what the whole table gives.
 func TestNexmark(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	tier.Real(t)
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	persons, auctions, bids := auctionHouse(t, 5000)

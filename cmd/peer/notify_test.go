@@ -6,10 +6,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // As a service of Type=notify a peer tells systemd when it is ready and when it stops.
 func TestNotify(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	path := filepath.Join(t.TempDir(), "notify")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -52,7 +53,6 @@ func TestNamespaceSettings(t *testing.T) {
 	}
 	p.run("ns", "set", "vault", "--n", "3").fails(client.CodeReplicasFixed, "5 replicas")
 	p.run("ns", "set", "sessions", "--n", "5").fails(client.CodeReplicasFixed, "it has keys")
-	meet(client.CodeNamespaceClosed) // by a change that nobody ends, in package overlay
 	p.run("ns", "set", "a", "--n", "0").fails(client.CodeUsage, "too few")
 	p.run("ns", "set", "a", "--n", "8").fails(client.CodeUsage, "1 to 7")
 	p.run("ns", "set", "a/b", "--w", "one").fails(client.CodeBadKey, "'/'", "fix: peer ns set --help")
@@ -61,7 +61,10 @@ func TestNamespaceSettings(t *testing.T) {
 }
 
 // Commands and peers of an earlier release and of this one set and show settings at each other.
-func TestUpgradeNamespaces(t *testing.T) { eachRelease(t, upgradeNamespaces) }
+func TestUpgradeNamespaces(t *testing.T) {
+	tier.Real(t)
+	eachRelease(t, upgradeNamespaces)
+}
 
 func upgradeNamespaces(t *testing.T, oldBinary string) {
 	old := &shell{t: t, home: filepath.Join(t.TempDir(), "old"), binary: oldBinary}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var (
@@ -64,6 +66,7 @@ const (
 
 // A browser watches the demo. Each view shows its data. A click kills a peer, and a finding appears, which goes when the peer is back.
 func TestPageInBrowser(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	b := openBrowser(t, 1280, 860)
 	address, s := startDemo(t)
@@ -331,6 +334,7 @@ func (b *browser) worked() float64 {
 
 // Names, keys, values, events and errors that are HTML, binary or long are shown as text. When the peer ends, the page says so, and how old its data is.
 func TestPageOfOddData(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	b := openBrowser(t, 1280, 800)
 	const name = `</script><img/src=x/onerror=alert(1)>`

@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/page"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // The page has what the ring is like, for those alone who have its key. A peer whose name is HTML harms nobody.
 func TestPage(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	const html = "</script><b>x"
 	peers := startPeers(t, "anna", "bert")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -60,9 +61,7 @@ func (p *process) metric(name string) float64 {
 // A process that is stopped for five seconds is evicted by nobody more than
 // once, evicts nobody when it goes on, and is back at once and for good.
 func TestPausedProcess(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes ten seconds")
-	}
+	tier.Real(t)
 	t.Parallel()
 	const evicted, overslept = "chorus_ring_evicted_total", "chorus_ring_overslept_total"
 	peers := startPeersWith(t, []string{"--metrics", ":0"}, "anna", "bert", "carl", "dora")

@@ -64,7 +64,7 @@ func startPeers(t *testing.T, names ...string) []*process {
 // startPeersWith is startPeers with further flags for each.
 func startPeersWith(t *testing.T, flags []string, names ...string) []*process {
 	t.Helper()
-	ring := proctest.Start(t, len(names), proctest.Config{Binary: binary, Names: names, Init: []string{"--open", "--ring", "choir"}, Flags: flags})
+	ring := proctest.Start(t, len(names), proctest.Config{Names: names, Init: []string{"--open", "--ring", "choir"}, Flags: flags})
 	var peers []*process
 	for _, p := range ring.Peers {
 		peers = append(peers, &process{shell: &shell{t: t, home: p.Home}, Process: p.Process, addr: p.Addr})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/program/launch"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -17,11 +18,12 @@ import (
 
 // The entries in the settings of one peer decide what another peer can run there.
 func TestEntries(t *testing.T) {
+	tier.Real(t)
 	if err := launch.Confinable(); err != nil || testing.Short() {
 		t.Skip("starts several processes, and confines programs:", err)
 	}
 	t.Parallel()
-	ring := proctest.Start(t, 1, proctest.Config{Binary: binary})
+	ring := proctest.Start(t, 1, proctest.Config{})
 	first, host := ring.Peers[0], ring.Prepare()
 	id := strings.TrimSpace(first.Must("id"))
 	wait.NoError(t, os.MkdirAll(host.Home, 0o700))

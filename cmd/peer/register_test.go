@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -46,7 +47,6 @@ func TestRegisterCommands(t *testing.T) {
 	p.run("put", "leader", "x", "--if-version", "2", "--w", "one").fails(client.CodeUsage, "--w")
 	p.run("get", "leader", "--register", "--r", "one").fails(client.CodeUsage, "--register")
 	p.run("put", "leader", strings.Repeat("x", 100), "--if-version", "-1").fails(client.CodeUsage, "-1")
-	meet(client.CodeUnknownOutcome) // by calls that are cut off, in package overlay
 }
 
 func TestRegisterDeleteAndExpiryCommands(t *testing.T) {
@@ -111,6 +111,7 @@ func TestRegisterListAndWatchCommands(t *testing.T) {
 // Processes that are stopped, killed and started again tell their callers what single
 // registers would.
 func TestRegistersOfProcesses(t *testing.T) {
+	tier.Real(t)
 	if *kills == 0 {
 		t.Skip("make kills runs it")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -234,7 +235,6 @@ func testBadJobs(t *testing.T, s *shell) {
 	s.run("submit", "sha265", "--input", "x").fails(client.CodeUnknownFunction, "did you mean sha256", "--wait=false", "fix: peer submit sha256/v1 --input x")
 	s.run("submit", "a b").fails(client.CodeUsage, "' '", "fix: peer submit --help")
 	r := s.run("submit", "primes", "--input", "many", "-o", "json")
-	meet(client.CodeTaskFailed)
 	var job client.Job
 	if err := json.Unmarshal([]byte(r.out), &job); err != nil || r.code != 1 || job.Failed != 1 || !strings.Contains(r.err, `"code":"task-failed"`) {
 		t.Errorf("a task that fails: exit %d, %v\n%s%s", r.code, err, r.out, r.err)
@@ -415,10 +415,8 @@ func testQuorumLost(t *testing.T, alone *process, others ...*process) {
 }
 
 func TestBenchKV(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
 	var doc map[string]any
 	newShell(t).doc(&doc, "bench", "kv", "--peers", "3", "--callers", "1,4", "--duration", "100ms")
 	keysOf(t, "bench kv", doc, "peers", "value_bytes", "put", "get", "duration_s", "w", "r")
@@ -434,6 +432,7 @@ func TestBenchKV(t *testing.T) {
 }
 
 func TestBenchCall(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	var doc map[string]map[string]map[string]any
 	s := newShell(t)
@@ -450,10 +449,8 @@ func TestBenchCall(t *testing.T) {
 }
 
 func TestNetsimCluster(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
 	s := newShell(t)
 	var doc map[string]any
 	s.doc(&doc, "netsim", "cluster", "--peers", "4", "--latency", "2ms", "--loss", "0.01", "--duration", "2s", "--split", "500ms")

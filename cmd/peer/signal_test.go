@@ -6,11 +6,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A command that does not end at the first signal, since it waits for its input, ends at the
 // next one. Those that come along with the first count as one.
 func TestSecondSignal(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	cmd := newShell(t).command("put", "k", "-", "--if-version", "0")
 	cmd.Stdin = nil
@@ -49,6 +52,7 @@ func TestSecondSignal(t *testing.T) {
 
 // A signal is how a command that follows something is meant to end. It says nothing, and has the status of a signal.
 func TestFollowSignal(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ada := startPeers(t, "ada")[0]
 	in := ada.shell

@@ -11,12 +11,14 @@ import (
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // The disk of one peer becomes slow. The doctor of another peer names it, `peer bench choose` names a level that does not wait for it,
 // with its price, and after the command that it prints puts and gets take as long as it predicted.
 func TestSlowDisk(t *testing.T) {
+	tier.Real(t)
 	const about = "a slow disk"
 	if *faults == "" || !regexp.MustCompile(*faults).MatchString(about) {
 		t.Skip("make doctor runs it")

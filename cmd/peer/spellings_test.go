@@ -16,6 +16,7 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/spelled"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -24,9 +25,7 @@ var spellings = flag.Int("spellings", 200, "how many `cases` TestSpellings draws
 // A table gives the true answers or a named error, however it is written, and whichever way it takes. The flags that errors offer lead
 // to the true answers, and plain spellings need none. Package spelled has the tables and the answers.
 func TestSpellings(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	tier.Real(t)
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	s := newShell(t)

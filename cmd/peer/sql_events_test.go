@@ -7,13 +7,12 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A query after one more event converts that event alone, also if it changes the columns. The answer is that of an empty cache.
 func TestQueryConvertsNewEventsAlone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	tier.Real(t)
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	s := newShell(t)

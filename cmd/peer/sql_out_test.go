@@ -14,6 +14,7 @@ import (
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
 	"github.com/chorus-net/chorus/internal/csvtext"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -39,6 +40,7 @@ func wantContent(t *testing.T, path, want string) {
 }
 
 func TestRowsOnStandardOutput(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, cache, _ := outputShell(t)
 	const query = `select '' as a, null as a, e'x\r\n' || chr(27) as c`
@@ -75,6 +77,7 @@ func TestRowsOnStandardOutput(t *testing.T) {
 }
 
 func TestFormulasInCSV(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, _, file := outputShell(t)
 	const query = `select unnest(['=1+1', '@a,"b"', '-2+3', '+49', e'\tx', '-5.5', 'a=b']) as "=name", '-inf'::double as n`
@@ -95,6 +98,7 @@ func TestFormulasInCSV(t *testing.T) {
 
 // CSV does not say what its separator is, or whether spaces and empty lines count.
 func TestCSVReadsBack(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, _, file := outputShell(t)
 	for _, query := range []string{`select unnest(['a|b', 'c|d']) as "x|y"`, `select unnest([' a', ' b;']) as x, 1 as y`, `select unnest([1, null, 2]) as x`} {
@@ -126,6 +130,7 @@ func TestFormulasInRowsOfMapReduce(t *testing.T) {
 }
 
 func TestOutKeepsFiles(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, _, file := outputShell(t)
 	const rows = "a,b\n1,2\n3\n4,5\n"
@@ -148,6 +153,7 @@ func TestOutKeepsFiles(t *testing.T) {
 }
 
 func TestQueryFromFile(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	const query = "-- für heute\r\nselect 'é\r\n' as a; -- done\r\n"
 	var little, big []byte
@@ -175,6 +181,7 @@ func TestQueryFromFile(t *testing.T) {
 
 // The zone reaches the tasks of distributed, shuffled and durable queries, and stays with a stored table.
 func TestTimeZoneAtPeers(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, _, file := outputShell(t)
 	s.ok("init", "--open", "--ring", "choir")
@@ -211,6 +218,7 @@ func TestTimeZoneAtPeers(t *testing.T) {
 
 // The engine ignores the case of names, so a query that has two which differ in nothing else is refused.
 func TestNamesThatDifferInCase(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, _, file := outputShell(t)
 	s.ok("init")

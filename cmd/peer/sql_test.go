@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -42,6 +43,7 @@ func TestDescribe(t *testing.T) {
 
 // A script plays the engine, since that needs a C++ compiler; cmd/peer-sql has the tests with the real one.
 func TestSQL(t *testing.T) {
+	tier.Real(t)
 	s := newShell(t)
 	s.env = []string{"PATH=" + t.TempDir()}
 	s.run("sql", "select 1").fails(client.CodeNotAvailable, "peer-sql", "make peer-sql")

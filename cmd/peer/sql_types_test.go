@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -38,6 +39,7 @@ func TestDescribeTypes(t *testing.T) {
 
 // The engine gets each type with its value, and the query's use of a column chooses between text and value.
 func TestCellsInQueries(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s := newShell(t)
 	s.env = append(s.env, "XDG_CACHE_HOME="+t.TempDir(), "PATH="+filepath.Dir(programs.SQL(t))+string(os.PathListSeparator)+os.Getenv("PATH"))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -47,6 +48,7 @@ func (s *shell) lists(text string) {
 
 // A stream of months in a time zone sets a window aside, comes back from a backup, and is mended.
 func TestStreamMendedAfterRestore(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s := engineShell(t)
 	s.ok("init")
@@ -85,6 +87,7 @@ func TestStreamMendedAfterRestore(t *testing.T) {
 // Streams of an earlier release go on at a new peer, whether they run, are stuck or were stopped. After that a peer of that release
 // does not run them.
 func TestUpgradeStreams(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	old, s := programs.Release(t, tablesRelease), engineShell(t)
 	s.binary = old

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -54,9 +55,7 @@ func TestStreamRefusals(t *testing.T) {
 
 // The peer that runs a stream is killed, and the answers are still those that the whole table gives.
 func TestStreamOutlivesPeers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	tier.Real(t)
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	dir := t.TempDir()

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -37,7 +38,7 @@ func listRing(t *testing.T) *proctest.Ring {
 		t.Skip("starts several processes")
 	}
 	flags := []string{"--http", "unix"}
-	ring := proctest.Start(t, 0, proctest.Config{Binary: binary, Invite: []string{"--server"}, Setup: func(p *proctest.Peer) { p.Flags = flags }})
+	ring := proctest.Start(t, 0, proctest.Config{Invite: []string{"--server"}, Setup: func(p *proctest.Peer) { p.Flags = flags }})
 	for range 3 {
 		_, err := ring.Add()
 		wait.NoError(t, err)
@@ -107,6 +108,7 @@ func randomText(seed byte, size int) string {
 }
 
 func TestLists(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ring := listRing(t)
 	for name, test := range map[string]func(desk){
@@ -223,6 +225,7 @@ func testListMistakes(d desk) {
 
 // Only one peer may read the program. All tasks end up there, although the other one is idle.
 func TestListFindsItsProgram(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ring := listRing(t)
 	d := desk{t, t.TempDir(), ring.Peers[0]}
@@ -309,6 +312,7 @@ func testListGuest(d desk, ring *proctest.Ring) {
 
 // A peer is killed while it runs tasks and holds outputs. Each output still appears once, and whole.
 func TestListSurvivesKills(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ring := listRing(t)
 	d := desk{t, t.TempDir(), ring.Peers[0]}
@@ -342,6 +346,7 @@ func TestListSurvivesKills(t *testing.T) {
 
 // The peer that has signed and owns a durable list is killed. Another one finishes the list, and tells its name and its counts.
 func TestDurableListSurvivesItsOwner(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ring := listRing(t)
 	d := desk{t, t.TempDir(), ring.Peers[0]}

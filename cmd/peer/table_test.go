@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // Each command that names or lists tables knows those that a query has made, and those that are damaged.
 func TestTablesOfAllKinds(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	ada := startPeers(t, "ada")[0]
@@ -49,6 +51,7 @@ func TestTablesOfAllKinds(t *testing.T) {
 
 // Queries and backups name a table whose rows were overwritten, and both ways to run its query again mend it.
 func TestOverwrittenRows(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	ada := startPeers(t, "ada")[0]

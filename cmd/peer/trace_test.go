@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -56,10 +57,8 @@ func testTrace(t *testing.T, p *process) {
 }
 
 func TestBenchLookup(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
 	var doc struct {
 		Peers, Lookups, Positions, Callers int
 		Via                                string

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // Commands and peers of the release before format 2 back up and restore beside new ones. None harms a table that is there, and the
 // old peer gets no entry that it cannot apply.
 func TestUpgradeBackup(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	old := programs.Release(t, tablesRelease)
 	first := newShell(t)

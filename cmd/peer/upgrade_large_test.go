@@ -15,6 +15,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/updates"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
@@ -22,6 +23,7 @@ import (
 // A ring of an earlier release is upgraded while it takes long values and compacts. Homes open with their history, and each release
 // catches up by a copy from the other. A value of 1 MiB is refused by name until the last replica is upgraded. Then there is no way back.
 func TestUpgradeLargeValues(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	const some, beyondLog = 2 << 20, 12 << 20 // a replica that misses the second amount needs a copy
 	old := programs.Release(t, "a2b18ca")
@@ -58,10 +60,10 @@ func TestUpgradeLargeValues(t *testing.T) {
 	account.Fill(t, conns[ada], some)
 	ada.Kill()
 	account.Fill(t, conns[bela], beyondLog)
-	restart(ada, binary) // it copies from an old peer
+	restart(ada, programs.Peer(t)) // it copies from an old peer
 	isWhole(bela)
 	bela.Kill()
-	restart(bela, binary) // it has all in its own home
+	restart(bela, programs.Peer(t)) // it has all in its own home
 	elder.Kill()
 	account.Fill(t, conns[bela], beyondLog)
 	restart(elder, old) // it copies from a new peer
@@ -81,7 +83,7 @@ func TestUpgradeLargeValues(t *testing.T) {
 		t.Errorf("beside an older replica: %v", err)
 	}
 	stop(elder)
-	restart(elder, binary)
+	restart(elder, programs.Peer(t))
 	wait.Until(t, "the value is taken", func() error { _, err := ada.Run("put", "bank/large", "--file", file); return err })
 	has("bank/large", value)
 
@@ -93,7 +95,7 @@ func TestUpgradeLargeValues(t *testing.T) {
 	if after := filesOf(t, elder.Home); !maps.Equal(before, after) {
 		t.Errorf("the old release has changed the home from\n%x\nto\n%x", before, after)
 	}
-	restart(elder, binary)
+	restart(elder, programs.Peer(t))
 	isWhole(ada)
 	isWhole(bela)
 	t.Log(account)

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -56,6 +57,7 @@ func (s *shell) wantRows(want [][]string, args ...string) {
 
 // A run is owned by a peer of one release, and all its tasks run at a peer of the other.
 func TestUpgradeTasksOfSteps(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	old := programs.Release(t, stepsRelease)
 	env := []string{"PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH"), "XDG_CACHE_HOME=" + t.TempDir()}
@@ -95,6 +97,7 @@ func tasksDone(p *process) int {
 // Peers of both releases verify each other's tasks. Then the owner of a durable run dies, and a peer of the other release goes on with the
 // blocks that its journal names.
 func TestUpgradeDurableMapReduce(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	old := programs.Release(t, stepsRelease)
 	words, sum := buildFunction(t, "mapwords"), buildFunction(t, "sum")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -21,6 +22,7 @@ func (p *process) by(program, in string) *shell {
 
 // Programs with the earlier client work on the same table as new ones, at peers of both releases, and compact and drop it.
 func TestUpgradeTables(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	old := programs.Release(t, tablesRelease)
 	first := newShell(t)

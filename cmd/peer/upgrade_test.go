@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -25,7 +26,10 @@ func eachRelease(t *testing.T, test func(t *testing.T, oldBinary string)) {
 }
 
 // A ring is upgraded peer by peer while it serves: each reads what the others wrote, whatever release they are of.
-func TestUpgradePeerByPeer(t *testing.T) { eachRelease(t, upgradePeerByPeer) }
+func TestUpgradePeerByPeer(t *testing.T) {
+	tier.Real(t)
+	eachRelease(t, upgradePeerByPeer)
+}
 
 func upgradePeerByPeer(t *testing.T, oldBinary string) {
 	dir := t.TempDir()

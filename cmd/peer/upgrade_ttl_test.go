@@ -9,16 +9,18 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // One of three replicas is of the last release whose leaders began all leases anew, and the leader is killed again and again. A
 // key that was put there ends, and not early. The old replica applies all that new leaders write.
 func TestUpgradeOrderedTTL(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	const ttl = 15 * time.Second
 	old := programs.Release(t, "a2b18ca")
-	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Names: []string{"ada", "bela", "old"}, Setup: func(p *proctest.Peer) {
+	ring := proctest.Start(t, 3, proctest.Config{Names: []string{"ada", "bela", "old"}, Setup: func(p *proctest.Peer) {
 		if p.Name == "old" {
 			p.Binary = old
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -240,9 +241,9 @@ func writeTestFile(t *testing.T, path, content string) {
 
 // TestDiskFull makes a home on a disk that has no room for it.
 func TestDiskFull(t *testing.T) {
+	tier.Real(t)
 	disk := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=4k", "chorus-test", disk).CombinedOutput(); err != nil {
-		meet(client.CodeDiskFull) // as far as this system allows
 		t.Skipf("cannot make a small disk: %v %s", err, out)
 	}
 	t.Cleanup(func() {

@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Modules that several peers run answer alike, each in a process of its own: random numbers
 // follow from the task, and nothing is left of the runs before. What divides itself is refused.
 func TestVerifiedModules(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	tier.Real(t)
 	t.Parallel()
 	peer := startPeers(t, "anna", "bert", "carl")[0]
 	for _, test := range []struct {

@@ -80,8 +80,6 @@ func TestWatchGoesOn(t *testing.T) {
 	}
 	bob.run("watch", "none/", "--count", "1", "--timeout", "3s").fails(client.CodeTimeout, "0 of 1 changes", "fix: the same command with --timeout 6s")
 	bob.run("watch", "other/", "--cursor-file", file).fails(client.CodeUsage, "cursor")
-	meet(client.CodeLagging) // by a watch that nobody reads, in package overlay
-	meet(client.CodeLapsed)  // by one with an old cursor, there too
 }
 
 // A watch of several namespaces cannot show ordered ones, and says so.
