@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -47,8 +48,9 @@ func (s shell) appendsLogs(table, logs, want string) {
 }
 
 // Logs that begin alike are told apart, and each is resumed where it was.
-func TestSenderTellsLogsApart(t *testing.T) {
-	t.Parallel()
+func TestSenderTellsLogsApart(t *testing.T) { bubble.Parallel(t, testSenderTellsLogsApart) }
+
+func testSenderTellsLogsApart(t *testing.T) {
 	ada := startPeers(t, "ada")[0]
 	ada.appendsLogs("days", "sab scdx sabe scdxy scdxy", "sab scdx e y")
 	ada.appendsLogs("middle", "sabcdez sabcxez", "sabcdez sabcxez")
@@ -88,8 +90,9 @@ func TestUpgradeSenders(t *testing.T) {
 }
 
 // Each of several files is an input of its own, and all are checked first. Files that were joined get a note.
-func TestAppendSeveralFiles(t *testing.T) {
-	t.Parallel()
+func TestAppendSeveralFiles(t *testing.T) { bubble.Parallel(t, testAppendSeveralFiles) }
+
+func testAppendSeveralFiles(t *testing.T) {
 	ada, dir := startPeers(t, "ada")[0], t.TempDir()
 	one, two, bad := filepath.Join(dir, "1"), filepath.Join(dir, "2"), filepath.Join(dir, "3")
 	writeTestFile(t, one, logOf("ab"))

@@ -13,14 +13,16 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // A file of events counts once under a sender, also after it has grown, and comes back as it was. Files that other
 // programs wrote are read right, or refused with the line and what to do.
-func TestAppend(t *testing.T) {
-	t.Parallel()
+func TestAppend(t *testing.T) { bubble.Parallel(t, testAppend) }
+
+func testAppend(t *testing.T) {
 	ada := startPeers(t, "ada")[0]
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -138,8 +140,9 @@ func (s *shell) endsUnread(first string, args ...string) {
 }
 
 // A table is deleted with all it has, unless a stream needs it.
-func TestTableDrop(t *testing.T) {
-	t.Parallel()
+func TestTableDrop(t *testing.T) { bubble.Parallel(t, testTableDrop) }
+
+func testTableDrop(t *testing.T) {
 	ada := startPeers(t, "ada")[0]
 	file := filepath.Join(t.TempDir(), "clicks.jsonl")
 	if err := os.WriteFile(file, []byte(strings.Repeat(`{"page":"/","at":"2026-01-01T10:00:00Z"}`+"\n", 3)), 0o600); err != nil {

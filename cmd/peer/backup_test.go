@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,12 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // TestRestoreEtcd brings a snapshot of etcd into a namespace, after all that must be refused.
-func TestRestoreEtcd(t *testing.T) {
-	t.Parallel()
+func TestRestoreEtcd(t *testing.T) { bubble.Parallel(t, testRestoreEtcd) }
+
+func testRestoreEtcd(t *testing.T) {
 	const file = "../../internal/etcdsnap/testdata/etcd-3.4.db"
 	p, dir := startPeers(t, "ada")[0], t.TempDir()
 	whole, err := os.ReadFile(file)
@@ -50,8 +51,9 @@ func TestRestoreEtcd(t *testing.T) {
 }
 
 // TestBackup makes a backup, harms copies of it, and brings it back into the ring and into a new home.
-func TestBackup(t *testing.T) {
-	t.Parallel()
+func TestBackup(t *testing.T) { bubble.Parallel(t, testBackup) }
+
+func testBackup(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	dir := t.TempDir()
 	file, secret := filepath.Join(dir, "ring"), filepath.Join(dir, "secret")
@@ -120,29 +122,23 @@ func TestBackup(t *testing.T) {
 }
 
 // TestBackupByPipe has nobody ask for a file's name or a passphrase.
-func TestBackupByPipe(t *testing.T) {
-	t.Parallel()
+func TestBackupByPipe(t *testing.T) { bubble.Parallel(t, testBackupByPipe) }
+
+func testBackupByPipe(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	p.ok("put", "greeting", "hello")
-	cmd := p.command("backup", "-")
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	p.in = p.ok("backup", "-")
 	p.ok("del", "greeting")
-	cmd = p.command("restore", "--merge", "-")
-	cmd.Stdin = bytes.NewReader(out)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	p.ok("restore", "--merge", "-")
 	if got := p.ok("get", "greeting"); got != "hello" {
 		t.Errorf("the key came back as %q", got)
 	}
 }
 
 // What is not whole in a file, and what a restore leaves alone, is named. A backup that is not whole does not get the name of one.
-func TestBackupNamesWhatIsMissing(t *testing.T) {
-	t.Parallel()
+func TestBackupNamesWhatIsMissing(t *testing.T) { bubble.Parallel(t, testBackupNamesWhatIsMissing) }
+
+func testBackupNamesWhatIsMissing(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	const gaps, missing = "../../overlay/testdata/format1.backup", "table gaps: the events 2 to 2 are missing"
 	p.by("", "{}").ok("append", "clicks")
@@ -164,8 +160,9 @@ func TestBackupNamesWhatIsMissing(t *testing.T) {
 }
 
 // The help knows each code that the manual names for backups, and says that a stalled backup has one of them.
-func TestBackupCodesInHelp(t *testing.T) {
-	t.Parallel()
+func TestBackupCodesInHelp(t *testing.T) { bubble.Parallel(t, testBackupCodesInHelp) }
+
+func testBackupCodesInHelp(t *testing.T) {
 	page, err := os.ReadFile("../../docs/backup.md")
 	if err != nil {
 		t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
@@ -27,8 +28,9 @@ func TestBenchChooseAlone(t *testing.T) {
 	}
 }
 
-func TestBenchChooseRefuses(t *testing.T) {
-	t.Parallel()
+func TestBenchChooseRefuses(t *testing.T) { bubble.Parallel(t, testBenchChooseRefuses) }
+
+func testBenchChooseRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"--value-bytes -1":      "--value-bytes must be",
 		"--value-bytes 9999999": "--value-bytes must be",

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
@@ -44,8 +45,9 @@ func TestBenchTask(t *testing.T) {
 	}
 }
 
-func TestBenchTaskRefuses(t *testing.T) {
-	t.Parallel()
+func TestBenchTaskRefuses(t *testing.T) { bubble.Parallel(t, testBenchTaskRefuses) }
+
+func testBenchTaskRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"--peers -1":            "--peers must be",
 		"--workers 2":           "needs --peers",

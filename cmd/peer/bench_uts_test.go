@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/bench"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
@@ -23,8 +24,9 @@ func TestBenchUTS(t *testing.T) {
 	}
 }
 
-func TestBenchUTSRefuses(t *testing.T) {
-	t.Parallel()
+func TestBenchUTSRefuses(t *testing.T) { bubble.Parallel(t, testBenchUTSRefuses) }
+
+func testBenchUTSRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"--tree T9":                 "T1, T1L, T1XXL, T3",
 		"--tree T1 --depth 4":       "does not go with its parameters",

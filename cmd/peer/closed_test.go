@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -23,8 +24,9 @@ import (
 
 // A ring that is closed, from its making to a member that was invited; and what
 // those meet who were not.
-func TestClosedRing(t *testing.T) {
-	t.Parallel()
+func TestClosedRing(t *testing.T) { bubble.Parallel(t, testClosedRing) }
+
+func testClosedRing(t *testing.T) {
 	dir := t.TempDir()
 	heard := new(said)
 	at := func(name string) *shell { return &shell{t: t, home: filepath.Join(dir, name), said: heard} }
@@ -63,11 +65,11 @@ func TestClosedRing(t *testing.T) {
 	if out := ada.ok("doctor"); d.Failed() > 0 || len(d.Checks) < 8 || !strings.Contains(out, "ok    reach   loopback only, like all peers") {
 		t.Errorf("%+v\n%s", d, out)
 	}
-	t.Run("refused", func(t *testing.T) { testRefused(t, first, second, token) })
-	t.Run("guests", func(t *testing.T) { testGuests(t, first) })
-	t.Run("owned", func(t *testing.T) { testOwned(t, first, second) })
-	t.Run("rotated", func(t *testing.T) { testRotated(t, first, second) })
-	t.Run("revoked", func(t *testing.T) { testRevoked(t, first, second, token) })
+	testRefused(t, first, second, token)
+	testGuests(t, first)
+	testOwned(t, first, second)
+	testRotated(t, first, second)
+	testRevoked(t, first, second, token)
 	bob.env = []string{"PEER_RUN_JOIN=" + token}
 	if out := bob.ok("config", "show"); strings.Contains(out, token) || !strings.Contains(out, "(a token)") {
 		t.Errorf("config show prints a token:\n%s", out)
@@ -328,8 +330,9 @@ func identityOf(s *shell) string {
 }
 
 // Who leaves no majority of shards' voters is warned.
-func TestRevokeWarns(t *testing.T) {
-	t.Parallel()
+func TestRevokeWarns(t *testing.T) { bubble.Parallel(t, testRevokeWarns) }
+
+func testRevokeWarns(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
@@ -355,8 +358,9 @@ func TestRevokeWarns(t *testing.T) {
 }
 
 // A clock that is behind by years is named.
-func TestClosedRingClock(t *testing.T) {
-	t.Parallel()
+func TestClosedRingClock(t *testing.T) { bubble.Parallel(t, testClosedRingClock) }
+
+func testClosedRingClock(t *testing.T) {
 	s := newShell(t)
 	home, err := bootstrap.OpenHome(s.home)
 	if err != nil {

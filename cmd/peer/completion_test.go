@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-func TestCompletesValues(t *testing.T) {
-	t.Parallel()
+func TestCompletesValues(t *testing.T) { bubble.Parallel(t, testCompletesValues) }
+
+func testCompletesValues(t *testing.T) {
 	s := newShell(t)
 	for line, want := range map[string]string{
 		"run --engine ":    "memory",

@@ -6,12 +6,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // A home that was copied, as with the machine that it is on, does not run beside its original.
-func TestCopiedHome(t *testing.T) {
-	t.Parallel()
+func TestCopiedHome(t *testing.T) { bubble.Parallel(t, testCopiedHome) }
+
+func testCopiedHome(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a ring")
 	}

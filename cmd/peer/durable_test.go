@@ -2,23 +2,24 @@ package main
 
 import (
 	"fmt"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // A durable job outlives the process that it was submitted to: another one continues
 // it, and any peer shows and gets it.
-func TestDurableJobOutlivesProcess(t *testing.T) {
+func TestDurableJobOutlivesProcess(t *testing.T) { bubble.Parallel(t, testDurableJobOutlivesProcess) }
+
+func testDurableJobOutlivesProcess(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	t.Parallel()
 	peers := startPeers(t, "anna", "bert", "carl", "dora")
 	const tasks = 10
 	var submitted struct {
@@ -32,7 +33,7 @@ func TestDurableJobOutlivesProcess(t *testing.T) {
 	if out := peers[1].ok("job", "show", submitted.Job); !strings.Contains(out, "the 1st to have this durable job") {
 		t.Errorf("job show at another peer:\n%s", out)
 	}
-	peers[0].during(func(*exec.Cmd) { peers[0].signal(syscall.SIGKILL) }, "job", "get", submitted.Job).
+	peers[0].during(func(running) { peers[0].signal(syscall.SIGKILL) }, "job", "get", submitted.Job).
 		fails(client.CodeClosed, submitted.Job, "unless it is durable", "fix: peer job get "+submitted.Job)
 	killed := time.Now()
 	var job client.Job

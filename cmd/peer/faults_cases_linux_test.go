@@ -77,13 +77,13 @@ var allFaults = []fault{
 // throttle limits the processor time of a peer to some percent of a core.
 func (s *sick) throttle(at, percent int) {
 	s.t.Helper()
-	group := fmt.Sprintf("/sys/fs/cgroup/cpu/chorus-%d", s.peers[at].Cmd.Process.Pid)
+	group := fmt.Sprintf("/sys/fs/cgroup/cpu/chorus-%d", s.peers[at].pid())
 	err := os.Mkdir(group, 0o755)
 	s.t.Cleanup(func() { // after the process has ended
 		s.peers[at].Kill()
 		_ = os.Remove(group)
 	})
-	for _, set := range [][2]string{{"cpu.cfs_quota_us", fmt.Sprint(1000 * percent)}, {"cgroup.procs", fmt.Sprint(s.peers[at].Cmd.Process.Pid)}} {
+	for _, set := range [][2]string{{"cpu.cfs_quota_us", fmt.Sprint(1000 * percent)}, {"cgroup.procs", fmt.Sprint(s.peers[at].pid())}} {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(group, set[0]), []byte(set[1]), 0)
 		}
@@ -167,7 +167,7 @@ func rebuilt(t *testing.T, file, old, line string) string {
 		t.Fatalf("%s does not have %q once", file, old)
 	}
 	dir := t.TempDir()
-	changed, list, program := filepath.Join(dir, "changed.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "peer")
+	changed, list := filepath.Join(dir, "changed.go"), filepath.Join(dir, "overlay.json")
 	doc, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})
 	if err != nil {
 		t.Fatal(err)
@@ -177,10 +177,7 @@ func rebuilt(t *testing.T, file, old, line string) string {
 			t.Fatal(err)
 		}
 	}
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-overlay", list, "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("build peer: %v\n%s", err, out)
-	}
-	return program
+	return programs.Build(t, "peer-changed-"+strings.TrimSuffix(filepath.Base(file), ".go"), "-overlay", list, "./cmd/peer")
 }
 
 // script returns a program that runs the peer from a shell.

@@ -126,7 +126,7 @@ func TestHostileModules(t *testing.T) {
 // peakMiB returns the most memory that the peer had; 0 where the kernel does not tell.
 func (p *process) peakMiB() int {
 	p.t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid()))
 	if err != nil {
 		return 0
 	}
@@ -145,7 +145,7 @@ func (p *process) peakMiB() int {
 // sandboxes returns the processes that the peer runs modules in.
 func (p *process) sandboxes() (pids []int) {
 	p.t.Helper()
-	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.Cmd.Process.Pid))
+	tasks, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", p.pid()))
 	if err != nil || len(tasks) == 0 {
 		p.t.Skip("the kernel does not list a process's children")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -141,8 +142,9 @@ func checkPage(t *testing.T, page string, bars, arrows int) {
 }
 
 // A job's timeline shows each of its runs, in files that hold what they should.
-func TestJobTimeline(t *testing.T) {
-	t.Parallel()
+func TestJobTimeline(t *testing.T) { bubble.Parallel(t, testJobTimeline) }
+
+func testJobTimeline(t *testing.T) {
 	p := startPeers(t, "anna", "bert")[0]
 	var job client.Job
 	p.doc(&job, "submit", "sleep", "--input", "20ms", "--n", "16")

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -18,8 +19,9 @@ import (
 
 // Large values between processes: a put and a get that go on after they were
 // interrupted, a range, a voter that dies, and what is refused.
-func TestLargeValues(t *testing.T) {
-	t.Parallel()
+func TestLargeValues(t *testing.T) { bubble.Parallel(t, testLargeValues) }
+
+func testLargeValues(t *testing.T) {
 	peers := startPeers(t, "ada", "bob", "eve")
 	ada, bob, eve := peers[0], peers[1], peers[2]
 	dir := t.TempDir()
@@ -31,7 +33,7 @@ func TestLargeValues(t *testing.T) {
 	writeTestFile(t, in, string(value))
 
 	var receipt client.Receipt
-	ada.during(interrupt, "put", "big", "--file", in)
+	ada.during(pressCtrlC, "put", "big", "--file", in)
 	ada.doc(&receipt, "put", "big", "--file", in)
 	if receipt.Bytes != int64(len(value)) || receipt.Chunks != 49 || len(receipt.Acks) < receipt.W {
 		t.Errorf("receipt %+v", receipt)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -25,8 +26,9 @@ func startOrdered(t *testing.T) *process {
 }
 
 // What an ordered namespace has works by the commands that people know, and what it lacks is refused by name.
-func TestOrderedCommands(t *testing.T) {
-	t.Parallel()
+func TestOrderedCommands(t *testing.T) { bubble.Parallel(t, testOrderedCommands) }
+
+func testOrderedCommands(t *testing.T) {
 	p := startOrdered(t)
 	p.ok("put", "bank/ada", "100")
 	p.ok("put", "bank/bob", "100")
@@ -158,8 +160,29 @@ func TestPausedHolder(t *testing.T) {
 	}
 }
 
-// A command under a lock outlives a restart of its peer, but not the loss of it: it is stopped before the lock can
-// pass on.
+// The holder of a lock keeps it over a restart of its peer, but not over the loss of it.
+func TestLockOutlivesRestart(t *testing.T) { bubble.Parallel(t, testLockOutlivesRestart) }
+
+func testLockOutlivesRestart(t *testing.T) {
+	peers := startPeers(t, "ada", "bob", "cyd", "dan")
+	p := peers[3]
+	p.ok("ns", "set", "bank", "--class", "ordered")
+	holder := p.begin("lock", "bank/door", "--ttl", "20s")
+	wait.For(t, "the token", func() bool { return strings.Contains(holder.Log(), "bank/door@") })
+	p.Kill()
+	p = p.start()
+	time.Sleep(21 * time.Second) // longer than the time to live
+	peers[0].run("lock", "bank/door", "--try").fails(client.CodeConflict, "is held by")
+	if !holder.Running() {
+		t.Fatal("the holder has given up")
+	}
+	p.Kill()
+	if code := holder.Wait(); code != client.CodeTokenLost.Exit() {
+		t.Errorf("the holder exits with %d", code)
+	}
+}
+
+// A command under a lock does not outlive the loss of its peer: it is stopped before the lock can pass on.
 func TestLockAndPeer(t *testing.T) {
 	tier.Real(t)
 	t.Parallel()
@@ -167,7 +190,7 @@ func TestLockAndPeer(t *testing.T) {
 	p := peers[3]
 	p.ok("ns", "set", "bank", "--class", "ordered")
 	p.ok("put", "bank/a", "1")
-	holder := p.command("lock", "bank/door", "--ttl", "20s", "--", "sh", "-c", "echo $$; exec sleep 600")
+	holder := p.command("lock", "bank/door", "--ttl", "4s", "--", "sh", "-c", "echo $$; exec sleep 600")
 	var said bytes.Buffer
 	holder.Stderr = &said
 	out, err := holder.StdoutPipe()
@@ -181,9 +204,6 @@ func TestLockAndPeer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.signal(syscall.SIGKILL)
-	p = p.start()
-	time.Sleep(21 * time.Second) // longer than the time to live
 	peers[0].run("lock", "bank/door", "--try", "--", "true").fails(client.CodeConflict, "is held by")
 	p.signal(syscall.SIGKILL)
 	// Whoever comes next finds the command gone.

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"io"
+	"log/slog"
 	"maps"
 	"os/exec"
 	"path/filepath"
@@ -13,11 +15,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// shell runs commands the way a person does, with one home.
+func TestMain(m *testing.M) {
+	p2p.LogTo(slog.DiscardHandler) // as main does
+	m.Run()
+}
+
+// shell runs commands the way a person does, with one home. In a bubble they run in the test's own process, and so do the peers
+// of `peer run`. Elsewhere each is a process, which needs tier.Real.
 type shell struct {
 	t      *testing.T
 	home   string
@@ -26,6 +37,7 @@ type shell struct {
 	binary string   // another program than the one under test
 	netns  string   // the network namespace that the program runs in, if not this one
 	said   *said    // what commands print is kept there, if not nil
+	here   bool     // commands run in the test's process, although it has no bubble
 }
 
 // said is what commands printed, but for the tokens that peer invite did.
@@ -38,6 +50,15 @@ type said struct {
 func newShell(t *testing.T) *shell {
 	return &shell{t: t, home: filepath.Join(t.TempDir(), "home")}
 }
+
+// shellHere is newShell for commands that run in the test's process on the real clock, such as one peer with real ports.
+func shellHere(t *testing.T) *shell {
+	s := newShell(t)
+	s.here, s.env = true, []string{"PEER_TIMEOUT=" + wait.Patience.String()}
+	return s
+}
+
+func (s *shell) inProcess() bool { return s.here || bubble.NetworkOf(s.t) != nil }
 
 // result is what a command left.
 type result struct {
@@ -68,13 +89,7 @@ func (s *shell) command(args ...string) *exec.Cmd {
 func (s *shell) run(args ...string) result {
 	s.t.Helper()
 	var out, stderr bytes.Buffer
-	cmd := s.command(args...)
-	cmd.Stdout, cmd.Stderr = &out, &stderr
-	err := cmd.Run()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		s.t.Fatalf("peer %s: %v", strings.Join(args, " "), err)
-	}
+	code := s.execute(&out, &stderr, args)
 	if s.said != nil {
 		s.said.text.Write(stderr.Bytes())
 		if args[0] == "invite" && out.Len() > 0 {
@@ -83,7 +98,23 @@ func (s *shell) run(args ...string) result {
 			s.said.text.Write(out.Bytes())
 		}
 	}
-	return result{t: s.t, line: "peer " + strings.Join(args, " "), out: out.String(), err: stderr.String(), code: cmd.ProcessState.ExitCode()}
+	return result{t: s.t, line: "peer " + strings.Join(args, " "), out: out.String(), err: stderr.String(), code: code}
+}
+
+// execute runs a command to its end, and returns its exit status.
+func (s *shell) execute(out, stderr io.Writer, args []string) int {
+	s.t.Helper()
+	if s.inProcess() {
+		return execute(s.t.Context(), s.console(out, stderr), args)
+	}
+	cmd := s.command(args...)
+	cmd.Stdout, cmd.Stderr = out, stderr
+	err := cmd.Run()
+	var exit *exec.ExitError
+	if err != nil && !errors.As(err, &exit) {
+		s.t.Fatalf("peer %s: %v", strings.Join(args, " "), err)
+	}
+	return cmd.ProcessState.ExitCode()
 }
 
 // ok runs a command that must succeed and returns what it printed.

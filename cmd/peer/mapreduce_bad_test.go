@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -25,7 +26,10 @@ func numbersWithBad(t *testing.T) (in, bad string) {
 }
 
 func TestMapReducePrintsKeysAndSetsRecordsAside(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t, testMapReducePrintsKeysAndSetsRecordsAside)
+}
+
+func testMapReducePrintsKeysAndSetsRecordsAside(t *testing.T) {
 	count := overlay.MapReduce("count/v1", func(_ context.Context, line overlay.Line, emit func(int, int)) error {
 		n, err := strconv.Atoi(line.Text())
 		emit(n, 1)
@@ -35,7 +39,7 @@ func TestMapReducePrintsKeysAndSetsRecordsAside(t *testing.T) {
 		return nil
 	})
 	s := newShell(t)
-	node, err := overlay.Join(t.Context(), overlay.Config{Home: s.home, Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{count}})
+	node, err := s.join(t.Context(), overlay.Config{Home: s.home, Create: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{count}})
 	if err != nil {
 		t.Fatal(err)
 	}

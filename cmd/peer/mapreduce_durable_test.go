@@ -5,7 +5,6 @@ import (
 	"encoding/csv"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -30,7 +29,7 @@ func TestDurableMapReduceOutlivesProcess(t *testing.T) {
 
 	var started struct{ Job string }
 	peers[0].doc(&started, append(functions, pattern, "--durable", "--wait=false")...)
-	peers[0].during(func(*exec.Cmd) { peers[0].signal(syscall.SIGKILL) }, "mapreduce", "result", started.Job).
+	peers[0].during(func(running) { peers[0].signal(syscall.SIGKILL) }, "mapreduce", "result", started.Job).
 		fails(client.CodeClosed, "others go on", "fix: peer mapreduce result "+started.Job)
 	out := filepath.Join(t.TempDir(), "counts.csv")
 	peers[1].ok("mapreduce", "result", started.Job, "--out", out)

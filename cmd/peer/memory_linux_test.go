@@ -43,7 +43,7 @@ func TestStartedPeerIsSmall(t *testing.T) {
 	s := newShell(t)
 	s.run("init")
 	p := s.start()
-	f, err := os.Open(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
+	f, err := os.Open(fmt.Sprintf("/proc/%d/status", p.pid()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-func TestNeedsAndLabels(t *testing.T) {
-	t.Parallel()
+func TestNeedsAndLabels(t *testing.T) { bubble.Parallel(t, testNeedsAndLabels) }
+
+func testNeedsAndLabels(t *testing.T) {
 	p := startPeersWith(t, []string{"--has", "gpu=2,memory=1GiB", "--label", "site=lab", "--label", "arch=x"}, "anna")[0]
 	shows := func(out string, words ...string) {
 		t.Helper()

@@ -9,7 +9,7 @@ import (
 
 func TestNetsimModel(t *testing.T) {
 	t.Parallel()
-	s := newShell(t)
+	s := shellHere(t)
 	var doc map[string]any
 	s.doc(&doc, "netsim", "model", "--peers", "12", "--seed", "3", "--positions", "2", "--kill", "0.25", "--loss", "0.01", "--duration", "20s")
 	keysOf(t, "netsim model", doc,
@@ -108,7 +108,7 @@ func TestNetsimModel(t *testing.T) {
 
 func TestNetsimHistories(t *testing.T) {
 	t.Parallel()
-	s := newShell(t)
+	s := shellHere(t)
 	var doc map[string]any
 	s.doc(&doc, "netsim", "model", "--schedules", "3", "--seed", "7")
 	keysOf(t, "netsim model", doc, "peers", "seed", "virtual_s", "violations", "heal_s", "wall_s", "rss_mib", "histories")

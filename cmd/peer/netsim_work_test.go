@@ -10,7 +10,7 @@ import (
 func TestNetsimWork(t *testing.T) {
 	t.Parallel()
 	var rep model.WorkReport
-	newShell(t).doc(&rep, strings.Fields("netsim model --workload uts --peers 8 --duration 10s --grain 500ms --kill 0.25")...)
+	shellHere(t).doc(&rep, strings.Fields("netsim model --workload uts --peers 8 --duration 10s --grain 500ms --kill 0.25")...)
 	if rep.Workload != model.WorkUTS || rep.Peers != 8 || rep.Killed != 2 || !rep.Right || rep.Tasks < 100 || rep.RSSMiB <= 0 {
 		t.Errorf("%+v", rep)
 	}
@@ -25,7 +25,7 @@ func TestNetsimWork(t *testing.T) {
 		"--workload uts --duration 1s --rtt 2h":   "--rtt must be",
 		"--workload uts --schedules 2 --grain 1s": "--grain is for --workload",
 	} {
-		if r := newShell(t).run(strings.Fields("netsim model " + args)...); r.code != 2 || !strings.Contains(r.err, want) {
+		if r := shellHere(t).run(strings.Fields("netsim model " + args)...); r.code != 2 || !strings.Contains(r.err, want) {
 			t.Errorf("%s: exit %d, %s, want %q", args, r.code, r.err, want)
 		}
 	}

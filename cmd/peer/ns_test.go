@@ -9,12 +9,14 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-func TestNamespaceSettings(t *testing.T) {
-	t.Parallel()
+func TestNamespaceSettings(t *testing.T) { bubble.Parallel(t, testNamespaceSettings) }
+
+func testNamespaceSettings(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	if out := p.ok("ns", "set", "sessions", "--ttl", "1h", "--w", "all"); !strings.HasPrefix(out, "set sessions at 1 of 1 replicas") {
 		t.Errorf("ns set: %q", out)
@@ -115,8 +117,9 @@ func TestSettingFlags(t *testing.T) {
 }
 
 // --history takes days as --ttl does, and warns of a number that users of etcd mean as hours.
-func TestHistoryUnits(t *testing.T) {
-	t.Parallel()
+func TestHistoryUnits(t *testing.T) { bubble.Parallel(t, testHistoryUnits) }
+
+func testHistoryUnits(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	p.ok("ns", "set", "app", "--class", "ordered")
 	for history, warns := range map[string]bool{"7d": false, "500000": false, "24": true} {

@@ -222,9 +222,9 @@ func (b *browser) checkLooks(name string) {
 	b.t.Helper()
 	for _, width := range []int{360, 1280} {
 		b.resize(width, 860, 1)
-		// A panel hides what sticks out of it.
-		if wide := eval[int](b, `Math.max(document.documentElement.scrollWidth - innerWidth, ...[...document.querySelectorAll('.panel')].map(p => p.scrollWidth - p.clientWidth))`); wide > 1 {
-			b.t.Errorf("%s is %d pixels too wide for a window of %d", name, wide, width)
+		b.checkFits(name, "")
+		if width == 360 { // wider than any font that a machine may put in place of those that the page names
+			b.checkFits(name, "* { font-family: monospace !important; letter-spacing: .1em !important }")
 		}
 		for _, dark := range []bool{true, false} {
 			if *pageAxe == "" {
@@ -237,6 +237,16 @@ func (b *browser) checkLooks(name string) {
 			}
 		}
 	}
+}
+
+// checkFits checks that nothing sticks out of the window, or out of a panel, while a further style sheet applies.
+func (b *browser) checkFits(name, style string) {
+	b.t.Helper()
+	eval[any](b, fmt.Sprintf(`document.adoptedStyleSheets = [new CSSStyleSheet()]; document.adoptedStyleSheets[0].replaceSync(%q)`, style))
+	if wide := eval[int](b, `Math.max(document.documentElement.scrollWidth - innerWidth, ...[...document.querySelectorAll('.panel')].map(p => p.scrollWidth - p.clientWidth))`); wide > 1 {
+		b.t.Errorf("%s is %d pixels too wide for a window of %d, with the style %q", name, wide, eval[int](b, "innerWidth"), style)
+	}
+	eval[any](b, `document.adoptedStyleSheets = []`)
 }
 
 // checkSaved opens a view that was saved as a file.
@@ -392,7 +402,7 @@ func TestPageOfOddData(t *testing.T) {
 	b.checkLooks("a job that has failed")
 	// No script would run, as the console would say. Other HTML must not be there either.
 	b.visit("keys?flat=1", `!document.querySelector('img, i, #data b') && `+says(name))
-	_ = p.Cmd.Process.Kill()
+	p.Kill()
 	b.until(20*time.Second, `/no peer.*What is below is from \d+ s ago/.test(document.getElementById('age').innerText)`)
 	if _, said := b.heard(); len(said) > 0 {
 		t.Errorf("the page said %s", said)

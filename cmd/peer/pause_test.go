@@ -72,13 +72,12 @@ func TestPausedProcess(t *testing.T) {
 	}
 	asleep := stopped.metric(overslept)
 
-	for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
-		if err := stopped.Signal(sig); err != nil {
-			t.Fatal(err)
-		}
-		if sig == syscall.SIGSTOP {
-			time.Sleep(5 * time.Second)
-		}
+	wait.NoError(t, stopped.Signal(syscall.SIGSTOP))
+	top := peers[0].begin("top")
+	time.Sleep(5 * time.Second)
+	wait.NoError(t, stopped.Signal(syscall.SIGCONT))
+	if code, out := top.Wait(), top.Log(); code != 0 || strings.Contains(out, "carl") && !strings.Contains(out, "no answer") { // the ring may have dropped it by now
+		t.Errorf("peer top exits with %d while a peer is stopped:\n%s", code, out)
 	}
 	began := time.Now()
 	agreed(t, peers)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -18,12 +17,35 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// process is `peer run` in a process of its own.
+// running is a command that has been started: a *proctest.Process, which documents the methods, or a *call.
+type running interface {
+	Log() string
+	Ready() (addr string)
+	Running() bool
+	Ended() <-chan struct{}
+	Signal(os.Signal) error
+	Kill()
+	Wait() int
+}
+
+// begin starts a command, which is killed when the test ends.
+func (s *shell) begin(args ...string) running {
+	s.t.Helper()
+	if s.inProcess() {
+		return s.call(args...)
+	}
+	return proctest.Run(s.t, filepath.Base(s.home), s.command(args...))
+}
+
+// process is `peer run`.
 type process struct {
 	*shell
-	*proctest.Process
+	running
 	addr string // by which others join
 }
+
+// pid returns the ID of a peer that has a process of its own.
+func (p *process) pid() int { return p.running.(*proctest.Process).Cmd.Process.Pid }
 
 const readyWithin = time.Minute
 
@@ -35,14 +57,8 @@ func (s *shell) start(args ...string) *process {
 	if s.netns != "" {
 		run = run[:1] // the default, on a network of its own
 	}
-	return s.launch(s.command(append(run, args...)...))
-}
-
-// launch is start for a command that runs a peer.
-func (s *shell) launch(cmd *exec.Cmd) *process {
-	s.t.Helper()
-	p := proctest.Run(s.t, filepath.Base(s.home), cmd)
-	return &process{shell: s, Process: p, addr: p.Ready()}
+	p := s.begin(append(run, args...)...)
+	return &process{shell: s, running: p, addr: p.Ready()}
 }
 
 // signal sends a signal and returns the exit status, -1 after a kill.
@@ -64,14 +80,20 @@ func startPeers(t *testing.T, names ...string) []*process {
 // startPeersWith is startPeers with further flags for each.
 func startPeersWith(t *testing.T, flags []string, names ...string) []*process {
 	t.Helper()
-	ring := proctest.Start(t, len(names), proctest.Config{Names: names, Init: []string{"--open", "--ring", "choir"}, Flags: flags})
+	dir := t.TempDir()
 	var peers []*process
-	for _, p := range ring.Peers {
-		peers = append(peers, &process{shell: &shell{t: t, home: p.Home}, Process: p.Process, addr: p.Addr})
+	for _, name := range names {
+		s, args := &shell{t: t, home: filepath.Join(dir, name)}, append([]string{"--name", name}, flags...)
+		if len(peers) == 0 {
+			s.ok("init", "--open", "--ring", "choir")
+		} else {
+			args = append(args, "--join", peers[0].addr)
+		}
+		peers = append(peers, s.start(args...))
 	}
 	agreed(t, peers)
 	if len(peers) > 2 {
-		ring.Settle()
+		peers[0].ok("wait", "--timeout", "5m")
 	}
 	return peers
 }
@@ -108,24 +130,24 @@ func (p *process) ring() client.Ring {
 	return ring
 }
 
-// during runs a command, calls act a moment after it has reached its peer, and returns
-// what the command left.
-func (s *shell) during(act func(cmd *exec.Cmd), args ...string) result {
+// during runs a command, calls act a moment after it has reached its peer, and returns its status and all that it wrote.
+func (s *shell) during(act func(running), args ...string) result {
 	s.t.Helper()
-	var out, stderr bytes.Buffer
-	cmd := s.command(args...)
-	cmd.Stdout, cmd.Stderr = &out, &stderr
-	if err := cmd.Start(); err != nil {
-		s.t.Fatal(err)
+	cmd := s.begin(args...)
+	if p, ok := cmd.(*proctest.Process); ok {
+		wait.For(s.t, "the command calls its peer", func() bool { return reached(p.Cmd.Process.Pid) })
+		// Nothing shows from outside when the command waits for its answer; whether it
+		// does, or is about to ask, it must end alike.
+		time.Sleep(300 * time.Millisecond)
+	} else {
+		time.Sleep(time.Millisecond) // a few round trips of virtual time
 	}
-	wait.Holds(s.t, func() bool { return reached(cmd.Process.Pid) }, func() string { return "the command calls nobody" })
-	// Nothing shows from outside when the command waits for its answer; whether it
-	// does, or is about to ask, it must end alike.
-	time.Sleep(300 * time.Millisecond)
 	act(cmd)
-	_ = cmd.Wait() // its exit status is in ProcessState
-	return result{t: s.t, line: "peer " + strings.Join(args, " "), out: out.String(), err: stderr.String(), code: cmd.ProcessState.ExitCode()}
+	code := cmd.Wait()
+	return result{t: s.t, line: "peer " + strings.Join(args, " "), err: cmd.Log(), code: code}
 }
+
+func pressCtrlC(cmd running) { _ = cmd.Signal(syscall.SIGINT) }
 
 // reached reports whether a command has a connection, or has ended; where the system does not tell, it is
 // taken for granted.

@@ -8,13 +8,15 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // The commands that status and leave print work as they stand.
-func TestPromoteAsAdvised(t *testing.T) {
-	t.Parallel()
+func TestPromoteAsAdvised(t *testing.T) { bubble.Parallel(t, testPromoteAsAdvised) }
+
+func testPromoteAsAdvised(t *testing.T) {
 	dir := t.TempDir()
 	at := func(name string) *shell { return &shell{t: t, home: filepath.Join(dir, name)} }
 	ada, bob, cyd := at("ada"), at("bob"), at("cyd")

@@ -6,13 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // A peer keeps as much as its quota allows, says so beyond, and has room again
 // after a delete.
-func TestQuota(t *testing.T) {
-	t.Parallel()
+func TestQuota(t *testing.T) { bubble.Parallel(t, testQuota) }
+
+func testQuota(t *testing.T) {
 	s := newShell(t)
 	s.ok("init", "--open")
 	s.start("--quota", "20KiB")

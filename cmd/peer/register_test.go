@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
@@ -17,8 +18,9 @@ import (
 	"github.com/chorus-net/chorus/store"
 )
 
-func TestRegisterCommands(t *testing.T) {
-	t.Parallel()
+func TestRegisterCommands(t *testing.T) { bubble.Parallel(t, testRegisterCommands) }
+
+func testRegisterCommands(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	p.run("get", "leader", "--register").fails(client.CodeNotFound, "never set", "--if-version 0")
 	if out := p.ok("put", "leader", "anna", "--if-version", "0"); out != "leader is at version 1\n" {
@@ -50,7 +52,10 @@ func TestRegisterCommands(t *testing.T) {
 }
 
 func TestRegisterDeleteAndExpiryCommands(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t, testRegisterDeleteAndExpiryCommands)
+}
+
+func testRegisterDeleteAndExpiryCommands(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	if out := p.ok("put", "lock", "anna", "--if-version", "0", "--ttl", "1h"); !strings.HasPrefix(out, "lock is at version 1 until ") {
 		t.Errorf("put --ttl: %q", out)
@@ -86,7 +91,10 @@ func TestRegisterDeleteAndExpiryCommands(t *testing.T) {
 }
 
 func TestRegisterListAndWatchCommands(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t, testRegisterListAndWatchCommands)
+}
+
+func testRegisterListAndWatchCommands(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	p.ok("put", "locks/a", "anna", "--if-version", "0")
 	p.ok("put", "locks/b", "bert", "--if-version", "0")

@@ -4,8 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -14,25 +12,27 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // TestRingOfOne drives one peer through everything that needs no other.
-func TestRingOfOne(t *testing.T) {
-	t.Parallel()
+func TestRingOfOne(t *testing.T) { bubble.Parallel(t, testRingOfOne) }
+
+func testRingOfOne(t *testing.T) {
 	s := newShell(t)
 	s.ok("init", "--open")
 	p := s.start("--name", "solo")
 
-	t.Run("keys", func(t *testing.T) { testKeys(t, s) })
-	t.Run("bad keys", func(t *testing.T) { testBadKeys(t, s) })
-	t.Run("documents", func(t *testing.T) { testDocuments(t, s) })
-	t.Run("jobs", func(t *testing.T) { testJobs(t, s) })
-	t.Run("each", func(t *testing.T) { testEach(t, s) })
-	t.Run("bad jobs", func(t *testing.T) { testBadJobs(t, s) })
-	t.Run("conflicts", func(t *testing.T) { testConflicts(t, p) })
+	testKeys(t, s)
+	testBadKeys(s)
+	testDocuments(t, s)
+	testJobs(t, s)
+	testEach(t, s)
+	testBadJobs(t, s)
+	testConflicts(t, p)
 
 	s.run("leave").fails(client.CodeLastPeer)
 	if code := p.signal(syscall.SIGTERM); code != 0 {
@@ -92,7 +92,7 @@ func testKeys(t *testing.T, s *shell) {
 	wait.Within(5*time.Second).Holds(t, func() bool { return s.run("get", "brief").code == 4 }, func() string { return "a key outlived its time" })
 }
 
-func testBadKeys(t *testing.T, s *shell) {
+func testBadKeys(s *shell) {
 	s.run("put", strings.Repeat("k", 1025), "v").fails(client.CodeKeyTooLong, "1025", "1024")
 	s.run("get", strings.Repeat("k", 1025)).fails(client.CodeKeyTooLong)
 	s.run("put", "", "v").fails(client.CodeBadKey, "empty")
@@ -272,7 +272,7 @@ func testBadJobs(t *testing.T, s *shell) {
 	s.run("leave").fails(client.CodeJobsOpen, slow, "--force")
 	s.run("leave", "--force").fails(client.CodeLastPeer) // it would go, if there were others
 	s.run("job", "get", slow, "--timeout", "200ms").fails(client.CodeTimeout, slow)
-	s.during(interrupt, "job", "get", slow).fails(client.CodeInterrupted)
+	s.during(pressCtrlC, "job", "get", slow).fails(client.CodeInterrupted)
 	s.ok("job", "cancel", slow)
 	s.run("job", "get", slow).fails(client.CodeJobCancelled, slow)
 	s.ok("submit", "sleep", "--input", "1h", "--n", "65536", "--wait=false", "-q")
@@ -300,7 +300,7 @@ func testConflicts(t *testing.T, p *process) {
 	other := newShell(t)
 	other.run("run", "--ring", "other", "--join", p.addr).fails(client.CodeWrongRing, "other")
 	other.run("run").fails(client.CodeNoRing) // the home was not given to the ring that was refused
-	dead := strings.Replace(p.addr, portOf(p.addr), freePort(t), 1)
+	dead := strings.Replace(p.addr, portOf(p.addr), "9", 1)
 	start := time.Now()
 	newShell(t).run("run", "--join", dead, "--timeout", "1s").fails(client.CodeNoAnswer, dead)
 	if took := time.Since(start); took > time.Minute {
@@ -318,21 +318,11 @@ func portOf(addr string) string {
 	return port
 }
 
-// freePort returns a port that nobody listens on.
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
-}
-
 // TestWalkThrough is the one of the README: three peers, a fourth that joins,
 // one killed and started again, one that leaves.
-func TestWalkThrough(t *testing.T) {
-	t.Parallel()
+func TestWalkThrough(t *testing.T) { bubble.Parallel(t, testWalkThrough) }
+
+func testWalkThrough(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many processes")
 	}
@@ -408,7 +398,7 @@ func testQuorumLost(t *testing.T, alone *process, others ...*process) {
 	wait.Holds(t, func() bool { return strings.Count(alone.ok("ring"), "  gone for ") == len(others) }, func() string { return alone.ok("ring") })
 	alone.run("ping", "bob").fails(client.CodeNoAnswer, "ping bob: ", "gone from the ring since ", "peer forget ")
 	// A call that waits when its peer stops is told so.
-	alone.during(func(*exec.Cmd) { _ = alone.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)
+	alone.during(func(running) { _ = alone.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)
 	if code := alone.Wait(); code != 0 {
 		t.Errorf("SIGTERM: exit %d\n%s", code, alone.Log())
 	}

@@ -155,7 +155,7 @@ func runPeer(ctx context.Context, c *cli.Console, f runFlags) error {
 	}
 	joining, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	node, err := overlay.Join(joining, f.config)
+	node, err := c.Join(joining, f.config)
 	if err != nil {
 		return err
 	}

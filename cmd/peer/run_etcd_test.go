@@ -22,10 +22,7 @@ var etcdLine = regexp.MustCompile(`etcd: clients at (127\.0\.0\.1:\d+) get names
 // A running peer serves an ordered namespace to clients of etcd, who see its keys as others do.
 func TestRunEtcd(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	s := newShell(t)
+	s := shellHere(t)
 	s.ok("init", "--open")
 	for flag, want := range map[string]string{
 		"app":           "want a namespace and an address",
@@ -91,9 +88,6 @@ func TestRunEtcd(t *testing.T) {
 // The authorities of client certificates and the trusted networks come from a flag or the config file, and a refused client is named in the log.
 func TestRunClientCertificates(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
 	ca, dir := porttest.NewAuthority(t, "ours"), t.TempDir()
 	file := func(path, text string) string {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -104,7 +98,7 @@ func TestRunClientCertificates(t *testing.T) {
 	authority, _ := porttest.PEM(t, ca.Certificate)
 	cert, key := porttest.PEM(t, ca.Issue(t, "server", time.Hour))
 	authority, cert, key = file(dir+"/ca", authority), file(dir+"/cert", cert), file(dir+"/key", key)
-	s := newShell(t)
+	s := shellHere(t)
 	s.ok("init", "--open")
 	for _, flag := range []string{"--etcd", "--zookeeper"} {
 		s.run("run", flag, "app=:0", flag+"-client-ca", authority).fails(client.CodeUsage, flag+"-cert")

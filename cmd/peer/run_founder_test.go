@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/bootstrap"
-	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-func TestRunInit(t *testing.T) {
-	t.Parallel()
+func TestRunInit(t *testing.T) { bubble.Parallel(t, testRunInit) }
+
+func testRunInit(t *testing.T) {
 	s := newShell(t)
 	const name = "/dns/localhost/tcp/9"
 	p := s.start("--init", "--ring", "choir", "--announce", name)
@@ -32,15 +33,16 @@ func TestRunInit(t *testing.T) {
 }
 
 // Peers with the same settings form one ring, and the first one does not found another after it has lost its home.
-func TestRunFirst(t *testing.T) {
-	t.Parallel()
+func TestRunFirst(t *testing.T) { bubble.Parallel(t, testRunFirst) }
+
+func testRunFirst(t *testing.T) {
 	token := filepath.Join(t.TempDir(), "token")
 	run := func(name string) []string {
 		return []string{"run", "--listen", "/ip4/127.0.0.1/tcp/0", "--first", "ada", "--join", "@" + token, "--name", name}
 	}
-	waiting := func(name string) (*shell, *proctest.Process) {
+	waiting := func(name string) (*shell, running) {
 		s := newShell(t)
-		p := proctest.Run(t, name, s.command(run(name)...))
+		p := s.begin(run(name)...)
 		wait.Holds(t, func() bool { return strings.Contains(p.Log(), "waiting for a token in "+token) }, p.Log)
 		return s, p
 	}
@@ -52,7 +54,8 @@ func TestRunFirst(t *testing.T) {
 	}
 
 	ada := newShell(t)
-	first := ada.launch(ada.command(run("ada")...))
+	first := ada.begin(run("ada")...)
+	first.Ready()
 	ada.ok("put", "greeting", "hello")
 	if printed := ada.ok("invite", "--server", "--out", token); printed != "" {
 		t.Errorf("peer invite --out prints %q", printed)

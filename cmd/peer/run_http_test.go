@@ -22,10 +22,7 @@ var httpLine = regexp.MustCompile(`http: (http://127\.0\.0\.1:\d+)/`)
 // The API is where it was asked for: on TCP for those who show a token, and on a socket in the home for its owner.
 func TestRunHTTP(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	s := newShell(t)
+	s := shellHere(t)
 	s.ok("init", "--open")
 	const token = "correct horse battery staple"
 	file := filepath.Join(t.TempDir(), "token")

@@ -26,5 +26,5 @@ func TestLimitMemory(t *testing.T) {
 			t.Errorf("%d bytes: the limit is %d, %v", tt.bytes, got, err)
 		}
 	}
-	newShell(t).run("run", "--memory", "1MiB").fails(client.CodeUsage, "at least 64MiB")
+	shellHere(t).run("run", "--memory", "1MiB").fails(client.CodeUsage, "at least 64MiB")
 }

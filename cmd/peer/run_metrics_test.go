@@ -19,10 +19,7 @@ var metricsLine = regexp.MustCompile(`metrics: (http://127\.0\.0\.1:\d+/metrics)
 // A running peer serves its metrics where it is told to, and only there.
 func TestRunMetrics(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	s := newShell(t)
+	s := shellHere(t)
 	s.ok("init", "--open")
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -59,10 +56,7 @@ func TestRunMetrics(t *testing.T) {
 // Beyond loopback, and wherever a token is given, metrics are for those who show it.
 func TestRunMetricsToken(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	s := newShell(t)
+	s := shellHere(t)
 	s.ok("init", "--open")
 	file := filepath.Join(t.TempDir(), "token")
 	write := func(token string, mode os.FileMode) {

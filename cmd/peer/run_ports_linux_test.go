@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -19,10 +18,7 @@ import (
 // A peer that is still joining refuses connections at all its ports, so that no client waits for it.
 func TestPortsClosedWhileJoining(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	s := newShell(t)
+	s := shellHere(t)
 	s.run("run", "--etcd", "app=:0", "--etcd-advertise", "https://db1").fails(client.CodeUsage, "--etcd-advertise", "http://")
 	s.run("run", "--etcd", "a=:0", "--etcd", "b=:0", "--etcd-advertise", "db1:2379").fails(client.CodeUsage, "write NS=db1:2379")
 	s.run("run", "--zookeeper", "app=:0", "--zookeeper-advertise", "other=db1").fails(client.CodeUsage, "serves that namespace")
@@ -43,7 +39,7 @@ func TestPortsClosedWhileJoining(t *testing.T) {
 		defer held.Close()
 		args, addrs = append(args, flag+held.Addr().String()), append(addrs, held.Addr().String())
 	}
-	p := proctest.Run(t, "joining", s.command(args...))
+	p := s.begin(args...)
 	defer p.Kill()
 	wait.NoError(t, contact.SetDeadline(time.Now().Add(wait.Patience)))
 	asked, err := contact.Accept()

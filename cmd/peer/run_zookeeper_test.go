@@ -17,10 +17,7 @@ var zookeeperLine = regexp.MustCompile(`zookeeper: clients at (127\.0\.0\.1:\d+)
 // A running peer serves an ordered namespace to clients of ZooKeeper.
 func TestRunZooKeeper(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
-	s := newShell(t)
+	s := shellHere(t)
 	s.ok("init", "--open")
 	s.run("run", "--zookeeper", "app").fails(client.CodeUsage, "fix: peer run --zookeeper app=127.0.0.1:2181")
 

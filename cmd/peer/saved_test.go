@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -28,16 +29,18 @@ func savedAs(text string) map[string]string {
 func TestSettingsAsPeopleSaveThem(t *testing.T) {
 	t.Parallel()
 	for way, text := range savedAs("# Zoë\ntimeout = '7s'\n[run]\nname = 'ada'\n") {
-		t.Run(way, func(t *testing.T) {
+		bubble.Sub(t, way, func(t *testing.T) {
 			s := withConfig(t, text)
 			if value, origin := s.settingOf("run.name"); value != "ada" || !strings.HasSuffix(origin, ":4") {
 				t.Errorf("run.name is %q by %s", value, origin)
 			}
 		})
 	}
-	withConfig(t, "# Zo\xEB\n").run("ls").fails(client.CodeBadConfig, "line 1", "0xEB", "Windows-1252", "UTF-8")
-	withConfig(t, "[run]\nname =\u00A0'ada'\n").run("ls").fails(client.CodeBadConfig, cli.ConfigName+":2", "column 7", "a no-break space")
-	withConfig(t, "[run]\nname = “ada”\n").run("ls").fails(client.CodeBadConfig, "column 8", "a curved quote")
+	bubble.Sub(t, "refused", func(t *testing.T) {
+		withConfig(t, "# Zo\xEB\n").run("ls").fails(client.CodeBadConfig, "line 1", "0xEB", "Windows-1252", "UTF-8")
+		withConfig(t, "[run]\nname =\u00A0'ada'\n").run("ls").fails(client.CodeBadConfig, cli.ConfigName+":2", "column 7", "a no-break space")
+		withConfig(t, "[run]\nname = “ada”\n").run("ls").fails(client.CodeBadConfig, "column 8", "a curved quote")
+	})
 }
 
 func TestMetricsTokenAsPeopleSaveIt(t *testing.T) {

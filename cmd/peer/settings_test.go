@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -38,8 +39,9 @@ func (s *shell) settingOf(key string, flags ...string) (value, origin string) {
 	return "", ""
 }
 
-func TestPrecedence(t *testing.T) {
-	t.Parallel()
+func TestPrecedence(t *testing.T) { bubble.Parallel(t, testPrecedence) }
+
+func testPrecedence(t *testing.T) {
 	s := newShell(t)
 	expect := func(wantValue, wantOrigin string, flags ...string) {
 		t.Helper()
@@ -60,7 +62,9 @@ func TestPrecedence(t *testing.T) {
 	expect("9s", "flag", "--timeout", "9s")
 }
 
-func TestEveryFlagHasTwins(t *testing.T) {
+func TestEveryFlagHasTwins(t *testing.T) { bubble.Parallel(t, testEveryFlagHasTwins) }
+
+func testEveryFlagHasTwins(t *testing.T) {
 	var docs []settingDoc
 	newShell(t).doc(&docs, "config", "show", "--origin")
 	if len(docs) < 20 {
@@ -74,8 +78,9 @@ func TestEveryFlagHasTwins(t *testing.T) {
 	}
 }
 
-func TestConfigFileKinds(t *testing.T) {
-	t.Parallel()
+func TestConfigFileKinds(t *testing.T) { bubble.Parallel(t, testConfigFileKinds) }
+
+func testConfigFileKinds(t *testing.T) {
 	s := withConfig(t, `
 quiet = true
 bench = { kv = { peers = 3, "value-bytes" = 7 } }
@@ -111,8 +116,9 @@ ttl = "1m"
 	}
 }
 
-func TestBadConfig(t *testing.T) {
-	t.Parallel()
+func TestBadConfig(t *testing.T) { bubble.Parallel(t, testBadConfig) }
+
+func testBadConfig(t *testing.T) {
 	for _, c := range []struct {
 		content string
 		line    int
@@ -137,7 +143,9 @@ func TestBadConfig(t *testing.T) {
 	}
 }
 
-func TestBadEnvironment(t *testing.T) {
+func TestBadEnvironment(t *testing.T) { bubble.Parallel(t, testBadEnvironment) }
+
+func testBadEnvironment(t *testing.T) {
 	s := newShell(t)
 	s.env = []string{"PEER_TIMEOUT=soon"}
 	s.run("ls").fails(client.CodeBadConfig, "PEER_TIMEOUT", `"soon" is not a duration`, "fix: unset PEER_TIMEOUT")
@@ -148,7 +156,9 @@ func TestBadEnvironment(t *testing.T) {
 	}
 }
 
-func TestUnreadableConfig(t *testing.T) {
+func TestUnreadableConfig(t *testing.T) { bubble.Parallel(t, testUnreadableConfig) }
+
+func testUnreadableConfig(t *testing.T) {
 	s := newShell(t)
 	if err := os.MkdirAll(filepath.Join(s.home, cli.ConfigName), 0o700); err != nil {
 		t.Fatal(err)

@@ -6,13 +6,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // How a file reads needs neither a peer nor the engine.
-func TestDescribe(t *testing.T) {
-	t.Parallel()
+func TestDescribe(t *testing.T) { bubble.Parallel(t, testDescribe) }
+
+func testDescribe(t *testing.T) {
 	s := newShell(t)
 	dir := t.TempDir()
 	file := func(name, content string) string {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/compute/tabular"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -22,8 +23,9 @@ func saveCells(t *testing.T, name, content string) string {
 	return path
 }
 
-func TestDescribeTypes(t *testing.T) {
-	t.Parallel()
+func TestDescribeTypes(t *testing.T) { bubble.Parallel(t, testDescribeTypes) }
+
+func testDescribeTypes(t *testing.T) {
 	s := newShell(t)
 	path := saveCells(t, "f.csv", "month,day\nDec-23,31.12.23\nJan-24,15.01.24\n")
 	out := s.ok("sql", "--describe", path) + s.ok("sql", "--describe", path, "--type", "month=date:%b-%y")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -18,8 +19,9 @@ import (
 )
 
 // A query that cannot run is refused before there is a stream.
-func TestStreamRefusals(t *testing.T) {
-	t.Parallel()
+func TestStreamRefusals(t *testing.T) { bubble.Parallel(t, testStreamRefusals) }
+
+func testStreamRefusals(t *testing.T) {
 	ada := startPeers(t, "ada")[0]
 	file := filepath.Join(t.TempDir(), "clicks.jsonl")
 	if err := os.WriteFile(file, []byte(`{"page":"/","sent":"2026-01-01T10:00:00Z","seen":"2026-01-01T10:00:01Z"}`+"\n"), 0o600); err != nil {

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-func TestUsageErrors(t *testing.T) {
-	t.Parallel()
+func TestUsageErrors(t *testing.T) { bubble.Parallel(t, testUsageErrors) }
+
+func testUsageErrors(t *testing.T) {
 	for _, c := range []struct {
 		args []string
 		want []string
@@ -67,7 +69,9 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-func TestErrorsAsJSON(t *testing.T) {
+func TestErrorsAsJSON(t *testing.T) { bubble.Parallel(t, testErrorsAsJSON) }
+
+func testErrorsAsJSON(t *testing.T) {
 	s := newShell(t)
 	for _, args := range [][]string{
 		{"get", "k", "-o", "json"},         // a command failed
@@ -91,8 +95,9 @@ func TestErrorsAsJSON(t *testing.T) {
 	}
 }
 
-func TestNoPeer(t *testing.T) {
-	t.Parallel()
+func TestNoPeer(t *testing.T) { bubble.Parallel(t, testNoPeer) }
+
+func testNoPeer(t *testing.T) {
 	s := newShell(t)
 	for _, args := range [][]string{
 		{"status"},
@@ -125,7 +130,9 @@ func TestNoPeer(t *testing.T) {
 	}
 }
 
-func TestFilesThatCannotServe(t *testing.T) {
+func TestFilesThatCannotServe(t *testing.T) { bubble.Parallel(t, testFilesThatCannotServe) }
+
+func testFilesThatCannotServe(t *testing.T) {
 	s := newShell(t)
 	dir := t.TempDir()
 	s.run("put", "k", "--file", filepath.Join(dir, "none")).fails(client.CodeNoFile, "none: no such file")
@@ -135,7 +142,9 @@ func TestFilesThatCannotServe(t *testing.T) {
 	s.run("submit", text).fails(client.CodeNotWasm, "text.wasm")
 }
 
-func TestInit(t *testing.T) {
+func TestInit(t *testing.T) { bubble.Parallel(t, testInit) }
+
+func testInit(t *testing.T) {
 	s := newShell(t)
 	var doc map[string]any
 	s.doc(&doc, "init", "--open", "--ring", "choir")
@@ -154,8 +163,9 @@ func TestInit(t *testing.T) {
 	s.ok("config", "show")
 }
 
-func TestHomesThatCannotServe(t *testing.T) {
-	t.Parallel()
+func TestHomesThatCannotServe(t *testing.T) { bubble.Parallel(t, testHomesThatCannotServe) }
+
+func testHomesThatCannotServe(t *testing.T) {
 	s := newShell(t)
 	s.run("run").fails(client.CodeNoRing, "--join", identityOf(s))
 	s.run("run", "--join", "127.0.0.1:4747").fails(client.CodeBadAddress, "/p2p/")
@@ -180,7 +190,9 @@ func TestHomesThatCannotServe(t *testing.T) {
 	s.run("run").fails(client.CodeBadIdentity, "fix: chmod 600")
 }
 
-func TestVersionAndCompletion(t *testing.T) {
+func TestVersionAndCompletion(t *testing.T) { bubble.Parallel(t, testVersionAndCompletion) }
+
+func testVersionAndCompletion(t *testing.T) {
 	s := newShell(t)
 	// Neither needs settings that can be read.
 	if err := os.Mkdir(s.home, 0o700); err != nil {
@@ -202,7 +214,9 @@ func TestVersionAndCompletion(t *testing.T) {
 	}
 }
 
-func TestExitStatusIsExplained(t *testing.T) {
+func TestExitStatusIsExplained(t *testing.T) { bubble.Parallel(t, testExitStatusIsExplained) }
+
+func testExitStatusIsExplained(t *testing.T) {
 	s := newShell(t)
 	for _, args := range [][]string{{"help", "exit-status"}, {"exit-status", "--help"}} {
 		out := s.ok(args...)
@@ -218,8 +232,9 @@ func TestExitStatusIsExplained(t *testing.T) {
 }
 
 // TestHelpIsComplete asks each command for help: all must describe themselves.
-func TestHelpIsComplete(t *testing.T) {
-	t.Parallel()
+func TestHelpIsComplete(t *testing.T) { bubble.Parallel(t, testHelpIsComplete) }
+
+func testHelpIsComplete(t *testing.T) {
 	s := newShell(t)
 	for _, path := range []string{
 		"", "demo", "init", "run", "leave", "forget", "put", "get", "del", "ls", "txn", "lock", "elect", "ns guard", "submit", "job", "job ls", "job show", "job logs",

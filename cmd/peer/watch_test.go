@@ -1,15 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -17,38 +17,22 @@ import (
 // first of them, and interrupts it.
 func (s *shell) watchFor(act func(), want []string, args ...string) {
 	s.t.Helper()
-	cmd := s.command(append([]string{"watch"}, args...)...)
-	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	late := time.AfterFunc(readyWithin, func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
-	var shown []string
-	for lines := bufio.NewScanner(out); len(want) > 0 && lines.Scan(); {
-		shown = append(shown, lines.Text())
-		if i := slices.Index(want, lines.Text()); i >= 0 {
-			want = slices.Delete(slices.Clone(want), i, i+1)
-			if act != nil {
-				act()
-				act = nil
-			}
+	cmd := s.begin(append([]string{"watch"}, args...)...)
+	for i, line := range want {
+		wait.For(s.t, "peer watch shows "+line, func() bool { return slices.Contains(strings.Split(cmd.Log(), "\n"), line) })
+		if i == 0 && act != nil {
+			act()
 		}
 	}
-	interrupt(cmd)
-	_ = cmd.Wait() // it was interrupted
-	if len(want) > 0 {
-		s.t.Errorf("peer watch %s shows %q, and not %q", strings.Join(args, " "), shown, want)
-	}
+	pressCtrlC(cmd)
+	cmd.Wait()
 }
 
 // A watch that was interrupted goes on by its cursor file, at another peer and
 // after a voter was killed, with nothing left out.
-func TestWatchGoesOn(t *testing.T) {
-	t.Parallel()
+func TestWatchGoesOn(t *testing.T) { bubble.Parallel(t, testWatchGoesOn) }
+
+func testWatchGoesOn(t *testing.T) {
 	peers := startPeers(t, "ada", "bob", "eve")
 	ada, bob, eve := peers[0], peers[1], peers[2]
 	file := filepath.Join(t.TempDir(), "cursor")
@@ -83,8 +67,9 @@ func TestWatchGoesOn(t *testing.T) {
 }
 
 // A watch of several namespaces cannot show ordered ones, and says so.
-func TestWatchWarnsOfOrdered(t *testing.T) {
-	t.Parallel()
+func TestWatchWarnsOfOrdered(t *testing.T) { bubble.Parallel(t, testWatchWarnsOfOrdered) }
+
+func testWatchWarnsOfOrdered(t *testing.T) {
 	p := startPeers(t, "ada")[0]
 	p.ok("ns", "set", "jobs", "--class", "ordered")
 	p.ok("put", "jam", "v")

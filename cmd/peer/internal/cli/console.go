@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/chorus-net/chorus/overlay"
 )
 
 // Console is what a command needs of its surroundings: the standard streams, the environment, and the
@@ -19,6 +22,9 @@ type Console struct {
 	Out, Err io.Writer
 	Getenv   func(string) string
 	Environ  func() []string // lists the variables; may be nil
+
+	// Join starts the peer of `peer run`. Tests put that peer on a network in memory.
+	Join func(context.Context, overlay.Config) (*overlay.Node, error)
 
 	Home        string        // folder of the peer, as an absolute path
 	HomeFlag    string        // Home if the flag --home was given, otherwise ""
@@ -42,7 +48,7 @@ type Console struct {
 
 // New returns a console for the process.
 func New() *Console {
-	return &Console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Environ: os.Environ}
+	return &Console{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv, Environ: os.Environ, Join: overlay.Join}
 }
 
 // Print writes doc as one line of JSON with -o json. Otherwise it calls table, which writes the same for
