@@ -8,10 +8,13 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/data"
 )
 
-func TestCheckDataset(t *testing.T) {
+func TestCheckDataset(t *testing.T) { bubble.Parallel(t, testCheckDataset) }
+
+func testCheckDataset(t *testing.T) {
 	type ctx = context.Context
 	var calls atomic.Int64
 	f := data.NewFamily("rules/v1")

@@ -13,10 +13,13 @@
 //	}
 //
 // A program that calls overlay.Join itself gets its Config from Ring.Config. Nothing of a node is
-// imitated but its network, and its disk: membership, quorums, repair and tasks are the product's.
+// imitated but its network, and its disk: membership, quorums, repair and tasks are the product's. A node that is given a
+// Config.Home keeps its data on the real disk, and serves the socket of that home.
 //
 // It works in testing/synctest too, where time is virtual: a test that waits half a minute until another
-// node replaces one that is gone takes no longer than the work. Start the ring within the bubble.
+// node replaces one that is gone takes no longer than the work. Start the ring within the bubble, and give
+// no node a Home, since its socket stops the virtual clock. With -race, run such tests with -cpu 1: the race detector of
+// Go 1.26 can hang or crash if several threads run the timers of a bubble.
 //
 // The functions of a MapReduce need no ring to be tested: [CheckMapReduce] finds those whose answer depends on how the work
 // was divided.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
@@ -43,6 +44,7 @@ func (d *Diary) Close() error { return d.node.Close() }
 
 // An entry that was written at one node is read at another one, also after a crash.
 func TestDiary(t *testing.T) {
+	tier.Real(t) // only for the test suite of Chorus; leave it out of yours
 	ring := overlaytest.Start(t, 3)
 	a, b := &Diary{ring.Nodes()[0]}, &Diary{ring.Nodes()[1]}
 	if err := a.Write(t.Context(), "monday", "rain"); err != nil {

@@ -1,6 +1,7 @@
 package overlaytest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble/networks"
 	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -16,7 +18,7 @@ import (
 // Ring is a ring of nodes within a test.
 type Ring struct {
 	t         testing.TB
-	network   *memnet.Network
+	network   *networks.Network
 	configure []func(i int, c *overlay.Config)
 	cuts      int
 	members   []*member
@@ -39,13 +41,16 @@ const (
 // Start starts n nodes that form a ring, and stops them when the test ends. Each configure may change the
 // Config of node i before its start, for example its Funcs or Quota; that of node 0 decides for the ring. By
 // default the ring is open, has 16 shards, and replaces nodes that are gone after two seconds; all else is as in any ring.
+//
+// A node keeps its data in memory, unless configure gives it a Home such as t.TempDir().
 func Start(t testing.TB, n int, configure ...func(i int, c *overlay.Config)) *Ring {
 	t.Helper()
 	if n < 1 {
 		t.Fatalf("overlaytest: a ring of %d nodes", n)
 	}
-	r := &Ring{t: t, network: memnet.New(), configure: configure}
-	t.Cleanup(r.close)
+	// Chorus's own tests have a network already, with their clients, sites and lines.
+	r := &Ring{t: t, network: cmp.Or(networks.Of(t), networks.New()), configure: configure}
+	defer t.Cleanup(r.close) // the last cleanup runs first, so nodes stop before the homes go that configure has made
 	r.join(r.add())
 	newcomers := make([]*member, n-1)
 	for i := range newcomers {
@@ -60,10 +65,10 @@ func Start(t testing.TB, n int, configure ...func(i int, c *overlay.Config)) *Ri
 func (r *Ring) add() *member {
 	r.t.Helper()
 	i := len(r.members)
-	m := &member{host: r.network.Host(i)}
+	m, memory := &member{host: r.network.NewHost()}, overlay.NewMemory()
 	m.config = overlay.Config{
 		Name:         fmt.Sprint("node", i),
-		Memory:       overlay.NewMemory(),
+		Memory:       memory,
 		Network:      m.host,
 		Listen:       []string{"/ip4/" + m.host.IP().String() + "/tcp/4747"},
 		Create:       i == 0,
@@ -77,6 +82,9 @@ func (r *Ring) add() *member {
 	}
 	for _, change := range r.configure {
 		change(i, &m.config)
+	}
+	if m.config.Home != "" && m.config.Memory == memory {
+		m.config.Memory = nil
 	}
 	r.members = append(r.members, m)
 	return m
@@ -184,12 +192,18 @@ func (r *Ring) Cut(nodes ...*overlay.Node) {
 }
 
 // Heal ends all cuts. What was sent meanwhile arrives, where the connection lasts.
-func (r *Ring) Heal() { r.network.Heal() }
+func (r *Ring) Heal() {
+	hosts := make([]*memnet.Host, len(r.members))
+	for i, m := range r.members {
+		hosts[i] = m.host
+	}
+	r.network.Cut(0, hosts...) // another ring on the same network keeps its cuts
+}
 
 // close stops all nodes. The context of the test has ended.
 func (r *Ring) close() {
 	r.t.Helper()
-	r.network.Heal()
+	r.Heal()
 	errs := make([]error, len(r.members))
 	var wg sync.WaitGroup
 	for i, m := range r.members {

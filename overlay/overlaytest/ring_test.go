@@ -8,7 +8,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -63,12 +67,14 @@ func use(t *testing.T, nodes []*overlay.Node) {
 }
 
 func TestThree(t *testing.T) {
+	tier.Real(t)
 	began := time.Now()
 	ring := overlaytest.Start(t, 3, withFuncs)
 	t.Logf("three nodes in %v", time.Since(began))
 	use(t, ring.Nodes())
 }
 
+// A ring needs nothing but synctest, and leaves no goroutine in the bubble.
 func TestThreeInVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -79,7 +85,7 @@ func TestThreeInVirtualTime(t *testing.T) {
 }
 
 func TestClosedRing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 3, withFuncs, func(_ int, c *overlay.Config) { c.Open = false })
 		use(t, ring.Nodes())
 	})
@@ -87,7 +93,7 @@ func TestClosedRing(t *testing.T) {
 
 // A node that was killed is replaced, and comes back with its data as the same peer.
 func TestKillAndRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 5, withFuncs)
 		nodes := ring.Nodes()
 		for i := range 20 {
@@ -126,7 +132,7 @@ func read(t *testing.T, n *overlay.Node, key string) {
 
 // All nodes stop, and start again as after a power cut.
 func TestRestartAll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 3, withFuncs)
 		put(t, ring.Nodes()[0], "k")
 		for _, n := range ring.Nodes() {
@@ -142,7 +148,7 @@ func TestRestartAll(t *testing.T) {
 
 // While the network is cut the larger part goes on, and the smaller one refuses.
 func TestCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 3, withFuncs)
 		nodes := ring.Nodes()
 		put(t, nodes[0], "before")
@@ -161,9 +167,7 @@ func TestCut(t *testing.T) {
 }
 
 func TestTwenty(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	tier.Real(t)
 	began := time.Now()
 	ring := overlaytest.Start(t, 20, withFuncs)
 	t.Logf("20 nodes in %v", time.Since(began))
@@ -174,7 +178,7 @@ func TestTwentyInVirtualTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 20, withFuncs)
 		use(t, ring.Nodes())
 		for _, n := range ring.Nodes()[:2] {
@@ -187,7 +191,7 @@ func TestTwentyInVirtualTime(t *testing.T) {
 
 // Of two nodes one leaves: the other has all keys.
 func TestLeave(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 2)
 		a, b := ring.Nodes()[0], ring.Nodes()[1]
 		put(t, a, "k")
@@ -196,5 +200,75 @@ func TestLeave(t *testing.T) {
 		}
 		read(t, b, "k")
 		put(t, b, "k")
+	})
+}
+
+// Nodes with homes have their data there after a crash of all, and clients find them by those homes.
+func TestHomes(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
+		var homes [3]string
+		ring := overlaytest.Start(t, len(homes), func(i int, c *overlay.Config) {
+			homes[i] = t.TempDir()
+			c.Home = homes[i]
+		})
+		nodes := ring.Nodes()
+		put(t, nodes[0], "k")
+		for _, n := range nodes {
+			n.Kill()
+		}
+		for _, n := range nodes {
+			if again := ring.Restart(n); again.ID() != n.ID() {
+				t.Errorf("%s came back as %s", n.ID(), again.ID())
+			}
+		}
+		ring.Settle()
+		c, err := client.Dial(t.Context(), homes[2])
+		wait.NoError(t, err)
+		defer c.Close()
+		if r, err := c.Get(t.Context(), "k"); err != nil || string(r.Value) != "value of k" {
+			t.Errorf("get: %q, %v", r.Value, err)
+		}
+	})
+}
+
+// What a configure function makes for a node, such as its home, lasts until the node has stopped.
+func TestNodesStopFirst(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
+		var nodes []*overlay.Node
+		nodes = overlaytest.Start(t, 2, func(i int, _ *overlay.Config) {
+			t.Cleanup(func() {
+				if i < len(nodes) && nodes[i].Alive() {
+					t.Errorf("node %d still runs", i)
+				}
+			})
+		}).Nodes()
+	})
+}
+
+// Nodes are hosts of the bubble's network, so its sites and lines hold for them.
+func TestSites(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
+		const delay = 40 * time.Millisecond
+		network := bubble.NetworkOf(t)
+		network.Link(0, 1, memnet.Line{Delay: delay})
+		ring := overlaytest.Start(t, 3, func(i int, c *overlay.Config) { network.Place(min(i, 1), c.Network.(*memnet.Host)) })
+		began := time.Now()
+		put(t, ring.Nodes()[0], "k")
+		if took := time.Since(began); took < 2*delay {
+			t.Errorf("a put that needs the other site took %v", took)
+		}
+	})
+}
+
+// Two rings on one network have their own addresses and their own cuts.
+func TestTwoRings(t *testing.T) {
+	bubble.Parallel(t, func(t *testing.T) {
+		a, b := overlaytest.Start(t, 3), overlaytest.Start(t, 1)
+		put(t, a.Nodes()[0], "k")
+		a.Cut(a.Nodes()[0])
+		b.Heal()
+		if _, err := a.Nodes()[0].Put(t.Context(), "k", nil); !errors.Is(err, overlay.ErrQuorum) {
+			t.Errorf("put at a node that is cut off: %v", err)
+		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble/networks"
 	"github.com/chorus-net/chorus/internal/sockets"
 )
 
@@ -26,11 +27,10 @@ func Run(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		// A bubble begins in the year 2000, before the events that tests append.
 		time.Sleep(time.Until(time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)))
-		networks.Store(t, newNetwork())
+		networks.Attach(t)
 		unmount := sockets.Mount(filepath.Dir(t.TempDir()), newUnixSockets()) // all folders of t.TempDir lie side by side
 		t.Cleanup(func() {
 			time.Sleep(10 * time.Minute) // goroutines that end by a timer must do so before the bubble ends
-			networks.Delete(t)
 			unmount()
 		})
 		test(t)

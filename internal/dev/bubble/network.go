@@ -4,33 +4,18 @@ import (
 	"context"
 	"net"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble/networks"
 	"github.com/chorus-net/chorus/internal/memnet"
 )
 
 // Network is the network in memory of one test.
-type Network struct {
-	*memnet.Network
-	hosts atomic.Int32
-}
-
-// networks holds the *Network of each running test, by its *testing.T.
-var networks sync.Map
-
-func newNetwork() *Network { return &Network{Network: memnet.New()} }
+type Network = networks.Network
 
 // NetworkOf returns the network of a test that [Run] runs, and nil for any other test.
-func NetworkOf(t testing.TB) *Network {
-	v, _ := networks.Load(t)
-	n, _ := v.(*Network)
-	return n
-}
-
-// NewHost returns a host with a new address.
-func (n *Network) NewHost() *memnet.Host { return n.Host(int(n.hosts.Add(1)) - 1) }
+func NetworkOf(t testing.TB) *Network { return networks.Of(t) }
 
 // unixSockets gives each path a port of one host.
 type unixSockets struct {
