@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -56,7 +57,7 @@ func (d *datasets) joinAndSave(ctx context.Context, _ caller, n int) error {
 	}
 	for i := range datasetRows {
 		if len(rows) != datasetRows || rows[i].Key != i || rows[i].Value.Left != n || !slices.Equal(rows[i].Value.Right, noise(i, 1<<10)) {
-			return wrongf("row %d of %d differs", i, len(rows))
+			return acked.Wrongf("row %d of %d differs", i, len(rows))
 		}
 	}
 	if err = joined.Save(ctx, d.node, "joined"); err == nil {
@@ -70,10 +71,10 @@ func (d *datasets) check(ctx context.Context, at caller, n int) error {
 	query := `select min("Left") from joined having min("Left") = max("Left") and count(distinct key) = count(*) and count(*) = ` + fmt.Sprint(datasetRows)
 	out, err := at.Run("sql", query, "--timeout", remaining(ctx))
 	if err != nil && strings.Contains(err.Error(), "there is no table") {
-		return wrong{err}
+		return acked.Wrongf("%v", err)
 	}
 	_, value, _ := strings.Cut(out, "\n") // after the header
-	return atLeast([]byte(strings.TrimSpace(value)), err, min(n, int(d.saved.Load())))
+	return acked.Counter([]byte(strings.TrimSpace(value)), err, min(n, int(d.saved.Load())), at.begun())
 }
 
 // loseDatasets has a program run datasets while one peer dies, and then all. After the program has left, the ring is restored from a backup.

@@ -10,7 +10,7 @@
 //
 // # What a drill has to show
 //
-//   - Nothing that was acknowledged is lost or there twice, at any peer.
+//   - Nothing that was acknowledged is lost or there twice, and nothing is there that nobody wrote. Package acked judges that, at each peer.
 //   - The ring heals without help, and then status, wait and doctor say that it is well.
 //   - While calls fail at a peer, none of these three commands says there that all is well.
 //   - No call fails with the code internal, no peer ends by itself, and no log has a panic.
@@ -20,6 +20,7 @@
 //
 // # Running them
 //
+//	export CHORUS_E2E=1
 //	go test ./internal/dev/drills                       # the short form
 //	go test ./internal/dev/drills -drills . -rounds 10 -timeout 0
 //	go test ./internal/dev/drills -run Lines -lines -v  # measures large puts and gets over slow lines

@@ -21,6 +21,7 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -72,18 +73,9 @@ var drills = []drill{
 	{name: "datasets-upgraded", peers: 3, setup: useLastRelease, run: upgradeWithDatasets},
 }
 
-// binary is today's program.
-var binary string
-
 func TestDrills(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	tier.Real(t)
 	t.Setenv("PATH", filepath.Dir(programs.SQL(t))+string(os.PathListSeparator)+os.Getenv("PATH"))
-	var err error
-	if binary, err = proctest.Build(t.TempDir()); err != nil {
-		t.Fatal(err)
-	}
 	ran := 0
 	for _, d := range drills {
 		if *pattern == "" && !d.short || !regexp.MustCompile(*pattern).MatchString(d.name) {
@@ -101,7 +93,7 @@ func TestDrills(t *testing.T) {
 
 func runDrill(t *testing.T, d drill) {
 	t.Parallel()
-	r := newRing(t, d, binary, seeded.Rand(t))
+	r := newRing(t, d, seeded.Rand(t))
 	d.run(r)
 	r.healed()
 }
@@ -419,7 +411,7 @@ func upgrade(r *ring) {
 		})
 		s.Must("wait", "--timeout", wait.Patience.String())
 		r.shutDown(s)
-		s.Binary, s.Flags = binary, s.flags(true)
+		s.Binary, s.Flags = programs.Peer(r.t), s.flags(true)
 		r.restart(s)
 		r.goesOn()
 	}

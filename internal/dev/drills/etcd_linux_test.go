@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/chorus-net/chorus/internal/acked"
 )
 
 func putEtcd(ctx context.Context, at caller, n int) error {
@@ -29,11 +31,11 @@ func checkEtcd(ctx context.Context, at caller, n int) error {
 	var values []string
 	for i, kv := range resp.Kvs {
 		if i > 0 && kv.CreateRevision <= resp.Kvs[i-1].CreateRevision {
-			return wrongf("%s was not created after the item before it", kv.Key)
+			return acked.Wrongf("%s was not created after the item before it", kv.Key)
 		}
 		values = append(values, string(kv.Value))
 	}
-	return hasAll(values, n)
+	return acked.Sequence(values, n, at.begun())
 }
 
 // objects is how many keys the updates replace in turn.
@@ -52,7 +54,7 @@ func readObject(ctx context.Context, at caller, n int, revision int64) (item int
 	}
 	kv := resp.Kvs[0]
 	if item, _ = strconv.Atoi(string(kv.Value[:min(len(kv.Value), len(name(0)))])); item%objects != n%objects || !bytes.Equal(kv.Value, objectValue(item)) {
-		return 0, 0, wrongf("%s has %d bytes that are not its own", kv.Key, len(kv.Value))
+		return 0, 0, acked.Wrongf("%s has %d bytes that are not its own", kv.Key, len(kv.Value))
 	}
 	return item, kv.ModRevision, nil
 }
@@ -87,12 +89,13 @@ func checkObjects(ctx context.Context, at caller, n int) error {
 		item, mod, err := readObject(ctx, at, i, 0)
 		if err != nil {
 			return err
-		} else if item < i {
-			return wrongf("item %d is lost, its key has item %d", i, item)
+		}
+		if err := acked.Number(item, i, at.begun()); err != nil {
+			return err
 		}
 		before, _, err := readObject(ctx, at, i, mod-1)
 		if err == nil && before != 0 && before != item-objects { // a restore brings back no earlier values
-			return wrongf("item %d has replaced item %d", item, before)
+			return acked.Wrongf("item %d has replaced item %d", item, before)
 		} else if err != nil && !errors.Is(err, rpctypes.ErrGRPCCompacted) {
 			return err
 		}
@@ -116,10 +119,13 @@ func putLargeEtcd(ctx context.Context, at caller, n int) error {
 func checkLargeEtcd(ctx context.Context, at caller, n int) error {
 	return each(n, func(i int) error {
 		resp, err := at.etcd.Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("large/" + name(i))})
-		if err == nil && (len(resp.Kvs) != 1 || !bytes.Equal(resp.Kvs[0].Value, largeEtcdValue(i))) {
-			return wrongf("item %d is lost, or has bytes that are not its own", i)
+		if err != nil {
+			return err
 		}
-		return err
+		if len(resp.Kvs) != 1 {
+			return acked.Number(len(resp.Kvs), 1, 1)
+		}
+		return acked.Value(resp.Kvs[0].Value, nil, largeEtcdValue(i))
 	})
 }
 
@@ -134,7 +140,7 @@ func listMembers(ctx context.Context, at caller, _ int) error {
 		urls[m.ID] = m.ClientURLs
 	}
 	if len(urls) != len(resp.Members) || !slices.Contains(urls[resp.Header.MemberId], "https://"+at.etcdAddr) {
-		return wrongf("member %d at %s lists %v", resp.Header.MemberId, at.etcdAddr, resp.Members)
+		return acked.Wrongf("member %d at %s lists %v", resp.Header.MemberId, at.etcdAddr, resp.Members)
 	}
 	return nil
 }
@@ -163,10 +169,10 @@ func saveSnapshot(ctx context.Context, at caller, n int) error {
 		return err
 	}
 	if sum := sha256.Sum256(file[:max(len(file)-sha256.Size, 0)]); !bytes.HasSuffix(file, sum[:]) {
-		return wrongf("a snapshot of %d bytes does not end with its checksum", len(file))
+		return acked.Wrongf("a snapshot of %d bytes does not end with its checksum", len(file))
 	}
 	if len(last.Kvs) > 0 && !bytes.Contains(file, last.Kvs[0].Key) {
-		return wrongf("a snapshot lacks the key %s", last.Kvs[0].Key)
+		return acked.Wrongf("a snapshot lacks the key %s", last.Kvs[0].Key)
 	}
 	return nil
 }

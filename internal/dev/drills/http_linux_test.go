@@ -2,7 +2,6 @@ package drills
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -28,9 +28,9 @@ func (s *site) api(ctx context.Context, method, path, body string, doc any) (str
 	text, err := s.request(ctx, method, "https://"+s.httpAddr+"/v1/"+path, body)
 	switch {
 	case err != nil && strings.Contains(err.Error(), `"code":"internal"`):
-		return "", wrong{err}
+		return "", acked.Wrongf("%v", err)
 	case err == nil && doc != nil && json.Unmarshal([]byte(text), doc) != nil:
-		return "", wrongf("%s %s: %.200q", method, path, text)
+		return "", acked.Wrongf("%s %s: %.200q", method, path, text)
 	}
 	return text, err
 }
@@ -63,7 +63,7 @@ func checkListedValues(ctx context.Context, at caller, n int) error {
 			names = append(names, string(r.Value))
 		}
 		if after = page.Next; after == "" {
-			return hasAll(names, n)
+			return acked.Sequence(names, n, at.begun())
 		}
 	}
 }
@@ -85,7 +85,7 @@ func checkPosts(ctx context.Context, at caller, n int) error {
 	for _, path := range []string{fmt.Sprint("events/posts?limit=", n), "sql?q=" + url.QueryEscape(fmt.Sprintf("select n from posts where n <= %d order by n", n))} {
 		got, err := at.api(ctx, http.MethodGet, path, "", nil)
 		if errors.Is(err, client.ErrNotFound) || err == nil && got != want.String() {
-			return wrongf("%s has %d lines, and they are not the %d items: %v", path, strings.Count(got, "\n"), n, err)
+			return acked.Wrongf("%s has %d lines, and they are not the %d items: %v", path, strings.Count(got, "\n"), n, err)
 		} else if err != nil {
 			return err
 		}
@@ -95,14 +95,14 @@ func checkPosts(ctx context.Context, at caller, n int) error {
 
 func postList(ctx context.Context, at caller, n int) error {
 	got, err := at.api(ctx, http.MethodPost, "lists", fmt.Sprintf(`{"code":{"func":"sha256"},"texts":[%q]}`, name(n)), nil)
-	want := base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%x", sha256.Sum256([]byte(name(n)))))
+	want := base64.StdEncoding.EncodeToString(digest([]byte(name(n))))
 	switch {
 	case err != nil:
 		return err
 	case !strings.Contains(got, `"state":"done"`):
 		return fmt.Errorf("the list has not finished: %s", got)
 	case !strings.Contains(got, want):
-		return wrongf("the list's answer is %s", got)
+		return acked.Wrongf("the list's answer is %s", got)
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -26,7 +27,7 @@ type kind struct {
 	pause time.Duration // between two items
 	// write writes item n. It is called again, at any peer, until it succeeds.
 	write func(ctx context.Context, at caller, n int) error
-	// check reads the items up to n. It returns a wrong if one is missing or differs. Later items may be there, too.
+	// check reads the items up to n. Package acked judges them. Later items may be there, too.
 	check func(ctx context.Context, at caller, n int) error
 }
 
@@ -34,12 +35,9 @@ type kind struct {
 type caller struct {
 	*client.Client
 	*site
+	// begun returns the last item of the kind whose write has begun. Only calls of the workload have it.
+	begun func() int
 }
-
-// wrong is an answer that no correct ring gives. Other errors say that there was no answer.
-type wrong struct{ error }
-
-func wrongf(format string, args ...any) error { return wrong{fmt.Errorf(format, args...)} }
 
 // orderedNamespaces are made before the workload begins.
 var orderedNamespaces = []string{"bank", "brief", "locks", "etcd", "zoo"}
@@ -96,26 +94,8 @@ func noise(n, size int) []byte {
 	return b
 }
 
-// hasAll checks that sorted names begin with those of the items up to n.
-func hasAll(names []string, n int) error {
-	for i := range n {
-		if i >= len(names) || names[i] != name(i+1) {
-			return wrongf("item %d of %d is lost; there are %d", i+1, n, len(names))
-		}
-	}
-	return nil
-}
-
-// atLeast checks the result of reading a value that each item raises to its number.
-func atLeast(value []byte, err error, n int) error {
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return err
-	}
-	if got, _ := strconv.Atoi(string(value)); got < n {
-		return wrongf("the value is %q after %d was acknowledged", value, n)
-	}
-	return nil
-}
+// digest returns the output of the function sha256.
+func digest(input []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(input)) }
 
 // list returns the keys under a prefix, without it.
 func list(ctx context.Context, at caller, prefix string) (names []string, err error) {
@@ -141,17 +121,14 @@ func checkKeys(prefix string) func(context.Context, caller, int) error {
 	return func(ctx context.Context, at caller, n int) error {
 		names, err := list(ctx, at, prefix)
 		if err == nil {
-			err = hasAll(names, n)
+			err = acked.Sequence(names, n, at.begun())
 		}
 		if err != nil {
 			return err
 		}
 		return each(n, func(i int) error {
 			r, err := at.Get(ctx, prefix+name(i))
-			if errors.Is(err, client.ErrNotFound) || err == nil && string(r.Value) != name(i) {
-				return wrongf("item %d is %q", i, r.Value)
-			}
-			return err
+			return acked.Value(r.Value, err, []byte(name(i)))
 		})
 	}
 }
@@ -164,7 +141,9 @@ func each(n int, check func(i int) error) error {
 	for c := range callers {
 		wg.Go(func() {
 			for i := c + 1; i <= n && errs[c] == nil; i += callers {
-				errs[c] = check(i)
+				if err := check(i); err != nil {
+					errs[c] = fmt.Errorf("item %d: %w", i, err)
+				}
 			}
 		})
 	}
@@ -204,7 +183,7 @@ func (d *deletedKeys) check(ctx context.Context, at caller, n int) error {
 	names, err := list(ctx, at, "gone/")
 	for _, key := range names {
 		if item, deleted := d.items.Load("gone/" + key); deleted && item.(int) <= n {
-			return wrongf("item %d is back after its delete", item)
+			return fmt.Errorf("item %d: %w", item, acked.Removed(acked.Removal{Acked: 1, Present: true}))
 		}
 	}
 	return err
@@ -225,10 +204,8 @@ func checkLarge(ctx context.Context, at caller, n int) error {
 			value, err = io.ReadAll(stream)
 			stream.Close()
 		}
-		if errors.Is(err, client.ErrNotFound) || hasCode(err, client.CodeValueDamaged) || err == nil && !bytes.Equal(value, noise(i, largeSize)) {
-			return wrongf("item %d has %d bytes that are not its own: %v", i, len(value), err)
-		} else if err != nil {
-			return err
+		if err := acked.Value(value, err, noise(i, largeSize)); err != nil {
+			return fmt.Errorf("item %d: %w", i, err)
 		}
 	}
 	return nil
@@ -241,7 +218,7 @@ func hasCode(err error, code client.ErrorCode) bool {
 
 func raiseRegister(ctx context.Context, at caller, n int) error {
 	r, err := at.ReadRegister(ctx, "count/items")
-	if err := atLeast(r.Value, err, n-1); err != nil || string(r.Value) == name(n) {
+	if err := acked.Register(r, err, n-1, at.begun()); err != nil || string(r.Value) == name(n) {
 		return err
 	}
 	_, err = at.CompareAndSwap(ctx, "count/items", r.Version, []byte(name(n)))
@@ -250,7 +227,7 @@ func raiseRegister(ctx context.Context, at caller, n int) error {
 
 func checkRegister(ctx context.Context, at caller, n int) error {
 	r, err := at.ReadRegister(ctx, "count/items")
-	return atLeast(r.Value, err, n)
+	return acked.Register(r, err, n, at.begun())
 }
 
 // transact writes an item and the number of the last item together.
@@ -265,7 +242,7 @@ func transact(ctx context.Context, at caller, n int) error {
 
 func checkTransactions(ctx context.Context, at caller, n int) error {
 	last, err := at.Get(ctx, "bank/last")
-	if err := atLeast(last.Value, err, n); err != nil {
+	if err := acked.Counter(last.Value, err, n, at.begun()); err != nil {
 		return err
 	}
 	n, _ = strconv.Atoi(string(last.Value))
@@ -279,7 +256,7 @@ func writeLocked(ctx context.Context, at caller, n int) error {
 	}
 	defer lock.Unlock(ctx)
 	r, err := at.Get(ctx, "locks/last")
-	if err := atLeast(r.Value, err, n-1); err != nil {
+	if err := acked.Counter(r.Value, err, n-1, at.begun()); err != nil {
 		return err
 	}
 	_, err = at.Put(ctx, "locks/last", []byte(name(n)), client.WithToken(lock.Token()))
@@ -288,7 +265,7 @@ func writeLocked(ctx context.Context, at caller, n int) error {
 
 func checkLocked(ctx context.Context, at caller, n int) error {
 	r, err := at.Get(ctx, "locks/last")
-	return atLeast(r.Value, err, n)
+	return acked.Counter(r.Value, err, n, at.begun())
 }
 
 // keyURL returns the address of item n over HTTP. Odd items are in an ordered namespace.
@@ -304,14 +281,14 @@ func putHTTP(ctx context.Context, at caller, n int) error {
 func checkHTTP(ctx context.Context, at caller, n int) error {
 	return each(n, func(i int) error {
 		value, err := at.request(ctx, http.MethodGet, keyURL(at, i), "")
-		return atLeast([]byte(value), err, i)
+		return acked.Value([]byte(value), err, []byte(name(i)))
 	})
 }
 
 func scrape(ctx context.Context, at caller, _ int) error {
 	text, err := at.request(ctx, http.MethodGet, "http://"+at.metricsAddr+"/metrics", "")
 	if err == nil && !strings.Contains(text, "\nchorus_ring_peers ") {
-		return wrongf("the metrics lack those of the ring")
+		return acked.Wrongf("the metrics lack those of the ring")
 	}
 	return err
 }
@@ -332,12 +309,10 @@ func events(ctx context.Context, at caller, table string) (names []string, err e
 		switch {
 		case errors.Is(err, client.ErrNotFound):
 			return names, nil
-		case hasCode(err, client.CodeValueDamaged), hasCode(err, client.CodeEventsGone):
-			return nil, wrong{err}
 		case err != nil:
-			return nil, err
+			return nil, acked.Found(err)
 		case json.Unmarshal(e.Data, &event) != nil || e.Position != int64(len(names)+1):
-			return nil, wrongf("table %s has %.80q at position %d, after %d events", table, e.Data, e.Position, len(names))
+			return nil, acked.Wrongf("table %s has %.80q at position %d, after %d events", table, e.Data, e.Position, len(names))
 		}
 		names = append(names, name(event.N))
 	}
@@ -349,7 +324,7 @@ func checkEvents(ctx context.Context, at caller, n int) error {
 	if err != nil {
 		return err
 	}
-	return hasAll(names, max(n, len(names)))
+	return acked.Sequence(names, max(n, len(names)), at.begun())
 }
 
 // checkStream checks that each event is in a window or late, and only once. An event that is missing may still come.
@@ -365,14 +340,11 @@ func checkStream(continued bool) func(context.Context, caller, int) error {
 			late = slices.DeleteFunc(late, func(name string) bool { return slices.Contains(counted, name) })
 		}
 		names := slices.Sorted(slices.Values(slices.Concat(counted, late)))
-		if unique := slices.Compact(slices.Clone(names)); len(unique) < len(names) {
-			return wrongf("%d events came out of the stream twice", len(names)-len(unique))
-		}
-		if err := hasAll(names, n); err != nil {
+		if err = acked.Sequence(names, n, at.begun()); errors.Is(err, acked.ErrLost) {
 			streams, _ := at.Streams(ctx)
 			return fmt.Errorf("%v: %+v", err, streams)
 		}
-		return nil
+		return err
 	}
 }
 
@@ -384,10 +356,10 @@ func replaceTable(ctx context.Context, at caller, n int) error {
 func checkReplaced(ctx context.Context, at caller, n int) error {
 	out, err := at.Run("sql", "from latest", "--timeout", remaining(ctx))
 	if err != nil && strings.Contains(err.Error(), "there is no table") {
-		return wrong{err}
+		return acked.Wrongf("%v", err)
 	}
 	_, value, _ := strings.Cut(out, "\n") // after the header
-	return atLeast([]byte(strings.TrimSpace(value)), err, n)
+	return acked.Counter([]byte(strings.TrimSpace(value)), err, n, at.begun())
 }
 
 // remaining returns the time until the deadline of ctx, as the value of --timeout.
@@ -411,10 +383,8 @@ func (d *durableJobs) check(ctx context.Context, at caller, n int) error {
 	for i := 1; i <= n; i++ {
 		id, _ := d.ids.Load(i)
 		job, err := at.Client.Wait(ctx, id.(string))
-		if errors.Is(err, client.ErrNotFound) || err == nil && (job.State != "done" || job.Done != 2) {
-			return wrongf("job %s of item %d is %q with %d tasks done: %v", id, i, job.State, job.Done, err)
-		} else if err != nil {
-			return err
+		if err := acked.Job(job, err, digest(noise(i, 8)), digest(noise(i, 16))); err != nil {
+			return fmt.Errorf("item %d: %w", i, err)
 		}
 	}
 	return nil
@@ -446,11 +416,11 @@ func runProgram(ctx context.Context, at caller, n int) error {
 		got, err := io.ReadAll(file)
 		file.Close()
 		if results++; err != nil || !bytes.Equal(got, value) {
-			return wrongf("the program's copy of item %d has %d bytes, and differs: %v", n, len(got), err)
+			return acked.Wrongf("the program's copy of item %d has %d bytes, and differs: %v", n, len(got), err)
 		}
 	}
 	if results != 1 {
-		return wrongf("the list of item %d has %d results", n, results)
+		return acked.Wrongf("the list of item %d has %d results", n, results)
 	}
 	return nil
 }

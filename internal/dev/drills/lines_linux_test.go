@@ -14,6 +14,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
@@ -24,14 +25,13 @@ var lines = flag.Bool("lines", false, "measure large puts and gets over slow lin
 // TestLines measures how much of a line a large put and a large get fill, and how long small calls take beside them. The ring has
 // three peers. The one that puts has the line as its uplink, so two copies cross it. A guest behind such a line gets.
 func TestLines(t *testing.T) {
+	tier.Real(t)
 	if !*lines {
 		t.Skip("needs -lines")
 	}
-	binary, err := proctest.Build(t.TempDir())
-	wait.NoError(t, err)
 	for _, l := range []measuredLine{{4, 40 * time.Millisecond, 4 << 20}, {100, 100 * time.Millisecond, 128 << 20}} {
 		for _, transport := range [][2]string{{"tcp", "/tcp/4747"}, {"quic", "/udp/4747/quic-v1"}} {
-			t.Run(fmt.Sprintf("%dMbit/%s", l.mbit, transport[0]), func(t *testing.T) { l.measure(t, binary, transport[1]) })
+			t.Run(fmt.Sprintf("%dMbit/%s", l.mbit, transport[0]), func(t *testing.T) { l.measure(t, transport[1]) })
 		}
 	}
 }
@@ -42,7 +42,7 @@ type measuredLine struct {
 	size int // of the value, in bytes
 }
 
-func (l measuredLine) measure(t *testing.T, binary, port string) {
+func (l measuredLine) measure(t *testing.T, port string) {
 	wires, count := netns.NewWires(t, 4), 0
 	for a := range 3 {
 		wires.Place(a, a)
@@ -50,7 +50,7 @@ func (l measuredLine) measure(t *testing.T, binary, port string) {
 			wires.Link(a, b, netns.Wire{Delay: l.trip / 2})
 		}
 	}
-	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Init: []string{"--shards", "16"}, Setup: func(p *proctest.Peer) {
+	ring := proctest.Start(t, 3, proctest.Config{Init: []string{"--shards", "16"}, Setup: func(p *proctest.Peer) {
 		p.Netns, p.Listen = wires.Host(count), "/ip4/"+wires.Addr(count)+port
 		count++
 	}})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -32,7 +33,7 @@ type ring struct {
 }
 
 // newRing starts the ring that a drill needs, and returns when the workload has written some items of each kind.
-func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
+func newRing(t *testing.T, d drill, random *rand.Rand) *ring {
 	r := &ring{workload: newWorkload(t), random: random}
 	if d.wired {
 		r.wires = netns.NewWires(t, d.peers)
@@ -47,7 +48,7 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 		invite = []string{"--server"}
 	}
 	dir, files, count := t.TempDir(), newSecrets(t), 0
-	r.peers = proctest.Start(t, 0, proctest.Config{Binary: binary, Dir: dir, Invite: invite, Setup: func(p *proctest.Peer) {
+	r.peers = proctest.Start(t, 0, proctest.Config{Dir: dir, Invite: invite, Setup: func(p *proctest.Peer) {
 		p.Home = filepath.Join(dir, p.Name, "home")
 		if err := os.Mkdir(filepath.Dir(p.Home), 0o700); err != nil {
 			t.Fatal(err)
@@ -80,12 +81,13 @@ func newRing(t *testing.T, d drill, binary string, random *rand.Rand) *ring {
 	if d.peers >= 3 {
 		r.peers.Settle()
 	}
-	if first.Binary == binary {
+	if first.Binary == programs.Peer(t) {
 		r.addKinds(recentKinds)
 	}
 	r.start()
 	wait.Until(t, "the stream starts", func() error { return runStream(first, streamQuery) })
 	r.goesOn()
+	r.hasty = d.short // only now, so that the quick kinds have many items before the fault
 	return r
 }
 

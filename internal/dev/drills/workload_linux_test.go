@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -25,10 +26,14 @@ type workload struct {
 	t     *testing.T
 	kinds []kind
 	stop  func() // returns when the writers have ended
+	// hasty has goesOn cut the pauses of slow kinds short. That would overload a drill that calls it in a loop.
+	hasty bool
 
 	mu       sync.Mutex
 	sites    []*site // that get calls
 	acked    account
+	begun    account // the last items whose writes have begun
+	awaited  account // the items up to which slow kinds make haste
 	lastErr  []error // of each kind; nil if its last call succeeded
 	failures []failure
 	slowest  time.Duration // of the calls that succeeded since it was last reset
@@ -50,6 +55,8 @@ func newWorkload(t *testing.T) *workload {
 func (w *workload) addKinds(kinds []kind) {
 	w.kinds = append(w.kinds, kinds...)
 	w.acked = append(w.acked, make(account, len(kinds))...)
+	w.begun = append(w.begun, make(account, len(kinds))...)
+	w.awaited = append(w.awaited, make(account, len(kinds))...)
 	w.lastErr = append(w.lastErr, make([]error, len(kinds))...)
 }
 
@@ -77,13 +84,14 @@ func (w *workload) write(ctx context.Context, i int) {
 	for turn := i; ; turn++ {
 		w.mu.Lock()
 		at, n := w.sites[turn%len(w.sites)], w.acked[i]+1
+		w.begun[i] = max(w.begun[i], n)
 		w.mu.Unlock()
 		began := time.Now()
-		err := call(ctx, callTime, at, k.write, n)
+		err := call(ctx, callTime, at, w.ofKind(i, k.write), n)
 		if ctx.Err() != nil {
 			return
 		}
-		if errors.As(err, new(wrong)) || hasCode(err, client.CodeInternal) {
+		if acked.Wrong(err) || hasCode(err, client.CodeInternal) {
 			w.t.Errorf("%s, item %d at %s: %v", k.name, n, at.Name, err)
 			return
 		}
@@ -96,11 +104,35 @@ func (w *workload) write(ctx context.Context, i int) {
 			pause = min(pause, time.Second)
 		}
 		w.mu.Unlock()
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return
+		for ; pause > 0; pause -= quick {
+			select {
+			case <-time.After(quick):
+			case <-ctx.Done():
+				return
+			}
+			if w.isAwaited(i) {
+				break
+			}
 		}
+	}
+}
+
+// isAwaited reports whether goesOn waits for the next item of a kind.
+func (w *workload) isAwaited(i int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.acked[i] < w.awaited[i]
+}
+
+// ofKind returns the write or the check f of a kind, with a caller that knows how far that kind has come.
+func (w *workload) ofKind(i int, f func(context.Context, caller, int) error) func(context.Context, caller, int) error {
+	return func(ctx context.Context, at caller, n int) error {
+		at.begun = func() int {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return w.begun[i]
+		}
+		return f(ctx, at, n)
 	}
 }
 
@@ -112,7 +144,7 @@ func call(ctx context.Context, limit time.Duration, at *site, f func(context.Con
 	if err != nil {
 		return err
 	}
-	return f(ctx, caller{c, at}, n)
+	return f(ctx, caller{Client: c, site: at}, n)
 }
 
 // account returns what has been acknowledged so far.
@@ -134,7 +166,11 @@ func (w *workload) goesOn() {
 		defer w.mu.Unlock()
 		var stuck []error
 		for i, k := range w.kinds {
-			if w.acked[i] < before[i]+2 { // the first may have been under way
+			want := before[i] + 2 // the first may have been under way
+			if w.hasty {
+				w.awaited[i] = want
+			}
+			if w.acked[i] < want {
 				stuck = append(stuck, fmt.Errorf("%s: %v", k.name, w.lastErr[i]))
 			}
 		}
@@ -143,15 +179,15 @@ func (w *workload) goesOn() {
 }
 
 // check reads all items of an account at a peer. A call that gets no answer is made again; a wrong answer is final.
-func (w *workload) check(at *site, acked account, except ...string) {
+func (w *workload) check(at *site, upTo account, except ...string) {
 	w.t.Helper()
 	for i, k := range w.kinds {
 		if slices.Contains(except, k.name) {
 			continue
 		}
 		wait.Until(w.t, k.name+" at "+at.Name, func() error {
-			err := call(w.t.Context(), time.Minute, at, k.check, acked[i])
-			if errors.As(err, new(wrong)) {
+			err := call(w.t.Context(), time.Minute, at, w.ofKind(i, k.check), upTo[i])
+			if acked.Wrong(err) {
 				w.t.Errorf("%s at %s: %v", k.name, at.Name, err)
 				return nil
 			} else if err != nil {

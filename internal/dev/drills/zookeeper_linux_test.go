@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/chorus-net/chorus/internal/acked"
 )
 
 // createNode creates a sequential node, and counts it in the version of its parent. So item n is the child with the number n-1.
@@ -27,7 +29,7 @@ func createNode(ctx context.Context, at caller, n int) error {
 		case err != nil || int(stat.Version) >= n:
 			return err
 		case int(stat.Version) != n-1:
-			return wrongf("the parent has version %d before item %d", stat.Version, n)
+			return acked.Wrongf("the parent has version %d before item %d", stat.Version, n)
 		}
 		_, err = c.Multi(
 			&zk.SetDataRequest{Path: "/items", Version: stat.Version},
@@ -43,19 +45,19 @@ func checkNodes(ctx context.Context, at caller, n int) error {
 		}
 		children, stat, err := c.Children("/items")
 		if errors.Is(err, zk.ErrNoNode) {
-			return wrongf("the parent is lost")
+			return acked.Wrongf("the parent is lost")
 		} else if err != nil {
 			return err
 		}
 		if int(stat.Version) != len(children) || int(stat.Cversion) != len(children) {
-			return wrongf("the parent of %d children has version %d, and %d changes of children", len(children), stat.Version, stat.Cversion)
+			return acked.Wrongf("the parent of %d children has version %d, and %d changes of children", len(children), stat.Version, stat.Cversion)
 		}
 		for i, child := range children {
 			number, _ := strconv.Atoi(strings.TrimPrefix(child, "n"))
 			children[i] = name(number + 1)
 		}
 		slices.Sort(children)
-		return hasAll(children, n)
+		return acked.Sequence(children, n, at.begun())
 	})
 }
 
@@ -86,7 +88,7 @@ func checkFamilies(ctx context.Context, at caller, n int) error {
 	return eachNode(ctx, at, n, func(c *zk.Conn, i int) error {
 		children, stat, err := c.Children("/family" + name(i))
 		if errors.Is(err, zk.ErrNoNode) || err == nil && (len(children) != familySize(i) || int(stat.NumChildren) != len(children)) {
-			return wrongf("item %d has %d of %d children, and the stat %+v: %v", i, len(children), familySize(i), stat, err)
+			return acked.Wrongf("item %d has %d of %d children, and the stat %+v: %v", i, len(children), familySize(i), stat, err)
 		}
 		return err
 	})
@@ -108,7 +110,7 @@ func checkGuarded(ctx context.Context, at caller, n int) error {
 		case errors.Is(err, zk.ErrNoAuth):
 			return nil
 		case err == nil, errors.Is(err, zk.ErrNoNode):
-			return wrongf("item %d is lost, or its access list: %v", i, err)
+			return acked.Wrongf("item %d is lost, or its access list: %v", i, err)
 		default:
 			return err
 		}

@@ -7,19 +7,20 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 var (
 	// ErrLost means that a key was not found, although a write of it was acknowledged.
-	ErrLost = errors.New("an acknowledged write is lost")
+	ErrLost = acked.ErrLost
 	// ErrStale means that a read returned an older number than one that was acknowledged, or one that was never written.
-	ErrStale = errors.New("a read is stale")
+	ErrStale = acked.ErrStale
 )
 
 // Wrong reports whether an error says that a read returned what it must not. Other errors are of calls that
 // were not answered.
-func Wrong(err error) bool { return errors.Is(err, ErrLost) || errors.Is(err, ErrStale) }
+func Wrong(err error) bool { return acked.Wrong(err) }
 
 // Peer is whoever keeps keys: an overlay.Node, or a client of one.
 type Peer interface {
@@ -51,17 +52,11 @@ func (k *Key) Put(ctx context.Context, p Peer, opts ...client.PutOption) (client
 func (k *Key) Get(ctx context.Context, p Peer, opts ...client.GetOption) error {
 	least := k.acked.Load()
 	record, err := p.Get(ctx, k.Name, opts...)
-	if errors.Is(err, client.ErrNotFound) {
-		if least == 0 {
-			return nil
-		}
-		return fmt.Errorf("%w: %s is not found, %d was acknowledged", ErrLost, k.Name, least)
+	switch err = acked.Counter(record.Value, err, least, k.last.Load()); {
+	case errors.Is(err, acked.ErrInvented):
+		return fmt.Errorf("%s: %w: %w", k.Name, ErrStale, err)
+	case Wrong(err):
+		return fmt.Errorf("%s: %w", k.Name, err)
 	}
-	if err != nil {
-		return err
-	}
-	if n, err := strconv.ParseInt(string(record.Value), 10, 64); err != nil || n < least || n > k.last.Load() {
-		return fmt.Errorf("%w: %s is %q, %d was acknowledged", ErrStale, k.Name, record.Value, least)
-	}
-	return nil
+	return err
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -106,7 +107,10 @@ func (c *counter) step(ctx context.Context, at *overlay.Node) error {
 func (c *counter) wrong(ctx context.Context, at *overlay.Node) (int, string, error) {
 	now, err := c.read(ctx, at, c.key)
 	n, _ := strconv.Atoi(now.value)
-	return max(c.made-n, 0) + max(n-c.made-c.maybe, 0), fmt.Sprintf("%s is %d after %d to %d additions", c.key, n, c.made, c.made+c.maybe), err
+	if wrong := acked.Number(n, c.made, c.made+c.maybe); wrong != nil {
+		return max(c.made-n, n-c.made-c.maybe), fmt.Sprintf("%s: %v", c.key, wrong), err
+	}
+	return 0, "", err
 }
 
 // lock is a lock that callers hold in turns.
@@ -261,13 +265,9 @@ func (q *queue) wrong(ctx context.Context, at *overlay.Node) (n int, first strin
 		more = len(keys) == page
 	}
 	for item := range q.put {
-		times := q.got[item]
-		if left[item] {
-			times++
-		}
-		if times > 1 || times == 0 && !q.maybe[item] {
+		if wrong := acked.Removed(acked.Removal{Acked: q.got[item], Unsure: q.maybe[item], Present: left[item]}); wrong != nil {
 			if n++; n == 1 {
-				first = fmt.Sprintf("%s was taken out or is left %d times", item, times)
+				first = fmt.Sprintf("%s: %v", item, wrong)
 			}
 		}
 	}

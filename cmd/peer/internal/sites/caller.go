@@ -3,13 +3,12 @@ package sites
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/chorus-net/chorus/netsim/cluster/checker"
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/overlay"
 )
 
@@ -99,7 +98,7 @@ func (c *caller) repeat(ctx context.Context, op operation, at *overlay.Node, n i
 		err := op.call(bounded, at, n)
 		cancel()
 		switch {
-		case errors.Is(err, checker.ErrLost):
+		case acked.Wrong(err):
 			c.note(c.lost, op, at, n, err)
 			o.succeeded = true
 		case err == nil:

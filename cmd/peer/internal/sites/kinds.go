@@ -10,9 +10,10 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/chorus-net/chorus/netsim/cluster/checker"
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -24,7 +25,7 @@ const (
 	usualPause = 200 * time.Millisecond
 )
 
-// call does something with item n of a series. Its error wraps checker.ErrLost if an acknowledged item is missing or differs.
+// call does something with item n of a series. acked.Wrong holds for its error if an acknowledged item is missing or differs.
 type call func(ctx context.Context, at *overlay.Node, n int) error
 
 // operation is a call with the name under which it is reported.
@@ -55,14 +56,6 @@ func newKinds(site string) []kind {
 	}
 }
 
-// found returns the error of a read that had to find an acknowledged item. right says whether its answer was the item.
-func found(right bool, err error) error {
-	if errors.Is(err, client.ErrNotFound) || err == nil && !right {
-		return checker.ErrLost
-	}
-	return err
-}
-
 // keys is the prefix of a series of keys, plain or ordered.
 type keys string
 
@@ -75,20 +68,23 @@ func (k keys) put(ctx context.Context, at *overlay.Node, n int) error {
 
 func (k keys) get(ctx context.Context, at *overlay.Node, n int) error {
 	r, err := at.Get(ctx, k.key(n))
-	return found(string(r.Value) == strconv.Itoa(n), err)
+	return acked.Value(r.Value, err, []byte(strconv.Itoa(n)))
 }
 
 // getOne accepts that the key is missing, since the replica that it asks may be behind.
 func (k keys) getOne(ctx context.Context, at *overlay.Node, n int) error {
-	if _, err := at.Get(ctx, k.key(n), client.WithR(client.LevelOne)); !errors.Is(err, client.ErrNotFound) {
-		return err
+	if r, err := at.Get(ctx, k.key(n), client.WithR(client.LevelOne)); !errors.Is(err, client.ErrNotFound) {
+		return acked.Value(r.Value, err, []byte(strconv.Itoa(n)))
 	}
 	return nil
 }
 
 func (k keys) list(ctx context.Context, at *overlay.Node, n int) error {
 	names, err := at.List(ctx, fmt.Sprint(k, "/", n, "/"), "", 10)
-	return found(len(names) == 1, err)
+	if err != nil {
+		return acked.Found(err)
+	}
+	return acked.Number(len(names), 1, 1)
 }
 
 // largeValues is the prefix of a series of large values.
@@ -109,21 +105,23 @@ func (l largeValues) put(ctx context.Context, at *overlay.Node, n int) error {
 func (l largeValues) get(ctx context.Context, at *overlay.Node, n int) error {
 	stream, err := at.GetStream(ctx, keys(l).key(n))
 	if err != nil {
-		return found(false, err)
+		return acked.Found(err)
 	}
 	defer stream.Close()
 	value, err := io.ReadAll(stream)
-	return found(bytes.Equal(value, l.value(n)), err)
+	return acked.Value(value, err, l.value(n))
 }
 
 // register holds the number of the last item.
 type register struct {
 	key     string
 	version uint64
-	unsure  bool // the last change failed, and may have been made all the same
+	begun   atomic.Int64 // the last item whose change has begun
+	unsure  bool         // the last change failed, and may have been made all the same
 }
 
 func (r *register) change(ctx context.Context, at *overlay.Node, n int) error {
+	r.begun.Store(int64(n))
 	if r.unsure {
 		now, err := at.ReadRegister(ctx, r.key)
 		if err != nil {
@@ -138,8 +136,7 @@ func (r *register) change(ctx context.Context, at *overlay.Node, n int) error {
 
 func (r *register) read(ctx context.Context, at *overlay.Node, n int) error {
 	now, err := at.ReadRegister(ctx, r.key)
-	last, _ := strconv.Atoi(string(now.Value)) // 0 if there is no value
-	return found(last >= n, err)
+	return acked.Register(now, err, n, int(r.begun.Load()))
 }
 
 // lock is taken once for each item. Its token has to rise.
@@ -157,7 +154,7 @@ func (l *lock) use(ctx context.Context, at *overlay.Node, _ int) error {
 	l.token = held.Token().Revision
 	err = held.Unlock(ctx)
 	if l.token <= before {
-		return checker.ErrLost
+		return acked.ErrLost
 	}
 	return err
 }
@@ -174,9 +171,9 @@ func (e events) append(ctx context.Context, at *overlay.Node, n int) error {
 
 func (e events) read(ctx context.Context, at *overlay.Node, n int) error {
 	for got, err := range at.ReadTable(ctx, client.ReadTableSpec{Table: string(e), From: int64(n)}) {
-		return found(bytes.Equal(got.Data, event(n)), err)
+		return acked.Value(got.Data, err, event(n))
 	}
-	return checker.ErrLost
+	return acked.ErrLost
 }
 
 // jobs remembers the ID of the durable job of each item.
@@ -193,8 +190,8 @@ func (j *jobs) submit(ctx context.Context, at *overlay.Node, n int) error {
 func (j *jobs) wait(ctx context.Context, at *overlay.Node, n int) error {
 	id, known := j.ids.Load(n)
 	if !known {
-		return checker.ErrLost
+		return acked.ErrLost
 	}
 	job, err := at.Wait(ctx, id.(string))
-	return found(job.Done == 1, err)
+	return acked.Job(job, err, fmt.Appendf(nil, "%x", sha256.Sum256(event(n))))
 }

@@ -9,28 +9,18 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/netsim/cluster"
-	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay"
 )
 
 const trip = 100 * time.Millisecond
-
-// virtual runs a test in virtual time.
-func virtual(t *testing.T, test func(*testing.T)) {
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
-	synctest.Test(t, func(t *testing.T) {
-		defer time.Sleep(10 * time.Minute) // goroutines that end by a timer must do so before the bubble ends
-		test(t)
-	})
-}
 
 // mustRun runs servers with zones on sites that are one trip apart. Nothing may be lost.
 func mustRun(t *testing.T, peers string, before, away time.Duration) Result {
@@ -46,7 +36,10 @@ func mustRun(t *testing.T, peers string, before, away time.Duration) Result {
 }
 
 // With three sites each operation goes on while one is lost, and takes at most the round trips that the manual names.
-func TestRoundTrips(t *testing.T) { virtual(t, testRoundTrips) }
+func TestRoundTrips(t *testing.T) {
+	tier.Long(t)
+	bubble.Parallel(t, testRoundTrips)
+}
 
 func testRoundTrips(t *testing.T) {
 	page, err := os.ReadFile("../../../../docs/sites.md")
@@ -69,7 +62,10 @@ func testRoundTrips(t *testing.T) {
 }
 
 // The site with two of three replicas is lost. The report shows that calls stood still until it was back.
-func TestTwoSites(t *testing.T) { virtual(t, testTwoSites) }
+func TestTwoSites(t *testing.T) {
+	tier.Long(t)
+	bubble.Parallel(t, testTwoSites)
+}
 
 func testTwoSites(t *testing.T) {
 	const away = 15 * time.Second
@@ -115,7 +111,7 @@ func TestNotTried(t *testing.T) {
 }
 
 // Each kind notices an item that counts as acknowledged and is not there.
-func TestLossIsSeen(t *testing.T) { virtual(t, testLossIsSeen) }
+func TestLossIsSeen(t *testing.T) { bubble.Parallel(t, testLossIsSeen) }
 
 func testLossIsSeen(t *testing.T) {
 	host := memnet.New().Host(0)
@@ -131,7 +127,7 @@ func testLossIsSeen(t *testing.T) {
 		}
 		c := &caller{kind: k, callTime: time.Minute, acked: 2, lost: map[int]error{}, unread: map[int]error{}}
 		wait.NoError(t, k.operations[0].call(t.Context(), at, 1))
-		if c.check(t.Context(), at); len(c.lost) != 1 || !errors.Is(c.lost[2], checker.ErrLost) {
+		if c.check(t.Context(), at); len(c.lost) != 1 || !errors.Is(c.lost[2], acked.ErrLost) && !errors.Is(c.lost[2], acked.ErrStale) {
 			t.Errorf("%s: lost %v, unread %v", k.operations[1].name, c.lost, c.unread)
 		}
 		r.callers = append(r.callers, c)
