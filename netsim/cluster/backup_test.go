@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
@@ -43,8 +46,8 @@ func startWriters(ctx context.Context, node *overlay.Node, keys int) *writers {
 // TestBackupUnderLoad makes a backup while keys are written and a peer dies, and makes the ring anew of it. Then the old
 // peers come back with what they have that is newer.
 func TestBackupUnderLoad(t *testing.T) {
+	tier.Real(t) // RestoreHome looks for the ring over the system's network
 	t.Parallel()
-	long(t)
 	const still, busy = 500, 8
 	dir := t.TempDir()
 	c, ctx := start(t, cluster.Settings{Peers: 5, Dir: dir})
@@ -131,9 +134,8 @@ func TestBackupUnderLoad(t *testing.T) {
 	readAll(t, ctx, n, "own/", 20)
 	for i, least := range before {
 		rec, err := n.Get(ctx, w.keys[i].Name)
-		var v int64
-		if _, bad := fmt.Sscan(string(rec.Value), &v); err != nil || bad != nil || v < least {
-			t.Errorf("%s is %q, %v; %d was acknowledged before the backup", rec.Key, rec.Value, err, least)
+		if err := acked.Counter(rec.Value, err, least, math.MaxInt64); err != nil {
+			t.Errorf("%s in the backup: %v", w.keys[i].Name, err)
 		}
 	}
 	if reg, err := n.ReadRegister(ctx, "leader"); err != nil || reg.Version != 1 || string(reg.Value) != "ada" {

@@ -6,20 +6,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
 )
 
-var kills = flag.Int("kills", 5, "how many owners of durable jobs TestDurableKills kills")
+var kills = flag.Int("kills", tier.Size(2, 5), "how many owners of durable jobs TestDurableKills kills")
 
 // Owners of durable jobs are killed at any time, from the moment that the job was
 // taken on: each job ends, with one right result for each task.
-func TestDurableKills(t *testing.T) {
+func TestDurableKills(t *testing.T) { bubble.Parallel(t, testDurableKills) }
+
+func testDurableKills(t *testing.T) {
 	long(t)
-	t.Parallel()
 	ctx := t.Context()
 	c, _ := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{Workers: 2, ReplaceAfter: time.Minute}})
 	rng := seeded.Rand(t)
@@ -65,10 +69,8 @@ func TestDurableKills(t *testing.T) {
 			continued++
 		}
 		allDone(t, job)
-		for i, r := range job.Results {
-			if string(r.Output) != string(spec.Inputs[i]) {
-				t.Errorf("trial %d: task %d put out %q", trial, i, r.Output)
-			}
+		if err := acked.Job(job, nil, spec.Inputs...); err != nil {
+			t.Errorf("trial %d: %v", trial, err)
 		}
 		if _, err := c.Restart(ctx, victim); err != nil {
 			t.Fatal(err)
@@ -81,9 +83,10 @@ func TestDurableKills(t *testing.T) {
 
 // While the network is split both parts may hold the owner of a durable job to be theirs.
 // Results are committed once, and both parts see the same ones in the end.
-func TestDurablePartition(t *testing.T) {
+func TestDurablePartition(t *testing.T) { bubble.Parallel(t, testDurablePartition) }
+
+func testDurablePartition(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c, starting := start(t, cluster.Settings{
 		Peers:   5,
 		Network: &simnet.Settings{Latency: 2 * time.Millisecond, Seed: 5},
@@ -142,9 +145,10 @@ func TestDurablePartition(t *testing.T) {
 
 // One pair of peers cannot reach each other, and a third reaches both: each has a durable job,
 // and the other keeps its register. Neither takes the other's job away from it for ever.
-func TestDurablePair(t *testing.T) {
+func TestDurablePair(t *testing.T) { bubble.Parallel(t, testDurablePair) }
+
+func testDurablePair(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c, starting := start(t, cluster.Settings{
 		Peers:   3,
 		Network: &simnet.Settings{Latency: 2 * time.Millisecond, Seed: 5},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -15,9 +16,10 @@ import (
 
 // A ring of one keeps keys by itself and says so; while it grows to five,
 // every acknowledged write is readable at every peer, and no call fails.
-func TestGrow(t *testing.T) {
+func TestGrow(t *testing.T) { bubble.Parallel(t, testGrow) }
+
+func testGrow(t *testing.T) {
 	long(t)
-	t.Parallel()
 	began := time.Now()
 	c, ctx := start(t, cluster.Settings{Peers: 1, Dir: t.TempDir(), Node: overlay.Config{ReplaceAfter: time.Second}})
 	first := c.Nodes()[0]

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -21,10 +21,8 @@ import (
 // up to the limits.
 func TestKeys(t *testing.T) {
 	t.Parallel()
-	c, ctx := start(t, cluster.Settings{Peers: 4})
-	nodes := c.Nodes()
 
-	t.Run("odd bytes", func(t *testing.T) {
+	inRing(t, "odd bytes", 4, func(t *testing.T, ctx context.Context, nodes []*overlay.Node) {
 		for i, key := range []string{
 			"plain", "/", "//", "/leading", "ns/", "a/b/c", "ü/ß∂", "line\nbreak", "nul\x00byte", " ", "日本/語", "'\"\\$(x)",
 			strings.Repeat("k", 1024), strings.Repeat("n", 1000) + "/" + strings.Repeat("k", 23),
@@ -51,7 +49,7 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
-	t.Run("limits", func(t *testing.T) {
+	inRing(t, "limits", 4, func(t *testing.T, ctx context.Context, nodes []*overlay.Node) {
 		full := bytes.Repeat([]byte{7}, 512<<10)
 		if _, err := nodes[0].Put(ctx, "full", full); err != nil {
 			t.Error(err)
@@ -93,7 +91,7 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
-	t.Run("delete", func(t *testing.T) {
+	inRing(t, "delete", 4, func(t *testing.T, ctx context.Context, nodes []*overlay.Node) {
 		if _, err := nodes[0].Delete(ctx, "never was"); err != nil {
 			t.Errorf("delete what is not there: %v", err)
 		}
@@ -112,7 +110,7 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
-	t.Run("expiry", func(t *testing.T) {
+	inRing(t, "expiry", 4, func(t *testing.T, ctx context.Context, nodes []*overlay.Node) {
 		if _, err := nodes[0].Put(ctx, "ttl/long", nil, overlay.WithTTL(time.Hour)); err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +141,7 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
-	t.Run("list", func(t *testing.T) {
+	inRing(t, "list", 4, func(t *testing.T, ctx context.Context, nodes []*overlay.Node) {
 		var want []string
 		for i := range 150 {
 			want = append(want, fmt.Sprintf("list/%03d", i))

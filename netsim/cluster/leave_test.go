@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -16,9 +17,10 @@ import (
 // Peers leave one after the other while others write and read: each hands over
 // all of its shards and gives its tasks back before Leave returns, until one
 // is left, which refuses.
-func TestLeave(t *testing.T) {
+func TestLeave(t *testing.T) { bubble.Parallel(t, testLeave) }
+
+func testLeave(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const keys = 40
 	c, ctx := start(t, cluster.Settings{Peers: 4, Dir: t.TempDir(), Node: overlay.Config{Workers: 2}})
 	first := c.Nodes()[0]
@@ -71,9 +73,10 @@ func TestLeave(t *testing.T) {
 
 // Two of five peers leave at the same time, and one of them comes back later
 // with what it still has on its disk.
-func TestLeaveTogether(t *testing.T) {
+func TestLeaveTogether(t *testing.T) { bubble.Parallel(t, testLeaveTogether) }
+
+func testLeaveTogether(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const keys = 40
 	c, ctx := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{ReplaceAfter: time.Second}})
 	put(t, ctx, c.Live(), "l/", keys)
@@ -119,8 +122,9 @@ func TestLeaveTogether(t *testing.T) {
 }
 
 // A leave that cannot be completed in time says why, and the peer stays.
-func TestLeaveWithoutQuorum(t *testing.T) {
-	t.Parallel()
+func TestLeaveWithoutQuorum(t *testing.T) { bubble.Parallel(t, testLeaveWithoutQuorum) }
+
+func testLeaveWithoutQuorum(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 3})
 	put(t, ctx, c.Live(), "l/", 20)
 	settled(t, ctx, c, "l/", 20, 3)

@@ -6,21 +6,24 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
 
 var (
 	verbose = flag.Bool("log", false, "print what happens at the peers")
-	soak    = flag.Duration("soak", 0, "how long TestSoak lasts; 0: a few seconds")
+	soak    = flag.Duration("soak", 0, "how long TestSoak, TestSoakOnLoopback and TestRegisters last; 0: a few seconds")
 )
 
 func TestMain(m *testing.M) {
@@ -34,26 +37,59 @@ var leaks = []goleak.Option{
 	goleak.IgnoreAnyFunction("go.opencensus.io/stats/view.(*worker).start"),
 }
 
-// patience bounds every wait for something that happens by itself. Machines
-// that run tests are at times busy with something else.
+// patience bounds every wait for something that happens by itself.
 const patience = 3 * time.Minute
 
-// long leaves a test that takes more than two seconds or so out of short runs.
+// refusalTime is how long a call without a quorum may take.
+const refusalTime = 11 * time.Second
+
+// long leaves a test that takes much processor time out of short runs.
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes seconds")
+		t.Skip("takes much processor time")
 	}
 }
 
+const (
+	mostPeers = 7 // of a cluster on the network in memory
+	// delay lies between two of them. Without it a call would take no time, and no fault would meet one that is under way.
+	delay = time.Millisecond
+)
+
+// on returns cfg for a peer on a host. It listens at a new port, unless cfg names one of that host.
+func on(host *memnet.Host, cfg overlay.Config) overlay.Config {
+	prefix := "/ip4/" + host.IP().String() + "/tcp/"
+	if cfg.Network = host; len(cfg.Listen) == 0 || !strings.HasPrefix(cfg.Listen[0], prefix) {
+		cfg.Listen = []string{prefix + "0"}
+	}
+	return cfg
+}
+
+// elsewhere returns cfg for a peer on a new host.
+func elsewhere(t *testing.T, cfg overlay.Config) overlay.Config {
+	return on(bubble.NetworkOf(t).NewHost(), cfg)
+}
+
 // start starts peers, waits until they agree on the ring, and stops them at the
-// end of the test.
+// end of the test. In virtual time the network in memory takes the place of loopback.
 func start(t *testing.T, s cluster.Settings) (*cluster.Cluster, context.Context) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	t.Cleanup(cancel)
 	if s.Node.Shards == 0 {
 		s.Node.Shards = 16
+	}
+	if network := bubble.NetworkOf(t); network != nil && s.Network == nil {
+		hosts := make([]*memnet.Host, mostPeers)
+		for i := range hosts {
+			hosts[i] = network.NewHost()
+			network.Place(i, hosts[i])
+			for j := range i {
+				network.Link(i, j, memnet.Line{Delay: delay})
+			}
+		}
+		s.Edit = func(i int, c *overlay.Config) { *c = on(hosts[i], *c) }
 	}
 	if *verbose {
 		s.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -67,6 +103,14 @@ func start(t *testing.T, s cluster.Settings) (*cluster.Cluster, context.Context)
 	})
 	agree(t, c)
 	return c, ctx
+}
+
+// inRing runs a subtest in virtual time, with a ring of its own.
+func inRing(t *testing.T, name string, peers int, test func(*testing.T, context.Context, []*overlay.Node)) {
+	bubble.Sub(t, name, func(t *testing.T) {
+		c, ctx := start(t, cluster.Settings{Peers: peers})
+		test(t, ctx, c.Nodes())
+	})
 }
 
 // agree waits until the running peers see one ring of themselves.

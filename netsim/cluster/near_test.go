@@ -2,10 +2,10 @@ package cluster_test
 
 import (
 	"fmt"
-	"math"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -14,10 +14,9 @@ import (
 
 // TestReadsPreferNear reads, from a peer that is no voter, a key of which one
 // voter is far away and two are near: the far one must not be waited for.
-func TestReadsPreferNear(t *testing.T) {
-	if testing.Short() {
-		t.Skip("real time")
-	}
+func TestReadsPreferNear(t *testing.T) { bubble.Parallel(t, testReadsPreferNear) }
+
+func testReadsPreferNear(t *testing.T) {
 	const (
 		near = time.Millisecond
 		far  = 200 * time.Millisecond
@@ -70,30 +69,27 @@ func TestReadsPreferNear(t *testing.T) {
 }
 
 // slowest reads the keys at the first peer and returns how long the one took that is slowest to
-// read. Each is read three times, of which the quickest counts: a busy machine holds up reads, too.
+// read.
 func slowest(t *testing.T, c *cluster.Cluster, keys []string) time.Duration {
 	t.Helper()
 	var most time.Duration
 	for _, key := range keys {
-		least := time.Duration(math.MaxInt64)
 		for range 3 {
 			began := time.Now()
 			if _, err := c.Nodes()[0].Get(t.Context(), key, overlay.WithR(overlay.Quorum)); err != nil {
 				t.Fatal(err)
 			}
-			least = min(least, time.Since(began))
+			most = max(most, time.Since(began))
 		}
-		most = max(most, least)
 	}
 	return most
 }
 
 // TestAgreementOfDistantPeers asks who agrees on the ring as soon as all do, when nobody can have
 // told so yet: the peers are asked, and their answers waited for.
-func TestAgreementOfDistantPeers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("real time")
-	}
+func TestAgreementOfDistantPeers(t *testing.T) { bubble.Parallel(t, testAgreementOfDistantPeers) }
+
+func testAgreementOfDistantPeers(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 5, Network: &simnet.Settings{Latency: 100 * time.Millisecond}})
 	agree(t, c)
 	for _, n := range c.Live() {

@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
@@ -21,13 +23,14 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-var histories = flag.Int("histories", 2, "how many histories TestOrderedHistories makes")
+var histories = flag.Int("histories", tier.Size(1, 2), "how many histories TestOrderedHistories makes")
 
 // Whatever is killed, restarted, split and moved, an ordered namespace stays what it promises. Its keys are linearizable.
 // Those who watch it see each change once and in order, at whichever peers. No lock passes on before its time.
-func TestOrderedHistories(t *testing.T) {
+func TestOrderedHistories(t *testing.T) { bubble.Parallel(t, testOrderedHistories) }
+
+func testOrderedHistories(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c, _ := start(t, cluster.Settings{
 		Peers:   5,
 		Dir:     t.TempDir(),

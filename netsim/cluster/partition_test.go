@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
@@ -15,9 +16,10 @@ import (
 // Over a network with latency and loss, split into three and two peers, the
 // larger part goes on and the smaller one refuses. When the split ends they are
 // one ring again, and nothing that was acknowledged is lost.
-func TestPartition(t *testing.T) {
+func TestPartition(t *testing.T) { bubble.Parallel(t, testPartition) }
+
+func testPartition(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const keys = 30
 	c, ctx := start(t, cluster.Settings{
 		Peers:   5,
@@ -39,7 +41,7 @@ func TestPartition(t *testing.T) {
 			if !errors.Is(err, overlay.ErrQuorum) {
 				t.Errorf("put in the minority: %v", err)
 			}
-			if took := time.Since(began); took > patience {
+			if took := time.Since(began); took > refusalTime {
 				t.Errorf("put in the minority took %v", took)
 			}
 		})
@@ -85,9 +87,10 @@ func TestPartition(t *testing.T) {
 
 // With three replicas, either part of a split ring may hold the majority of a
 // shard. They never both write to it.
-func TestPartitionHasOneMajority(t *testing.T) {
+func TestPartitionHasOneMajority(t *testing.T) { bubble.Parallel(t, testPartitionHasOneMajority) }
+
+func testPartitionHasOneMajority(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const keys = 40
 	c, ctx := start(t, cluster.Settings{
 		Peers:   5,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -18,9 +19,10 @@ import (
 // Without two of three voters nothing is written or promised, errors say who is
 // missing, and a read that asks for one voter still works. Once they are back, so
 // is everything.
-func TestQuorumLostAndBack(t *testing.T) {
+func TestQuorumLostAndBack(t *testing.T) { bubble.Parallel(t, testQuorumLostAndBack) }
+
+func testQuorumLostAndBack(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const keys = 40
 	c, ctx := start(t, cluster.Settings{Peers: 3, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "q/", keys)
@@ -35,7 +37,7 @@ func TestQuorumLostAndBack(t *testing.T) {
 
 	began := time.Now()
 	_, err := survivor.Put(ctx, "lost", []byte("too late"))
-	if took := time.Since(began); took > patience {
+	if took := time.Since(began); took > refusalTime {
 		t.Errorf("a put without a quorum took %v", took)
 	}
 	missing := func(verb string, err error) {
@@ -117,8 +119,7 @@ func TestReplace(t *testing.T) {
 	long(t)
 	const keys = 40
 	cfg := overlay.Config{ReplaceAfter: time.Second}
-	t.Run("of four", func(t *testing.T) {
-		t.Parallel()
+	bubble.Sub(t, "of four", func(t *testing.T) {
 		c, ctx := start(t, cluster.Settings{Peers: 4, Node: cfg})
 		put(t, ctx, c.Live(), "r/", keys)
 		settled(t, ctx, c, "r/", keys, 3)
@@ -140,8 +141,7 @@ func TestReplace(t *testing.T) {
 			}
 		}
 	})
-	t.Run("of three", func(t *testing.T) {
-		t.Parallel()
+	bubble.Sub(t, "of three", func(t *testing.T) {
 		c, ctx := start(t, cluster.Settings{Peers: 3, Node: cfg})
 		put(t, ctx, c.Live(), "r/", keys)
 		settled(t, ctx, c, "r/", keys, 3)

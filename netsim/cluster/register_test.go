@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/history"
@@ -49,13 +51,14 @@ func (x *swappers) run(ctx context.Context, caller int) {
 			known[key] = reg.Version
 		}
 		// No longer than it takes here: a side that cannot answer holds nobody up for long, and
-		// a machine that is slow is given the time that it needs.
+		// a ring that is slow is given the time that it needs.
 		if call.Err() != nil {
 			wait = min(2*wait, longest)
 		} else {
 			wait = shortest
 		}
 		cancel()
+		time.Sleep(seeded.Duration(tier.Size(200*time.Millisecond, 10*time.Millisecond))) // a call may fail at once, and virtual time has to pass
 	}
 }
 
@@ -76,13 +79,14 @@ func (x *swappers) goOn(t *testing.T, n int) {
 
 // Whatever is killed, restarted, split and moved, what callers are told of registers is
 // what single registers would tell.
-func TestRegisters(t *testing.T) {
+func TestRegisters(t *testing.T) { bubble.Parallel(t, testRegisters) }
+
+func testRegisters(t *testing.T) {
 	rounds := int(*soak / (8 * time.Second))
 	if rounds == 0 {
 		long(t)
 		rounds = 1
 	}
-	t.Parallel()
 	ctx := t.Context()
 	c, _ := start(t, cluster.Settings{
 		Peers:   5,

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -20,8 +21,9 @@ import (
 
 // A peer that was down while the others wrote catches up after its restart
 // although nobody reads: what it then holds alone is complete.
-func TestRestartCatchesUp(t *testing.T) {
-	t.Parallel()
+func TestRestartCatchesUp(t *testing.T) { bubble.Parallel(t, testRestartCatchesUp) }
+
+func testRestartCatchesUp(t *testing.T) {
 	const keys = 60
 	c, ctx := start(t, cluster.Settings{Peers: 3, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "before/", keys)
@@ -80,8 +82,9 @@ func TestRestartCatchesUp(t *testing.T) {
 }
 
 // The first peer finds the others again, although all have moved to other ports while it was down.
-func TestFirstPeerFindsMovedOnes(t *testing.T) {
-	t.Parallel()
+func TestFirstPeerFindsMovedOnes(t *testing.T) { bubble.Parallel(t, testFirstPeerFindsMovedOnes) }
+
+func testFirstPeerFindsMovedOnes(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 3, Dir: t.TempDir()})
 	if err := c.Kill(0); err != nil {
 		t.Fatal(err)
@@ -104,8 +107,9 @@ func TestFirstPeerFindsMovedOnes(t *testing.T) {
 }
 
 // Peers without a folder can be started again, too. Their disks take the time that they are told.
-func TestRestartInMemory(t *testing.T) {
-	t.Parallel()
+func TestRestartInMemory(t *testing.T) { bubble.Parallel(t, testRestartInMemory) }
+
+func testRestartInMemory(t *testing.T) {
 	const sync = 50 * time.Millisecond
 	var slow atomic.Bool
 	c, ctx := start(t, cluster.Settings{Peers: 1, SyncTime: func(int) time.Duration {
@@ -137,8 +141,9 @@ func TestRestartInMemory(t *testing.T) {
 // A peer that lost its disk comes back with its identity and nothing else. It
 // counts as another voter, gets its records anew, and nothing is lost though it
 // once had acknowledged them.
-func TestRestartWithoutDisk(t *testing.T) {
-	t.Parallel()
+func TestRestartWithoutDisk(t *testing.T) { bubble.Parallel(t, testRestartWithoutDisk) }
+
+func testRestartWithoutDisk(t *testing.T) {
 	const keys = 60
 	c, ctx := start(t, cluster.Settings{Peers: 3, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "disk/", keys)
@@ -180,9 +185,10 @@ func TestRestartWithoutDisk(t *testing.T) {
 
 // All peers of a ring stop and start again, at once and told of nobody: their
 // homes know the ring.
-func TestRestartAll(t *testing.T) {
+func TestRestartAll(t *testing.T) { bubble.Parallel(t, testRestartAll) }
+
+func testRestartAll(t *testing.T) {
 	long(t)
-	t.Parallel()
 	const keys = 60
 	c, ctx := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "all/", keys)
@@ -198,7 +204,7 @@ func TestRestartAll(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(began); took > patience {
+	if took := time.Since(began); took > time.Second {
 		t.Errorf("five peers stopped in %v", took)
 	}
 	if err := c.Close(); err != nil {
@@ -211,13 +217,7 @@ func TestRestartAll(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range nodes {
 		wg.Go(func() {
-			cfg := overlay.Config{Home: c.Home(i), Listen: listen[i]}
-			nodes[i], errs[i] = overlay.Join(ctx, cfg)
-			if errors.Is(errs[i], &client.Error{Code: client.CodePortInUse}) {
-				// Some connection of this machine got the port meanwhile. The others have theirs.
-				cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
-				nodes[i], errs[i] = overlay.Join(ctx, cfg)
-			}
+			nodes[i], errs[i] = overlay.Join(ctx, on(bubble.NetworkOf(t).Host(i), overlay.Config{Home: c.Home(i), Listen: listen[i]}))
 		})
 	}
 	wg.Wait()
@@ -253,9 +253,10 @@ func TestRestartAll(t *testing.T) {
 
 // A peer that belongs to a ring comes back although the address that it was
 // given does not answer; one that belongs to none says that nobody answers.
-func TestRestartWithoutContact(t *testing.T) {
+func TestRestartWithoutContact(t *testing.T) { bubble.Parallel(t, testRestartWithoutContact) }
+
+func testRestartWithoutContact(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c, ctx := start(t, cluster.Settings{Peers: 3, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "c/", 20)
 	contact := c.Nodes()[0].Addrs()
@@ -271,7 +272,7 @@ func TestRestartWithoutContact(t *testing.T) {
 		}
 	}
 	began := time.Now()
-	back, err := overlay.Join(ctx, overlay.Config{Home: c.Home(1), Peers: contact, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	back, err := overlay.Join(ctx, elsewhere(t, overlay.Config{Home: c.Home(1), Peers: contact}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -282,18 +283,19 @@ func TestRestartWithoutContact(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	began = time.Now()
-	_, err = overlay.Join(short, overlay.Config{Peers: contact, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	_, err = overlay.Join(short, elsewhere(t, overlay.Config{Peers: contact}))
 	if e := client.AsError(err); e == nil || e.Code != client.CodeNoAnswer {
 		t.Errorf("join by an address that does not answer: %v", err)
 	}
-	if took := time.Since(began); took > patience {
+	if took := time.Since(began); took > 3*time.Second {
 		t.Errorf("it took %v to notice", took)
 	}
 }
 
 // A ring of one is back at once: it has nobody to wait for.
-func TestRestartAlone(t *testing.T) {
-	t.Parallel()
+func TestRestartAlone(t *testing.T) { bubble.Parallel(t, testRestartAlone) }
+
+func testRestartAlone(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 1, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "one/", 20)
 	if err := c.Kill(0); err != nil {
@@ -304,18 +306,21 @@ func TestRestartAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("came back after %v", time.Since(began).Round(time.Millisecond))
+	if took := time.Since(began); took > time.Second {
+		t.Errorf("came back after %v", took)
+	}
 	readAll(t, ctx, back, "one/", 20)
 }
 
 // Close is idempotent and quick, refuses calls afterwards and frees the home;
 // while it runs, nobody else may have that.
-func TestCloseFreesHome(t *testing.T) {
-	t.Parallel()
+func TestCloseFreesHome(t *testing.T) { bubble.Parallel(t, testCloseFreesHome) }
+
+func testCloseFreesHome(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 2, Dir: t.TempDir()})
 	node := c.Nodes()[1]
 	again := func() error {
-		other, err := overlay.Join(ctx, overlay.Config{Home: c.Home(1), Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+		other, err := overlay.Join(ctx, elsewhere(t, overlay.Config{Home: c.Home(1)}))
 		if err == nil {
 			err = other.Close()
 		}
@@ -334,7 +339,7 @@ func TestCloseFreesHome(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if took := time.Since(began); took > patience {
+	if took := time.Since(began); took > time.Second {
 		t.Errorf("close took %v", took)
 	}
 	node.Kill()

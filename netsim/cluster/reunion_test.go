@@ -10,20 +10,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 	"github.com/chorus-net/chorus/overlay"
 )
 
-var split = flag.Duration("split", 0, "how long TestReunion splits the network, such as 1m; 0: not at all")
+var split = flag.Duration("split", time.Minute, "how long TestReunion splits the network")
 
 // Two halves of a ring that each lost a peer and gained one while the network
 // was split become one ring again. The log says how they met.
 func TestReunion(t *testing.T) {
-	if *split == 0 {
-		t.Skip("takes as long as -split says")
-	}
+	tier.Long(t)
+	bubble.Parallel(t, testReunion)
+}
+
+func testReunion(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{
 		Peers:   6,
 		Network: &simnet.Settings{Latency: 10 * time.Millisecond, Seed: 1},

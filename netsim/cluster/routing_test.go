@@ -17,27 +17,29 @@ import (
 	discoveryrouting "github.com/libp2p/go-libp2p/p2p/discovery/routing"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
 
 // What kad-dht's tests ask of routing, asked of nodes.
-func TestRouting(t *testing.T) {
-	t.Parallel()
+func TestRouting(t *testing.T) { bubble.Parallel(t, testRouting) }
+
+func testRouting(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 5})
 	nodes := c.Nodes()
 	routers := make([]routing.Routing, len(nodes))
 	for i, n := range nodes {
 		routers[i] = n.Routing(overlay.WithValidator(testValidator{}))
 	}
-	t.Run("get and set", func(t *testing.T) { testRoutingValues(t, ctx, nodes, routers) })
-	t.Run("set invalid", func(t *testing.T) { testRoutingInvalid(t, ctx, nodes, routers) })
-	t.Run("search", func(t *testing.T) { testRoutingSearch(t, ctx, routers) })
-	t.Run("invalid keys", func(t *testing.T) { testRoutingKeys(t, ctx, routers[0]) })
-	t.Run("cancelled", func(t *testing.T) { testRoutingCancelled(t, ctx, nodes, routers[0]) })
-	t.Run("find peer", func(t *testing.T) { testRoutingPeers(t, ctx, nodes, routers) })
-	t.Run("provide", func(t *testing.T) { testRoutingProvide(t, ctx, nodes, routers) })
-	t.Run("rendezvous", func(t *testing.T) { testRendezvous(t, ctx, nodes, routers) })
+	testRoutingValues(t, ctx, nodes, routers)
+	testRoutingInvalid(t, ctx, nodes, routers)
+	testRoutingSearch(t, ctx, routers)
+	testRoutingKeys(t, ctx, routers[0])
+	testRoutingCancelled(t, ctx, nodes, routers[0])
+	testRoutingPeers(t, ctx, nodes, routers)
+	testRoutingProvide(t, ctx, nodes, routers)
+	testRendezvous(t, ctx, nodes, routers)
 }
 
 // testValidator is the one of kad-dht's tests: "newer" is better than "valid",
@@ -254,8 +256,9 @@ func testRendezvous(t *testing.T, ctx context.Context, nodes []*overlay.Node, ro
 
 // A value outlives the peers that took it, as far as its replicas do; a peer
 // that is gone is not found in the ring any more.
-func TestRoutingSurvivesKill(t *testing.T) {
-	t.Parallel()
+func TestRoutingSurvivesKill(t *testing.T) { bubble.Parallel(t, testRoutingSurvivesKill) }
+
+func testRoutingSurvivesKill(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 4})
 	nodes := c.Nodes()
 	for i := range 8 {

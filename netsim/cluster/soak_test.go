@@ -5,19 +5,28 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
 
 // One peer after the other is killed, or stopped, and started again, while
 // others write and read: no acknowledged write is lost, and no read is stale.
-func TestSoak(t *testing.T) {
-	t.Parallel()
+func TestSoak(t *testing.T) { bubble.Parallel(t, testSoak) }
+
+// The same holds over the system's TCP and QUIC, with callers that never pause.
+func TestSoakOnLoopback(t *testing.T) {
+	tier.Real(t)
+	testSoak(t)
+}
+
+func testSoak(t *testing.T) {
 	length := *soak
 	if length == 0 {
 		long(t)
-		length = 8 * time.Second
+		length = tier.Size(time.Second, 8*time.Second)
 	}
 	c, _ := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{ReplaceAfter: 2 * time.Second, RepairEvery: time.Second}})
 	rng := seeded.Rand(t)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -69,8 +70,9 @@ func allDone(t *testing.T, j overlay.Job) {
 }
 
 // A thousand tasks submitted at one of five peers run on all of them.
-func TestTasksSpread(t *testing.T) {
-	t.Parallel()
+func TestTasksSpread(t *testing.T) { bubble.Parallel(t, testTasksSpread) }
+
+func testTasksSpread(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 5, Node: overlay.Config{Workers: 2}})
 	owner := c.Nodes()[2]
 	began := time.Now()
@@ -103,9 +105,10 @@ func TestTasksSpread(t *testing.T) {
 }
 
 // Tasks of a peer that dies while it holds and runs them run again.
-func TestTasksSurviveKill(t *testing.T) {
+func TestTasksSurviveKill(t *testing.T) { bubble.Parallel(t, testTasksSurviveKill) }
+
+func testTasksSurviveKill(t *testing.T) {
 	long(t)
-	t.Parallel()
 	c, ctx := start(t, cluster.Settings{Peers: 4, Node: overlay.Config{Workers: 2}})
 	owner, victim := c.Nodes()[0], c.Nodes()[3]
 	job := submitSleeps(t, ctx, owner, 300, 20*time.Millisecond)
@@ -131,8 +134,9 @@ func TestTasksSurviveKill(t *testing.T) {
 
 // A task goes only to a peer that has its function; without one it waits, and
 // says so, until such a peer joins.
-func TestTasksFindTheirFunction(t *testing.T) {
-	t.Parallel()
+func TestTasksFindTheirFunction(t *testing.T) { bubble.Parallel(t, testTasksFindTheirFunction) }
+
+func testTasksFindTheirFunction(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 3, Node: overlay.Config{Workers: 2}})
 	owner := c.Nodes()[0]
 	shout := overlay.Func("shout/v1", func(_ context.Context, s string) (string, error) { return s + "!", nil })
@@ -148,9 +152,7 @@ func TestTasksFindTheirFunction(t *testing.T) {
 		t.Log(j.Why)
 		return nil
 	})
-	able, err := overlay.Join(ctx, overlay.Config{
-		Name: "able", Peers: owner.Addrs(), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Funcs: []overlay.AnyFunc{shout},
-	})
+	able, err := overlay.Join(ctx, elsewhere(t, overlay.Config{Name: "able", Peers: owner.Addrs(), Funcs: []overlay.AnyFunc{shout}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,8 +179,9 @@ func TestTasksFindTheirFunction(t *testing.T) {
 
 // Errors and panics of a task reach who waits for it, limits hold, and a job
 // can be cancelled.
-func TestTasksFail(t *testing.T) {
-	t.Parallel()
+func TestTasksFail(t *testing.T) { bubble.Parallel(t, testTasksFail) }
+
+func testTasksFail(t *testing.T) {
 	sad := overlay.Func("sad/v1", func(_ context.Context, why string) (string, error) {
 		if why == "panic" {
 			panic("at the disco")

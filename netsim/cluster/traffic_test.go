@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
@@ -53,13 +54,24 @@ func newTraffic(t *testing.T, c *cluster.Cluster, writers int) *traffic {
 	return x
 }
 
+// usualPause is the longest pause of a caller in virtual time, where each call costs processor time, and waiting costs none.
+const usualPause = 20 * time.Millisecond
+
+// next waits until a caller's next call is due, and reports whether the traffic goes on.
+func (x *traffic) next() bool {
+	if bubble.NetworkOf(x.t) != nil {
+		time.Sleep(seeded.Duration(usualPause))
+	}
+	return x.ctx.Err() == nil
+}
+
 func (x *traffic) node() *overlay.Node {
 	live := x.c.Live()
 	return live[seeded.Shared.IntN(len(live))]
 }
 
 func (x *traffic) write(keys []checker.Key) {
-	for n := 0; x.ctx.Err() == nil; n++ {
+	for n := 0; x.next(); n++ {
 		k, node := &keys[n%len(keys)], x.node()
 		began := time.Now()
 		_, err := k.Put(context.WithoutCancel(x.ctx), node)
@@ -73,7 +85,7 @@ func (x *traffic) write(keys []checker.Key) {
 }
 
 func (x *traffic) read() {
-	for x.ctx.Err() == nil {
+	for x.next() {
 		x.check(x.node(), &x.keys[seeded.Shared.IntN(len(x.keys))])
 	}
 }

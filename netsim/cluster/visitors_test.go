@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
@@ -22,12 +24,13 @@ var visits = flag.Duration("visits", 0, "how long TestVisitors lasts, with visit
 // Two peers come and go all the time, together or one by one, half of them killed. Five others
 // stay. Each read and write at those succeeds, if it is tried once again, and nothing
 // acknowledged is lost: also while the ring is seconds old.
-func TestVisitors(t *testing.T) {
-	t.Parallel()
+func TestVisitors(t *testing.T) { bubble.Parallel(t, testVisitors) }
+
+func testVisitors(t *testing.T) {
 	length, visit := *visits, 20*time.Second
 	if length == 0 {
 		long(t)
-		length, visit = 12*time.Second, time.Second
+		length, visit = tier.Size(3*time.Second, 12*time.Second), time.Second
 	}
 	c, ctx := start(t, cluster.Settings{Peers: 5, Dir: t.TempDir(), Node: overlay.Config{SeatAfter: 10 * time.Minute, Workers: -1}})
 	stay := c.Nodes()
@@ -126,7 +129,7 @@ func (x *patient) stopped() bool {
 	case <-x.stop:
 		return true
 	default:
-		time.Sleep(5 * time.Millisecond) // load is not what is tried
+		time.Sleep(tier.Size(50*time.Millisecond, 5*time.Millisecond)) // load is not what is tried
 		return false
 	}
 }

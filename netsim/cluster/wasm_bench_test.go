@@ -4,13 +4,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -20,12 +19,7 @@ import (
 func BenchmarkReactor(b *testing.B) {
 	b.Run("assembled", func(b *testing.B) { benchmarkReactor(b, wasmtest.EchoReactor) })
 	b.Run("go", func(b *testing.B) {
-		path := filepath.Join(b.TempDir(), "checksum.wasm")
-		cmd := exec.Command("go", "build", "-buildmode=c-shared", "-o", path, "../../compute/wasm/example/checksum")
-		cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			b.Fatalf("%v: %s", err, out)
-		}
+		path := programs.Wasm(b, "checksum-reactor.wasm", "-buildmode=c-shared", "./compute/wasm/example/checksum")
 		module, err := os.ReadFile(path)
 		if err != nil {
 			b.Fatal(err)

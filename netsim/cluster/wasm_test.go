@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -21,7 +22,7 @@ import (
 // A module submitted at one peer runs at several, which fetch it from the
 // ring; traps and time limits are errors of the task alone.
 func TestModules(t *testing.T) {
-	long(t)
+	tier.Real(t) // modules run in worker processes
 	t.Parallel()
 	c, ctx := start(t, cluster.Settings{Peers: 3, Node: overlay.Config{Workers: 1}})
 	owner := c.Nodes()[1]
@@ -112,7 +113,7 @@ func TestModules(t *testing.T) {
 // A module uses the namespace that its task was granted, at whichever peer it runs,
 // and is told by name what it may not.
 func TestModuleGrant(t *testing.T) {
-	long(t)
+	tier.Real(t) // modules run in worker processes
 	t.Parallel()
 	c, ctx := start(t, cluster.Settings{Peers: 3, Node: overlay.Config{Workers: 1}})
 	owner := c.Nodes()[0]

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -18,10 +19,10 @@ import (
 
 // A delete that a watch's voter was cut off from, and that all others have
 // forgotten when it is back, shows, or the watch ends by name.
-func TestSoakWatch(t *testing.T) {
-	if *soak == 0 {
-		t.Skip("it takes more than the skew that clocks are allowed")
-	}
+func TestSoakWatch(t *testing.T) { bubble.Parallel(t, testSoakWatch) }
+
+func testSoakWatch(t *testing.T) {
+	long(t)
 	c, _ := start(t, cluster.Settings{
 		Peers:   5,
 		Network: &simnet.Settings{Latency: 2 * time.Millisecond, Seed: 5},

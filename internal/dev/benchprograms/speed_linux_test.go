@@ -16,13 +16,13 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 var (
 	rounds = flag.Int("rounds", 0, "how often each system runs each workload; 0 measures nothing")
 	scale  = flag.Float64("scale", 1, "size of the workloads")
-	built  = flag.String("built", "", "the program peer; empty: it is built first")
 )
 
 // workers is how many tasks each peer, and each other system, runs at once.
@@ -67,7 +67,7 @@ type bench struct {
 func newBench(t *testing.T, peers int) *bench {
 	b := &bench{T: t, dir: t.TempDir(), ns: netns.NewNetwork(t).Add("bench")}
 	from := "self"
-	ring := proctest.Start(t, 0, proctest.Config{Binary: *built, Invite: []string{"--server"}, Setup: func(p *proctest.Peer) {
+	ring := proctest.Start(t, 0, proctest.Config{Invite: []string{"--server"}, Setup: func(p *proctest.Peer) {
 		p.Netns, p.Flags = b.ns, []string{"--workers", strconv.Itoa(workers), "--allow-from", from}
 	}})
 	for range peers {
@@ -154,13 +154,9 @@ func (b *bench) compare(what string, chorus func() float64, rivals ...rival) {
 }
 
 func TestSpeed(t *testing.T) {
+	tier.Real(t)
 	if *rounds == 0 {
 		t.Skip("make bench-programs runs it")
-	}
-	if *built == "" {
-		var err error
-		*built, err = proctest.Build(t.TempDir())
-		wait.NoError(t, err)
 	}
 	t.Run("true", benchTrue)
 	t.Run("warm", benchWarm)

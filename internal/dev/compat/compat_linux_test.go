@@ -12,7 +12,8 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
-	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -36,7 +37,7 @@ func (n need) installed() bool {
 	return err == nil
 }
 
-var programs = []struct {
+var tested = []struct {
 	name  string
 	needs []need
 	test  func(*testing.T)
@@ -65,6 +66,7 @@ const programAddr = "10.0.0.10"
 func serverAddr(i int) string { return fmt.Sprint("10.0.0.", i+1) }
 
 func TestPrograms(t *testing.T) {
+	tier.Real(t)
 	if *pattern == "" {
 		t.Skip("run by make programs")
 	}
@@ -72,12 +74,11 @@ func TestPrograms(t *testing.T) {
 	wait.NoError(t, err)
 	binary, inside := os.LookupEnv(peerVariable)
 	if !inside {
-		binary, err = proctest.Build(t.TempDir())
-		wait.NoError(t, err)
+		binary = programs.Peer(t)
 	}
 	var names, missing []string
 	matched := false
-	for _, p := range programs {
+	for _, p := range tested {
 		if names = append(names, p.name); !chosen.MatchString(p.name) {
 			continue
 		}
@@ -127,7 +128,7 @@ func isolate(t *testing.T, name, binary string) {
 		"unshare", "--pid", "--ipc", "--mount-proc", "--kill-child", "sh", "-c", `"$@"; exit`, "sh",
 		self, "-test.v", "-test.timeout=20m", "-test.run=^TestPrograms$", "-programs=^"+name+"$")
 	cmd.Env = []string{
-		peerVariable + "=" + binary, hostsVariable + "=" + strings.Join(hosts, " "),
+		tier.Variable + "=1", peerVariable + "=" + binary, hostsVariable + "=" + strings.Join(hosts, " "),
 		"PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH"), "TMPDIR=" + dir, "HOME=" + dir,
 	}
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -45,6 +46,7 @@ func TestLinesOfSites(t *testing.T) {
 
 // TCP works across a line, and is no faster than the line allows.
 func TestWiresCarry(t *testing.T) {
+	tier.Real(t)
 	rule := Wire{Delay: 50 * time.Millisecond, Rate: 100 * Mbit}
 	w := NewWires(t, 2)
 	w.Place(1, 1)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store/disk"
 )
 
@@ -65,6 +66,7 @@ func writeAlone(s *disk.Store, say func(...any)) {
 
 // The power goes after the journal has forgotten something, however long that takes.
 func TestPowerLossAfterCheckpoints(t *testing.T) {
+	tier.Real(t)
 	for _, mode := range []string{fillMode, loneMode} {
 		t.Run(mode, func(t *testing.T) {
 			r := newRig(t, disk.Badger4, mode)
@@ -86,6 +88,7 @@ func TestPowerLossAfterCheckpoints(t *testing.T) {
 
 // The rig notices if the files of any one kind are not synced before the journal forgets what they have.
 func TestNoticesUnsyncedCheckpoints(t *testing.T) {
+	tier.Real(t)
 	for _, c := range [][2]string{{"badger4.sst", fillMode}, {"badger4", fillMode}, {"badger4.mem", loneMode}, {"values.seg", loneMode}, {"annex.seg", loneMode}} {
 		kind, mode := c[0], c[1] // the file of Badger without an extension is its list of tables
 		t.Run(kind, func(t *testing.T) {

@@ -20,10 +20,10 @@
 //
 // For a long run, and for one in which a third peer catches up by a copy while the power goes at all three:
 //
-//	go test . -timeout 0 -losses 200
-//	go test . -timeout 0 -losses 200 -run OrderedPowerLoss -peers 3
+//	CHORUS_E2E=1 go test . -timeout 0 -losses 200
+//	CHORUS_E2E=1 go test . -timeout 0 -losses 200 -run OrderedPowerLoss -peers 3
 //
 // The package is a module of its own, so that the product does not carry its
 // dependencies, and needs Linux, /dev/fuse and the right to mount; where those
-// are missing its tests are skipped and say so. Run them with make powerloss.
+// are missing its tests are skipped and say so. They are a part of make e2e.
 package powerloss

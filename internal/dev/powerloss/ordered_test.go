@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/updates"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
@@ -233,6 +234,7 @@ func (r *ring) holders(value []byte) (names []string) {
 // After each loss of power an ordered namespace has every confirmed change at its revision, and its history since the last compaction.
 // The test goes on until the log was cut, and a value that never changes has left all files in which it was at first.
 func TestOrderedPowerLoss(t *testing.T) {
+	tier.Real(t)
 	const logBytes = 16 << 20 // twice as much as a log keeps
 	r := newRing(t)
 	var first []string
@@ -261,6 +263,7 @@ func TestOrderedPowerLoss(t *testing.T) {
 
 // The rig notices if the files of any one kind are not synced.
 func TestOrderedNoticesMissingSync(t *testing.T) {
+	tier.Real(t)
 	for _, kind := range orderedKinds {
 		t.Run(kind, func(t *testing.T) {
 			r := newRing(t)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
 )
@@ -400,6 +401,7 @@ func life(key string) (pid, i int) {
 
 // What was acknowledged is there after every loss of power.
 func TestPowerLoss(t *testing.T) {
+	tier.Real(t)
 	for _, engine := range []disk.Engine{disk.Badger4, disk.Badger} {
 		t.Run(string(engine), func(t *testing.T) {
 			r := newRig(t, engine, "synced")
@@ -425,6 +427,7 @@ func TestPowerLoss(t *testing.T) {
 // The rig is not blind: a store that acknowledges before it has synced loses
 // something.
 func TestNoticesMissingSync(t *testing.T) {
+	tier.Real(t)
 	for _, engine := range []disk.Engine{disk.Badger4, disk.Badger} {
 		t.Run(string(engine), func(t *testing.T) {
 			r := newRig(t, engine, "unsynced")
@@ -436,6 +439,7 @@ func TestNoticesMissingSync(t *testing.T) {
 // Nor is it to large values: a value log that is not synced, beside an engine that is, loses
 // something.
 func TestNoticesUnsyncedValueLog(t *testing.T) {
+	tier.Real(t)
 	for _, engine := range []disk.Engine{disk.Badger4, disk.Badger} {
 		t.Run(string(engine), func(t *testing.T) {
 			r := newRig(t, engine, "synced")

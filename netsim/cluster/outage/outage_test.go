@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
@@ -17,10 +19,11 @@ func TestMain(m *testing.M) { leaktest.Run(m) }
 
 // Callers notice of the faults what the levels and kinds promise, and nothing else.
 func TestRun(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
+	tier.Long(t)
+	bubble.Parallel(t, testRun)
+}
+
+func testRun(t *testing.T) {
 	const one, quorum, all = client.LevelOne, client.LevelQuorum, client.LevelAll
 	ways := []Way{{Plain, 1, one, one}, {Plain, 5, one, one}, {Plain, 5, quorum, quorum}, {Plain, 5, all, one}, {Kind: Register, N: 5}, {Kind: Ordered, N: 5}}
 	results, err := Run(t.Context(), Settings{
@@ -62,7 +65,9 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestSettings(t *testing.T) {
+func TestSettings(t *testing.T) { bubble.Parallel(t, testSettings) }
+
+func testSettings(t *testing.T) {
 	way := []Way{{Kind: Plain, N: 1}}
 	for name, s := range map[string]Settings{
 		"one peer":       {Peers: 1, Ways: way},
@@ -83,8 +88,9 @@ func TestSettings(t *testing.T) {
 }
 
 // A queue may have more items in the end than one List returns.
-func TestLongQueue(t *testing.T) {
-	t.Parallel()
+func TestLongQueue(t *testing.T) { bubble.Parallel(t, testLongQueue) }
+
+func testLongQueue(t *testing.T) {
 	at := overlaytest.Start(t, 1).Nodes()[0]
 	q := &queue{prefix: "queue/", put: make(map[string]int)}
 	var puts sync.WaitGroup

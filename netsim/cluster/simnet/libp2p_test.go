@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
 )
 
@@ -110,9 +111,7 @@ func testHosts(t *testing.T) {
 }
 
 func TestHosts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("real time")
-	}
+	tier.Real(t)
 	testHosts(t)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -83,9 +84,7 @@ func testPeers(t *testing.T) {
 }
 
 func TestPeers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("real time")
-	}
+	tier.Real(t)
 	testPeers(t)
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/simnet"
@@ -15,7 +16,9 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Run(m) }
 
-func TestRun(t *testing.T) {
+func TestRun(t *testing.T) { bubble.Parallel(t, testRun) }
+
+func testRun(t *testing.T) {
 	var told []string
 	r, err := Run(t.Context(), Settings{
 		Peers:    3,
@@ -40,8 +43,10 @@ func TestRun(t *testing.T) {
 }
 
 // TestFaultsAreSeen has others change what a caller wrote.
-func TestFaultsAreSeen(t *testing.T) {
-	c, err := cluster.Start(t.Context(), cluster.Settings{Peers: 1, Node: overlay.Config{Workers: -1}})
+func TestFaultsAreSeen(t *testing.T) { bubble.Parallel(t, testFaultsAreSeen) }
+
+func testFaultsAreSeen(t *testing.T) {
+	c, err := cluster.Start(t.Context(), cluster.Settings{Peers: 1, Network: &simnet.Settings{}, Node: overlay.Config{Workers: -1}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +76,9 @@ func TestFaultsAreSeen(t *testing.T) {
 	}
 }
 
-func TestSettings(t *testing.T) {
+func TestSettings(t *testing.T) { bubble.Parallel(t, testSettings) }
+
+func testSettings(t *testing.T) {
 	for name, s := range map[string]Settings{
 		"no peers":      {Duration: time.Second},
 		"no time":       {Peers: 1},
