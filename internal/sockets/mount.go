@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// Network has sockets that are named by paths.
+// Network stands in for the system's sockets. The network is "unix" or "tcp", and addresses are those of package net.
 type Network interface {
-	Listen(path string) (net.Listener, error)
-	Dial(ctx context.Context, path string) (net.Conn, error)
+	Listen(network, address string) (net.Listener, error)
+	Dial(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // mounts holds a Network for each folder.
@@ -22,7 +22,7 @@ func Mount(dir string, n Network) (unmount func()) {
 	return func() { mounts.Delete(dir) }
 }
 
-// Mounted returns the network that has the socket at path. It returns nil if that is a socket of the operating system.
+// Mounted returns the network of the socket or the home at path. It returns nil if that uses the sockets of the operating system.
 func Mounted(path string) Network {
 	for dir := filepath.Dir(path); dir != path; dir, path = filepath.Dir(dir), dir {
 		if n, ok := mounts.Load(dir); ok {

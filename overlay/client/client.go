@@ -84,7 +84,7 @@ func Dial(ctx context.Context, home string) (*Client, error) {
 func dialSocket(ctx context.Context, home string) (net.Conn, error) {
 	link := filepath.Join(home, SocketName)
 	if network := sockets.Mounted(link); network != nil {
-		return network.Dial(ctx, link)
+		return network.Dial(ctx, "unix", link)
 	}
 	path, err := socketOf(home)
 	if err != nil {

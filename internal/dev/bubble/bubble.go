@@ -28,7 +28,7 @@ func Run(t *testing.T, test func(*testing.T)) {
 		// A bubble begins in the year 2000, before the events that tests append.
 		time.Sleep(time.Until(time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)))
 		networks.Attach(t)
-		unmount := sockets.Mount(filepath.Dir(t.TempDir()), newUnixSockets()) // all folders of t.TempDir lie side by side
+		unmount := sockets.Mount(filepath.Dir(t.TempDir()), &machine{host: NetworkOf(t).Loopback()}) // all folders of t.TempDir lie side by side
 		t.Cleanup(func() {
 			time.Sleep(10 * time.Minute) // goroutines that end by a timer must do so before the bubble ends
 			unmount()

@@ -17,28 +17,32 @@ type Network = networks.Network
 // NetworkOf returns the network of a test that [Run] runs, and nil for any other test.
 func NetworkOf(t testing.TB) *Network { return networks.Of(t) }
 
-// unixSockets gives each path a port of one host.
-type unixSockets struct {
+// machine is the host on which the homes of a test lie. It gives each Unix socket a port.
+type machine struct {
 	host  *memnet.Host
 	addrs sync.Map // by path
 }
 
-func newUnixSockets() *unixSockets { return &unixSockets{host: memnet.New().Host(0)} }
-
 // Listen implements sockets.Network.
-func (s *unixSockets) Listen(path string) (net.Listener, error) {
-	l, err := s.host.Listen("tcp", ":0")
+func (m *machine) Listen(network, address string) (net.Listener, error) {
+	if network != "unix" {
+		return m.host.Listen(network, address)
+	}
+	l, err := m.host.Listen("tcp", ":0")
 	if err == nil {
-		s.addrs.Store(path, l.Addr().String())
+		m.addrs.Store(address, l.Addr().String())
 	}
 	return l, err
 }
 
 // Dial implements sockets.Network.
-func (s *unixSockets) Dial(ctx context.Context, path string) (net.Conn, error) {
-	addr, ok := s.addrs.Load(path)
-	if !ok {
-		return nil, &net.OpError{Op: "dial", Net: "unix", Err: syscall.ENOENT}
+func (m *machine) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if network == "unix" {
+		addr, ok := m.addrs.Load(address)
+		if !ok {
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ENOENT}
+		}
+		address = addr.(string)
 	}
-	return s.host.Dial(ctx, "tcp", addr.(string))
+	return m.host.Dial(ctx, "tcp", address)
 }

@@ -27,8 +27,8 @@ type Finder struct {
 }
 
 // NewAsker returns a Finder that can only Ask. It needs no peer, only a key to prove who asks.
-func NewAsker(key crypto.PrivKey, rng *rand.Rand) Finder {
-	return Finder{access: New(&mesh.Peer{Key: key}, nil, Config{}), rng: rng}
+func NewAsker(key crypto.PrivKey, network p2p.Network, rng *rand.Rand) Finder {
+	return Finder{access: New(&mesh.Peer{Key: key}, nil, Config{Network: network}), rng: rng}
 }
 
 // checkTime bounds how long a restarting peer waits for others, which may be down too.

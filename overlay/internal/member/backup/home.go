@@ -18,6 +18,7 @@ import (
 	"github.com/chorus-net/chorus/internal/backupfmt"
 	"github.com/chorus-net/chorus/internal/backupfmt/contents"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/sockets"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/member/access"
@@ -202,7 +203,8 @@ func (h *homeRestore) checkAlone(ctx context.Context, sum client.BackupSummary) 
 		return err
 	}
 	rng := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	f := access.NewAsker(asker, rng)
+	network := sockets.Mounted(h.spec.Home)
+	f := access.NewAsker(asker, network, rng)
 	who, err := bootstrap.Find(ctx, contacts, rng, func(ctx context.Context, c bootstrap.Contact) (string, error) {
 		err := errors.New("no address")
 		for _, addr := range c.Multiaddrs() {
@@ -213,7 +215,7 @@ func (h *homeRestore) checkAlone(ctx context.Context, sum client.BackupSummary) 
 				continue
 			}
 			var text []byte
-			if text, err = p2p.AskRing(ctx, nil, nil, addr); err == nil {
+			if text, err = p2p.AskRing(ctx, nil, network, addr); err == nil {
 				if ring, bad := bootstrap.ParseRing(text); bad == nil && ring.ID == h.ring.ID {
 					return addr, nil
 				}

@@ -75,7 +75,7 @@ func (s removedSocket) Close() error {
 func listenSocketBy(home, name string, listen func(path string) (net.Listener, error), symlink func(old, new string) error) (*socketListener, error) {
 	link := filepath.Join(home, name)
 	if network := sockets.Mounted(link); network != nil {
-		l, err := network.Listen(link)
+		l, err := network.Listen("unix", link)
 		return &socketListener{Listener: l}, err
 	}
 	place := link + strings.TrimPrefix(client.SocketPlaceName, client.SocketName)
