@@ -55,7 +55,9 @@ type nodeOrClient interface {
 }
 
 // TestNodeOrClient runs the same code against a Node and a client of it.
-func TestNodeOrClient(t *testing.T) {
+func TestNodeOrClient(t *testing.T) { virtual(t, testNodeOrClient) }
+
+func testNodeOrClient(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	var ids []string

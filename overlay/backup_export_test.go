@@ -17,9 +17,6 @@ import (
 // CountPages has a node run streams without peer-sql, see counter.
 func CountPages(_ int, c *Config) { c.engine = counter{} }
 
-// NoSocket lets a node with a home run in virtual time.
-func NoSocket(_ int, c *Config) { c.noSocket = true }
-
 // PageCounts returns the results of such a stream, and an error if a window shows twice.
 var PageCounts = answers
 

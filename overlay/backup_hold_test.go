@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -31,7 +32,7 @@ const logsCount = 60
 
 func inLogsRing(t *testing.T, test func(t *testing.T, r *logsRing)) {
 	skipVirtualTime(t)
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		r := &logsRing{T: t}
 		r.Node = overlaytest.Start(t, 1, noWorkers, func(_ int, c *overlay.Config) { c.Logger = slog.New(slog.NewTextHandler(r, nil)) }).Nodes()[0]
 		r.appendLogs(1, logsCount-1)
@@ -117,7 +118,7 @@ func TestBackupHoldsEvents(t *testing.T) {
 // A namespace is read at one revision although that takes longer than the ring keeps revisions.
 func TestBackupHoldsRevision(t *testing.T) {
 	skipVirtualTime(t)
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ctx, n := t.Context(), overlaytest.Start(t, 1, noWorkers).Nodes()[0]
 		must(n.ChangeNamespace(ctx, overlay.Namespace{Name: "app", Class: client.ClassOrdered}, "class"))(t)
 		var last overlay.Receipt

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
@@ -32,7 +33,7 @@ func TestBackupsUnderLoad(t *testing.T) {
 		seed := seeded.First(1) + uint64(i/backupsPerRing)
 		t.Run(fmt.Sprint("CHORUS_SEED=", seed), func(t *testing.T) {
 			var made []madeBackup
-			overlay.Bubble(t, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))
 				l := startLoad(t, overlaytest.Start(t, 3, overlay.CountPages, noWorkers).Nodes())
 				time.Sleep(logsAge + upTo(rng, 10*time.Second))
@@ -46,7 +47,7 @@ func TestBackupsUnderLoad(t *testing.T) {
 				}
 			})
 			for j, b := range made {
-				overlay.Bubble(t, func(t *testing.T) {
+				bubble.Run(t, func(t *testing.T) {
 					time.Sleep(time.Until(b.sum.Time)) // each bubble begins at the same time
 					restore := []func(*testing.T, []byte, string) *overlay.Node{intoRing, intoHome}[(j+int(seed))%2]
 					b.check(t, restore(t, b.file, ""))
@@ -196,7 +197,7 @@ func intoHome(t *testing.T, file []byte, prefix string) *overlay.Node {
 	if _, _, err := overlay.RestoreHome(t.Context(), bytes.NewReader(file), spec); err != nil {
 		t.Fatal(err)
 	}
-	return overlaytest.Start(t, 1, overlay.CountPages, overlay.NoSocket, noWorkers, func(_ int, c *overlay.Config) {
+	return overlaytest.Start(t, 1, overlay.CountPages, noWorkers, func(_ int, c *overlay.Config) {
 		c.Home, c.Memory, c.Create, c.Shards = spec.Home, nil, false, 0
 	}).Nodes()[0]
 }

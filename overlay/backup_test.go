@@ -238,12 +238,13 @@ func testBackupTakesAMember(t *testing.T) {
 }
 
 // TestRestoreHomes makes homes of a closed ring's backup.
-func TestRestoreHomes(t *testing.T) {
-	t.Parallel()
+func TestRestoreHomes(t *testing.T) { virtual(t, testRestoreHomes) }
+
+func testRestoreHomes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
-	n, err := Join(t.Context(), Config{Home: t.TempDir(), Name: "ada", Create: true, Shards: 16, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	n, err := Join(t.Context(), listening(t, Config{Home: t.TempDir(), Name: "ada", Create: true, Shards: 16}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -263,7 +264,7 @@ func TestRestoreHomes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := Join(t.Context(), Config{Home: spec.Home, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+		r, err := Join(t.Context(), listening(t, Config{Home: spec.Home}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -308,10 +309,11 @@ func TestRestoreHomes(t *testing.T) {
 // TestReturningPeerHandsBack restores a ring and then starts the old peer, which wrote after the backup. The shards have one
 // voter each. So the old peer has no seat in any, and goes by its old configurations until somebody tells it. What it holds has to
 // come back nevertheless.
-func TestReturningPeerHandsBack(t *testing.T) {
-	t.Parallel()
+func TestReturningPeerHandsBack(t *testing.T) { virtual(t, testReturningPeerHandsBack) }
+
+func testReturningPeerHandsBack(t *testing.T) {
 	const keys = 100
-	cfg := Config{Home: t.TempDir(), Create: true, Open: true, Shards: 16, Replicas: 1, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	cfg := listening(t, Config{Home: t.TempDir(), Create: true, Open: true, Shards: 16, Replicas: 1})
 	old, err := Join(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -346,7 +348,7 @@ func TestReturningPeerHandsBack(t *testing.T) {
 	if _, _, err := RestoreHome(t.Context(), bytes.NewReader(file), RestoreSpec{Home: home}); err != nil {
 		t.Fatal(err)
 	}
-	n, err := Join(t.Context(), Config{Home: home, Listen: cfg.Listen})
+	n, err := Join(t.Context(), listening(t, Config{Home: home}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -381,7 +383,9 @@ func TestReturningPeerHandsBack(t *testing.T) {
 }
 
 // TestRestoreRefuses hands in files that are no whole backups: nothing is left of a home then.
-func TestRestoreRefuses(t *testing.T) {
+func TestRestoreRefuses(t *testing.T) { virtual(t, testRestoreRefuses) }
+
+func testRestoreRefuses(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	mustPut(t, n, "key", "value")
 	file, _ := backUp(t, n, client.BackupOptions{})
@@ -414,15 +418,16 @@ func TestRestoreRefuses(t *testing.T) {
 }
 
 // TestRestoredJobGoesOn backs up a durable job that is half done, and restores it after its ring is gone.
-func TestRestoredJobGoesOn(t *testing.T) {
-	t.Parallel()
+func TestRestoredJobGoesOn(t *testing.T) { virtual(t, testRestoredJobGoesOn) }
+
+func testRestoredJobGoesOn(t *testing.T) {
 	const tasks = 8
 	var bound, runs atomic.Int64
 	bound.Store(tasks / 2)
-	cfg := Config{
-		Home: t.TempDir(), Create: true, Open: true, Shards: 16, Listen: []string{"/ip4/127.0.0.1/tcp/0"},
+	cfg := listening(t, Config{
+		Home: t.TempDir(), Create: true, Open: true, Shards: 16,
 		Workers: tasks, Funcs: []AnyFunc{answering(&bound, &runs)}, ReplaceAfter: time.Second,
-	}
+	})
 	n, err := Join(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

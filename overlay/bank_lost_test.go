@@ -14,7 +14,7 @@ import (
 )
 
 // An empty namespace with one replica stops only what has to read all keys. The doctor says so beforehand, and the errors name it.
-func TestLostNamespaceOfOneReplica(t *testing.T) { onlyVirtual(t, testLostNamespaceOfOneReplica) }
+func TestLostNamespaceOfOneReplica(t *testing.T) { virtual(t, testLostNamespaceOfOneReplica) }
 
 func testLostNamespaceOfOneReplica(t *testing.T) {
 	s, ctx := ringOnSites(t, memnet.Line{Delay: time.Millisecond}, nil, 1, 1, 1), t.Context()

@@ -3,21 +3,22 @@ package overlay
 import (
 	"context"
 	"errors"
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/chorus-net/chorus/compute"
 	"github.com/chorus-net/chorus/internal/rpc"
+	"github.com/chorus-net/chorus/internal/sockets"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // Every call of the table is made at the socket of a guest of each role, and of a member. It reaches a handler, or is
 // refused as its row says.
-func TestEveryCall(t *testing.T) {
-	t.Parallel()
+func TestEveryCall(t *testing.T) { virtual(t, testEveryCall) }
+
+func testEveryCall(t *testing.T) {
 	atHome := func(c *Config) { c.Home, c.Engine = t.TempDir(), "memory" }
 	member := closedRing(t, 1, atHome)[0]
 	for _, role := range []rpc.Role{rpc.RoleRead, rpc.RoleSubmit} {
@@ -30,7 +31,8 @@ func TestEveryCall(t *testing.T) {
 // handlers answer with an error of their own.
 func makeEveryCall(t *testing.T, n *Node, role rpc.Role) {
 	t.Helper()
-	stream, err := net.Dial("unix", filepath.Join(n.cfg.Home, client.SocketName))
+	path := filepath.Join(n.cfg.Home, client.SocketName)
+	stream, err := sockets.Mounted(path).Dial(t.Context(), "unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,8 +54,10 @@ func testCompareAndSwap(t *testing.T) {
 }
 
 // Of many peers that swap at once each gets through, and every version was made once.
-func TestCompareAndSwapContended(t *testing.T) {
-	t.Parallel()
+func TestCompareAndSwapContended(t *testing.T) { virtual(t, testCompareAndSwapContended) }
+
+func testCompareAndSwapContended(t *testing.T) {
+	withDelay(t, time.Millisecond)
 	nodes := ringOf(t, 3, Config{})
 	const each = 10
 	var wg sync.WaitGroup

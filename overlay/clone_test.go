@@ -49,8 +49,9 @@ func cloneHome(t *testing.T, from string) string {
 }
 
 // A copy of a home does not start beside its original, which goes on, and the neighbours tell of it.
-func TestCopiedHomeIsRefused(t *testing.T) {
-	t.Parallel()
+func TestCopiedHomeIsRefused(t *testing.T) { virtual(t, testCopiedHomeIsRefused) }
+
+func testCopiedHomeIsRefused(t *testing.T) {
 	first := joinTest(t, nil, Config{})
 	second := joinTest(t, first, Config{})
 	cfg := Config{Home: t.TempDir()}
@@ -65,7 +66,7 @@ func TestCopiedHomeIsRefused(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), giveUp)
 	defer cancel()
-	_, err := Join(ctx, Config{Home: clone, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	_, err := Join(ctx, listening(t, Config{Home: clone}))
 	if codeOf(err) != string(client.CodeTwin) {
 		t.Fatalf("a copy of a home that is in use starts: %v", err)
 	}
@@ -89,8 +90,9 @@ func TestCopiedHomeIsRefused(t *testing.T) {
 }
 
 // A peer that finds out late that it is a copy takes no acknowledged write with it when it stops.
-func TestCopyHandsOverWhatItTook(t *testing.T) {
-	t.Parallel()
+func TestCopyHandsOverWhatItTook(t *testing.T) { virtual(t, testCopyHandsOverWhatItTook) }
+
+func testCopyHandsOverWhatItTook(t *testing.T) {
 	first := joinTest(t, nil, Config{Replicas: 3})
 	joinTest(t, first, Config{})
 	cfg := Config{Home: t.TempDir()}

@@ -68,8 +68,9 @@ func liveOnDisk(t *testing.T, n *Node, prefix string) (live int) {
 
 // A voter that was away while chunks were forgotten, and their tombstones dropped by
 // the others, brings them back; they go again.
-func TestChunksThatComeBackAreCollected(t *testing.T) {
-	t.Parallel()
+func TestChunksThatComeBackAreCollected(t *testing.T) { virtual(t, testChunksThatComeBackAreCollected) }
+
+func testChunksThatComeBackAreCollected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}

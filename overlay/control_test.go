@@ -22,9 +22,9 @@ import (
 // startAt starts a ring of one in home and returns its peer and a client of it.
 func startAt(t *testing.T, home string) (*Node, *client.Client) {
 	t.Helper()
-	n, err := tryJoin(t, Config{
-		Home: home, Name: "solo", Create: true, Open: true, Engine: "memory", Listen: []string{"/ip4/127.0.0.1/tcp/0"},
-	})
+	n, err := tryJoin(t, listening(t, Config{
+		Home: home, Name: "solo", Create: true, Open: true, Engine: "memory",
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,9 @@ func startAt(t *testing.T, home string) (*Node, *client.Client) {
 	return n, cl
 }
 
-func TestControlKeys(t *testing.T) {
+func TestControlKeys(t *testing.T) { virtual(t, testControlKeys) }
+
+func testControlKeys(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	value := []byte("\x00binary\xff")
@@ -74,6 +76,10 @@ func TestControlKeys(t *testing.T) {
 }
 
 func TestControlRefusesKeysThatAreNoText(t *testing.T) {
+	virtual(t, testControlRefusesKeysThatAreNoText)
+}
+
+func testControlRefusesKeysThatAreNoText(t *testing.T) {
 	_, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	_, put := cl.Put(ctx, "\xff", nil)
@@ -87,8 +93,9 @@ func TestControlRefusesKeysThatAreNoText(t *testing.T) {
 	}
 }
 
-func TestControlErrorsTravel(t *testing.T) {
-	t.Parallel()
+func TestControlErrorsTravel(t *testing.T) { virtual(t, testControlErrorsTravel) }
+
+func testControlErrorsTravel(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	_, direct := n.Job(t.Context(), strings.Repeat("0", 32))
@@ -122,8 +129,9 @@ func submitSleep(t *testing.T, cl *client.Client) string {
 	return id
 }
 
-func TestControlJobs(t *testing.T) {
-	t.Parallel()
+func TestControlJobs(t *testing.T) { virtual(t, testControlJobs) }
+
+func testControlJobs(t *testing.T) {
 	_, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	// More than a default frame of calls.
@@ -160,11 +168,12 @@ func TestControlJobs(t *testing.T) {
 	}
 }
 
-func TestControlLeaveAnswersThenCloses(t *testing.T) {
-	t.Parallel()
+func TestControlLeaveAnswersThenCloses(t *testing.T) { virtual(t, testControlLeaveAnswersThenCloses) }
+
+func testControlLeaveAnswersThenCloses(t *testing.T) {
 	first, _ := startAt(t, t.TempDir())
 	home := t.TempDir()
-	second, err := Join(t.Context(), Config{Home: home, Engine: "memory", Peers: first.Addrs(), Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+	second, err := Join(t.Context(), listening(t, Config{Home: home, Engine: "memory", Peers: first.Addrs()}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +193,7 @@ func TestControlLeaveAnswersThenCloses(t *testing.T) {
 	wait.Until(t, "the ring after a leave", func() error { return sees(1, first) })
 
 	// It stays away until it is told whom to join.
-	cfg := Config{Home: home, Engine: "memory", Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	cfg := listening(t, Config{Home: home, Engine: "memory"})
 	if _, err := Join(t.Context(), cfg); codeOf(err) != string(client.CodeNoRing) {
 		t.Fatalf("a start after a leave: %v", err)
 	}
@@ -200,8 +209,9 @@ func TestControlLeaveAnswersThenCloses(t *testing.T) {
 	}
 }
 
-func TestControlCloseEndsCalls(t *testing.T) {
-	t.Parallel()
+func TestControlCloseEndsCalls(t *testing.T) { virtual(t, testControlCloseEndsCalls) }
+
+func testControlCloseEndsCalls(t *testing.T) {
 	home := t.TempDir()
 	n, cl := startAt(t, home)
 	id := submitSleep(t, cl)

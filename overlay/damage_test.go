@@ -49,8 +49,9 @@ func (d *damageTest) rest(id store.ShardID, since time.Time) {
 }
 
 // A list asks another replica where one has a damaged record, which a third one missed.
-func TestDamageAndList(t *testing.T) {
-	t.Parallel()
+func TestDamageAndList(t *testing.T) { virtual(t, testDamageAndList) }
+
+func testDamageAndList(t *testing.T) {
 	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour})
 	r, err := d.nodes[0].Put(t.Context(), damageKey(k), damageValue(k), WithW(All))
 	if err != nil {
@@ -79,8 +80,9 @@ func TestDamageAndList(t *testing.T) {
 
 // A replica whose record of a key is damaged does not say that its namespace has none: the
 // namespace would be given another N, and the key be read nowhere.
-func TestDamageAndFences(t *testing.T) {
-	t.Parallel()
+func TestDamageAndFences(t *testing.T) { virtual(t, testDamageAndFences) }
+
+func testDamageAndFences(t *testing.T) {
 	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour})
 	r, err := d.nodes[0].Put(t.Context(), damageKey(k), damageValue(k), WithW(All))
 	if err != nil {
@@ -109,8 +111,9 @@ func TestDamageAndFences(t *testing.T) {
 
 // A replica whose record was damaged, and that has an older copy of it from one of the others, does
 // not answer with that before it has asked them all.
-func TestDamageHalfRestored(t *testing.T) {
-	t.Parallel()
+func TestDamageHalfRestored(t *testing.T) { virtual(t, testDamageHalfRestored) }
+
+func testDamageHalfRestored(t *testing.T) {
 	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour})
 	ns, name := store.SplitKey(damageKey(k))
 	record := func(clock uint64, value []byte) store.Record {
@@ -156,8 +159,9 @@ func TestDamageHalfRestored(t *testing.T) {
 // A record of a delete that is damaged at a shard's leader settles nothing: a voter that
 // missed the delete would be told that it has missed none, and its copy would be the
 // only one in the end.
-func TestDamagedDelete(t *testing.T) {
-	t.Parallel()
+func TestDamagedDelete(t *testing.T) { virtual(t, testDamagedDelete) }
+
+func testDamagedDelete(t *testing.T) {
 	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour, ReclaimAfter: time.Hour})
 	ns, name := store.SplitKey(damageKey(k))
 	now := time.Now()
@@ -227,8 +231,9 @@ func TestDamagedDelete(t *testing.T) {
 
 // A damaged record that nobody reads is found where its shard is searched for what was
 // deleted, and put right before anything there is settled.
-func TestDamageFoundByReclaim(t *testing.T) {
-	t.Parallel()
+func TestDamageFoundByReclaim(t *testing.T) { virtual(t, testDamageFoundByReclaim) }
+
+func testDamageFoundByReclaim(t *testing.T) {
 	// Marks would count as records.
 	d, k, id := newDamageTrial(t, Config{ReplaceAfter: time.Minute, RepairEvery: time.Hour, ReclaimAfter: 300 * time.Millisecond, markEvery: time.Hour})
 	put := func(key string) {

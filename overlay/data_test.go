@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
@@ -110,7 +111,7 @@ func (d *damageTest) held() error {
 func TestFlippedWhileDown(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"badger4", "badger"} {
-		t.Run(engine, func(t *testing.T) {
+		bubble.Sub(t, engine, func(t *testing.T) {
 			d := newDamageTest(t, engine)
 			was := d.last().mesh.Self.Incarnation
 			d.restart(func(dir string) { d.flip(dir, 7) })
@@ -129,8 +130,9 @@ func TestFlippedWhileDown(t *testing.T) {
 }
 
 // Records whose file was deleted while a peer was down are fetched again, although nobody reads them.
-func TestSegmentGoneWhileDown(t *testing.T) {
-	t.Parallel()
+func TestSegmentGoneWhileDown(t *testing.T) { virtual(t, testSegmentGoneWhileDown) }
+
+func testSegmentGoneWhileDown(t *testing.T) {
 	d := newDamageTest(t, "badger4")
 	value := bytes.Repeat([]byte("large"), 8<<10)
 	if _, err := d.nodes[0].Put(t.Context(), "k/large", value); err != nil {
@@ -150,8 +152,9 @@ func TestSegmentGoneWhileDown(t *testing.T) {
 
 // A bit that flips under a running peer is found by a read, which another
 // replica answers, and the record is put right.
-func TestFlippedWhileUp(t *testing.T) {
-	t.Parallel()
+func TestFlippedWhileUp(t *testing.T) { virtual(t, testFlippedWhileUp) }
+
+func testFlippedWhileUp(t *testing.T) {
 	d := newDamageTest(t, "badger4")
 	d.restart(func(string) {}) // which brings the records into tables
 	d.alike("restarted")
@@ -168,8 +171,9 @@ func TestFlippedWhileUp(t *testing.T) {
 
 // A damaged record that nobody can be asked for is put right later, and counts as one that lacks
 // a copy until then.
-func TestFlippedWhileAlone(t *testing.T) {
-	t.Parallel()
+func TestFlippedWhileAlone(t *testing.T) { virtual(t, testFlippedWhileAlone) }
+
+func testFlippedWhileAlone(t *testing.T) {
 	d := newDamageTest(t, "badger4")
 	d.restart(func(string) {})
 	d.alike("restarted")
@@ -212,7 +216,7 @@ func TestFlippedWhileAlone(t *testing.T) {
 // data does not start, and says what to do.
 func TestDamageNotHealed(t *testing.T) {
 	t.Parallel()
-	t.Run("alone", func(t *testing.T) {
+	bubble.Sub(t, "alone", func(t *testing.T) {
 		cfg := Config{Home: t.TempDir()}
 		n := joinTest(t, nil, cfg)
 		if err := n.Close(); err != nil {
@@ -222,8 +226,7 @@ func TestDamageNotHealed(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte("rubbish"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
-		_, err := Join(t.Context(), cfg)
+		_, err := Join(t.Context(), listening(t, cfg))
 		if codeOf(err) != string(client.CodeBadHome) {
 			t.Errorf("join: %v", err)
 		}

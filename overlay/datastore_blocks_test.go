@@ -14,7 +14,7 @@ import (
 )
 
 // A datastore takes blocks of several MiB, and tells their sizes without fetching them, at a member and at a guest.
-func TestDatastoreOfBlocks(t *testing.T) { onlyVirtual(t, testDatastoreOfBlocks) }
+func TestDatastoreOfBlocks(t *testing.T) { virtual(t, testDatastoreOfBlocks) }
 
 func testDatastoreOfBlocks(t *testing.T) {
 	// The only replica of each key is at one of two peers, so the other one has to fetch it.

@@ -15,37 +15,23 @@ import (
 	"github.com/ipfs/go-datastore/query"
 	dstest "github.com/ipfs/go-datastore/test"
 
-	"github.com/chorus-net/chorus/netsim/cluster"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
+	"github.com/chorus-net/chorus/overlay/overlaytest"
 	"github.com/chorus-net/chorus/store"
 )
 
 var wholeSuite = flag.Bool("datastore.all", false, "run all of go-datastore's suite at its own sizes, which takes minutes")
 
-func ringOfThree(t *testing.T) []*overlay.Node {
-	t.Helper()
-	c, err := cluster.Start(t.Context(), cluster.Settings{Peers: 3, Node: overlay.Config{Shards: 4}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	if err := c.Agree(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return c.Nodes()
-}
-
 // The suite of go-datastore holds over a ring. By default it runs with fewer
 // keys and without its combinations, which package ipfs tests over a map.
 func TestDatastoreSuite(t *testing.T) {
+	tier.Real(t)
 	if testing.Short() {
 		t.Skip("starts a ring and writes thousands of keys")
 	}
-	d := ringOfThree(t)[1].Datastore("suite")
+	d := overlaytest.Start(t, 3, func(_ int, c *overlay.Config) { c.Shards = 4 }).Nodes()[1].Datastore("suite")
 	if !*wholeSuite {
 		defer func(n int, tests []func(*testing.T, datastore.Datastore)) {
 			dstest.ElemCount, dstest.BasicSubtests = n, tests
@@ -73,13 +59,13 @@ func keysOf(t *testing.T, d datastore.Datastore, q query.Query) []string {
 
 // A namespace of more keys than a page of the ring holds is listed whole, and
 // what a datastore cannot keep is refused.
-func TestDatastoreBounds(t *testing.T) {
-	t.Parallel()
+func TestDatastoreBounds(t *testing.T) { bubble.Parallel(t, testDatastoreBounds) }
+
+func testDatastoreBounds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes thousands of keys")
 	}
-	node := startPeer(t.Context(), nil)
-	defer node.Close()
+	node := overlaytest.Start(t, 1).Nodes()[0]
 	d := node.Datastore("many")
 	const n = 4096 + 100
 	batch, err := d.Batch(t.Context())

@@ -17,8 +17,9 @@ import (
 
 // Whatever is called under a context that has ended fails with the context's error, at the node and
 // over its socket; and where replicas were waited for it is ErrQuorum as well.
-func TestDeadlines(t *testing.T) {
-	t.Parallel()
+func TestDeadlines(t *testing.T) { virtual(t, testDeadlines) }
+
+func testDeadlines(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	id, err := n.Submit(t.Context(), JobSpec{Code: Code{Func: "sleep"}, Inputs: [][]byte{[]byte("1h")}})
 	if err != nil {
@@ -65,17 +66,12 @@ func TestDeadlines(t *testing.T) {
 }
 
 // Join tells what is wrong at each address: in the log while it tries, and in its error at the end.
-func TestJoinDeadContact(t *testing.T) {
-	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and says nothing
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestJoinDeadContact(t *testing.T) { virtual(t, testJoinDeadContact) }
+
+func testJoinDeadContact(t *testing.T) {
+	l := clientPort(t) // accepts, and says nothing
 	defer l.Close()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	free := clientPort(t)
 	refuses := free.Addr().(*net.TCPAddr)
 	free.Close()
 	const id = "/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"
@@ -87,7 +83,7 @@ func TestJoinDeadContact(t *testing.T) {
 	defer cancel(nil)
 	joined := make(chan error, 1)
 	go func() {
-		_, err := Join(ctx, Config{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Peers: []string{addr(refuses)}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		_, err := Join(ctx, listening(t, Config{Peers: []string{addr(refuses)}, Logger: slog.New(slog.NewTextHandler(&log, nil))}))
 		joined <- err
 	}()
 	wait.For(t, "the log tells", func() bool { return strings.Contains(log.String(), "connection refused") })
@@ -97,15 +93,16 @@ func TestJoinDeadContact(t *testing.T) {
 	}
 	short, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
-	_, err = Join(short, Config{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Peers: []string{addr(l.Addr().(*net.TCPAddr))}})
+	_, err := Join(short, listening(t, Config{Peers: []string{addr(l.Addr().(*net.TCPAddr))}}))
 	if !errors.Is(err, context.DeadlineExceeded) || codeOf(err) != string(client.CodeNoAnswer) {
 		t.Errorf("a contact that is silent: %v", err)
 	}
 }
 
 // The places of watches whose programs have died are free at once, and a refusal names the others.
-func TestWatchPlacesOfTheDead(t *testing.T) {
-	t.Parallel()
+func TestWatchPlacesOfTheDead(t *testing.T) { virtual(t, testWatchPlacesOfTheDead) }
+
+func testWatchPlacesOfTheDead(t *testing.T) {
 	home := t.TempDir()
 	n, cl := startAt(t, home)
 	dead, err := client.Dial(t.Context(), home)

@@ -25,8 +25,9 @@ func putEach(t *testing.T, n *Node, keys ...string) {
 }
 
 // All keys under the prefix go, over several pages and on a full disk. Their neighbours, registers and grants stay.
-func TestDeletePrefix(t *testing.T) {
-	t.Parallel()
+func TestDeletePrefix(t *testing.T) { virtual(t, testDeletePrefix) }
+
+func testDeletePrefix(t *testing.T) {
 	n, ctx := joinTest(t, nil, Config{Memory: NewMemory(), Shards: 4}), t.Context()
 	own := "@" + n.ID() + "/"
 	keys := []string{own + "a", "login", "logs.events/a", "logs2/a", "other/a"}
@@ -74,8 +75,9 @@ func TestDeletePrefix(t *testing.T) {
 }
 
 // A prefix that may be a mistake, or that would harm other kinds of state, is refused before any key is deleted.
-func TestDeletePrefixRefuses(t *testing.T) {
-	t.Parallel()
+func TestDeletePrefixRefuses(t *testing.T) { virtual(t, testDeletePrefixRefuses) }
+
+func testDeletePrefixRefuses(t *testing.T) {
 	n, ctx := joinTest(t, nil, Config{Memory: NewMemory(), Shards: 4}), t.Context()
 	_, err := n.MakeTable(ctx, "clicks")
 	wait.NoError(t, err)
@@ -112,8 +114,9 @@ func TestDeletePrefixRefuses(t *testing.T) {
 }
 
 // A call that fails on the way says why, and how many keys it has deleted.
-func TestDeletePrefixTellsHowFar(t *testing.T) {
-	t.Parallel()
+func TestDeletePrefixTellsHowFar(t *testing.T) { virtual(t, testDeletePrefixTellsHowFar) }
+
+func testDeletePrefixTellsHowFar(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
 	slices.SortFunc(nodes, func(a, b *Node) int { return strings.Compare(a.ID(), b.ID()) })
 	first, last := nodes[0], nodes[1]

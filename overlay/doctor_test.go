@@ -27,13 +27,14 @@ func checkNamed(t *testing.T, d client.Diagnosis, name string) client.Check {
 	return client.Check{}
 }
 
-func TestDoctor(t *testing.T) {
-	t.Parallel()
+func TestDoctor(t *testing.T) { virtual(t, testDoctor) }
+
+func testDoctor(t *testing.T) {
 	var ahead atomic.Int64
 	home := t.TempDir()
 	first, err := inClosed(t, nil, func(c *Config) {
 		gossiping(c)
-		c.Home = home
+		c.Home, c.Network, c.Listen = home, loopback(t), []string{"/ip4/127.0.0.1/tcp/4747"}
 		c.now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	})
 	if err != nil {
@@ -57,7 +58,10 @@ func TestDoctor(t *testing.T) {
 	want("alone", d, "reach", client.CheckWarn) // loopback
 	want("alone", d, "pass", client.CheckOK)
 
-	second, err := inClosed(t, first, gossiping)
+	second, err := inClosed(t, first, func(c *Config) {
+		gossiping(c)
+		c.Network, c.Listen = loopback(t), []string{"/ip4/127.0.0.1/tcp/4748"}
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

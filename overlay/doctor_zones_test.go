@@ -63,7 +63,7 @@ func (l *sharedLog) await(t *testing.T, part string) {
 }
 
 // The doctor follows a ring from two zones to three, and through the loss of one. Status, metrics and the log show the zones.
-func TestDoctorOfZones(t *testing.T) { onlyVirtual(t, testDoctorOfZones) }
+func TestDoctorOfZones(t *testing.T) { virtual(t, testDoctorOfZones) }
 
 func testDoctorOfZones(t *testing.T) {
 	log := new(sharedLog)
@@ -117,7 +117,7 @@ func testDoctorOfZones(t *testing.T) {
 }
 
 // The share of the keys that the doctor says a host would stop is that of the shards with most of their voters there.
-func TestDoctorOfHosts(t *testing.T) { onlyVirtual(t, testDoctorOfHosts) }
+func TestDoctorOfHosts(t *testing.T) { virtual(t, testDoctorOfHosts) }
 
 func testDoctorOfHosts(t *testing.T) {
 	var shared Config
@@ -155,7 +155,7 @@ func testDoctorOfHosts(t *testing.T) {
 
 // A newcomer's doctor knows that the elders are in one zone, although it has seen no peer for longer than itself. The zones hold
 // at the time that it names.
-func TestDoctorOfYoungZones(t *testing.T) { onlyVirtual(t, testDoctorOfYoungZones) }
+func TestDoctorOfYoungZones(t *testing.T) { virtual(t, testDoctorOfYoungZones) }
 
 func testDoctorOfYoungZones(t *testing.T) {
 	patient := func(c *Config) { c.SeatAfter = 10 * time.Minute }
@@ -177,7 +177,7 @@ func testDoctorOfYoungZones(t *testing.T) {
 }
 
 // The doctor says when a peer keeps nothing since the ring has too few shards.
-func TestDoctorOfShards(t *testing.T) { onlyVirtual(t, testDoctorOfShards) }
+func TestDoctorOfShards(t *testing.T) { virtual(t, testDoctorOfShards) }
 
 func testDoctorOfShards(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) { c.Shards, c.Zone = 1, "" }, 4)

@@ -9,7 +9,9 @@ import (
 )
 
 // SetNamespace sets the class, or fails.
-func TestSetNamespaceClass(t *testing.T) {
+func TestSetNamespaceClass(t *testing.T) { virtual(t, testSetNamespaceClass) }
+
+func testSetNamespaceClass(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	for name, p := range map[string]nodeOrClient{"node": n, "client": cl} {

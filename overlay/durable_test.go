@@ -76,11 +76,7 @@ func testDurableOutlives(t *testing.T) {
 		t.Fatal(err)
 	}
 	live := nodes
-	kills := int64(2)
-	if raceDetector { // by the real clock a busy machine may depose an owner too, and three lost owners fail a task that ran at each
-		kills = 1
-	}
-	for done := int64(10); done <= 10*kills; done += 10 {
+	for done := int64(10); done < 30; done += 10 {
 		bound.Store(done)
 		var job Job
 		wait.Until(t, fmt.Sprintf("%d results", done), func() error {
@@ -104,7 +100,7 @@ func testDurableOutlives(t *testing.T) {
 		if err == nil {
 			err = complete(job, tasks)
 		}
-		if err != nil || int64(job.Epoch) <= kills {
+		if err != nil || job.Epoch < 3 {
 			t.Errorf("at %s, epoch %d: %v", n.Name(), job.Epoch, err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -74,11 +73,12 @@ func testKeysOfAnyBytes(t *testing.T) {
 }
 
 // The doctor of any peer names a port that serves nobody. The ring is healthy all the same, so nobody waits for the port.
-func TestDoctorChecksPorts(t *testing.T) {
-	t.Parallel()
+func TestDoctorChecksPorts(t *testing.T) { virtual(t, testDoctorChecksPorts) }
+
+func testDoctorChecksPorts(t *testing.T) {
 	nodes := settledRing(t, 2, Config{})
 	ca := porttest.NewAuthority(t, "ours")
-	l := valueOf(net.Listen("tcp", "127.0.0.1:0"))(t)
+	l := clientPort(t)
 	server := valueOf(nodes[1].ServeZooKeeper(l, ClientsConfig{Namespace: "app", TLS: ca.Config(ca.Issue(t, "server", -time.Hour))}))(t)
 	finds := func(want ...string) {
 		t.Helper()
@@ -107,14 +107,15 @@ func TestDoctorChecksPorts(t *testing.T) {
 }
 
 // A full quota raises etcd's alarm, which ends by itself when keys are deleted.
-func TestEtcdAlarm(t *testing.T) {
-	t.Parallel()
+func TestEtcdAlarm(t *testing.T) { virtual(t, testEtcdAlarm) }
+
+func testEtcdAlarm(t *testing.T) {
 	ctx, n := t.Context(), joinTest(t, nil, Config{Quota: 2 << 20})
 	wait.NoError(t, setOrdered(ctx, n, "app"))
 	addr := serveEtcd(t, n, "app")
-	c := valueOf(clientv3.New(clientv3.Config{Endpoints: []string{addr}, Context: ctx}))(t)
+	c := valueOf(etcdClient(t, addr))(t)
 	defer c.Close()
-	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: loopback(t).Dial}}
 	shows := func(want string) {
 		t.Helper()
 		wait.Until(t, want, func() error {

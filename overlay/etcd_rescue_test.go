@@ -7,16 +7,15 @@ import (
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/etcdsnap"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
 // A replica that has lost the others still gives a client of etcd a snapshot.
-func TestSnapshotWithoutMajority(t *testing.T) {
-	t.Parallel()
+func TestSnapshotWithoutMajority(t *testing.T) { virtual(t, testSnapshotWithoutMajority) }
+
+func testSnapshotWithoutMajority(t *testing.T) {
 	ctx, nodes := t.Context(), ringWithQuotas(t, 0, 0, 0)
 	mustPut(t, nodes[0], "app/a", "1", WithTTL(time.Hour))
 	mustPut(t, nodes[0], "app/b", "2")
@@ -28,7 +27,7 @@ func TestSnapshotWithoutMajority(t *testing.T) {
 	for _, n := range nodes[1:] {
 		n.Kill()
 	}
-	c := valueOf(clientv3.New(clientv3.Config{Endpoints: []string{serveEtcd(t, nodes[0], "app")}, Context: ctx}))(t)
+	c := valueOf(etcdClient(t, serveEtcd(t, nodes[0], "app")))(t)
 	defer c.Close()
 	stream := valueOf(c.SnapshotWithVersion(ctx))(t).Snapshot
 	defer stream.Close()

@@ -3,7 +3,6 @@ package overlay
 import (
 	"context"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,15 +11,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 func serveEtcd(t *testing.T, n *Node, namespace string) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := clientPort(t)
 	if _, err := n.ServeEtcd(l, ClientsConfig{Namespace: namespace}); err != nil {
 		t.Fatal(err)
 	}
@@ -30,6 +27,7 @@ func serveEtcd(t *testing.T, n *Node, namespace string) string {
 // Clients of etcd go on while a peer dies and another joins: no acknowledged put is lost, a watch tells each change once and
 // in order, and a lock has one holder.
 func TestEtcdClients(t *testing.T) {
+	tier.Real(t) // a watch of etcd's client waits on a global channel, which stops a virtual clock
 	t.Parallel()
 	nodes := orderedRing(t, 4)
 	var endpoints []string
@@ -37,7 +35,7 @@ func TestEtcdClients(t *testing.T) {
 		endpoints = append(endpoints, serveEtcd(t, n, "bank"))
 	}
 	mayStop(t, nodes[1])
-	c, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Context: t.Context()})
+	c, err := etcdClient(t, endpoints...)
 	if err != nil {
 		t.Fatal(err)
 	}

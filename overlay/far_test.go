@@ -89,7 +89,7 @@ func TestFarFailover(t *testing.T) {
 	for _, trip := range trips {
 		trip *= time.Millisecond
 		t.Run(trip.String(), func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				s := farRing(t, trip)
 				for _, count := range []int{2, 1} {
 					var gaps []time.Duration
@@ -112,7 +112,7 @@ func TestFarFailover(t *testing.T) {
 }
 
 // The only caller's peer lacks the leader's last entry, so it cannot win. The other member takes over without being asked.
-func TestFailoverFromShorterLog(t *testing.T) { onlyVirtual(t, testFailoverFromShorterLog) }
+func TestFailoverFromShorterLog(t *testing.T) { virtual(t, testFailoverFromShorterLog) }
 
 func testFailoverFromShorterLog(t *testing.T) {
 	const trip = 300 * time.Millisecond
@@ -140,7 +140,7 @@ func TestFarLocks(t *testing.T) {
 	}
 	for trip, ttl := range lines {
 		t.Run(trip.String(), func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				s, runs, lost := farRing(t, trip), max(*farRuns, 2), 0
 				for run := range runs {
 					lost += s.locksLostByCut(t, fmt.Sprint("bank/", run), ttl, ttl/4*time.Duration(run)/time.Duration(runs))

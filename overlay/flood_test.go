@@ -15,6 +15,7 @@ import (
 	"time"
 
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/heap"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -123,6 +124,7 @@ const floodMemory = 64 << 20
 //
 //	go test ./overlay -run TestFloods -v -floods 1s -floods.rounds 11
 func TestFloods(t *testing.T) {
+	tier.Real(t)
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}

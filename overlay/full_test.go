@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -89,8 +90,7 @@ func TestOneFullDisk(t *testing.T) {
 		{"follower without a byte", 1, lastByte, false},
 		{"leader's write fails", 0, roomy, true},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Sub(t, test.name, func(t *testing.T) {
 			nodes, ctx := leaderFirst(t, ringWithQuotas(t, 0, 0, 0)), t.Context()
 			full, other := nodes[test.at], nodes[2]
 			if setFree(t, test.free, full); test.unseen {

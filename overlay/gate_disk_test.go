@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -40,7 +41,9 @@ func root(n *Node) passes.Key {
 }
 
 // A token for one use lets one peer in, also when the disk fails as it is spent.
-func TestTokenOnFullDisk(t *testing.T) {
+func TestTokenOnFullDisk(t *testing.T) { virtual(t, testTokenOnFullDisk) }
+
+func testTokenOnFullDisk(t *testing.T) {
 	home := t.TempDir()
 	at := func(c *Config) { gossiping(c); c.Home, c.Engine = home, "memory" }
 	n, err := inClosed(t, nil, at)
@@ -73,11 +76,12 @@ func TestTokenOnFullDisk(t *testing.T) {
 
 // A rotation that could not be kept may be in force elsewhere. It is gone through with then, and
 // its key is not lost.
-func TestRotateOnFullDisk(t *testing.T) {
+func TestRotateOnFullDisk(t *testing.T) { virtual(t, testRotateOnFullDisk) }
+
+func testRotateOnFullDisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts peers, for some seconds")
 	}
-	t.Parallel()
 	home := t.TempDir()
 	at := func(c *Config) { gossiping(c); c.Home, c.Engine = home, "memory" }
 	start := func(inviter *Node, edit func(*Config)) *Node {
@@ -116,8 +120,9 @@ func TestRotateOnFullDisk(t *testing.T) {
 
 // Who answers comparisons slowly, a decree at a time and always the same, keeps nobody from
 // hearing that it is put out.
-func TestRevokedWhileItStalls(t *testing.T) {
-	t.Parallel()
+func TestRevokedWhileItStalls(t *testing.T) { virtual(t, testRevokedWhileItStalls) }
+
+func testRevokedWhileItStalls(t *testing.T) {
 	key, public, err := newPeerKey()
 	if err != nil {
 		t.Fatal(err)
@@ -146,8 +151,9 @@ func TestRevokedWhileItStalls(t *testing.T) {
 		reply := wire.DecreesReply{Digest: wire.Digest{1}, Total: passes.MaxDecrees, Decrees: passes.AppendDecrees(nil, []passes.Decree{decree})}
 		return wire.AppendDecreesReply(nil, &reply), nil
 	})
+	at := listening(t, Config{})
 	eve, err := p2p.New(t.Context(), p2p.Config{
-		Key: key, Ring: bob.mesh.Ring.ID[:], Registry: registry, DisableKad: true, Listen: []string{"/ip4/127.0.0.1/tcp/0"},
+		Key: key, Ring: bob.mesh.Ring.ID[:], Registry: registry, DisableKad: true, Listen: at.Listen, Network: at.Network,
 		Gate: callerGate{sealed(t, ada, public, passes.Member, nil)},
 	})
 	if err != nil {
@@ -168,8 +174,9 @@ func TestRevokedWhileItStalls(t *testing.T) {
 }
 
 // The files of the first home, without its data, are a backup: who starts from them is in the ring, and rules it.
-func TestRestoredHome(t *testing.T) {
-	t.Parallel()
+func TestRestoredHome(t *testing.T) { virtual(t, testRestoredHome) }
+
+func testRestoredHome(t *testing.T) {
 	home, restored := t.TempDir(), t.TempDir()
 	at := func(dir string) func(*Config) {
 		return func(c *Config) { gossiping(c); c.Home, c.Engine = dir, "memory" }
@@ -224,28 +231,29 @@ func TestRestoredHome(t *testing.T) {
 // A home that broke off joining one ring, a moment before it had one, is good for another.
 func TestJoinAfterBrokenOff(t *testing.T) {
 	t.Parallel()
-	one, err := inClosed(t, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := inClosed(t, one, func(c *Config) { // there is a decree now
-		c.Peers = []string{invite(t, one, client.InviteSpec{Inviter: true}).Token}
-	}); err != nil {
-		t.Fatal(err)
-	}
-	other, err := inClosed(t, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, edit := range map[string]func(*Config){
-		"join":   func(c *Config) { c.Peers = []string{invite(t, other, client.InviteSpec{}).Token} },
-		"create": func(c *Config) { c.Create = true },
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, name := range []string{"join", "create"} {
+		bubble.Sub(t, name, func(t *testing.T) {
+			one, err := inClosed(t, nil, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := inClosed(t, one, func(c *Config) { // there is a decree now
+				c.Peers = []string{invite(t, one, client.InviteSpec{Inviter: true}).Token}
+			}); err != nil {
+				t.Fatal(err)
+			}
+			other, err := inClosed(t, nil, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			edit := func(c *Config) { c.Create = true }
+			if name == "join" {
+				edit = func(c *Config) { c.Peers = []string{invite(t, other, client.InviteSpec{}).Token} }
+			}
 			home := t.TempDir()
 			run := func(edit func(*Config)) {
 				t.Helper()
-				cfg := Config{Home: home, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Shards: 16}
+				cfg := listening(t, Config{Home: home, Shards: 16})
 				edit(&cfg)
 				n, err := Join(t.Context(), cfg)
 				if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap"
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -111,6 +112,7 @@ func credentials() []credential {
 
 // Every handler, protocol and socket meets every credential, on TCP and on QUIC.
 func TestGateMatrix(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home := t.TempDir()
 	n, err := inClosed(t, nil, func(c *Config) { c.PlainChord, c.Home, c.Engine = true, home, "memory" })

@@ -8,7 +8,7 @@ import (
 )
 
 // Where the line limits the rate, rounds overlap: no put waits for the round before, however many callers there are.
-func TestFarRingDoesNotGather(t *testing.T) { onlyVirtual(t, testFarRingDoesNotGather) }
+func TestFarRingDoesNotGather(t *testing.T) { virtual(t, testFarRingDoesNotGather) }
 
 func testFarRingDoesNotGather(t *testing.T) {
 	const trip = 10 * time.Millisecond

@@ -294,8 +294,9 @@ func testGuestWatchWithoutQuorum(t *testing.T) {
 }
 
 // A guest goes on when the members that it is in touch with die, its first contact among them.
-func TestGuestOutlivesContacts(t *testing.T) {
-	t.Parallel()
+func TestGuestOutlivesContacts(t *testing.T) { virtual(t, testGuestOutlivesContacts) }
+
+func testGuestOutlivesContacts(t *testing.T) {
 	nodes := closedRing(t, 6, func(c *Config) { gossiping(c); c.Replicas = 5 })
 	wait.Until(t, "five voters each, of whom two may die", func() error { return alike(nodes, 5) })
 	ctx := t.Context()
@@ -331,7 +332,7 @@ func TestGuestOutlivesContacts(t *testing.T) {
 	if err := g.Close(); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Join(ctx, Config{Home: home, gossipEvery: gossip})
+	again, err := Join(ctx, listening(t, Config{Home: home, gossipEvery: gossip}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -361,8 +362,9 @@ func watchFor(t *testing.T, w *Watch, key string) {
 }
 
 // What a guest is, its status and doctor say, to its owner over the socket too.
-func TestGuestSpeaksOfItself(t *testing.T) {
-	t.Parallel()
+func TestGuestSpeaksOfItself(t *testing.T) { virtual(t, testGuestSpeaksOfItself) }
+
+func testGuestSpeaksOfItself(t *testing.T) {
 	nodes := closedRing(t, 2, gossiping)
 	home := t.TempDir()
 	g := asGuest(t, nodes[0], "submit", func(c *Config) { c.Home = home })

@@ -35,11 +35,13 @@ func mayStop(t *testing.T, nodes ...*Node) {
 
 // A ring of three says when all is well, when a peer may be stopped, and who has to be started where keys have lost
 // their majority; then the operator gives two up by their names, and hears before what that costs.
-func TestHealth(t *testing.T) {
+func TestHealth(t *testing.T) { virtual(t, testHealth) }
+
+func testHealth(t *testing.T) {
+	withDelay(t, time.Millisecond)
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
-	t.Parallel()
 	const keys = 20
 	cfg := func(name string) Config {
 		return Config{Home: t.TempDir(), Name: name, ReplaceAfter: time.Minute, RepairEvery: time.Second, markEvery: time.Hour} // marks count as keys

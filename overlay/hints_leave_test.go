@@ -88,8 +88,9 @@ func testLeavePassesHintsOn(t *testing.T) {
 
 // A peer whose hints nobody takes does not leave: it says how many, and for whom they are.
 // By force it does.
-func TestLeaveWithHintsThatNobodyTakes(t *testing.T) {
-	t.Parallel()
+func TestLeaveWithHintsThatNobodyTakes(t *testing.T) { virtual(t, testLeaveWithHintsThatNobodyTakes) }
+
+func testLeaveWithHintsThatNobodyTakes(t *testing.T) {
 	leaver, _, voters, _ := leaverWithHint(t, 4, t.TempDir())
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()

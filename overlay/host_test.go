@@ -21,6 +21,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/routing"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -64,6 +65,7 @@ func TestReadyHostOutlivesNodes(t *testing.T) {
 
 // A plain kad-dht node with the prefix that the manual names finds what a peer of an open ring provides, and the other way round.
 func TestPlainKadNode(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ctx, home := t.Context(), t.TempDir()
 	node, err := overlay.Join(ctx, overlay.Config{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Home: home, Create: true, Open: true, Shards: 4})
@@ -106,6 +108,7 @@ func TestPlainKadNode(t *testing.T) {
 
 // A peer on a ready host is joined by others, or Join says that its identity will not do.
 func TestIdentityOfReadyHost(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	for kind, ok := range map[int]bool{crypto.Ed25519: true, crypto.Secp256k1: true, crypto.ECDSA: false, crypto.RSA: false} {
 		key, _, err := crypto.GenerateKeyPairWithReader(kind, 2048, rand.Reader)

@@ -18,8 +18,10 @@ import (
 
 // A member that speaks of peers that do not exist, in a ring so large that the word of others
 // counts, gets no seats for them: all keys can be written and read.
-func TestInventedPeers(t *testing.T) {
-	t.Parallel()
+func TestInventedPeers(t *testing.T) { virtual(t, testInventedPeers) }
+
+func testInventedPeers(t *testing.T) {
+	withDelay(t, 2*time.Millisecond)
 	cfg := Config{core: chord.Config{VerifyPeers: 2, SmallRing: -1}}
 	nodes := settledRing(t, 5, cfg)
 	liar := nodes[4]
@@ -111,8 +113,9 @@ func testAcceptedMoveOfSilentPeer(t *testing.T) {
 }
 
 // A member that speaks of ever new peers does not fill the address book: who is not known any more is forgotten there, too.
-func TestInventedAddresses(t *testing.T) {
-	t.Parallel()
+func TestInventedAddresses(t *testing.T) { virtual(t, testInventedAddresses) }
+
+func testInventedAddresses(t *testing.T) {
 	a := joinTest(t, nil, Config{core: chord.Config{TableSize: 64}})
 	b := joinTest(t, a, Config{})
 	wait.Until(t, "both are there", func() error { return alike([]*Node{a, b}, 2) })

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/work/durable"
 	"github.com/chorus-net/chorus/store"
@@ -138,11 +139,13 @@ func testDurableBriefly(t *testing.T) {
 
 // A job whose outputs do not fit in one message is read all the same, by a peer's owner and
 // by a guest's.
-func TestLargeJob(t *testing.T) {
+func TestLargeJob(t *testing.T) { virtual(t, testLargeJob) }
+
+func testLargeJob(t *testing.T) {
+	tier.Long(t)
 	if testing.Short() {
 		t.Skip("encodes much, and does little of it at the same time")
 	}
-	t.Parallel()
 	const tasks, size = 110, 480 << 10 // 67 MiB in base64
 	blob := Func("blob/v1", func(_ context.Context, in []byte) ([]byte, error) { return append(make([]byte, size), in...), nil })
 	member := closedRing(t, 1, func(c *Config) { c.Home, c.Funcs = t.TempDir(), []AnyFunc{blob} })[0]

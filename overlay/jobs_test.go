@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -241,7 +242,7 @@ func testJobTellsSteals(t *testing.T) {
 func TestStragglerIsOvertaken(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []bool{false, true} {
-		runVirtual(t, fmt.Sprintf("durable=%t", durable), func(t *testing.T) { stragglerIsOvertaken(t, durable) })
+		bubble.Sub(t, fmt.Sprintf("durable=%t", durable), func(t *testing.T) { stragglerIsOvertaken(t, durable) })
 	}
 }
 
@@ -412,7 +413,7 @@ func testPoisonIsGivenUp(t *testing.T) {
 func TestRetries(t *testing.T) {
 	t.Parallel()
 	for _, durable := range []bool{false, true} {
-		runVirtual(t, fmt.Sprintf("durable=%t", durable), func(t *testing.T) { retries(t, durable) })
+		bubble.Sub(t, fmt.Sprintf("durable=%t", durable), func(t *testing.T) { retries(t, durable) })
 	}
 }
 

@@ -33,7 +33,7 @@ func joinTest(t testing.TB, contact *Node, cfg Config) *Node {
 	if contact != nil {
 		cfg.Peers = contact.Addrs()
 	}
-	n, err := tryJoin(t, listening(t, cfg, "/ip4/127.0.0.1/tcp/0"))
+	n, err := tryJoin(t, listening(t, cfg))
 	wait.NoError(t, err)
 	return n
 }
@@ -63,7 +63,7 @@ func trio(t *testing.T, cfg Config) []*Node { return settledRing(t, 3, cfg) }
 func inClosed(t *testing.T, inviter *Node, edit func(*Config)) (*Node, error) {
 	t.Helper()
 	cfg := Config{Shards: 16, Create: inviter == nil, SeatAfter: time.Nanosecond}
-	cfg = listening(t, cfg, "/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/udp/0/quic-v1")
+	cfg = listening(t, cfg, "/ip4/127.0.0.1/udp/0/quic-v1")
 	if inviter != nil {
 		cfg.Peers = []string{invite(t, inviter, client.InviteSpec{}).Token}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -93,15 +92,12 @@ func sampleOrdered(t *testing.T, n *Node) (func(*Node) error, error) {
 // sampleTree makes a node by a client of ZooKeeper. A guest serves no such clients, so it lists the keys of the tree.
 func sampleTree(t *testing.T, n *Node) (func(*Node) error, error) {
 	with := func(n *Node, use func(*zk.Conn) error) error {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
+		l := clientPort(t)
 		server, err := n.ServeZooKeeper(l, ClientsConfig{Namespace: "tree"})
 		if err != nil {
 			return errors.Join(err, l.Close())
 		}
-		c, _, err := zk.Connect([]string{l.Addr().String()}, time.Minute, zk.WithLogger(silentZooKeeper{}))
+		c, _, err := zooKeeperClient(t, []string{l.Addr().String()}, time.Minute)
 		if err == nil {
 			err = use(c)
 			c.Close()
@@ -130,10 +126,6 @@ func sampleTree(t *testing.T, n *Node) (func(*Node) error, error) {
 	})
 }
 
-type silentZooKeeper struct{}
-
-func (silentZooKeeper) Printf(string, ...any) {}
-
 func sampleTable(t *testing.T, n *Node) (func(*Node) error, error) {
 	event := fmt.Appendf(nil, `{"at":"2026-01-02T03:04:05Z","page":"%x"}`, sampleValue)
 	_, err := n.Append(t.Context(), AppendSpec{Table: "clicks", Events: [][]byte{event}})
@@ -161,8 +153,9 @@ func sampleStream(t *testing.T, n *Node) (func(*Node) error, error) {
 
 // Every kind of state answers the same questions: its bytes count against the quota and show in the metrics, a guest that may read
 // can read it, the ring is well with it, and a backup brings it back.
-func TestEveryKindOfState(t *testing.T) {
-	t.Parallel()
+func TestEveryKindOfState(t *testing.T) { virtual(t, testEveryKindOfState) }
+
+func testEveryKindOfState(t *testing.T) {
 	var bound, runs atomic.Int64
 	bound.Store(3)
 	configure := func(c *Config) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -112,7 +113,7 @@ func testLeaveHandsOverLogs(t *testing.T) {
 
 // The quota of a peer that takes a log over has to hold the keys, and not their history. If it does not, the leave and the doctor
 // say so.
-func TestLeaveToSmallQuota(t *testing.T) { onlyVirtual(t, testLeaveToSmallQuota) }
+func TestLeaveToSmallQuota(t *testing.T) { virtual(t, testLeaveToSmallQuota) }
 
 func testLeaveToSmallQuota(t *testing.T) {
 	const keys, size = 4, 500 << 10
@@ -143,7 +144,7 @@ func testLeaveToSmallQuota(t *testing.T) {
 }
 
 // A peer that has left serves calls until it is closed. It sees no ring any more, and waits for slow replicas all the same.
-func TestCallsDuringFarewell(t *testing.T) { onlyVirtual(t, testCallsDuringFarewell) }
+func TestCallsDuringFarewell(t *testing.T) { virtual(t, testCallsDuringFarewell) }
 
 func testCallsDuringFarewell(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, nil, 1, 1)
@@ -156,6 +157,7 @@ func testCallsDuringFarewell(t *testing.T) {
 
 // A dead peer whose seats others have taken can still be forgotten, and then no peer warns of it.
 func TestForgetAfterReplacement(t *testing.T) {
+	tier.Real(t) // the doctor's advice depends on what the dead peer's real port answers
 	t.Parallel()
 	cfg := func(name string) Config { return Config{Name: name, Shards: 4, ReplaceAfter: time.Second} }
 	a := joinTest(t, nil, cfg("ada"))

@@ -17,7 +17,7 @@ import (
 var listShards = flag.Int("list.shards", 64, "the shards of the ring in TestCostFollowsPeers")
 
 // Lists, watches and backups take a number of round trips that does not depend on the number of shards.
-func TestCostFollowsPeers(t *testing.T) { onlyVirtual(t, testCostFollowsPeers) }
+func TestCostFollowsPeers(t *testing.T) { virtual(t, testCostFollowsPeers) }
 
 func testCostFollowsPeers(t *testing.T) {
 	const trip = 100 * time.Millisecond

@@ -78,8 +78,10 @@ func testList(t *testing.T) {
 
 // A listing is complete and in order while peers come and go, and their shards
 // with them.
-func TestListWhileTheRingMoves(t *testing.T) {
-	t.Parallel()
+func TestListWhileTheRingMoves(t *testing.T) { virtual(t, testListWhileTheRingMoves) }
+
+func testListWhileTheRingMoves(t *testing.T) {
+	withDelay(t, 5*time.Millisecond)
 	cfg := Config{ReplaceAfter: time.Second}
 	nodes := trio(t, cfg)
 	ctx := t.Context()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -62,7 +63,7 @@ func TestLogTellsWhatHappened(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)
 		a, b, c := ring.Nodes()[0], ring.Nodes()[1], ring.Nodes()[2]
 		for i := range 20 {
@@ -102,7 +103,7 @@ func TestPeerThatNeverReturnsIsNamed(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)
 		nodes := ring.Nodes()
 		time.Sleep(10 * time.Second) // the peers save each other's names

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
@@ -161,8 +162,7 @@ func TestDurableMapReduceOwnerDies(t *testing.T) {
 	t.Parallel()
 	pattern, want := books(t, 3, 30<<10)
 	for name, calls := range map[string]int{"at the beginning": 0, "at the end": len(want)} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Sub(t, name, func(t *testing.T) {
 			var maps, reduces gate
 			maps.open.Store(true)
 			reduces.open.Store(true)

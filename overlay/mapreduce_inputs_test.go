@@ -55,8 +55,9 @@ func zipped(t *testing.T, text string) []byte {
 }
 
 // Files, plain or compressed, values under a prefix and keys are read alike, and what cannot be read is an error.
-func TestMapReduceInputs(t *testing.T) {
-	t.Parallel()
+func TestMapReduceInputs(t *testing.T) { virtual(t, testMapReduceInputs) }
+
+func testMapReduceInputs(t *testing.T) {
 	words := countWords("words/v1")
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{words}}
 	a := joinTest(t, nil, cfg)
@@ -110,25 +111,21 @@ func TestMapReduceInputs(t *testing.T) {
 		{"no such prefix", "", "no key begins with", Inputs{Prefix: "nothing/"}},
 		{"half of a compressed file", "", "d.gz", Inputs{Files: []string{half}}},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			got, err := runWords(t, b, words, c.in)
-			if got != c.want || (err != nil) != (c.wrong != "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
-				t.Errorf("got %q, %v", got, err)
-			}
-		})
-	}
-	t.Run("a file that changes", func(t *testing.T) {
-		in := Inputs{Files: []string{plain}, Progress: func(s MapReduceStats) {
-			if s.Step == "map" && s.Done == 0 {
-				if err := os.WriteFile(plain, []byte("six six six"), 0o600); err != nil {
-					t.Error(err)
-				}
-			}
-		}}
-		if got, err := runWords(t, b, words, in); err == nil || !strings.Contains(err.Error(), "was changed") {
-			t.Errorf("got %q, %v", got, err)
+		got, err := runWords(t, b, words, c.in)
+		if got != c.want || (err != nil) != (c.wrong != "") || err != nil && !strings.Contains(err.Error(), c.wrong) {
+			t.Errorf("%s: got %q, %v", c.name, got, err)
 		}
-	})
+	}
+	in := Inputs{Files: []string{plain}, Progress: func(s MapReduceStats) {
+		if s.Step == "map" && s.Done == 0 {
+			if err := os.WriteFile(plain, []byte("six six six"), 0o600); err != nil {
+				t.Error(err)
+			}
+		}
+	}}
+	if got, err := runWords(t, b, words, in); err == nil || !strings.Contains(err.Error(), "was changed") {
+		t.Errorf("a file that changes: got %q, %v", got, err)
+	}
 }
 
 // A function that fails or panics ends the run, and the error says at which record or key.

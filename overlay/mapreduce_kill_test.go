@@ -16,6 +16,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -59,8 +60,7 @@ func TestMapReduceSurvivesPeers(t *testing.T) {
 	t.Parallel()
 	pattern, want := books(t, 5, 60<<10)
 	for _, at := range []string{"map", "between", "reduce", "rows"} {
-		t.Run(at, func(t *testing.T) {
-			t.Parallel()
+		bubble.Sub(t, at, func(t *testing.T) {
 			v := &victim{at: at, dead: make(chan struct{})}
 			mapped := make(chan struct{}) // closed when the victim has mapped something
 			noteMapped := sync.OnceFunc(func() { close(mapped) })

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -33,7 +34,7 @@ func TestMapReduceOfSlowClient(t *testing.T) {
 			emit(n)
 			return nil
 		})
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 2, func(i int, c *overlay.Config) {
 			c.Funcs, c.Workers = []overlay.AnyFunc{lines}, 9*i-1 // the owner has none
 		})

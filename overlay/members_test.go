@@ -66,7 +66,7 @@ func bankOnSites(t *testing.T, line memnet.Line, peers int) *sites {
 }
 
 // Who is in the member list, as peers stop, come back, close their ports and leave.
-func TestMemberListFollowsPeers(t *testing.T) { onlyVirtual(t, testMemberListFollowsPeers) }
+func TestMemberListFollowsPeers(t *testing.T) { virtual(t, testMemberListFollowsPeers) }
 
 func testMemberListFollowsPeers(t *testing.T) {
 	s := bankOnSites(t, memnet.Line{}, 3)
@@ -128,7 +128,7 @@ func testMemberListFollowsPeers(t *testing.T) {
 }
 
 // A peer without a replica stays in the list for a while when it is down, and then goes.
-func TestMemberListDropsAbsent(t *testing.T) { onlyVirtual(t, testMemberListDropsAbsent) }
+func TestMemberListDropsAbsent(t *testing.T) { virtual(t, testMemberListDropsAbsent) }
 
 func testMemberListDropsAbsent(t *testing.T) {
 	s := bankOnSites(t, memnet.Line{}, 4)
@@ -154,7 +154,7 @@ func testMemberListDropsAbsent(t *testing.T) {
 // A failover ends nothing that requires a leader, also on a far line. Being cut off does, until the link is back.
 func TestLeaderRequired(t *testing.T) {
 	for _, trip := range []time.Duration{0, 400 * time.Millisecond} {
-		t.Run(trip.String(), func(t *testing.T) { onlyVirtual(t, func(t *testing.T) { testLeaderRequired(t, trip) }) })
+		t.Run(trip.String(), func(t *testing.T) { virtual(t, func(t *testing.T) { testLeaderRequired(t, trip) }) })
 	}
 }
 
@@ -208,14 +208,15 @@ func testLeaderRequired(t *testing.T, trip time.Duration) {
 }
 
 // A client of etcd that was given one address learns the others. It outlives that peer, and hears when the majority is gone.
-func TestEtcdFollowsMembers(t *testing.T) {
-	t.Parallel()
+func TestEtcdFollowsMembers(t *testing.T) { virtual(t, testEtcdFollowsMembers) }
+
+func testEtcdFollowsMembers(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	var endpoints []string
 	for _, n := range nodes {
 		endpoints = append(endpoints, "http://"+serveEtcd(t, n, "bank"))
 	}
-	c, err := clientv3.New(clientv3.Config{Endpoints: endpoints[:1], Context: t.Context()})
+	c, err := etcdClient(t, endpoints[:1]...)
 	wait.NoError(t, err)
 	defer c.Close()
 	synced := func() error {
@@ -235,7 +236,7 @@ func TestEtcdFollowsMembers(t *testing.T) {
 	wait.Until(t, "a put", put)
 	for _, at := range slices.Backward(endpoints) { // each peer must know the others before one dies
 		wait.Until(t, "all endpoints at "+at, func() error {
-			one, err := clientv3.New(clientv3.Config{Endpoints: []string{at}, Context: t.Context()})
+			one, err := etcdClient(t, at)
 			wait.NoError(t, err)
 			defer one.Close()
 			if list, err := one.MemberList(t.Context()); err != nil || len(list.Members) != 3 {

@@ -60,8 +60,9 @@ func operations(values map[string]string) map[string]string {
 }
 
 // Calls on an ordered namespace count like those on plain keys, each once and with its result.
-func TestMetricsCountOrderedCalls(t *testing.T) {
-	t.Parallel()
+func TestMetricsCountOrderedCalls(t *testing.T) { virtual(t, testMetricsCountOrderedCalls) }
+
+func testMetricsCountOrderedCalls(t *testing.T) {
 	ctx := t.Context()
 	n := joinTest(t, nil, Config{Metrics: true})
 	if _, err := n.ChangeNamespace(ctx, Namespace{Name: "app", Class: "ordered"}, "class"); err != nil {
@@ -91,7 +92,9 @@ func TestMetricsCountOrderedCalls(t *testing.T) {
 
 // Two nodes of one program have metrics of their own, beside those that
 // libp2p and Kademlia count by process.
-func TestMetrics(t *testing.T) {
+func TestMetrics(t *testing.T) { virtual(t, testMetrics) }
+
+func testMetrics(t *testing.T) {
 	ctx := t.Context()
 	a := joinTest(t, nil, Config{Metrics: true})
 	b := joinTest(t, a, Config{Metrics: true})
@@ -166,8 +169,9 @@ func TestMeterOff(t *testing.T) {
 }
 
 // The metrics tell of ordered namespaces, their leaders, the clients of etcd and the process. More namespaces add no series.
-func TestMetricsKnowOrderedNamespaces(t *testing.T) {
-	t.Parallel()
+func TestMetricsKnowOrderedNamespaces(t *testing.T) { virtual(t, testMetricsKnowOrderedNamespaces) }
+
+func testMetricsKnowOrderedNamespaces(t *testing.T) {
 	n := joinTest(t, nil, Config{Metrics: true})
 	series := 0
 	for _, name := range []string{"app", "more"} {
@@ -182,7 +186,7 @@ func TestMetricsKnowOrderedNamespaces(t *testing.T) {
 		}
 		series = now
 	}
-	web := &http.Client{Transport: new(http.Transport)}
+	web := &http.Client{Transport: &http.Transport{DialContext: loopback(t).Dial}}
 	defer web.CloseIdleConnections()
 	put, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+serveEtcd(t, n, "app")+"/v3/kv/put", strings.NewReader(`{"key":"YQ==","value":"MQ=="}`))
 	if err != nil {
@@ -219,8 +223,9 @@ type brokenFile struct{}
 func (brokenFile) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 
 // Backups count by how they ended, and only one that succeeded sets the time of the last.
-func TestMetricsCountBackups(t *testing.T) {
-	t.Parallel()
+func TestMetricsCountBackups(t *testing.T) { virtual(t, testMetricsCountBackups) }
+
+func testMetricsCountBackups(t *testing.T) {
 	const failed, done, last = `chorus_backup_runs_total{op="backup",result="error"}`, `chorus_backup_runs_total{op="backup",result="ok"}`, "chorus_backup_success_timestamp_seconds"
 	n := joinTest(t, nil, Config{Metrics: true})
 	mustPut(t, n, "k", "v")

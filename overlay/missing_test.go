@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
@@ -21,7 +22,7 @@ func TestRefusalsNameWhoIsMissing(t *testing.T) {
 		"silent": func(r *overlaytest.Ring, n *overlay.Node) { r.Cut(n) },
 	} {
 		t.Run(how, func(t *testing.T) {
-			overlay.Bubble(t, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
 				ring := overlaytest.Start(t, 2)
 				a, b := ring.Nodes()[0], ring.Nodes()[1]
 				if _, err := a.Put(t.Context(), "k", []byte("v")); err != nil {
@@ -58,7 +59,7 @@ func refused(t *testing.T, what string, missing *overlay.Node, call func() error
 // have theirs, as does one that runs on.
 func TestKeysWithoutTheirSettings(t *testing.T) {
 	t.Parallel()
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 5, func(_ int, c *overlay.Config) { c.ReplaceAfter = time.Hour })
 		nodes := ring.Nodes()
 		const spaces, keys = 16, 8

@@ -4,38 +4,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"testing"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// freePort returns a port of TCP that nobody has.
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "0.0.0.0:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // All peers of a ring stop and start again at another port, each on its machine. They find each other, though what
 // they remember of each other holds no more.
-func TestAllPortsChange(t *testing.T) {
-	t.Parallel()
+func TestAllPortsChange(t *testing.T) { virtual(t, testAllPortsChange) }
+
+func testAllPortsChange(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
 	homes := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	network := bubble.NetworkOf(t)
+	hosts := []*memnet.Host{network.NewHost(), network.NewHost(), network.NewHost()}
 	start := func(i, port int, first *Node) *Node {
 		cfg := Config{
 			Home: homes[i], Create: first == nil, Open: true, Shards: 16,
-			Listen: []string{fmt.Sprintf("/ip4/127.0.%d.1/tcp/%d", i+1, port)}, // one machine each, as it were
+			Network: hosts[i], Listen: []string{fmt.Sprintf("/ip4/%s/tcp/%d", hosts[i].IP(), port)},
 		}
 		if first != nil {
 			cfg.Peers = first.Addrs()
@@ -49,7 +42,7 @@ func TestAllPortsChange(t *testing.T) {
 		t.Cleanup(func() { _ = n.Close() })
 		return n
 	}
-	port := freePort(t)
+	port := 4000
 	nodes := []*Node{start(0, port, nil)}
 	nodes = append(nodes, start(1, port, nodes[0]), start(2, port, nodes[0]))
 	whole := func() error {
@@ -74,7 +67,7 @@ func TestAllPortsChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	port = freePort(t)
+	port = 5000
 	for i := range nodes {
 		nodes[i] = start(i, port, nil)
 	}
@@ -82,10 +75,11 @@ func TestAllPortsChange(t *testing.T) {
 }
 
 // A peer that is told to join by itself says so, and one that is among others on a list leaves itself out.
-func TestJoinByItself(t *testing.T) {
-	t.Parallel()
+func TestJoinByItself(t *testing.T) { virtual(t, testJoinByItself) }
+
+func testJoinByItself(t *testing.T) {
 	home := t.TempDir()
-	cfg := Config{Home: home, Engine: "memory", Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	cfg := listening(t, Config{Home: home, Engine: "memory"})
 	_, err := Join(t.Context(), cfg) // makes the identity
 	var e *client.Error
 	if !errors.As(err, &e) || e.Code != client.CodeNoRing {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/namespace"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
@@ -186,7 +187,7 @@ func testSettingsOfNewerReleasesStay(t *testing.T) {
 }
 
 // A setting that limits values does so for all kinds of puts.
-func TestSettingsAreAskedBeforePuts(t *testing.T) { virtualAlone(t, testSettingsAreAskedBeforePuts) }
+func TestSettingsAreAskedBeforePuts(t *testing.T) { bubble.Run(t, testSettingsAreAskedBeforePuts) }
 
 func testSettingsAreAskedBeforePuts(t *testing.T) {
 	table := namespace.Settings

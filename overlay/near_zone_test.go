@@ -25,7 +25,7 @@ func served(nodes ...*Node) (calls uint64) {
 
 // Reads of one replica and the chunks of large values come from the own zone, although no round trip tells the zones apart. They
 // come from other zones if the own has no live replica.
-func TestReadsStayInZone(t *testing.T) { onlyVirtual(t, testReadsStayInZone) }
+func TestReadsStayInZone(t *testing.T) { virtual(t, testReadsStayInZone) }
 
 func testReadsStayInZone(t *testing.T) {
 	const keys, chunks = 200, 16
@@ -74,7 +74,7 @@ func testReadsStayInZone(t *testing.T) {
 }
 
 // A job spreads over all zones, and each peer can be woken from within its own.
-func TestTasksSpreadOverZones(t *testing.T) { onlyVirtual(t, testTasksSpreadOverZones) }
+func TestTasksSpreadOverZones(t *testing.T) { virtual(t, testTasksSpreadOverZones) }
 
 func testTasksSpreadOverZones(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) { c.Workers = 1 }, 2, 2, 2)

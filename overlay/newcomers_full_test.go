@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -15,7 +16,7 @@ func TestFullNewcomer(t *testing.T) {
 	t.Parallel()
 	const size, quota = 4 << 10, 64 << 10
 	for _, before := range []int{0, 40} {
-		runVirtual(t, fmt.Sprintf("%d keys before", before), func(t *testing.T) {
+		bubble.Sub(t, fmt.Sprintf("%d keys before", before), func(t *testing.T) {
 			put := func(n *Node, key string) {
 				t.Helper()
 				ctx, cancel := context.WithTimeout(t.Context(), giveUp)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -60,7 +61,7 @@ func TestNewcomersAreWell(t *testing.T) {
 		founders, newcomers int
 		mayStop             bool // a founder may be stopped
 	}{{1, 1, false}, {1, 2, false}, {2, 1, true}, {2, 2, true}, {3, 1, true}} {
-		runVirtual(t, fmt.Sprintf("%d and %d", ring.founders, ring.newcomers), func(t *testing.T) {
+		bubble.Sub(t, fmt.Sprintf("%d and %d", ring.founders, ring.newcomers), func(t *testing.T) {
 			cfg := Config{SeatAfter: 10 * time.Minute}
 			nodes := joinOld(t, ring.founders, cfg)
 			for i := range 20 {
@@ -101,7 +102,7 @@ func TestBankAmongNewcomers(t *testing.T) {
 	t.Parallel()
 	for _, by := range []string{"founder", "newcomer"} {
 		for _, founders := range []int{1, 3} {
-			runVirtual(t, fmt.Sprintf("%d founders, by a %s", founders, by), func(t *testing.T) {
+			bubble.Sub(t, fmt.Sprintf("%d founders, by a %s", founders, by), func(t *testing.T) {
 				nodes := joinOld(t, founders, Config{})
 				for range 4 {
 					n := joinTest(t, nodes[0], Config{SeatAfter: 10 * time.Minute})

@@ -4,17 +4,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/memnet"
 )
-
-// onlyVirtual is virtual for a test that needs the network in memory, or measures time. It is skipped under the race detector.
-func onlyVirtual(t *testing.T, test func(*testing.T)) {
-	if raceDetector {
-		t.Skip("needs virtual time")
-	}
-	virtual(t, test)
-}
 
 // sites is a closed ring whose peers stand on several sites. The peers of site 0 are a1, a2 and so on, and have the zone "a".
 type sites struct {
@@ -24,11 +17,10 @@ type sites struct {
 }
 
 // ringOnSites starts as many peers on each site as sizes says, with the same line between any two sites. It returns when each
-// shard has its replicas. edit may be nil. The test must run in onlyVirtual.
+// shard has its replicas. edit may be nil. The test must run in virtual time.
 func ringOnSites(t *testing.T, line memnet.Line, edit func(*Config), sizes ...int) *sites {
 	t.Helper()
-	network, _ := networks.Load(t)
-	s := &sites{Network: network.(*testNetwork).Network, at: make([][]*Node, len(sizes))}
+	s := &sites{Network: bubble.NetworkOf(t).Network, at: make([][]*Node, len(sizes))}
 	for a := range sizes {
 		for b := range a {
 			s.Link(a, b, line)

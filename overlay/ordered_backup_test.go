@@ -98,8 +98,9 @@ func move(t *testing.T, nodes []*Node) (stop func()) {
 
 // A backup that is made while transactions go on shows one moment of an ordered namespace: no money is missing. It comes back
 // into the ring that it is from, and into a new home, whose revisions go on above the old ones.
-func TestOrderedBackup(t *testing.T) {
-	t.Parallel()
+func TestOrderedBackup(t *testing.T) { virtual(t, testOrderedBackup) }
+
+func testOrderedBackup(t *testing.T) {
 	ctx := t.Context()
 	first := joinTest(t, nil, Config{Home: t.TempDir(), Open: true})
 	nodes := []*Node{first, joinTest(t, first, Config{Home: t.TempDir()}), joinTest(t, first, Config{Home: t.TempDir()})}
@@ -152,7 +153,7 @@ func TestOrderedBackup(t *testing.T) {
 		if err != nil || done.Keys != accounts+photos+2 {
 			t.Fatalf("restored %+v, %v", done, err)
 		}
-		again, err := Join(ctx, Config{Home: home, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+		again, err := Join(ctx, listening(t, Config{Home: home}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -178,10 +179,11 @@ func TestOrderedBackup(t *testing.T) {
 
 // A ring is made anew from a backup, and then the old peer turns up, which has written since. Its ordered namespaces give way: two
 // histories cannot become one.
-func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
-	t.Parallel()
+func TestOrderedBackupOutlivesOldPeer(t *testing.T) { virtual(t, testOrderedBackupOutlivesOldPeer) }
+
+func testOrderedBackupOutlivesOldPeer(t *testing.T) {
 	ctx := t.Context()
-	cfg := Config{Home: t.TempDir(), Create: true, Open: true, Shards: 16, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, SeatAfter: time.Nanosecond, RepairEvery: time.Second}
+	cfg := listening(t, Config{Home: t.TempDir(), Create: true, Open: true, Shards: 16, SeatAfter: time.Nanosecond, RepairEvery: time.Second})
 	old, err := Join(ctx, cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -206,7 +208,7 @@ func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
 	if _, _, err := RestoreHome(ctx, bytes.NewReader(file), RestoreSpec{Home: home}); err != nil {
 		t.Fatal(err)
 	}
-	n, err := Join(ctx, Config{Home: home, Listen: cfg.Listen, SeatAfter: cfg.SeatAfter, RepairEvery: cfg.RepairEvery})
+	n, err := Join(ctx, listening(t, Config{Home: home, SeatAfter: cfg.SeatAfter, RepairEvery: cfg.RepairEvery}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,8 +240,9 @@ func TestOrderedBackupOutlivesOldPeer(t *testing.T) {
 }
 
 // A key whose value is as large as it can be comes back both ways, although a restore has more to say about it.
-func TestOrderedBackupOfLargeValues(t *testing.T) {
-	t.Parallel()
+func TestOrderedBackupOfLargeValues(t *testing.T) { virtual(t, testOrderedBackupOfLargeValues) }
+
+func testOrderedBackupOfLargeValues(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A lease is renewed while a large entry holds up the loops of all replicas. A leader without a majority renews none.
-func TestOrderedRenewsWhileBusy(t *testing.T) { onlyVirtual(t, testOrderedRenewsWhileBusy) }
+func TestOrderedRenewsWhileBusy(t *testing.T) { virtual(t, testOrderedRenewsWhileBusy) }
 
 func testOrderedRenewsWhileBusy(t *testing.T) {
 	const hold = 1600 * time.Millisecond

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -17,7 +18,7 @@ func TestOrderedCopyCatchesUp(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		const size, keys, every, rate = 400_000, 40, 400 * time.Millisecond, 1_500_000
 		ring, links := bankRing(t, 3, 3)
 		leader, others := bankLeader(t, ring)

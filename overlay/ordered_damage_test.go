@@ -12,8 +12,9 @@ import (
 
 // The state of an ordered namespace is damaged at one replica. It copies that of the others by itself, and then counts for a
 // majority again. While it copies, it does not.
-func TestOrderedDamageHeals(t *testing.T) {
-	t.Parallel()
+func TestOrderedDamageHeals(t *testing.T) { virtual(t, testOrderedDamageHeals) }
+
+func testOrderedDamageHeals(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	ctx, hurt := t.Context(), nodes[2]
 	for i := range 10 {
@@ -80,8 +81,9 @@ func TestOrderedDamageHeals(t *testing.T) {
 }
 
 // One value is damaged at two of three replicas. Each may copy the state of another one, and both have a vote all the same.
-func TestOrderedDamageAtTwo(t *testing.T) {
-	t.Parallel()
+func TestOrderedDamageAtTwo(t *testing.T) { virtual(t, testOrderedDamageAtTwo) }
+
+func testOrderedDamageAtTwo(t *testing.T) {
 	nodes := orderedRing(t, 3)
 	ctx := t.Context()
 	if _, err := nodes[0].Put(ctx, "bank/ada", []byte("1")); err != nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store/mvcc"
@@ -17,6 +18,7 @@ var deleteKeys = flag.Int("delete.keys", 0, "measure a delete of so many keys")
 
 // This measures a long deletion at one peer with a disk, while a caller writes to another namespace of the same log.
 func TestLongDeletionCost(t *testing.T) {
+	tier.Real(t)
 	if *deleteKeys == 0 {
 		t.Skip("a measurement: set -delete.keys")
 	}

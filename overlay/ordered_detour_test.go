@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -27,7 +28,7 @@ func TestOrderedCallsPassCutLink(t *testing.T) {
 		{"one replica", 1, true, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			overlay.Bubble(t, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
 				ring, links := bankRing(t, 3, tt.replicas)
 				leader, others := bankLeader(t, ring)
 				far := others[0]
@@ -92,7 +93,7 @@ func TestOrderedLeaderWithMinority(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ring, links := bankRing(t, 5, 5)
 		leader, others := bankLeader(t, ring)
 		for _, n := range others[1:] {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -28,7 +29,7 @@ func TestLocksUnderFaults(t *testing.T) {
 		t.Skip("minutes of virtual time take long with the race detector, which fails in the timers of some bubbles")
 	}
 	for i := range uint64(*lockRings) {
-		overlay.Bubble(t, func(t *testing.T) {
+		bubble.Run(t, func(t *testing.T) {
 			x := &lockRing{T: t, rng: rand.New(rand.NewPCG(seeded.First(1)+i, 0)), spans: make(map[string][]heldSpan)}
 			x.run()
 			t.Logf("CHORUS_SEED=%d: %d locks, %d calls given up", seeded.First(1)+i, x.held.Load(), x.failed.Load())

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -21,7 +21,7 @@ func setHistory(t *testing.T, n *Node, ns, history string) {
 }
 
 // Each namespace keeps as much history as its setting says, and a backup keeps the setting.
-func TestHistorySetting(t *testing.T) { onlyVirtual(t, testHistorySetting) }
+func TestHistorySetting(t *testing.T) { virtual(t, testHistorySetting) }
 
 func testHistorySetting(t *testing.T) {
 	ctx, n := t.Context(), joinTest(t, nil, Config{Shards: 4})
@@ -76,7 +76,7 @@ func testHistorySetting(t *testing.T) {
 }
 
 // A history that nobody compacts yields to the quota, and to a full disk.
-func TestHistoryYieldsToRoom(t *testing.T) { onlyVirtual(t, testHistoryYieldsToRoom) }
+func TestHistoryYieldsToRoom(t *testing.T) { virtual(t, testHistoryYieldsToRoom) }
 
 func testHistoryYieldsToRoom(t *testing.T) {
 	ctx, n := t.Context(), ringWithQuotas(t, 1<<20)[0]
@@ -106,15 +106,16 @@ func testHistoryYieldsToRoom(t *testing.T) {
 }
 
 // A namespace that begins with a change by a client of etcd keeps its history as etcd does. Others stay as they are.
-func TestEtcdKeepsHistory(t *testing.T) {
-	t.Parallel()
+func TestEtcdKeepsHistory(t *testing.T) { virtual(t, testEtcdKeepsHistory) }
+
+func testEtcdKeepsHistory(t *testing.T) {
 	ctx, n := t.Context(), joinTest(t, nil, Config{Shards: 4})
 	setHistory(t, n, "new", "")
 	setHistory(t, n, "set", "auto")
 	setHistory(t, n, "used", "")
 	valueOf(n.Put(ctx, "used/key", nil))(t)
 	for ns, want := range map[string]string{"new": client.HistoryManual, "set": "auto", "used": ""} {
-		c := valueOf(clientv3.New(clientv3.Config{Endpoints: []string{serveEtcd(t, n, ns)}, Context: ctx}))(t)
+		c := valueOf(etcdClient(t, serveEtcd(t, n, ns)))(t)
 		defer c.Close()
 		valueOf(c.Put(ctx, "key", "value"))(t)
 		if got := valueOf(n.Namespace(ctx, ns))(t); got.History != want {
@@ -124,10 +125,11 @@ func TestEtcdKeepsHistory(t *testing.T) {
 }
 
 func TestEtcdProgressInterval(t *testing.T) {
+	tier.Real(t) // a watch of etcd's client waits on a global channel, which stops a virtual clock
 	t.Parallel()
 	n := joinTest(t, nil, Config{Shards: 4})
 	setHistory(t, n, "app", "")
-	l := valueOf(net.Listen("tcp", "127.0.0.1:0"))(t)
+	l := clientPort(t)
 	defer l.Close()
 	if _, err := n.ServeEtcd(l, ClientsConfig{Namespace: "app", ProgressInterval: time.Nanosecond}); err == nil {
 		t.Fatal("an interval of 1 ns is taken")
@@ -135,7 +137,7 @@ func TestEtcdProgressInterval(t *testing.T) {
 	valueOf(n.ServeEtcd(l, ClientsConfig{Namespace: "app", ProgressInterval: 100 * time.Millisecond}))(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c := valueOf(clientv3.New(clientv3.Config{Endpoints: []string{l.Addr().String()}, Context: ctx}))(t)
+	c := valueOf(etcdClient(t, l.Addr().String()))(t)
 	defer c.Close()
 	if r := <-c.Watch(ctx, "key", clientv3.WithProgressNotify()); !r.IsProgressNotify() {
 		t.Errorf("%+v", &r)

@@ -11,19 +11,22 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-var holders = flag.Int("holders", 30, "how many holders of locks TestPausedHolders stops")
+var holders = flag.Int("holders", tier.Size(10, 30), "how many holders of locks TestPausedHolders stops")
 
 // Programs stand still while they hold a lock, and go on to write after it has passed on. The lock never passes on early, and
 // no write with an old token is taken once another program holds the lock. Some programs write without a token. What those
 // destroy shows that the test looks at the right moment.
-func TestPausedHolders(t *testing.T) {
+func TestPausedHolders(t *testing.T) { virtual(t, testPausedHolders) }
+
+func testPausedHolders(t *testing.T) {
+	withDelay(t, 5*time.Millisecond)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	t.Parallel()
 	nodes := orderedRing(t, 3)
 	var destroyed atomic.Int64
 	var wg sync.WaitGroup

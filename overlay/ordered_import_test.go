@@ -46,7 +46,7 @@ func importOf(halfway func() error) (client.Import, []mvcc.KV) {
 }
 
 // An import appears at once. Its leases begin only then, however long it took, and whoever led meanwhile.
-func TestImport(t *testing.T) { onlyVirtual(t, testImport) }
+func TestImport(t *testing.T) { virtual(t, testImport) }
 
 func testImport(t *testing.T) {
 	ctx, nodes := t.Context(), ringWithQuotas(t, 0, 0, 0)

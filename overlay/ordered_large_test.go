@@ -38,7 +38,7 @@ func doInBank(t *testing.T, n *Node, c mvcc.Command) (mvcc.Result, error) {
 
 // Answers that exceed a message come whole from another peer: the keys of a lease, a range in a transaction, and the changes of one
 // revision. A deletion in steps is complete although its leader is killed right after it has answered.
-func TestOrderedLongDeletion(t *testing.T) { onlyVirtual(t, testOrderedLongDeletion) }
+func TestOrderedLongDeletion(t *testing.T) { virtual(t, testOrderedLongDeletion) }
 
 func testOrderedLongDeletion(t *testing.T) {
 	const keys = 11_000
@@ -82,7 +82,7 @@ func testOrderedLongDeletion(t *testing.T) {
 }
 
 // The keys of a lease that expires go in steps, and a lease that expires meanwhile ends too.
-func TestOrderedLongExpiry(t *testing.T) { onlyVirtual(t, testOrderedLongExpiry) }
+func TestOrderedLongExpiry(t *testing.T) { virtual(t, testOrderedLongExpiry) }
 
 func testOrderedLongExpiry(t *testing.T) {
 	n := orderedRing(t, 1)[0]
@@ -107,7 +107,7 @@ func testOrderedLongExpiry(t *testing.T) {
 
 // While a member runs an earlier release, what it could not apply is refused with its name. Once the log has applied a large
 // command, it does not move to such a peer.
-func TestOrderedLargeBesideOlderPeer(t *testing.T) { onlyVirtual(t, testOrderedLargeBesideOlderPeer) }
+func TestOrderedLargeBesideOlderPeer(t *testing.T) { virtual(t, testOrderedLargeBesideOlderPeer) }
 
 func testOrderedLargeBesideOlderPeer(t *testing.T) {
 	ctx, nodes := t.Context(), orderedRing(t, 3)
@@ -154,7 +154,7 @@ func testOrderedLargeBesideOlderPeer(t *testing.T) {
 func TestLevelOutlastsRestart(t *testing.T) {
 	t.Parallel()
 	for name, level := range map[string]uint32{"older": wire.LevelSites, "upgraded": wire.Level} {
-		t.Run(name, func(t *testing.T) { onlyVirtual(t, func(t *testing.T) { testLevelOutlastsRestart(t, level) }) })
+		t.Run(name, func(t *testing.T) { virtual(t, func(t *testing.T) { testLevelOutlastsRestart(t, level) }) })
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 // A member has missed the marker of a move, and the log has lost its leader since. The member cannot win an election, and the others
 // have no need for one. It gets the marker all the same, though nobody uses the log.
-func TestMissedMarker(t *testing.T) { onlyVirtual(t, testMissedMarker) }
+func TestMissedMarker(t *testing.T) { virtual(t, testMissedMarker) }
 
 func testMissedMarker(t *testing.T) {
 	edit := func(c *Config) { remembered(c); c.SeatAfter, c.Shards = 10*time.Minute, 1 }
@@ -57,7 +57,7 @@ func testMissedMarker(t *testing.T) {
 
 // A member of an earlier release that lacks the marker of a move only campaigns. The others, who have the marker and no leader, then
 // elect one.
-func TestOlderMemberCampaignsInVain(t *testing.T) { onlyVirtual(t, testOlderMemberCampaignsInVain) }
+func TestOlderMemberCampaignsInVain(t *testing.T) { virtual(t, testOlderMemberCampaignsInVain) }
 
 func testOlderMemberCampaignsInVain(t *testing.T) {
 	edit := func(c *Config) { remembered(c); c.SeatAfter, c.Shards = 10*time.Minute, 1 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -33,7 +34,7 @@ func TestOrderedLeaderResigns(t *testing.T) {
 		"stops":  func(n *Node, _ context.Context) error { return n.Close() },
 		"leaves": (*Node).Leave,
 	} {
-		runVirtual(t, name, func(t *testing.T) {
+		bubble.Sub(t, name, func(t *testing.T) {
 			ctx := t.Context()
 			logs := make([]handOvers, 4)
 			nodes := []*Node{joinTest(t, nil, Config{Logger: slog.New(&logs[0])})}

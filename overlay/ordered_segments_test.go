@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,9 +29,9 @@ type segmentPeer struct {
 func (p *segmentPeer) start(t *testing.T, contact *Node) {
 	p.log = new(lockedBuffer)
 	p.Node = joinTest(t, contact, Config{Home: p.home, Shards: 4, segment: 1 << 20, Logger: slog.New(slog.NewTextHandler(p.log, nil))})
-	l := valueOf(net.Listen("tcp", "127.0.0.1:0"))(t)
+	l := clientPort(t)
 	valueOf(p.ServeEtcd(l, ClientsConfig{Namespace: "app"}))(t)
-	p.conn = updates.Dial(t, l.Addr().String())
+	p.conn = updates.Dial(t, l.Addr().String(), toClientPort(t))
 }
 
 // harm calls do with each segment, and its bytes.
@@ -54,11 +53,12 @@ func (p *segmentPeer) harm(t *testing.T, do func(f *os.File, b []byte) error) {
 
 // Segments are damaged at one replica after the other. No client gets a wrong answer. Each replica names the damage, and mends it
 // from the others, so that in the end all values come from replicas that were mended.
-func TestOrderedSegmentsHeal(t *testing.T) {
+func TestOrderedSegmentsHeal(t *testing.T) { virtual(t, testOrderedSegmentsHeal) }
+
+func testOrderedSegmentsHeal(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes many megabytes")
 	}
-	t.Parallel()
 	peers := make([]*segmentPeer, 3)
 	for i := range peers {
 		peers[i] = &segmentPeer{home: t.TempDir()}

@@ -71,11 +71,13 @@ func testOrderedNamespace(t *testing.T) {
 
 // Writers count up together by compare and change, while peers join, are killed, restarted and leave. Each change that
 // was confirmed counts, none counts twice, and a watch shows each revision once, in order.
-func TestOrderedThroughMoves(t *testing.T) {
+func TestOrderedThroughMoves(t *testing.T) { virtual(t, testOrderedThroughMoves) }
+
+func testOrderedThroughMoves(t *testing.T) {
+	withDelay(t, 5*time.Millisecond)
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
-	t.Parallel()
 	cfg := func() Config {
 		return Config{Home: t.TempDir(), ReplaceAfter: time.Second, RepairEvery: time.Second, SeatAfter: time.Second}
 	}
@@ -102,7 +104,7 @@ func TestOrderedThroughMoves(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				default:
+				case <-time.After(5 * time.Millisecond):
 				}
 				rec, err := first.Get(ctx, "bank/sum")
 				if err != nil {
@@ -183,8 +185,9 @@ func TestOrderedThroughMoves(t *testing.T) {
 
 // Overwriting a few keys for long takes no more room than doing so for a while: past revisions are compacted, and
 // their room comes back by itself.
-func TestOrderedRoom(t *testing.T) {
-	t.Parallel()
+func TestOrderedRoom(t *testing.T) { virtual(t, testOrderedRoom) }
+
+func testOrderedRoom(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	n.ordered.Keep.Written, n.ordered.Keep.Every = 256<<10, time.Millisecond
 	ctx := t.Context()
@@ -194,6 +197,7 @@ func TestOrderedRoom(t *testing.T) {
 	const live = 20
 	value := make([]byte, 8<<10)
 	for i := range 50 * live {
+		time.Sleep(time.Millisecond) // the leader samples its history by the clock
 		if _, err := n.Put(ctx, fmt.Sprint("bank/", i%live), value); err != nil {
 			t.Fatal(err)
 		}
@@ -280,8 +284,9 @@ func testOrderedForce(t *testing.T) {
 }
 
 // Writes go on while new peers copy a state that takes long to copy.
-func TestOrderedNewcomersCopyFirst(t *testing.T) {
-	t.Parallel()
+func TestOrderedNewcomersCopyFirst(t *testing.T) { virtual(t, testOrderedNewcomersCopyFirst) }
+
+func testOrderedNewcomersCopyFirst(t *testing.T) {
 	first := joinTest(t, nil, Config{Home: t.TempDir(), Shards: 4})
 	ctx := t.Context()
 	if _, err := first.ChangeNamespace(ctx, Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {
@@ -302,7 +307,7 @@ func TestOrderedNewcomersCopyFirst(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			default:
+			case <-time.After(5 * time.Millisecond):
 			}
 			began := time.Now()
 			if _, err := first.Put(ctx, "bank/now", nil); err != nil {
@@ -378,11 +383,13 @@ func testOrderedLargeValues(t *testing.T) {
 }
 
 // The lead moves to the peer by which all requests come, also while somebody there holds a lock.
-func TestOrderedLeaderFollowsCallers(t *testing.T) {
+func TestOrderedLeaderFollowsCallers(t *testing.T) { virtual(t, testOrderedLeaderFollowsCallers) }
+
+func testOrderedLeaderFollowsCallers(t *testing.T) {
+	withDelay(t, 2*time.Millisecond)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	t.Parallel()
 	nodes := orderedRing(t, 3)
 	ctx := t.Context()
 	if _, err := nodes[0].WaitWell(ctx, nil); err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 )
 
@@ -14,7 +15,7 @@ func TestOrderedTTLOutlastsLeaders(t *testing.T) {
 		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
 	}
 	t.Parallel()
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		const ttl, late = 30 * time.Second, 10 * time.Second
 		ring, _ := bankRing(t, 3, 3)
 		leader, _ := bankLeader(t, ring)

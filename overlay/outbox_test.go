@@ -4,12 +4,16 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Writes that are made at the same time share calls.
-func TestOutboxGathers(t *testing.T) {
+func TestOutboxGathers(t *testing.T) { virtual(t, testOutboxGathers) }
+
+func testOutboxGathers(t *testing.T) {
+	withDelay(t, time.Millisecond)
 	first := joinTest(t, nil, Config{})
 	second := joinTest(t, first, Config{})
 	wait.Until(t, "two replicas", func() error { return alike([]*Node{first, second}, 2) })

@@ -26,7 +26,9 @@ func (buggyCalls) GetStream(context.Context, string, ...client.GetOption) (*clie
 }
 
 // A panic fails its own request on each face of a peer, and the peer goes on.
-func TestPanicsWhileServing(t *testing.T) {
+func TestPanicsWhileServing(t *testing.T) { virtual(t, testPanicsWhileServing) }
+
+func testPanicsWhileServing(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	n.calls.Calls = buggyCalls{n.calls.Calls}

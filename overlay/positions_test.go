@@ -57,8 +57,9 @@ func testWeightAcrossRestarts(t *testing.T) {
 
 // TestWeightOfOldHome opens a home that keeps positions and no weight: they are taken for
 // those of an ordinary peer.
-func TestWeightOfOldHome(t *testing.T) {
-	t.Parallel()
+func TestWeightOfOldHome(t *testing.T) { virtual(t, testWeightOfOldHome) }
+
+func testWeightOfOldHome(t *testing.T) {
 	home := t.TempDir()
 	n := joinTest(t, nil, Config{Home: home, Positions: 4})
 	wait.NoError(t, n.replica.Disk.DropMeta(t.Context(), replica.MetaWeight))

@@ -38,8 +38,9 @@ func gone(t *testing.T, what string, want int64, nodes ...*Node) {
 // Records of deleted and expired keys leave the disks of all voters, and wait for
 // one that is down. A peer that was replaced while it was down, and had the
 // deleted values on its disk, does not bring them back when it takes seats again.
-func TestReclaim(t *testing.T) {
-	t.Parallel()
+func TestReclaim(t *testing.T) { virtual(t, testReclaim) }
+
+func testReclaim(t *testing.T) {
 	const keys = 40
 	cfg := Config{ReplaceAfter: time.Second, RepairEvery: time.Second, ReclaimAfter: 300 * time.Millisecond}
 	home := t.TempDir()

@@ -21,8 +21,10 @@ import (
 
 // Sixteen callers at three peers add to one register: each gets through, nothing is added
 // twice, and one counter could have told them all that they were told.
-func TestUpdateContended(t *testing.T) {
-	t.Parallel()
+func TestUpdateContended(t *testing.T) { virtual(t, testUpdateContended) }
+
+func testUpdateContended(t *testing.T) {
+	withDelay(t, time.Millisecond)
 	nodes := ringOf(t, 3, Config{})
 	const callers, each = 16, 12
 	var (
@@ -38,9 +40,6 @@ func TestUpdateContended(t *testing.T) {
 				call := time.Since(began)
 				sum, err := nodes[i%len(nodes)].Count(ctx, "visits", 1)
 				cancel()
-				if errors.Is(err, client.ErrUnknownOutcome) {
-					continue // it may count or not
-				}
 				if err != nil {
 					t.Errorf("caller %d: %v", i, err)
 					return
@@ -52,23 +51,15 @@ func TestUpdateContended(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	unknown := callers*each - len(ops)
-	if unknown > callers {
-		t.Errorf("%d additions have no known outcome", unknown)
-	}
 	counter := porcupine.Model{
 		Init: func() any { return int64(0) },
-		Step: func(now, _, out any) (bool, any) {
-			step := int(out.(int64) - now.(int64))
-			return step >= 1 && step <= 1+unknown, out
-		},
+		Step: func(now, _, out any) (bool, any) { return out.(int64) == now.(int64)+1, out },
 	}
 	if res := porcupine.CheckOperationsTimeout(counter, ops, time.Minute); res != porcupine.Ok {
 		t.Errorf("%d additions: %v", len(ops), res)
 	}
-	reg, err := nodes[0].ReadRegister(t.Context(), "visits")
-	if sum, _ := strconv.Atoi(string(reg.Value)); err != nil || sum < len(ops) || sum > len(ops)+unknown {
-		t.Errorf("%d additions and %d without a known outcome make %s, %v", len(ops), unknown, reg.Value, err)
+	if reg, err := nodes[0].ReadRegister(t.Context(), "visits"); err != nil || string(reg.Value) != strconv.Itoa(callers*each) {
+		t.Errorf("%d additions make %s, %v", callers*each, reg.Value, err)
 	}
 }
 
@@ -89,8 +80,10 @@ func seated(nodes []*Node, n int) error {
 
 // While peers die and others take their places, each sum is told once, and what was added is
 // what callers were told, and at most what they were told is not known.
-func TestCountWhilePeersDie(t *testing.T) {
-	t.Parallel()
+func TestCountWhilePeersDie(t *testing.T) { virtual(t, testCountWhilePeersDie) }
+
+func testCountWhilePeersDie(t *testing.T) {
+	withDelay(t, 5*time.Millisecond)
 	cfg := Config{RepairEvery: time.Hour, ReplaceAfter: time.Second}
 	nodes := ringOf(t, 4, cfg)
 	var (

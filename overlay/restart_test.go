@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -20,7 +21,7 @@ func TestWritesSoonAfterPowerCut(t *testing.T) {
 	t.Parallel()
 	for _, apart := range []time.Duration{0, 300 * time.Millisecond} {
 		t.Run(apart.String(), func(t *testing.T) {
-			overlay.Bubble(t, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
 				configs := make([]overlay.Config, 3)
 				ring := overlaytest.Start(t, len(configs), func(i int, c *overlay.Config) {
 					c.Open, c.ReplaceAfter = false, time.Hour

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -170,14 +171,14 @@ func TestRestorePrefixMeansAll(t *testing.T) {
 	skipVirtualTime(t)
 	var file []byte
 	var at time.Time
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		l := startLoad(t, overlaytest.Start(t, 1, overlay.CountPages, noWorkers).Nodes())
 		time.Sleep(logsAge)
 		file, at = fileOf(t, l.nodes[0]), time.Now()
 	})
 	for _, restore := range []func(*testing.T, []byte, string) *overlay.Node{intoRing, intoHome} {
 		for prefix, want := range map[string]string{"daily/": "daily ", "logs/e/1": "logs ", "counts/": "clicks counts counts_late "} {
-			overlay.Bubble(t, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
 				time.Sleep(time.Until(at))
 				n, names := restore(t, file, prefix), ""
 				for _, info := range must(n.Tables(t.Context()))(t) {
@@ -204,7 +205,7 @@ func TestRestorePrefixMeansAll(t *testing.T) {
 // A stream that was stopped comes back only where its results end as they do in the backup.
 func TestRestoreStreamNeedsItsResults(t *testing.T) {
 	skipVirtualTime(t)
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ctx, n := t.Context(), overlaytest.Start(t, 1, overlay.CountPages, noWorkers).Nodes()[0]
 		must(n.MakeTable(ctx, "clicks"))(t)
 		must(n.StartStream(ctx, pageCounts))(t)
@@ -238,7 +239,7 @@ func TestRestoreStreamNeedsItsResults(t *testing.T) {
 // rests on these, and is not mixed with another one.
 func TestRestoreOrderedKeys(t *testing.T) {
 	skipVirtualTime(t)
-	overlay.Bubble(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		ctx, from := t.Context(), overlaytest.Start(t, 3, noWorkers).Nodes()[0]
 		must(from.ChangeNamespace(ctx, overlay.Namespace{Name: "app", Class: client.ClassOrdered}, "class"))(t)
 		for _, key := range []string{"z", "a", "z", "zk/n//q", "zk/c/\x00+", "zk/c/\x00+", "z"} {
@@ -295,7 +296,7 @@ func TestRestoreFormat1(t *testing.T) {
 		t.Errorf("%v, %v", sum.Flaws, err)
 	}
 	for _, restore := range []func(*testing.T, []byte, string) *overlay.Node{intoRing, intoHome} {
-		overlay.Bubble(t, func(t *testing.T) {
+		bubble.Run(t, func(t *testing.T) {
 			time.Sleep(time.Until(sum.Time))
 			ctx, n, got := t.Context(), restore(t, file, ""), ""
 			for _, spec := range []overlay.ReadTableSpec{{Table: "clicks"}, {Table: "gaps", From: 3}} {

@@ -168,8 +168,9 @@ func testNobodyHasFunction(t *testing.T) {
 	}
 }
 
-func TestFuncsAreThere(t *testing.T) {
-	t.Parallel()
+func TestFuncsAreThere(t *testing.T) { virtual(t, testFuncsAreThere) }
+
+func testFuncsAreThere(t *testing.T) {
 	good := Func("good/v1", func(context.Context, int) (int, error) { return 0, nil })
 	for name, bad := range map[string]AnyFunc{
 		"nil": nil, "typed nil": (*Function[int, int])(nil), "no function": Func[int, int]("none/v1", nil), "no join": Divide("half/v1", good.task.Work, nil),

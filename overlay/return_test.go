@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
 // After a power cut the first peer to return finds nobody. It does not wait for each peer that it remembers in turn.
 func TestReturnAlone(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	cfg := Config{Home: t.TempDir(), Create: true, Open: true, Shards: 16, Listen: []string{"/ip4/127.0.0.1/tcp/0"}}
+	cfg := listening(t, Config{Home: t.TempDir(), Create: true, Open: true, Shards: 16})
 	n, err := Join(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)

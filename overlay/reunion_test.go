@@ -41,8 +41,9 @@ func sees(want int, nodes ...*Node) error {
 
 // Two parts of one ring that know nothing of each other become one through
 // Kademlia, once any two of their hosts have met.
-func TestReunionByKademlia(t *testing.T) {
-	t.Parallel()
+func TestReunionByKademlia(t *testing.T) { virtual(t, testReunionByKademlia) }
+
+func testReunionByKademlia(t *testing.T) {
 	dir := t.TempDir()
 	left := joinTest(t, nil, Config{Home: filepath.Join(dir, "left"), Engine: "memory"})
 	about, err := os.ReadFile(filepath.Join(dir, "left", "ring.json"))

@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/bootstrap"
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -191,7 +192,7 @@ func testPeerNamed(t *testing.T) {
 func TestRevokeStrands(t *testing.T) {
 	t.Parallel()
 	for peers, want := range map[int][]int{2: {16}, 3: {0, 16}} {
-		runVirtual(t, fmt.Sprint(peers), func(t *testing.T) {
+		bubble.Sub(t, fmt.Sprint(peers), func(t *testing.T) {
 			nodes := closedRing(t, peers, gossiping)
 			wait.For(t, "all peers vote in all shards", func() bool {
 				for id := range nodes[0].replica.Shards.All() {
@@ -321,8 +322,9 @@ func testRotateWhileAway(t *testing.T) {
 }
 
 // The ring's new key is in the home, also if the process ended before the old one was gone.
-func TestRotateKeepsKey(t *testing.T) {
-	t.Parallel()
+func TestRotateKeepsKey(t *testing.T) { virtual(t, testRotateKeepsKey) }
+
+func testRotateKeepsKey(t *testing.T) {
 	home := t.TempDir()
 	at := func(c *Config) { gossiping(c); c.Home, c.Engine = home, "memory" }
 	n, err := inClosed(t, nil, at)

@@ -18,8 +18,9 @@ import (
 
 // A peer whose home was replaced by an old copy no longer votes as the replica that it was. It sets the old data aside,
 // and the others fill its new disk.
-func TestOldCopyOfHome(t *testing.T) {
-	t.Parallel()
+func TestOldCopyOfHome(t *testing.T) { virtual(t, testOldCopyOfHome) }
+
+func testOldCopyOfHome(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}

@@ -46,7 +46,7 @@ func (r agedRing) join(name string, inviter *Node, spec client.InviteSpec) *Node
 	if inviter != nil {
 		cfg.Peers = []string{invite(r.t, inviter, spec).Token}
 	}
-	return r.start(listening(r.t, cfg, "/ip4/127.0.0.1/tcp/0"))
+	return r.start(listening(r.t, cfg))
 }
 
 func (r agedRing) start(cfg Config) *Node {
@@ -151,7 +151,7 @@ func TestThreeServers(t *testing.T) {
 		lost   int
 	}{{"young ring", 0, true, 0}, {"old ring", year, true, 0}, {"old ring, young founder", year, false, 0}, {"old ring loses another", year, true, 1}} {
 		t.Run(tt.name, func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				began := time.Now()
 				r, ada := foundAged(t, tt.age, tt.stayed)
 				_, err := ada.SetNamespace(t.Context(), Namespace{Name: "app", Class: "ordered"})
@@ -183,7 +183,7 @@ func TestThreeServers(t *testing.T) {
 }
 
 // One server gets no vote, so it may vanish. Of two that vanish together the doctor tells, and its advice helps.
-func TestServersVanish(t *testing.T) { onlyVirtual(t, testServersVanish) }
+func TestServersVanish(t *testing.T) { virtual(t, testServersVanish) }
 
 func testServersVanish(t *testing.T) {
 	r, ada := foundAged(t, year, true)
@@ -216,7 +216,7 @@ func testServersVanish(t *testing.T) {
 }
 
 // Visitors get no votes. Every peer says what the ring depends on, and the commands that it gives end that.
-func TestRisksAndTheirCommands(t *testing.T) { onlyVirtual(t, testRisksAndTheirCommands) }
+func TestRisksAndTheirCommands(t *testing.T) { virtual(t, testRisksAndTheirCommands) }
 
 func testRisksAndTheirCommands(t *testing.T) {
 	r, ada := foundAged(t, year, false)
@@ -259,7 +259,7 @@ func testRisksAndTheirCommands(t *testing.T) {
 }
 
 // In an open ring any peer promotes others, and none itself.
-func TestServersOfOpenRing(t *testing.T) { onlyVirtual(t, testServersOfOpenRing) }
+func TestServersOfOpenRing(t *testing.T) { virtual(t, testServersOfOpenRing) }
 
 func testServersOfOpenRing(t *testing.T) {
 	nodes := joinOld(t, 1, Config{Name: "ada"})
@@ -276,7 +276,7 @@ func testServersOfOpenRing(t *testing.T) {
 }
 
 // A promotion spreads, survives restarts and a new ring key, can be taken back, and ends with a revocation.
-func TestPromotions(t *testing.T) { onlyVirtual(t, testPromotions) }
+func TestPromotions(t *testing.T) { virtual(t, testPromotions) }
 
 func testPromotions(t *testing.T) {
 	r, ada := foundAged(t, 0, true)
@@ -340,7 +340,7 @@ func testPromotions(t *testing.T) {
 }
 
 // Servers do not count while an elder runs an earlier release, which would take their seats back.
-func TestServersBesideOlderPeer(t *testing.T) { onlyVirtual(t, testServersBesideOlderPeer) }
+func TestServersBesideOlderPeer(t *testing.T) { virtual(t, testServersBesideOlderPeer) }
 
 func testServersBesideOlderPeer(t *testing.T) {
 	r, ada := foundAged(t, year, true)
@@ -363,7 +363,7 @@ func testServersBesideOlderPeer(t *testing.T) {
 }
 
 // The only voter cannot hand over to three newcomers. The command that its leave prints lets it.
-func TestLeaveOfOnlyVoter(t *testing.T) { onlyVirtual(t, testLeaveOfOnlyVoter) }
+func TestLeaveOfOnlyVoter(t *testing.T) { virtual(t, testLeaveOfOnlyVoter) }
 
 func testLeaveOfOnlyVoter(t *testing.T) {
 	r, ada := foundAged(t, year, true)

@@ -95,7 +95,7 @@ const (
 )
 
 // A full voter gives away as many shards as it must, and drops them. They stay away, also after its restart, until it has room.
-func TestFullVoterGivesShardsAway(t *testing.T) { onlyVirtual(t, testFullVoterGivesShardsAway) }
+func TestFullVoterGivesShardsAway(t *testing.T) { virtual(t, testFullVoterGivesShardsAway) }
 
 func testFullVoterGivesShardsAway(t *testing.T) {
 	nodes := settledRing(t, 3, Config{Weight: 25})
@@ -145,7 +145,7 @@ func testFullVoterGivesShardsAway(t *testing.T) {
 }
 
 // No shard needs a full peer for its majority, so writes go on beside two of them.
-func TestTwoFullVoters(t *testing.T) { onlyVirtual(t, testTwoFullVoters) }
+func TestTwoFullVoters(t *testing.T) { virtual(t, testTwoFullVoters) }
 
 func testTwoFullVoters(t *testing.T) {
 	nodes := settledRing(t, 3, Config{})
@@ -168,7 +168,7 @@ func testTwoFullVoters(t *testing.T) {
 }
 
 // While no peer of its zone has room, a full voter keeps its shards and says why. A peer that joins the zone relieves it.
-func TestRoomWithinZone(t *testing.T) { onlyVirtual(t, testRoomWithinZone) }
+func TestRoomWithinZone(t *testing.T) { virtual(t, testRoomWithinZone) }
 
 func testRoomWithinZone(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) {
@@ -206,7 +206,7 @@ func TestLogLeavesFullVoter(t *testing.T) {
 	t.Parallel()
 	for name, quota := range map[string]int64{"quota": 1 << 20, "no byte left": 0} {
 		t.Run(name, func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				const keys, size = 14, 100 << 10
 				nodes, ctx := ringWithQuotas(t, quota, 0, 0), t.Context()
 				full := nodes[0]
@@ -250,7 +250,7 @@ func TestLogLeavesFullVoter(t *testing.T) {
 
 // While the only peer of a zone is full, writes need both other zones. The doctor says so before, and a write that fails tells
 // the full peer from the lost one.
-func TestFullZone(t *testing.T) { onlyVirtual(t, testFullZone) }
+func TestFullZone(t *testing.T) { virtual(t, testFullZone) }
 
 func testFullZone(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) {
@@ -290,7 +290,7 @@ func testFullZone(t *testing.T) {
 }
 
 // A peer that has refused a write is well as soon as it has freed room, not only a minute later.
-func TestRefusalEndsWithRoom(t *testing.T) { onlyVirtual(t, testRefusalEndsWithRoom) }
+func TestRefusalEndsWithRoom(t *testing.T) { virtual(t, testRefusalEndsWithRoom) }
 
 func testRefusalEndsWithRoom(t *testing.T) {
 	n := joinTest(t, nil, Config{Quota: fiveUnits})

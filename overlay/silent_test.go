@@ -32,7 +32,7 @@ func within(t *testing.T, limit time.Duration, calls map[string]func() error) {
 }
 
 // A command without a time limit does not wait for ever for an ordered namespace that has lost its majority.
-func TestNoMajorityEndsPatientCalls(t *testing.T) { onlyVirtual(t, testNoMajorityEndsPatientCalls) }
+func TestNoMajorityEndsPatientCalls(t *testing.T) { virtual(t, testNoMajorityEndsPatientCalls) }
 
 func testNoMajorityEndsPatientCalls(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{Delay: 5 * time.Millisecond}, nil, 1, 1, 1)
@@ -90,7 +90,7 @@ func seesPuts(t *testing.T, watcher, writer *Node, prefix string) func() error {
 }
 
 // Watches and backups go on at other voters when one falls silent, long before their calls would run out.
-func TestLongCallsLeaveSilentPeer(t *testing.T) { onlyVirtual(t, testLongCallsLeaveSilentPeer) }
+func TestLongCallsLeaveSilentPeer(t *testing.T) { virtual(t, testLongCallsLeaveSilentPeer) }
 
 func testLongCallsLeaveSilentPeer(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{Delay: 10 * time.Millisecond}, nil, 3, 1, 1)
@@ -124,7 +124,7 @@ func TestGuestLeavesSilentMembers(t *testing.T) {
 	t.Parallel()
 	for _, lost := range []int{1, 3} {
 		t.Run(fmt.Sprint(lost), func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				// Each shard has all seven peers as voters, so any three may be lost.
 				s := ringOnSites(t, memnet.Line{Delay: 50 * time.Millisecond}, func(c *Config) { c.Replicas = 7 }, 3)
 				for range 4 {

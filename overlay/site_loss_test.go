@@ -184,7 +184,7 @@ func (l *siteLoad) check(n *Node) {
 
 // Nine peers stand on three sites, 100 ms apart. The site on which the stream runs is cut off, and comes back. Nothing stops, and nothing
 // that was acknowledged is lost.
-func TestSiteLoss(t *testing.T) { onlyVirtual(t, testSiteLoss) }
+func TestSiteLoss(t *testing.T) { virtual(t, testSiteLoss) }
 
 func testSiteLoss(t *testing.T) {
 	ctx := t.Context()

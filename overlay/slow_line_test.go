@@ -118,7 +118,7 @@ func TestPutsOverSlowLines(t *testing.T) {
 		{"fat and far", "", 100_000_000, 100 * time.Millisecond, 1, 32 << 20},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				s := ringOnSites(t, memnet.Line{Delay: tt.trip / 2}, nil, 1, 1, 1)
 				n, copies := s.all[0], 2
 				if tt.ns != "" {
@@ -138,7 +138,7 @@ func TestPutsOverSlowLines(t *testing.T) {
 }
 
 // So many small values are put at once that their batches need far longer than an operation may be without progress.
-func TestBatchesOverThinLine(t *testing.T) { onlyVirtual(t, testBatchesOverThinLine) }
+func TestBatchesOverThinLine(t *testing.T) { virtual(t, testBatchesOverThinLine) }
 
 func testBatchesOverThinLine(t *testing.T) {
 	n := thinRing(t, 3).all[0]
@@ -150,7 +150,7 @@ func testBatchesOverThinLine(t *testing.T) {
 }
 
 // A guest behind a thin line reads a large value, and many whole ones at once.
-func TestGuestOverThinLine(t *testing.T) { onlyVirtual(t, testGuestOverThinLine) }
+func TestGuestOverThinLine(t *testing.T) { virtual(t, testGuestOverThinLine) }
 
 func testGuestOverThinLine(t *testing.T) {
 	const rate = thinRate / 4
@@ -164,7 +164,7 @@ func testGuestOverThinLine(t *testing.T) {
 }
 
 // A member reads each chunk that it lacks once over its thin line, and makes a backup over it.
-func TestGetsOverThinLine(t *testing.T) { onlyVirtual(t, testGetsOverThinLine) }
+func TestGetsOverThinLine(t *testing.T) { virtual(t, testGetsOverThinLine) }
 
 func testGetsOverThinLine(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(cfg *Config) { cfg.Zone = "" }, 5, 1)
@@ -190,7 +190,7 @@ func testGetsOverThinLine(t *testing.T) {
 }
 
 // Shards move to new peers over a line on which one answer takes longer than a call may be without progress.
-func TestMovesOverThinLine(t *testing.T) { onlyVirtual(t, testMovesOverThinLine) }
+func TestMovesOverThinLine(t *testing.T) { virtual(t, testMovesOverThinLine) }
 
 func testMovesOverThinLine(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{Delay: thinTrip / 2}, nil, 1, 0, 0)
@@ -207,7 +207,7 @@ func testMovesOverThinLine(t *testing.T) {
 func TestLineStalls(t *testing.T) {
 	for _, stall := range []time.Duration{10 * time.Second, 20 * time.Second} {
 		t.Run(stall.String(), func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				s, value := thinRing(t, 3), noise(1, 2<<20)
 				stalled := func(n *Node, transfer func() error) {
 					time.AfterFunc(2*time.Second, func() { s.cutOff(n) })
@@ -244,7 +244,7 @@ func TestDeadIsNotSlow(t *testing.T) {
 		{"a whole value, silent", true, store.MaxValue, 8 * time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			onlyVirtual(t, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
 				s := thinRing(t, 3)
 				ended := make(chan error)
 				go func() { ended <- putter(t, s.all[0], "large", noise(1, tt.size))() }()

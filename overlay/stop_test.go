@@ -64,8 +64,9 @@ func testLeaveHeldUp(t *testing.T) {
 }
 
 // Every part may be closed without having been opened, as after a failed Join, and a second time.
-func TestPartsCloseAtAnyTime(t *testing.T) {
-	t.Parallel()
+func TestPartsCloseAtAnyTime(t *testing.T) { virtual(t, testPartsCloseAtAnyTime) }
+
+func testPartsCloseAtAnyTime(t *testing.T) {
 	unopened := newParts(Config{}.withDefaults(), nil)
 	unopened.mesh.Ctx, unopened.mesh.Cancel = context.WithCancel(t.Context())
 	for name, n := range map[string]*Node{"unopened": unopened, "running": closedRing(t, 1, gossiping)[0]} {

@@ -214,8 +214,9 @@ func testWrongChunksArePassedOver(t *testing.T) {
 	}
 }
 
-func TestStreamsOverTheSocket(t *testing.T) {
-	t.Parallel()
+func TestStreamsOverTheSocket(t *testing.T) { virtual(t, testStreamsOverTheSocket) }
+
+func testStreamsOverTheSocket(t *testing.T) {
 	_, cl := startAt(t, t.TempDir())
 	value := noise(6, 23*chunk.Size+1)
 	ctx, cancel := context.WithCancel(t.Context())

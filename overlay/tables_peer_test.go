@@ -101,8 +101,9 @@ func testTableForwards(t *testing.T) {
 }
 
 // A client reads a table of many pages, follows it, and may have more appends under way than the socket takes.
-func TestTableOverSocket(t *testing.T) {
-	t.Parallel()
+func TestTableOverSocket(t *testing.T) { virtual(t, testTableOverSocket) }
+
+func testTableOverSocket(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	const small, large = 6000, 12

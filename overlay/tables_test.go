@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/table"
@@ -106,8 +107,7 @@ func TestTableThroughKill(t *testing.T) {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
 	for _, victim := range []int{0, 2} { // the first peer leads most logs
-		t.Run(fmt.Sprint("victim=", victim), func(t *testing.T) {
-			t.Parallel()
+		bubble.Sub(t, fmt.Sprint("victim=", victim), func(t *testing.T) {
 			tableThroughKill(t, victim)
 		})
 	}
@@ -152,7 +152,7 @@ func tableThroughKill(t *testing.T, victim int) {
 				select {
 				case <-stop:
 					return
-				default:
+				case <-time.After(5 * time.Millisecond):
 				}
 				for {
 					_, err := n.Append(ctx, AppendSpec{Table: "clicks", Sender: name, Number: uint64(number + 1), Events: events(name, number*size, size)})
@@ -269,8 +269,9 @@ func testTableLostAnswers(t *testing.T) {
 }
 
 // An appender far away gets its turn though another one appends without a pause.
-func TestTableTurns(t *testing.T) {
-	t.Parallel()
+func TestTableTurns(t *testing.T) { virtual(t, testTableTurns) }
+
+func testTableTurns(t *testing.T) {
 	n := joinTest(t, nil, Config{})
 	ctx := t.Context()
 	stop := make(chan struct{})
@@ -281,7 +282,7 @@ func TestTableTurns(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			default:
+			case <-time.After(5 * time.Millisecond):
 			}
 			if _, err := n.Append(ctx, AppendSpec{Table: "clicks", Events: events("near", i, 1)}); err != nil {
 				t.Error(err)
@@ -377,13 +378,13 @@ func testTableKeeps(t *testing.T) {
 
 // Many senders at one peer each get their answer. Without a majority an append says so in time, and counts once when it is
 // made again.
-func TestTableManySenders(t *testing.T) {
-	t.Parallel()
+func TestTableManySenders(t *testing.T) { virtual(t, testTableManySenders) }
+
+func testTableManySenders(t *testing.T) {
 	cfg := func() Config { return Config{Home: t.TempDir(), ReplaceAfter: time.Minute} }
 	first := joinTest(t, nil, cfg())
 	second, third := joinTest(t, first, cfg()), joinTest(t, first, cfg())
-	ctx, stop := context.WithTimeout(t.Context(), giveUp) // on a busy machine the appends take longer than the default allows
-	defer stop()
+	ctx := t.Context()
 	if _, err := first.MakeTable(ctx, "clicks"); err != nil {
 		t.Fatal(err)
 	}
@@ -414,7 +415,7 @@ func TestTableManySenders(t *testing.T) {
 	home.Create = false
 	joinTest(t, nil, home)
 	wait.Until(t, "there is a majority again", func() error {
-		_, err := first.Append(t.Context(), spec(senders))
+		_, err := first.Append(ctx, spec(senders))
 		return err
 	})
 	if got := readAll(t, first, "clicks", 0); len(got) != senders+1 {

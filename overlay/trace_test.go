@@ -3,6 +3,7 @@ package overlay
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -11,8 +12,10 @@ import (
 )
 
 // TestTrace looks for a key in a ring of real peers, in each way.
-func TestTrace(t *testing.T) {
-	t.Parallel()
+func TestTrace(t *testing.T) { virtual(t, testTrace) }
+
+func testTrace(t *testing.T) {
+	withDelay(t, time.Millisecond)
 	first := joinTest(t, nil, Config{Shards: 16, PlainChord: true})
 	nodes := []*Node{first}
 	for range 4 {

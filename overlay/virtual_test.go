@@ -1,84 +1,76 @@
 package overlay
 
 import (
-	"fmt"
-	"runtime/debug"
-	"sync"
-	"sync/atomic"
+	"context"
+	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/go-zookeeper/zk"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/memnet"
 )
 
-// virtual runs a test in virtual time, in parallel with others. The peers that it starts with joinTest or inClosed are
-// connected in memory. Time passes only while all goroutines of the test wait for a channel or a timer. So the test must not
-// open a socket, start a process, poll without a pause, or call t.Run.
-//
-// Under the race detector the test runs on the real clock and on loopback, since whole rings have hung there in virtual time.
-// A test that holds only in virtual time calls Bubble instead, and is skipped with -short.
-func virtual(t *testing.T, test func(*testing.T)) {
-	t.Parallel()
-	virtualAlone(t, test)
-}
+// virtual runs a test in virtual time, beside others. The peers that it starts with joinTest or inClosed are connected in memory.
+func virtual(t *testing.T, test func(*testing.T)) { bubble.Parallel(t, test) }
 
-// virtualAlone is virtual for a test that changes a variable of a package. No other test runs beside it.
-func virtualAlone(t *testing.T, test func(*testing.T)) {
-	if raceDetector {
-		test(t)
-		return
-	}
-	Bubble(t, func(t *testing.T) {
-		// A bubble begins in the year 2000, before the events that tests append.
-		time.Sleep(time.Until(time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)))
-		networks.Store(t, &testNetwork{Network: memnet.New()})
-		t.Cleanup(func() {
-			networks.Delete(t)
-			time.Sleep(10 * time.Minute) // goroutines that end by a timer must do so before the bubble ends
-		})
-		test(t)
-	})
-}
-
-// runVirtual is virtual for a subtest.
-func runVirtual(t *testing.T, name string, test func(*testing.T)) {
-	t.Run(name, func(t *testing.T) { virtual(t, test) })
-}
-
-// hangsAfter is the real time after which a bubble is taken to hang. Most take less than a second.
-const hangsAfter = 5 * time.Minute
-
-// Bubble is synctest.Test with a watchdog, which ends the process with the stacks of all goroutines if the test hangs. Look
-// in them for a goroutine of a bubble that is not "durable": one that waits for a mutex or a socket stops the virtual clock.
-// With -timeout 0 there is no watchdog.
-func Bubble(t *testing.T, test func(*testing.T)) {
-	if _, limited := t.Deadline(); limited {
-		watchdog := time.AfterFunc(hangsAfter, func() {
-			debug.SetTraceback("all")
-			panic(fmt.Sprintf("%s has hung in virtual time for %v", t.Name(), hangsAfter))
-		})
-		defer watchdog.Stop()
-	}
-	synctest.Test(t, test)
-}
-
-// networks holds the *testNetwork of each test that virtual runs, by its *testing.T.
-var networks sync.Map
-
-type testNetwork struct {
-	*memnet.Network
-	hosts atomic.Int32
+// withDelay makes each message of a virtual test take time. The clock then goes on while callers call without a pause.
+func withDelay(t *testing.T, oneWay time.Duration) {
+	bubble.NetworkOf(t).Link(0, 0, memnet.Line{Delay: oneWay})
 }
 
 // listening returns cfg for a peer at a new address. That is a host of the test's network in memory if it has one, and else
-// the given multiaddrs.
-func listening(t testing.TB, cfg Config, sockets ...string) Config {
-	cfg.Listen = sockets
-	if v, ok := networks.Load(t); ok {
-		n := v.(*testNetwork)
-		host := n.Host(int(n.hosts.Add(1)) - 1)
+// a TCP port of loopback and the given multiaddrs.
+func listening(t testing.TB, cfg Config, more ...string) Config {
+	cfg.Listen = append([]string{"/ip4/127.0.0.1/tcp/0"}, more...)
+	if network := bubble.NetworkOf(t); network != nil {
+		host := network.NewHost()
 		cfg.Network, cfg.Listen = host, []string{"/ip4/" + host.IP().String() + "/tcp/4747"}
 	}
 	return cfg
+}
+
+// loopback returns the network of 127.0.0.1: in memory for a virtual test, and else the system's.
+func loopback(t *testing.T) Network {
+	if network := bubble.NetworkOf(t); network != nil {
+		return network.Loopback()
+	}
+	return systemNetwork{}
+}
+
+type systemNetwork struct{}
+
+func (systemNetwork) Listen(network, addr string) (net.Listener, error) {
+	return net.Listen(network, addr)
+}
+
+func (systemNetwork) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, addr)
+}
+
+// clientPort returns a listener on the test's loopback.
+func clientPort(t *testing.T) net.Listener {
+	return valueOf(loopback(t).Listen("tcp", "127.0.0.1:0"))(t)
+}
+
+// toClientPort makes a client of gRPC connect to a clientPort.
+func toClientPort(t *testing.T) grpc.DialOption {
+	host := loopback(t)
+	return grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return host.Dial(ctx, "tcp", addr) })
+}
+
+// etcdClient returns a client of etcd for the addresses of clientPorts.
+func etcdClient(t *testing.T, addrs ...string) (*clientv3.Client, error) {
+	return clientv3.New(clientv3.Config{Endpoints: addrs, Context: t.Context(), DialOptions: []grpc.DialOption{toClientPort(t)}})
+}
+
+// zooKeeperClient is etcdClient for ZooKeeper.
+func zooKeeperClient(t *testing.T, addrs []string, session time.Duration) (*zk.Conn, <-chan zk.Event, error) {
+	host := loopback(t)
+	return zk.Connect(addrs, session, zk.WithLogger(silent{}), zk.WithDialer(func(network, addr string, _ time.Duration) (net.Conn, error) {
+		return host.Dial(context.Background(), network, addr)
+	}))
 }

@@ -68,8 +68,9 @@ func takeAll(all []*replica.Shard) error {
 
 // An operation whose replicas do not answer ends with its caller's patience, or after its own
 // limit if its caller sets none, and says whom it waited for, to callers over the socket, too.
-func TestWaitNamesReplicas(t *testing.T) {
-	t.Parallel()
+func TestWaitNamesReplicas(t *testing.T) { virtual(t, testWaitNamesReplicas) }
+
+func testWaitNamesReplicas(t *testing.T) {
 	home := t.TempDir()
 	first := joinTest(t, nil, Config{Home: home})
 	second := joinTest(t, first, Config{})
@@ -101,15 +102,12 @@ func TestWaitNamesReplicas(t *testing.T) {
 		"put over the socket": func(ctx context.Context) error { _, err := cl.Put(ctx, "k", nil); return err },
 		"get over the socket": func(ctx context.Context) error { _, err := cl.Get(ctx, "k"); return err },
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			// On its way back the answer may be late by more than what is left for it.
-			wait.Until(t, "short of patience", func() error { return named(within(time.Second, op)) })
-			if testing.Short() {
-				return
-			}
-			wait.Until(t, "without a limit of its caller's", func() error { return named(op(t.Context())) })
-		})
+		if err := named(within(time.Second, op)); err != nil {
+			t.Errorf("%s, short of patience: %v", name, err)
+		}
+		if err := named(op(t.Context())); err != nil {
+			t.Errorf("%s, without a limit of its caller's: %v", name, err)
+		}
 	}
 }
 
@@ -159,11 +157,12 @@ func testPingOfDeadPeer(t *testing.T) {
 }
 
 // A caller that has more patience than an operation's own limit gets what it waits for.
-func TestWaitAsLongAsTold(t *testing.T) {
+func TestWaitAsLongAsTold(t *testing.T) { virtual(t, testWaitAsLongAsTold) }
+
+func testWaitAsLongAsTold(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for longer than an operation does by itself")
 	}
-	t.Parallel()
 	home := t.TempDir()
 	first := joinTest(t, nil, Config{Home: home, RepairEvery: time.Hour})
 	second := joinTest(t, first, Config{RepairEvery: time.Hour})

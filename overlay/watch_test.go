@@ -303,8 +303,9 @@ func lapses(t *testing.T, n *Node, cursor string) {
 	}
 }
 
-func TestWatchOverTheSocket(t *testing.T) {
-	t.Parallel()
+func TestWatchOverTheSocket(t *testing.T) { virtual(t, testWatchOverTheSocket) }
+
+func testWatchOverTheSocket(t *testing.T) {
 	n, cl := startAt(t, t.TempDir())
 	ctx := t.Context()
 	w, err := cl.Watch(ctx, client.WatchSpec{Prefix: "a/"})
@@ -373,8 +374,9 @@ func testWatchOfManyShards(t *testing.T) {
 }
 
 // A client that leaves before the answer comes misses nothing.
-func TestWatchInShortCalls(t *testing.T) {
-	t.Parallel()
+func TestWatchInShortCalls(t *testing.T) { virtual(t, testWatchInShortCalls) }
+
+func testWatchInShortCalls(t *testing.T) {
 	const puts = 300
 	n, cl := startAt(t, t.TempDir())
 	w, err := cl.Watch(t.Context(), client.WatchSpec{Prefix: "a/"})

@@ -65,7 +65,7 @@ func (s *sites) again(t *testing.T, old *Node, zone string, log *slog.Logger) *N
 }
 
 // In its first minute a ring leaves full shards as they are, but not if they are all in one zone.
-func TestZonesInNewbornRing(t *testing.T) { onlyVirtual(t, testZonesInNewbornRing) }
+func TestZonesInNewbornRing(t *testing.T) { virtual(t, testZonesInNewbornRing) }
 
 func testZonesInNewbornRing(t *testing.T) {
 	const trial = 10 * time.Hour // so the ring is newborn for an hour, and no wait of the test outlasts that
@@ -75,7 +75,7 @@ func testZonesInNewbornRing(t *testing.T) {
 
 // A peer keeps its zone over a restart. If it gets another one, or none, it says so, and shards move with all their keys. Two zones,
 // and a zone of one peer with a single position, get their seats.
-func TestZoneChangesAtRestart(t *testing.T) { onlyVirtual(t, testZoneChangesAtRestart) }
+func TestZoneChangesAtRestart(t *testing.T) { virtual(t, testZoneChangesAtRestart) }
 
 func testZoneChangesAtRestart(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) {
@@ -121,7 +121,7 @@ func testZoneInOpenRing(t *testing.T) {
 }
 
 // While a peer of an older release is near a shard, nothing moves for the sake of zones, and nothing moves back.
-func TestZonesBesideOlderPeer(t *testing.T) { onlyVirtual(t, testZonesBesideOlderPeer) }
+func TestZonesBesideOlderPeer(t *testing.T) { virtual(t, testZonesBesideOlderPeer) }
 
 func testZonesBesideOlderPeer(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, nil, 3, 1, 0)
@@ -152,7 +152,7 @@ func testZonesBesideOlderPeer(t *testing.T) {
 
 // A dead voter is replaced within its zone. The voters of a zone that is away as a whole keep their seats ten times as long, also if
 // the leader of the shard restarts meanwhile.
-func TestZoneAway(t *testing.T) { onlyVirtual(t, testZoneAway) }
+func TestZoneAway(t *testing.T) { virtual(t, testZoneAway) }
 
 func testZoneAway(t *testing.T) {
 	const replaceAfter, trial = 10 * time.Second, 20 * time.Second
@@ -184,7 +184,7 @@ func testZoneAway(t *testing.T) {
 }
 
 // A sloppy write leaves its hint in another zone than that of the voter that has stored it.
-func TestHintsGoToOtherZones(t *testing.T) { onlyVirtual(t, testHintsGoToOtherZones) }
+func TestHintsGoToOtherZones(t *testing.T) { virtual(t, testHintsGoToOtherZones) }
 
 func testHintsGoToOtherZones(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{}, func(c *Config) { c.ReplaceAfter = time.Hour }, 3, 2, 1)
@@ -209,7 +209,7 @@ func testHintsGoToOtherZones(t *testing.T) {
 }
 
 // Peers that start at once take positions as if they had come one after the other: the last one takes those that even out all others.
-func TestZonePositionsOfPeersAtOnce(t *testing.T) { onlyVirtual(t, testZonePositionsOfPeersAtOnce) }
+func TestZonePositionsOfPeersAtOnce(t *testing.T) { virtual(t, testZonePositionsOfPeersAtOnce) }
 
 func testZonePositionsOfPeersAtOnce(t *testing.T) {
 	s := ringOnSites(t, memnet.Line{Delay: 50 * time.Millisecond}, nil, 1, 0)

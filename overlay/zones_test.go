@@ -12,7 +12,7 @@ import (
 )
 
 // Peers learn each other's zones and round trips, and miss a site that is cut off.
-func TestPeersKnowSites(t *testing.T) { onlyVirtual(t, testPeersKnowSites) }
+func TestPeersKnowSites(t *testing.T) { virtual(t, testPeersKnowSites) }
 
 func testPeersKnowSites(t *testing.T) {
 	const trip = 100 * time.Millisecond
@@ -34,7 +34,7 @@ func testPeersKnowSites(t *testing.T) {
 }
 
 // The name and the bytes of the saved zone are those of homes that exist.
-func TestSavedZone(t *testing.T) { onlyVirtual(t, testSavedZone) }
+func TestSavedZone(t *testing.T) { virtual(t, testSavedZone) }
 
 func testSavedZone(t *testing.T) {
 	home := NewMemory()
@@ -48,7 +48,7 @@ func testSavedZone(t *testing.T) {
 }
 
 // A guest warns of the settings that only members use.
-func TestGuestWarnsOfZone(t *testing.T) { onlyVirtual(t, testGuestWarnsOfZone) }
+func TestGuestWarnsOfZone(t *testing.T) { virtual(t, testGuestWarnsOfZone) }
 
 func testGuestWarnsOfZone(t *testing.T) {
 	_, ada := foundAged(t, 0, true)

@@ -3,8 +3,6 @@ package overlay
 import (
 	"bytes"
 	"fmt"
-	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,45 +11,6 @@ import (
 	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay/client"
 )
-
-// pipePort is a port on loopback whose connections are pipes, so that it works in virtual time.
-type pipePort struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-type pipeEnd struct{ net.Conn }
-
-var pipeAddr = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 2181}
-
-func (pipeEnd) LocalAddr() net.Addr  { return pipeAddr }
-func (pipeEnd) RemoteAddr() net.Addr { return pipeAddr }
-func (*pipePort) Addr() net.Addr     { return pipeAddr }
-
-func (p *pipePort) Accept() (net.Conn, error) {
-	select {
-	case c := <-p.conns:
-		return c, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (p *pipePort) Close() error {
-	p.once.Do(func() { close(p.closed) })
-	return nil
-}
-
-func (p *pipePort) dial(string, string, time.Duration) (net.Conn, error) {
-	near, far := net.Pipe()
-	select {
-	case p.conns <- pipeEnd{far}:
-		return near, nil
-	case <-p.closed:
-		return nil, net.ErrClosed
-	}
-}
 
 // A far peer takes the largest node, and long multis in a number of round trips that does not grow with their length.
 func TestZooKeeperLargeRequests(t *testing.T) { virtual(t, testZooKeeperLargeRequests) }
@@ -65,13 +24,13 @@ func testZooKeeperLargeRequests(t *testing.T) {
 	if _, err := ring.all[0].ChangeNamespace(t.Context(), Namespace{Name: "app", Class: client.ClassOrdered}, "class"); err != nil {
 		t.Fatal(err)
 	}
-	port := &pipePort{conns: make(chan net.Conn), closed: make(chan struct{})}
+	port := clientPort(t)
 	server, err := ring.all[3].ServeZooKeeper(port, ClientsConfig{Namespace: "app"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer server.Close()
-	c, events, err := zk.Connect([]string{pipeAddr.String()}, 40*time.Second, zk.WithLogger(silent{}), zk.WithDialer(port.dial))
+	c, events, err := zooKeeperClient(t, []string{port.Addr().String()}, 40*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +62,7 @@ func testZooKeeperLargeRequests(t *testing.T) {
 			t.Fatalf("%T: %v", ops[0], err)
 		}
 		took := time.Since(began)
-		if t.Logf("%T: %v", ops[0], took); took > nodes/10*trip && !raceDetector {
+		if t.Logf("%T: %v", ops[0], took); took > nodes/10*trip {
 			t.Errorf("%d of %T took %v", nodes, ops[0], took)
 		}
 	}

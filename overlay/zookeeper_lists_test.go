@@ -3,7 +3,6 @@ package overlay
 import (
 	"bytes"
 	"errors"
-	"net"
 	"testing"
 	"time"
 
@@ -14,21 +13,21 @@ import (
 )
 
 // An access list holds at another peer at once, and in a ring that was restored from a backup.
-func TestZooKeeperListsHold(t *testing.T) {
+func TestZooKeeperListsHold(t *testing.T) { virtual(t, testZooKeeperListsHold) }
+
+func testZooKeeperListsHold(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts two rings")
 	}
-	t.Parallel()
 	ctx := t.Context()
 	must := func(_ any, err error) {
 		t.Helper()
 		wait.NoError(t, err)
 	}
 	connect := func(n *Node, user string) *zk.Conn {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		wait.NoError(t, err)
+		l := clientPort(t)
 		must(n.ServeZooKeeper(l, ClientsConfig{Namespace: "app"}))
-		c, _, err := zk.Connect([]string{l.Addr().String()}, 40*time.Second, zk.WithLogger(silent{}))
+		c, _, err := zooKeeperClient(t, []string{l.Addr().String()}, 40*time.Second)
 		wait.NoError(t, err)
 		t.Cleanup(c.Close)
 		wait.Until(t, "log in", func() error { return c.AddAuth("digest", []byte(user+":secret")) })

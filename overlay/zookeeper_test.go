@@ -1,7 +1,6 @@
 package overlay
 
 import (
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -18,8 +17,9 @@ type silent struct{}
 func (silent) Printf(string, ...any) {}
 
 // A client of ZooKeeper goes on with its session, ephemeral nodes and watches when the peer that served it goes.
-func TestZooKeeperSessionGoesOn(t *testing.T) {
-	t.Parallel()
+func TestZooKeeperSessionGoesOn(t *testing.T) { virtual(t, testZooKeeperSessionGoesOn) }
+
+func testZooKeeperSessionGoesOn(t *testing.T) {
 	cfg := func() Config {
 		return Config{Home: t.TempDir(), ReplaceAfter: time.Second, RepairEvery: time.Second, SeatAfter: time.Second}
 	}
@@ -31,10 +31,7 @@ func TestZooKeeperSessionGoesOn(t *testing.T) {
 	var addrs []string
 	servers := map[string]func(){}
 	for _, n := range nodes {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := clientPort(t)
 		s, err := zookeeper.Serve(l, zookeeper.Config{Service: n.ordered, Namespace: "app"})
 		if err != nil {
 			t.Fatal(err)
@@ -48,7 +45,7 @@ func TestZooKeeperSessionGoesOn(t *testing.T) {
 		servers[l.Addr().String()] = stop
 	}
 	connect := func() *zk.Conn {
-		c, _, err := zk.Connect(addrs, 20*time.Second, zk.WithLogger(silent{}))
+		c, _, err := zooKeeperClient(t, addrs, 20*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
