@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -41,8 +42,9 @@ var scribble = data.MapValuesWith(family, "scribble", func(_ ctx, p lookup, k in
 })
 
 // Go ends a process in which two goroutines write to one map. With the small budget there is room for one copy only, so tasks wait.
-func TestWritesToBroadcastMap(t *testing.T) {
-	t.Parallel()
+func TestWritesToBroadcastMap(t *testing.T) { bubble.Parallel(t, testWritesToBroadcastMap) }
+
+func testWritesToBroadcastMap(t *testing.T) {
 	n := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 4 }).Nodes()[0]
 	tables := [2]map[int]int{{}, {}}
 	for k := range 20_000 {
@@ -72,8 +74,9 @@ var product = data.Map(family, "product", func(_ ctx, k int, p data.Joined[int, 
 })
 
 // Nine rows of ten have the key 0. Its pairs are made by several tasks, unless each of these would emit the rows without a match.
-func TestHeavyKeyOnBothSides(t *testing.T) {
-	t.Parallel()
+func TestHeavyKeyOnBothSides(t *testing.T) { bubble.Parallel(t, testHeavyKeyOnBothSides) }
+
+func testHeavyKeyOnBothSides(t *testing.T) {
 	const rows = 1000
 	n := start(t, 2, &dataset.Limits{Kept: 1 << 20, Work: 2 << 10, CombineKeys: 100}).Nodes()[0]
 	keyOf := func(i, side int) (key [8]int) { // a long key makes the part heavy with few pairs
@@ -109,8 +112,9 @@ func TestHeavyKeyOnBothSides(t *testing.T) {
 }
 
 // A heavy part that is spread gives the same rows in the same order on any ring, also through a later shuffle.
-func TestSpreadJoinIsRepeatable(t *testing.T) {
-	t.Parallel()
+func TestSpreadJoinIsRepeatable(t *testing.T) { bubble.Parallel(t, testSpreadJoinIsRepeatable) }
+
+func testSpreadJoinIsRepeatable(t *testing.T) {
 	many := data.From(func(yield func(int, int) bool) {
 		for i := range 20_000 {
 			yield(i%10/9*i, i)
@@ -148,8 +152,9 @@ var (
 	burst = data.Reduce(family, "burst", func(int, int) int { panic("boom") })
 )
 
-func TestErrorsNameTheRow(t *testing.T) {
-	t.Parallel()
+func TestErrorsNameTheRow(t *testing.T) { bubble.Parallel(t, testErrorsNameTheRow) }
+
+func testErrorsNameTheRow(t *testing.T) {
 	n := start(t, 1, nil).Nodes()[0]
 	for _, end := range []string{"\n", "\r\n", "\r"} {
 		path := file(t, "\xef\xbb\xbf"+strings.Repeat("1 2"+end, 776)+"x"+end+"3"+end)
@@ -174,8 +179,9 @@ func TestErrorsNameTheRow(t *testing.T) {
 	}
 }
 
-func TestInputOfAKeptSetHasChanged(t *testing.T) {
-	t.Parallel()
+func TestInputOfAKeptSetHasChanged(t *testing.T) { bubble.Parallel(t, testInputOfAKeptSetHasChanged) }
+
+func testInputOfAKeptSetHasChanged(t *testing.T) {
 	ring := overlaytest.Start(t, 2, func(i int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 3*i-1 })
 	path := file(t, strings.Repeat("1 2 3\n", 10_000))
 	kept := numbers.Of(data.Lines(path)).Keep()
@@ -186,8 +192,9 @@ func TestInputOfAKeptSetHasChanged(t *testing.T) {
 	wantError(t, ring.Nodes()[0], kept, nil, "a part of a kept set was lost, and cannot be computed again")
 }
 
-func TestGuestIsRefused(t *testing.T) {
-	t.Parallel()
+func TestGuestIsRefused(t *testing.T) { bubble.Parallel(t, testGuestIsRefused) }
+
+func testGuestIsRefused(t *testing.T) {
 	ring := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Open = false })
 	invitation, err := ring.Nodes()[0].Invite(t.Context(), client.InviteSpec{Role: "submit"})
 	if err != nil {
@@ -204,8 +211,9 @@ func TestGuestIsRefused(t *testing.T) {
 }
 
 // A peer without room for a set leaves it to another one. If there is none, the run fails by name, and leaves nothing.
-func TestNoRoomOnDisk(t *testing.T) {
-	t.Parallel()
+func TestNoRoomOnDisk(t *testing.T) { bubble.Parallel(t, testNoRoomOnDisk) }
+
+func testNoRoomOnDisk(t *testing.T) {
 	ring := func(scratch ...int64) []*overlay.Node {
 		return overlaytest.Start(t, len(scratch), func(i int, c *overlay.Config) {
 			c.Funcs, c.Scratch, c.Metrics = []overlay.AnyFunc{family}, scratch[i], true
@@ -231,8 +239,9 @@ func TestNoRoomOnDisk(t *testing.T) {
 }
 
 // The doctor at any peer tells of a peer whose kept sets do not fit into its memory.
-func TestDoctorFindsTooLittleMemory(t *testing.T) {
-	t.Parallel()
+func TestDoctorFindsTooLittleMemory(t *testing.T) { bubble.Parallel(t, testDoctorFindsTooLittleMemory) }
+
+func testDoctorFindsTooLittleMemory(t *testing.T) {
 	nodes := overlaytest.Start(t, 2, func(i int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 3*i-1 }).Nodes()
 	peerOf(nodes[1]).SetLimits(dataset.Limits{Kept: 1, Work: 1 << 20, CombineKeys: 100})
 	kept := noise.With(40).Of(counting(50, 1).Parts(50)).Keep()

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -81,8 +81,9 @@ func holdsNothing(t *testing.T, nodes ...*overlay.Node) {
 	})
 }
 
-func TestSources(t *testing.T) {
-	t.Parallel()
+func TestSources(t *testing.T) { bubble.Parallel(t, testSources) }
+
+func testSources(t *testing.T) {
 	n, path := start(t, 1, nil).Nodes()[0], file(t, "a\r\nb")
 	if _, err := n.Put(t.Context(), "in/1", []byte("x\ny\n")); err != nil {
 		t.Fatal(err)
@@ -105,8 +106,9 @@ func TestSources(t *testing.T) {
 	}
 }
 
-func TestBadRows(t *testing.T) {
-	t.Parallel()
+func TestBadRows(t *testing.T) { bubble.Parallel(t, testBadRows) }
+
+func testBadRows(t *testing.T) {
 	n, path := start(t, 1, nil).Nodes()[0], file(t, "1 2\n4 x\n5\n")
 	wantError(t, n, numbers.Of(data.Lines(path)), nil, `"numbers", at line 2 of `+path+` ("4 x"): no number`)
 	wantError(t, n, numbers.Of(data.Lines(path)), nil, `step "lines 1" (lines, numbers): `)
@@ -133,8 +135,9 @@ func TestFamilyIsChecked(t *testing.T) {
 	}
 }
 
-func TestPeerWithOtherTypes(t *testing.T) {
-	t.Parallel()
+func TestPeerWithOtherTypes(t *testing.T) { bubble.Parallel(t, testPeerWithOtherTypes) }
+
+func testPeerWithOtherTypes(t *testing.T) {
 	other := data.NewFamily("test/v1")
 	data.MapValues(other, "raise", func(_ ctx, _ int, v []uint) ([]uint, error) { return v, nil })
 	ring := overlaytest.Start(t, 2, func(i int, c *overlay.Config) {
@@ -146,8 +149,9 @@ func TestPeerWithOtherTypes(t *testing.T) {
 }
 
 // A set of four times the budget gives the same sums, bit for bit, and the peer stays within the budget.
-func TestBeyondTheBudget(t *testing.T) {
-	t.Parallel()
+func TestBeyondTheBudget(t *testing.T) { bubble.Parallel(t, testBeyondTheBudget) }
+
+func testBeyondTheBudget(t *testing.T) {
 	const rows, budget = 60_000, 60_000 * (8 + 24 + 8*8) / 4
 	kept := counting(rows, 8).Parts(8).Keep()
 	sums := fraction.Of(kept).ReduceByKey(addFloat)
@@ -178,8 +182,9 @@ func TestBeyondTheBudget(t *testing.T) {
 	}
 }
 
-func TestChangedKeptValue(t *testing.T) {
-	t.Parallel()
+func TestChangedKeptValue(t *testing.T) { bubble.Parallel(t, testChangedKeptValue) }
+
+func testChangedKeptValue(t *testing.T) {
 	n, kept := start(t, 1, nil).Nodes()[0], counting(20_000, 4).Parts(2).Keep()
 	for range 3 {
 		if sum, err := raise.Of(kept).Reduce(t.Context(), n, add); err != nil || sum[0] != 20_000*20_001/2 {
@@ -191,8 +196,9 @@ func TestChangedKeptValue(t *testing.T) {
 	}
 }
 
-func TestBroadcast(t *testing.T) {
-	t.Parallel()
+func TestBroadcast(t *testing.T) { bubble.Parallel(t, testBroadcast) }
+
+func testBroadcast(t *testing.T) {
 	nodes := start(t, 2, &dataset.Limits{Kept: 1 << 20, Work: 1 << 20, CombineKeys: 100}).Nodes()
 	table := slices.Repeat([]int{5, 6, 7}, 20_000)
 	f := lookUp.With(table)
@@ -206,8 +212,9 @@ func TestBroadcast(t *testing.T) {
 }
 
 // A parameter that is too large to come with its tasks is decoded once, and one that was changed does not stay.
-func TestSharedBroadcast(t *testing.T) {
-	t.Parallel()
+func TestSharedBroadcast(t *testing.T) { bubble.Parallel(t, testSharedBroadcast) }
+
+func testSharedBroadcast(t *testing.T) {
 	n, table := start(t, 1, nil).Nodes()[0], slices.Repeat([]int{5, 6, 7}, 40_000)
 	wantRows(t, n, lookUp.With(table).Of(counting(4, 1)), "[{0 5} {1 6} {2 7} {3 5}]")
 	table[0] = -1
@@ -228,10 +235,9 @@ var (
 )
 
 // A broadcast that runs use again is decoded for the first two of them only. It goes a while after the last one, and comes back with the next.
-func TestBroadcastOfManyRuns(t *testing.T) { synctest.Test(t, testBroadcastOfManyRuns) }
+func TestBroadcastOfManyRuns(t *testing.T) { bubble.Parallel(t, testBroadcastOfManyRuns) }
 
 func testBroadcastOfManyRuns(t *testing.T) {
-	t.Cleanup(func() { time.Sleep(10 * time.Minute) }) // goroutines that end by a timer must do so before the bubble ends
 	n := start(t, 1, nil).Nodes()[0]
 	f := noteCopy.With(slices.Repeat([]int{5, 6, 7}, 40_000))
 	for _, want := range []int{2, 1} {
@@ -263,24 +269,27 @@ var (
 )
 
 // A function may change its value, also if the function before it emits that value again, or has it from its parameter.
-func TestChangedValueIsNotShared(t *testing.T) {
-	t.Parallel()
+func TestChangedValueIsNotShared(t *testing.T) { bubble.Parallel(t, testChangedValueIsNotShared) }
+
+func testChangedValueIsNotShared(t *testing.T) {
 	n := start(t, 1, nil).Nodes()[0]
 	wantRows(t, n, raise.Of(thrice.Of(counting(1, 1))), "[{0 [1]} {0 [1]} {0 [1]}]")
 	wantRows(t, n, raise.Of(constant.With([]int{5}).Of(counting(2, 1).Parts(1))), "[{0 [6]} {1 [6]}]")
 }
 
 // Each part has one row, so only the caller's goroutine calls the reducer.
-func TestReducerPanicsAtTheCaller(t *testing.T) {
-	t.Parallel()
+func TestReducerPanicsAtTheCaller(t *testing.T) { bubble.Parallel(t, testReducerPanicsAtTheCaller) }
+
+func testReducerPanicsAtTheCaller(t *testing.T) {
 	_, err := counting(2, 1).Parts(2).Reduce(t.Context(), start(t, 1, nil).Nodes()[0], explode)
 	if err == nil || !strings.Contains(err.Error(), `boom, in function "explode"`) {
 		t.Errorf("error is %v", err)
 	}
 }
 
-func TestOneInstantIsOneKey(t *testing.T) {
-	t.Parallel()
+func TestOneInstantIsOneKey(t *testing.T) { bubble.Parallel(t, testOneInstantIsOneKey) }
+
+func testOneInstantIsOneKey(t *testing.T) {
 	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	at := func(zone *time.Location) data.Set[time.Time, int] {
 		return data.From(maps.All(map[time.Time]int{noon.In(zone): 1}))
@@ -289,14 +298,16 @@ func TestOneInstantIsOneKey(t *testing.T) {
 	wantRows(t, start(t, 1, nil).Nodes()[0], joined, "[{2026-03-01 12:00:00 +0000 UTC {1 1 true true}}]")
 }
 
-func TestPartsOfASortedSet(t *testing.T) {
-	t.Parallel()
+func TestPartsOfASortedSet(t *testing.T) { bubble.Parallel(t, testPartsOfASortedSet) }
+
+func testPartsOfASortedSet(t *testing.T) {
 	n, sorted := start(t, 1, nil).Nodes()[0], raise.Of(counting(50, 1).Sort().Keep())
 	wantRows(t, n, sorted.Parts(3), fmt.Sprint(collect(t, n, sorted)))
 }
 
-func TestSetsDividedAlikeDoNotMove(t *testing.T) {
-	t.Parallel()
+func TestSetsDividedAlikeDoNotMove(t *testing.T) { bubble.Parallel(t, testSetsDividedAlikeDoNotMove) }
+
+func testSetsDividedAlikeDoNotMove(t *testing.T) {
 	n := start(t, 1, nil).Nodes()[0]
 	a, b := counting(50, 1).ReduceByKey(add).Keep(), raise.Of(counting(70, 1).Distinct()).Keep()
 	collect(t, n, a.Union(b))
@@ -306,8 +317,9 @@ func TestSetsDividedAlikeDoNotMove(t *testing.T) {
 	}
 }
 
-func TestLostPeers(t *testing.T) {
-	t.Parallel()
+func TestLostPeers(t *testing.T) { bubble.Parallel(t, testLostPeers) }
+
+func testLostPeers(t *testing.T) {
 	nodes := start(t, 3, nil).Nodes()
 	kept := raise.Of(counting(60_000, 4).Parts(12)).Keep()
 	sums := fraction.Of(kept).ReduceByKey(addFloat)
@@ -324,8 +336,9 @@ var (
 )
 
 // The only worker loses what it kept, and cannot make the same again.
-func TestRandomFunction(t *testing.T) {
-	t.Parallel()
+func TestRandomFunction(t *testing.T) { bubble.Parallel(t, testRandomFunction) }
+
+func testRandomFunction(t *testing.T) {
 	ring := overlaytest.Start(t, 2, func(i int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 3*i-1 })
 	kept := dice.Of(counting(20_000, 1).Parts(1)).Keep()
 	if _, err := kept.Count(t.Context(), ring.Nodes()[0]); err != nil {
@@ -336,8 +349,8 @@ func TestRandomFunction(t *testing.T) {
 	wantError(t, ring.Nodes()[0], kept, data.ErrNotRepeatable, "")
 }
 
-// Peers wait a minute for an owner that is gone, so this test runs in virtual time.
-func TestProgramEndsWithoutDrop(t *testing.T) { synctest.Test(t, testProgramEndsWithoutDrop) }
+// Peers wait a minute for an owner that is gone, and then drop its sets.
+func TestProgramEndsWithoutDrop(t *testing.T) { bubble.Parallel(t, testProgramEndsWithoutDrop) }
 
 func testProgramEndsWithoutDrop(t *testing.T) {
 	nodes := overlaytest.Start(t, 2, func(i int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 3*i-1 }).Nodes()
@@ -349,8 +362,9 @@ func testProgramEndsWithoutDrop(t *testing.T) {
 	holdsNothing(t, nodes[1])
 }
 
-func TestDurableRun(t *testing.T) {
-	t.Parallel()
+func TestDurableRun(t *testing.T) { bubble.Parallel(t, testDurableRun) }
+
+func testDurableRun(t *testing.T) {
 	nodes := start(t, 3, nil).Nodes()
 	words := numbers.Of(data.Lines(file(t, "1 2\n2 4\n"))).Keep()
 	plan := data.LeftJoin(data.Group(words), data.From(maps.All(map[string]bool{"2": true}))).Sort()
@@ -378,8 +392,9 @@ func TestDurableRun(t *testing.T) {
 }
 
 // A task with many keys combines them in batches, which must not change the order of a key's values.
-func TestManyKeysAddUpInOrder(t *testing.T) {
-	t.Parallel()
+func TestManyKeysAddUpInOrder(t *testing.T) { bubble.Parallel(t, testManyKeysAddUpInOrder) }
+
+func testManyKeysAddUpInOrder(t *testing.T) {
 	const rows, keys = 100_003, 20_000
 	want := make([]float64, keys)
 	for k := range rows {

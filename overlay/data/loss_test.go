@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -18,18 +18,9 @@ import (
 
 var kills = flag.Int("kills", 5, "number of runs of PageRank in which one of five peers dies")
 
-// inRing runs a test in virtual time, with peers of one worker. They have the test's usual family unless another is given.
-func inRing(t *testing.T, peers int, functions *data.Family, test func(*testing.T, *overlaytest.Ring)) {
-	if raceDetector {
-		t.Skip("whole rings have hung in virtual time under the race detector")
-	}
-	if functions == nil {
-		functions = family
-	}
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(10 * time.Minute) }) // goroutines that end by a timer must do so before the bubble ends
-		test(t, overlaytest.Start(t, peers, func(_ int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{functions}, 1 }))
-	})
+// oneWorker gives each peer a family and one worker.
+func oneWorker(f *data.Family) func(int, *overlay.Config) {
+	return func(_ int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{f}, 1 }
 }
 
 // pageRank is a program that counts its work: the calls of its functions over rows.
@@ -111,7 +102,8 @@ func (p *pageRank) run(t *testing.T, n *overlay.Node, rounds int, keep bool) []o
 // undisturbed returns the ranks that one peer computes.
 func undisturbed(t *testing.T, pages, parts, rounds int) (ranks []overlay.Pair[int, float64]) {
 	p := newPageRank(pages, parts)
-	inRing(t, 1, p.family, func(t *testing.T, ring *overlaytest.Ring) {
+	bubble.Run(t, func(t *testing.T) {
+		ring := overlaytest.Start(t, 1, oneWorker(p.family))
 		if ranks = p.run(t, ring.Nodes()[0], rounds, false); len(ranks) != pages || p.all != p.needed(rounds) {
 			t.Fatalf("%d ranks after %d calls", len(ranks), p.all)
 		}
@@ -127,7 +119,8 @@ func TestPeerDiesInARound(t *testing.T) {
 	for run := range *kills {
 		p, random := newPageRank(pages, parts), rand.New(rand.NewPCG(seeds.Uint64(), 0))
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
-			inRing(t, 5, p.family, func(t *testing.T, ring *overlaytest.Ring) {
+			bubble.Run(t, func(t *testing.T) {
+				ring := overlaytest.Start(t, 5, oneWorker(p.family))
 				victim := ring.Nodes()[1+random.IntN(4)]
 				p.killAt, p.victim = 2*pages+random.IntN(2*pages*rounds), []*overlay.Node{victim}
 				if !slices.Equal(p.run(t, ring.Nodes()[0], rounds, run%2 == 0), want) {
@@ -152,7 +145,8 @@ func TestPeerDiesInARound(t *testing.T) {
 func TestLateRoundNeedsFewBefore(t *testing.T) {
 	const pages, parts, rounds = 6000, 3, 200
 	want, p := undisturbed(t, pages, parts, rounds), newPageRank(pages, parts)
-	inRing(t, 3, p.family, func(t *testing.T, ring *overlaytest.Ring) {
+	bubble.Run(t, func(t *testing.T) {
+		ring := overlaytest.Start(t, 3, oneWorker(p.family))
 		p.killAt, p.victim = p.needed(rounds-1)+pages, ring.Nodes()[1:]
 		if !slices.Equal(p.run(t, ring.Nodes()[0], rounds, false), want) {
 			t.Error("the ranks differ")

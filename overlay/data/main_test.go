@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -43,9 +45,6 @@ func TestMain(m *testing.M) {
 
 // program returns the command of a program that calls Main, and has its temporary files in dir.
 func program(t *testing.T, dir, role string, env ...string) *exec.Cmd {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(append(os.Environ(), "TMPDIR="+dir, roleVariable+"="+role), env...)
 	return cmd
@@ -53,6 +52,7 @@ func program(t *testing.T, dir, role string, env ...string) *exec.Cmd {
 
 // A program drops nothing. It leaves no files, and the next one removes those of a program that has not closed its peer.
 func TestMainLeavesNoFiles(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	dir := t.TempDir()
 	for _, c := range []struct {
@@ -76,6 +76,7 @@ func TestMainLeavesNoFiles(t *testing.T) {
 
 // Programs join a ring of one peer. One saves a set there, and one runs tasks. The ring then goes on without them.
 func TestMainJoinsAndLeaves(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	n, err := overlay.Join(t.Context(), overlay.Config{Create: true, Shards: 16, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Workers: -1})
 	wait.NoError(t, err)
@@ -102,8 +103,9 @@ func TestMainJoinsAndLeaves(t *testing.T) {
 }
 
 // A program that has not stayed long enough to get keys has nothing to hand over. The others must not take its quick leave for a crash.
-func TestQuickLeaveIsNoCrash(t *testing.T) {
-	t.Parallel()
+func TestQuickLeaveIsNoCrash(t *testing.T) { bubble.Parallel(t, testQuickLeaveIsNoCrash) }
+
+func testQuickLeaveIsNoCrash(t *testing.T) {
 	ring := overlaytest.Start(t, 3, func(_ int, c *overlay.Config) { c.SeatAfter = 0 })
 	n, err := overlay.Join(t.Context(), ring.Config())
 	wait.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
 )
@@ -39,10 +40,8 @@ var (
 // A process with 64 MiB keeps a set of 256 MiB, reads it twice, and joins it by a key that has nine rows of ten. What is in use of its
 // heap, for all of this and for the peer, stays within the limit. It runs in a process of its own, so that nothing else counts.
 func TestHeapStaysWithinTheBudget(t *testing.T) {
+	tier.Real(t)
 	const budget, parts = 64 << 20, 32
-	if testing.Short() || raceDetector {
-		t.Skip("it moves a gigabyte")
-	}
 	if os.Getenv("GOMEMLIMIT") != fmt.Sprint(budget) {
 		t.Parallel()
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")

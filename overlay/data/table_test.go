@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -28,7 +31,9 @@ func rowKeys(t *testing.T, n *overlay.Node, table string) []string {
 	return keys
 }
 
-func TestSaveAndLoad(t *testing.T) {
+func TestSaveAndLoad(t *testing.T) { bubble.Parallel(t, testSaveAndLoad) }
+
+func testSaveAndLoad(t *testing.T) {
 	nodes := start(t, 3, nil).Nodes()
 	a, b := nodes[0], nodes[1]
 	for version, options := range [][]data.Option{nil, {data.WithJob(overlay.JobSpec{Durable: true})}, nil} {
@@ -59,7 +64,9 @@ func TestSaveAndLoad(t *testing.T) {
 	}
 }
 
-func TestFailedSaveLeavesNothing(t *testing.T) {
+func TestFailedSaveLeavesNothing(t *testing.T) { bubble.Parallel(t, testFailedSaveLeavesNothing) }
+
+func testFailedSaveLeavesNothing(t *testing.T) {
 	n := start(t, 1, nil).Nodes()[0]
 	err := data.From(slices.All([]string{"a", "b", "c", "caf\xe9"})).Save(t.Context(), n, "names")
 	if _, info := n.TableInfo(t.Context(), "names"); err == nil || !errors.Is(info, overlay.ErrNotFound) || len(rowKeys(t, n, "names")) > 0 {
@@ -69,70 +76,75 @@ func TestFailedSaveLeavesNothing(t *testing.T) {
 
 // A Save that is cancelled at its last task has published all of its files, or leaves none.
 func TestSaveCancelledWhilePublishing(t *testing.T) {
-	inRing(t, 1, nil, func(t *testing.T, ring *overlaytest.Ring) {
-		n := ring.Nodes()[0]
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		_ = counting(8, 1).Parts(2).Save(ctx, n, "saved", data.WithProgress(func(s data.Stats) {
-			if s.Step == s.Steps[len(s.Steps)-1].Step {
-				cancel()
-			}
-		}))
-		if _, err := n.TableInfo(t.Context(), "saved"); err == nil {
-			wantRows(t, n, data.Load[int, []int]("saved"), fmt.Sprint(collect(t, n, counting(8, 1))))
-		} else if keys := rowKeys(t, n, "saved"); ctx.Err() == nil || len(keys) != 0 {
-			t.Errorf("%v; the keys are %q", err, keys)
+	bubble.Parallel(t, testSaveCancelledWhilePublishing)
+}
+
+func testSaveCancelledWhilePublishing(t *testing.T) {
+	ring := overlaytest.Start(t, 1, oneWorker(family))
+	n := ring.Nodes()[0]
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_ = counting(8, 1).Parts(2).Save(ctx, n, "saved", data.WithProgress(func(s data.Stats) {
+		if s.Step == s.Steps[len(s.Steps)-1].Step {
+			cancel()
 		}
-	})
+	}))
+	if _, err := n.TableInfo(t.Context(), "saved"); err == nil {
+		wantRows(t, n, data.Load[int, []int]("saved"), fmt.Sprint(collect(t, n, counting(8, 1))))
+	} else if keys := rowKeys(t, n, "saved"); ctx.Err() == nil || len(keys) != 0 {
+		t.Errorf("%v; the keys are %q", err, keys)
+	}
 }
 
 // The ring deletes the files of a Save whose program has died, also of a first one. It leaves those of a slow Save, and of the last version.
-func TestKilledSaveLeavesNothing(t *testing.T) {
-	inRing(t, 3, nil, func(t *testing.T, ring *overlaytest.Ring) {
-		for _, before := range []int{0, 2} { // files of the last version
-			owner, other := ring.Nodes()[0], ring.Nodes()[1]
-			killed := false
-			err := counting(9, 1).Parts(3).Save(t.Context(), owner, "saved", data.WithProgress(func(s data.Stats) {
-				if !killed && len(rowKeys(t, other, "saved")) == before+3 {
-					killed = true
-					owner.Kill()
-				}
-			}))
-			if err == nil || !killed {
-				t.Fatalf("Save gives %v", err)
+func TestKilledSaveLeavesNothing(t *testing.T) { bubble.Parallel(t, testKilledSaveLeavesNothing) }
+
+func testKilledSaveLeavesNothing(t *testing.T) {
+	ring := overlaytest.Start(t, 3, oneWorker(family))
+	for _, before := range []int{0, 2} { // files of the last version
+		owner, other := ring.Nodes()[0], ring.Nodes()[1]
+		killed := false
+		err := counting(9, 1).Parts(3).Save(t.Context(), owner, "saved", data.WithProgress(func(s data.Stats) {
+			if !killed && len(rowKeys(t, other, "saved")) == before+3 {
+				killed = true
+				owner.Kill()
 			}
-			wait.For(t, "only the last version is left", func() bool {
-				time.Sleep(10 * time.Second)
-				own, err := other.List(t.Context(), "saved/", "", 0)
-				return err == nil && len(own) == before/2 && len(rowKeys(t, other, "saved")) == before
-			})
-			if before > 0 {
-				wantRows(t, other, data.Load[int, []int]("saved"), "[{0 [0]} {1 [1]}]")
-				break
-			}
-			slept := false
-			err = counting(2, 1).Parts(2).Save(t.Context(), ring.Restart(owner), "saved", data.WithProgress(func(data.Stats) {
-				if !slept && len(rowKeys(t, other, "saved")) == 2 {
-					slept = true
-					id := rowKeys(t, other, "saved")[0][len("saved.rows/"):][:16]
-					keys, _ := other.List(t.Context(), "saved/", "", 0)
-					lease, _ := other.Get(t.Context(), "saved/saving/"+id+"/lease")
-					// Peers of other releases read these keys.
-					if got := strings.ReplaceAll(fmt.Sprintf("%s %s", keys, lease.Value), id, "ID"); got != "[saved/saving saved/saving/ID saved/saving/ID/lease] save of a dataset, format 1" {
-						t.Errorf("a Save has the keys %s", got)
-					}
-					time.Sleep(4 * time.Minute)
-				}
-			}))
-			if err != nil || !slept {
-				t.Fatalf("the slow Save gives %v", err)
-			}
+		}))
+		if err == nil || !killed {
+			t.Fatalf("Save gives %v", err)
 		}
-	})
+		wait.For(t, "only the last version is left", func() bool {
+			time.Sleep(10 * time.Second)
+			own, err := other.List(t.Context(), "saved/", "", 0)
+			return err == nil && len(own) == before/2 && len(rowKeys(t, other, "saved")) == before
+		})
+		if before > 0 {
+			wantRows(t, other, data.Load[int, []int]("saved"), "[{0 [0]} {1 [1]}]")
+			break
+		}
+		slept := false
+		err = counting(2, 1).Parts(2).Save(t.Context(), ring.Restart(owner), "saved", data.WithProgress(func(data.Stats) {
+			if !slept && len(rowKeys(t, other, "saved")) == 2 {
+				slept = true
+				id := rowKeys(t, other, "saved")[0][len("saved.rows/"):][:16]
+				keys, _ := other.List(t.Context(), "saved/", "", 0)
+				lease, _ := other.Get(t.Context(), "saved/saving/"+id+"/lease")
+				// Peers of other releases read these keys.
+				if got := strings.ReplaceAll(fmt.Sprintf("%s %s", keys, lease.Value), id, "ID"); got != "[saved/saving saved/saving/ID saved/saving/ID/lease] save of a dataset, format 1" {
+					t.Errorf("a Save has the keys %s", got)
+				}
+				time.Sleep(4 * time.Minute)
+			}
+		}))
+		if err != nil || !slept {
+			t.Fatalf("the slow Save gives %v", err)
+		}
+	}
 }
 
-func TestBackupHasSavedSets(t *testing.T) {
-	t.Parallel()
+func TestBackupHasSavedSets(t *testing.T) { bubble.Parallel(t, testBackupHasSavedSets) }
+
+func testBackupHasSavedSets(t *testing.T) {
 	from, to, rows := start(t, 2, nil).Nodes()[0], start(t, 1, nil).Nodes()[0], counting(500, 3).Parts(4)
 	var file bytes.Buffer
 	for _, s := range []set{counting(5, 1), rows} {
@@ -153,8 +165,9 @@ func TestBackupHasSavedSets(t *testing.T) {
 }
 
 // A Save beyond the quota is refused by name, and leaves the last version and none of its own files.
-func TestSaveBeyondTheQuota(t *testing.T) {
-	t.Parallel()
+func TestSaveBeyondTheQuota(t *testing.T) { bubble.Parallel(t, testSaveBeyondTheQuota) }
+
+func testSaveBeyondTheQuota(t *testing.T) {
 	n := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Funcs, c.Quota = []overlay.AnyFunc{family}, 1<<20 }).Nodes()[0]
 	if err := counting(1, 1).Save(t.Context(), n, "saved"); err != nil {
 		t.Fatal(err)
@@ -168,7 +181,9 @@ func TestSaveBeyondTheQuota(t *testing.T) {
 }
 
 // Dropping a table also deletes the files of a first Save that has not published them. That Save then publishes nothing.
-func TestDropBeforeFirstVersion(t *testing.T) {
+func TestDropBeforeFirstVersion(t *testing.T) { bubble.Parallel(t, testDropBeforeFirstVersion) }
+
+func testDropBeforeFirstVersion(t *testing.T) {
 	n, dropped := start(t, 1, nil).Nodes()[0], false
 	err := counting(8, 1).Parts(2).Save(t.Context(), n, "saved", data.WithProgress(func(s data.Stats) {
 		if dropped || s.Step != s.Steps[len(s.Steps)-1].Step {
@@ -184,7 +199,9 @@ func TestDropBeforeFirstVersion(t *testing.T) {
 	}
 }
 
-func TestEventsAreRows(t *testing.T) {
+func TestEventsAreRows(t *testing.T) { bubble.Parallel(t, testEventsAreRows) }
+
+func testEventsAreRows(t *testing.T) {
 	n := start(t, 1, nil).Nodes()[0]
 	events := [][]byte{[]byte(`{"page":"/","user":7}`), []byte(`{"page":"/help"}`), []byte(`{"page":"/","user":9}`)}
 	if _, err := n.Append(t.Context(), overlay.AppendSpec{Table: "clicks", Events: events}); err != nil {
@@ -204,9 +221,8 @@ func TestEventsAreRows(t *testing.T) {
 }
 
 func TestSavedSetIsATableForSQL(t *testing.T) {
-	if _, err := sql.Find(); err != nil {
-		t.Skip("there is no SQL engine:", err)
-	}
+	tier.Real(t)
+	engine := programs.SQL(t)
 	type sale struct {
 		Amount float64 `json:"total"`
 		At     time.Time
@@ -218,7 +234,7 @@ func TestSavedSetIsATableForSQL(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := ""
-	q := sql.Question{Cache: t.TempDir(), SQL: `select min(key) as k, sum(total) as s, count("at") as a, max(year("at")) as y, sum(len(tags)) as l from sales`}
+	q := sql.Question{Engine: engine, Cache: t.TempDir(), SQL: `select min(key) as k, sum(total) as s, count("at") as a, max(year("at")) as y, sum(len(tags)) as l from sales`}
 	for row, err := range overlay.Query[map[string]any](t.Context(), n, q) {
 		got += fmt.Sprint(row, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
@@ -198,8 +199,9 @@ func randomStep(r *rand.Rand, a, b twin) twin {
 }
 
 // Random plans give the rows of their twins. One peer with much memory and three peers that spill all the time give the same order, too.
-func TestPlansAgainstTwin(t *testing.T) {
-	t.Parallel()
+func TestPlansAgainstTwin(t *testing.T) { bubble.Parallel(t, testPlansAgainstTwin) }
+
+func testPlansAgainstTwin(t *testing.T) {
 	r := seeded.Rand(t)
 	one := start(t, 1, nil).Nodes()[0]
 	three := start(t, 3, &dataset.Limits{Kept: 1 << 20, Work: 600, CombineKeys: 7}).Nodes()[0]

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store"
@@ -30,11 +31,13 @@ func (s *countingSyncer) IsRestoring(store.ShardID, string, string) bool {
 }
 
 // A change of which nobody knows whether it was made is repeated with pauses, while its replicas refuse.
-func TestInsistentChangePauses(t *testing.T) {
+func TestInsistentChangePauses(t *testing.T) { bubble.Parallel(t, testInsistentChangePauses) }
+
+func testInsistentChangePauses(t *testing.T) {
 	kv := openStore(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	limit := sync.OnceFunc(func() { time.AfterFunc(time.Second, cancel) }) // what comes before may take longer on a busy machine
+	limit := sync.OnceFunc(func() { time.AfterFunc(time.Second, cancel) })
 	s := &countingSyncer{Syncer: kv.replica.Server.Syncer, refuseFrom: 2, refused: limit}
 	kv.replica.Server.Syncer = s
 	_, err := kv.SetRegister(ctx, "k", 0, []byte("v"))

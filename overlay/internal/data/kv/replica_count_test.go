@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -16,7 +17,9 @@ import (
 )
 
 // A peer whose clock is behind the horizon of a shard can give a namespace replicas of its own.
-func TestFenceAboveHorizon(t *testing.T) {
+func TestFenceAboveHorizon(t *testing.T) { bubble.Parallel(t, testFenceAboveHorizon) }
+
+func testFenceAboveHorizon(t *testing.T) {
 	kv := openStore(t)
 	ahead := store.ClockAt(time.Now().Add(store.DefaultSkew / 2))
 	for _, id := range kv.ShardsOfBank(0) {
@@ -40,10 +43,7 @@ func TestFenceAboveHorizon(t *testing.T) {
 // Callers who make namespaces ordered at the same time wait their turn, although their fences would overflow the queue of a slow
 // replica. A caller who gives up meanwhile leaves no attempt behind.
 func TestAttemptsTakeTurns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs virtual time")
-	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
 		kv := openStore(t)
 		order := func(ctx context.Context, name string) error {
 			_, err := kv.ChangeNamespace(ctx, client.Namespace{Name: name, Class: client.ClassOrdered}, "class")

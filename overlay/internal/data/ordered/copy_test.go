@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -166,7 +167,9 @@ func TestCopyOfFormerLife(t *testing.T) {
 }
 
 // A replica that asks for a copy and is gone before the copy begins does not harm the log from which it wanted it.
-func TestCopyWithoutCaller(t *testing.T) {
+func TestCopyWithoutCaller(t *testing.T) { bubble.Run(t, testCopyWithoutCaller) }
+
+func testCopyWithoutCaller(t *testing.T) {
 	g := alone(t)
 	if !g.logs.mesh.Group.Start(func() { g.run(g.logs.mesh.Ctx) }) {
 		t.Fatal("the loop does not run")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/store/disk"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/raftlog"
@@ -122,7 +123,9 @@ func TestLargeChange(t *testing.T) {
 }
 
 // A log waits while the disk's queue is full. It could not go on without its writes.
-func TestBusyDisk(t *testing.T) {
+func TestBusyDisk(t *testing.T) { bubble.Run(t, testBusyDisk) }
+
+func testBusyDisk(t *testing.T) {
 	s := newStorage(t)
 	resume, err := s.disk.Stall() // a disk that works may empty the queue as fast as it is filled
 	if err != nil {

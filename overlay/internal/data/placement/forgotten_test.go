@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
 )
@@ -37,7 +38,9 @@ func TestForgottenIsSavedLater(t *testing.T) {
 }
 
 // A voter leaves the list when it has lost its seats, also in shards that are no business of this peer.
-func TestForgottenWithoutSeat(t *testing.T) {
+func TestForgottenWithoutSeat(t *testing.T) { bubble.Parallel(t, testForgottenWithoutSeat) }
+
+func testForgottenWithoutSeat(t *testing.T) {
 	pl, _ := openPlacement(t)
 	member := addVoter(t, pl, func() error { return nil })
 	gone := store.Voter{Peer: "gone", Incarnation: 1}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -43,7 +44,9 @@ func addVoter(t *testing.T, pl *Placement, told func() error) *voter {
 	for method, handler := range map[rpc.Method]rpc.Handler{wire.MethodPrepare: v.vote, wire.MethodAccept: v.vote, wire.MethodLearn: v.learn, wire.MethodConfig: v.config, wire.MethodForget: v.forget} {
 		calls.Handle(method, rpc.Spec{Name: fmt.Sprint("test.", method), Role: rpc.RoleMember, MaxBytes: 1 << 20}, handler)
 	}
-	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: pl.mesh.Ring.ID[:], Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Registry: calls, DisableKad: true})
+	at := bubble.NetworkOf(t).NewHost()
+	listen := []string{"/ip4/" + at.IP().String() + "/tcp/4747"}
+	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: pl.mesh.Ring.ID[:], Network: at, Listen: listen, Registry: calls, DisableKad: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +136,9 @@ func (v *voter) wantConfig(t *testing.T, want store.Config) {
 
 // In a ring with more peers than are asked, a peer learns the configurations of the shards that the ring gives to it from those
 // that follow it there.
-func TestLearnsFromNeighbours(t *testing.T) {
+func TestLearnsFromNeighbours(t *testing.T) { bubble.Run(t, testLearnsFromNeighbours) }
+
+func testLearnsFromNeighbours(t *testing.T) {
 	pl, _ := openPlacement(t)
 	v := addVoter(t, pl, func() error { return nil })
 	v.state.Config = store.Config{Epoch: 9, Voters: []store.Voter{v.Voter}}
@@ -157,7 +162,9 @@ func TestLearnsFromNeighbours(t *testing.T) {
 
 // A voter that is out of reach while others decide a configuration is told of it when it is back, until it confirms. It may
 // lead the shard, and would go by the old configuration, while the others leave the next step to it.
-func TestMissedVoterIsTold(t *testing.T) {
+func TestMissedVoterIsTold(t *testing.T) { bubble.Run(t, testMissedVoterIsTold) }
+
+func testMissedVoterIsTold(t *testing.T) {
 	pl, _ := openPlacement(t)
 	there := addVoter(t, pl, func() error { return nil })
 	var calls atomic.Int32
@@ -189,7 +196,9 @@ func TestMissedVoterIsTold(t *testing.T) {
 }
 
 // A former voter of a shard that went on by force hears of that when it is back, also if the first message is lost.
-func TestReturnedVoterIsTold(t *testing.T) {
+func TestReturnedVoterIsTold(t *testing.T) { bubble.Run(t, testReturnedVoterIsTold) }
+
+func testReturnedVoterIsTold(t *testing.T) {
 	pl, _ := openPlacement(t)
 	var calls atomic.Int32
 	back := addVoter(t, pl, func() error {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -19,7 +20,7 @@ func TestHandBack(t *testing.T) {
 		{shared: 10, lacking: store.MaxPaths + 100},
 		{shared: 10, lacking: store.MaxPaths + 100, after: "99"},
 	} {
-		t.Run(fmt.Sprintf("%d keys after %q", tt.lacking, tt.after), func(t *testing.T) {
+		bubble.Sub(t, fmt.Sprintf("%d keys after %q", tt.lacking, tt.after), func(t *testing.T) {
 			peers := newTestPeers(t, 3)
 			a, b, away := peers[0], peers[1], peers[2]
 			away.put(t, 0, 1) // deleted since, and forgotten

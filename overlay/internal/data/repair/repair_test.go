@@ -12,6 +12,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -92,7 +93,9 @@ func newTestPeer(t *testing.T, shards int) *testPeer {
 	} {
 		calls.Handle(method, rpc.Spec{Name: fmt.Sprint("test.", method), Role: rpc.RoleMember, MaxBytes: 1 << 20}, handler)
 	}
-	m.Host, err = p2p.New(t.Context(), p2p.Config{Key: m.Key, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Registry: calls, DisableKad: true})
+	at := bubble.NetworkOf(t).NewHost()
+	listen := []string{"/ip4/" + at.IP().String() + "/tcp/4747"}
+	m.Host, err = p2p.New(t.Context(), p2p.Config{Key: m.Key, Network: at, Listen: listen, Registry: calls, DisableKad: true})
 	check(err)
 	t.Cleanup(func() {
 		m.Cancel()
@@ -126,7 +129,9 @@ func (p *testPeer) put(t *testing.T, i, count int) {
 }
 
 // A new voter copies the shard before it says that it has everything of the old one.
-func TestNewVoterCatchesUp(t *testing.T) {
+func TestNewVoterCatchesUp(t *testing.T) { bubble.Run(t, testNewVoterCatchesUp) }
+
+func testNewVoterCatchesUp(t *testing.T) {
 	peers := newTestPeers(t, 2)
 	old, joining := peers[0], peers[1]
 	first := store.Genesis(old.mesh.Self)
@@ -151,7 +156,9 @@ func TestNewVoterCatchesUp(t *testing.T) {
 }
 
 // A round pulls what this peer missed, and notes what the other one lacks.
-func TestRound(t *testing.T) {
+func TestRound(t *testing.T) { bubble.Run(t, testRound) }
+
+func testRound(t *testing.T) {
 	peers := newTestPeers(t, 2)
 	a, b := peers[0], peers[1]
 	c := store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}
@@ -179,7 +186,9 @@ func TestRound(t *testing.T) {
 }
 
 // A shard that cannot be compared does not keep others from it, however many shards two peers share.
-func TestShardHoldsUpNoOther(t *testing.T) {
+func TestShardHoldsUpNoOther(t *testing.T) { bubble.Run(t, testShardHoldsUpNoOther) }
+
+func testShardHoldsUpNoOther(t *testing.T) {
 	peers := newTestRing(t, 2, 4)
 	a, b := peers[0], peers[1]
 	c := store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}
@@ -216,7 +225,9 @@ func TestShardHoldsUpNoOther(t *testing.T) {
 }
 
 // A damaged shard that is too large for one attempt is restored by several.
-func TestRestoreLargeShard(t *testing.T) {
+func TestRestoreLargeShard(t *testing.T) { bubble.Run(t, testRestoreLargeShard) }
+
+func testRestoreLargeShard(t *testing.T) {
 	peers := newTestPeers(t, 2)
 	a, b := peers[0], peers[1]
 	learn(t, store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}, a, b)
@@ -249,7 +260,7 @@ func TestLargeShardInParts(t *testing.T) {
 		"round":     func(ctx context.Context, a, _ *testPeer) error { a.compareAll(ctx); return nil },
 		"hand back": func(ctx context.Context, a, _ *testPeer) error { return a.HandBack(ctx, 0, a.replica.Shards.Config(0)) },
 	} {
-		t.Run(name, func(t *testing.T) {
+		bubble.Sub(t, name, func(t *testing.T) {
 			peers := newTestPeers(t, 2)
 			a, b := peers[0], peers[1]
 			learn(t, store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}, a, b)
@@ -280,7 +291,9 @@ func TestLargeShardInParts(t *testing.T) {
 }
 
 // A peer that comes has the others compare their shards with it, unless it keeps none of them.
-func TestReturned(t *testing.T) {
+func TestReturned(t *testing.T) { bubble.Run(t, testReturned) }
+
+func testReturned(t *testing.T) {
 	peers := newTestPeers(t, 3)
 	a, b, newcomer := peers[0], peers[1], peers[2]
 	c := store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}
@@ -297,7 +310,9 @@ func TestReturned(t *testing.T) {
 }
 
 // A peer that stops does not wait for a catch-up that cannot go on.
-func TestStopWhileCatchingUp(t *testing.T) {
+func TestStopWhileCatchingUp(t *testing.T) { bubble.Run(t, testStopWhileCatchingUp) }
+
+func testStopWhileCatchingUp(t *testing.T) {
 	peers := newTestPeers(t, 2)
 	old, joining := peers[0], peers[1]
 	joint := store.Genesis(old.mesh.Self).Joint([]store.Voter{old.mesh.Self, joining.mesh.Self})
@@ -322,7 +337,9 @@ func TestStopWhileCatchingUp(t *testing.T) {
 }
 
 // A peer that has missed the end of its seat hears of it in the next round, also where there are no records to compare.
-func TestRoundLearnsConfigurations(t *testing.T) {
+func TestRoundLearnsConfigurations(t *testing.T) { bubble.Run(t, testRoundLearnsConfigurations) }
+
+func testRoundLearnsConfigurations(t *testing.T) {
 	peers := newTestRing(t, 2, 4)
 	a, b := peers[0], peers[1]
 	stable := store.Config{Epoch: 1, Voters: []store.Voter{a.mesh.Self, b.mesh.Self}}
@@ -344,7 +361,9 @@ func TestRoundLearnsConfigurations(t *testing.T) {
 }
 
 // A replica does not answer for a damaged key while the voters that are away may be the only ones with its last write.
-func TestRestoreNeedsEnoughVoters(t *testing.T) {
+func TestRestoreNeedsEnoughVoters(t *testing.T) { bubble.Run(t, testRestoreNeedsEnoughVoters) }
+
+func testRestoreNeedsEnoughVoters(t *testing.T) {
 	for _, tt := range []struct {
 		here, away int
 		answers    bool

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -164,7 +165,7 @@ func TestScanWhileChecking(t *testing.T) {
 		if !errors.Is(err, errChecking) {
 			t.Error(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(wait.Patience):
 		t.Error("a scan waits")
 	}
 	close(end)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	passes "github.com/chorus-net/chorus/bootstrap/pass"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -79,7 +80,7 @@ func TestChecksWhileRedeeming(t *testing.T) {
 		if a.Refusal != nil {
 			t.Error(a.Refusal)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(wait.Patience):
 		t.Error("the token waits for the check")
 	}
 }

@@ -28,11 +28,11 @@ type process struct {
 	client *clientv3.Client
 }
 
-func startProcess(b *testing.B, binary string, flags ...string) process {
+func startProcess(b *testing.B, flags ...string) process {
 	if _, err := os.Stat("/proc/self/status"); err != nil {
 		b.Skip("needs Linux")
 	}
-	p := proctest.Start(b, 1, proctest.Config{Binary: binary, Serve: "etcd", Flags: flags}).Peers[0]
+	p := proctest.Start(b, 1, proctest.Config{Serve: "etcd", Flags: flags}).Peers[0]
 	client, err := clientv3.New(clientv3.Config{Context: b.Context(), Endpoints: []string{p.ClientAddr}})
 	wait.NoError(b, err)
 	b.Cleanup(func() { client.Close() })
@@ -112,11 +112,9 @@ func (p process) unread(b *testing.B, method string, request any) {
 
 // BenchmarkPeerMemory puts loads on one peer with 100,000 keys, one after the other. Run it with -benchtime 1x.
 func BenchmarkPeerMemory(b *testing.B) {
-	binary, err := proctest.Build(b.TempDir())
-	wait.NoError(b, err)
 	for _, memory := range []string{"0", "256MiB"} {
 		b.Run("memory="+memory, func(b *testing.B) {
-			p := startProcess(b, binary, "--memory", memory)
+			p := startProcess(b, "--memory", memory)
 			p.peak(b, "filling", func(b *testing.B) { p.each(b, "k/", 100_000, putSmall) })
 			list := func(int) error {
 				_, err := p.client.Get(b.Context(), "k/", clientv3.WithPrefix())
@@ -169,11 +167,9 @@ func BenchmarkPeerMemory(b *testing.B) {
 
 // BenchmarkPeerRanges times reads of a range with many keys, and of the same range when they are deleted. Run it with -benchtime 1x.
 func BenchmarkPeerRanges(b *testing.B) {
-	binary, err := proctest.Build(b.TempDir())
-	wait.NoError(b, err)
 	for _, n := range []int{10_000, 1_000_000} {
 		b.Run(fmt.Sprint("n=", n), func(b *testing.B) {
-			p := startProcess(b, binary)
+			p := startProcess(b)
 			median := func(unit string, options ...clientv3.OpOption) {
 				times := make([]time.Duration, 501)
 				for i := range times {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -210,7 +211,7 @@ func TestClosedWatch(t *testing.T) {
 	default:
 		t.Error("it has not ended")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if _, err := w.Next(ctx); !errors.Is(err, watch.ErrClosed) || begun != 1 {
 		t.Errorf("it was begun %d times, and then %v", begun, err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -16,7 +17,9 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -32,9 +35,30 @@ const (
 
 // site is a peer's API, and checks what it answers against the document that it serves.
 type site struct {
-	t   *testing.T
-	url string
-	doc *openapi3.T
+	t      *testing.T
+	url    string
+	doc    *openapi3.T
+	client *http.Client
+	dial   func() (net.Conn, error)
+}
+
+// listen serves a handler on the network of the test's bubble, or else on loopback. The site has no document yet.
+func listen(t *testing.T, h http.Handler) *site {
+	t.Helper()
+	open, dial := net.Listen, new(net.Dialer).DialContext
+	if network := bubble.NetworkOf(t); network != nil {
+		host := network.NewHost()
+		open, dial = host.Listen, host.Dial
+	}
+	l, err := open("tcp", "127.0.0.1:0")
+	wait.NoError(t, err)
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
+	server.Start()
+	t.Cleanup(server.Close)
+	c := server.Client()
+	c.Transport.(*http.Transport).DialContext = dial
+	c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &site{t: t, url: server.URL, client: c, dial: func() (net.Conn, error) { return dial(t.Context(), "tcp", l.Addr().String()) }}
 }
 
 // serve serves the API of a node, beside something else of its program.
@@ -46,9 +70,8 @@ func serve(t *testing.T, n *overlay.Node, c overlay.HTTPConfig) *site {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/chorus/", http.StripPrefix("/chorus", api))
-	server := httptest.NewServer(mux)
-	t.Cleanup(server.Close)
-	s := &site{t: t, url: server.URL + "/chorus"}
+	s := listen(t, mux)
+	s.url += "/chorus"
 	a := s.plain("GET", "/v1/openapi.json")
 	if s.doc, err = openapi3.NewLoader().LoadFromData(a.body); err != nil {
 		t.Fatal(err)
@@ -94,7 +117,7 @@ func (s *site) send(method, path string, more ...string) (*http.Request, answer)
 		s.t.Fatal(err)
 	}
 	r.Header, r.Host = header, header.Get("Host")
-	resp, err := (&http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}).Do(r)
+	resp, err := s.client.Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -137,8 +160,9 @@ func (s *site) call(method, pattern, key string, more ...string) answer {
 }
 
 // A value that was put at one peer is read at another, whole and in ranges, whatever its size and its key.
-func TestKeys(t *testing.T) {
-	t.Parallel()
+func TestKeys(t *testing.T) { bubble.Parallel(t, testKeys) }
+
+func testKeys(t *testing.T) {
 	nodes := overlaytest.Start(t, 3).Nodes()
 	a, b := serve(t, nodes[0], overlay.HTTPConfig{Role: "member"}), serve(t, nodes[1], overlay.HTTPConfig{Role: "read"})
 	large := strings.Repeat("0123456789abcdef", 50_000) // several chunks
@@ -193,8 +217,9 @@ func TestKeys(t *testing.T) {
 }
 
 // Keys are deleted by a prefix, but not by a request that names none, nor by a caller that may only read.
-func TestDeletePrefix(t *testing.T) {
-	t.Parallel()
+func TestDeletePrefix(t *testing.T) { bubble.Parallel(t, testDeletePrefix) }
+
+func testDeletePrefix(t *testing.T) {
 	s := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Role: "member", Tokens: map[string]string{reader: "read"}})
 	for _, key := range []string{"logs/a", "logs/b", "login"} {
 		s.call("PUT", "/v1/keys/{key}", key, "v")
@@ -212,8 +237,9 @@ func TestDeletePrefix(t *testing.T) {
 }
 
 // Whatever is wrong with a request has a status, a code and advice, and changes nothing.
-func TestBadRequests(t *testing.T) {
-	t.Parallel()
+func TestBadRequests(t *testing.T) { bubble.Parallel(t, testBadRequests) }
+
+func testBadRequests(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Role: "member"})
 	if _, err := n.Put(t.Context(), "k", []byte("value")); err != nil {
@@ -258,8 +284,9 @@ func TestBadRequests(t *testing.T) {
 }
 
 // A path that others would change on the way is refused, and the advice names one that they do not.
-func TestAmbiguousPaths(t *testing.T) {
-	t.Parallel()
+func TestAmbiguousPaths(t *testing.T) { bubble.Parallel(t, testAmbiguousPaths) }
+
+func testAmbiguousPaths(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	api, err := n.HTTP(overlay.HTTPConfig{Role: "member"})
 	if err != nil {
@@ -293,8 +320,9 @@ func TestAmbiguousPaths(t *testing.T) {
 }
 
 // A token allows what its role does, and another one nothing.
-func TestRoles(t *testing.T) {
-	t.Parallel()
+func TestRoles(t *testing.T) { bubble.Parallel(t, testRoles) }
+
+func testRoles(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Tokens: map[string]string{reader: "read", writer: "member"}})
 	for _, test := range []struct {
@@ -322,8 +350,9 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-func TestServers(t *testing.T) {
-	t.Parallel()
+func TestServers(t *testing.T) { bubble.Parallel(t, testServers) }
+
+func testServers(t *testing.T) {
 	nodes := overlaytest.Start(t, 2).Nodes()
 	s := serve(t, nodes[0], overlay.HTTPConfig{Role: "member"})
 	for _, test := range []struct {

@@ -6,15 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -23,6 +23,7 @@ import (
 
 // A query with too many rows ends with a named error, leaves no file, and keeps neither writes nor the next query from working.
 func TestQueryAtItsDiskBound(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, home := bankWithSQL(t, func(_ int, c *overlay.Config) { c.Quota = 1 << 20 })
 	s.want(507, "32 MiB of disk", "POST", "/v1/sql?timeout=10m", "", "select i, repeat('x', 1000) from range(100000000000) t(i)")
@@ -50,8 +51,9 @@ func (w *firstWrite) Write(p []byte) (int, error) {
 func (w *firstWrite) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // No caller can take the first part of a table for all of it.
-func TestErrorInTheMiddleOfAnAnswer(t *testing.T) {
-	t.Parallel()
+func TestErrorInTheMiddleOfAnAnswer(t *testing.T) { bubble.Parallel(t, testErrorInTheMiddleOfAnAnswer) }
+
+func testErrorInTheMiddleOfAnAnswer(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	for range 20 { // more than one call reads
 		if _, err := n.Append(t.Context(), client.AppendSpec{Table: "big", Events: [][]byte{fmt.Appendf(nil, `{"a":%q}`, strings.Repeat("x", 400<<10))}}); err != nil {
@@ -62,9 +64,8 @@ func TestErrorInTheMiddleOfAnAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { api.ServeHTTP(&firstWrite{w, n.Kill}, r) }))
-	defer server.Close()
-	resp, err := http.Get(server.URL + "/v1/events/big")
+	s := listen(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { api.ServeHTTP(&firstWrite{w, n.Kill}, r) }))
+	resp, err := s.client.Get(s.url + "/v1/events/big")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,8 +78,9 @@ func TestErrorInTheMiddleOfAnAnswer(t *testing.T) {
 }
 
 // A caller that goes away while it waits for a lock leaves the queue, however long its time to live is.
-func TestWaiterThatVanishes(t *testing.T) {
-	t.Parallel()
+func TestWaiterThatVanishes(t *testing.T) { bubble.Parallel(t, testWaiterThatVanishes) }
+
+func testWaiterThatVanishes(t *testing.T) {
 	s := bank(t)
 	s.want(200, "token", "POST", "/v1/locks/{lock}?ttl=1h", "bank/l")
 	queue := func(has string) func() bool {
@@ -86,22 +88,23 @@ func TestWaiterThatVanishes(t *testing.T) {
 	}
 	ctx, leave := context.WithCancel(t.Context())
 	r, _ := http.NewRequestWithContext(ctx, "POST", s.url+"/v1/locks/bank/l?ttl=1h&wait=10m", strings.NewReader("bob"))
-	go http.DefaultClient.Do(r) //nolint:bodyclose // it is cancelled
+	go s.client.Do(r) //nolint:bodyclose // it is cancelled
 	wait.For(t, "the caller waits", queue(`"waiting":1,"waiters":["Ym9i"]`))
 	leave()
 	wait.For(t, "it has left the queue", queue(`"waiting":0`))
 }
 
 // A body that is said to have 4 GiB is refused before it has come, wherever it would have to fit into memory.
-func TestHugeBodies(t *testing.T) {
-	t.Parallel()
+func TestHugeBodies(t *testing.T) { bubble.Parallel(t, testHugeBodies) }
+
+func testHugeBodies(t *testing.T) {
 	s := bank(t)
 	at, _ := url.Parse(s.url)
 	for _, request := range []string{
 		"POST /v1/txn", "POST /v1/locks/bank/l", "POST /v1/events/t", "POST /v1/sql", "POST /v1/streams", "POST /v1/mapreduce", "POST /v1/jobs",
 		"POST /v1/lists", "PUT /v1/tables/t", "PATCH /v1/namespaces/n",
 	} {
-		conn, err := net.Dial("tcp", at.Host)
+		conn, err := s.dial()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,8 +118,9 @@ func TestHugeBodies(t *testing.T) {
 }
 
 // A name without a namespace, or in one that is not ordered, gets advice that a caller over HTTP can follow.
-func TestNamesThatAreNotOrdered(t *testing.T) {
-	t.Parallel()
+func TestNamesThatAreNotOrdered(t *testing.T) { bubble.Parallel(t, testNamesThatAreNotOrdered) }
+
+func testNamesThatAreNotOrdered(t *testing.T) {
 	s := bank(t)
 	for _, request := range []string{
 		"POST /v1/locks/x", "GET /v1/locks/x", "PUT /v1/locks/x?lease=1-1", "PUT /v1/guards/%2Fx?lock=bank/l", "DELETE /v1/guards/%2Fx", "PUT /v1/guards/bank/x?lock=l",
@@ -131,8 +135,9 @@ func TestNamesThatAreNotOrdered(t *testing.T) {
 }
 
 // An event stays one line, and an error one JSON text, whatever callers have sent.
-func TestOddText(t *testing.T) {
-	t.Parallel()
+func TestOddText(t *testing.T) { bubble.Parallel(t, testOddText) }
+
+func testOddText(t *testing.T) {
 	s := bank(t)
 	s.want(200, "", "POST", "/v1/events/{table}", "odd", "[{\"a\":\r\n\"<b>\\n\"\n}]")
 	if got := s.want(200, "", "GET", "/v1/events/{table}", "odd"); string(got.body) != `{"a":"<b>\n"}`+"\n" {

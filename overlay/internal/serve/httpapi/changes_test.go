@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -31,7 +32,7 @@ func (s *site) follow(query, id string) *events {
 	if id != "" {
 		r.Header.Set("Last-Event-ID", id)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := s.client.Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -90,8 +91,9 @@ func (e *events) change() (c client.Event) {
 }
 
 // Who follows changes at one peer goes on at another one with the last event ID, and misses nothing.
-func TestChangesGoOnElsewhere(t *testing.T) {
-	t.Parallel()
+func TestChangesGoOnElsewhere(t *testing.T) { bubble.Parallel(t, testChangesGoOnElsewhere) }
+
+func testChangesGoOnElsewhere(t *testing.T) {
 	ring := overlaytest.Start(t, 3)
 	ring.Settle() // one of them dies
 	nodes := ring.Nodes()
@@ -140,8 +142,9 @@ func TestChangesGoOnElsewhere(t *testing.T) {
 }
 
 // An event ID that is so old that deletes may be forgotten is refused, with the advice to begin anew.
-func TestOldEventID(t *testing.T) {
-	t.Parallel()
+func TestOldEventID(t *testing.T) { bubble.Parallel(t, testOldEventID) }
+
+func testOldEventID(t *testing.T) {
 	ring := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.ReclaimAfter = 300 * time.Millisecond })
 	n := ring.Nodes()[0]
 	keys := []string{"w/1", "w/2", "w/3"}
@@ -186,8 +189,9 @@ func TestOldEventID(t *testing.T) {
 }
 
 // The callers that follow changes have a bound, and leave room for others when they go.
-func TestTooManyFollowers(t *testing.T) {
-	t.Parallel()
+func TestTooManyFollowers(t *testing.T) { bubble.Parallel(t, testTooManyFollowers) }
+
+func testTooManyFollowers(t *testing.T) {
 	site := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Role: "read", Tokens: map[string]string{reader: "read"}})
 	var open []*events
 	for range 64 {
@@ -204,7 +208,7 @@ func TestTooManyFollowers(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Header.Set("Authorization", "Bearer "+reader)
-	other, err := http.DefaultClient.Do(r)
+	other, err := site.client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +227,7 @@ func TestTooManyFollowers(t *testing.T) {
 // busy reports whether there is no room to follow changes.
 func (s *site) busy() bool {
 	s.t.Helper()
-	r, err := http.Get(s.url + "/v1/changes")
+	r, err := s.client.Get(s.url + "/v1/changes")
 	if err != nil {
 		s.t.Fatal(err)
 	}

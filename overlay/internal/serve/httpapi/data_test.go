@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,6 +15,9 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3filter"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -46,16 +48,14 @@ func bank(t *testing.T, c ...func(int, *overlay.Config)) *site {
 
 // bankWithSQL is bank with the engine, and a home for the files of queries.
 func bankWithSQL(t *testing.T, more ...func(int, *overlay.Config)) (s *site, home string) {
-	engine, err := exec.LookPath(cmp.Or(os.Getenv("CHORUS_SQL"), "peer-sql"))
-	if err != nil {
-		t.Skip("peer-sql is not installed, and CHORUS_SQL does not name it")
-	}
+	engine := programs.SQL(t)
 	home = t.TempDir()
-	return bank(t, append(more, func(_ int, c *overlay.Config) { c.SQL, c.Home, c.Memory, c.Engine = engine, home, nil, "memory" })...), home
+	return bank(t, append(more, func(_ int, c *overlay.Config) { c.SQL, c.Home, c.Engine = engine, home, "memory" })...), home
 }
 
-func TestOrderedKeys(t *testing.T) {
-	t.Parallel()
+func TestOrderedKeys(t *testing.T) { bubble.Parallel(t, testOrderedKeys) }
+
+func testOrderedKeys(t *testing.T) {
 	s, key := bank(t), "/v1/keys/{key}"
 	tag := s.want(200, "version", "PUT", key, "bank/ada", "If-None-Match: *", "100").Header.Get("ETag")
 	s.want(412, "conflict", "PUT", key, "bank/ada", "If-None-Match: *", "0")
@@ -82,8 +82,9 @@ func TestOrderedKeys(t *testing.T) {
 }
 
 // RFC 9110, 13.1.1 and 14.2.
-func TestRangesAndConditions(t *testing.T) {
-	t.Parallel()
+func TestRangesAndConditions(t *testing.T) { bubble.Parallel(t, testRangesAndConditions) }
+
+func testRangesAndConditions(t *testing.T) {
 	s := bank(t)
 	s.want(200, "", "PUT", "/v1/keys/{key}", "k", "value")
 	s.want(200, "value", "GET", "/v1/keys/{key}", "k", "Range: lines=0-1")
@@ -96,8 +97,9 @@ func TestRangesAndConditions(t *testing.T) {
 }
 
 // A holder that vanishes loses the lock, and its token no longer writes.
-func TestLockOfAVanishedHolder(t *testing.T) {
-	t.Parallel()
+func TestLockOfAVanishedHolder(t *testing.T) { bubble.Parallel(t, testLockOfAVanishedHolder) }
+
+func testLockOfAVanishedHolder(t *testing.T) {
 	s, path := bank(t), "/v1/locks/{lock}"
 	var first, second struct{ Token, Lease string }
 	json.Unmarshal(s.want(200, "token", "POST", path+"?ttl=2s", "bank/l", "ada").body, &first)
@@ -116,8 +118,9 @@ func TestLockOfAVanishedHolder(t *testing.T) {
 	s.want(200, `"held":false`, "GET", path+"?wait=50ms", "bank/l")
 }
 
-func TestEvents(t *testing.T) {
-	t.Parallel()
+func TestEvents(t *testing.T) { bubble.Parallel(t, testEvents) }
+
+func testEvents(t *testing.T) {
 	s, path := bank(t), "/v1/events/{table}"
 	s.want(200, `"next":3`, "POST", path+"?sender=a&number=1", "clicks", `[{"n":1},{"n":2}]`)
 	s.want(200, `"repeated":true`, "POST", path+"?sender=a&number=1", "clicks", `[{"n":1},{"n":2}]`)
@@ -129,7 +132,7 @@ func TestEvents(t *testing.T) {
 	}
 	r, _ := http.NewRequestWithContext(t.Context(), "GET", s.url+"/v1/events/clicks?follow=true", nil)
 	r.Header.Set("Last-Event-ID", "2")
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := s.client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,6 +151,7 @@ func TestEvents(t *testing.T) {
 }
 
 func TestSQL(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	s, home := bankWithSQL(t)
 	s.want(200, "", "POST", "/v1/events/{table}", "clicks", `{"page":"=a","at":"2026-01-01T10:00:00Z"}`)
@@ -168,7 +172,7 @@ func TestSQL(t *testing.T) {
 	wait.For(t, "earlier queries have ended", func() bool { return folders() == 0 })
 	ctx, leave := context.WithCancel(t.Context())
 	r, _ := http.NewRequestWithContext(ctx, "POST", s.url+"/v1/sql?timeout=10m", strings.NewReader(endless))
-	go http.DefaultClient.Do(r) //nolint:bodyclose // it is cancelled
+	go s.client.Do(r) //nolint:bodyclose // it is cancelled
 	wait.For(t, "the query runs", func() bool { return folders() == 1 })
 	leave()
 	wait.For(t, "the query ends with its caller", func() bool { return folders() == 0 })
@@ -182,8 +186,9 @@ func TestSQL(t *testing.T) {
 }
 
 // Each route refuses every role below its own, and lets its own pass.
-func TestRolesOfAllRoutes(t *testing.T) {
-	t.Parallel()
+func TestRolesOfAllRoutes(t *testing.T) { bubble.Parallel(t, testRolesOfAllRoutes) }
+
+func testRolesOfAllRoutes(t *testing.T) {
 	roles := []string{"", "read", "submit", "member"}
 	tokens := map[string]string{reader + "read": "read", reader + "submit": "submit", reader + "member": "member"}
 	s := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Tokens: tokens})
@@ -202,6 +207,7 @@ func TestRolesOfAllRoutes(t *testing.T) {
 }
 
 func TestExamplesInOtherLanguages(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	for program, file := range map[string]string{"python3": "chorus.py", "node": "chorus.mjs"} {
 		t.Run(program, func(t *testing.T) {

@@ -1,22 +1,28 @@
 package httpapi_test
 
 import (
-	"cmp"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 // A guest serves what the role of its pass allows, and refuses the rest whatever token the caller has.
-func TestRoutesAtAGuest(t *testing.T) {
-	t.Parallel()
-	engine, _ := exec.LookPath(cmp.Or(os.Getenv("CHORUS_SQL"), "peer-sql"))
+func TestRoutesAtAGuest(t *testing.T) { bubble.Parallel(t, func(t *testing.T) { checkGuests(t, "") }) }
+
+func TestRoutesAtAGuestWithSQL(t *testing.T) {
+	tier.Real(t)
+	checkGuests(t, programs.SQL(t))
+}
+
+// checkGuests leaves out queries if the path of the engine is empty.
+func checkGuests(t *testing.T, engine string) {
 	ring := overlaytest.Start(t, 1, withFuncs, func(_ int, c *overlay.Config) { c.Open = false })
 	member := serve(t, ring.Nodes()[0], overlay.HTTPConfig{Role: "member"})
 	member.want(200, "", "PATCH", "/v1/namespaces/{namespace}", "bank", `{"class":"ordered"}`)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
@@ -18,8 +19,9 @@ var upper = overlay.Func("upper/v1", func(_ context.Context, text []byte) ([]byt
 })
 
 // A job is submitted, waited for and read, and what a role may not do with one is refused.
-func TestJobs(t *testing.T) {
-	t.Parallel()
+func TestJobs(t *testing.T) { bubble.Parallel(t, testJobs) }
+
+func testJobs(t *testing.T) {
 	n := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Funcs = []overlay.AnyFunc{upper} }).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Role: "submit", Tokens: map[string]string{writer: "member"}})
 	submit := func(doc string) string {
@@ -96,8 +98,9 @@ func TestJobs(t *testing.T) {
 }
 
 // Callers with the role submit share the queue of tasks with the peer's owner, and cannot fill it.
-func TestTooManyTasks(t *testing.T) {
-	t.Parallel()
+func TestTooManyTasks(t *testing.T) { bubble.Parallel(t, testTooManyTasks) }
+
+func testTooManyTasks(t *testing.T) {
 	n := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Funcs = []overlay.AnyFunc{upper} }).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Role: "submit", Tokens: map[string]string{writer: "member"}})
 	submit := func(tasks, status int, more ...string) (job struct{ Job string }) {

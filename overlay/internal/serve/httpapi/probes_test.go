@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -24,8 +25,9 @@ func awaitReady(t *testing.T, n *overlay.Node) {
 }
 
 // A probe needs no token and no known Host, and learns nothing but the status.
-func TestProbesTellOnlyTheirStatus(t *testing.T) {
-	t.Parallel()
+func TestProbesTellOnlyTheirStatus(t *testing.T) { bubble.Parallel(t, testProbesTellOnlyTheirStatus) }
+
+func testProbesTellOnlyTheirStatus(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Tokens: map[string]string{reader: "read"}})
 	awaitReady(t, n)
@@ -41,7 +43,10 @@ func TestProbesTellOnlyTheirStatus(t *testing.T) {
 
 // A restart that goes on whenever a peer is ready never makes keys unavailable.
 func TestReadinessGuardsARollingRestart(t *testing.T) {
-	t.Parallel()
+	bubble.Parallel(t, testReadinessGuardsARollingRestart)
+}
+
+func testReadinessGuardsARollingRestart(t *testing.T) {
 	ring := overlaytest.Start(t, 3)
 	nodes := ring.Nodes()
 	if _, err := nodes[0].SetNamespace(t.Context(), client.Namespace{Name: "bank", Class: client.ClassOrdered}); err != nil {

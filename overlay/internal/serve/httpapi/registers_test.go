@@ -5,21 +5,21 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 // Callers at several peers count up one register with If-Match, and no count is lost.
-func TestRegisterCounts(t *testing.T) {
-	t.Parallel()
+func TestRegisterCounts(t *testing.T) { bubble.Parallel(t, testRegisterCounts) }
+
+func testRegisterCounts(t *testing.T) {
 	nodes := overlaytest.Start(t, 3).Nodes()
 	const each = 5
 	var callers sync.WaitGroup
-	var unsure atomic.Int64 // changes that may have been made, or not
 	for _, n := range nodes {
 		s := serve(t, n, overlay.HTTPConfig{Role: "member"})
 		callers.Go(func() {
@@ -33,8 +33,6 @@ func TestRegisterCounts(t *testing.T) {
 				switch put := s.call("PUT", "/v1/registers/{key}", "a/n", condition, strconv.Itoa(sum+1)); {
 				case put.StatusCode == 200:
 					done++
-				case put.StatusCode == 503, put.StatusCode == 504: // the machine is slow
-					unsure.Add(1)
 				case put.StatusCode != 412 || put.code() != client.CodeConflict:
 					t.Errorf("%d %s", put.StatusCode, put.body)
 					return
@@ -47,14 +45,14 @@ func TestRegisterCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	least := each * len(nodes)
-	if sum, err := strconv.Atoi(string(r.Value)); err != nil || sum < least || sum > least+int(unsure.Load()) {
-		t.Errorf("%s, want %d and up to %d more", r.Value, least, unsure.Load())
+	if want := strconv.Itoa(each * len(nodes)); string(r.Value) != want {
+		t.Errorf("%s, want %s", r.Value, want)
 	}
 }
 
-func TestRegisters(t *testing.T) {
-	t.Parallel()
+func TestRegisters(t *testing.T) { bubble.Parallel(t, testRegisters) }
+
+func testRegisters(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Role: "member"})
 	for i, test := range []struct {
@@ -99,8 +97,9 @@ func TestRegisters(t *testing.T) {
 	}
 }
 
-func TestHealth(t *testing.T) {
-	t.Parallel()
+func TestHealth(t *testing.T) { bubble.Parallel(t, testHealth) }
+
+func testHealth(t *testing.T) {
 	ring := overlaytest.Start(t, 2)
 	ring.Settle()
 	var h client.Health
@@ -109,8 +108,9 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-func TestWeight(t *testing.T) {
-	t.Parallel()
+func TestWeight(t *testing.T) { bubble.Parallel(t, testWeight) }
+
+func testWeight(t *testing.T) {
 	s := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Role: "member"})
 	for body, want := range map[string]int{`{"weight":200}`: 200, `{"weight":0}`: 400, `{"weight":801}`: 400, `{}`: 400, `200`: 400} {
 		if got := s.call("PUT", "/v1/weight", "", "Content-Type: application/json", body); got.StatusCode != want {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -100,8 +101,9 @@ func (s *site) onlyJob() string {
 	return list.Jobs[0].ID
 }
 
-func TestMapReduce(t *testing.T) {
-	t.Parallel()
+func TestMapReduce(t *testing.T) { bubble.Parallel(t, testMapReduce) }
+
+func testMapReduce(t *testing.T) {
 	owner, a, b := numbers(t)
 	const path, submitter = "/v1/mapreduce", "Authorization: Bearer " + reader
 	if got := a.want(200, "", "POST", path, "", submitter, `{"func":"tally/v1","prefix":"n/","maps":2}`); string(got.body) != tallied {
@@ -134,8 +136,9 @@ func TestMapReduce(t *testing.T) {
 }
 
 // A run that another peer has taken over says that logs may be missing.
-func TestLogsAfterATakeover(t *testing.T) {
-	t.Parallel()
+func TestLogsAfterATakeover(t *testing.T) { bubble.Parallel(t, testLogsAfterATakeover) }
+
+func testLogsAfterATakeover(t *testing.T) {
 	owner, a, b := numbers(t)
 	job := jobOf(a.want(200, "job", "POST", "/v1/lists", "", `{"code":{"func":"sleep"},"texts":["1h"],"durable":true}`))
 	owner.Kill()
@@ -148,8 +151,9 @@ func TestLogsAfterATakeover(t *testing.T) {
 }
 
 // The logs of a run come whole from its owner, also if they take many messages.
-func TestLongLogsOfAnotherPeer(t *testing.T) {
-	t.Parallel()
+func TestLongLogsOfAnotherPeer(t *testing.T) { bubble.Parallel(t, testLongLogsOfAnotherPeer) }
+
+func testLongLogsOfAnotherPeer(t *testing.T) {
 	_, a, b := numbers(t)
 	const tasks = 40
 	line := strings.Repeat("0", 50<<10) + "\n"
@@ -164,8 +168,9 @@ func TestLongLogsOfAnotherPeer(t *testing.T) {
 }
 
 // The run of a Go program's dataset is a job like any other.
-func TestDatasetIsAJob(t *testing.T) {
-	t.Parallel()
+func TestDatasetIsAJob(t *testing.T) { bubble.Parallel(t, testDatasetIsAJob) }
+
+func testDatasetIsAJob(t *testing.T) {
 	n, a, _ := numbers(t)
 	if _, err := byText.Of(data.KeyLines("n/")).ReduceByKey(add).Collect(t.Context(), n); err != nil {
 		t.Fatal(err)
@@ -175,8 +180,9 @@ func TestDatasetIsAJob(t *testing.T) {
 	a.want(200, "byText", "GET", "/v1/jobs/{job}", job)
 }
 
-func TestLists(t *testing.T) {
-	t.Parallel()
+func TestLists(t *testing.T) { bubble.Parallel(t, testLists) }
+
+func testLists(t *testing.T) {
 	_, a, b := numbers(t)
 	const outputs = `"outputs":[{"file":false,"suffix":"","data":"QQ=="}]}` + "\n" + `{"end":true}`
 	job := jobOf(a.want(200, outputs, "POST", "/v1/lists", "", `{"code":{"func":"upper/v1"},"texts":["a"]}`))

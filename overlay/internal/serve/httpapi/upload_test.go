@@ -6,16 +6,17 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 // An upload that ends early changes nothing, and one whose length is not known beforehand is stored whole.
+// It runs on loopback, since a connection in memory cannot be closed in one direction.
 func TestUploads(t *testing.T) {
 	t.Parallel()
 	n := overlaytest.Start(t, 1).Nodes()[0]
@@ -26,7 +27,7 @@ func TestUploads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := s.client.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +37,7 @@ func TestUploads(t *testing.T) {
 	}
 
 	for _, sent := range []int{10, size / 2} {
-		conn, err := net.Dial("tcp", strings.TrimSuffix(strings.TrimPrefix(s.url, "http://"), "/chorus"))
+		conn, err := s.dial()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,8 +59,9 @@ func TestUploads(t *testing.T) {
 }
 
 // A small value is one record, whether its length is known beforehand or not.
-func TestUploadsWithoutLength(t *testing.T) {
-	t.Parallel()
+func TestUploadsWithoutLength(t *testing.T) { bubble.Parallel(t, testUploadsWithoutLength) }
+
+func testUploadsWithoutLength(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Role: "member"})
 	for _, size := range []int{0, 1, 64 << 10, 64<<10 + 1, 600 << 10} {
@@ -68,7 +70,7 @@ func TestUploadsWithoutLength(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		resp, err := http.DefaultClient.Do(r)
+		resp, err := s.client.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,11 +82,9 @@ func TestUploadsWithoutLength(t *testing.T) {
 }
 
 // A caller that announces a body and sends none has its answer, and loses the connection.
-func TestBodiesThatNeverCome(t *testing.T) {
-	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+func TestBodiesThatNeverCome(t *testing.T) { bubble.Parallel(t, testBodiesThatNeverCome) }
+
+func testBodiesThatNeverCome(t *testing.T) {
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Tokens: map[string]string{writer: "member"}})
 	var callers sync.WaitGroup
@@ -96,7 +96,7 @@ func TestBodiesThatNeverCome(t *testing.T) {
 		{"Content-Length: 1\r\nExpect: 100-continue\r\nAuthorization: Bearer " + writer, " 400 "},
 	} {
 		callers.Go(func() {
-			conn, err := net.Dial("tcp", strings.TrimSuffix(strings.TrimPrefix(s.url, "http://"), "/chorus"))
+			conn, err := s.dial()
 			if err != nil {
 				t.Error(err)
 				return

@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -61,8 +60,8 @@ type ring struct {
 }
 
 // startRing starts a ring of so many peers.
-func startRing(t testing.TB, size int, pause time.Duration) *ring {
-	r := &ring{calls: make(map[*overlay.Node]int), steps: make([]*steps.Steps, size), pause: pause}
+func startRing(t testing.TB, size int) *ring {
+	r := &ring{calls: make(map[*overlay.Node]int), steps: make([]*steps.Steps, size), pause: 20 * time.Millisecond}
 	r.nodes = overlaytest.Start(t, size, func(i int, c *overlay.Config) {
 		c.Workers, c.Funcs = 1, []overlay.AnyFunc{
 			overlay.Func(mixFunc, func(ctx context.Context, input []byte) ([]byte, error) { return steps.Of(ctx).Do(ctx, input, r.task) }),
@@ -82,19 +81,6 @@ func startRing(t testing.TB, size int, pause time.Duration) *ring {
 		must(t, err)
 	}
 	return r
-}
-
-// inRing runs a test in virtual time, with a ring of so many peers.
-func inRing(t *testing.T, size int, test func(*testing.T, *ring)) {
-	run := func(t *testing.T) { test(t, startRing(t, size, 20*time.Millisecond)) }
-	if raceDetector { // whole rings have hung there in virtual time
-		run(t)
-		return
-	}
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(10 * time.Minute) }) // goroutines that end by a timer must do so before the bubble ends
-		run(t)
-	})
 }
 
 func (r *ring) task(ctx context.Context, t *steps.Task) (err error) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -45,29 +46,28 @@ func randomPlan(random *rand.Rand) []steps.Step {
 // Random plans give what their twin gives, while a peer dies and blocks of another are damaged. Nothing is left of them.
 func TestPlansAgainstTwin(t *testing.T) {
 	for seed := range uint64(*plans) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			inRing(t, 4, func(t *testing.T, r *ring) {
-				random := rand.New(rand.NewPCG(seed, 1))
-				list := randomPlan(random)
-				killAt, damageAt := 1+random.IntN(4*len(list)-4), 1+random.IntN(4*len(list)-4)
-				r.before = func(*overlay.Node, *steps.Task) error {
-					if r.all == killAt {
-						go r.nodes[3].Kill()
-					}
-					if r.all == damageAt {
-						r.steps[2].Damage(func() bool { return random.IntN(2) == 0 })
-					}
-					return nil
+		bubble.Sub(t, fmt.Sprint("seed=", seed), func(t *testing.T) {
+			r := startRing(t, 4)
+			random := rand.New(rand.NewPCG(seed, 1))
+			list := randomPlan(random)
+			killAt, damageAt := 1+random.IntN(4*len(list)-4), 1+random.IntN(4*len(list)-4)
+			r.before = func(*overlay.Node, *steps.Task) error {
+				if r.all == killAt {
+					go r.nodes[3].Kill()
 				}
-				run := r.open(t, list...)
-				got, err := outputs(t, run)
-				must(t, err)
-				if !reflect.DeepEqual(got, twin(list)) {
-					t.Error("the outputs are not those of the twin")
+				if r.all == damageAt {
+					r.steps[2].Damage(func() bool { return random.IntN(2) == 0 })
 				}
-				run.Close()
-				r.awaitEmpty(t)
-			})
+				return nil
+			}
+			run := r.open(t, list...)
+			got, err := outputs(t, run)
+			must(t, err)
+			if !reflect.DeepEqual(got, twin(list)) {
+				t.Error("the outputs are not those of the twin")
+			}
+			run.Close()
+			r.awaitEmpty(t)
 		})
 	}
 }
@@ -117,7 +117,8 @@ func TestLostWork(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	lost, again := 0, 0
 	for range *kills {
-		inRing(t, 5, func(t *testing.T, r *ring) {
+		bubble.Run(t, func(t *testing.T) {
+			r := startRing(t, 5)
 			killAt := 1 + random.IntN(needed*9/10)
 			r.before = func(*overlay.Node, *steps.Task) error {
 				if r.all == killAt {
@@ -141,7 +142,8 @@ func TestLostWork(t *testing.T) {
 func TestCheckpoints(t *testing.T) {
 	const n, most = 40, 34 // rounds; steps since a checkpoint, with the one that all rounds read and the checkpoint itself
 	list := rounds(n)
-	inRing(t, 3, func(t *testing.T, r *ring) {
+	bubble.Run(t, func(t *testing.T) {
+		r := startRing(t, 3)
 		got := inRounds(t, r, list, func(round int) {
 			if spaces, _ := r.steps[0].Held(); spaces > most {
 				t.Fatalf("the owner holds %d steps in round %d", spaces, round)
@@ -162,74 +164,78 @@ func TestCheckpoints(t *testing.T) {
 }
 
 // A kept result that comes out different after a loss is a named error. A result that was dropped cannot be read.
-func TestKeptMustNotChange(t *testing.T) {
-	inRing(t, 2, func(t *testing.T, r *ring) {
-		r.before = func(_ *overlay.Node, task *steps.Task) error {
-			task.Item = fmt.Append(nil, r.all)
-			return nil
-		}
-		run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Params: params(large), Keep: true})
-		must(t, run.Wait(t.Context()))
-		kept := run.Kept(0)
-		run.Close()
-		r.nodes[1].Kill()
-		reader := steps.Step{Func: mixFunc, Params: params(1), Reads: []steps.Read{{Kept: kept, How: steps.ByTask}}}
-		run = r.open(t, reader)
-		if err := run.Wait(t.Context()); !errors.Is(err, steps.ErrNotRepeatable) {
-			t.Errorf("got %v", err)
-		}
-		run.Close()
-		kept.Drop()
-		if _, err := r.steps[0].Open(t.Context(), &steps.Plan{Steps: []steps.Step{reader}}); !errors.Is(err, steps.ErrDropped) {
-			t.Errorf("got %v", err)
-		}
-		r.awaitEmpty(t)
-	})
+func TestKeptMustNotChange(t *testing.T) { bubble.Parallel(t, testKeptMustNotChange) }
+
+func testKeptMustNotChange(t *testing.T) {
+	r := startRing(t, 2)
+	r.before = func(_ *overlay.Node, task *steps.Task) error {
+		task.Item = fmt.Append(nil, r.all)
+		return nil
+	}
+	run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Params: params(large), Keep: true})
+	must(t, run.Wait(t.Context()))
+	kept := run.Kept(0)
+	run.Close()
+	r.nodes[1].Kill()
+	reader := steps.Step{Func: mixFunc, Params: params(1), Reads: []steps.Read{{Kept: kept, How: steps.ByTask}}}
+	run = r.open(t, reader)
+	if err := run.Wait(t.Context()); !errors.Is(err, steps.ErrNotRepeatable) {
+		t.Errorf("got %v", err)
+	}
+	run.Close()
+	kept.Drop()
+	if _, err := r.steps[0].Open(t.Context(), &steps.Plan{Steps: []steps.Step{reader}}); !errors.Is(err, steps.ErrDropped) {
+		t.Errorf("got %v", err)
+	}
+	r.awaitEmpty(t)
 }
 
 // A step gives other bytes after a loss. Those who have read the first ones run again, also at the peer that is still there.
-func TestSpoiledReadersRunAgain(t *testing.T) {
-	inRing(t, 2, func(t *testing.T, r *ring) {
-		r.before = func(_ *overlay.Node, task *steps.Task) error {
-			if len(task.Reads) == 0 {
-				task.Item = fmt.Append(nil, r.all)
-			}
-			if r.all == 8+5 {
-				go r.nodes[1].Kill()
-			}
-			return nil
+func TestSpoiledReadersRunAgain(t *testing.T) { bubble.Parallel(t, testSpoiledReadersRunAgain) }
+
+func testSpoiledReadersRunAgain(t *testing.T) {
+	r := startRing(t, 2)
+	r.before = func(_ *overlay.Node, task *steps.Task) error {
+		if len(task.Reads) == 0 {
+			task.Item = fmt.Append(nil, r.all)
 		}
-		run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Parts: 8, Params: params(large)},
-			steps.Step{Func: mixFunc, Params: params(large), Reads: []steps.Read{{}}})
-		defer run.Close()
-		must(t, run.Wait(t.Context()))
-		if s := run.Stats().Steps; s[0].Again == 0 || s[1].Again < 3 || s[1].Tasks != 8 {
-			t.Errorf("the steps did %+v", s)
+		if r.all == 8+5 {
+			go r.nodes[1].Kill()
 		}
-	})
+		return nil
+	}
+	run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Parts: 8, Params: params(large)},
+		steps.Step{Func: mixFunc, Params: params(large), Reads: []steps.Read{{}}})
+	defer run.Close()
+	must(t, run.Wait(t.Context()))
+	if s := run.Stats().Steps; s[0].Again == 0 || s[1].Again < 3 || s[1].Tasks != 8 {
+		t.Errorf("the steps did %+v", s)
+	}
 }
 
 // A plain step runs an ordinary function. An item that is too large for one fails alone.
-func TestPlain(t *testing.T) {
-	inRing(t, 1, func(t *testing.T, r *ring) {
-		run, err := r.steps[0].Open(t.Context(), &steps.Plan{
-			Job:   client.JobSpec{Code: client.Code{Func: "echo"}},
-			Steps: []steps.Step{{Plain: true, MayFail: true, Items: [][]byte{{1}, make([]byte, 1<<20), {3}}}},
-		})
-		must(t, err)
-		defer run.Close()
-		got, err := outputs(t, run)
-		if must(t, err); !reflect.DeepEqual(got, [][]byte{{1}, {}, {3}}) || run.Stats().Steps[0].Failed != 1 {
-			t.Errorf("got %v of %+v", got, run.Stats())
-		}
+func TestPlain(t *testing.T) { bubble.Parallel(t, testPlain) }
+
+func testPlain(t *testing.T) {
+	r := startRing(t, 1)
+	run, err := r.steps[0].Open(t.Context(), &steps.Plan{
+		Job:   client.JobSpec{Code: client.Code{Func: "echo"}},
+		Steps: []steps.Step{{Plain: true, MayFail: true, Items: [][]byte{{1}, make([]byte, 1<<20), {3}}}},
 	})
+	must(t, err)
+	defer run.Close()
+	got, err := outputs(t, run)
+	if must(t, err); !reflect.DeepEqual(got, [][]byte{{1}, {}, {3}}) || run.Stats().Steps[0].Failed != 1 {
+		t.Errorf("got %v of %+v", got, run.Stats())
+	}
 }
 
 // What a run of one step costs, with tasks that do next to nothing.
 func BenchmarkStep(b *testing.B) {
 	for _, c := range []struct{ peers, tasks int }{{1, 8}, {2, 8}, {2, 100_000}} {
 		b.Run(fmt.Sprintf("peers=%d/tasks=%d", c.peers, c.tasks), func(b *testing.B) {
-			r := startRing(b, c.peers, 0)
+			r := startRing(b, c.peers)
+			r.pause = 0
 			for b.Loop() {
 				run := r.open(b, steps.Step{Func: mixFunc, Items: make([][]byte, c.tasks), Params: params(100)})
 				for _, err := range run.Outputs(b.Context(), true) {
@@ -242,106 +248,110 @@ func BenchmarkStep(b *testing.B) {
 }
 
 // A list gives each item once although a peer dies, goes on after failures, and is one job.
-func TestList(t *testing.T) {
-	inRing(t, 3, func(t *testing.T, r *ring) {
-		r.before = func(_ *overlay.Node, task *steps.Task) error {
-			if task.Number%10 == 3 {
-				return errors.New("it is bad")
-			}
-			return nil
+func TestList(t *testing.T) { bubble.Parallel(t, testList) }
+
+func testList(t *testing.T) {
+	r := startRing(t, 3)
+	r.before = func(_ *overlay.Node, task *steps.Task) error {
+		if task.Number%10 == 3 {
+			return errors.New("it is bad")
 		}
-		before, err := r.nodes[0].Jobs(t.Context())
+		return nil
+	}
+	before, err := r.nodes[0].Jobs(t.Context())
+	must(t, err)
+	run := r.open(t, steps.Step{Name: "list", Func: mixFunc, Items: make([][]byte, 40), Params: params(large), MayFail: true})
+	next := 0
+	for out, err := range run.Outputs(t.Context(), true) {
 		must(t, err)
-		run := r.open(t, steps.Step{Name: "list", Func: mixFunc, Items: make([][]byte, 40), Params: params(large), MayFail: true})
-		next := 0
-		for out, err := range run.Outputs(t.Context(), true) {
-			must(t, err)
-			if bad := out.Result.Err() != nil; out.Task != next || bad != (next%10 == 3) || bad != (out.Data.Size() == 0) {
-				t.Errorf("output %d: %+v", next, out)
-			}
-			if next++; next == 5 {
-				r.nodes[2].Kill()
-			}
+		if bad := out.Result.Err() != nil; out.Task != next || bad != (next%10 == 3) || bad != (out.Data.Size() == 0) {
+			t.Errorf("output %d: %+v", next, out)
 		}
-		run.Close()
-		jobs, err := r.nodes[0].Jobs(t.Context())
-		if must(t, err); next != 40 || len(jobs) != len(before)+1 {
-			t.Errorf("%d outputs, and the jobs are %+v", next, jobs)
+		if next++; next == 5 {
+			r.nodes[2].Kill()
 		}
-		j, err := r.nodes[0].Wait(t.Context(), run.ID())
-		if must(t, err); j.State != "failed" || j.Tasks != 40 || j.Done != 36 || j.Failed != 4 || j.Results[3].Step != "list" || j.Results[3].Error == "" {
-			t.Errorf("the job is %+v", j)
-		}
-		r.awaitEmpty(t)
-	})
+	}
+	run.Close()
+	jobs, err := r.nodes[0].Jobs(t.Context())
+	if must(t, err); next != 40 || len(jobs) != len(before)+1 {
+		t.Errorf("%d outputs, and the jobs are %+v", next, jobs)
+	}
+	j, err := r.nodes[0].Wait(t.Context(), run.ID())
+	if must(t, err); j.State != "failed" || j.Tasks != 40 || j.Done != 36 || j.Failed != 4 || j.Results[3].Step != "list" || j.Results[3].Error == "" {
+		t.Errorf("the job is %+v", j)
+	}
+	r.awaitEmpty(t)
 }
 
 // All outputs that a peer has lost are made again in one job.
-func TestLostOutputsRunTogether(t *testing.T) {
-	inRing(t, 2, func(t *testing.T, r *ring) {
-		list := []steps.Step{{Func: mixFunc, Tasks: 20, Params: params(large)}}
-		run := r.open(t, list...)
-		defer run.Close()
-		must(t, run.Wait(t.Context()))
-		var got [][]byte
-		for out, err := range run.Outputs(t.Context(), true) {
-			must(t, err)
-			b, err := io.ReadAll(out.Data)
-			must(t, err)
-			if got = append(got, b); len(got) == 1 {
-				r.nodes[1].Kill()
-			}
+func TestLostOutputsRunTogether(t *testing.T) { bubble.Parallel(t, testLostOutputsRunTogether) }
+
+func testLostOutputsRunTogether(t *testing.T) {
+	r := startRing(t, 2)
+	list := []steps.Step{{Func: mixFunc, Tasks: 20, Params: params(large)}}
+	run := r.open(t, list...)
+	defer run.Close()
+	must(t, run.Wait(t.Context()))
+	var got [][]byte
+	for out, err := range run.Outputs(t.Context(), true) {
+		must(t, err)
+		b, err := io.ReadAll(out.Data)
+		must(t, err)
+		if got = append(got, b); len(got) == 1 {
+			r.nodes[1].Kill()
 		}
-		if s := run.Stats(); !reflect.DeepEqual(got, twin(list)) || s.Again < 2 || len(s.Jobs) != 2 {
-			t.Errorf("%d outputs of %+v", len(got), s)
-		}
-	})
+	}
+	if s := run.Stats(); !reflect.DeepEqual(got, twin(list)) || s.Again < 2 || len(s.Jobs) != 2 {
+		t.Errorf("%d outputs of %+v", len(got), s)
+	}
 }
 
 // Who cancels the job of a run ends all its steps.
-func TestCancel(t *testing.T) {
-	inRing(t, 2, func(t *testing.T, r *ring) {
-		var run *steps.Run
-		run, err := r.steps[0].Open(t.Context(), &steps.Plan{Steps: rounds(3), Progress: func(s client.MapReduceStats) {
-			if len(s.Jobs) == 2 && s.Done == 1 {
-				must(t, r.nodes[0].CancelJob(t.Context(), run.ID()))
-			}
-		}})
-		must(t, err)
-		if err := run.Wait(t.Context()); !errors.Is(err, &client.Error{Code: client.CodeJobCancelled}) {
-			t.Errorf("got %v", err)
+func TestCancel(t *testing.T) { bubble.Parallel(t, testCancel) }
+
+func testCancel(t *testing.T) {
+	r := startRing(t, 2)
+	var run *steps.Run
+	run, err := r.steps[0].Open(t.Context(), &steps.Plan{Steps: rounds(3), Progress: func(s client.MapReduceStats) {
+		if len(s.Jobs) == 2 && s.Done == 1 {
+			must(t, r.nodes[0].CancelJob(t.Context(), run.ID()))
 		}
-		run.Close()
-		if j, err := r.nodes[0].Job(t.Context(), run.ID()); err != nil || j.State != "cancelled" || len(j.Jobs) != 2 || len(j.Steps) != 7 {
-			t.Errorf("the job is %+v, %v", j, err)
-		}
-		r.awaitEmpty(t)
-	})
+	}})
+	must(t, err)
+	if err := run.Wait(t.Context()); !errors.Is(err, &client.Error{Code: client.CodeJobCancelled}) {
+		t.Errorf("got %v", err)
+	}
+	run.Close()
+	if j, err := r.nodes[0].Job(t.Context(), run.ID()); err != nil || j.State != "cancelled" || len(j.Jobs) != 2 || len(j.Steps) != 7 {
+		t.Errorf("the job is %+v, %v", j, err)
+	}
+	r.awaitEmpty(t)
 }
 
 // A heavy part goes to several tasks, which together read each of its blocks once.
-func TestHeavyPart(t *testing.T) {
-	inRing(t, 2, func(t *testing.T, r *ring) {
-		r.steps[0].Sizes.Piece = large
-		var read int64
-		r.before = func(_ *overlay.Node, task *steps.Task) (err error) {
-			if len(task.Reads) == 0 {
-				_, err = task.Write(make([]byte, large))
-			} else {
-				for _, section := range task.Reads[0] {
-					read += section.Rows
-				}
+func TestHeavyPart(t *testing.T) { bubble.Parallel(t, testHeavyPart) }
+
+func testHeavyPart(t *testing.T) {
+	r := startRing(t, 2)
+	r.steps[0].Sizes.Piece = large
+	var read int64
+	r.before = func(_ *overlay.Node, task *steps.Task) (err error) {
+		if len(task.Reads) == 0 {
+			_, err = task.Write(make([]byte, large))
+		} else {
+			for _, section := range task.Reads[0] {
+				read += section.Rows
 			}
-			return err
 		}
-		run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Parts: 3, Params: params(10)},
-			steps.Step{Func: mixFunc, Params: params(10), Reads: []steps.Read{{Spread: true}}})
-		defer run.Close()
-		got, err := outputs(t, run)
-		if must(t, err); len(got) < 6 || read != 8*3 {
-			t.Errorf("%d tasks have read %d sections", len(got), read)
-		}
-	})
+		return err
+	}
+	run := r.open(t, steps.Step{Func: mixFunc, Tasks: 8, Parts: 3, Params: params(10)},
+		steps.Step{Func: mixFunc, Params: params(10), Reads: []steps.Read{{Spread: true}}})
+	defer run.Close()
+	got, err := outputs(t, run)
+	if must(t, err); len(got) < 6 || read != 8*3 {
+		t.Errorf("%d tasks have read %d sections", len(got), read)
+	}
 }
 
 // The owner of a durable plan dies after a checkpoint. Another peer ends the plan, and does not begin anew.
@@ -350,7 +360,8 @@ func TestDurablePlan(t *testing.T) {
 	for i := range list {
 		list[i].Keep = false
 	}
-	inRing(t, 4, func(t *testing.T, r *ring) {
+	bubble.Run(t, func(t *testing.T) {
+		r := startRing(t, 4)
 		r.holdAt = 345
 		id, err := r.steps[0].SubmitPlan(t.Context(), &steps.Plan{Steps: list, Meta: []byte("mine")})
 		must(t, err)

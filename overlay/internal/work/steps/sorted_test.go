@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/shuffle"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/internal/work/steps"
 )
@@ -54,45 +55,43 @@ func TestSortedSteps(t *testing.T) {
 		keys  int
 		older bool
 	}{{10, false}, {20_000, false}, {10, true}, {20_000, true}} {
-		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
-			inRing(t, 3, func(t *testing.T, r *ring) {
-				const tasks = 9
-				r.steps[1].Bounds.Sources = 4
-				r.before = func(*overlay.Node, *steps.Task) error {
-					if r.all == tasks {
-						r.steps[1].Damage(func() bool { return true })
-					}
-					return nil
+		bubble.Sub(t, fmt.Sprintf("%+v", c), func(t *testing.T) {
+			r := startRing(t, 3)
+			const tasks = 9
+			r.steps[1].Bounds.Sources = 4
+			r.before = func(*overlay.Node, *steps.Task) error {
+				if r.all == tasks {
+					r.steps[1].Damage(func() bool { return true })
 				}
-				plan := &steps.Plan{Steps: []steps.Step{
-					{Func: countFunc, Sorted: true, Tasks: tasks, Parts: 6, Params: params(c.keys)},
-					{Func: countFunc, Sorted: true, Reads: []steps.Read{{}}},
-				}}
-				if c.older {
-					plan.Older()
+				return nil
+			}
+			plan := &steps.Plan{Steps: []steps.Step{
+				{Func: countFunc, Sorted: true, Tasks: tasks, Parts: 6, Params: params(c.keys)},
+				{Func: countFunc, Sorted: true, Reads: []steps.Read{{}}},
+			}}
+			if c.older {
+				plan.Older()
+			}
+			run, err := r.steps[0].Open(t.Context(), plan)
+			must(t, err)
+			must(t, run.Wait(t.Context()))
+			damaged := run.Stats().Again
+			r.nodes[2].Kill()
+			rows := 0
+			for row, err := range run.Rows(t.Context()) {
+				if must(t, err); string(row.Key) != string(keyOf(rows)) || string(row.Value) != "abcdefghi" {
+					t.Fatalf("row %d is %x: %s", rows, row.Key, row.Value)
 				}
-				run, err := r.steps[0].Open(t.Context(), plan)
-				must(t, err)
-				must(t, run.Wait(t.Context()))
-				damaged := run.Stats().Again
-				r.nodes[2].Kill()
-				rows := 0
-				for row, err := range run.Rows(t.Context()) {
-					if must(t, err); string(row.Key) != string(keyOf(rows)) || string(row.Value) != "abcdefghi" {
-						t.Fatalf("row %d is %x: %s", rows, row.Key, row.Value)
-					}
-					rows++
-				}
-				if rows != c.keys {
-					t.Errorf("%d rows", rows)
-				}
-				// By the real clock a peer may get no task.
-				if files := c.older || c.keys > 10; !raceDetector && ((damaged > 0) != files || (run.Stats().Again > damaged) != files) {
-					t.Errorf("%d tasks ran again for the damage, and %d in all", damaged, run.Stats().Again)
-				}
-				run.Close()
-				r.awaitEmpty(t)
-			})
+				rows++
+			}
+			if rows != c.keys {
+				t.Errorf("%d rows", rows)
+			}
+			if files := c.older || c.keys > 10; (damaged > 0) != files || (run.Stats().Again > damaged) != files {
+				t.Errorf("%d tasks ran again for the damage, and %d in all", damaged, run.Stats().Again)
+			}
+			run.Close()
+			r.awaitEmpty(t)
 		})
 	}
 }

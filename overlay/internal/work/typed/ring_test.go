@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
@@ -29,7 +30,9 @@ func nodeWith(t *testing.T, text string, funcs ...overlay.AnyFunc) *overlay.Node
 	return n
 }
 
-func TestTaskKeepsPrivateFields(t *testing.T) {
+func TestTaskKeepsPrivateFields(t *testing.T) { bubble.Parallel(t, testTaskKeepsPrivateFields) }
+
+func testTaskKeepsPrivateFields(t *testing.T) {
 	type path struct {
 		Name  string
 		edges []privateEdge
@@ -77,7 +80,9 @@ func keysComeSorted[K any](t *testing.T, keys ...K) {
 	}
 }
 
-func TestMapReduceSortsKeysByValue(t *testing.T) {
+func TestMapReduceSortsKeysByValue(t *testing.T) { bubble.Parallel(t, testMapReduceSortsKeysByValue) }
+
+func testMapReduceSortsKeysByValue(t *testing.T) {
 	type id int32
 	keysComeSorted[id](t, -1, 2, 9, 10)
 	keysComeSorted(t, math.Inf(-1), 2, 9.5, 10)
@@ -97,6 +102,10 @@ var lastDigits = overlay.MapReduce("digits/v1", func(_ context.Context, line ove
 })
 
 func TestMapReduceSetsBadRecordsAside(t *testing.T) {
+	bubble.Parallel(t, testMapReduceSetsBadRecordsAside)
+}
+
+func testMapReduceSetsBadRecordsAside(t *testing.T) {
 	n := nodeWith(t, "11\n0\n21\n99999999999999999999\n2\n", lastDigits)
 	var got []string
 	var stats overlay.MapReduceStats
@@ -116,7 +125,9 @@ func TestMapReduceSetsBadRecordsAside(t *testing.T) {
 	}
 }
 
-func TestMapReduceSharesAShortList(t *testing.T) {
+func TestMapReduceSharesAShortList(t *testing.T) { bubble.Parallel(t, testMapReduceSharesAShortList) }
+
+func testMapReduceSharesAShortList(t *testing.T) {
 	n := nodeWith(t, strings.Repeat("1234567890123457\n", 600), lastDigits)
 	maps := 0
 	for _, err := range lastDigits.Run(t.Context(), n, overlay.Inputs{Keys: []string{"in"}, Progress: func(s overlay.MapReduceStats) { maps = s.Maps }}) {

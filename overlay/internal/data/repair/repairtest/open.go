@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/overlay/internal/data/repair"
@@ -57,13 +58,18 @@ func Open(t testing.TB) Peer {
 }
 
 // OpenHost gives the peer a real host, for parts that try to call others. It listens nowhere, and knows no address.
+// In a test of package bubble it dials on that test's network.
 func (p Peer) OpenHost(t testing.TB) {
 	t.Helper()
 	key, err := bootstrap.NewIdentity(rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	host, err := p2p.New(t.Context(), p2p.Config{Key: key, Ring: p.Mesh.Ring.ID[:], Registry: rpc.NewRegistry(), DisableKad: true})
+	config := p2p.Config{Key: key, Ring: p.Mesh.Ring.ID[:], Registry: rpc.NewRegistry(), DisableKad: true}
+	if network := bubble.NetworkOf(t); network != nil {
+		config.Network = network.NewHost()
+	}
+	host, err := p2p.New(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // entry is one of an access list in a request.
@@ -73,6 +74,7 @@ func (g *generator) protect(q request) request {
 
 // The same access lists allow and refuse the same calls, and hide the same events.
 func TestAccessLists(t *testing.T) {
+	tier.Real(t)
 	servers := startBoth(t)
 	g := &generator{Rand: seeded.Rand(t)}
 	clients := make([]*twins, users+1) // the last has no password

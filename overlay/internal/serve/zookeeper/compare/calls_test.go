@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/internal/serve/zookeeper"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 )
@@ -153,6 +154,7 @@ func startBoth(t *testing.T) [2]*server {
 
 // The same calls have the same answers, and the same watches tell the same events.
 func TestCalls(t *testing.T) {
+	tier.Real(t)
 	servers := startBoth(t)
 	status, _ := word(servers[0].addr, "srvr")
 	g := &generator{Rand: seeded.Rand(t), recent: !regexp.MustCompile(`version: 3\.[0-8]\.`).MatchString(status)}

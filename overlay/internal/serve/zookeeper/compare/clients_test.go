@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Locks, leadership and sessions hold, whichever peers die and join meanwhile.
 func TestRecipes(t *testing.T) {
+	tier.Real(t)
 	need(t, "default-jdk-headless", "libzookeeper-java", "libcurator-recipes-java", "python3-kazoo")
 	const first = 3
 	r := startRing(t, first)
@@ -71,6 +73,7 @@ func (c *competitor) end(t *testing.T) {
 
 // The tests of kazoo itself pass, but for those that want what we refuse, or stop servers.
 func TestKazoo(t *testing.T) {
+	tier.Real(t)
 	need(t, "python3-kazoo", "python3-pytest", "python3-mock", "python3-objgraph")
 	r := startRing(t, 3)
 	args := []string{
@@ -118,6 +121,7 @@ var commands = []struct{ line, want string }{
 
 // ZooKeeper's own command line has at every peer what it has at a server of ZooKeeper.
 func TestCommandLine(t *testing.T) {
+	tier.Real(t)
 	need(t, "zookeeper", "libzookeeper-java", "default-jdk-headless")
 	r := startRing(t, 3)
 	input := ""

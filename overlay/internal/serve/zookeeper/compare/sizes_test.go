@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var sizes = flag.Int("sizes", 6, "make so many rounds of large requests")
@@ -72,6 +73,7 @@ func (c *twins) beyond(q request) {
 
 // Requests of up to the largest size have the same answers and events, and one byte more ends the connection at both servers.
 func TestSizes(t *testing.T) {
+	tier.Real(t)
 	servers := startBoth(t)
 	g := &generator{Rand: seeded.Rand(t)}
 	c, watcher := g.connect(t, servers[0], servers[1]), g.connect(t, servers[0], servers[1])

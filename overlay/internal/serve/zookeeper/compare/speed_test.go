@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var (
@@ -82,6 +83,7 @@ func startEnsemble(t *testing.T) *system {
 // TestSpeed measures create and setData with ZooKeeper's Java client: three peers beside three synced servers of
 // ZooKeeper, in turns. make bench-zookeeper runs it.
 func TestSpeed(t *testing.T) {
+	tier.Real(t)
 	need(t, "default-jdk-headless", "zookeeper", "libzookeeper-java", "libcurator-recipes-java")
 	if *rounds == 0 {
 		t.Skip("run by make bench-zookeeper")
