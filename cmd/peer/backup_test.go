@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -54,6 +55,9 @@ func testRestoreEtcd(t *testing.T) {
 func TestBackup(t *testing.T) { bubble.Parallel(t, testBackup) }
 
 func testBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	p := startPeers(t, "ada")[0]
 	dir := t.TempDir()
 	file, secret := filepath.Join(dir, "ring"), filepath.Join(dir, "secret")
@@ -139,6 +143,7 @@ func testBackupByPipe(t *testing.T) {
 func TestBackupNamesWhatIsMissing(t *testing.T) { bubble.Parallel(t, testBackupNamesWhatIsMissing) }
 
 func testBackupNamesWhatIsMissing(t *testing.T) {
+	time.Sleep(2 * 365 * 24 * time.Hour) // the stored backup was made after the day on which a bubble begins
 	p := startPeers(t, "ada")[0]
 	const gaps, missing = "../../overlay/testdata/format1.backup", "table gaps: the events 2 to 2 are missing"
 	p.by("", "{}").ok("append", "clicks")

@@ -49,9 +49,9 @@ func (s *shell) console(out, stderr io.Writer) *cli.Console {
 // join starts a peer in the test's process. In a bubble the peer listens in memory, on the TCP ports that it has asked for.
 func (s *shell) join(ctx context.Context, config overlay.Config) (*overlay.Node, error) {
 	config.SQL = "" // the engine is a process
-	if bubble.NetworkOf(s.t) != nil {
+	if network := bubble.NetworkOf(s.t); network != nil {
 		asked := config.Listen
-		config.Network, config.Listen = loopbackOf(s.t), nil
+		config.Network, config.Listen = newLoopback(network), nil
 		for _, addr := range asked {
 			if !strings.Contains(addr, "/udp/") {
 				config.Listen = append(config.Listen, strings.Replace(addr, "0.0.0.0", "127.0.0.1", 1))

@@ -27,6 +27,9 @@ import (
 func TestClosedRing(t *testing.T) { bubble.Parallel(t, testClosedRing) }
 
 func testClosedRing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	dir := t.TempDir()
 	heard := new(said)
 	at := func(name string) *shell { return &shell{t: t, home: filepath.Join(dir, name), said: heard} }

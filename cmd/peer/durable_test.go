@@ -12,7 +12,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// A durable job outlives the process that it was submitted to: another one continues
+// A durable job outlives the peer that it was submitted to: another one continues
 // it, and any peer shows and gets it.
 func TestDurableJobOutlivesProcess(t *testing.T) { bubble.Parallel(t, testDurableJobOutlivesProcess) }
 

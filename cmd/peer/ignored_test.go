@@ -80,6 +80,9 @@ func TestSizesAndDurationsAreSpelledAlike(t *testing.T) {
 
 // Of two values for a flag, both are kept, or the command is refused, or it warns.
 func TestNoFlagIsDroppedInSilence(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	t.Parallel()
 	eachFlag(newRoot(&cli.Console{}), func(cmd *cobra.Command, f *pflag.Flag) {
 		values := []string{"1", "2"}

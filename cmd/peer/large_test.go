@@ -17,11 +17,14 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// Large values between processes: a put and a get that go on after they were
+// Large values between peers: a put and a get that go on after they were
 // interrupted, a range, a voter that dies, and what is refused.
 func TestLargeValues(t *testing.T) { bubble.Parallel(t, testLargeValues) }
 
 func testLargeValues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	peers := startPeers(t, "ada", "bob", "eve")
 	ada, bob, eve := peers[0], peers[1], peers[2]
 	dir := t.TempDir()

@@ -164,6 +164,9 @@ func TestPausedHolder(t *testing.T) {
 func TestLockOutlivesRestart(t *testing.T) { bubble.Parallel(t, testLockOutlivesRestart) }
 
 func testLockOutlivesRestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	peers := startPeers(t, "ada", "bob", "cyd", "dan")
 	p := peers[3]
 	p.ok("ns", "set", "bank", "--class", "ordered")

@@ -3,9 +3,6 @@ package main
 import (
 	"context"
 	"net"
-	"strings"
-	"sync"
-	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
@@ -16,17 +13,10 @@ import (
 // machine do. Connections go from one host in memory to another, because only the way between two hosts can take time.
 type loopback struct{ dialer, listener *memnet.Host }
 
-// loopbacks holds the loopback of each running test, by its *testing.T.
-var loopbacks sync.Map
-
-func loopbackOf(t *testing.T) loopback {
-	network := bubble.NetworkOf(t)
-	l, known := loopbacks.LoadOrStore(t, loopback{network.NewHost(), network.NewHost()})
-	if !known {
-		network.Link(0, 0, memnet.Line{Delay: 100 * time.Microsecond})
-		context.AfterFunc(t.Context(), func() { loopbacks.Delete(t) })
-	}
-	return l.(loopback)
+// newLoopback returns the loopback of one more peer.
+func newLoopback(network *bubble.Network) loopback {
+	network.Link(0, 0, memnet.Line{Delay: 100 * time.Microsecond})
+	return loopback{network.NewHost(), network.Loopback()}
 }
 
 // Listen implements overlay.Network.
@@ -40,13 +30,12 @@ func (l loopback) Listen(network, address string) (net.Listener, error) {
 
 // Dial implements overlay.Network.
 func (l loopback) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return asLoopback(l.dialer.Dial(ctx, network, strings.Replace(address, "127.0.0.1", l.listener.IP().String(), 1)))
+	return asLoopback(l.dialer.Dial(ctx, network, address))
 }
 
 type loopbackListener struct{ net.Listener }
 
 func (l loopbackListener) Accept() (net.Conn, error) { return asLoopback(l.Listener.Accept()) }
-func (l loopbackListener) Addr() net.Addr            { return loopbackAddr(l.Listener.Addr()) }
 
 type loopbackConn struct{ net.Conn }
 

@@ -8,6 +8,9 @@ import (
 )
 
 func TestNetsimModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	t.Parallel()
 	s := shellHere(t)
 	var doc map[string]any
@@ -107,6 +110,9 @@ func TestNetsimModel(t *testing.T) {
 }
 
 func TestNetsimHistories(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	t.Parallel()
 	s := shellHere(t)
 	var doc map[string]any

@@ -97,7 +97,6 @@ func testBadKeys(s *shell) {
 	s.run("get", strings.Repeat("k", 1025)).fails(client.CodeKeyTooLong)
 	s.run("put", "", "v").fails(client.CodeBadKey, "empty")
 	s.run("put", "\xff", "v").fails(client.CodeBadKey, "UTF-8")
-	s.run("put", "k", "v", "--timeout", "1ns").fails(client.CodeTimeout, "--timeout")
 	s.run("ping", "nobody").fails(client.CodeNotFound, "nobody")
 	s.run("trace", strings.Repeat("k", 1025)).fails(client.CodeKeyTooLong)
 	s.run("trace", "").fails(client.CodeBadKey, "empty")
@@ -275,6 +274,9 @@ func testBadJobs(t *testing.T, s *shell) {
 	s.during(pressCtrlC, "job", "get", slow).fails(client.CodeInterrupted)
 	s.ok("job", "cancel", slow)
 	s.run("job", "get", slow).fails(client.CodeJobCancelled, slow)
+	if testing.Short() {
+		return // filling the queue takes a second
+	}
 	s.ok("submit", "sleep", "--input", "1h", "--n", "65536", "--wait=false", "-q")
 	s.ok("submit", "sleep", "--input", "1h", "--n", "65536", "--wait=false", "-q")
 	s.run("submit", "sleep", "--input", "1h", "--n", "65536", "--wait=false").fails(client.CodeOverloaded)
@@ -324,7 +326,7 @@ func TestWalkThrough(t *testing.T) { bubble.Parallel(t, testWalkThrough) }
 
 func testWalkThrough(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts many processes")
+		t.Skip("starts a ring")
 	}
 	peers := startPeers(t, "ada", "bob", "cyd")
 	ada, bob, cyd := peers[0], peers[1], peers[2]
@@ -339,6 +341,7 @@ func testWalkThrough(t *testing.T) {
 	if got := cyd.ok("get", "greeting"); got != "hello" {
 		t.Errorf("read at another peer: %q", got)
 	}
+	ada.run("put", "k", "v", "--timeout", "1ns").fails(client.CodeTimeout, "--timeout")
 	testPing(t, bob, cyd)
 	testTrace(t, bob)
 	testSpread(t, ada, 3)

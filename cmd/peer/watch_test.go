@@ -33,6 +33,9 @@ func (s *shell) watchFor(act func(), want []string, args ...string) {
 func TestWatchGoesOn(t *testing.T) { bubble.Parallel(t, testWatchGoesOn) }
 
 func testWatchGoesOn(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	peers := startPeers(t, "ada", "bob", "eve")
 	ada, bob, eve := peers[0], peers[1], peers[2]
 	file := filepath.Join(t.TempDir(), "cursor")

@@ -30,7 +30,8 @@ type Load struct {
 	Plan   *sites.Layout
 	Report Report
 
-	runs uint64 // of the model, for each length of successor lists; 0: modelRuns
+	runs     uint64 // of the model, for each length of successor lists; 0: modelRuns
+	modelled int    // the fewest peers of the model; 0: leastModelled
 }
 
 // kinds returns all kinds of calls that a Load makes.

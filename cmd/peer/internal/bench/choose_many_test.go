@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -16,12 +17,14 @@ import (
 var many = flag.Int("many", 6, "peers of the ring in TestHalfDown")
 
 // Half of a ring dies at once. The doctor and `peer bench choose` answer in time all the same, and say what they could not measure.
-func TestHalfDown(t *testing.T) {
+func TestHalfDown(t *testing.T) { bubble.Parallel(t, testHalfDown) }
+
+func testHalfDown(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many peers")
 	}
 	began := time.Now()
-	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: *many, Dir: t.TempDir(), Node: overlay.Config{Engine: "memory", Workers: -1}})
+	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: *many, Dir: t.TempDir(), Node: overlay.Config{Engine: "memory", Workers: -1}, Edit: inMemory(t)})
 	if err != nil {
 		t.Fatal(err)
 	}

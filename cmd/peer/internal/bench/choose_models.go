@@ -22,7 +22,7 @@ func (d *ChooseDoc) addModels(ctx context.Context, l Load, roundTrip time.Durati
 	way, runs := max(roundTrip/2, time.Microsecond), cmp.Or(l.runs, modelRuns)
 	for _, n := range []int{2, 4, 8, 16} {
 		l.Report("simulating successor lists of %d peers", n)
-		sum := ChooseSuccessors{Successors: n, Peers: min(max(d.Peers, leastModelled), mostModelled)}
+		sum := ChooseSuccessors{Successors: n, Peers: min(max(d.Peers, cmp.Or(l.modelled, leastModelled)), mostModelled)}
 		for seed := range runs {
 			rep, err := model.Run(ctx, model.Settings{
 				Peers: sum.Peers, Seed: seed, SuccessorPeers: n, Formed: true, Kill: modelKilled, Duration: modelTime, Lookups: 400, MinDelay: way, MaxDelay: way,

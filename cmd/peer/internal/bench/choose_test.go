@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/forecast"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -100,6 +103,7 @@ func TestAdviceOnSlowDisk(t *testing.T) {
 
 // In a ring of 300, of which 16 peers measured whom they asked, each N has its rows, and they do not take long to work out.
 func TestLargeRing(t *testing.T) {
+	tier.Real(t)
 	random := rand.New(rand.NewPCG(1, 1))
 	m := measured(3)
 	m.Status.Peers, m.Samples = 300, nil
@@ -171,9 +175,24 @@ func TestLeastTask(t *testing.T) {
 	}
 }
 
+// inMemory puts the peers of a cluster on the network of a bubble, a millisecond apart.
+func inMemory(t *testing.T) func(int, *overlay.Config) {
+	network := bubble.NetworkOf(t)
+	network.Link(0, 0, memnet.Line{Delay: time.Millisecond})
+	return func(_ int, c *overlay.Config) {
+		host := network.NewHost()
+		c.Network, c.Listen = host, []string{"/ip4/" + host.IP().String() + "/tcp/4747"}
+	}
+}
+
 // A ring is measured. No key is left, also after an interruption.
-func TestChoose(t *testing.T) {
-	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: 3, Dir: t.TempDir(), Node: overlay.Config{Engine: "memory", Workers: -1}})
+func TestChoose(t *testing.T) { bubble.Parallel(t, testChoose) }
+
+func testChoose(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
+	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: 3, Dir: t.TempDir(), Node: overlay.Config{Engine: "memory", Workers: -1}, Edit: inMemory(t)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +217,7 @@ func TestChoose(t *testing.T) {
 		}
 	}
 
-	load := Load{ValueBytes: 10, Rate: 200, Reads: 0.5, Duration: 2 * time.Second, Report: func(string, ...any) {}, runs: 1}
+	load := Load{ValueBytes: 10, Rate: 200, Reads: 0.5, Duration: 2 * time.Second, Report: func(string, ...any) {}, runs: 1, modelled: tier.Size(12, 0)}
 	doc, err := load.AtPeer(t.Context(), cl)
 	if err != nil {
 		t.Fatal(err)

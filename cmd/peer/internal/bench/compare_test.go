@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -53,11 +54,11 @@ func TestCompare(t *testing.T) {
 	if testing.Short() {
 		t.Skip("makes millions of calls")
 	}
-	const comparisons = 200
+	comparisons := tier.Size(20, 200)
 	for name, tt := range map[string]struct {
 		slower      float64
 		least, most int // comparisons that find a difference
-	}{"same": {1, 0, 10}, "tenth": {1.1, 180, 200}} {
+	}{"same": {1, 0, comparisons / 20}, "tenth": {1.1, comparisons * 9 / 10, comparisons}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := 0

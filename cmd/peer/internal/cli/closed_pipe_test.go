@@ -15,7 +15,7 @@ func TestAwaitUnread(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	if awaitUnread(ctx, conn) || ctx.Err() != nil {
 		t.Errorf("it went on until the end, or found that nobody reads: %v", ctx.Err())

@@ -2,19 +2,21 @@ package cli
 
 import (
 	"context"
-	"net"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/sockets"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
 // dial goes on once the socket is there, and gives up when the peer has.
-func TestDialWaitsForStart(t *testing.T) {
-	t.Parallel()
+func TestDialWaitsForStart(t *testing.T) { bubble.Parallel(t, testDialWaitsForStart) }
+
+func testDialWaitsForStart(t *testing.T) {
 	c := &Console{Home: t.TempDir(), Timeout: time.Second}
 	home, err := bootstrap.OpenHome(c.Home)
 	if err != nil {
@@ -34,10 +36,9 @@ func TestDialWaitsForStart(t *testing.T) {
 	if _, err := c.Dial(short); err == nil || asError(err).Code != client.CodeTimeout {
 		t.Errorf("while the peer starts: %v", err)
 	}
-	l, err := net.Listen("unix", filepath.Join(c.Home, client.SocketName))
-	if err != nil {
-		t.Skip("no socket in the folder for temporary files:", err)
-	}
+	socket := filepath.Join(c.Home, client.SocketName)
+	l, err := sockets.Mounted(socket).Listen("unix", socket)
+	wait.NoError(t, err)
 	go func() {
 		if conn, err := l.Accept(); err == nil {
 			conn.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/cmd/peer/internal/cli"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -47,9 +48,7 @@ func TestDemoSlow(t *testing.T) {
 
 // TestDemoAfterStory is a visitor: the doctor finds nothing about the set-up, and the first kill takes no key, though it hits the lock's holder.
 func TestDemoAfterStory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a ring")
-	}
+	tier.Real(t) // in virtual time its tasks take no time, so nobody steals one
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
