@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // record returns the record of a peer that is listed.
@@ -15,9 +17,7 @@ func (o *Roster) record(id PeerID) *Record {
 // If fingers began at positions that stand close together, or led to positions that have no fingers
 // themselves, it would take more than half of log2 N requests.
 func TestHops(t *testing.T) {
-	if testing.Short() {
-		t.Skip("stands a thousand peers of a ring of 20,000")
-	}
+	tier.Long(t)
 	const peers, positions, looks = 20_000, 8, 200
 	o := NewRoster()
 	for i := range peers {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/model"
 )
 
@@ -12,7 +13,7 @@ import (
 // deaths have died as well. Still every peer hears of every death, or finds it out.
 func TestHalfKilled(t *testing.T) {
 	const n, within = 120, 30 * time.Second
-	for seed := uint64(1); seed <= 3; seed++ {
+	for seed := uint64(1); seed <= tier.Size[uint64](1, 3); seed++ {
 		w := model.NewWorld(chord.Config{VerifyPeers: 8, SmallRing: -1, SuccessorPeers: 16}, seed)
 		for range n {
 			w.Add([]uint32{0, 1, 2, 3})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/netsim/model"
 )
 
@@ -15,9 +16,6 @@ func TestMutantsAreCaught(t *testing.T) {
 	for _, mutant := range chord.Mutants {
 		t.Run(mutant.Name, func(t *testing.T) {
 			t.Parallel()
-			if mutant.Slow && testing.Short() {
-				t.Skip("a few seconds")
-			}
 			for seed := mutant.From; seed < mutant.From+within; seed++ {
 				_, err := model.Schedule{Seed: seed, Each: mutant.Plant}.Run()
 				if errors.Is(err, model.ErrViolation) {
@@ -36,7 +34,7 @@ func TestMutantsAreCaught(t *testing.T) {
 // TestLocalInvariants checks the state of every core throughout a few
 // schedules of each kind.
 func TestLocalInvariants(t *testing.T) {
-	for seed := uint64(1); seed <= 8; seed++ {
+	for seed := uint64(1); seed <= tier.Size[uint64](2, 8); seed++ {
 		s := model.Schedule{Seed: seed, Rough: seed%2 == 0}
 		s.AfterCall = func(r *chord.Ring) error { return r.Check() }
 		if _, err := s.Run(); err != nil {

@@ -70,13 +70,14 @@ func TestRegisterRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := RegisterOf(v)
+	whole := cmp.Comparer(bytes.Equal) // byte by byte, cmp takes seconds
 	want := r
 	want.Promised = want.Accepted
-	if diff := cmp.Diff(want, got); err != nil || diff != "" {
+	if diff := cmp.Diff(want, got, whole); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
 	r.Promised.Counter++
-	if again := r.Record("jobs/7"); !cmp.Equal(rec, again) {
+	if again := r.Record("jobs/7"); !cmp.Equal(rec, again, whole) {
 		t.Error("a promise changes the record")
 	}
 	for name, spoil := range map[string]func(*Record){

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // eldersModel runs a schedule in which new peers hold copies before they vote, half of them with
@@ -32,7 +33,8 @@ func TestModelElders(t *testing.T) {
 		}
 	}
 	t.Logf("%d schedules did:\n%s", *modelSchedules, lines(total))
-	for _, what := range []string{"moves settled", "moves aborted", "horizons raised", "copies taken back", "rests while open"} {
+	rare := tier.Size(nil, []string{"copies taken back"})
+	for _, what := range append(rare, "moves settled", "moves aborted", "horizons raised", "rests while open") {
 		if total[what] == 0 {
 			t.Errorf("no schedule did any: %s", what)
 		}

@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-var modelFences = flag.Int("model.fences", 40, "number of schedules in which a namespace is fenced off that the model runs")
+var modelFences = flag.Int("model.fences", tier.Size(10, 40), "number of schedules in which a namespace is fenced off that the model runs")
 
 // The namespace that is fenced off while others write to it.
 const (

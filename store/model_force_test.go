@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-var modelForces = flag.Int("model.forces", 40, "number of schedules in which a majority dies for good that the model runs")
+var modelForces = flag.Int("model.forces", tier.Size(10, 40), "number of schedules in which a majority dies for good that the model runs")
 
 // force is what becomes of a shard most of whose voters die for good.
 type force struct {

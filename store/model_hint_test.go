@@ -8,9 +8,10 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-var modelHints = flag.Int("model.hints", 30, "number of histories with sloppy writes and hints that the model runs")
+var modelHints = flag.Int("model.hints", tier.Size(6, 30), "number of histories with sloppy writes and hints that the model runs")
 
 const (
 	hintKeep     = 2500 * time.Millisecond // how long a hint is kept
@@ -276,10 +277,11 @@ func TestModelHints(t *testing.T) {
 		}
 	}
 	t.Logf("%d schedules did:\n%s", *modelHints, lines(total))
-	for _, what := range []string{
+	rare := tier.Size(nil, []string{"hints expired"})
+	for _, what := range append(rare,
 		"sloppy writes by hints", "sloppy writes failed", "sloppy writes that voters took", "hints handed over",
-		"hints refused", "hints kept on", "hints expired", "dead records reclaimed", "disks lost", "moves settled",
-	} {
+		"hints refused", "hints kept on", "dead records reclaimed", "disks lost", "moves settled",
+	) {
 		if total[what] == 0 {
 			t.Errorf("no schedule did any: %s", what)
 		}

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-var modelDeletes = flag.Int("model.deletes", 50, "number of histories of deletes, splits, returns and retired peers that the model runs")
+var modelDeletes = flag.Int("model.deletes", tier.Size(8, 50), "number of histories of deletes, splits, returns and retired peers that the model runs")
 
 // wall draws how far a peer's clock is off, in ms.
 func (w *world) wall() int64 {

@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var (
 	modelSeed      = flag.Uint64("model.seed", 0, "run the model with this seed alone and print its transcript")
-	modelSchedules = flag.Int("model.schedules", 50, "number of schedules that the model runs")
+	modelSchedules = flag.Int("model.schedules", tier.Size(10, 50), "number of schedules that the model runs")
 )
 
 const (

@@ -10,11 +10,12 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var (
 	seatTable = flag.Bool("seats.table", false, "print the table of docs/figures.md, which takes some minutes")
-	seatSeeds = flag.Int("seats.seeds", 1000, "worlds that the trial of elders plays")
+	seatSeeds = flag.Int("seats.seeds", tier.Size(60, 1000), "worlds that the trial of elders plays")
 )
 
 // boxes adds peers that never stop.
@@ -181,7 +182,7 @@ func TestEldersTrialCatchesMutants(t *testing.T) {
 		w.boxes(4)
 		w.nightly()
 		w.after(time.Hour, func() { w.visitors(15, w.pareto(time.Hour)) })
-		w.run(4 * 24 * time.Hour)
+		w.run(tier.Size[time.Duration](2, 4) * 24 * time.Hour)
 		return w.total.lost / w.total.time
 	}
 	if sound, forgetful := restarts(seatsSound), restarts(seatsForgetAges); sound > 0.01 || forgetful < 3*sound+0.02 {
@@ -212,7 +213,7 @@ func TestFirstVotersOfNewcomer(t *testing.T) {
 // Some peers go by the ring's order alone, as releases without elders do. The others do not
 // undo for ever what those decide: once nobody comes or goes, all shards come to rest.
 func TestMixedRulesComeToRest(t *testing.T) {
-	for seed := uint64(1); seed <= 60; seed++ {
+	for seed := uint64(1); seed <= tier.Size[uint64](10, 60); seed++ {
 		w := newSeatWorld(seed, 4, 1+int(seed%5))
 		w.old = func(p *seatPeer) bool { return (p.voter.Incarnation*0x9e3779b97f4a7c15+seed)>>40&1 == 0 }
 		w.boxes(w.rng.IntN(6))

@@ -4,12 +4,15 @@ import (
 	"encoding/json"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestAheadChangesNothing compares runs in which one goroutine does all with such in which
 // others call the cores ahead of their turn: the reports, with every count of messages
 // and bytes, are the same.
 func TestAheadChangesNothing(t *testing.T) {
+	tier.Long(t)
 	const brief = 4 * time.Second
 	for name, s := range map[string]Settings{
 		"fingers":  {Peers: 300, Formed: true, FingersOnly: true, Duration: brief, Lookups: 200},

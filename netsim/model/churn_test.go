@@ -3,15 +3,15 @@ package model
 import (
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestChurnCosts lets peers come and go, with sessions of two minutes in the mean:
 // lookups find the owners all the same, and maintenance costs no more than it does today: 2,275
 // and 1,020 bytes a second.
 func TestChurnCosts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a few seconds")
-	}
+	tier.Long(t)
 	for _, c := range []struct {
 		name    string
 		fingers bool

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // sum adds up what the cores that run have counted.
@@ -33,12 +34,9 @@ func (w *World) trustful() bool {
 	return true
 }
 
-// TestLossEvictsNobody loses one message in twenty for an hour.
+// TestLossEvictsNobody loses one message in twenty for up to an hour.
 func TestLossEvictsNobody(t *testing.T) {
-	lasts := time.Hour
-	if testing.Short() {
-		lasts = 5 * time.Minute
-	}
+	lasts := tier.Size(5*time.Minute, time.Hour)
 	w := formed(t, 10, 4, 3*time.Second)
 	w.Net.Loss = 0.05
 	if err := w.Run(lasts); err != nil {

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestLargerThanTables has more peers than their tables hold: the ring forms, peers keep
 // neighbours and fingers, lookups find the owner in a few steps, and lists are right again
 // after peers have died.
 func TestLargerThanTables(t *testing.T) {
+	tier.Long(t)
 	const peers, table = 80, 60
 	rep := &Report{}
 	x := newExperiment(chord.Config{TableSize: table}, Settings{Peers: peers, Positions: 4, Seed: 1, Lookups: 20}.withDefaults(), rep)

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Peers that lie mislead lookups that believe whoever they ask, and hardly any that do not.
 func TestLiars(t *testing.T) {
+	tier.Long(t)
 	run := func(s Settings) LookupReport {
 		t.Helper()
 		s.Peers, s.Seed, s.Positions, s.Liars, s.Duration = 80, 1, 4, 0.2, 20*time.Second

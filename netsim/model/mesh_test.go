@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestHealingNeedsNoMesh splits a ring of 100 for a minute: it becomes one again without most of those
 // that were apart talking with each other. On real hosts each pair that does makes a handshake.
 func TestHealingNeedsNoMesh(t *testing.T) {
+	tier.Long(t)
 	const peers = 100
 	x := stood(t, peers, 8, 0)
 	x.let(t, 30*time.Second)

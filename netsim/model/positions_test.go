@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestPositionsShareMaintenance compares what peers at rest send by their number of
 // positions, which makes hardly a difference: what one asks another of all its positions
 // travels in one message, and those before the positions of a peer take turns.
 func TestPositionsShareMaintenance(t *testing.T) {
+	tier.Long(t)
 	const span = 2 * time.Minute
 	for _, c := range []struct {
 		name         string

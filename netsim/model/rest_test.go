@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestRest leaves a large ring in peace until its slots rest, and then stops peers
 // without any evidence: lists are right again nearly as soon as if nobody had rested,
 // which takes 20.2 s with tables and 22.0 s without, in the mean.
 func TestRest(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		name  string
 		table int
@@ -51,6 +53,7 @@ func TestRest(t *testing.T) {
 // lists are right after 27 s with tables and 30 s without, in the mean, instead of 20 s and 22 s;
 // after that nobody is slow any more.
 func TestStill(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		name  string
 		table int

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestSmallTable forms rings that are larger than the tables of their peers, one of which
 // holds even less than the lists of a peer name: lists leave nobody out all the same, also
 // after crashes, and lookups find the owners.
 func TestSmallTable(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct{ table, peers, positions int }{{20, 40, 4}, {40, 60, 8}} {
 		wrong, ended := 0, 0
 		w := NewWorld(chord.Config{TableSize: c.table}, 1)

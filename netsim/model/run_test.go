@@ -6,6 +6,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestRunLookups(t *testing.T) {
@@ -42,6 +44,7 @@ func TestRunRepeats(t *testing.T) {
 // TestRunStops ends the context in the middle of a virtual second that has a million
 // lookups, or while the peers of a large ring are made to stand.
 func TestRunStops(t *testing.T) {
+	tier.Real(t)
 	for _, s := range []Settings{
 		{Peers: 4, Formed: true, Lookups: MaxLookups, Duration: time.Hour},
 		{Peers: 50_000, Formed: true},
@@ -58,7 +61,8 @@ func TestRunStops(t *testing.T) {
 }
 
 func TestSplitHeals(t *testing.T) {
-	for _, c := range []struct{ peers, rings int }{{24, 2}, {40, 4}} {
+	splits := []struct{ peers, rings int }{{24, 2}, {40, 4}}
+	for _, c := range tier.Size(splits[:1], splits) {
 		rep, err := Run(t.Context(), Settings{
 			Peers: c.peers, Rings: c.rings, Seed: 3, Positions: 4, Lookups: 5,
 			Split: 2 * time.Minute, Churn: 20 * time.Minute, Duration: 3 * time.Minute,

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var (
@@ -17,10 +18,10 @@ var (
 
 // TestCleanSchedules checks the invariant after every step. A seed that fails is
 // printed with the command that replays it.
-func TestCleanSchedules(t *testing.T) { playSchedules(t, 25, false) }
+func TestCleanSchedules(t *testing.T) { playSchedules(t, tier.Size(5, 25), false) }
 
 // TestRoughSchedules checks that rings that were mistreated become whole.
-func TestRoughSchedules(t *testing.T) { playSchedules(t, 15, true) }
+func TestRoughSchedules(t *testing.T) { playSchedules(t, tier.Size(5, 15), true) }
 
 // A joiner that was a member before may be told of the sender by a reference to a record
 // that it holds.
@@ -93,9 +94,6 @@ func TestSoakSchedules(t *testing.T) {
 func playSchedules(t *testing.T, n int, rough bool) {
 	if *schedules > 0 {
 		n = *schedules
-	}
-	if testing.Short() {
-		n = min(n, 5)
 	}
 	var sum Done
 	for i := range n {

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestSlander has one member of a ring in which others are believed tell a few that a
 // tenth of the peers have died, and again in a minute. All live, all are told, and all look
 // for themselves.
 func TestSlander(t *testing.T) {
+	tier.Long(t)
 	const peers, victims, told = 320, 32, 8
 	for _, c := range []struct {
 		name string

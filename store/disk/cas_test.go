@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -49,7 +50,7 @@ func TestCASTwin(t *testing.T) {
 	eachEngine(t, func(t *testing.T, h *home) {
 		n := 0
 		rapid.Check(seeded.Rapid(t), func(r *rapid.T) {
-			if n++; n > 3 && h.o.Engine != Memory {
+			if n++; n > tier.Size(1, 3) && h.o.Engine != Memory {
 				return
 			}
 			h := &home{t: t, dir: t.TempDir(), o: h.o}

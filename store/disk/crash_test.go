@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -107,9 +108,13 @@ func startChild(t *testing.T, engine Engine, dir, does string) (*exec.Cmd, *bufi
 }
 
 // What was acknowledged before kill -9 is there afterwards, kill after kill.
-func TestKill(t *testing.T) { testKill(t, 3) }
+func TestKill(t *testing.T) {
+	tier.Real(t)
+	testKill(t, 3)
+}
 
 func TestSoakKill(t *testing.T) {
+	tier.Real(t)
 	soak(t)
 	testKill(t, 100)
 }
@@ -172,6 +177,7 @@ func testKill(t *testing.T, rounds int) {
 
 // A folder that another process holds names the process.
 func TestLockedByProcess(t *testing.T) {
+	tier.Real(t)
 	h := &home{t: t, dir: t.TempDir(), o: Options{}}
 	cmd, lines, _ := startChild(t, Badger4, h.dir, "writes")
 	go func() {

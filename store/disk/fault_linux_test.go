@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestReadOnly(t *testing.T) {
@@ -281,6 +283,7 @@ func enlarge(t *testing.T, dir string) {
 // On a full disk a store does not open, and one that is open closes as a crash
 // would close it, since there is no room to tidy up. Nothing is lost.
 func TestCloseOnFullDisk(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	for _, engine := range []Engine{Badger4, Badger} {
 		t.Run(string(engine), func(t *testing.T) {

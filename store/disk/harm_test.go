@@ -14,11 +14,12 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk/disktest"
 )
 
-var harms = flag.Int("harms", 30, "how often TestHarmed harms a folder, for each engine")
+var harms = flag.Int("harms", tier.Size(6, 30), "how often TestHarmed harms a folder, for each engine")
 
 // Whatever file of a folder has a bit flipped, or its end cut off: the store says what is
 // wrong and does not open, or what it serves is what was written.

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -44,7 +45,7 @@ func TestJournalGolden(t *testing.T) {
 func TestJournalTorn(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
-		t.Skip("loses the power a thousand times")
+		t.Skip("loses the power hundreds of times")
 	}
 	const size, sector = 4096, 64
 	rng := rand.New(rand.NewPCG(1, 0))
@@ -56,7 +57,8 @@ func TestJournalTorn(t *testing.T) {
 	defer func() { j.close() }()
 	written := make(map[uint64][]op)
 	kept, turns, torn, whole := uint64(0), 0, 0, 0
-	for round := range 1000 {
+	rounds := tier.Size(200, 1000)
+	for round := range rounds {
 		var ops []op
 		for i := range rng.IntN(4) {
 			o := op{key: fmt.Sprint("/", i)}
@@ -128,7 +130,7 @@ func TestJournalTorn(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d turns, %d torn frames, %d whole", turns, torn, whole); turns < 30 || torn < 100 || whole < 100 {
+	if t.Logf("%d turns, %d torn frames, %d whole", turns, torn, whole); turns < 3*rounds/100 || torn < rounds/10 || whole < rounds/10 {
 		t.Error("that is few")
 	}
 }

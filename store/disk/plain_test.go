@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -85,7 +87,7 @@ func TestPlainValuesTwin(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
 			h := &home{t: t, dir: t.TempDir(), o: Options{Engine: Badger4, Shards: testShards, Segment: 128 << 10, noJournal: noJournal}}
 			s, want, most := h.open(), make(map[string][]byte), int64(0)
-			for step := range 400 {
+			for step := range tier.Size(100, 400) {
 				var writes []Write
 				for range 1 + rng.IntN(8) {
 					key := string("lsv"[rng.IntN(3)]) + string(rune('a'+rng.IntN(20)))
@@ -185,11 +187,7 @@ func TestPlainValuesGiveRoomBack(t *testing.T) {
 			h.writePlain(s, Write{Key: key(i), Value: nil})
 		}
 	}
-	for begun := time.Now(); h.plainBytes() > 3*64<<10; time.Sleep(time.Millisecond) {
-		if time.Since(begun) > time.Minute {
-			t.Fatalf("%d bytes are left", h.plainBytes())
-		}
-	}
+	wait.Holds(t, func() bool { return h.plainBytes() <= 3*64<<10 }, func() string { return fmt.Sprint(h.plainBytes(), " bytes are left") })
 	h.wantPlain(s, want)
 }
 
@@ -213,8 +211,9 @@ func TestPlainSegmentsAllLost(t *testing.T) {
 
 // Values with long keys are garbage only once they are replaced or removed. The collector then moves the others, also
 // beside batches of the largest size, and comes to an end.
-func TestPlainValuesWithLongKeys(t *testing.T) {
-	t.Parallel()
+func TestPlainValuesWithLongKeys(t *testing.T) { bubble.Run(t, testPlainValuesWithLongKeys) }
+
+func testPlainValuesWithLongKeys(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds or more under the race detector")
 	}

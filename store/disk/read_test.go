@@ -3,8 +3,8 @@ package disk
 import (
 	"errors"
 	"testing"
-	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -22,10 +22,8 @@ func TestTryViewDoesNotWait(t *testing.T) {
 		c, opened := &committer{s: s, engine: s.engine}, make(chan error, 1) // the one of s belongs to its goroutine
 		s.mu.RLock()                                                         // a read that is under way holds up the reopening
 		go func() { opened <- c.reopen(failed) }()
-		err := look()
-		for end := time.Now().Add(10 * time.Second); err == nil && time.Now().Before(end); err = look() {
-			time.Sleep(time.Millisecond)
-		}
+		var err error
+		wait.For(t, "the reopening begins", func() bool { err = look(); return err != nil })
 		s.mu.RUnlock()
 		if !errors.Is(err, want) {
 			t.Errorf("while it is opened: %v, want %v", err, want)

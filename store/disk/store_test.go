@@ -17,7 +17,10 @@ import (
 	ds "github.com/ipfs/go-datastore"
 	"pgregory.net/rapid"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -41,7 +44,7 @@ type home struct {
 
 func (h *home) open() *Store {
 	h.t.Helper()
-	h.o.closeWithin = orDefault(h.o.closeWithin, time.Minute) // other tests keep the disk busy
+	h.o.closeWithin = orDefault(h.o.closeWithin, wait.Patience) // other tests keep the disk busy
 	s, err := Open(h.t.Context(), h.dir, h.o)
 	if err != nil {
 		h.t.Fatal(err)
@@ -350,7 +353,9 @@ func (e slowToClose) Close() error {
 }
 
 // A store whose disk is slow gives up waiting, and keeps its folder locked until all is written.
-func TestCloseGivesUp(t *testing.T) {
+func TestCloseGivesUp(t *testing.T) { bubble.Run(t, testCloseGivesUp) }
+
+func testCloseGivesUp(t *testing.T) {
 	h := valueLogHome(t, Badger4)
 	h.o.closeWithin = 10 * time.Millisecond
 	written := make(chan struct{})
@@ -388,10 +393,8 @@ func TestCloseGivesUp(t *testing.T) {
 
 // What Badger 1.6 keeps of old values is collected though no process writes much.
 func TestBadgerCollectsAcrossLives(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("writes 170 MiB")
-	}
 	h := &home{t: t, dir: t.TempDir(), o: Options{Engine: Badger, Shards: testShards, NoSync: true}}
 	for life := range 7 {
 		s := h.open()

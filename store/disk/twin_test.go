@@ -3,6 +3,7 @@ package disk
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 )
 
@@ -20,13 +22,7 @@ type twin map[string]held
 
 // Whatever is stored, removed, dropped, closed and crashed, the store holds what
 // a map would, in order, and its totals are those of a slow count.
-func TestTwin(t *testing.T) {
-	if testing.Short() {
-		testTwin(t, 1)
-	} else {
-		testTwin(t, 3)
-	}
-}
+func TestTwin(t *testing.T) { testTwin(t, tier.Size(1, 3)) }
 
 func TestSoakTwin(t *testing.T) {
 	soak(t)
@@ -148,6 +144,9 @@ func (w twin) check(r *rapid.T, s *Store) {
 	}
 	for i := range trees {
 		err := s.Tree(r.Context(), store.ShardID(i), func(got *store.Tree) {
+			if reflect.DeepEqual(trees[i].Node(0), got.Node(0)) {
+				return // cmp takes many times as long
+			}
 			if diff := cmp.Diff(trees[i].Node(0), got.Node(0), cmpopts.EquateEmpty()); diff != "" {
 				r.Fatalf("tree of shard %d (-want +got):\n%s", i, diff)
 			}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store"
 )
@@ -138,7 +139,7 @@ func TestValueLogSteps(t *testing.T) {
 			seen[step]++
 			n, now := seen[step], state{"", step, maps.Clone(held)}
 			mu.Unlock()
-			if n > 12 || n%2 == 0 {
+			if n > tier.Size(3, 12) || n%2 == 0 {
 				return nil
 			}
 			now.dir = t.TempDir()
@@ -197,6 +198,9 @@ func TestValueLogSteps(t *testing.T) {
 // A disk that is full at any step: the write is refused and nothing is lost, and writes go on when
 // there is space.
 func TestValueLogFullDisk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds under the race detector")
+	}
 	t.Parallel()
 	for _, step := range []string{"begin", "append", "flush", "commit"} {
 		t.Run(step, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // finish takes the steps of a long deletion, and returns how many.
@@ -292,10 +293,8 @@ func TestLongestValue(t *testing.T) {
 // One transaction puts very many keys, and another reads and deletes them. No step has much in memory, the revision comes in pages, and a
 // duplicate gets the whole answer.
 func TestManyKeys(t *testing.T) {
+	tier.Long(t)
 	keys := 40_000
-	if testing.Short() {
-		t.Skip("takes seconds under the race detector")
-	}
 	b := newRealBench(t)
 	ops := make([]Op, keys)
 	for i := range ops {

@@ -3,12 +3,14 @@ package mvcc
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // entry returns the key of an entry of a queue. A lock's waiters have no order, unlike the children of a node.
@@ -184,7 +186,11 @@ func TestSurveyPassesDamage(t *testing.T) {
 
 // TestTwin has too few keys for counts to split and merge often. Here they do, and reads still answer as the twin does.
 func TestTwinWithManyKeys(t *testing.T) {
+	left := tier.Size(15, math.MaxInt) // of rapid's cases
 	rapid.Check(seeded.Rapid(t), func(rt *rapid.T) {
+		if left--; left < 0 {
+			return
+		}
 		b, w := newBench(t), newTwin()
 		g := commands{rt, w}
 		key := func() []byte { return fmt.Appendf(nil, "%02d", g.number("key", 0, 60)) }

@@ -23,15 +23,22 @@ const (
 
 // The model notices when a rule is broken.
 func TestBreaches(t *testing.T) {
-	for name, b := range map[string]breach{
-		"messages of any epoch": noEpochs, "settled without a marker": noMarker, "a leader that skipped a configuration": keepsLeading,
-		"answers before the sync": answersEarly, "votes that are not written": writesNoTerm,
-		"a log cut before its effects are on disk":           cutsEarly,
-		"a peer that returns after a force with what it had": keepsLost, "a force that jumps behind what it found in the log": jumpsLate,
+	for name, c := range map[string]struct {
+		breach breach
+		from   uint64 // the seed to begin with: one that is known to show it
+	}{
+		"messages of any epoch":                              {noEpochs, 772},
+		"settled without a marker":                           {noMarker, 1},
+		"a leader that skipped a configuration":              {keepsLeading, 442},
+		"answers before the sync":                            {answersEarly, 6},
+		"votes that are not written":                         {writesNoTerm, 448},
+		"a log cut before its effects are on disk":           {cutsEarly, 8},
+		"a peer that returns after a force with what it had": {keepsLost, 10},
+		"a force that jumps behind what it found in the log": {jumpsLate, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range seeded.Series(1, 20000) {
-				if _, err := run(t, seed, b); err != nil {
+			for seed := range seeded.Series(c.from, 20000) {
+				if _, err := run(t, seed, c.breach); err != nil {
 					t.Logf("seed %d: %v", seed, err)
 					return
 				}

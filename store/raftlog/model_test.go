@@ -12,10 +12,11 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
 )
 
-var schedules = flag.Int("schedules", 400, "seeded schedules of the model")
+var schedules = flag.Int("schedules", tier.Size(80, 400), "seeded schedules of the model")
 
 // peer is one replica of the model: what it has on disk, and a group that would not survive a crash.
 type peer struct {
