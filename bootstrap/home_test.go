@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func openHome(t *testing.T, dir string) *Home {
@@ -57,6 +58,7 @@ const holdHome = "CHORUS_TEST_HOLD_HOME"
 
 // A process that was killed does not keep its home.
 func TestHomeAfterKill(t *testing.T) {
+	tier.Real(t)
 	if dir := os.Getenv(holdHome); dir != "" {
 		if _, err := OpenHome(dir); err != nil {
 			t.Fatal(err)

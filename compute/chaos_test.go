@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // chaos plays one seeded schedule: peers that crash, come back, pause, lose
@@ -221,11 +222,7 @@ func (m *sim) settleDown() {
 }
 
 func TestChaos(t *testing.T) {
-	n := uint64(40)
-	if testing.Short() {
-		n = 10
-	}
-	for seed := range n {
+	for seed := range tier.Size[uint64](10, 40) {
 		chaos(t, seed)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // needing returns a job of n tasks of work/v1 with needs.
@@ -330,11 +331,7 @@ func fitChaos(t testing.TB, seed uint64) {
 }
 
 func TestFitChaos(t *testing.T) {
-	n := uint64(40)
-	if testing.Short() {
-		n = 10
-	}
-	for seed := range n {
+	for seed := range tier.Size[uint64](10, 40) {
 		fitChaos(t, seed)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // liar makes up messages that are well formed and false: they name tasks, jobs,
@@ -186,11 +187,7 @@ func TestGivenTwice(t *testing.T) {
 // goes on. (What liars say about tasks can come true: peers of a ring are
 // trusted with results.)
 func TestHostile(t *testing.T) {
-	n := uint64(200)
-	if testing.Short() {
-		n = 50
-	}
-	for seed := range n {
+	for seed := range tier.Size[uint64](50, 200) {
 		hostile(t, seed)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // mutants are mistakes that the tests must notice: each replaces one piece of
@@ -165,6 +167,7 @@ var mutants = []struct{ name, file, old, new string }{
 
 // TestMutants plants each mutant and runs the short tests, which must fail.
 func TestMutants(t *testing.T) {
+	tier.Real(t)
 	if os.Getenv("CHORUS_MUTANTS") == "" {
 		t.Skip("builds the package once for each mutant; set CHORUS_MUTANTS")
 	}
@@ -196,8 +199,8 @@ func TestMutants(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		cmd := exec.Command("go", "test", "-overlay", overlay, "-short", "-vet=off", "-timeout", "60s", ".")
-		cmd.Env = append(os.Environ(), "CHORUS_MUTANTS=")
+		cmd := exec.Command("go", "test", "-overlay", overlay, "-short", "-failfast", "-vet=off", "-timeout", "60s", ".")
+		cmd.Env = append(os.Environ(), "CHORUS_MUTANTS=", tier.Variable+"=")
 		out, err := cmd.CombinedOutput()
 		switch {
 		case bytes.Contains(out, []byte("build failed")):

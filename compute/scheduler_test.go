@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestOnePeer(t *testing.T) {
@@ -26,7 +27,7 @@ func TestOnePeer(t *testing.T) {
 }
 
 func TestSpreads(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.Size[uint64](2, 20) {
 		m := newSim(t, seed)
 		m.addN(5, Config{})
 		m.run(5*time.Second, nil)
@@ -66,7 +67,7 @@ func TestQuiet(t *testing.T) {
 }
 
 func TestCrashes(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range tier.Size[uint64](5, 30) {
 		m := newSim(t, seed)
 		m.jitter = 10 * time.Millisecond
 		m.addN(6, Config{Slots: 2})

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // greedy has a peer steal from others without end. It acknowledges what it gets, or does not,
@@ -98,7 +99,7 @@ func TestShunned(t *testing.T) {
 // they may not run.
 func TestHonestAreNotBlamed(t *testing.T) {
 	taken := 0
-	for seed := range uint64(30) {
+	for seed := range tier.Size[uint64](8, 30) {
 		m := newSim(t, seed)
 		m.every = 100
 		n := 3 + m.rng.IntN(4)
@@ -131,7 +132,7 @@ func TestHonestAreNotBlamed(t *testing.T) {
 // Whose owner, or worker, is cut off again and again goes on with a job: each time costs what it takes, not
 // twice as much as the time before.
 func TestCutOffAgainAndAgain(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.Size[uint64](4, 20) {
 		m := newSim(t, seed)
 		m.every = 10
 		m.add("owner", Config{Slots: -1})

@@ -10,19 +10,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Each program prints what its reader expects, and could be copied into another module.
 func TestPrograms(t *testing.T) {
-	if testing.Short() {
-		t.Skip("links programs")
-	}
+	tier.Real(t)
 	dir := t.TempDir()
-	// Without tables for debuggers the linker needs half of the time.
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", dir, "./...").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name+".txt")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -31,7 +27,7 @@ func TestPrograms(t *testing.T) {
 		return path
 	}
 	song := file("song", "Row, row, row\nyour boat\n")
-	programs := map[string]struct {
+	cases := map[string]struct {
 		args []string
 		want string // a regular expression
 	}{
@@ -44,19 +40,20 @@ func TestPrograms(t *testing.T) {
 		"kmeans":     {[]string{file("points", "0 0\n0 2\n8 8\n10 8\n\n")}, `\[\{0 1\} \{9 8\}\]\n`},
 	}
 	sources, err := filepath.Glob("*/main.go")
-	if err != nil || len(sources) != len(programs) {
-		t.Fatalf("there are the programs %q (%v), and the test knows %d", sources, err, len(programs))
+	if err != nil || len(sources) != len(cases) {
+		t.Fatalf("there are the programs %q (%v), and the test knows %d", sources, err, len(cases))
 	}
-	for name, p := range programs {
+	for name, p := range cases {
 		t.Run(name, func(t *testing.T) {
 			source, err := os.ReadFile(filepath.Join(name, "main.go"))
 			if err != nil || strings.Contains(string(source), "/internal/") {
 				t.Errorf("cannot be read (%v), or imports an internal package", err)
 			}
+			program := programs.Build(t, name, "./examples/"+name)
 			ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 			defer cancel()
 			var stderr bytes.Buffer
-			cmd := exec.CommandContext(ctx, filepath.Join(dir, name), p.args...)
+			cmd := exec.CommandContext(ctx, program, p.args...)
 			cmd.Stderr = &stderr
 			out, err := cmd.Output()
 			wait.NoError(t, ctx.Err())

@@ -181,6 +181,9 @@ func TestRotate(t *testing.T) {
 
 // Peers that know the same decrees agree, in whatever order they learnt them.
 func TestDecreesConverge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds under the race detector")
+	}
 	people := []who{ada, bob, mallory, person(20), person(21)}
 	second1 := inviterOf(second, ada)
 	all := []Decree{rotate(owner, second), must(InviterOf(adas())), must(InviterOf(second1))}

@@ -121,6 +121,9 @@ func TestRotationPrunes(t *testing.T) {
 
 // Which revocations are kept of too many does not depend on the order in which they come.
 func TestBoundsConverge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds under the race detector")
+	}
 	eve := person(10)
 	full := holds(t, maxByInviter-3, 0, ada).Decrees()
 	var all []Decree

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/window"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestParse(t *testing.T) {
@@ -159,6 +160,7 @@ func engine(t *testing.T) Engine {
 }
 
 func TestAnswer(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	e := engine(t)
 	names := filepath.Join(t.TempDir(), "names.csv")
@@ -269,6 +271,7 @@ func TestAnswer(t *testing.T) {
 }
 
 func TestProve(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	e := engine(t)
 	for _, c := range []struct{ sql, want string }{
@@ -294,6 +297,7 @@ func TestProve(t *testing.T) {
 
 // What is asked in one pass has the same answer window by window.
 func TestOnePass(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	e := engine(t)
 	r := rand.New(rand.NewPCG(1, 1))

@@ -12,6 +12,7 @@ import (
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/compute/window"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestTimes(t *testing.T) {
@@ -126,6 +127,7 @@ func daily(t *testing.T, selected, zone string, o tabular.Options, days ...strin
 
 // A window gives what the same query gives on the whole table, although its own values do not show their type.
 func TestSameAsWholeTable(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	for _, c := range []struct {
 		selected string
@@ -162,6 +164,7 @@ func TestSameAsWholeTable(t *testing.T) {
 
 // Where the whole table would be refused, the event is kept apart or the window fails. No window compares numbers by the alphabet.
 func TestValuesThatDoNotFit(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	for _, c := range []struct {
 		selected   string
@@ -191,6 +194,7 @@ func TestValuesThatDoNotFit(t *testing.T) {
 
 // A joined file is read by the flags of the stream, and a doubt in it is not lost in the copy.
 func TestCopy(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	e := engine(t)
 	file := filepath.Join(t.TempDir(), "prices.csv")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // heap returns how much memory is in use.
@@ -61,7 +63,7 @@ func TestMemory(t *testing.T) {
 		{"large records", 50, func(int) int { return 10 }, func(int) int { return memory/16 - 10 }},
 		{"all sizes", 3_000, func(i int) int { return 4 + i%100 }, func(i int) int { return 1 << (i % 17) }},
 	} {
-		if testing.Short() && test.name != "words" {
+		if test.records > tier.Size(100_000, math.MaxInt) {
 			continue
 		}
 		for _, combine := range []Reducer{nil, each, first} {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 type pair struct{ key, value string }
@@ -143,7 +144,7 @@ func sourceOf(file []byte, p Part) Source {
 // Whatever is added to several sorters, and however often they spill, a merge gives it back in order.
 func TestAgainstTwin(t *testing.T) {
 	r := seeded.Rand(t)
-	for range 30 {
+	for range tier.Size(8, 30) {
 		parts, sorters := 1+r.IntN(5), 1+r.IntN(4)
 		var o Options
 		switch r.IntN(4) {

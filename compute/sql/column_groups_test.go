@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/compute/tabular"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // outcome is a query with its rows, or a part of its error. note is a part of its notes, or "" if it has none.
@@ -48,6 +49,7 @@ func checkOutcomes(t *testing.T, files map[string]string, all []outcome) {
 }
 
 func TestNestedJSONIsNotTakenForStructs(t *testing.T) {
+	tier.Real(t)
 	checkOutcomes(t, map[string]string{
 		"j.jsonl": `{"u":{"n":9,"c":"DE","in":{"x":"a"}},"v":[9,10,2]}` + "\n" + `{"u":{"n":10,"c":"FR"},"v":[1]}` + "\n",
 	}, []outcome{
@@ -68,6 +70,7 @@ func TestNestedJSONIsNotTakenForStructs(t *testing.T) {
 }
 
 func TestColumnsThatMeet(t *testing.T) {
+	tier.Real(t)
 	checkOutcomes(t, map[string]string{
 		"n.csv": "k,v\na,9\nb,10\n", "w.csv": "k,w\nc,none of it\n", "na.csv": "k,v,x\nc,NA,x\n",
 		"usd.csv": "k,v\na,$5\n", "eur.csv": "k,v,x\nb,€5,x\n",
@@ -94,6 +97,7 @@ func TestColumnsThatMeet(t *testing.T) {
 }
 
 func TestEmptyColumnInUnion(t *testing.T) {
+	tier.Real(t)
 	checkOutcomes(t, map[string]string{
 		"full.csv":   "k,n,d,f,day,at,t,b,s\na,9,9.50,1.0e+01,2024-01-15,2024-01-15 10:00:00Z,9:05,true,x\nb,10,10.25,9.0e+00,2023-12-31,2024-01-15 10:00:00+01,10:00,false,y\n",
 		"header.csv": "k,n,d,f,day,at,t,b,s\n",
@@ -109,6 +113,7 @@ func TestEmptyColumnInUnion(t *testing.T) {
 }
 
 func TestRemediesForTypes(t *testing.T) {
+	tier.Real(t)
 	checkOutcomes(t, map[string]string{
 		"f.csv": "day,v,tel,took,even,t\n15.01.2024,1.5,+4930123456,PT9S,PT10S,2024-01-01 23:30:00\n16.01.2024,nan,+123,PT10S,PT20S,2024-01-01 23:00:00Z\n",
 	}, []outcome{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // copier asks the real engine about files in a folder.
@@ -76,6 +77,7 @@ func (c copier) want(query string, o tabular.Options, want string) {
 }
 
 func TestUnreadColumnIsRefusedByValue(t *testing.T) {
+	tier.Real(t)
 	c := newCopier(t)
 	none := tabular.Options{}
 	c.want("-- counts\nselect v, count(*) from 'unread.csv' where v <> 'NA' group by v; -- done", none, "100,1 9,1")
@@ -85,6 +87,7 @@ func TestUnreadColumnIsRefusedByValue(t *testing.T) {
 }
 
 func TestDoubtStaysInCopies(t *testing.T) {
+	tier.Real(t)
 	c := newCopier(t)
 	none := tabular.Options{}
 	c.keep(Ask(t.Context(), c.newQuery("from 'doubt.csv'", "parquet")))
@@ -114,6 +117,7 @@ func TestDoubtStaysInCopies(t *testing.T) {
 }
 
 func TestOptionsSettleACopy(t *testing.T) {
+	tier.Real(t)
 	c := newCopier(t)
 	c.keep(Ask(t.Context(), c.newQuery("from 'doubt.csv'", "parquet")))
 	const least = "select min(v), count(*) from 'copy.parquet'"
@@ -131,6 +135,7 @@ func TestOptionsSettleACopy(t *testing.T) {
 }
 
 func TestDoubtStaysInDurableQuery(t *testing.T) {
+	tier.Real(t)
 	c := newCopier(t)
 	q := c.newQuery("from 'doubt.csv'", "parquet")
 	join, rows := "", filepath.Join(c.folder, "answer.parquet")

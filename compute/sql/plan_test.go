@@ -4,9 +4,12 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestDivide(t *testing.T) {
+	tier.Real(t)
 	q := newQuery(t, "part", "region,amount\nx,1\n")
 	plan, why, err := Divide(t.Context(), q)
 	if err != nil || why != "" || plan == nil || *plan != (Plan{"a.csv", "part of x", "join of x", 3}) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chorus-net/chorus/compute/tabular"
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // lake makes a folder with files, given as names and contents. The content of a Parquet file is the query that has its rows. It returns a
@@ -91,6 +92,7 @@ func wantRows(t *testing.T, q Question, text, want string, partitioned bool) {
 }
 
 func TestParquetFilesDiffer(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	q := lake(t,
 		"p/0.parquet", "select 'x' as amount, 1 as other where false",
@@ -113,6 +115,7 @@ func TestParquetFilesDiffer(t *testing.T) {
 }
 
 func TestNamesAreNoPatterns(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	q := lake(t, "a[1].parquet", "select 1 as v", "a1.parquet", "select 10 as v", "x*.parquet", "select 100 as v", "xy.parquet", "select 1000 as v")
 	wantRows(t, q, "select sum(v) as s from '*.parquet'", "s 1111", true)
@@ -120,6 +123,7 @@ func TestNamesAreNoPatterns(t *testing.T) {
 }
 
 func TestColumnsFromPaths(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	q := lake(t,
 		"s/year=2024/city=New%20York/open=true/a.csv", "v\n1\n", "s/year=999/city=__HIVE_DEFAULT_PARTITION__/open=false/a.csv", "v\n1\n", "s/it's.csv", "v\n5\n",
@@ -148,6 +152,7 @@ func TestColumnsFromPaths(t *testing.T) {
 }
 
 func TestPipes(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	q := lake(t, "a.parquet", "select 4 as v")
 	parquet, err := os.ReadFile(filepath.Join(q.Folder, "a.parquet"))

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/tabular"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Under the name peer-sql this program plays the engine. The query says what it does.
@@ -113,6 +114,7 @@ func newQuery(t *testing.T, text, content string) Question {
 }
 
 func TestAsk(t *testing.T) {
+	tier.Real(t)
 	q := newQuery(t, "answer", "region,amount\nx,1\n")
 	a, err := Ask(t.Context(), q)
 	if err != nil {
@@ -132,6 +134,7 @@ func TestAsk(t *testing.T) {
 
 // A column in doubt is refused if the query works with it, and does no harm otherwise.
 func TestDoubt(t *testing.T) {
+	tier.Real(t)
 	_, err := Ask(t.Context(), newQuery(t, "answer", "region,amount\nx,1\ny,2\nz,unknown\n"))
 	var e *tabular.Error
 	if !errors.As(err, &e) || e.Column != "amount" || e.Line != 4 {
@@ -146,6 +149,7 @@ func TestDoubt(t *testing.T) {
 
 // Whatever becomes of the engine is an error that tells it, and leaves nothing behind.
 func TestEngineFails(t *testing.T) {
+	tier.Real(t)
 	for text, want := range map[string]Kind{"crash": KindInternal, "exhaust": KindMemory, "refuse": KindRefused} {
 		q := newQuery(t, text, "a,b\n1,2\n")
 		_, err := Ask(t.Context(), q)
@@ -164,6 +168,7 @@ func TestEngineFails(t *testing.T) {
 
 // The engine may die while peers work. Then another one goes on, whether they have an answer or not.
 func TestEngineDiesBesidePeers(t *testing.T) {
+	tier.Real(t)
 	for _, fault := range []error{nil, errors.New("no peer is there")} {
 		q := newQuery(t, "answer", "a,b\n1,2\n")
 		q.ShareFrom, q.Known = 1, make(memory)
@@ -184,6 +189,7 @@ func TestEngineDiesBesidePeers(t *testing.T) {
 }
 
 func TestQuery(t *testing.T) {
+	tier.Real(t)
 	type total struct {
 		Region string
 		Sum    *float64 `json:"total"`
@@ -218,6 +224,7 @@ func TestQuery(t *testing.T) {
 }
 
 func TestAskEndsWithContext(t *testing.T) {
+	tier.Real(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := Ask(ctx, newQuery(t, "hang", "a,b\n1,2\n")); !errors.Is(err, context.DeadlineExceeded) {
@@ -227,6 +234,7 @@ func TestAskEndsWithContext(t *testing.T) {
 
 // The engine has functions run while it answers, several at a time.
 func TestFunctions(t *testing.T) {
+	tier.Real(t)
 	q := Question{SQL: "function", Engine: engine(t), Cache: t.TempDir(), Out: "csv", Functions: map[string]Function{
 		"upper": {Call: func(_ context.Context, input []byte) ([]byte, error) { return bytes.ToUpper(input), nil }},
 		"other": {Call: func(context.Context, []byte) ([]byte, error) { return nil, errors.New("as asked") }},

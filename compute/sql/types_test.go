@@ -20,6 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // everyType has values of each type of DuckDB that can be a column: as SQL, as the text of a cell, and as JSON. The JSON is the text
@@ -118,6 +119,7 @@ func typesQuery(t *testing.T, without ...string) Question {
 }
 
 func TestEveryTypeIsWritten(t *testing.T) {
+	tier.Real(t)
 	q := typesQuery(t)
 	_, lines := written(t, q, "jsonl")
 	var values, nulls map[string]json.RawMessage
@@ -154,6 +156,7 @@ func TestEveryTypeIsWritten(t *testing.T) {
 
 // A file that a query wrote has the same values, cast to their types.
 func TestEveryTypeReadsBack(t *testing.T) {
+	tier.Real(t)
 	for _, format := range []string{"parquet", "csv", "jsonl"} {
 		q := typesQuery(t)
 		file, _ := written(t, q, format)
@@ -197,6 +200,7 @@ func TestEveryTypeReadsBack(t *testing.T) {
 
 // The rows of a durable query pass through Parquet.
 func TestEveryTypeIsDurable(t *testing.T) {
+	tier.Real(t)
 	q := typesQuery(t, "UNION", "VARIANT")
 	q.Files = newQuery(t, "", "a\n1\n").Files
 	q.SQL += `, ['{"a":1.10}'::json] as list from 'a.csv'`
@@ -222,6 +226,7 @@ func TestEveryTypeIsDurable(t *testing.T) {
 }
 
 func TestParquetRefusesWhatItWouldChange(t *testing.T) {
+	tier.Real(t)
 	for value, want := range map[string]string{
 		"[{'n': '100000000000000000000000000000000000000'::hugeint}]": "more than 38 digits",
 		"'340282366920938463463374607431768211455'::uhugeint":         "more than 38 digits",
@@ -239,6 +244,7 @@ func TestParquetRefusesWhatItWouldChange(t *testing.T) {
 }
 
 func TestJSONHasEachNameOnce(t *testing.T) {
+	tier.Real(t)
 	_, got := written(t, realQuery(t, `select 1 as a, 2 as a, 3 as "A", row(4, '') as a_1, null as n`), "jsonl")
 	if want := `{"a":1,"a_1":2,"A_2":3,"a_1_1":{"v1":4,"v2":""},"n":null}` + "\n"; got != want {
 		t.Errorf("%s, want %s", got, want)
@@ -246,6 +252,7 @@ func TestJSONHasEachNameOnce(t *testing.T) {
 }
 
 func TestQueryKeepsValues(t *testing.T) {
+	tier.Real(t)
 	type inner struct {
 		At   time.Time
 		Rate float32

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/compute/tabular"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // ordinary returns a folder with files that have nothing wrong with them.
@@ -28,6 +29,7 @@ func ordinary(t *testing.T) copier {
 }
 
 func TestOrdinaryQueriesAreAnswered(t *testing.T) {
+	tier.Real(t)
 	c := ordinary(t)
 	for query, want := range map[string]string{
 		"select count(v) from (select o as v from 'nested.jsonl' union all select s from 'nested.jsonl') where v like 'y'": "1",
@@ -53,6 +55,7 @@ func TestOrdinaryQueriesAreAnswered(t *testing.T) {
 }
 
 func TestCopyKeepsAlphabeticalOrder(t *testing.T) {
+	tier.Real(t)
 	c := ordinary(t)
 	c.keep(Ask(t.Context(), c.newQuery("select took, short, coalesce(took, short) as either from 'times.csv' where short <> ''", "parquet")))
 	c.want("select max(either) from 'copy.parquet'", tabular.Options{}, "refused either")
@@ -62,6 +65,7 @@ func TestCopyKeepsAlphabeticalOrder(t *testing.T) {
 }
 
 func TestFieldsTellWhatCellsAre(t *testing.T) {
+	tier.Real(t)
 	c := ordinary(t)
 	type row struct {
 		T, Day, O string

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestTimeZone(t *testing.T) {
+	tier.Real(t)
 	t.Setenv("TZ", "Asia/Tokyo")
 	const query = "select t, t::date as day, month(t) as month, timestamp '2024-07-01 12:00'::timestamptz as noon from (select timestamptz '2024-01-31 23:30:00Z' as t)"
 	for _, c := range []struct{ zone, before, want string }{
@@ -23,6 +26,7 @@ func TestTimeZone(t *testing.T) {
 }
 
 func TestUnknownTimeZone(t *testing.T) {
+	tier.Real(t)
 	for zone, want := range map[string]string{"berlin": "Europe/Berlin", "BST": "abbreviation", "UTC+1": "no", "Mars": "no time zone"} {
 		q := realQuery(t, "select 1")
 		q.TimeZone, q.Out = zone, "csv"
@@ -35,6 +39,7 @@ func TestUnknownTimeZone(t *testing.T) {
 
 // An engine of an earlier release would ignore the zone.
 func TestTimeZoneNeedsAnEngineThatKnowsIt(t *testing.T) {
+	tier.Real(t)
 	q := newQuery(t, "answer", "a\n1\n")
 	q.TimeZone = "Europe/Berlin"
 	if _, err := Ask(t.Context(), q); !errors.Is(err, errOld) {

@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // One table gives the same rows however it is written.
 func TestSpellings(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range tier.Size[uint64](40, 150) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		table, s := orders(rng, 1+rng.IntN(60)), anySpelling(rng)
 		if len(table) == 1 && s.title {
@@ -49,7 +51,7 @@ func TestDamagedCells(t *testing.T) {
 		"a separator less": nil, // these concern what stands beside the cell
 		"a line end less":  nil,
 	}
-	for seed := range uint64(3) {
+	for seed := range tier.Size[uint64](1, 3) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		s := anySpelling(rng)
 		s.encoding, s.lineEnd, s.pack = "utf8", "\n", ""

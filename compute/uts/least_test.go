@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // oracle is a worker that knows how much work is in every task, everywhere and at once.
@@ -123,9 +125,7 @@ func least(root *piece, n, grain int) (steals int, efficiency float64) {
 // TestLeastSteals: how many steals the published small trees take at eight workers however well
 // thieves choose, which is what doc.go says. One in fifty tasks is beyond reach there.
 func TestLeastSteals(t *testing.T) {
-	if testing.Short() {
-		t.Skip("searches millions of nodes")
-	}
+	tier.Long(t)
 	roots, tasks := make(map[string]*piece), make(map[string]int)
 	for name, nodes := range map[string]int{"T1": 4130071, "T3": 4112897} {
 		roots[name], tasks[name] = cut(t, []byte(Trees[name].String()))

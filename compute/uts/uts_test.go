@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // small trees, whose counts the reference implementation gives too.
@@ -14,9 +16,7 @@ var smallTrees = map[string]string{
 }
 
 func TestSearch(t *testing.T) {
-	if testing.Short() {
-		t.Skip("searches millions of nodes")
-	}
+	tier.Long(t)
 	for name, want := range smallTrees {
 		got, err := Trees[name].Search(t.Context())
 		if err != nil || got.String() != want {

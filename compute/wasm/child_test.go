@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -97,6 +98,7 @@ func dyingParent(dir string) {
 }
 
 func TestDiesWithParent(t *testing.T) {
+	tier.Real(t)
 	parent := exec.Command(os.Args[0])
 	parent.Env = append(os.Environ(), parentVariable+"="+t.TempDir())
 	out, err := parent.StdoutPipe()

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/wasm"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Check tells what is wrong with a file before anything else is done with it.
@@ -50,31 +52,18 @@ func ExamplePool() {
 	_ = main
 }
 
-// build builds a module for WASI and keeps it between runs of the tests, with
-// its compiled code beside it. Flags make it a reactor.
+// build builds a module for WASI. The pool keeps its compiled code between runs of the tests. Flags make it a reactor.
 func build(t testing.TB, source string, flags ...string) (pool *wasm.Pool, module []byte) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("compiling a module that Go built takes seconds")
-	}
-	if _, err := exec.LookPath("go"); err != nil {
-		t.Skip("no go tool")
-	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := filepath.Join(cache, "chorus-test-wasm")
-	path := filepath.Join(dir, filepath.Base(source)+".wasm")
-	cmd := exec.Command("go", slices.Concat([]string{"build", "-o", path}, flags, []string{source})...)
-	cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	path := programs.Wasm(t, filepath.Base(source)+".wasm", append(flags, "./"+filepath.Join("compute/wasm", source))...)
 	if module, err = os.ReadFile(path); err != nil {
 		t.Fatal(err)
 	}
-	pool, err = wasm.New(wasm.Config{CacheDir: filepath.Join(dir, "compiled"), Lent: true})
+	pool, err = wasm.New(wasm.Config{CacheDir: filepath.Join(cache, "chorus-test-wasm", "compiled"), Lent: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,6 +76,7 @@ func build(t testing.TB, source string, flags ...string) (pool *wasm.Pool, modul
 }
 
 func TestGoModule(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, module := build(t, "./example/upper")
 	for range 2 {
@@ -104,6 +94,7 @@ func TestGoModule(t *testing.T) {
 const asReactor = "-buildmode=c-shared"
 
 func TestGoReactor(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, module := build(t, "./example/checksum", asReactor)
 	for i := range 3 {
@@ -122,18 +113,21 @@ func TestGoReactor(t *testing.T) {
 // A reactor that a C compiler made, where there is one that can; the modules of package
 // wasmtest have the same form.
 func TestCReactor(t *testing.T) {
+	tier.Real(t)
 	module := compileC(t, "example/reverse/reverse.c", "--target=wasm32", "-O2", "-nostdlib", "-Wl,--no-entry")
 	runsTo(t, module, "desserts", "stressed")
 }
 
 // A program in C with a main, built for WASI, reads its input and writes its output as any other.
 func TestCCommand(t *testing.T) {
+	tier.Real(t)
 	runsTo(t, compileC(t, "testdata/lines.c", "--target=wasm32-wasi", "-O2"), "hello\nbye\n", "5 hello\n3 bye\n")
 }
 
 // Where there is no compiler for C, a module that one made shows that the C library starts and ends: wazero
 // has one among its examples, which writes out the files that it is told to, here none.
 func TestCLibrary(t *testing.T) {
+	tier.Real(t)
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/tetratelabs/wazero").Output()
 	if err != nil {
 		t.Fatal(err)
@@ -176,6 +170,7 @@ func runsTo(t *testing.T, module []byte, input, want string) {
 
 // Whatever a call of a Go reactor leaves behind, the next one is like the first.
 func TestGoReactorKeepsNothing(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, module := build(t, "./testdata/keeper", asReactor)
 	var first string
@@ -196,6 +191,7 @@ func TestGoReactorKeepsNothing(t *testing.T) {
 
 // A module divides its task, and joins what the parts put out.
 func TestGoSpawn(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, module := build(t, "./example/primes", asReactor)
 	runs := 0
@@ -244,6 +240,7 @@ func (s shelf) Put(_ context.Context, key string, value []byte) error {
 }
 
 func TestGoStore(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, module := build(t, "./example/words", asReactor)
 	books := shelf{"books/moby": "Call me Ishmael"}
@@ -260,6 +257,7 @@ func TestGoStore(t *testing.T) {
 // What a module sees is the same each time and everywhere, but for what the
 // seed decides, and nothing of it is the host's.
 func TestSeesNothing(t *testing.T) {
+	tier.Real(t)
 	t.Setenv("CHORUS_TEST_SECRET", "swordfish")
 	pool, module := build(t, "./testdata/probe")
 	run := func(seed [32]byte) string {

@@ -15,10 +15,12 @@ import (
 
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/compute/wasm/batch"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A module that maps and one that adds count words, with many records in one call.
 func TestGoFunctions(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, words := build(t, "./example/mapwords", asReactor)
 	_, sum := build(t, "./example/sum", asReactor)

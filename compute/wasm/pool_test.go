@@ -21,6 +21,8 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -175,6 +177,7 @@ func TestTableBomb(t *testing.T) {
 }
 
 func TestKilledAtDeadline(t *testing.T) {
+	tier.Real(t)
 	p := newPool(t, nil)
 	mustEcho(t, p, "warm up")
 	for _, limit := range []time.Duration{50 * time.Millisecond, 200 * time.Millisecond} {
@@ -189,6 +192,7 @@ func TestKilledAtDeadline(t *testing.T) {
 
 // A run that is killed leaves its log, up to the limit.
 func TestLog(t *testing.T) {
+	tier.Real(t)
 	p := newPool(t, func(c *Config) { c.Children = 2 })
 	for _, test := range []struct {
 		module []byte
@@ -200,8 +204,7 @@ func TestLog(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(test.want), func(t *testing.T) {
 			t.Parallel()
-			// Time enough to say something on a machine that is busy.
-			limits := Limits{Time: 2 * time.Second, Log: 1000}
+			limits := Limits{Time: time.Second, Log: 1000}
 			result, err := p.Run(context.Background(), Request{Module: test.module, Limits: limits})
 			wantKind(t, err, KindTime)
 			if cut := test.want == int(limits.Log); cut != (result.LogDropped > 0) || cut != strings.Contains(string(result.Log), "bytes left out") {

@@ -10,10 +10,12 @@ import (
 
 	"github.com/chorus-net/chorus/compute/wasm"
 	"github.com/chorus-net/chorus/compute/wasm/batch"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // A question in SQL learns what a module emits for each row.
 func TestRows(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	pool, words := build(t, "./example/mapwords", asReactor)
 	_, sum := build(t, "./example/sum", asReactor)

@@ -5,6 +5,8 @@ import (
 	"io"
 	"os"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // This program plays the engine: it says back what it reads, until nothing more comes.
@@ -17,6 +19,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestStart(t *testing.T) {
+	tier.Real(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -42,6 +45,7 @@ func TestStart(t *testing.T) {
 
 // A process that was started early is taken once, and only by its path. What nobody takes ends.
 func TestPrepare(t *testing.T) {
+	tier.Real(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
