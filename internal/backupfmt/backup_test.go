@@ -86,7 +86,7 @@ func TestRoundTrip(t *testing.T) {
 	for _, passphrase := range []string{"", "open sesame"} {
 		file := written(t, passphrase, sample)
 		got, err := readAll(file, passphrase)
-		if diff := cmp.Diff(sample, got); diff != "" || err != nil {
+		if diff := cmp.Diff(sample, got, cmp.Comparer(bytes.Equal)); diff != "" || err != nil {
 			t.Errorf("passphrase %q: %v (-want +got):\n%s", passphrase, err, diff)
 		}
 		if passphrase != "" && bytes.Contains(file, []byte("demo")) {
@@ -156,6 +156,9 @@ func TestMovedBlocks(t *testing.T) {
 }
 
 func TestEncrypted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds under the race detector")
+	}
 	file := written(t, "right", sample)
 	if _, err := readAll(file, "wrong"); !errors.Is(err, ErrPassphrase) {
 		t.Errorf("another passphrase: %v", err)

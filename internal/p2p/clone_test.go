@@ -6,13 +6,17 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
 // Two processes with one identity both learn from a third peer that there is another, and agree on which
 // of them goes on. That peer is told where both are.
-func TestCloneIsFound(t *testing.T) {
+func TestCloneIsFound(t *testing.T) { bubble.Parallel(t, testCloneIsFound) }
+
+func testCloneIsFound(t *testing.T) {
 	key := newKey(t)
 	withKey := func(c *p2p.Config) { c.Key = key }
 	witness, first, second := start(t, nil), start(t, withKey), start(t, withKey)
@@ -52,6 +56,7 @@ func TestCloneIsFound(t *testing.T) {
 
 // A process with two connections to a peer has no clone, nor has one that was started again after a crash.
 func TestNoClone(t *testing.T) {
+	tier.Real(t)
 	key := newKey(t)
 	witness := start(t, quicToo)
 	witness.OnClone(func(s p2p.Sighting) { t.Errorf("saw %+v", s) })

@@ -8,12 +8,14 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
 
 // A stranger that has proven who it is, and then says nothing, does not hold up Close.
 func TestCloseBesideSilentStranger(t *testing.T) {
+	tier.Real(t)
 	eachTransport(t, func(t *testing.T, listen string) {
 		h := start(t, behind(newGate("member"), listen))
 		silent, gone := make(chan struct{}), make(chan error, 1)
@@ -48,6 +50,7 @@ func TestCloseWhileDialling(t *testing.T) {
 
 // A peer that takes no bytes does not hold up Close.
 func TestCloseBesideDeafPeer(t *testing.T) {
+	tier.Real(t)
 	eachTransport(t, func(t *testing.T, listen string) {
 		deaf := start(t, func(c *p2p.Config) { c.Listen = []string{listen} })
 		deaf.Libp2p().SetStreamHandler("/chorus/74657374/call/1", func(network.Stream) {}) // of ring "test"
@@ -68,9 +71,9 @@ func TestCloseBesideDeafPeer(t *testing.T) {
 	})
 }
 
-// What was cast before Close arrives, as long as the other side reads: Cast has promised to write it. Close gives up on one
-// that reads nothing for a second, which happens on a busy machine, too. Then the test is repeated.
+// What was cast before Close arrives, as long as the other side reads: Cast has promised to write it.
 func TestCloseWritesCasts(t *testing.T) {
+	tier.Real(t)
 	eachTransport(t, func(t *testing.T, listen string) {
 		for _, casts := range []struct{ many, size int }{{1, 100}, {16, 800_000}} {
 			var came atomic.Int64
@@ -79,7 +82,7 @@ func TestCloseWritesCasts(t *testing.T) {
 				came.Add(1)
 				return nil, nil
 			})
-			for begun, whole := time.Now(), 0; whole < 5 && time.Since(begun) < patience; {
+			for range 5 {
 				came.Store(0)
 				b := start(t, func(c *p2p.Config) { c.Listen, c.Registry = []string{listen}, r })
 				a := start(t, func(c *p2p.Config) { c.Listen = nil })
@@ -96,11 +99,8 @@ func TestCloseWritesCasts(t *testing.T) {
 				if err := a.Close(); err != nil {
 					t.Error(err)
 				}
-				took, n := time.Since(closing), came.Load()
-				if int(n) == casts.many { // Close has waited for the other side to read them
-					whole++
-				} else if took < time.Second {
-					t.Fatalf("%d of %d casts of %d bytes came, and Close took %v", n, casts.many, casts.size, took)
+				if n := came.Load(); int(n) != casts.many { // Close waits for the other side to read them
+					t.Fatalf("%d of %d casts of %d bytes came, and Close took %v", n, casts.many, casts.size, time.Since(closing))
 				}
 			}
 		}

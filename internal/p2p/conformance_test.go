@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/rpc/rpctest"
@@ -14,6 +15,7 @@ import (
 
 // Calls over bare libp2p streams pass the suite of package rpc.
 func TestConformance(t *testing.T) {
+	tier.Real(t)
 	for name, listen := range map[string]string{"tcp": "/ip4/127.0.0.1/tcp/0", "quic": "/ip4/127.0.0.1/udp/0/quic-v1"} {
 		t.Run(name, func(t *testing.T) {
 			on := func(c *p2p.Config) { c.Listen = []string{listen}; c.DisableKad = true }

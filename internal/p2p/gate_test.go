@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
@@ -245,13 +246,16 @@ func TestAskAdmission(t *testing.T) {
 }
 
 // A stranger that says nothing, or announces more than it may, is dropped.
-func TestAdmissionBounds(t *testing.T) {
-	b := start(t, behind(newGate("member"), "/ip4/127.0.0.1/tcp/0"))
+func TestAdmissionBounds(t *testing.T) { bubble.Parallel(t, testAdmissionBounds) }
+
+func testAdmissionBounds(t *testing.T) {
+	b := start(t, func(c *p2p.Config) { c.Gate = newGate("member") })
+	stranger := bubble.NetworkOf(t).NewHost()
 	parts := strings.Split(b.Addrs()[0], "/")
 	var wg sync.WaitGroup
 	for range 40 { // more than are served at once
 		wg.Go(func() {
-			c, err := net.Dial("tcp", net.JoinHostPort(parts[2], parts[4]))
+			c, err := stranger.Dial(t.Context(), "tcp", net.JoinHostPort(parts[2], parts[4]))
 			if err != nil {
 				t.Error(err)
 				return
@@ -273,7 +277,7 @@ func TestAdmissionBounds(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if _, err := p2p.AskAdmission(t.Context(), newKey(t), addr(b), []byte("after them")); err != nil {
+	if _, err := p2p.AskAdmissionOver(t.Context(), stranger, newKey(t), addr(b), []byte("after them")); err != nil {
 		t.Errorf("afterwards: %v", err)
 	}
 }

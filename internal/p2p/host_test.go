@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
@@ -48,7 +49,7 @@ func registry() *rpc.Registry {
 	return r
 }
 
-// start runs a host on loopback; change may adjust its configuration.
+// start runs a host on loopback, or on the network of the test's bubble. The function change may adjust its configuration.
 func start(t testing.TB, change func(*p2p.Config)) *p2p.Host {
 	t.Helper()
 	cfg := p2p.Config{
@@ -56,6 +57,10 @@ func start(t testing.TB, change func(*p2p.Config)) *p2p.Host {
 		Listen:   []string{"/ip4/127.0.0.1/tcp/0"},
 		Ring:     []byte("test"),
 		Registry: registry(),
+	}
+	if n := bubble.NetworkOf(t); n != nil {
+		host := n.NewHost()
+		cfg.Network, cfg.Listen = host, []string{fmt.Sprintf("/ip4/%s/tcp/4747", host.IP())}
 	}
 	if change != nil {
 		change(&cfg)
@@ -273,7 +278,9 @@ func TestEnds(t *testing.T) {
 
 // A peer that announces other addresses again and again is dialled only at the newest ones, and the old ones take
 // no memory.
-func TestAddPeerForgets(t *testing.T) {
+func TestAddPeerForgets(t *testing.T) { bubble.Parallel(t, testAddPeerForgets) }
+
+func testAddPeerForgets(t *testing.T) {
 	const each = 16
 	h, other := start(t, nil), start(t, nil)
 	connect(t, h, other)

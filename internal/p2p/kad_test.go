@@ -20,6 +20,8 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
@@ -44,7 +46,9 @@ func TestOfferKad(t *testing.T) {
 }
 
 // Questions of a member to Kademlia count against its budget, and a length that it announces takes no memory.
-func TestKadIsBounded(t *testing.T) {
+func TestKadIsBounded(t *testing.T) { bubble.Parallel(t, testKadIsBounded) }
+
+func testKadIsBounded(t *testing.T) {
 	const (
 		many = 100
 		rate = 100 // questions a second
@@ -104,6 +108,7 @@ func TestProvidedIsBounded(t *testing.T) {
 
 // New streams of any protocol count against the budget of the peer that opens them.
 func TestStreamsAreBounded(t *testing.T) {
+	tier.Real(t)
 	const (
 		many = 100
 		rate = 100 // a second
@@ -175,7 +180,9 @@ func TestOfferKadDisplacesNobody(t *testing.T) {
 
 // For a key with very many providers some of them are found, and the peer that stores the records stays in the
 // table.
-func TestKeyWithManyProviders(t *testing.T) {
+func TestKeyWithManyProviders(t *testing.T) { bubble.Parallel(t, testKeyWithManyProviders) }
+
+func testKeyWithManyProviders(t *testing.T) {
 	const many, want = 8000, 10
 	h, asker := start(t, nil), start(t, nil)
 	hash, err := multihash.Sum([]byte("popular"), multihash.SHA2_256, -1)

@@ -27,8 +27,8 @@ func TestKnock(t *testing.T) {
 	}{
 		{nil, p2p.KnockedUnknown},
 		{[]string{silentQUIC(t)}, p2p.KnockedUnknown},
-		{[]string{refusingTCP}, p2p.KnockedRefused},
-		{[]string{refusingTCP, open}, p2p.KnockedOpen},
+		{[]string{refusingTCP(t)}, p2p.KnockedRefused},
+		{[]string{refusingTCP(t), open}, p2p.KnockedOpen},
 	} {
 		if got := h.Knock(t.Context(), id, tt.addrs); got != tt.want {
 			t.Errorf("%q: %d, want %d", tt.addrs, got, tt.want)
@@ -42,7 +42,7 @@ func TestKnockAtSharedPort(t *testing.T) {
 	connect(t, a, b)
 	dead := idOf(t, newKey(t))
 	for _, lives := range []*p2p.Host{a, b} {
-		if got := a.Knock(t.Context(), dead, append(lives.Addrs(), refusingTCP)); got != p2p.KnockedRefused {
+		if got := a.Knock(t.Context(), dead, append(lives.Addrs(), refusingTCP(t))); got != p2p.KnockedRefused {
 			t.Errorf("beside %q: %d", lives.Addrs(), got)
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -109,7 +111,9 @@ func TestRelayHasRoomForCircuits(t *testing.T) {
 }
 
 // If there are more connections than MaxPeers, idle ones are closed. Calls under way go on.
-func TestIdleConnectionsMakeWay(t *testing.T) {
+func TestIdleConnectionsMakeWay(t *testing.T) { bubble.Parallel(t, testIdleConnectionsMakeWay) }
+
+func testIdleConnectionsMakeWay(t *testing.T) {
 	const most = 4
 	r, begun, release := registry(), make(chan struct{}, most), make(chan struct{})
 	r.Handle(methodWait, rpc.Spec{Name: "wait", Role: rpc.RoleMember}, func(ctx context.Context, _ *rpc.Request) ([]byte, error) {
@@ -158,7 +162,9 @@ func TestIdleConnectionsMakeWay(t *testing.T) {
 
 // If this host's own limits leave no room for a call, the error says so. It must not look as if the other peer were
 // dead.
-func TestOwnLimitIsNamed(t *testing.T) {
+func TestOwnLimitIsNamed(t *testing.T) { bubble.Parallel(t, testOwnLimitIsNamed) }
+
+func testOwnLimitIsNamed(t *testing.T) {
 	other := start(t, nil)
 	h := start(t, func(c *p2p.Config) { c.MaxFiles = p2p.LeastFiles })
 	countConns(t, h.Libp2p().Network().ResourceManager(), network.DirInbound, true, p2p.LeastFiles+1) // takes all files
@@ -170,6 +176,7 @@ func TestOwnLimitIsNamed(t *testing.T) {
 
 // The error about a peer that does not answer names its address, and no limit of this host.
 func TestSilentPeerIsNamed(t *testing.T) {
+	tier.Real(t)
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

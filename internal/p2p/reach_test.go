@@ -14,6 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -160,6 +161,7 @@ func TestSeenByMost(t *testing.T) {
 // A peer that can only be reached through a relay calls others and is called, with more bytes than a relay of
 // libp2p carries by default. If one of its relays goes, another takes its place.
 func TestRelayed(t *testing.T) {
+	tier.Real(t)
 	relay, other := far(t, false, nil), far(t, false, nil)
 	hidden, caller := far(t, false, nowhere), far(t, false, nil)
 	settle(t, hidden, relay, other)
@@ -203,6 +205,7 @@ func TestRelayed(t *testing.T) {
 
 // Two peers that have met at a relay connect directly if they can.
 func TestHolePunched(t *testing.T) {
+	tier.Real(t)
 	relay, hidden, caller := far(t, false, quicToo), far(t, true, quicToo), far(t, true, quicToo)
 	settle(t, hidden, relay)
 	settle(t, caller, relay)

@@ -10,9 +10,17 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
+	"github.com/chorus-net/chorus/internal/port"
 )
 
-const refusingTCP = "/ip4/127.0.0.1/tcp/1" // nobody listens there
+// refusingTCP is the address of a socket that does not listen.
+func refusingTCP(t *testing.T) string {
+	t.Helper()
+	r, err := port.Reserve("127.0.0.1:0")
+	wait.NoError(t, err)
+	t.Cleanup(func() { _ = r.Close() })
+	return fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", r.Addr().(*net.TCPAddr).Port)
+}
 
 // silentQUIC is the address of a socket that nothing answers from.
 func silentQUIC(t *testing.T) string {
@@ -32,7 +40,7 @@ func TestRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.AddPeer(dead, []string{refusingTCP, silentQUIC(t)})
+	a.AddPeer(dead, []string{refusingTCP(t), silentQUIC(t)})
 	wait.For(t, "an attempt ends by the refusal", func() bool {
 		err := echo(t, a, dead)
 		return err != nil && strings.HasSuffix(err.Error(), "open stream: connection refused")
@@ -43,7 +51,7 @@ func TestRefused(t *testing.T) {
 func TestRefusedOnlyTCP(t *testing.T) {
 	a := start(t, nil)
 	b := start(t, func(c *p2p.Config) { c.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"} })
-	a.AddPeer(b.ID(), append(b.Addrs(), refusingTCP))
+	a.AddPeer(b.ID(), append(b.Addrs(), refusingTCP(t)))
 	wait.For(t, "the peer is reached", func() bool { return echo(t, a, b.ID()) == nil })
 }
 

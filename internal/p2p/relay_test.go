@@ -8,6 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -16,6 +18,7 @@ import (
 // A relay that stops serving for a moment drops all reservations. A host that had one makes another at once,
 // although its connection to the relay went on.
 func TestRelayPauses(t *testing.T) {
+	tier.Real(t)
 	relay, caller := far(t, false, nil), far(t, false, nil)
 	hidden := far(t, true, nowhere)
 	settle(t, hidden, relay)
@@ -34,7 +37,9 @@ func TestRelayPauses(t *testing.T) {
 }
 
 // A relay that does not answer is given up after a few seconds, and not after the minute that libp2p waits.
-func TestSilentRelay(t *testing.T) {
+func TestSilentRelay(t *testing.T) { bubble.Parallel(t, testSilentRelay) }
+
+func testSilentRelay(t *testing.T) {
 	silent, h := start(t, nil), start(t, nil)
 	done := make(chan struct{})
 	silent.Libp2p().SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) { <-done; _ = s.Reset() })

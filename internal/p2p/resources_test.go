@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/quic-go/quic-go"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
@@ -19,6 +20,7 @@ import (
 // Strangers that connect and say nothing keep nobody out, however few files there are: their connections are closed
 // when others come.
 func TestSilentStrangersMakeWay(t *testing.T) {
+	tier.Real(t)
 	for _, files := range []int{4096, 256, p2p.LeastFiles} {
 		h := start(t, func(c *p2p.Config) { c.MaxMemory, c.MaxFiles = 256<<20, files })
 		parts := strings.Split(h.Addrs()[0], "/")
@@ -47,6 +49,7 @@ func TestSilentStrangersMakeWay(t *testing.T) {
 // A connection of QUIC counts from its first packet on. If there are too many, it is refused before its handshake
 // costs anything. The stranger must not take that refusal for the answer of an open ring, which has no admission.
 func TestQUICIsRefusedBeforeHandshakes(t *testing.T) {
+	tier.Real(t)
 	h := start(t, behind(newGate("member"), "/ip4/127.0.0.1/udp/0/quic-v1"))
 	from := ma.StringCast("/ip4/127.0.0.1/udp/1/quic-v1")
 	var held []network.ConnManagementScope

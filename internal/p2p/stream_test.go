@@ -17,6 +17,8 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -42,7 +44,7 @@ func streamsBetween(a, b *p2p.Host) int {
 // stream, and no call is lost on the way.
 func TestSimultaneousDials(t *testing.T) {
 	for i := range 3 {
-		t.Run(fmt.Sprint(i), func(t *testing.T) {
+		bubble.Sub(t, fmt.Sprint(i), func(t *testing.T) {
 			a, b := start(t, nil), start(t, nil)
 			a.AddPeer(b.ID(), b.Addrs())
 			b.AddPeer(a.ID(), a.Addrs())
@@ -70,7 +72,9 @@ func TestSimultaneousDials(t *testing.T) {
 
 // Many first calls share one attempt, and an attempt that fails is not
 // repeated at once.
-func TestSingleFlight(t *testing.T) {
+func TestSingleFlight(t *testing.T) { bubble.Parallel(t, testSingleFlight) }
+
+func testSingleFlight(t *testing.T) {
 	a, b := start(t, nil), start(t, nil)
 	a.AddPeer(b.ID(), b.Addrs())
 	var wg sync.WaitGroup
@@ -88,6 +92,7 @@ func TestSingleFlight(t *testing.T) {
 }
 
 func TestUnreachable(t *testing.T) {
+	tier.Real(t)
 	a := start(t, func(c *p2p.Config) { c.DialTimeout = time.Second })
 	stranger, err := p2p.IDOf(newKey(t))
 	if err != nil {
@@ -101,19 +106,20 @@ func TestUnreachable(t *testing.T) {
 			t.Errorf("cast to %s: %v", name, err)
 		}
 	}
-	// Port 1 refuses at once; a listener that never shakes hands does not.
+	// One port refuses at once; a listener that never shakes hands does not.
+	refusing := refusingTCP(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	silent := fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", l.Addr().(*net.TCPAddr).Port)
-	a.AddPeer(stranger, []string{"/ip4/127.0.0.1/tcp/1", "not an address"})
+	a.AddPeer(stranger, []string{refusing, "not an address"})
 	if got := a.PeerAddrs(stranger); len(got) != 1 {
 		t.Errorf("kept %v", got)
 	}
 	begin := time.Now()
-	for _, addr := range []string{"/ip4/127.0.0.1/tcp/1", silent} {
+	for _, addr := range []string{refusing, silent} {
 		_, err := a.Connect(t.Context(), addr+"/p2p/"+p2p.FormatPeerID(stranger))
 		if !errors.Is(err, rpc.ErrUnreachable) {
 			t.Errorf("%s: %v", addr, err)
@@ -122,7 +128,7 @@ func TestUnreachable(t *testing.T) {
 	if d := time.Since(begin); d > patience {
 		t.Errorf("it took %v", d)
 	}
-	for _, addr := range []string{"", "nonsense", "/ip4/127.0.0.1/tcp/1"} {
+	for _, addr := range []string{"", "nonsense", refusing} {
 		if _, err := a.Connect(t.Context(), addr); err == nil {
 			t.Errorf("connected to %q", addr)
 		}
@@ -150,7 +156,9 @@ func TestDialOutlivesCall(t *testing.T) {
 }
 
 // Kademlia finds the address of a peer that nobody told us.
-func TestKadFindsPeers(t *testing.T) {
+func TestKadFindsPeers(t *testing.T) { bubble.Parallel(t, testKadFindsPeers) }
+
+func testKadFindsPeers(t *testing.T) {
 	a, b, c := start(t, nil), start(t, nil), start(t, nil)
 	connect(t, a, b)
 	connect(t, c, b)
@@ -162,7 +170,9 @@ func TestKadFindsPeers(t *testing.T) {
 }
 
 // The stream unused for longest makes way, and comes back when it is needed.
-func TestTooManyPeers(t *testing.T) {
+func TestTooManyPeers(t *testing.T) { bubble.Parallel(t, testTooManyPeers) }
+
+func testTooManyPeers(t *testing.T) {
 	a := start(t, func(c *p2p.Config) { c.MaxPeers = 2; c.DisableKad = true })
 	var others []*p2p.Host
 	for range 4 {
@@ -193,7 +203,9 @@ func TestTooManyPeers(t *testing.T) {
 }
 
 // Whoever only calls this peer, and is never called by it, uses its stream too.
-func TestCallersKeepTheirStream(t *testing.T) {
+func TestCallersKeepTheirStream(t *testing.T) { bubble.Parallel(t, testCallersKeepTheirStream) }
+
+func testCallersKeepTheirStream(t *testing.T) {
 	quiet := func(c *p2p.Config) { c.DisableKad = true }
 	a := start(t, func(c *p2p.Config) { c.MaxPeers = 2; c.DisableKad = true })
 	caller, called, late := start(t, quiet), start(t, quiet), start(t, quiet)
@@ -215,6 +227,7 @@ func TestCallersKeepTheirStream(t *testing.T) {
 // A stream to a peer that died before it answered the first word does not keep
 // Close waiting.
 func TestCloseBesideTheDead(t *testing.T) {
+	tier.Real(t)
 	for range 5 {
 		quic := func(c *p2p.Config) { c.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"} }
 		a, b := start(t, quic), start(t, quic)
@@ -240,10 +253,9 @@ func TestCloseBesideTheDead(t *testing.T) {
 
 // A peer that does not answer any more, without a sign of it on the network, is
 // dialled afresh after a few calls.
-func TestSilentPeer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+func TestSilentPeer(t *testing.T) { bubble.Parallel(t, testSilentPeer) }
+
+func testSilentPeer(t *testing.T) {
 	// The greeting that never comes would end the stream by itself after a while.
 	a, b := start(t, func(c *p2p.Config) { c.Call.WriteTimeout = 2 * patience }), start(t, nil)
 	// In b's place there is somebody who takes streams and never says a word.
@@ -277,10 +289,9 @@ func TestSilentPeer(t *testing.T) {
 
 // A peer to which much is being sent over a slow connection is not taken for dead because its answers are late. This one
 // takes whole frames, as earlier releases do, so it acknowledges nothing either.
-func TestSlowPeerIsNotSilent(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for seconds")
-	}
+func TestSlowPeerIsNotSilent(t *testing.T) { bubble.Parallel(t, testSlowPeerIsNotSilent) }
+
+func testSlowPeerIsNotSilent(t *testing.T) {
 	a, b := start(t, func(c *p2p.Config) { c.Call.WriteTimeout = 2 * patience }), start(t, nil)
 	hello, err := (&pb.Hello{Version: rpc.Version, Ring: []byte("test"), MaxFrame: 1 << 20}).MarshalVT()
 	wait.NoError(t, err)

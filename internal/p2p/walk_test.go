@@ -11,11 +11,16 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/chorus-net/chorus/chord"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
 // TestWalk lets a peer that knows one other find all of them.
-func TestWalk(t *testing.T) {
+func TestWalk(t *testing.T) { bubble.Parallel(t, testWalk) }
+
+func testWalk(t *testing.T) {
+	bubble.NetworkOf(t).Link(0, 0, memnet.Line{Delay: time.Millisecond})
 	hub := start(t, nil)
 	hosts := []*p2p.Host{hub}
 	for range 6 {

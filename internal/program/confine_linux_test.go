@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/program/launch"
 )
@@ -24,6 +25,7 @@ func needConfinement(t *testing.T) {
 }
 
 func TestSeesNoHome(t *testing.T) {
+	tier.Real(t)
 	needConfinement(t)
 	top := t.TempDir()
 	home, open, closed := top+"/a/home", top+"/a/data", t.TempDir()+"/file"
@@ -56,6 +58,7 @@ func TestSeesNoHome(t *testing.T) {
 
 // The peer of this test is the test itself, and signal 0 only asks for the permission.
 func TestCannotReachThePeer(t *testing.T) {
+	tier.Real(t)
 	needConfinement(t)
 	s := newSite(t, anyEntry())
 	for _, script := range []string{"kill -0 $1", "kill -0 $PPID", "cat /proc/$1/cmdline", "cat /proc/$1/environ", "ls /proc/$1/fd"} {
@@ -70,6 +73,7 @@ func TestCannotReachThePeer(t *testing.T) {
 }
 
 func TestNoSocketsUnlessAllowed(t *testing.T) {
+	tier.Real(t)
 	needConfinement(t)
 	home := t.TempDir()
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
@@ -98,6 +102,7 @@ for family, address in (AF_INET, ("127.0.0.1", %d)), (AF_UNIX, %q):
 }
 
 func TestOrdinaryPrograms(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, anyEntry())
 	for program, script := range map[string]string{
 		"gzip":    "echo ok >a; gzip a; cp -p a.gz b.gz; gzip -dc b.gz",
@@ -116,6 +121,7 @@ func TestOrdinaryPrograms(t *testing.T) {
 
 // Each program would end by itself, and takes little, if its limit did not hold.
 func TestLimitsOfProcesses(t *testing.T) {
+	tier.Real(t)
 	e := anyEntry()
 	e.Limits = Limits{Processes: 8, Memory: 16 << 20, Disk: 1 << 20}
 	s := newSite(t, e)
@@ -138,6 +144,7 @@ type writerFunc func([]byte)
 func (f writerFunc) Write(p []byte) (int, error) { f(p); return len(p), nil }
 
 func TestAllProcessesEnd(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, anyEntry())
 	s.needs(t, "setsid")
 	if o := s.run(shell(escape), Task{}); o.err != nil || !gone(o.stdout) {

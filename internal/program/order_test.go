@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestEntryErrors(t *testing.T) {
@@ -38,6 +40,7 @@ func TestEntryErrors(t *testing.T) {
 }
 
 func TestOnlyWhatIsAllowed(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, entry("hello", "echo", "hello"), entry("gone", "/no/such/program"))
 	s.run(request("hello"), Task{}).prints(t, "hello\n")
 	stranger := request("hello")
@@ -104,6 +107,7 @@ func TestChangedTasks(t *testing.T) {
 }
 
 func TestValuesStayArguments(t *testing.T) {
+	tier.Real(t)
 	e := entry("show", "printf", "[%s]", "w={w}", "{}", "{{w}}")
 	e.Args = map[string]string{"w": "[0-9]+", "line": "(?s).*"}
 	s := newSite(t, e, anyEntry())

@@ -9,9 +9,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 func TestFilesInAndOut(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, anyEntry(), entry("upper", "tr", "a-z", "A-Z"))
 	r := request(Any, "./bin/work.sh", "{in}", "{out}")
 	r.Shared = []File{*s.file("bin/work.sh", "#!/bin/sh\ncp $1 $2.txt; mkdir $2; cat word >$2/w; echo junk >junk; echo out; echo log >&2"), *s.file("word", "w")}
@@ -47,6 +50,7 @@ func TestFoldersOfACrashAreRemoved(t *testing.T) {
 }
 
 func TestBadOutputs(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, anyEntry())
 	secret := filepath.Join(s.home, "secret")
 	os.WriteFile(secret, []byte("secret"), 0o600)
@@ -62,6 +66,7 @@ func TestBadOutputs(t *testing.T) {
 }
 
 func TestEndsAreToldApart(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, anyEntry())
 	o := s.run(shell("echo why >&2; exit 3"), Task{})
 	if e, _ := o.err.(*Error); e == nil || e.Kind != Exit || e.Status != 3 || e.Elsewhere() || o.log != "why\n" {
@@ -76,6 +81,7 @@ func TestEndsAreToldApart(t *testing.T) {
 
 // Each program would end by itself, and takes little, if its limit did not hold.
 func TestLimits(t *testing.T) {
+	tier.Real(t)
 	for _, c := range []struct {
 		want   Kind
 		limits Limits

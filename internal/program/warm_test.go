@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/resource"
 )
 
@@ -22,6 +23,7 @@ func example(t testing.TB, s *site) Request {
 }
 
 func TestPythonExample(t *testing.T) {
+	tier.Real(t)
 	s := newSite(t, anyEntry())
 	r := example(t, s)
 	first, second := s.run(r, line("Good and great")), s.run(r, Task{In: s.file("a.txt", "awful\nbad ü")})
@@ -55,6 +57,7 @@ func counter() Request {
 }
 
 func TestWarmWorkers(t *testing.T) {
+	tier.Real(t)
 	e := anyEntry()
 	e.From, e.Limits.Tasks = []string{"ada", "bob"}, 4
 	s := newSite(t, e)
@@ -85,6 +88,7 @@ func TestWarmWorkers(t *testing.T) {
 }
 
 func TestWarmWorkerHoldsItsGPU(t *testing.T) {
+	tier.Real(t)
 	gpu, _ := resource.Parse("gpu=1", "")
 	stock, s := resource.NewStock(gpu), newSite(t, anyEntry())
 	run := func(r Request) outcome {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // unconfirmed is a stream whose Close waits for a read under way, as that of a
@@ -36,17 +38,10 @@ func TestCloseUnconfirmedStream(t *testing.T) {
 			}
 		}
 	}()
-	c := NewConn(&unconfirmed{Conn: here}, Config{WriteTimeout: time.Minute})
+	c := NewConn(&unconfirmed{Conn: here}, Config{WriteTimeout: time.Hour})
 	closed := make(chan error, 1)
 	go func() { closed <- c.Close() }()
-	select {
-	case err := <-closed:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(10 * time.Second):
-		t.Error("Close waits for a peer that does not answer")
-	}
+	wait.NoError(t, wait.Receive(t, "Close ends although the peer does not answer", closed))
 }
 
 // overtaken is such a stream whose Close is overtaken by another read.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/rpc/rpctest"
 )
@@ -63,7 +64,10 @@ func connect(t testing.TB, a, b rpc.Stream, ca, cb rpc.Config) (*rpc.Conn, *rpc.
 	return x, y
 }
 
+func TestConformanceInMemory(t *testing.T) { rpctest.RunVirtual(t, transports["pipe"]) }
+
 func TestConformance(t *testing.T) {
+	tier.Real(t)
 	for name, pair := range transports {
 		t.Run(name, func(t *testing.T) { rpctest.Run(t, pair) })
 	}

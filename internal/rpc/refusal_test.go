@@ -8,6 +8,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -37,7 +38,9 @@ func (s *oneWay) Read(b []byte) (int, error) {
 
 // A refusal is read even if writing failed before the hello that precedes it
 // was.
-func TestRefusalAfterBrokenWrite(t *testing.T) {
+func TestRefusalAfterBrokenWrite(t *testing.T) { synctest.Test(t, testRefusalAfterBrokenWrite) }
+
+func testRefusalAfterBrokenWrite(t *testing.T) {
 	refusal := "00000016" + "00" + "0801" + "28808040" + "320d" + "0a0772656675736564" + "12026e6f"
 	s := &oneWay{in: bytes.NewReader(unhex(t, hello+refusal)), broken: make(chan struct{})}
 	ended := make(chan error, 1)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // TestDraws logs a number from each source. TestSeedDecides runs it in processes of its own.
@@ -22,6 +24,7 @@ func TestDraws(t *testing.T) {
 }
 
 func TestSeedDecides(t *testing.T) {
+	tier.Real(t)
 	run := func(seed string) ([]byte, error) {
 		cmd := exec.Command(os.Args[0], "-test.run=TestDraws", "-test.v")
 		cmd.Env = []string{Variable + "=" + seed}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 
 // Without Landlock's scopes the launcher decides on signals. Signal 0 only asks for the permission.
 func TestOlderKernels(t *testing.T) {
+	tier.Real(t)
 	if err := Confinable(); err != nil {
 		t.Skip(err)
 	}

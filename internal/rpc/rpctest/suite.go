@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/rpc"
@@ -108,8 +109,20 @@ func (p *Peer) awaitClose(t *testing.T) error {
 	}
 }
 
-// Run runs the suite; pair makes the two ends of a fresh stream.
-func Run(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) {
+// Run runs the suite on the real clock, and so needs a quiet machine. The function pair makes the two ends of a fresh stream.
+func Run(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) { run(t, pair, (*testing.T).Run) }
+
+// RunVirtual is Run in virtual time, for streams in memory.
+func RunVirtual(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) {
+	run(t, pair, func(t *testing.T, name string, test func(*testing.T)) bool {
+		return t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+	})
+}
+
+// subtest runs a test as t.Run does.
+type subtest func(t *testing.T, name string, test func(*testing.T)) bool
+
+func run(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream), sub subtest) {
 	for name, test := range map[string]func(*testing.T, *Peer, *Peer){
 		"Answers":         testAnswers,
 		"BothWays":        testBothWays,
@@ -124,7 +137,7 @@ func Run(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) {
 		"LossFailsCalls":  testLossFailsCalls,
 		"CloseWritesOut":  testCloseWritesOut,
 	} {
-		t.Run(name, func(t *testing.T) {
+		sub(t, name, func(t *testing.T) {
 			a, b := pair(t)
 			ring := []byte("ring")
 			test(t,
@@ -132,7 +145,7 @@ func Run(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) {
 				Serve(t, b, rpc.Config{Peer: "a", Ring: ring}))
 		})
 	}
-	t.Run("Refusals", func(t *testing.T) { testRefusals(t, pair) })
+	t.Run("Refusals", func(t *testing.T) { testRefusals(t, pair, sub) })
 }
 
 func within(t *testing.T) context.Context {
@@ -207,7 +220,7 @@ func testRoles(t *testing.T, a, _ *Peer) {
 }
 
 func testDeadline(t *testing.T, a, b *Peer) {
-	const limit = 500 * time.Millisecond // enough for the handler to begin, on a busy machine too
+	const limit = 500 * time.Millisecond // enough for the handler to begin
 	start := time.Now()
 	_, err := a.Call(within(t), rpc.Header{Method: Wait, Deadline: start.Add(limit)}, nil)
 	if !errors.Is(err, context.DeadlineExceeded) {
@@ -382,7 +395,7 @@ func testCloseWritesOut(t *testing.T, a, b *Peer) {
 	}
 }
 
-func testRefusals(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) {
+func testRefusals(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream), sub subtest) {
 	ring := func(s string) rpc.Config { return rpc.Config{Ring: []byte(s)} }
 	closed := ring("r")
 	closed.Admit = func() (rpc.Role, error) { return 0, errors.New("no pass") }
@@ -394,7 +407,7 @@ func testRefusals(t *testing.T, pair func(t testing.TB) (a, b rpc.Stream)) {
 		{"wrong ring", ring("r"), ring("s"), rpc.CodeWrongRing},
 		{"gate", ring("r"), closed, rpc.CodeRefused},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		sub(t, tt.name, func(t *testing.T) {
 			s, u := pair(t)
 			a := Serve(t, s, tt.a)
 			Serve(t, u, tt.b)
