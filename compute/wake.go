@@ -52,8 +52,9 @@ func (s *Scheduler) offer(p *peer) int {
 		switch {
 		case l.n == 0 || !p.hasRoom(l.capability, l.born):
 		case l.barred:
-			n += s.barredFor(l, p.id)
-		default:
+			n += s.sendable(l, p.id, maxSkip)
+		// A peer that is woken for tasks which it may not have steals in vain, registers, and is woken again at once.
+		case s.sendable(l, p.id, 1) > 0:
 			stay, _ := s.stay(l, p.rtt)
 			n += l.n - stay
 		}
@@ -66,11 +67,10 @@ func (s *Scheduler) offer(p *peer) int {
 	return n
 }
 
-// barredFor counts the tasks that must not run at this peer, and may run at another. It looks at no more of
-// them than a steal would.
-func (s *Scheduler) barredFor(l *lane, to chord.PeerID) int {
+// sendable counts the tasks of a lane that may go to a peer, up to most. It looks at no more of them than a steal would.
+func (s *Scheduler) sendable(l *lane, to chord.PeerID, most int) int {
 	n, looked := 0, 0
-	for i := l.deque.len - 1; i >= 0 && looked < maxSkip; i-- {
+	for i := l.deque.len - 1; i >= 0 && looked < maxSkip && n < most; i-- {
 		e := l.deque.at(i)
 		if !e.live() {
 			continue
