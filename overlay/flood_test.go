@@ -122,7 +122,7 @@ const floodMemory = 64 << 20
 // it has that of the peers, since it would wait for all other tests on a machine that is busy with them.
 // What waits for whom is bounded by tests of package rpc.
 //
-//	go test ./overlay -run TestFloods -v -floods 1s -floods.rounds 11
+//	CHORUS_E2E=1 go test ./overlay -run TestFloods -v -floods 1s -floods.rounds 11
 func TestFloods(t *testing.T) {
 	tier.Real(t)
 	if testing.Short() {

@@ -31,10 +31,10 @@ var (
 
 // neverRun has patterns of commands that no page runs, and the reasons.
 var neverRun = map[string]string{
-	`\bsudo `:    "it changes the system; make install-test tries the packages and the service",
-	`^go test `:  "it tests or measures in a checkout",
-	`^make `:     "it builds, tests or measures in a checkout, for minutes",
-	`^\.ci/run `: "it runs this test",
+	`\bsudo `:                   "it changes the system; make install-test tries the packages and the service",
+	`^(CHORUS_E2E=1 )?go test `: "it tests or measures in a checkout",
+	`^make `:                    "it builds, tests or measures in a checkout, for minutes",
+	`^\.ci/run `:                "it runs this test",
 }
 
 var (
