@@ -79,11 +79,7 @@ var mutants = []struct{ name, file, old, new string }{
 `, `			c.renewAt = s.now + s.cfg.Renew
 `},
 	{"never drop what the owner has no use for", "client.go", `s.drop(c, m.Refs)
-}
-
-// drop`, `}
-
-// drop`},
+	if i :=`, `if i :=`},
 	{"forget a result before it is acknowledged", "client.go", `c.flights = append(c.flights, f)
 		s.sendFlight(c, &f, refs)`, `s.sendFlight(c, &f, refs)
 		s.ended(f.outcomes)`},
@@ -115,8 +111,8 @@ var mutants = []struct{ name, file, old, new string }{
 		s.send(p, Message{Kind: KindCancel, Job: j.id})
 	}`, `_ = away`},
 	{"retry where the code failed", "outcome.go", `		s.again(o, r.Peer)
-	case len(r.Fork) > 0:`, `		s.again(o, "")
-	case len(r.Fork) > 0:`},
+	// The code has divided`, `		s.again(o, "")
+	// The code has divided`},
 	{"retry errors without end", "outcome.go", `o.errors >= o.job.maxErrors`, `false`},
 	{"count a division that came too late", "outcome.go", `return o.state == TaskForked && o.task.Attempt == r.Attempt && o.forker == p && len(r.Fork) > 0 && o.division == divisionOf(r)`, `return true`},
 	{"drop the parts of a division that was told twice", "outcome.go", `return o.state == TaskForked && o.task.Attempt == r.Attempt && o.forker == p && len(r.Fork) > 0 && o.division == divisionOf(r)`, `return false`},
@@ -165,6 +161,16 @@ var mutants = []struct{ name, file, old, new string }{
 	{"retry crashes without end", "outcome.go", `o.crashes >= s.cfg.MaxCrashes`, `false`},
 }
 
+// A change of the source must not leave a mutant without its place.
+func TestMutantsFit(t *testing.T) {
+	for _, m := range mutants {
+		src, err := os.ReadFile(m.file)
+		if n := bytes.Count(src, []byte(m.old)); err != nil || n != 1 {
+			t.Errorf("%s: %q occurs %d times in %s (%v)", m.name, m.old, n, m.file, err)
+		}
+	}
+}
+
 // TestMutants plants each mutant and runs the short tests, which must fail.
 func TestMutants(t *testing.T) {
 	tier.Real(t)
@@ -178,10 +184,6 @@ func TestMutants(t *testing.T) {
 		src, err := os.ReadFile(m.file)
 		if err != nil {
 			t.Fatal(err)
-		}
-		if bytes.Count(src, []byte(m.old)) != 1 {
-			t.Errorf("%s: %q occurs %d times in %s", m.name, m.old, bytes.Count(src, []byte(m.old)), m.file)
-			continue
 		}
 		path, err := filepath.Abs(m.file)
 		if err != nil {

@@ -129,6 +129,21 @@ func TestHonestAreNotBlamed(t *testing.T) {
 	t.Logf("%d tasks taken back", taken)
 }
 
+// A peer that is heard of is shunned twice as long with each loss. A silent one is shunned only for what the loss has cost.
+func TestBlameDoublesOnlyIfHeard(t *testing.T) {
+	for silent, want := range map[time.Duration]time.Duration{0: 4 * time.Second, time.Hour: time.Second} {
+		s, p := newSim(t, 1).add("owner", Config{}).s, new(peer)
+		for range 3 {
+			s.now += time.Hour
+			p.heard = s.now - silent
+			s.blame(p, time.Second)
+		}
+		if got := p.shunned - s.now; got != want {
+			t.Errorf("silent for %v: shunned for %v after the third loss, want %v", silent, got, want)
+		}
+	}
+}
+
 // Whose owner, or worker, is cut off again and again goes on with a job: each time costs what it takes, not
 // twice as much as the time before.
 func TestCutOffAgainAndAgain(t *testing.T) {
