@@ -86,7 +86,7 @@ func TestRoundTrip(t *testing.T) {
 	for _, passphrase := range []string{"", "open sesame"} {
 		file := written(t, passphrase, sample)
 		got, err := readAll(file, passphrase)
-		if diff := cmp.Diff(sample, got, cmp.Comparer(bytes.Equal)); diff != "" || err != nil {
+		if diff := cmp.Diff(sample, got); diff != "" || err != nil {
 			t.Errorf("passphrase %q: %v (-want +got):\n%s", passphrase, err, diff)
 		}
 		if passphrase != "" && bytes.Contains(file, []byte("demo")) {

@@ -228,6 +228,8 @@ func testCallersKeepTheirStream(t *testing.T) {
 // Close waiting.
 func TestCloseBesideTheDead(t *testing.T) {
 	tier.Real(t)
+	var closing sync.WaitGroup
+	defer closing.Wait()
 	for range 5 {
 		quic := func(c *p2p.Config) { c.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"} }
 		a, b := start(t, quic), start(t, quic)
@@ -243,11 +245,13 @@ func TestCloseBesideTheDead(t *testing.T) {
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("got %v", err)
 		}
-		begin := time.Now()
-		if err := a.Close(); err != nil {
-			t.Error(err)
-		}
-		t.Logf("closed in %v", time.Since(begin))
+		closing.Go(func() {
+			begin := time.Now()
+			if err := a.Close(); err != nil {
+				t.Error(err)
+			}
+			t.Logf("closed in %v", time.Since(begin))
+		})
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
 
@@ -234,7 +233,7 @@ func TestBothSidesAreFull(t *testing.T) {
 		for _, c := range []*rpc.Conn{x, y} {
 			for range 32 {
 				wg.Go(func() {
-					for range tier.Size(20, 100) {
+					for range 100 {
 						payload := make([]byte, 16<<10)
 						_, err := c.Call(t.Context(), rpc.Header{Method: methodEcho, Deadline: time.Now().Add(time.Hour)}, payload)
 						for ; errors.Is(err, rpc.ErrBusy); time.Sleep(time.Millisecond) {
