@@ -115,6 +115,7 @@ func (s *Scheduler) checkTask(o *owned) error {
 		return fmt.Errorf("%d of %d parts left, counted %d", open, len(o.parts), o.open)
 	case o.state == TaskForked && h != nil:
 		return errors.New("held, although its parts are not done")
+	case o.state == TaskQueued && h == nil && o.at == nil && slices.ContainsFunc(s.owner.trials, func(t trial) bool { return t.task == o }):
 	case !o.state.Final() && o.tries == 0 && o.task.Watch != WatchNone && len(o.deaths) >= s.cfg.MaxLost:
 		return fmt.Errorf("goes on after %d deaths", len(o.deaths))
 	case o.state.Final() && h != nil:

@@ -221,8 +221,11 @@
 // or after Config.MaxLost deaths. Whoever kills the peer of one task three times at the same point
 // of its run cannot be told from the task.
 //
-// A peer that stops in order says so (WatchHarmless), and its end does not count. A peer that later
-// shows the token of the attempt was only cut off, and its death is taken back.
+// A peer that stops in order says so (WatchHarmless), and its end does not count. Any other death is
+// in doubt until that peer is heard of again. Its Session then tells whether it was restarted. If not,
+// it was only cut off, paused or deposed, and the death is taken back. A task that looks guilty while
+// a death is in doubt neither runs nor fails. Its owner asks those peers for twice Config.Orphan, and
+// only then takes their silence for their end. A new owner asks at once about the deaths it inherits.
 //
 // The count outlives the owner if the job has Spec.Past. The driver then stores what the next owner
 // must believe if this one ends now ([Scheduler.Suspects]): each watched run at this peer is written

@@ -117,7 +117,7 @@ func (s *Scheduler) fork(o *owned, p *peer, r *Result) {
 	}
 	// An earlier owner may have found one of them guilty. That ends the task, and the other parts with it.
 	for i := range o.parts {
-		if s.convict(&o.parts[i]) {
+		if c := &o.parts[i]; s.accuse(c) && c.state.Final() {
 			return
 		}
 	}

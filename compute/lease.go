@@ -62,7 +62,7 @@ func (s *Scheduler) loseAttempt(o *owned, why string, had int) {
 	}
 	s.endAttempt(o, p.id, OutcomeLost, &o.result)
 	if had > 0 && s.noteDeath(o, had) {
-		if s.convict(o) {
+		if s.accuse(o) {
 			return
 		}
 		if o.running || had <= fewLost {

@@ -16,9 +16,6 @@ const maxAttempts = 16
 // has counted when it came before.
 func (s *Scheduler) outcome(p *peer, r *Result) bool {
 	o := s.owner.tasks[r.Task]
-	if o != nil && p != nil {
-		s.acquit(o, p, r.Token)
-	}
 	switch {
 	case o == nil:
 		s.stats.Unknown++

@@ -23,11 +23,13 @@ type owner struct {
 	namedAt instant       // when to look for tasks that their holders no longer name
 	endAt   instant       // when to look for expired jobs; no deadline passes before
 	lagAt   instant       // when to look for stragglers
+	doubtAt instant       // when to ask peers whether they are alive
+	trials  []trial       // tasks that wait for the answers
 }
 
 // newOwner returns the state of a peer at which no job was submitted.
 func newOwner() owner {
-	return owner{jobs: make(map[ID]*job), tasks: make(map[ID]*owned), leaseAt: never, endAt: never, lagAt: never}
+	return owner{jobs: make(map[ID]*job), tasks: make(map[ID]*owned), leaseAt: never, endAt: never, lagAt: never, doubtAt: never}
 }
 
 // job is one job that was submitted at this peer.
@@ -262,9 +264,6 @@ func (s *Scheduler) onHold(p *peer, m *Message) {
 // the same attempt, the one with the higher hop number is right, as it was handed the attempt later.
 func (s *Scheduler) locate(p *peer, r Ref) bool {
 	o := s.owner.tasks[r.Task]
-	if o != nil {
-		s.acquit(o, p, r.Token)
-	}
 	if o == nil || !s.proves(o, r.Attempt, r.Token) || o.settled() || o.task.Attempt != r.Attempt {
 		return false
 	}

@@ -38,6 +38,9 @@ type peer struct {
 	// As a sleeper that this peer wakes.
 	sleeper sleeper
 
+	// As a peer that own tasks may have ended.
+	doubt doubt
+
 	// As a peer that may run large tasks.
 	means  means
 	free   Resources // what it could spare when it last asked for work

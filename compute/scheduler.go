@@ -125,6 +125,7 @@ func (s *Scheduler) step(m *Message) error {
 		p.session = m.Session
 	}
 	p.heard = s.now
+	s.heardOf(p)
 	if p.client != nil {
 		p.client.downAt = never
 	}
@@ -224,13 +225,15 @@ func (s *Scheduler) expire() {
 	s.expireShelf()
 	s.expireClients()
 	s.expireLeases()
+	s.expireDoubts()
 	s.expireJobs()
 	s.expireStragglers()
 }
 
 // nextTimer returns when the next timer is due.
 func (s *Scheduler) nextTimer() instant {
-	return min(s.thiefTimer(), s.victimTimer(), s.shelfTimer(), s.gateTimer(), s.clientTimer(), s.leaseTimer(), s.owner.endAt, s.owner.lagAt, s.gossipTimer(), s.handTimer())
+	return min(s.thiefTimer(), s.victimTimer(), s.shelfTimer(), s.gateTimer(), s.clientTimer(), s.leaseTimer(),
+		s.owner.doubtAt, s.owner.endAt, s.owner.lagAt, s.gossipTimer(), s.handTimer())
 }
 
 // send puts a message to a peer into the output.

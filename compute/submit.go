@@ -92,7 +92,7 @@ func (s *Scheduler) Submit(now time.Time, spec Spec) (ID, Output, error) {
 		o := &j.tasks[i]
 		s.owner.tasks[o.task.ID] = o
 		// An earlier owner may have ended just as it ran the task for the last time.
-		if s.inherit(o); s.convict(o) {
+		if s.inherit(o); s.accuse(o) {
 			continue
 		}
 		// Several peers are to run the task. It waits like a divided one, and its first copy is queued.

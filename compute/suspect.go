@@ -33,9 +33,10 @@ type Death struct {
 	Peer  chord.PeerID
 	Watch Watch         // how the run was watched. With WatchNone it is not even certain that the task ran
 	Ran   time.Duration // how long the run had lasted at its last sign of life, if it was watched
+	// Session is the peer's session number at that time, as long as the peer may turn out to be alive. With 0 the death is final.
+	Session uint64
 
-	token uint64  // of the attempt; 0: it was one of an earlier owner
-	at    instant // when this peer took the other one for dead
+	at instant // when this peer took the other one for dead
 }
 
 // Fatal tells of a task that was given up with CodeEndsPeer.
@@ -60,8 +61,6 @@ const (
 	fewLost = 64
 	// spareOwner is how many times Config.Avoid a task that runs alone waits for a thief.
 	spareOwner = 5
-	// lateWord is how long after a peer's death a message from it may still have been on its way.
-	lateWord = time.Second
 )
 
 // contained reports whether code runs outside the process of its peer, and so cannot end that.
@@ -91,26 +90,17 @@ func (s *Scheduler) noteDeath(o *owned, had int) bool {
 		o.missed = true
 		return false
 	}
-	d := Death{Peer: o.at.id, Watch: o.watch, token: o.task.Token, at: s.now}
+	d := Death{Peer: o.at.id, Watch: o.watch, Session: o.at.doubt.life, at: s.now}
 	if d.Watch != WatchNone {
 		d.Ran = o.named - o.since
 	}
 	of := o.original()
 	of.deaths = append(slices.Clip(of.deaths), d)
+	s.doubtDeaths(of, false)
 	if len(of.deaths) > 1 {
 		s.suspect(of)
 	}
 	return true
-}
-
-// acquit takes a death back, since the peer shows that it still has the attempt. It was cut off or paused.
-func (s *Scheduler) acquit(o *owned, p *peer, token uint64) {
-	o = o.original()
-	i := slices.IndexFunc(o.deaths, func(d Death) bool { return d.token == token && token != 0 && d.Peer == p.id })
-	if i >= 0 && s.now-o.deaths[i].at >= lateWord && !o.state.Final() {
-		o.deaths = slices.Delete(slices.Clone(o.deaths), i, i+1)
-		s.suspect(o)
-	}
 }
 
 // watchNext says in the task how its next attempt is watched.
@@ -170,12 +160,28 @@ func guilty(deaths []Death) bool {
 	return alike >= 1+(len(runs)+1)/2 || len(peers) >= maxDeadPeers
 }
 
-// convict fails a task if it is guilty, or has seen Config.MaxLost deaths, and reports whether it did so.
-func (s *Scheduler) convict(o *owned) bool {
+// looksGuilty reports whether a task is guilty, or has seen Config.MaxLost deaths, if all of them are real.
+func (s *Scheduler) looksGuilty(o *owned) bool {
 	deaths := o.original().deaths
-	if !guilty(deaths) && len(deaths) < s.cfg.MaxLost {
+	return guilty(deaths) || len(deaths) >= s.cfg.MaxLost
+}
+
+// accuse reports whether a task looks guilty. It then fails the task, or begins its trial if one of the peers may be alive.
+func (s *Scheduler) accuse(o *owned) bool {
+	switch {
+	case !s.looksGuilty(o):
 		return false
+	case slices.ContainsFunc(o.original().deaths, Death.inDoubt):
+		s.beginTrial(o)
+	default:
+		s.convict(o)
 	}
+	return true
+}
+
+// convict fails a task because it ends its peers.
+func (s *Scheduler) convict(o *owned) {
+	deaths := o.original().deaths
 	var names []string
 	for _, d := range deaths {
 		name := string(d.Peer)
@@ -193,7 +199,6 @@ func (s *Scheduler) convict(o *owned) bool {
 	s.stats.Fatal++
 	s.out.Fatal = append(s.out.Fatal, Fatal{Job: o.job.id, Why: why})
 	s.finish(o, TaskFailed)
-	return true
 }
 
 // Past is what the earlier owners of a job have left to this one. A job that has it also leaves a record to the next one: see
@@ -201,6 +206,9 @@ func (s *Scheduler) convict(o *owned) bool {
 type Past struct {
 	Owners int          // how many there were; 0: this peer is the first
 	Owner  chord.PeerID // the one before this peer
+	// Session is a time at which Owner had the job, by its own clock, in nanoseconds of Unix time. If its session number turns out
+	// to be no greater, it has not ended. 0: not known.
+	Session uint64
 	// Keys has for each input a number that names its task at all owners. Its lower 32 bits are the number by which people know
 	// the task. The keys of parts follow from their inputs.
 	Keys   []uint64
@@ -240,11 +248,14 @@ func (s *Scheduler) inherit(o *owned) {
 	if s.contained(o.task.Code) || o.parent != nil && o.parent.kept {
 		return
 	}
-	if o.deaths = past.Deaths[o.key]; len(o.deaths) > 0 {
+	deaths := past.Deaths[o.key]
+	if len(deaths) > 0 {
 		s.suspect(o)
 	} else if owners > 0 {
-		o.deaths = []Death{{Peer: past.Owner}}
+		deaths = []Death{{Peer: past.Owner, Session: past.Session}}
 	}
+	o.deaths = s.inheritDeaths(deaths)
+	s.doubtDeaths(o, true)
 	o.watchNext()
 }
 
@@ -289,7 +300,7 @@ func (s *Scheduler) Suspects(now time.Time, id ID) (list []Suspect, version uint
 			if h == nil || h.state != heldRunning || h.watch == WatchNone || h.gate == gateClear || s.draining {
 				continue
 			}
-			d := Death{Peer: s.cfg.Self, Watch: h.watch}
+			d := Death{Peer: s.cfg.Self, Watch: h.watch, Session: s.cfg.Session}
 			if h.gate == gateOpen {
 				d.Ran = max(now.Sub(s.start)-s.stalled-h.began, 0)
 			}

@@ -17,7 +17,9 @@ func AppendDeaths(b []byte, suspects []compute.Suspect) []byte {
 	m := &pb.DurableDeaths{Format: deathsFormat}
 	for _, s := range suspects {
 		for _, d := range s.Deaths {
-			m.Deaths = append(m.Deaths, &pb.DurableDeaths_Death{Key: s.Key, Peer: []byte(d.Peer), Watch: uint32(d.Watch), RanMs: uint64(d.Ran.Milliseconds())})
+			m.Deaths = append(m.Deaths, &pb.DurableDeaths_Death{
+				Key: s.Key, Peer: []byte(d.Peer), Watch: uint32(d.Watch), RanMs: uint64(d.Ran.Milliseconds()), Session: d.Session,
+			})
 		}
 	}
 	return appendMessage(b, m)
@@ -38,7 +40,9 @@ func ParseDeaths(b []byte) (map[uint64][]compute.Death, error) {
 		if d.Watch > uint32(compute.WatchAlone) || len(d.Peer) > compute.MaxPeerID || d.RanMs > 1<<40 {
 			return nil, malformed(what, fmt.Errorf("watch %d for %d ms, at a peer of %d bytes", d.Watch, d.RanMs, len(d.Peer)))
 		}
-		deaths[d.Key] = append(deaths[d.Key], compute.Death{Peer: chord.PeerID(d.Peer), Watch: compute.Watch(d.Watch), Ran: time.Duration(d.RanMs) * time.Millisecond})
+		deaths[d.Key] = append(deaths[d.Key], compute.Death{
+			Peer: chord.PeerID(d.Peer), Watch: compute.Watch(d.Watch), Ran: time.Duration(d.RanMs) * time.Millisecond, Session: d.Session,
+		})
 	}
 	return deaths, nil
 }

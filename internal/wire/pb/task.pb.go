@@ -2135,6 +2135,7 @@ type DurableDeaths_Death struct {
 	Peer          []byte                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
 	Watch         uint32                 `protobuf:"varint,3,opt,name=watch,proto3" json:"watch,omitempty"`
 	RanMs         uint64                 `protobuf:"varint,4,opt,name=ran_ms,json=ranMs,proto3" json:"ran_ms,omitempty"`
+	Session       uint64                 `protobuf:"varint,5,opt,name=session,proto3" json:"session,omitempty"` // of the peer, if it may still be alive
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2193,6 +2194,13 @@ func (x *DurableDeaths_Death) GetWatch() uint32 {
 func (x *DurableDeaths_Death) GetRanMs() uint64 {
 	if x != nil {
 		return x.RanMs
+	}
+	return 0
+}
+
+func (x *DurableDeaths_Death) GetSession() uint64 {
+	if x != nil {
+		return x.Session
 	}
 	return 0
 }
@@ -2516,15 +2524,16 @@ const file_chorus_v1_task_proto_rawDesc = "" +
 	"\x06worker\x18\x06 \x01(\rR\x06worker\x12\x12\n" +
 	"\x04copy\x18\a \x01(\rR\x04copy\x12\x17\n" +
 	"\aleft_us\x18\b \x01(\x03R\x06leftUs\x12\x10\n" +
-	"\x03log\x18\t \x01(\fR\x03log\"\xbb\x01\n" +
+	"\x03log\x18\t \x01(\fR\x03log\"\xd5\x01\n" +
 	"\rDurableDeaths\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x126\n" +
-	"\x06deaths\x18\x02 \x03(\v2\x1e.chorus.v1.DurableDeaths.DeathR\x06deaths\x1aZ\n" +
+	"\x06deaths\x18\x02 \x03(\v2\x1e.chorus.v1.DurableDeaths.DeathR\x06deaths\x1at\n" +
 	"\x05Death\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\fR\x04peer\x12\x14\n" +
 	"\x05watch\x18\x03 \x01(\rR\x05watch\x12\x15\n" +
-	"\x06ran_ms\x18\x04 \x01(\x04R\x05ranMs\"\xe7\x02\n" +
+	"\x06ran_ms\x18\x04 \x01(\x04R\x05ranMs\x12\x18\n" +
+	"\asession\x18\x05 \x01(\x04R\asession\"\xe7\x02\n" +
 	"\bTaskLogs\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\fR\x03job\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12\x1b\n" +

@@ -1349,6 +1349,11 @@ func (m *DurableDeaths_Death) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Session != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Session))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.RanMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RanMs))
 		i--
@@ -2685,6 +2690,9 @@ func (m *DurableDeaths_Death) SizeVT() (n int) {
 	}
 	if m.RanMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.RanMs))
+	}
+	if m.Session != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Session))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6788,6 +6796,25 @@ func (m *DurableDeaths_Death) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.RanMs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Session", wireType)
+			}
+			m.Session = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Session |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

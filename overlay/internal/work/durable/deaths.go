@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -22,8 +23,11 @@ import (
 const (
 	// maxSuspects bounds the tasks in the record of deaths. Those that run here come first, then those with the most deaths.
 	maxSuspects = 128
-	// maxLookBack is how many earlier epochs a new owner searches for that record. An owner with nothing to add writes none.
+	// maxLookBack is how many earlier epochs a new owner searches for that record. An owner may have written none.
 	maxLookBack = 64
+	// ownerKey names no task. Under it the record has the death of its writer, which the next owner counts for all tasks that the
+	// record does not name.
+	ownerKey = math.MaxUint64
 )
 
 // deaths is what an owner knows of the tasks that may have ended their peers. Package compute has the protocol.
@@ -35,6 +39,8 @@ type deaths struct {
 	turn    chan struct{}              // whoever has put a token into it may use the fields below
 	past    map[uint64][]compute.Death // as the earlier owners left them; nil: not read yet
 	runs    []watchedRun               // in the order of their submission
+	session uint64                     // see compute.Past.Session
+	own     []compute.Suspect          // the entry under ownerKey; the first owner needs none
 	written []byte                     // the record as the next owner would find it
 }
 
@@ -95,9 +101,10 @@ func (j *Job) submitWatched(ctx context.Context, spec *compute.Spec, keys []uint
 		if d.past, err = j.readDeaths(ctx); err != nil {
 			return id, err
 		}
+		j.noteOwners()
 		d.written = wire.AppendDeaths(nil, d.record(true))
 	}
-	spec.Past = &compute.Past{Owners: int(d.epoch - 1), Owner: d.before, Keys: keys, Deaths: make(map[uint64][]compute.Death)}
+	spec.Past = &compute.Past{Owners: int(d.epoch - 1), Owner: d.before, Session: d.session, Keys: keys, Deaths: make(map[uint64][]compute.Death)}
 	for _, s := range d.record(false) {
 		spec.Past.Deaths[s.Key] = s.Deaths
 	}
@@ -107,6 +114,21 @@ func (j *Job) submitWatched(ctx context.Context, spec *compute.Spec, keys []uint
 	d.runs = append(d.runs, watchedRun{id: id})
 	mesh.Signal(d.wake)
 	return id, nil
+}
+
+// noteOwners finds a time at which the owner before this one was alive, and prepares the same for the next one. The caller has the turn.
+func (j *Job) noteOwners() {
+	d := &j.deaths
+	switch last := d.past[ownerKey]; {
+	case d.epoch == 1:
+		return
+	case d.epoch == 2:
+		d.session = uint64(j.spec.Submitted.UnixNano())
+	case len(last) == 1 && last[0].Peer == d.before:
+		d.session = last[0].Session
+	}
+	delete(d.past, ownerKey)
+	d.own = []compute.Suspect{{Key: ownerKey, Deaths: []compute.Death{{Peer: j.jobs.mesh.Self.Peer, Session: uint64(time.Now().UnixNano())}}}}
 }
 
 // readDeaths reads the latest record that an earlier owner has written.
@@ -207,7 +229,7 @@ func (j *Job) saveDeaths(ctx context.Context) (again time.Duration, err error) {
 		return 0, err
 	}
 	d.runs = runs
-	if record := wire.AppendDeaths(nil, d.record(true)); !bytes.Equal(record, d.written) {
+	if record := wire.AppendDeaths(nil, append(d.record(true), d.own...)); !bytes.Equal(record, d.written) {
 		d.written = nil // a write that fails may have its effect all the same
 		if err := j.put(ctx, deathsName(d.epoch), record); err != nil {
 			return 0, err

@@ -28,7 +28,8 @@
 // A task may end its peer, and so the owner. The scheduler counts such deaths (see package compute),
 // and the owner stores them for the next one. It stores a suspect's run at its own peer before that
 // begins. The record is not in the register, so owners of earlier releases pass it over. The jobs
-// that a Leader submits with its context are on the same record.
+// that a Leader submits with its context are on the same record. Each death names the life of its
+// peer, so the next owner takes it back if that peer was only deposed.
 //
 // # Led jobs
 //
