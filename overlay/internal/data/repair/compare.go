@@ -17,6 +17,7 @@ import (
 // compareAll is one round: it compares this peer's shards with each peer that shares some, one peer
 // after the other.
 func (p *Repairer) compareAll(ctx context.Context) {
+	p.saveConfigs(ctx)
 	p.learnMoves(ctx)
 	shared := make(map[chord.PeerID][]store.ShardID)
 	view := p.mesh.View()
@@ -49,6 +50,37 @@ func (p *Repairer) compareAll(ctx context.Context) {
 		// A peer that does not answer is asked again in the next round.
 		if err := p.compareShared(ctx, peer, shared[peer]); err != nil {
 			p.mesh.Log.Debug("compare shards", "peer", p.mesh.FormatID(peer), "err", err)
+		}
+	}
+}
+
+// saveConfigs saves the configurations whose callers gave up before the disk had them. A read or write of records would do that too,
+// but a log has none, and goes only by what is saved.
+func (p *Repairer) saveConfigs(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
+	defer cancel()
+	for id := range p.replica.Shards.All() {
+		if err := p.replica.Server.Learn(ctx, id, p.replica.Shards.Config(id)); err != nil { // it does nothing if that is saved
+			p.mesh.Log.Debug("save configuration", "shard", id, "err", err)
+			return
+		}
+	}
+}
+
+// tellSeats sends a voter the configurations in which it does not know of its seat. theirs is what it has said of the shards. It was
+// away when they were made, and would never ask for them. Yet it may be the one that has to move them.
+func (p *Repairer) tellSeats(ctx context.Context, peer chord.PeerID, ours map[store.ShardID]store.Config, theirs []store.ShardInfo) {
+	for _, info := range theirs {
+		c := ours[info.Shard]
+		i := slices.IndexFunc(c.Voters, func(v store.Voter) bool { return v.Peer == peer })
+		if i < 0 || info.Config.Epoch >= c.Epoch || info.Config.IsMember(c.Voters[i]) || !p.mesh.Present(c.Voters[i]) {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, mesh.ConfigTimeout)
+		_, err := p.AskLearn(bounded, c.Voters[i], store.ShardInfo{Shard: info.Shard, Config: c})
+		if cancel(); err != nil {
+			p.mesh.Log.Debug("tell configuration", "shard", info.Shard, "peer", p.mesh.FormatID(peer), "err", err)
+			return // the next round tries again
 		}
 	}
 }
@@ -133,6 +165,7 @@ func (p *Repairer) differing(ctx context.Context, peer chord.PeerID, ids []store
 		if err != nil {
 			return nil, err
 		}
+		p.tellSeats(ctx, peer, configs, theirs)
 		// The answer leaves out shards that are alike. What is left in configs in the end agrees in all: fingerprint,
 		// epoch, and that the peer is a voter.
 		differ := ids[:0:0]

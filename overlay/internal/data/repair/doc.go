@@ -29,6 +29,8 @@
 //     question.
 //  4. It pulls the records that are newer there, and remembers what the other one lacks.
 //
+// The answer also has the configurations that differ. The peer learns newer ones, and tells a voter that does not know of its seat.
+//
 // One peer has a minute in a round, then the next one's turn comes: a slow replica must not hold up
 // the others. If that was too short for a large shard, the next round goes on where it stopped. After a round that found something another one follows within a second.
 //
