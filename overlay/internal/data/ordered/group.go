@@ -334,6 +334,9 @@ func (g *group) learn(c store.Config) {
 		g.reopen = time.Now() // refill may be waiting for former members
 		return                // open reads the configuration
 	}
+	if c.Epoch < g.log.Config().Epoch {
+		return // open has read a newer one, under which this member may have acknowledged entries
+	}
 	if err := g.settle(g.logs.mesh.Ctx, true); err != nil {
 		g.fail(err)
 		return
