@@ -77,7 +77,8 @@ type Health struct {
 	Moving      int          `json:"moving"`   // shards that are on their way to other peers
 	Checking    int          `json:"checking"` // shards in which a peer that has just started compares itself with others
 	// Problems are what else is not well: ordered namespaces without a leader or with a replica that is behind, peers
-	// without room, silent peers that a majority needs, damaged tables, and streams that are stuck. The state CheckFail says that calls fail because of it.
+	// without room, silent peers that a majority needs, damaged tables, streams that are stuck, and moves that take long.
+	// The state CheckFail says that calls fail because of it.
 	Problems []Check `json:"problems,omitempty"`
 	// Why says in words what is not well, the worst first.
 	Why []string `json:"why"`

@@ -8,6 +8,7 @@
 //
 //	sweep.go            finds the shards that are not in place
 //	move.go, vote.go    take the next steps of one shard
+//	waits.go            says what a long move waits for, and has it begin again
 //	situation.go        gathers what package store plans by
 //	absent.go           decides when an absent voter is replaced
 //	seats.go            waits for the seats of a new peer

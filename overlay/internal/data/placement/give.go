@@ -64,6 +64,9 @@ func (pl *Placement) sizeOf(id store.ShardID) int64 {
 // plan returns this peer's next step for a shard.
 func (pl *Placement) plan(id store.ShardID, s *store.Situation) store.Plan {
 	p := s.Next()
+	if pl.mustBeginAgain(id, s, p) {
+		return store.Plan{Action: store.Propose, Value: s.State.Config.Abort(), Why: beginAgain}
+	}
 	if p.Action == store.Rest && pl.gifts.has(id, s.State.Config) {
 		return s.GiveAway()
 	}

@@ -59,7 +59,8 @@ func (pl *Placement) move(whole context.Context, id store.ShardID) (epoch uint64
 			// A stalled peer has no snapshot to offer. New members then copy one from the others.
 			if next := plan.Value; !next.Stable() && !s.State.Pending() && !pl.isStalled() {
 				fresh := slices.DeleteFunc(slices.Clone(next.Next), s.State.Config.IsMember)
-				if err := pl.logs.Prepare(ctx, id, s.State.Config, fresh); err != nil {
+				err := pl.logs.Prepare(ctx, id, s.State.Config, fresh)
+				if pl.waits.notePrepared(id, err); err != nil {
 					pl.mesh.Log.Debug("prepare new members of a log", "shard", id, "err", err)
 					return epoch, false
 				}
@@ -67,6 +68,9 @@ func (pl *Placement) move(whole context.Context, id store.ShardID) (epoch uint64
 			pl.mesh.Log.Debug("move shard", "shard", id, "epoch", plan.Value.Epoch, "why", plan.Why)
 			if !pl.decide(ctx, id, s.State.Config, plan.Value) {
 				return epoch, false // a later sweep tries again
+			}
+			if plan.Why == beginAgain {
+				pl.mesh.Log.Info("beginning the move of a shard again", "shard", id)
 			}
 		case store.Await: // until peers hold the configuration, or have synchronised
 			if !slices.ContainsFunc(plan.Await, func(v store.Voter) bool { return !silent[v] }) {

@@ -30,6 +30,7 @@ type Placement struct {
 	backoffs   *backoffs
 	fits       *fits
 	gifts      gifts
+	waits      waits
 
 	handbackPauses *backoffs // of shards whose members did not take this peer's records
 
@@ -79,6 +80,7 @@ func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 		unseatedSince: make(map[store.ShardID]time.Time),
 		absent:        make(map[chord.PeerID]absence),
 		unreachable:   make(map[store.Voter]time.Time),
+		waits:         waits{of: make(map[store.ShardID]moveWait)},
 		handbacks:     make(map[store.ShardID]handback),
 	}
 	// A newcomer without room loses its copies at once. Its shards can do without them, and as long as it

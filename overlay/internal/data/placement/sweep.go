@@ -111,7 +111,9 @@ func (pl *Placement) reconcile(ctx context.Context, view *chord.View, id store.S
 	}
 	// A new voter copies the shard by itself, whoever leads the move.
 	pl.repair.CatchUp(id, state.Config)
-	if pl.plan(id, pl.situation(view, id, state)).Action == store.Rest {
+	s := pl.situation(view, id, state)
+	plan := pl.plan(id, s)
+	if pl.noteWait(id, s, plan); plan.Action == store.Rest {
 		return inPlace
 	}
 	// There is a step to take. It may wait for other peers, so a goroutine takes it, one for each shard.

@@ -81,7 +81,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	)
 	checks = append(checks, ports...)
 	checks = append(checks, rp.checkOthers(checks, visits)...)
-	checks = append(checks, checkKinds(health, survey)...)
+	checks = slices.Concat(checks, checkKinds(health, survey), checkMoves(health))
 	places.inBank = rp.namespacesOfBanks(ctx, places.runs)
 	checks = append(checks, rp.adviseZones(ctx, places, places.checks(health.Moving > 0))...)
 	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
@@ -105,7 +105,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", "programs", "datasets",
-	KindKeys, KindOrdered, KindTables, KindStreams,
+	KindKeys, KindOrdered, KindTables, KindStreams, movesCheck,
 	"ports", "history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 

@@ -38,7 +38,7 @@ func (rp *Reporter) report(ctx context.Context) wire.PeerReport {
 	}
 	logs := rp.examineLogs(ctx)
 	r.Examined, r.Full, r.Logs = true, rp.refusal() != "", logs[:min(len(logs), wire.MaxShardReports)]
-	for _, c := range rp.problemsHere() {
+	for _, c := range append(rp.problemsHere(), rp.moveProblems()...) {
 		r.Problems = append(r.Problems, findingOf(c))
 	}
 	unwell := make(map[store.ShardID]bool)

@@ -36,15 +36,16 @@ type journal struct {
 	blocked  bool            // whether some shard of this peer has no majority
 	troubled map[string]bool // the tables and streams that fail, each with its kind in front
 
-	lostZones map[string]bool // zones of which no peer is in the ring
+	lostZones map[string]bool          // zones of which no peer is in the ring
+	longMoves map[store.ShardID]string // what each waits for
 
-	peers, zones, roles, leaders, copies, room, majority, problems topic
+	peers, zones, roles, leaders, copies, room, majority, problems, moves topic
 }
 
 // Start begins to log the changes of peers, leaders, copies, the disk, tables and streams.
 func (rp *Reporter) Start() {
 	j := &journal{reporter: rp, missed: make(map[chord.PeerID]bool), gone: make(map[chord.PeerID]bool)}
-	j.peers.key, j.zones.key, j.problems.key = "peer", "zone", "name"
+	j.peers.key, j.zones.key, j.problems.key, j.moves.key = "peer", "zone", "name", "shard"
 	j.roles.key, j.servers = "peer", make(map[chord.PeerID]bool)
 	j.leaders.key, j.leaders.describe = "namespaces", j.namespacesIn
 	j.copies.key, j.copies.describe = "namespaces", j.namespacesIn
@@ -61,11 +62,12 @@ func (j *journal) run(ctx context.Context) {
 		if slow {
 			j.lookAtMissed(now)
 			j.lookAtProblems(now)
+			j.lookAtMoves(now)
 		}
 		j.lookAtServers(now)
 		j.lookAtLogs(now)
 		j.lookAtRoom(now)
-		for _, t := range []*topic{&j.peers, &j.roles, &j.zones, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems} {
+		for _, t := range []*topic{&j.peers, &j.roles, &j.zones, &j.majority, &j.room, &j.leaders, &j.copies, &j.problems, &j.moves} {
 			t.flush(ctx, now, j.reporter.mesh.Log)
 		}
 		if !mesh.Sleep(ctx, journalEvery) {
