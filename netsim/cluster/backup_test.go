@@ -13,15 +13,17 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/acked"
-	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/netsim/cluster/checker"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// writers put keys without a pause.
+// writers put keys all the time.
 type writers struct {
 	wg   sync.WaitGroup
 	stop context.CancelFunc
@@ -37,6 +39,7 @@ func startWriters(ctx context.Context, node *overlay.Node, keys int) *writers {
 		w.wg.Go(func() {
 			for ctx.Err() == nil {
 				_, _ = k.Put(ctx, node) // it fails while a peer dies
+				time.Sleep(seeded.Duration(usualPause))
 			}
 		})
 	}
@@ -45,9 +48,10 @@ func startWriters(ctx context.Context, node *overlay.Node, keys int) *writers {
 
 // TestBackupUnderLoad makes a backup while keys are written and a peer dies, and makes the ring anew of it. Then the old
 // peers come back with what they have that is newer.
-func TestBackupUnderLoad(t *testing.T) {
-	tier.Real(t) // RestoreHome looks for the ring over the system's network
-	t.Parallel()
+func TestBackupUnderLoad(t *testing.T) { bubble.Parallel(t, testBackupUnderLoad) }
+
+func testBackupUnderLoad(t *testing.T) {
+	long(t)
 	const still, busy = 500, 8
 	dir := t.TempDir()
 	c, ctx := start(t, cluster.Settings{Peers: 5, Dir: dir})
@@ -122,10 +126,10 @@ func TestBackupUnderLoad(t *testing.T) {
 	if _, done, err := overlay.RestoreHome(ctx, bytes.NewReader(file.Bytes()), spec); err != nil || done.Keys != sum.Keys {
 		t.Fatalf("restored %+v, %v", done, err)
 	}
-	again := func(home string, listen ...string) (*overlay.Node, error) {
-		return overlay.Join(ctx, overlay.Config{Home: home, Listen: listen, ReplaceAfter: 2 * time.Second, RepairEvery: time.Second})
+	again := func(host *memnet.Host, home string, listen ...string) (*overlay.Node, error) {
+		return overlay.Join(ctx, on(host, overlay.Config{Home: home, Listen: listen, ReplaceAfter: 2 * time.Second, RepairEvery: time.Second}))
 	}
-	n, err := again(home, "/ip4/127.0.0.1/tcp/0")
+	n, err := again(bubble.NetworkOf(t).NewHost(), home)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +158,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	// The old homes turn up, where they were. They do not know the new peer, which looks for them.
 	var old *overlay.Node
 	for i := range 3 {
-		if old, err = again(c.Home(i), listen[i]...); err != nil {
+		if old, err = again(bubble.NetworkOf(t).Host(i), c.Home(i), listen[i]...); err != nil {
 			t.Fatal(err)
 		}
 		defer old.Close()

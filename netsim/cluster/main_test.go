@@ -40,7 +40,7 @@ var leaks = []goleak.Option{
 // patience bounds every wait for something that happens by itself.
 const patience = 3 * time.Minute
 
-// refusalTime is how long a call without a quorum may take.
+// refusalTime is how long a call without a quorum may take: 5 s for the settings of a new namespace, 5 s for the key, and some round trips.
 const refusalTime = 11 * time.Second
 
 // long leaves a test that takes much processor time out of short runs.
