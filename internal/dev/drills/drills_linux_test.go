@@ -93,8 +93,11 @@ func TestDrills(t *testing.T) {
 
 func runDrill(t *testing.T, d drill) {
 	t.Parallel()
+	began := time.Now()
 	r := newRing(t, d, seeded.Rand(t))
+	t.Logf("the trouble begins after %.1f s", time.Since(began).Seconds())
 	d.run(r)
+	t.Logf("the trouble is over after %.1f s", time.Since(began).Seconds())
 	r.healed()
 }
 

@@ -57,7 +57,7 @@ func newKinds() []kind {
 		{"large values", slow, putLarge, checkLarge},
 		{"a register", quick, raiseRegister, checkRegister},
 		{"transactions", quick, transact, checkTransactions},
-		{"ordered keys that expire", quick, putKey("brief/", client.WithTTL(24*time.Hour)), checkKeys("brief/")},
+		{"ordered keys that expire", quick, putKey("brief/items/", client.WithTTL(24*time.Hour)), checkKeys("brief/items/")},
 		{"a lock", 4 * quick, writeLocked, checkLocked},
 		{"HTTP", quick, putHTTP, checkHTTP},
 		{"etcd", quick, putEtcd, checkEtcd},
