@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // playPeer returns a link to a peer that has two functions: words emits 1 for each word of a text, and total the sum of the
@@ -140,16 +142,11 @@ func TestNamesOfFunctions(t *testing.T) {
 
 // A query with a function has the same rows however it is answered.
 func TestFunctionsOfPeers(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
-	modules := t.TempDir()
 	flags := []string{}
 	for name, source := range map[string]string{"words": "mapwords", "total": "sum"} {
-		module := filepath.Join(modules, source+".wasm")
-		cmd := exec.Command("go", "build", "-C", "../..", "-buildmode=c-shared", "-o", module, "./compute/wasm/example/"+source)
-		cmd.Env = append(os.Environ(), "GOOS=wasip1", "GOARCH=wasm")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+		module := programs.Wasm(t, source+".wasm", "-buildmode=c-shared", "./compute/wasm/example/"+source)
 		flags = append(flags, "--function", name+"="+module)
 	}
 	texts := []string{}

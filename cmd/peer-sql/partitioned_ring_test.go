@@ -4,15 +4,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Tables of the ring that are partitioned by the keys that join them are joined without moving a row, also after a refresh, and when a
 // peer is killed.
 func TestPartitionedTables(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home, kill := ring(t, 3)
 	var all []string
@@ -30,12 +32,7 @@ func TestPartitionedTables(t *testing.T) {
 	folder := files(t, all...)
 	run := func(want string, args ...string) string {
 		t.Helper()
-		programs, err := peers()
-		if err != nil {
-			t.Fatal(err)
-		}
-		cmd := exec.Command(filepath.Join(programs, "peer"), append(args, "--home", home)...)
-		cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
+		cmd := command(t, home, folder, args...)
 		out, _ := cmd.CombinedOutput()
 		if !strings.HasPrefix(withoutWaiting(out), want) {
 			t.Errorf("%s: %s\nwant\n%s", strings.Join(args, " "), out, want)

@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Parquet files with different types, and the columns from their paths, give the same rows whole, distributed, shuffled, durable and stored.
 func TestDifferentFilesAtPeers(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home, _ := ring(t, 1)
 	folder := files(t, "ids.csv", "id,name\n1,a\n2,b\n3,b\n")

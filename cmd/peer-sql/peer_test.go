@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,7 +14,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // Under the name peer-sql the test is the program itself, which peer starts.
@@ -27,41 +30,40 @@ func TestMain(m *testing.M) {
 		return
 	}
 	code := m.Run()
-	_ = os.RemoveAll(peersFolder)
+	_ = os.RemoveAll(beside.folder)
 	os.Exit(code)
 }
 
-// peersFolder is "" until a test has needed peer.
-var peersFolder string
+// beside is a folder with a copy of peer, and this program as its engine. It is made for the first test that needs peer.
+var beside struct {
+	once   sync.Once
+	folder string
+	err    error
+}
 
-// peers builds peer once, with this program beside it, and returns their folder.
-var peers = sync.OnceValues(func() (string, error) {
-	folder, err := os.MkdirTemp("", "peer-sql")
-	if err != nil {
-		return "", err
-	}
-	peersFolder = folder
+// peerProgram returns the path of a peer whose engine is this program. A link would not do: peer looks beside its own file first.
+func peerProgram(t *testing.T) string {
+	t.Helper()
+	built := programs.Peer(t)
 	self, err := os.Executable()
-	if err != nil {
-		return "", err
-	}
-	if err := os.Symlink(self, filepath.Join(folder, "peer-sql")); err != nil {
-		return "", err
-	}
-	_, err = proctest.Build(folder)
-	return folder, err
-})
+	wait.NoError(t, err)
+	beside.once.Do(func() {
+		if beside.folder, beside.err = os.MkdirTemp("", "peer-sql"); beside.err == nil {
+			beside.err = errors.Join(
+				os.Symlink(self, filepath.Join(beside.folder, "peer-sql")),
+				exec.Command("cp", built, filepath.Join(beside.folder, "peer")).Run())
+		}
+	})
+	wait.NoError(t, beside.err)
+	return filepath.Join(beside.folder, "peer")
+}
 
 // peer runs `peer sql` in a folder, and returns what it prints.
 func peer(t *testing.T, folder string, args ...string) (out, wrong string) {
 	t.Helper()
-	programs, err := peers()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(filepath.Join(programs, "peer"), append([]string{"sql"}, args...)...)
+	cmd := exec.Command(peerProgram(t), append([]string{"sql"}, args...)...)
 	cmd.Dir = folder
-	cmd.Env = append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"), "PEER_HOME="+folder)
+	cmd.Env = append(append(os.Environ(), programs.Env()...), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"), "PEER_HOME="+folder)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil && stderr.Len() == 0 {
@@ -92,6 +94,7 @@ func files(t *testing.T, all ...string) string {
 }
 
 func TestQueries(t *testing.T) {
+	tier.Real(t)
 	folder := files(t,
 		"sales/january.csv", "region,amount,day\nNorth,12.50,2024-01-31\nSouth,7.25,2024-01-30\n",
 		"sales/february.csv", "\ufeffday;region;amount\r\n13.02.2024;North;1.000,10\r\n",
@@ -121,6 +124,7 @@ func TestQueries(t *testing.T) {
 
 // What is written by --out reads as the same table.
 func TestOut(t *testing.T) {
+	tier.Real(t)
 	folder := files(t, "a.csv", "id,note,day,x\n007,\"say \"\"hi\"\", ok\",2024-01-31,1.5\n12,\"two\nlines\",2024-02-01,\n")
 	want, wrong := peer(t, folder, "from 'a.csv'", "-o", "json")
 	if !strings.Contains(want, `"007"`) {
@@ -137,6 +141,7 @@ func TestOut(t *testing.T) {
 }
 
 func TestBadRowsAreSetAside(t *testing.T) {
+	tier.Real(t)
 	folder := files(t, "a.csv", "a,b\n1,2\n3\n4,5\nx,6\n7,8\n")
 	out, wrong := peer(t, folder, "select sum(a) as a, sum(b) as b from 'a.csv'", "--bad", "bad.csv")
 	if out != " a   b\n12  15\n" || !strings.Contains(wrong, "2 rows did not fit") {
@@ -149,6 +154,7 @@ func TestBadRowsAreSetAside(t *testing.T) {
 
 // A query that needs more memory than it has goes on with files, and gives the same answer.
 func TestSpills(t *testing.T) {
+	tier.Real(t)
 	const query = "select count(*) as n, sum(x) as s from (select distinct range * 7 as x from range(6000000))"
 	want, wrong := peer(t, t.TempDir(), query)
 	if got, wrong2 := peer(t, t.TempDir(), query, "--memory", "100MB"); got != want || want == "" {
@@ -158,6 +164,7 @@ func TestSpills(t *testing.T) {
 
 // The kernel refuses sockets to the process.
 func TestConfined(t *testing.T) {
+	tier.Real(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux can do so")
 	}

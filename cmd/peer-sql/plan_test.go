@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // database is an engine that has tables, each in several Parquet files. It answers many queries, which is much faster
@@ -283,6 +285,7 @@ func TestOnePart(t *testing.T) {
 
 // The child answers a division as its documentation says, while the kernel keeps sockets from it.
 func TestDistributeByChild(t *testing.T) {
+	tier.Real(t)
 	d := small(t)
 	link := filepath.Join(t.TempDir(), "peer-sql")
 	self, err := os.Executable()

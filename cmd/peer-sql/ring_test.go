@@ -3,12 +3,12 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // ring starts peers, of which each has the engine, and returns the home of the first and a function that kills the last.
@@ -21,17 +21,14 @@ func ring(t *testing.T, size int, flags ...string) (home string, kill func()) {
 // startRing starts peers, of which each has the engine.
 func startRing(t *testing.T, size int, flags ...string) *proctest.Ring {
 	t.Helper()
-	programs, err := peers()
-	if err != nil {
-		t.Fatal(err)
-	}
 	// Each home has a parent folder of its own, and so a cache of its own.
 	apart := func(p *proctest.Peer) { p.Home = filepath.Join(t.TempDir(), p.Name) }
-	return proctest.Start(t, size, proctest.Config{Binary: filepath.Join(programs, "peer"), Flags: flags, Setup: apart})
+	return proctest.Start(t, size, proctest.Config{Binary: peerProgram(t), Flags: flags, Setup: apart})
 }
 
 // The peer that was asked a durable query is killed. Another one goes on, and any has the answer.
 func TestDurableQuery(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	r := startRing(t, 4)
 	var sales strings.Builder
@@ -64,6 +61,7 @@ func TestDurableQuery(t *testing.T) {
 
 // A name without quotes is a table of the ring, or the values under a prefix.
 func TestTablesOfTheRing(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home, _ := ring(t, 1)
 	folder := files(t,
@@ -71,12 +69,7 @@ func TestTablesOfTheRing(t *testing.T) {
 		"pages.csv", "page,name\n/é,Accent\n/b,Books\n",
 	)
 	run := func(args ...string) string {
-		programs, err := peers()
-		if err != nil {
-			t.Fatal(err)
-		}
-		cmd := exec.Command(filepath.Join(programs, "peer"), append(args, "--home", home)...)
-		cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
+		cmd := command(t, home, folder, args...)
 		out, _ := cmd.CombinedOutput()
 		return withoutWaiting(out)
 	}
@@ -96,17 +89,13 @@ func TestTablesOfTheRing(t *testing.T) {
 
 // A query makes a table, and makes it anew when its files have changed.
 func TestMaterialisedTable(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home, _ := ring(t, 1)
 	folder := files(t, "1.csv", "region,amount\nN,1.50\nS,2\n", "2.csv", "region,amount\nN,3\n")
 	run := func(want string, args ...string) {
 		t.Helper()
-		programs, err := peers()
-		if err != nil {
-			t.Fatal(err)
-		}
-		cmd := exec.Command(filepath.Join(programs, "peer"), append(args, "--home", home)...)
-		cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
+		cmd := command(t, home, folder, args...)
 		if out, _ := cmd.CombinedOutput(); !strings.HasPrefix(withoutWaiting(out), want) {
 			t.Errorf("%s: %s\nwant\n%s", strings.Join(args, " "), out, want)
 		}
@@ -130,6 +119,7 @@ func TestMaterialisedTable(t *testing.T) {
 
 // Peers that share a query give the rows that one of them gives, also when one is killed meanwhile.
 func TestSharedQuery(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home, kill := ring(t, 3)
 	var sales []string

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // Peers that shuffle rows give the rows that one of them gives, also when one is killed meanwhile.
 func TestSharedQueryShuffles(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	home, kill := ring(t, 3)
 	var all []string

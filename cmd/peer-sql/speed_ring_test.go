@@ -15,17 +15,16 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/programs"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // command returns a command of peer, at a home and in a folder that also has the cache of typed files.
 func command(t *testing.T, home, folder string, args ...string) *exec.Cmd {
 	t.Helper()
-	programs, err := peers()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), filepath.Join(programs, "peer"), append(args, "--home", home)...)
-	cmd.Dir, cmd.Env = folder, append(os.Environ(), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
+	cmd := exec.CommandContext(t.Context(), peerProgram(t), append(args, "--home", home)...)
+	cmd.Dir, cmd.Env = folder, append(append(os.Environ(), programs.Env()...), "XDG_CACHE_HOME="+filepath.Join(folder, "cache"))
 	return cmd
 }
 
@@ -42,6 +41,7 @@ func timed(t *testing.T, cmd *exec.Cmd) (string, time.Duration) {
 
 // TestSpeedRefresh makes a table of 1,000 CSV files of 1 MB, and refreshes it three times, each after one file has changed.
 func TestSpeedRefresh(t *testing.T) {
+	tier.Real(t)
 	skipUnlessMeasured(t)
 	home, _ := ring(t, 1)
 	folder := t.TempDir()
@@ -74,6 +74,7 @@ func TestSpeedRefresh(t *testing.T) {
 
 // TestSpeedLargeJoin has three peers join two tables of 1 GiB each, and sort the rows, with 256 MiB for each engine.
 func TestSpeedLargeJoin(t *testing.T) {
+	tier.Real(t)
 	skipUnlessMeasured(t)
 	d := newDatabase(t)
 	rows := 8400 * *speed // of each table, with 128 bytes each
@@ -108,6 +109,7 @@ func TestSpeedLargeJoin(t *testing.T) {
 // TestSpeedStreamKill measures how late the windows of a stream are when one of three peers is killed: the one that runs the
 // stream, or either of the others. Each of the survivors sends the events and reads the windows once, in a new ring.
 func TestSpeedStreamKill(t *testing.T) {
+	tier.Real(t)
 	skipUnlessMeasured(t)
 	for round := range 6 {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {

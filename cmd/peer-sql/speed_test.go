@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var speed = flag.Int("speed", 0, "measure the queries of TPC-H over so many thousandths of its smallest size; 0: do not")
@@ -16,6 +18,7 @@ var speed = flag.Int("speed", 0, "measure the queries of TPC-H over so many thou
 // TestSpeed times the queries of TPC-H by DuckDB alone, with a thread for each processor, by `peer sql` in one process, and by a
 // ring with a peer for each processor that has one task at a time. They take turns, and the best of three rounds counts.
 func TestSpeed(t *testing.T) {
+	tier.Real(t)
 	skipUnlessMeasured(t)
 	text, err := os.ReadFile("testdata/tpch.sql")
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,25 +16,23 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // etcd's own clients work at each peer, while another one is killed and a new one joins.
 func TestClients(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	tier.Real(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
-	dir := t.TempDir()
-	binary, err := proctest.Build(dir)
+	// etcdctl is a tool of this module, so Go keeps it in its cache, and does not link it for each run.
+	find := exec.CommandContext(ctx, "go", "tool", "-n", "etcdctl")
+	find.Stderr = t.Output()
+	path, err := find.Output()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("build etcdctl: %v", err)
 	}
-	etcdctl := filepath.Join(dir, "etcdctl")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", etcdctl, "go.etcd.io/etcd/etcdctl/v3").CombinedOutput(); err != nil {
-		t.Fatalf("build etcdctl: %v\n%s", err, out)
-	}
-	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Dir: dir, Init: []string{"--open"}, Serve: "etcd"})
+	etcdctl := strings.TrimSpace(string(path))
+	ring := proctest.Start(t, 3, proctest.Config{Init: []string{"--open"}, Serve: "etcd"})
 	ring.Settle()
 	t.Run("make-mirror", func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)

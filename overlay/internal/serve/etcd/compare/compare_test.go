@@ -23,6 +23,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/internal/serve/etcd"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 )
@@ -137,6 +138,7 @@ func both[Q, R proto.Message](t *testing.T, p *pair, what string, q Q, call func
 
 // The same calls have the same answers.
 func TestCalls(t *testing.T) {
+	tier.Real(t)
 	p := start(t)
 	g := &generator{Rand: seeded.Rand(t), revision: 1}
 	for range *calls {

@@ -27,6 +27,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var failover = flag.Int("failover", 0, "measure in so many rounds how long puts fail when a leader is lost; 0: do not")
@@ -81,12 +82,9 @@ type cluster struct {
 // TestFailover measures the longest time without a successful put while the leader is lost, for three processes of etcd and of
 // Chorus in turns. Both have their default settings, and are called by etcd's client at the members that do not lead.
 func TestFailover(t *testing.T) {
+	tier.Real(t)
 	if *failover == 0 {
 		t.Skip("make bench-failover measures")
-	}
-	binary, err := proctest.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
 	}
 	faults := []struct {
 		name   string
@@ -116,7 +114,7 @@ func TestFailover(t *testing.T) {
 			if fault.signal != nil {
 				measure("etcd", startEtcd)
 			}
-			measure("chorus", func(t *testing.T) cluster { return startChorus(t, binary) })
+			measure("chorus", startChorus)
 		}
 		for _, system := range []string{"etcd", "chorus"} {
 			if all := gaps[system]; len(all) > 0 {
@@ -241,8 +239,8 @@ func leaderOf(ring *proctest.Ring) (string, error) {
 }
 
 // startChorus starts three peers, each a process, with an ordered namespace.
-func startChorus(t *testing.T, binary string) (c cluster) {
-	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Init: []string{"--open"}, Serve: "etcd"})
+func startChorus(t *testing.T) (c cluster) {
+	ring := proctest.Start(t, 3, proctest.Config{Init: []string{"--open"}, Serve: "etcd"})
 	ring.Settle()
 	leader, err := leaderOf(ring)
 	if err != nil {

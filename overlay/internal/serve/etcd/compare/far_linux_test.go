@@ -17,6 +17,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/internal/dev/proctest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -35,14 +36,13 @@ type farCluster struct {
 // TestFarFailover measures the longest time without a successful put after the leader's host is cut off without a word. The
 // servers run in network namespaces, a round trip apart. etcd and Chorus run side by side, both with their default settings.
 func TestFarFailover(t *testing.T) {
+	tier.Real(t)
 	if *failover == 0 || *trips == "" {
 		t.Skip("make bench-failover TRIPS=1ms,30ms measures")
 	}
-	binary, err := proctest.Build(t.TempDir())
-	wait.NoError(t, err)
 	systems := map[string]func(*testing.T, *netns.Wires) farCluster{
 		"etcd":   startFarEtcd,
-		"chorus": func(t *testing.T, w *netns.Wires) farCluster { return startFarChorus(t, w, binary) },
+		"chorus": startFarChorus,
 	}
 	for text := range strings.SplitSeq(*trips, ",") {
 		trip, err := time.ParseDuration(text)
@@ -114,9 +114,9 @@ func startFarEtcd(t *testing.T, w *netns.Wires) (c farCluster) {
 	return c
 }
 
-func startFarChorus(t *testing.T, w *netns.Wires, binary string) (c farCluster) {
+func startFarChorus(t *testing.T, w *netns.Wires) (c farCluster) {
 	hosts := 0
-	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Init: []string{"--open", "--shards", "16"}, Serve: "etcd", Setup: func(p *proctest.Peer) {
+	ring := proctest.Start(t, 3, proctest.Config{Init: []string{"--open", "--shards", "16"}, Serve: "etcd", Setup: func(p *proctest.Peer) {
 		p.Netns, p.Listen = w.Host(hosts), "/ip4/"+w.Addr(hosts)+"/tcp/4747"
 		hosts++
 	}})

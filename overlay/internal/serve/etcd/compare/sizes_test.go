@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store/mvcc"
 )
 
@@ -44,6 +45,7 @@ func txnOp(ops ...*pb.RequestOp) *pb.RequestOp {
 
 // Requests at the limits, and just beyond, have the same answers.
 func TestSizes(t *testing.T) {
+	tier.Real(t)
 	p, g := start(t), &generator{Rand: seeded.Rand(t), revision: 1}
 	// etcd's entry has an ID whose first 16 bits come from the member's ID. Ours is the limit of a member whose ID takes 9 bytes.
 	// This one may have a byte more or less of room, or two more.
@@ -90,6 +92,7 @@ func TestSizes(t *testing.T) {
 
 // Answers of more than a page are the same: ranges and deletes in transactions, the keys of a lease, and the previous versions of events.
 func TestLongAnswers(t *testing.T) {
+	tier.Real(t)
 	p, g := start(t), &generator{Rand: seeded.Rand(t), revision: 1}
 	both(t, p, "grant", &pb.LeaseGrantRequest{ID: 1, TTL: 600}, func(c *grpc.ClientConn, ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 		return pb.NewLeaseClient(c).LeaseGrant(ctx, r)

@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/etcdsnap"
 	"github.com/chorus-net/chorus/overlay"
@@ -105,6 +106,7 @@ func moveOut(ctx context.Context, t *testing.T, from *clientv3.Client) *clientv3
 
 // A store moves from etcd to a ring and back. Clients see the same at each place, and the same changes have the same effects.
 func TestSnapshotRoundTrip(t *testing.T) {
+	tier.Real(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	config := etcdConfig(t)
@@ -158,6 +160,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 
 // A namespace keeps its revision in etcd also if no change has that revision.
 func TestSnapshotWithoutChanges(t *testing.T) {
+	tier.Real(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	node := overlaytest.Start(t, 1).Nodes()[0]

@@ -22,6 +22,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 var kills = flag.Int("kills", 5, "kill so many peers in each run; the more, the fewer requests a second, since the log has to keep all")
@@ -30,12 +31,9 @@ const namespace = proctest.Namespace
 
 // What clients have seen while peers were killed is what a single etcd might have answered, and no watch missed anything.
 func TestRobustness(t *testing.T) {
+	tier.Real(t)
 	// A peer that has been killed answers again after some seconds; etcd's tests allow its members 200 ms.
 	traffic.RequestTimeout = time.Second
-	binary, err := proctest.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		name       string
 		traffic    traffic.Traffic
@@ -50,19 +48,19 @@ func TestRobustness(t *testing.T) {
 			profile := traffic.Profile{KeyValue: &traffic.KeyValue{
 				MinimalQPS: 1, MaximalQPS: min(100, 400/float64(*kills)), BurstableQPS: 100, MemberClientCount: 6, ClusterClientCount: 2, MaxNonUniqueRequestConcurrency: 3,
 			}, Watch: &traffic.WatchDefault, Compaction: c.compaction}
-			run(t, binary, c.traffic, profile)
+			run(t, c.traffic, profile)
 		})
 	}
 }
 
-func run(t *testing.T, binary string, load traffic.Traffic, profile traffic.Profile) {
+func run(t *testing.T, load traffic.Traffic, profile traffic.Profile) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "robustness-")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ring := proctest.Start(t, 3, proctest.Config{Binary: binary, Dir: dir, Init: []string{"--open"}, Serve: "etcd"})
+	ring := proctest.Start(t, 3, proctest.Config{Dir: dir, Init: []string{"--open"}, Serve: "etcd"})
 	ring.Settle()
 	lg := zaptest.NewLogger(t, zaptest.Level(zap.InfoLevel))
 	history, err := report.NewTestReport(lg, filepath.Join(dir, "report"), nil, &report.TrafficDetail{ExpectUniqueRevision: load.ExpectUniqueRevision()})
