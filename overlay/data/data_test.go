@@ -152,6 +152,9 @@ func testPeerWithOtherTypes(t *testing.T) {
 func TestBeyondTheBudget(t *testing.T) { bubble.Parallel(t, testBeyondTheBudget) }
 
 func testBeyondTheBudget(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	const rows, budget = 60_000, 60_000 * (8 + 24 + 8*8) / 4
 	kept := counting(rows, 8).Parts(8).Keep()
 	sums := fraction.Of(kept).ReduceByKey(addFloat)

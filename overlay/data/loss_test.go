@@ -11,12 +11,13 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/data"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
-var kills = flag.Int("kills", 5, "number of runs of PageRank in which one of five peers dies")
+var kills = flag.Int("kills", tier.Size(1, 5), "number of runs of PageRank in which one of five peers dies")
 
 // oneWorker gives each peer a family and one worker.
 func oneWorker(f *data.Family) func(int, *overlay.Config) {
@@ -114,6 +115,9 @@ func undisturbed(t *testing.T, pages, parts, rounds int) (ranks []overlay.Pair[i
 // One of five peers dies in a random round. The ranks are the same to the last bit, and in each run at most 1.25 times the work of that
 // peer is done again. Parts are too large to travel with their tasks, so they are lost with the peer.
 func TestPeerDiesInARound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	const pages, parts, rounds = 30_000, 10, 6
 	want, seeds, worst := undisturbed(t, pages, parts, rounds), seeded.Rand(t), 0.0
 	for run := range *kills {
@@ -136,14 +140,18 @@ func TestPeerDiesInARound(t *testing.T) {
 			})
 		})
 	}
-	if t.Logf("at most %.2f times the lost work was done again", worst); worst == 0 {
+	if t.Logf("at most %.2f times the lost work was done again", worst); worst == 0 && *kills > 1 { // a single peer may die just after a checkpoint
 		t.Error("no run has lost anything")
 	}
 }
 
-// All peers but the owner die in round 200. Only the few rounds since the last checkpoint are done again.
+// All peers but the owner die in the last of many rounds. Only the few rounds since the last checkpoint are done again.
 func TestLateRoundNeedsFewBefore(t *testing.T) {
-	const pages, parts, rounds = 6000, 3, 200
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
+	const pages, parts = 6000, 3
+	rounds := tier.Size(40, 200)
 	want, p := undisturbed(t, pages, parts, rounds), newPageRank(pages, parts)
 	bubble.Run(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 3, oneWorker(p.family))

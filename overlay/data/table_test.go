@@ -100,6 +100,9 @@ func testSaveCancelledWhilePublishing(t *testing.T) {
 func TestKilledSaveLeavesNothing(t *testing.T) { bubble.Parallel(t, testKilledSaveLeavesNothing) }
 
 func testKilledSaveLeavesNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	ring := overlaytest.Start(t, 3, oneWorker(family))
 	for _, before := range []int{0, 2} { // files of the last version
 		owner, other := ring.Nodes()[0], ring.Nodes()[1]

@@ -205,7 +205,11 @@ func testPlansAgainstTwin(t *testing.T) {
 	r := seeded.Rand(t)
 	one := start(t, 1, nil).Nodes()[0]
 	three := start(t, 3, &dataset.Limits{Kept: 1 << 20, Work: 600, CombineKeys: 7}).Nodes()[0]
-	for plan := range 40 {
+	plans := 40
+	if testing.Short() {
+		plans = 8
+	}
+	for plan := range plans {
 		all := []twin{randomRows(r), randomRows(r)}
 		for len(all) < 9 {
 			if next := randomStep(r, all[len(all)-1-r.IntN(2)], all[r.IntN(len(all))]); len(next.rows) < 5000 {

@@ -175,9 +175,7 @@ func TestTwenty(t *testing.T) {
 }
 
 func TestTwentyInVirtualTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
+	tier.Long(t)
 	bubble.Parallel(t, func(t *testing.T) {
 		ring := overlaytest.Start(t, 20, withFuncs)
 		use(t, ring.Nodes())

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/store"
 )
@@ -56,7 +57,9 @@ func TestBankMapReadsChoicesOnce(t *testing.T) {
 }
 
 // A job does not wait for shards that nobody knows. Meanwhile others are found.
-func TestHoldersOfUnknownShard(t *testing.T) {
+func TestHoldersOfUnknownShard(t *testing.T) { bubble.Parallel(t, testHoldersOfUnknownShard) }
+
+func testHoldersOfUnknownShard(t *testing.T) {
 	kv := openStore(t)
 	if _, err := kv.createBank(t.Context(), 1); err != nil {
 		t.Fatal(err)

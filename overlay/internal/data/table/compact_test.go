@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -16,11 +17,7 @@ import (
 // batches, the size is right, and nothing lies outside that the log does not know.
 func TestTableCompacted(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(6)
-	if testing.Short() {
-		seeds = 1 // each computes for seconds under the race detector
-	}
-	for seed := range seeds {
+	for seed := range tier.Size[uint64](1, 6) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { compactTable(t, rand.New(rand.NewPCG(seed, 7))) })

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/tablefmt"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -199,11 +200,7 @@ func TestTableMadeAgainKeepsCopies(t *testing.T) {
 // List are deleted while programs append, compact and die. Whatever is there afterwards is a whole table, and in the end nothing is.
 func TestTableDropped(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(4)
-	if testing.Short() {
-		seeds = 1 // each computes for seconds under the race detector
-	}
-	for seed := range seeds {
+	for seed := range tier.Size[uint64](1, 4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) { dropTable(t, rand.New(rand.NewPCG(seed, 3))) })

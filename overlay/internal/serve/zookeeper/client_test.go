@@ -55,7 +55,7 @@ func (quiet) Printf(string, ...any) {}
 
 func connect(t *testing.T, addrs ...string) (*zk.Conn, <-chan zk.Event) {
 	t.Helper()
-	c, events, err := zk.Connect(addrs, 10*time.Second, zk.WithLogger(quiet{}), zk.WithLogInfo(false))
+	c, events, err := zk.Connect(addrs, maxTimeout, zk.WithLogger(quiet{}), zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestSequential(t *testing.T) {
 	const each = 20
 	for i := range 12 {
 		clients.Go(func() {
-			c, _, err := zk.Connect([]string{addrs[i%3]}, 10*time.Second, zk.WithLogger(quiet{}))
+			c, _, err := zk.Connect([]string{addrs[i%3]}, maxTimeout, zk.WithLogger(quiet{}))
 			if err != nil {
 				t.Error(err)
 				return
@@ -344,7 +344,7 @@ func TestLock(t *testing.T) {
 	var clients sync.WaitGroup
 	for i := range 9 {
 		clients.Go(func() {
-			c, _, err := zk.Connect([]string{addrs[i%3]}, 10*time.Second, zk.WithLogger(quiet{}))
+			c, _, err := zk.Connect([]string{addrs[i%3]}, maxTimeout, zk.WithLogger(quiet{}))
 			if err != nil {
 				t.Error(err)
 				return

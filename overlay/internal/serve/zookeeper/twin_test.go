@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // twin is a tree of nodes that does what ZooKeeper does in the most obvious way.
@@ -200,7 +201,7 @@ func (r *raw) answer(xid int32) *decoder {
 
 // Whatever a few clients at several servers do to a few nodes, one after the other, each is told what it would be by the twin.
 func TestTwin(t *testing.T) {
-	runs := 20
+	runs := tier.Size(4, 20)
 	if testing.Short() {
 		runs = 1
 	}

@@ -32,6 +32,9 @@ func chain(n int, letter string) (list []steps.Step) {
 func TestDurableLimits(t *testing.T) { bubble.Parallel(t, testDurableLimits) }
 
 func testDurableLimits(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	r := startRing(t, 1)
 	r.pause = 0
 	for want, list := range map[string][]steps.Step{
@@ -58,6 +61,9 @@ func testDurableLimits(t *testing.T) {
 func TestLongJournal(t *testing.T) { bubble.Parallel(t, testLongJournal) }
 
 func testLongJournal(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	r := startRing(t, 3)
 	const tasks, held = 840, 820
 	r.pause, r.holdAt = time.Second, held

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -18,7 +19,7 @@ import (
 )
 
 var (
-	plans = flag.Int("plans", 8, "number of random plans that are compared with their twin")
+	plans = flag.Int("plans", tier.Size(2, 8), "number of random plans that are compared with their twin")
 	kills = flag.Int("kills", 5, "number of runs of many rounds in which one of five peers dies")
 )
 
@@ -112,6 +113,7 @@ func inRounds(t *testing.T, r *ring, list []steps.Step, between func(round int))
 
 // One of five peers dies in a random round. The answer is the same, and little more than what that peer had done is done again.
 func TestLostWork(t *testing.T) {
+	tier.Long(t) // the bound holds for the sum of several runs
 	list := rounds(6)
 	want, needed := twin(list), 10*len(list)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -140,6 +142,9 @@ func TestLostWork(t *testing.T) {
 
 // All other peers die in a late round. Only the rounds since the last checkpoint are done again, and only their blocks were kept.
 func TestCheckpoints(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	const n, most = 40, 34 // rounds; steps since a checkpoint, with the one that all rounds read and the checkpoint itself
 	list := rounds(n)
 	bubble.Run(t, func(t *testing.T) {
@@ -356,6 +361,9 @@ func testHeavyPart(t *testing.T) {
 
 // The owner of a durable plan dies after a checkpoint. Another peer ends the plan, and does not begin anew.
 func TestDurablePlan(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second or more")
+	}
 	list := rounds(22)
 	for i := range list {
 		list[i].Keep = false
