@@ -8,23 +8,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/acked"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-var jobKills = flag.Int("jobkills", 0, "how many processes TestJobKills kills, in up to 5 rings at a time; 0: it is left out")
+var jobKills = flag.Int("jobkills", 20, "how many processes TestJobKills kills, in up to 5 rings")
 
 // Processes are killed with -9 while they own or run tasks: each job that was taken on
 // ends with one right result for each task, and all peers show the same ones, whoever was killed.
 func TestJobKills(t *testing.T) {
 	tier.Real(t)
-	if *jobKills == 0 {
-		t.Skip("make kills runs it")
-	}
 	t.Parallel()
-	rings := min((*jobKills+3)/4, 5) // they wait for most of the time
+	rings := min((*jobKills+19)/20, 5) // a long run has several at a time
 	for ring := range rings {
 		kills := (*jobKills + ring) / rings
 		t.Run(fmt.Sprintf("ring%d", ring+1), func(t *testing.T) {
@@ -120,13 +118,10 @@ func (x *jobKilling) ended(at int, id string, killed time.Time) (job client.Job)
 // check looks at the results of a job, one for each task.
 func (x *jobKilling) check(spec client.JobSpec, job client.Job) {
 	x.t.Helper()
-	if job.State != "done" || job.Done != len(spec.Inputs) || job.Tasks != len(spec.Inputs) || len(job.Results) != len(spec.Inputs) {
-		x.t.Fatalf("job %s is %s: %d of %d done, %d results: %+v", job.ID, job.State, job.Done, len(spec.Inputs), len(job.Results), job)
+	if err := acked.Job(job, nil, spec.Inputs...); err != nil {
+		x.t.Fatalf("%v: %+v", err, job)
 	}
-	for i, r := range job.Results {
-		if r.Index != i || r.State != "done" || string(r.Output) != string(spec.Inputs[i]) {
-			x.t.Errorf("task %d of job %s: %+v", i, job.ID, r)
-		}
+	for _, r := range job.Results {
 		for _, a := range r.History {
 			if a.Outcome == "lost" {
 				x.lost++

@@ -21,17 +21,13 @@ import (
 	"github.com/chorus-net/chorus/store/disk"
 )
 
-// make test leaves out what waits for many processes to come back; make kills runs it.
-var kills = flag.Int("kills", 0, "how many processes TestKills kills; 0: it is left out, with TestRegistersOfProcesses")
+var kills = flag.Int("kills", 50, "how many processes TestKills kills")
 
 // Processes are killed with -9, one or two at a time, and started again, while
 // others write and read: no acknowledged write is lost, no read is stale, and what a
 // receipt says to be on a peer's disk is found there while the peer is dead.
 func TestKills(t *testing.T) {
 	tier.Real(t)
-	if *kills == 0 {
-		t.Skip("make kills runs it")
-	}
 	t.Parallel()
 	x := newKilling(t, "anna", "bert", "carl", "dora", "emil")
 	rng := seeded.Rand(t)
@@ -44,12 +40,15 @@ func TestKills(t *testing.T) {
 			}
 			killed++
 		}
+		back := time.After(time.Duration(rng.Int64N(int64(700 * time.Millisecond))))
 		if rng.IntN(4) == 0 {
 			x.inspect(x.peers[down[0]])
 		}
-		time.Sleep(time.Duration(rng.Int64N(int64(700 * time.Millisecond))))
+		<-back
 		for _, i := range down {
+			began := time.Now()
 			x.peers[i] = x.peers[i].start()
+			t.Logf("peer %d of %v is ready after %.1f s", i, down, time.Since(began).Seconds())
 		}
 		if rng.IntN(8) == 0 {
 			agreed(t, x.peers)

@@ -120,9 +120,6 @@ func testRegisterListAndWatchCommands(t *testing.T) {
 // registers would.
 func TestRegistersOfProcesses(t *testing.T) {
 	tier.Real(t)
-	if *kills == 0 {
-		t.Skip("make kills runs it")
-	}
 	t.Parallel()
 	peers := startPeers(t, "anna", "bert", "carl", "dora")
 	ctx, stop := context.WithCancel(t.Context())
