@@ -155,8 +155,8 @@ var examplePages = map[string]examplePage{
 	"placement.md": {notes: map[string]exampleNote{"risk: ": notCommands}},
 	"registers.md": {notes: map[string]exampleNote{
 		"visits, err :=":      notCommands,
-		"peer ls --registers": {before: "peer put lock bert --if-version 0 --ttl 20s"},
-		"peer watch":          {runsOn: true},
+		"peer ls --registers": {before: "peer put lock bert --if-version 0"},
+		"peer watch":          {before: "peer del lock --register; peer put lock bert --if-version 0 --ttl 5s", runsOn: true},
 	}},
 	"sites.md": {ownRing: true, notes: map[string]exampleNote{"peer netsim": {long: true, prints: `lost +0 of \d+ acknowledged`}}},
 	"sql.md": {notes: map[string]exampleNote{

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -40,9 +41,8 @@ func TestSpellings(t *testing.T) {
 			t.Logf("%5d %s", ends[end], end)
 		}
 	})
-	for seed := range seeded.Series(1, *spellings) {
+	take := func(seed uint64) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Parallel()
 			route := spellingRoutes[seed%uint64(len(spellingRoutes))]
 			c := newSpellingCase(t, ada, seed, route.form)
 			end := "failed"
@@ -62,6 +62,17 @@ func TestSpellings(t *testing.T) {
 			}
 		})
 	}
+	// A case keeps one processor busy, and nothing here depends on time. So each processor takes cases, whatever -parallel says.
+	var cases sync.WaitGroup
+	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
+	for seed := range seeded.Series(1, *spellings) {
+		slots <- struct{}{}
+		cases.Go(func() {
+			defer func() { <-slots }()
+			take(seed)
+		})
+	}
+	cases.Wait()
 }
 
 // spellingCase takes one case along its route.
