@@ -9,7 +9,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
 	"github.com/chorus-net/chorus/store/mvcc"
 	"github.com/chorus-net/chorus/store/mvcc/service"
@@ -17,13 +19,28 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Run(m) }
 
-// serve returns a server on loopback, and its address.
+// asLoopback is a listener in memory that a server takes for one on loopback, so that it asks for no token.
+type asLoopback struct{ net.Listener }
+
+func (asLoopback) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 2379} }
+
+// listen returns a listener on the network of the test's bubble, or else on loopback, and the address to dial.
+func listen(t *testing.T) (net.Listener, string) {
+	t.Helper()
+	if network := bubble.NetworkOf(t); network != nil {
+		l, err := network.NewHost().Listen("tcp", ":0")
+		check(t, err)
+		return asLoopback{l}, l.Addr().String()
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	return l, l.Addr().String()
+}
+
+// serve returns a server, and its address.
 func serve(t *testing.T, c Config) (*Server, string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l, addr := listen(t)
 	if c.Service == nil {
 		c.Service = still{}
 	}
@@ -40,7 +57,7 @@ func serve(t *testing.T, c Config) (*Server, string) {
 			t.Error(err)
 		}
 	})
-	return s, l.Addr().String()
+	return s, addr
 }
 
 // still is a namespace in which nothing happens.
@@ -53,6 +70,12 @@ func (still) Status(context.Context, string) (mvcc.Status, error) {
 func dial(t *testing.T, c clientv3.Config) *clientv3.Client {
 	t.Helper()
 	c.Context = t.Context()
+	if network := bubble.NetworkOf(t); network != nil {
+		host := network.NewHost()
+		c.DialOptions = append(c.DialOptions, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			return host.Dial(ctx, "tcp", addr)
+		}))
+	}
 	client, err := clientv3.New(c)
 	if err != nil {
 		t.Fatal(err)

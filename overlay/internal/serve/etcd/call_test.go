@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/port"
 	"github.com/chorus-net/chorus/internal/port/porttest"
@@ -277,12 +278,10 @@ func TestUnreadList(t *testing.T) {
 
 // Watchers that do not read hold little, and one that reads gets all.
 func TestUnreadWatchersAreBounded(t *testing.T) {
+	tier.Real(t) // the server cuts the reader too if that pauses for 100 ms
 	const watchers, events = 40, 14
 	for name, ask := range unreading {
 		t.Run(name, func(t *testing.T) {
-			if testing.Short() {
-				t.Skip("writes 40 MB as JSON")
-			}
 			s, addr := serveNarrow(t)
 			create := &pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), StartRevision: 2}
 			var disconnects []func() error

@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/store/mvcc/mvcctest"
 	"github.com/chorus-net/chorus/store/mvcc/service"
@@ -244,7 +246,9 @@ func TestTransactionalMemory(t *testing.T) {
 func account(i int) string { return fmt.Sprintf("account/%d", i) }
 
 // A lease that nobody renews takes its keys with it, and a watch tells so.
-func TestLeaseEnds(t *testing.T) {
+func TestLeaseEnds(t *testing.T) { bubble.Run(t, testLeaseEnds) }
+
+func testLeaseEnds(t *testing.T) {
 	_, c := serveLocal(t)
 	ctx := t.Context()
 	short, err := c.Grant(ctx, 1)
@@ -256,12 +260,14 @@ func TestLeaseEnds(t *testing.T) {
 	}
 	alive, err := c.KeepAlive(ctx, long.ID)
 	check(t, err)
-	watch := c.Watch(ctx, "", clientv3.WithPrefix(), clientv3.WithFilterPut())
+	// The Watch of etcd's client waits on a global channel, which stops the virtual clock.
+	watch := openWatch(t, c, &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}})
+	receive(t, watch)
 	_, err = c.Put(ctx, "short", "", clientv3.WithLease(short.ID))
 	check(t, err)
 	_, err = c.Put(ctx, "long", "", clientv3.WithLease(long.ID))
 	check(t, err)
-	if got := (<-watch).Events[0]; string(got.Kv.Key) != "short" {
+	if got := receive(t, watch).Events[0]; string(got.Kv.Key) != "short" {
 		t.Errorf("%s was deleted first, want short", got.Kv.Key)
 	}
 	if (<-alive).TTL != minTTL {
