@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -80,21 +81,56 @@ func TestHomesOfTheFirstRelease(t *testing.T) {
 func TestHomesOfTheSecondRelease(t *testing.T) {
 	tier.Real(t)
 	t.Parallel()
-	dir := t.TempDir()
-	unpack(t, "testdata/homes-a2b18ca.tar.gz", dir)
+	opensHomes(t, "a2b18ca")
+}
+
+// Release 64f910b6 was given the same, and also a large ordered value, an access list, a promotion and a saved dataset.
+func TestHomesOfTheThirdRelease(t *testing.T) {
+	tier.Real(t)
+	t.Parallel()
+	opensHomes(t, "64f910b6")
+}
+
+// A durable list of a program that release 64f910b6 ran still has its outputs. The ring keeps it for a week, so the test goes to that week.
+func TestHomesOfTheThirdReleaseKeepLists(t *testing.T) {
+	for _, home := range []string{"killed", "stopped"} {
+		bubble.Sub(t, home, func(t *testing.T) {
+			time.Sleep(time.Until(time.Date(2026, time.December, 29, 0, 0, 0, 0, time.UTC)))
+			dir := t.TempDir()
+			unpack(t, "testdata/homes-64f910b6.tar.gz", dir)
+			p := (&shell{t: t, home: filepath.Join(dir, home)}).start()
+			jobs := p.ok("job", "ls")
+			found := regexp.MustCompile(`(?m)^(\w+) +list:echo +done`).FindStringSubmatch(jobs)
+			if found == nil {
+				t.Fatalf("durable jobs: %s", jobs)
+			}
+			if got := p.ok("job", "get", found[1]); got != "got one\ngot two\n" {
+				t.Errorf("the outputs are %q", got)
+			}
+		})
+	}
+}
+
+// opensHomes checks the homes and the backup file of the second or a later release.
+func opensHomes(t *testing.T, release string) {
+	dir, second := t.TempDir(), release == "a2b18ca"
+	unpack(t, "testdata/homes-"+release+".tar.gz", dir)
 	for _, home := range []string{"killed", "stopped", "restored"} {
 		t.Run(home, func(t *testing.T) {
 			t.Parallel()
 			s := &shell{t: t, home: filepath.Join(dir, home)}
-			restored := home == "restored" // a backup of that release lacks the versions of ordered keys and of ZooKeeper's nodes
-			if restored {
+			versions := home != "restored" || !second // a backup of the second release lacks the versions of ordered keys and of ZooKeeper's nodes
+			if home == "restored" {
 				s.ok("restore", filepath.Join(dir, "ring.backup"), "--identity")
 			}
 			p := s.start("--zookeeper", "tree=127.0.0.1:0")
 			hasOldKeys(p)
-			hasOldOrderedKeys(p, !restored)
+			hasOldOrderedKeys(p, versions)
 			hasOldTables(p)
-			hasOldTree(p, !restored)
+			hasOldTree(p, versions)
+			if !second {
+				hasThirdReleaseState(p, home != "restored")
+			}
 			p.lists("select sum(v) as s from sales group by window(1 day)")
 			p.signal(syscall.SIGTERM)
 
@@ -105,6 +141,11 @@ func TestHomesOfTheSecondRelease(t *testing.T) {
 				if got := p.ok("sql", "select v * 100 as v from total"); !strings.Contains(got, "700") {
 					t.Errorf("the materialised table has %s", got)
 				}
+				if !second {
+					if got := p.ok("sql", "select string_agg(key || value, ' ' order by key) as s from words"); !strings.Contains(got, "do1 la3") {
+						t.Errorf("the saved dataset has %s", got)
+					}
+				}
 				// The stream goes on where it was: it knows that this day is over, and does not count a day again.
 				p.by("", `{"at":"2024-01-01T12:00:00Z","v":8}`).ok("append", "sales")
 				p.shows("days_late", `"late"}`)
@@ -114,7 +155,7 @@ func TestHomesOfTheSecondRelease(t *testing.T) {
 	}
 }
 
-// hasOldKeys checks the plain keys, the register and the settings that both releases were given.
+// hasOldKeys checks the plain keys, the register and the settings that all releases were given.
 func hasOldKeys(p *process) {
 	t := p.t
 	var status struct{ ID, Name, Ring string }
@@ -154,7 +195,7 @@ func hasOldOrderedKeys(p *process, versions bool) {
 	p.run("put", "bank/safe/gold", "lead").fails(client.CodeTokenLost, "guarded")
 }
 
-// hasOldTables checks a table whose first 40 events were compacted, and one that remembers its sender.
+// hasOldTables checks a table whose first events were compacted, and one that remembers its sender.
 func hasOldTables(p *process) {
 	want := ""
 	for n := 1; n <= 71; n++ {
@@ -170,8 +211,27 @@ func hasOldTables(p *process) {
 	}
 }
 
-// hasOldTree checks a node of ZooKeeper that was changed once, and has two sequential children.
-func hasOldTree(p *process, versions bool) {
+// hasThirdReleaseState checks what earlier releases did not have.
+func hasThirdReleaseState(p *process, promoted bool) {
+	t, c := p.t, treeClient(p)
+	defer c.Close()
+	if _, _, err := c.Get("/private"); !errors.Is(err, zk.ErrNoAuth) {
+		t.Errorf("a stranger reads /private: %v", err)
+	}
+	wait.NoError(t, c.AddAuth("digest", []byte("ada:song")))
+	if data, _, err := c.Get("/private"); err != nil || string(data) != "hers" {
+		t.Errorf("its owner reads %q, %v", data, err)
+	}
+	if got := p.ok("get", "bank/film"); got != strings.Repeat("x", 700_000) {
+		t.Errorf("bank/film has %d bytes: %.60q", len(got), got)
+	}
+	if got := p.ok("peers"); promoted && !strings.Contains(got, "server, inviter") {
+		t.Errorf("the peer is no server: %s", got)
+	}
+}
+
+// treeClient connects to a peer's port for ZooKeeper.
+func treeClient(p *process) *zk.Conn {
 	t := p.t
 	var found []string
 	wait.Holds(t, func() bool {
@@ -182,6 +242,12 @@ func hasOldTree(p *process, versions bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// hasOldTree checks a node of ZooKeeper that was changed once, and has two sequential children.
+func hasOldTree(p *process, versions bool) {
+	t, c := p.t, treeClient(p)
 	defer c.Close()
 	if data, stat, err := c.Get("/queue"); err != nil || string(data) != "second" || stat.NumChildren != 2 || versions && stat.Version != 1 {
 		t.Errorf("/queue is %q, %+v, %v", data, stat, err)

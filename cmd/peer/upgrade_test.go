@@ -3,6 +3,7 @@ package main
 import (
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -13,7 +14,7 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
-var releases = flag.String("releases", "", "the `commits`, with spaces between them, whose rings are upgraded peer by peer")
+var releases = flag.String("releases", os.Getenv("CHORUS_COMMITS"), "the `commits`, with spaces between them, whose rings are upgraded peer by peer")
 
 // eachRelease runs a test with the program of each earlier release. `make upgrade` builds those from the history.
 func eachRelease(t *testing.T, test func(t *testing.T, oldBinary string)) {

@@ -56,7 +56,8 @@ func TestReleases(t *testing.T) {
 // golden are the files that pin commands, flags, codes, messages and stored formats. Some tests write theirs anew with -rewrite.
 var golden = []string{
 	"cmd/peer/testdata/*.txt", "internal/wire/testdata/*.*", "bootstrap/testdata/*.*", "bootstrap/pass/testdata/*.hex",
-	"compute/shuffle/testdata/*.golden", "overlay/testdata/registry.txt",
+	"compute/shuffle/testdata/*.golden", "overlay/testdata/registry.txt", "internal/backupfmt/testdata/*.hex", "internal/promotion/testdata/*.hex",
+	"overlay/internal/member/report/testdata/metrics.txt", "overlay/internal/serve/httpapi/testdata/routes.txt",
 }
 
 // The golden files still have each line that they had in the last release.
