@@ -14,13 +14,14 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/seeded"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
-var backupCount = flag.Int("backup.count", 4, "how many backups TestBackupsUnderLoad makes and restores")
+var backupCount = flag.Int("backup.count", tier.Size(1, 4), "how many backups TestBackupsUnderLoad makes and restores")
 
 // backupsPerRing is how many backups are made of one ring, whose tables grow meanwhile.
 const backupsPerRing = 4

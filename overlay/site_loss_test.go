@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -187,6 +188,7 @@ func (l *siteLoad) check(n *Node) {
 func TestSiteLoss(t *testing.T) { virtual(t, testSiteLoss) }
 
 func testSiteLoss(t *testing.T) {
+	tier.Long(t)
 	ctx := t.Context()
 	var bound, runs atomic.Int64
 	bound.Store(3)

@@ -17,6 +17,7 @@ import (
 	livesql "github.com/chorus-net/chorus/compute/live"
 	"github.com/chorus-net/chorus/compute/sql"
 	"github.com/chorus-net/chorus/compute/window"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -235,7 +236,7 @@ func testStreamThroughDeaths(t *testing.T) {
 		nodes = append(nodes, joinTest(t, first, cfg))
 	}
 	stop := startCounts(t, nodes)
-	for range 3 {
+	for range tier.Size(1, 3) {
 		var victim *Node
 		wait.Until(t, "windows are complete", func() (err error) {
 			if victim, err = runnerOf(ctx, nodes); err != nil {

@@ -20,6 +20,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          # The newest patch release. go.mod names the oldest that the product needs, but internal/dev/packages needs a later one.
+          go-version: "1.26.x"
+          check-latest: true
           cache-dependency-path: "**/go.sum"
       - run: .ci/run

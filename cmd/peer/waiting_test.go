@@ -32,7 +32,7 @@ func TestCommandsSayWhatTheyWaitFor(t *testing.T) { bubble.Parallel(t, testComma
 func testCommandsSayWhatTheyWaitFor(t *testing.T) {
 	mute, starting := t.TempDir(), t.TempDir()
 	socket := filepath.Join(mute, client.SocketName)
-	l, err := sockets.Mounted(socket).Listen(socket)
+	l, err := sockets.Mounted(socket).Listen("unix", socket)
 	wait.NoError(t, err)
 	defer l.Close()
 	home, err := bootstrap.OpenHome(starting)

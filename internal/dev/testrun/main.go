@@ -1,40 +1,120 @@
-// Command testrun runs a `go test -json` command and prints what it would print without -json. At the end
-// it lists the packages and tests that took longest, the tests that were skipped and why, and once more the names of those that failed.
+// Command testrun runs a `go test -json` command and prints what it would print without -json. At the end it lists the packages and
+// tests that took longest, the tests that were skipped and why, and once more the names of those that failed. It runs no test twice.
 //
-//	go run ./internal/dev/testrun go test -json ./...
+//	testrun go test -json ./...
+//	testrun -e2e ./... go test -json
 //
-// It ends with an error if the command does. With -v among the arguments it prints what tests that
-// passed have to say, too.
+// With -e2e it runs only the tests of the second tier in these packages, as package tier describes.
+// It ends with an error if a test fails. With -v among the arguments it prints the output of tests that passed, too.
 package main
 
 import (
-	"bufio"
 	"cmp"
-	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
-	"runtime/debug"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/tier/scan"
 )
 
 func main() {
-	if len(os.Args) < 3 || os.Args[2] != "test" {
-		fmt.Fprintln(os.Stderr, "usage: testrun go test -json [FLAGS] PACKAGES")
+	e2e := flag.String("e2e", "", "run the second tier of these `packages`, with spaces between them")
+	if flag.Parse(); flag.Arg(1) != "test" {
+		fmt.Fprintln(os.Stderr, "usage: testrun [-e2e PACKAGES] go test -json [ARGUMENTS]")
 		os.Exit(2)
 	}
-	if err := run(os.Args[1:], os.Stdout); err != nil {
+	stages, err := plan(flag.Args(), strings.Fields(*e2e))
+	if err == nil {
+		err = run(os.Stdout, stages)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "testrun:", err)
 		os.Exit(1)
 	}
 }
 
-// run runs the command and writes its report to w.
-func run(command []string, w io.Writer) error {
+// stage has commands, of which atOnce may run at a time.
+type stage struct {
+	atOnce   int
+	commands [][]string
+}
+
+// plan returns the stages for a command. If e2e names packages, it selects the second tier.
+func plan(command, e2e []string) ([]stage, error) {
+	if len(e2e) == 0 {
+		return []stage{{1, [][]string{command}}}, nil
+	}
+	list := exec.Command(command[0], append([]string{"list", "-find", "-f", "{{.Dir}}"}, e2e...)...)
+	list.Stderr = os.Stderr
+	dirs, err := list.Output()
+	if err != nil {
+		return nil, fmt.Errorf("list packages: %w", err)
+	}
+	if err := os.Setenv(tier.Variable, "1"); err != nil {
+		return nil, err
+	}
+	return secondTier(command, strings.Split(strings.TrimSpace(string(dirs)), "\n"), runtime.GOMAXPROCS(0))
+}
+
+// secondTier returns a stage for the long tests in dirs, and one for the real tests. Each package gets a command of its own,
+// so the compiler never runs beside a real test.
+func secondTier(command, dirs []string, processors int) ([]stage, error) {
+	long, alone := stage{atOnce: processors}, stage{atOnce: 1}
+	for _, dir := range dirs {
+		tests, err := scan.Tests(dir)
+		if err != nil {
+			return nil, err
+		}
+		add := func(to *stage, limit string, takes func(scan.Test) bool) {
+			var names []string
+			for _, t := range tests {
+				if takes(t) {
+					names = append(names, t.Name)
+				}
+			}
+			if len(names) > 0 { // the package comes first: go test passes on all that follows a flag which it does not know
+				own := []string{dir, limit, "-run=^(" + strings.Join(names, "|") + ")$"}
+				to.commands = append(to.commands, slices.Concat(command[:2], own, command[2:]))
+			}
+		}
+		add(&long, "-cpu=1", func(t scan.Test) bool { return t.Long })
+		add(&alone, fmt.Sprint("-parallel=", max(1, processors/2)), func(t scan.Test) bool { return t.Real })
+	}
+	return []stage{long, alone}, nil
+}
+
+// run runs the stages one after the other, also after a failure, and writes one report to w.
+func run(w io.Writer, stages []stage) (err error) {
+	r := &report{w: w, said: make(map[test][]string), why: make(map[test][]string)}
+	for _, s := range stages {
+		args := slices.Concat(s.commands...)
+		r.verbose, r.short = slices.Contains(args, "-v"), slices.Contains(args, "-short")
+		var group sync.WaitGroup
+		errs, slots := make([]error, len(s.commands)), make(chan struct{}, s.atOnce)
+		for i, command := range s.commands {
+			slots <- struct{}{}
+			group.Go(func() {
+				errs[i] = r.run(command)
+				<-slots
+			})
+		}
+		group.Wait()
+		err = cmp.Or(err, cmp.Or(errs...))
+	}
+	r.end()
+	return err
+}
+
+// run runs one command, and reads its events.
+func (r *report) run(command []string) error {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
@@ -44,203 +124,8 @@ func run(command []string, w io.Writer) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	r := report{w: w, said: make(map[test][]string), why: make(map[test][]string)}
-	r.verbose, r.short = slices.Contains(command, "-v"), slices.Contains(command, "-short")
-	err = r.read(events)
-	if err != nil {
-		_ = cmd.Process.Kill() // nobody reads what it has to say
+	if err = r.read(events); err != nil {
+		_ = cmd.Process.Kill() // nobody reads its output
 	}
-	err = errors.Join(err, cmd.Wait())
-	r.end()
-	return err
-}
-
-// event is a line of `go test -json`; `go doc test2json` describes the fields.
-type event struct {
-	Action     string
-	Package    string
-	Test       string
-	ImportPath string // of a package that does not build
-	Elapsed    float64
-	Output     string
-}
-
-// test names a test. One without a name stands for its whole package.
-type test struct{ pkg, name string }
-
-func (t test) String() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		t.pkg = strings.TrimPrefix(t.pkg, info.Main.Path+"/")
-	}
-	return strings.TrimSpace(t.pkg + " " + t.name)
-}
-
-type timed struct {
-	test
-	seconds float64
-}
-
-// report is what was read so far.
-type report struct {
-	w               io.Writer
-	verbose, short  bool              // the command has -v, -short
-	said            map[test][]string // by tests that have not ended
-	packages, tests []timed
-	failed, skipped []test
-	why             map[test][]string // why a test was skipped, or a package failed without a failed test
-}
-
-func (r *report) read(events io.Reader) error {
-	for lines := bufio.NewReader(events); ; {
-		line, err := lines.ReadBytes('\n')
-		if len(line) > 0 {
-			var e event
-			if json.Unmarshal(line, &e) != nil {
-				fmt.Fprintf(r.w, "%s", line) // what is no event is for people
-			} else {
-				r.add(e)
-			}
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-func (r *report) add(e event) {
-	t := test{e.Package, e.Test}
-	switch e.Action {
-	case "build-output":
-		fmt.Fprint(r.w, e.Output)
-	case "output":
-		if !strings.HasPrefix(e.Output, "=== ") || r.verbose {
-			r.said[t] = append(r.said[t], e.Output)
-		}
-	case "pass", "fail", "skip":
-		if e.Action == "skip" && t.name != "" && !r.short {
-			r.skipped, r.why[t] = append(r.skipped, t), lastMessage(r.said[t])
-		}
-		r.ended(t, e.Action == "fail", e.Elapsed)
-	}
-}
-
-// ended prints what a test or a package said that has ended, if somebody wants to know.
-func (r *report) ended(t test, failed bool, seconds float64) {
-	said := r.said[t]
-	delete(r.said, t)
-	// go test gives a test all that is printed after its verdict and before the next test speaks, such as the stacks of a crash.
-	if at := slices.IndexFunc(said, isVerdict); at >= 0 && !failed && t.name != "" {
-		pkg := test{pkg: t.pkg}
-		said, r.said[pkg] = said[:at+1], append(r.said[pkg], said[at+1:]...)
-	}
-	within := func(f test) bool { return f.pkg == t.pkg && (t.name == "" || strings.HasPrefix(f.name, t.name+"/")) }
-	if failed && !slices.ContainsFunc(r.failed, within) { // else a subtest, or a test of the package, has failed it
-		r.failed = append(r.failed, t)
-	}
-	switch {
-	case t.name != "":
-		if !strings.Contains(t.name, "/") { // the time of a subtest is within that of its test
-			r.tests = append(r.tests, timed{t, seconds})
-		}
-	case failed: // tests that have not ended did so by a panic, or by the time limit
-		all := said
-		for other, said := range r.said {
-			if other.pkg == t.pkg {
-				r.print(said)
-				all = append(said[:len(said):len(said)], all...)
-				delete(r.said, other)
-			}
-		}
-		if slices.Contains(r.failed, t) {
-			r.why[t] = reason(all)
-		}
-	default:
-		if len(said) > 0 && strings.Contains(said[len(said)-1], "(cached)") { // no test of it ran
-			r.tests = slices.DeleteFunc(r.tests, func(other timed) bool { return other.pkg == t.pkg })
-			seconds = 0
-		}
-		if !r.verbose && len(said) > 1 {
-			said = said[len(said)-1:]
-		}
-	}
-	if t.name == "" {
-		r.packages = append(r.packages, timed{t, seconds})
-	}
-	if failed || r.verbose || t.name == "" {
-		r.print(said)
-	}
-}
-
-// isVerdict reports whether a line says that a test has passed or was skipped.
-func isVerdict(line string) bool {
-	line = strings.TrimLeft(line, " ")
-	return strings.HasPrefix(line, "--- PASS: ") || strings.HasPrefix(line, "--- SKIP: ")
-}
-
-func (r *report) print(said []string) {
-	for _, line := range said {
-		fmt.Fprint(r.w, line)
-	}
-}
-
-// end prints what took longest, what was skipped, and what failed.
-func (r *report) end() {
-	const lines = 6
-	for _, list := range []struct {
-		title string
-		all   []timed
-	}{{"packages", r.packages}, {"tests", r.tests}} {
-		if len(list.all) == 0 {
-			continue
-		}
-		slices.SortFunc(list.all, func(a, b timed) int { return cmp.Compare(b.seconds, a.seconds) })
-		fmt.Fprintf(r.w, "\nslowest %s:\n", list.title)
-		for _, t := range list.all[:min(lines, len(list.all))] {
-			fmt.Fprintf(r.w, "%7.1f s  %s\n", t.seconds, t)
-		}
-	}
-	for _, list := range []struct {
-		title string
-		all   []test
-	}{{"skipped", r.skipped}, {"FAILED", r.failed}} {
-		if len(list.all) == 0 {
-			continue
-		}
-		fmt.Fprintf(r.w, "\n%s:\n", list.title)
-		for _, t := range list.all {
-			fmt.Fprintf(r.w, "  %s\n", t)
-			for _, line := range r.why[t] {
-				fmt.Fprintf(r.w, "    | %s", line)
-			}
-		}
-	}
-}
-
-// message matches the first line of what t.Log, t.Skip or t.Fatal print.
-var message = regexp.MustCompile(`^    \S.*?\.go:\d+: (.*\n)`)
-
-// lastMessage returns the first line of the last message in a test's output, if there is one.
-func lastMessage(said []string) []string {
-	for _, line := range slices.Backward(said) {
-		if m := message.FindStringSubmatch(line); m != nil {
-			return m[1:]
-		}
-	}
-	return nil
-}
-
-// crash matches the first line of a failure that belongs to no test.
-var crash = regexp.MustCompile(`DATA RACE|panic: |fatal error: |signal: killed|found unexpected goroutines`)
-
-// reason returns a few lines that tell why a package failed although none of its tests did: the start of a crash, or else the last ones.
-func reason(said []string) []string {
-	const lines = 12
-	at := slices.IndexFunc(said, crash.MatchString)
-	if at < 0 {
-		at = max(0, len(said)-lines)
-	}
-	return said[at:min(at+lines, len(said))]
+	return errors.Join(err, cmd.Wait())
 }

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
 // files are a module of packages whose tests end in each way that tests can. DIR stands for its folder, which makes
@@ -17,7 +20,7 @@ var files = map[string]string{
 	"exit/a_test.go":  "package exit\nimport (\"fmt\"; \"os\"; \"testing\")\nfunc TestMain(m *testing.M) { m.Run(); fmt.Println(\"something leaks\"); os.Exit(3) }\nfunc TestGood(t *testing.T) {}\n",
 	"crash/a_test.go": "package crash\nimport (\"testing\"; \"time\")\nvar c = make(chan int)\nfunc TestGood(t *testing.T) { t.Parallel(); <-c }\n" +
 		"func TestCrash(t *testing.T) { t.Parallel(); c <- 1; time.AfterFunc(100*time.Millisecond, func() { panic(\"out of the blue\") }); time.Sleep(time.Hour) }\n",
-	"skip/a_test.go":  "package skip\nimport \"testing\"\nfunc TestSkip(t *testing.T) { t.Skip(\"needs a browser\") }\n",
+	"skip/a_test.go":  "package skip\nimport \"testing\"\nfunc TestSkip(t *testing.T) { t.Skip(\"needs a browser\") }\nfunc TestReal(t *testing.T) { t.Skip(\"" + tier.LeftOut + "\") }\n",
 	"build/a_test.go": "package build\nvar x int = \"text\"\n",
 }
 
@@ -38,6 +41,7 @@ func module(t *testing.T, files map[string]string) {
 }
 
 func TestReport(t *testing.T) {
+	tier.Real(t)
 	module(t, files)
 	for _, tt := range []struct {
 		args       string
@@ -53,14 +57,14 @@ func TestReport(t *testing.T) {
 			"something leaks", "  example.org/trial/exit\n    | ", "    | something leaks\n",
 			`cannot use "text"`, "  example.org/trial/build\n",
 		}, []string{"all is well", "\n  example.org/trial/bad\n"}},
-		{"./skip", false, []string{"skipped:\n  example.org/trial/skip TestSkip\n    | needs a browser\n"}, nil},
+		{"./skip", false, []string{"skipped:\n  example.org/trial/skip TestSkip\n    | needs a browser\n\nleft out: 1 tests", "0 passed, 0 failed"}, nil},
 		{"./crash -parallel=2", true, []string{"    | panic: out of the blue\n"}, nil},
 		{"./nowhere", true, nil, nil},
 		{"./bad", true, []string{"FAILED:\n  example.org/trial/bad TestBad/part\n"}, nil},
 		{"./exit", true, []string{"FAILED:\n  example.org/trial/exit\n"}, nil},
 	} {
 		var out strings.Builder
-		err := run(append([]string{"go", "test", "-json"}, strings.Fields(tt.args)...), &out)
+		err := run(&out, []stage{{1, [][]string{strings.Fields("go test -json " + tt.args)}}})
 		if (err != nil) != tt.fails {
 			t.Errorf("go test %s: %v", tt.args, err)
 		}
@@ -74,5 +78,20 @@ func TestReport(t *testing.T) {
 				t.Errorf("go test %s: %q is in\n%s", tt.args, other, &out)
 			}
 		}
+	}
+}
+
+// The second tier runs only its own tests. Those that are real have the machine to themselves.
+func TestSecondTier(t *testing.T) {
+	module(t, map[string]string{
+		"a/a_test.go": "package a\nfunc TestQuick() {}\nfunc TestSame() { tier.Long(t) }\nfunc TestKill() { tier.Real(t) }",
+		"b/b_test.go": "package b\nfunc TestSame() { tier.Real(t) }\nfunc TestStop() { tier.Real(t) }",
+		"c/c_test.go": "package c\nfunc TestQuick() {}",
+	})
+	stages, err := secondTier([]string{"go", "test", "-v"}, []string{"a", "b", "c"}, 2)
+	const want = "[{2 [[go test a -cpu=1 -run=^(TestSame)$ -v]]} " +
+		"{1 [[go test a -parallel=1 -run=^(TestKill)$ -v] [go test b -parallel=1 -run=^(TestSame|TestStop)$ -v]]}]"
+	if got := fmt.Sprint(stages); err != nil || got != want {
+		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}
 }

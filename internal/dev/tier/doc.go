@@ -4,7 +4,7 @@
 // run in virtual time (package bubble). So a busy machine changes no result. A test belongs there unless it calls this package.
 //
 // The second tier is `make e2e`, which sets CHORUS_E2E=1. It runs the tests that use [Long] or [Size] side by side, and then those that
-// call [Real], one at a time for each two processors. The command testrun finds them with [Scan].
+// call [Real], one at a time for each two processors. The command testrun finds them with package scan.
 //
 //	func TestKill(t *testing.T) {
 //		tier.Real(t)

@@ -14,7 +14,7 @@ const LeftOut = "runs in `make e2e`, or with " + Variable + "=1"
 func selected() bool { return os.Getenv(Variable) != "" }
 
 // Real marks a test that needs processes, a browser, a ring on the real clock, or a bound on real time. The first tier skips it.
-// The function TestX itself must call it, so that [Scan] finds it.
+// The function TestX itself must call it, so that package scan finds it.
 func Real(t *testing.T) {
 	t.Helper()
 	if !selected() {

@@ -1,0 +1,46 @@
+package archtest
+
+import (
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/chorus-net/chorus/internal/dev/tier/scan"
+)
+
+var (
+	startsProcess = regexp.MustCompile(`^(exec\.Command|os\.StartProcess|proctest\.(Start|Run)$|programs\.(Peer|Build|Wasm|SQL|Release)$)`)
+	goBuild       = regexp.MustCompile(`exec\.Command\w*\(.*"go", .*"build"`)
+)
+
+// No test of the first tier starts a process, such as a peer, a compiler or a browser. And no test falls between the tiers.
+// What a test does through methods is not seen here; tier.Require refuses that when it runs.
+func TestTiers(t *testing.T) {
+	dirs := map[string]bool{}
+	eachFile(t, func(name string, content []byte) {
+		if !strings.HasSuffix(name, "_test.go") {
+			return
+		}
+		if _, err := os.Stat(path.Join("../../..", path.Dir(name), "go.mod")); err == nil {
+			return // the first tier has only the main module
+		}
+		if dirs[path.Dir(name)] = true; goBuild.Match(content) {
+			t.Errorf("%s runs go build: use internal/dev/programs", name)
+		}
+	})
+	for dir := range dirs {
+		tests, err := scan.Tests(path.Join("../../..", dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range tests {
+			for name := range test.Uses {
+				if !test.Real && (name == "tier.Real" || startsProcess.MatchString(name)) {
+					t.Errorf("%s of %s uses %s, so it must call tier.Real itself", test.Name, dir, name)
+				}
+			}
+		}
+	}
+}
