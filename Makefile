@@ -86,7 +86,7 @@ peer-sql:
 
 # Each processor tests one package. A ring in virtual time is quickest on one thread.
 test:
-	@$(TESTRUN) $(GOTEST) -timeout 30m -cpu 1 $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG) $(TESTFLAGS)
+	@$(TESTRUN) $(GOTEST) -timeout 30m -cpu 1 -parallel 1 $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG) $(TESTFLAGS)
 
 # With these variables a test that misses its program fails, and is not skipped.
 E2EENV = CHORUS_PEER="$(CURDIR)/bin/peer" $(if $(HAS_CXX),CHORUS_SQL="$(CURDIR)/bin/peer-sql") \
@@ -112,7 +112,7 @@ cover:
 # each handshake of two peers runs it.
 RACE = -race -trimpath -gcflags=crypto/internal/...=-race=false
 race:
-	@$(TESTRUN) $(GOTEST) $(RACE) -short -timeout 30m -cpu 1 $(RACEPKG) $(TESTFLAGS)
+	@$(TESTRUN) $(GOTEST) $(RACE) -short -timeout 30m -cpu 1 -parallel 1 $(RACEPKG) $(TESTFLAGS)
 
 # Without optimisation, which finds no further errors and takes time.
 CROSS = -trimpath -gcflags='all=-N -l -dwarf=false'

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/leaktest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p/callbench"
 )
 
@@ -34,6 +35,7 @@ func server(ctx context.Context, transport string) *exec.Cmd {
 }
 
 func TestRun(t *testing.T) {
+	tier.Real(t)
 	for name, cfg := range map[string]callbench.Config{
 		"one process":   {},
 		"two processes": {Server: server, Transports: []string{"tcp"}},
