@@ -34,7 +34,7 @@ func Tests(dir string) ([]Test, error) {
 		if err != nil {
 			return nil, err
 		}
-		for name, object := range file.Scope.Objects { //nolint:staticcheck // resolving without types is exact enough, and needs no imports
+		for name, object := range file.Scope.Objects {
 			if object.Kind != ast.Typ {
 				names.add(name, object.Decl.(ast.Node))
 			}
