@@ -62,7 +62,7 @@ STATIC     = -tags osusergo,netgo -ldflags '-linkmode external -extldflags "-sta
 
 # As in the packages, without tables for debuggers, which are more than a quarter of the program.
 build:
-	$(GO) build $(BUILDFLAGS) -ldflags='-s -w' -o bin/peer ./cmd/peer
+	$(GO) build $(BUILDFLAGS) -ldflags='-s -w' -o $(or $(BUILDTO),bin/peer) ./cmd/peer
 
 # Of one commit and the same compilers they are always the same, byte for byte. Those for Linux include peer-sql where there is a
 # C++ compiler for their architecture.
@@ -89,12 +89,12 @@ test:
 	@$(TESTRUN) $(GOTEST) -timeout 30m -cpu 1 -parallel 1 $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG) $(TESTFLAGS)
 
 # With these variables a test that misses its program fails, and is not skipped.
-E2EENV = CHORUS_PEER="$(CURDIR)/bin/peer" $(if $(HAS_CXX),CHORUS_SQL="$(CURDIR)/bin/peer-sql") \
+E2EENV = CHORUS_PEER="$(CURDIR)/bin/tests/peer" $(if $(HAS_CXX),CHORUS_SQL="$(CURDIR)/bin/peer-sql") \
 	$(if $(HAS_HISTORY),CHORUS_RELEASES="$(CURDIR)/bin/releases" CHORUS_COMMITS='$(RELEASES)')
 # The targets of the modules of their own that belong to the second tier.
 E2EMORE = $(if $(filter ./...,$(PKG)),powerloss etcd $(if $(HAS_CXX),sql))
 e2e:
-	@$(MAKE) --no-print-directory build $(if $(HAS_CXX),peer-sql) $(if $(HAS_HISTORY),releases) DEPS=today STATIC=
+	@$(MAKE) --no-print-directory build $(if $(HAS_CXX),peer-sql) $(if $(HAS_HISTORY),releases) DEPS=today STATIC= BUILDTO=bin/tests/peer
 	@$(E2EENV) $(TESTRUN) -e2e '$(PKG)' $(GOTEST) -count=1 -timeout 40m $(TESTFLAGS)
 	@$(if $(E2EMORE),$(E2EENV) $(MAKE) --no-print-directory -j1 $(E2EMORE))
 	@$(if $(HAS_CXX),,echo 'LEFT OUT: peer-sql, and the tests that need it: there is no C++ compiler, or cgo is off')

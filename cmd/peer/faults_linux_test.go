@@ -23,7 +23,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// make doctor sets it. make test puts in only the faults that take a few seconds.
+// make doctor sets it. make e2e puts in only the faults that take a few seconds.
 var faults = flag.String("faults", "", "which faults TestFaults puts into rings, as a pattern of their names; empty: a few quick ones")
 
 var (
@@ -53,7 +53,7 @@ var sickNames = []string{"anna", "bert", "cora", "dora", "emil"}
 // fault is something that users meet, and what `peer doctor` has to say of it first.
 type fault struct {
 	name  string
-	quick bool                // a part of make test
+	quick bool                // a part of make e2e
 	wired bool                // the peers are hosts of a network
 	disk  int                 // bert's home is on a disk of its own of so many MiB
 	flags []string            // of bert

@@ -119,13 +119,17 @@ func opensHomes(t *testing.T, release string) {
 		t.Run(home, func(t *testing.T) {
 			t.Parallel()
 			s := &shell{t: t, home: filepath.Join(dir, home)}
-			versions := home != "restored" || !second // a backup of the second release lacks the versions of ordered keys and of ZooKeeper's nodes
+			versions := home != "restored" || !second // a backup of the second release lacks the versions of ZooKeeper's nodes
 			if home == "restored" {
 				s.ok("restore", filepath.Join(dir, "ring.backup"), "--identity")
 			}
 			p := s.start("--zookeeper", "tree=127.0.0.1:0")
 			hasOldKeys(p)
-			hasOldOrderedKeys(p, versions)
+			revision := map[string]string{"a2b18ca": "3", "64f910b6": "4"}[release]
+			if home == "restored" {
+				revision = "" // a restore gives keys new revisions
+			}
+			hasOldOrderedKeys(p, revision)
 			hasOldTables(p)
 			hasOldTree(p, versions)
 			if !second {
@@ -186,10 +190,10 @@ func hasOldKeys(p *process) {
 }
 
 // hasOldOrderedKeys checks an ordered namespace in which a transaction has moved 30 from ada to bob, and deleted a third key.
-func hasOldOrderedKeys(p *process, versions bool) {
+func hasOldOrderedKeys(p *process, revision string) {
 	conditions := "bank/ada = 70 bank/bob = 130 bank/gone missing bank/safe/gold = bar"
-	if versions {
-		conditions += " bank/ada version 3"
+	if revision != "" {
+		conditions += " bank/ada version " + revision
 	}
 	p.by("", "if "+conditions+" put bank/ada 71").ok("txn", "-")
 	p.run("put", "bank/safe/gold", "lead").fails(client.CodeTokenLost, "guarded")

@@ -21,9 +21,9 @@
 // # Running them
 //
 //	export CHORUS_E2E=1
-//	go test ./internal/dev/drills                       # the short form
-//	go test ./internal/dev/drills -drills . -rounds 10 -timeout 0
-//	go test ./internal/dev/drills -run Lines -lines -v  # measures large puts and gets over slow lines
+//	CHORUS_E2E=1 go test ./internal/dev/drills                       # the short form
+//	CHORUS_E2E=1 go test ./internal/dev/drills -drills . -rounds 10 -timeout 0
+//	CHORUS_E2E=1 go test ./internal/dev/drills -run Lines -lines -v  # measures large puts and gets over slow lines
 //
 // The flag -drills takes a pattern of names. All drills need the program peer-sql (see package programs). Those that fill disks or cut
 // networks need root, and are skipped without it.

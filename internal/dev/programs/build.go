@@ -12,14 +12,15 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-// Peer returns the absolute path of the program peer: $CHORUS_PEER, or else bin/peer, which it brings up to date as `make build` does.
+// Peer returns the absolute path of the program peer: $CHORUS_PEER, or else bin/tests/peer, which it brings up to date.
+// No peer-sql may lie beside it, since peer would use that one in the tests that need another engine, or none.
 func Peer(t testing.TB) string {
 	t.Helper()
 	tier.Require(t)
 	if path := os.Getenv("CHORUS_PEER"); path != "" {
 		return path
 	}
-	return build(t, "peer", nil, "-ldflags=-s -w", "./cmd/peer")
+	return Build(t, "peer", "./cmd/peer")
 }
 
 // Build returns the absolute path of a program, bin/tests/NAME, which it builds in the root of the checkout. The arguments are flags

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
@@ -60,6 +61,7 @@ func (s *site) fill(ns string, n int, ordered bool, ttl time.Duration) {
 
 // The views have what was put into a ring.
 func TestViews(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	talk := overlay.Func("talk/v1", func(ctx context.Context, n int) (int, error) {
 		fmt.Fprintf(overlay.Log(ctx), "%s<b>%d\n", strings.Repeat("x", 2*logBytes), n)
@@ -229,6 +231,7 @@ func testJob(t *testing.T, s *site) {
 
 // A guest's page shows what its role allows. A member that has just joined is a newcomer.
 func TestRoleOfGuest(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	ring := startRing(t, cluster.Settings{Peers: 1, Invite: &client.InviteSpec{}, Node: overlay.Config{SeatAfter: time.Hour}})
 	member := openSite(t, ring.Home(0))
@@ -275,6 +278,7 @@ func TestRoleOfGuest(t *testing.T) {
 
 // A query reads only tables, shows the beginning of a long answer, and ends when the browser goes away.
 func TestQuery(t *testing.T) {
+	tier.Real(t)
 	if _, err := sql.Find(); err != nil {
 		t.Skip("there is no peer-sql")
 	}
