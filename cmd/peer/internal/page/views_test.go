@@ -266,7 +266,9 @@ func TestRoleOfGuest(t *testing.T) {
 			t.Errorf("%s sees %d jobs: %+v", role, list.Total, p)
 		}
 	}
-	join("member") // it is new for three times as long as the ring has been there
+	// A member is new for three times as long as the ring has been there. That must outlast Join, which may wait seconds for keys.
+	time.Sleep(5 * time.Second)
+	join("member")
 	var o client.Overview
 	wait.Holds(t, func() bool { o, _ = member.cl.Overview(t.Context()); return len(o.Peers) == 2 }, func() string { return "the member has not joined" })
 	for _, p := range o.Peers {
