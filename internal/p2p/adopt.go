@@ -71,15 +71,15 @@ func (h *Host) adopt(id peer.ID, ns network.Stream, opener peer.ID) {
 	s.link.failures, s.link.refused = 0, false
 	s.link.retryAt = noDeadline
 	s.link.settle(s.link.stream, nil)
-	evicted := h.evict()
+	evicted := h.evict(s.link)
 	h.mu.Unlock()
 
 	h.host.ConnManager().TagPeer(id, "chorus", 10)
 	if lost != nil && lost.opener == h.host.ID() {
 		h.retire(lost)
 	}
-	if evicted != nil {
-		h.retire(evicted)
+	for _, e := range evicted {
+		h.retire(e)
 	}
 	if isRelayed(s.remote) {
 		h.leaveRelay(id) // in case the connection without a relay was there first
@@ -109,26 +109,28 @@ func (h *Host) connConfig(s *stream) rpc.Config {
 	return cfg
 }
 
-// evict takes a stream out of use if there are more than Config.MaxPeers. It chooses the one that was
-// unused for longest, and spares those with calls under way. The caller holds the lock.
-func (h *Host) evict() *stream {
-	if h.inUse <= h.cfg.MaxPeers {
-		return nil
-	}
-	var oldest *stream
-	for _, l := range h.links {
-		if l.stream == nil || l.stream.conn.Busy() {
-			continue
+// evict takes streams out of use while there are more than Config.MaxPeers, and returns them. It begins with the one that
+// was unused for longest. It spares the stream of newest, and those with calls under way, so that a later call may have
+// several to take. The caller holds the lock.
+func (h *Host) evict(newest *link) (evicted []*stream) {
+	for h.inUse > h.cfg.MaxPeers {
+		var oldest *link
+		for _, l := range h.links {
+			if l == newest || l.stream == nil || l.stream.conn.Busy() {
+				continue
+			}
+			if oldest == nil || l.lastUse().Before(oldest.lastUse()) {
+				oldest = l
+			}
 		}
-		if oldest == nil || l.lastUse().Before(oldest.link.lastUse()) {
-			oldest = l.stream
+		if oldest == nil {
+			break
 		}
-	}
-	if oldest != nil {
-		oldest.link.stream = nil
+		evicted = append(evicted, oldest.stream)
+		oldest.stream = nil
 		h.inUse--
 	}
-	return oldest
+	return evicted
 }
 
 // retire closes a stream that is not used for new calls any more, as soon as the calls on it have ended in

@@ -175,30 +175,59 @@ func TestTooManyPeers(t *testing.T) { bubble.Parallel(t, testTooManyPeers) }
 func testTooManyPeers(t *testing.T) {
 	a := start(t, func(c *p2p.Config) { c.MaxPeers = 2; c.DisableKad = true })
 	var others []*p2p.Host
-	for range 4 {
-		b := start(t, func(c *p2p.Config) { c.DisableKad = true })
-		connect(t, a, b)
-		others = append(others, b)
-	}
-	connected := func() (n int) {
-		for _, b := range others {
-			if a.Connected(b.ID()) {
-				n++
+	lastTwoStay := func(i int) {
+		time.Sleep(time.Millisecond) // so the new stream is idle when the next one comes
+		for j, b := range others {
+			if a.Connected(b.ID()) != (j == i || j == (i+3)%4) {
+				t.Errorf("after the use of peer %d, peer %d has a stream: %t", i, j, a.Connected(b.ID()))
 			}
 		}
-		return n
 	}
-	wait.For(t, "two streams are left", func() bool { return connected() == 2 })
-	for _, b := range others {
-		if err := echo(t, a, b.ID()); err != nil {
-			t.Error(err)
-		}
+	for i := range 4 {
+		others = append(others, start(t, func(c *p2p.Config) { c.DisableKad = true }))
+		connect(t, a, others[i])
+		lastTwoStay(i)
 	}
-	if n := connected(); n != 2 {
-		t.Errorf("%d streams, want 2", n)
+	for i, b := range others {
+		wait.NoError(t, echo(t, a, b.ID()))
+		lastTwoStay(i)
 	}
 	if s := a.Stats(); s.Calls != 4 {
 		t.Errorf("counted %+v", s)
+	}
+}
+
+// Streams with calls under way may exceed the limit. Once they are idle, the next new stream makes up for that.
+func TestTooManyBusyPeers(t *testing.T) { bubble.Parallel(t, testTooManyBusyPeers) }
+
+func testTooManyBusyPeers(t *testing.T) {
+	slow := registry()
+	slow.Handle(methodWait, rpc.Spec{Name: "wait", MaxBytes: 1, Role: rpc.RoleMember}, func(context.Context, *rpc.Request) ([]byte, error) {
+		time.Sleep(time.Second)
+		return nil, nil
+	})
+	a := start(t, func(c *p2p.Config) { c.MaxPeers = 2; c.DisableKad = true })
+	var others []*p2p.Host
+	var calls sync.WaitGroup
+	for i := range 5 {
+		if i == 4 {
+			calls.Wait()
+		}
+		b := start(t, func(c *p2p.Config) { c.Registry, c.DisableKad = slow, true })
+		connect(t, a, b)
+		others = append(others, b)
+		calls.Go(func() {
+			if _, err := a.Call(t.Context(), b.ID(), rpc.Header{Method: methodWait}, nil); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(time.Millisecond)
+	}
+	calls.Wait()
+	for i, b := range others {
+		if a.Connected(b.ID()) != (i >= 3) {
+			t.Errorf("peer %d has a stream: %t", i, a.Connected(b.ID()))
+		}
 	}
 }
 
