@@ -10,8 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chorus-net/chorus/netsim/cluster"
+	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 // site is the page of a real peer, and a client of that peer.
@@ -21,21 +22,23 @@ type site struct {
 	cl *client.Client
 }
 
-func startRing(t testing.TB, s cluster.Settings) *cluster.Cluster {
+// startRing starts a ring whose peers have homes and the default number of shards. The function edit may be nil.
+func startRing(t testing.TB, peers int, edit func(*overlay.Config)) (ring *overlaytest.Ring, homes []string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a ring on disk")
-	}
-	s.Dir = t.TempDir()
-	ring, err := cluster.Start(t.Context(), s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = ring.Close() })
-	if err := ring.Settle(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return ring
+	ring = overlaytest.Start(t, peers, func(_ int, c *overlay.Config) {
+		c.Home, c.Shards = t.TempDir(), 0
+		if homes = append(homes, c.Home); edit != nil {
+			edit(c)
+		}
+	})
+	return ring, homes
+}
+
+// siteOfRing starts a ring, and returns the page of its last peer.
+func siteOfRing(t testing.TB, peers int, edit func(*overlay.Config)) *site {
+	t.Helper()
+	_, homes := startRing(t, peers, edit)
+	return openSite(t, homes[peers-1])
 }
 
 func openSite(t testing.TB, home string) *site {

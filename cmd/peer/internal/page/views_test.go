@@ -5,16 +5,17 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/chorus-net/chorus/compute/sql"
+	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -61,8 +62,11 @@ func (s *site) fill(ns string, n int, ordered bool, ttl time.Duration) {
 
 // The views have what was put into a ring.
 func TestViews(t *testing.T) {
-	tier.Real(t)
-	t.Parallel()
+	tier.Long(t)
+	bubble.Parallel(t, testViews)
+}
+
+func testViews(t *testing.T) {
 	talk := overlay.Func("talk/v1", func(ctx context.Context, n int) (int, error) {
 		fmt.Fprintf(overlay.Log(ctx), "%s<b>%d\n", strings.Repeat("x", 2*logBytes), n)
 		if n%2 == 1 {
@@ -70,9 +74,9 @@ func TestViews(t *testing.T) {
 		}
 		return n, nil
 	})
-	ring := startRing(t, cluster.Settings{Peers: 3, Node: overlay.Config{Funcs: []overlay.AnyFunc{talk}}})
-	for name, test := range map[string]func(*testing.T, *site){"keys": testKeys, "sizes": testSizes, "locks": testLocks, "events": testEvents, "job": testJob} {
-		t.Run(name, func(t *testing.T) { test(t, openSite(t, ring.Home(1))) })
+	s := siteOfRing(t, 3, func(c *overlay.Config) { c.Funcs = []overlay.AnyFunc{talk} })
+	for _, test := range []func(*testing.T, *site){testKeys, testSizes, testLocks, testEvents, testJob} {
+		test(t, s)
 	}
 }
 
@@ -121,7 +125,7 @@ func testSizes(t *testing.T, s *site) {
 		s.fill(c.ns, int(c.want.Keys), c.ns == "exact", 0)
 		got := get[client.NamespaceSize](s, "size?name="+c.ns)
 		if max(got.Keys-c.want.Keys, c.want.Keys-got.Keys) > c.off || got.Bytes != 100*got.Keys || got.KeysExact != c.want.KeysExact || got.BytesExact != c.want.BytesExact ||
-			got.AtLeast || strings.HasPrefix(got.Leader, "peer") != (c.ns == "exact") {
+			got.AtLeast || strings.HasPrefix(got.Leader, "node") != (c.ns == "exact") {
 			t.Errorf("%s: %+v, want %+v", c.ns, got, c.want)
 		}
 	}
@@ -230,11 +234,11 @@ func testJob(t *testing.T, s *site) {
 }
 
 // A guest's page shows what its role allows. A member that has just joined is a newcomer.
-func TestRoleOfGuest(t *testing.T) {
-	tier.Real(t)
-	t.Parallel()
-	ring := startRing(t, cluster.Settings{Peers: 1, Invite: &client.InviteSpec{}, Node: overlay.Config{SeatAfter: time.Hour}})
-	member := openSite(t, ring.Home(0))
+func TestRoleOfGuest(t *testing.T) { bubble.Parallel(t, testRoleOfGuest) }
+
+func testRoleOfGuest(t *testing.T) {
+	ring, homes := startRing(t, 1, func(c *overlay.Config) { c.Open, c.Shards, c.SeatAfter = false, 16, time.Hour })
+	member := openSite(t, homes[0])
 	member.order("bank")
 	member.must(member.cl.Elect(t.Context(), "bank/door", []byte("ada"), client.WithTTL(time.Hour)))
 	job, err := member.cl.Submit(t.Context(), client.JobSpec{Code: client.Code{Func: "none/v1"}, Inputs: [][]byte{nil}})
@@ -242,11 +246,12 @@ func TestRoleOfGuest(t *testing.T) {
 	join := func(role string) *site {
 		invitation, err := member.cl.Invite(t.Context(), client.InviteSpec{Role: role})
 		member.must(invitation, err)
-		home := t.TempDir()
-		node, err := overlay.Join(t.Context(), overlay.Config{Home: home, Name: role, Peers: []string{invitation.Token}, Listen: []string{"/ip4/127.0.0.1/tcp/0"}})
+		config := ring.Config()
+		config.Name, config.Peers = role, []string{invitation.Token}
+		node, err := overlay.Join(t.Context(), config)
 		member.must(node, err)
 		t.Cleanup(func() { _ = node.Close() })
-		return openSite(t, home)
+		return openSite(t, config.Home)
 	}
 	for role, code := range map[string]client.ErrorCode{"read": client.CodeRefused, "submit": client.CodeNotFound} {
 		s := join(role)
@@ -267,7 +272,7 @@ func TestRoleOfGuest(t *testing.T) {
 		}
 	}
 	// A member is new for three times as long as the ring has been there. That must outlast Join, which may wait seconds for keys.
-	time.Sleep(5 * time.Second)
+	time.Sleep(time.Minute)
 	join("member")
 	var o client.Overview
 	wait.Holds(t, func() bool { o, _ = member.cl.Overview(t.Context()); return len(o.Peers) == 2 }, func() string { return "the member has not joined" })
@@ -281,11 +286,9 @@ func TestRoleOfGuest(t *testing.T) {
 // A query reads only tables, shows the beginning of a long answer, and ends when the browser goes away.
 func TestQuery(t *testing.T) {
 	tier.Real(t)
-	if _, err := sql.Find(); err != nil {
-		t.Skip("there is no peer-sql")
-	}
+	t.Setenv("PATH", filepath.Dir(programs.SQL(t)))
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	s := openSite(t, startRing(t, cluster.Settings{Peers: 1}).Home(0))
+	s := siteOfRing(t, 1, nil)
 	s.must(s.cl.Append(t.Context(), client.AppendSpec{Table: "clicks", Events: [][]byte{[]byte(`{"n":9007199254740993}`)}}))
 	var doc rowsDoc
 	p := s.try(t.Context(), "query", "select n, null as nothing, repeat('x', case when range = 0 then 5000 else 0 end) from clicks, range(2000) order by range", &doc)
@@ -317,7 +320,7 @@ func TestQuery(t *testing.T) {
 
 // BenchmarkViews measures the requests of the views of large namespaces.
 func BenchmarkViews(b *testing.B) {
-	s := openSite(b, startRing(b, cluster.Settings{Peers: *benchPeers}).Home(0))
+	s := siteOfRing(b, *benchPeers, nil)
 	s.order("ordered")
 	s.fill("eventual", *benchKeys, false, 0)
 	s.fill("ordered", *benchKeys, true, 0)
