@@ -59,9 +59,6 @@ func loggedRing(t *testing.T, size int) (*overlaytest.Ring, *logLines) {
 // The default log tells of peers that went, came back and left, of leaders and of lost majorities, in few lines. An idle ring adds
 // none.
 func TestLogTellsWhatHappened(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)
@@ -99,9 +96,6 @@ func TestLogTellsWhatHappened(t *testing.T) {
 
 // After all peers were down, the doctor and the log name the one that has not come back.
 func TestPeerThatNeverReturnsIsNamed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		ring, log := loggedRing(t, 3)

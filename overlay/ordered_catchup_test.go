@@ -14,9 +14,6 @@ import (
 // A replica returns behind a link that carries half as much again as is written. Much more is written during its copy than the log
 // keeps, and it catches up all the same.
 func TestOrderedCopyCatchesUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		const size, keys, every, rate = 400_000, 40, 400 * time.Millisecond, 1_500_000

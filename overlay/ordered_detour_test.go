@@ -13,9 +13,6 @@ import (
 
 // The link between the leader and another peer is cut. Writes, reads, locks and a watch at that peer go through the third one.
 func TestOrderedCallsPassCutLink(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	for _, tt := range []struct {
 		name                 string
@@ -89,9 +86,6 @@ func useAcrossCut(t *testing.T, leader, far *overlay.Node, watch *overlay.Watch,
 
 // A leader reaches only one of four other replicas. That one still hears it, so its calls have to get the others to elect.
 func TestOrderedLeaderWithMinority(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		ring, links := bankRing(t, 5, 5)

@@ -11,9 +11,6 @@ import (
 
 // A key with a time to live ends on time, although its leader is killed and started again every few seconds.
 func TestOrderedTTLOutlastsLeaders(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	bubble.Run(t, func(t *testing.T) {
 		const ttl, late = 30 * time.Second, 10 * time.Second

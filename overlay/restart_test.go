@@ -15,9 +15,6 @@ import (
 // All peers lose their power, and start again at once or one after the other. The ring takes writes as soon as all run. The time is
 // virtual, so what the test measures is waiting alone.
 func TestWritesSoonAfterPowerCut(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs in virtual time, and the race detector fails in the timers of some bubbles")
-	}
 	t.Parallel()
 	for _, apart := range []time.Duration{0, 300 * time.Millisecond} {
 		t.Run(apart.String(), func(t *testing.T) {
