@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +13,8 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+	"github.com/chorus-net/chorus/store"
 )
 
 // The free bytes of disks: with room, below the reserve, and without a last byte.
@@ -64,6 +67,11 @@ func leaderFirst(t *testing.T, nodes []*Node) []*Node {
 	return nodes
 }
 
+// leads reports whether n leads the log of a shard. It may lead others, if they have moved: a move elects a leader in an empty log too.
+func leads(n *Node, id store.ShardID) bool {
+	return slices.ContainsFunc(n.ordered.Glance(), func(g ordered.Glance) bool { return g.Shard == id && g.Leader == n.mesh.Self.Peer })
+}
+
 // noErrors fails the test for each step that has an error.
 func noErrors(t *testing.T, steps map[string]error) {
 	t.Helper()
@@ -109,13 +117,10 @@ func TestOneFullDisk(t *testing.T) {
 				"unlock":    lock.Unlock(ctx),
 				"plain put": errorOf(other.Put(ctx, "plain/k", []byte("v"))),
 			})
-			wait.For(t, "the peer with the full disk does not lead", func() bool { return full.ordered.Leading() == 0 })
+			id := valueOf(other.kv.OrderedShard(ctx, "app"))(t)
+			wait.For(t, "the peer with the full disk does not lead", func() bool { return !leads(full, id) })
 			full.cfg.Memory.disk.Fail(nil)
 			setFree(t, roomy, full)
-			id, err := other.kv.OrderedShard(ctx, "app")
-			if err != nil {
-				t.Fatal(err)
-			}
 			wait.For(t, "the replica has all keys", func() bool { keys, _ := full.ordered.Held(id, 0); return keys == 301 })
 		})
 	}

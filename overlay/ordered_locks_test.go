@@ -26,6 +26,7 @@ func orderedRing(t *testing.T, size int) []*Node {
 	for len(nodes) < size {
 		nodes = append(nodes, joinTest(t, nodes[0], Config{Memory: NewMemory()}))
 	}
+	wait.Until(t, "all shards have their replicas", func() error { return alike(nodes, min(size, 3)) })
 	return nodes
 }
 

@@ -75,7 +75,7 @@ func testOlderMemberCampaignsInVain(t *testing.T) {
 		}
 		return nil
 	})
-	if older.ordered.Leading() > 0 {
+	if leads(older, id) {
 		older = other
 	}
 	wait.NoError(t, older.ring.Publish(t.Context(), func(p *chord.Peer) { p.Level = 0 }))
@@ -86,7 +86,7 @@ func testOlderMemberCampaignsInVain(t *testing.T) {
 	campaign := func(kind uint64) (led bool) {
 		term += 100
 		for _, n := range s.all {
-			if led = led || n.ordered.Leading() > 0; n == older {
+			if led = led || leads(n, id); n == older {
 				continue
 			}
 			var m []byte // in Protocol Buffers

@@ -52,6 +52,7 @@ func TestOrderedLeaderResigns(t *testing.T) {
 				t.Fatal(err)
 			}
 			leader := slices.IndexFunc(nodes, func(n *Node) bool { return n.ID() == r.Acks[0].Peer })
+			id := valueOf(nodes[0].kv.OrderedShard(ctx, "bank"))(t)
 			before := logs[leader].count.Load()
 			if err := end(nodes[leader], ctx); err != nil {
 				t.Fatal(err)
@@ -61,7 +62,7 @@ func TestOrderedLeaderResigns(t *testing.T) {
 			}
 			others := slices.Delete(nodes, leader, leader+1)
 			wait.Until(t, "another member leads, although nobody calls", func() error {
-				if !slices.ContainsFunc(others, func(n *Node) bool { return n.ordered.Leading() > 0 }) {
+				if !slices.ContainsFunc(others, func(n *Node) bool { return leads(n, id) }) {
 					return errors.New("none does")
 				}
 				return nil

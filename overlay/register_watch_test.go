@@ -98,6 +98,7 @@ func testWatchRegisters(t *testing.T) {
 	if err := nodes[0].DeleteRegister(ctx, "w/gone", AnyVersion); err != nil {
 		t.Fatal(err)
 	}
+	time.Sleep(time.Second) // a watch would show the delete if its voter got that late
 	watch := func(spec client.WatchSpec) *Watch {
 		t.Helper()
 		w, err := nodes[1].Watch(ctx, spec)

@@ -56,7 +56,7 @@ func testTrace(t *testing.T) {
 	}
 	for i, way := range client.Ways() {
 		w := trace.Walks[i]
-		if w.Way != way || w.Error != "" || len(w.Found) == 0 || w.US <= 0 {
+		if w.Way != way || w.Error != "" || len(w.Found) == 0 || (w.US > 0) != (w.Messages > 0) { // only messages take virtual time, and the owner needs none
 			t.Errorf("walk %+v", w)
 			continue
 		}
@@ -87,16 +87,17 @@ func testTrace(t *testing.T) {
 }
 
 func testLookups(t *testing.T, n *Node) {
+	const count = 100 // a fifth are for n's own positions and take no time, so the median of a few might be 0
 	for _, way := range client.Ways() {
-		l, err := n.Lookups(t.Context(), client.LookupSpec{Way: way, Count: 20, Seed: 7})
+		l, err := n.Lookups(t.Context(), client.LookupSpec{Way: way, Count: count, Seed: 7})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.N != 20 || l.Failed > 0 || l.P50us <= 0 || l.P99us < l.P50us || l.Hops > float64(l.MaxHops) {
+		if l.N != count || l.Failed > 0 || l.P50us <= 0 || l.P99us < l.P50us || l.Hops > float64(l.MaxHops) {
 			t.Errorf("%+v", l)
 		}
 		if way != client.WayKademlia && l.Wrong > 0 {
-			t.Errorf("%d of 20 lookups found a peer that is not the owner", l.Wrong)
+			t.Errorf("%d of %d lookups found a peer that is not the owner", l.Wrong, count)
 		}
 		if way == client.WayKademlia && (l.Messages < 2 || l.Bytes <= 0) {
 			t.Errorf("%s: %v messages, %v bytes", way, l.Messages, l.Bytes)

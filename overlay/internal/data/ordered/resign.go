@@ -49,9 +49,7 @@ func (lg *Logs) Resign() {
 	})
 }
 
-// Leading returns how many logs this peer leads.
-func (lg *Logs) Leading() int { return len(lg.leading()) }
-
+// leading returns the logs that this peer leads.
 func (lg *Logs) leading() []*group {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
