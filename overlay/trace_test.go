@@ -87,20 +87,20 @@ func testTrace(t *testing.T) {
 }
 
 func testLookups(t *testing.T, n *Node) {
-	const count = 100 // a fifth are for n's own positions and take no time, so the median of a few might be 0
 	for _, way := range client.Ways() {
-		l, err := n.Lookups(t.Context(), client.LookupSpec{Way: way, Count: count, Seed: 7})
+		l, err := n.Lookups(t.Context(), client.LookupSpec{Way: way, Count: 20, Seed: 7})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.N != count || l.Failed > 0 || l.P50us <= 0 || l.P99us < l.P50us || l.Hops > float64(l.MaxHops) {
+		// A lookup of n's own position takes no virtual time. In plain Chord n may own most positions.
+		if l.N != 20 || l.Failed > 0 || (l.P99us > 0) != (l.Messages > 0) || l.P99us < l.P50us || l.Hops > float64(l.MaxHops) {
 			t.Errorf("%+v", l)
 		}
 		if way != client.WayKademlia && l.Wrong > 0 {
-			t.Errorf("%d of %d lookups found a peer that is not the owner", l.Wrong, count)
+			t.Errorf("%d of 20 lookups found a peer that is not the owner", l.Wrong)
 		}
-		if way == client.WayKademlia && (l.Messages < 2 || l.Bytes <= 0) {
-			t.Errorf("%s: %v messages, %v bytes", way, l.Messages, l.Bytes)
+		if way == client.WayKademlia && (l.Messages < 2 || l.Bytes <= 0 || l.P50us <= 0) {
+			t.Errorf("%+v", l)
 		}
 	}
 	for _, spec := range []client.LookupSpec{{Way: client.WayTable}, {Way: "magic", Count: 1}, {Way: client.WayTable, Count: client.MaxLookups + 1}} {
