@@ -23,13 +23,15 @@ type swappers struct {
 	c    *cluster.Cluster
 	keys []string
 	via  func(*overlay.Node) history.Peer
-	h    history.Registers
-	wg   sync.WaitGroup
+	// pause is the longest time between two calls of a caller. A call may fail at once, and virtual time has to pass.
+	pause time.Duration
+	h     history.Registers
+	wg    sync.WaitGroup
 }
 
 // newSwappers starts n callers, which end with the context.
 func newSwappers(ctx context.Context, c *cluster.Cluster, n int, via func(*overlay.Node) history.Peer, keys ...string) *swappers {
-	x := &swappers{c: c, keys: keys, via: via}
+	x := &swappers{c: c, keys: keys, via: via, pause: tier.Size(200*time.Millisecond, 10*time.Millisecond)}
 	for i := range n {
 		x.wg.Go(func() { x.run(ctx, i) })
 	}
@@ -58,7 +60,7 @@ func (x *swappers) run(ctx context.Context, caller int) {
 			wait = shortest
 		}
 		cancel()
-		time.Sleep(seeded.Duration(tier.Size(200*time.Millisecond, 10*time.Millisecond))) // a call may fail at once, and virtual time has to pass
+		time.Sleep(seeded.Duration(x.pause))
 	}
 }
 

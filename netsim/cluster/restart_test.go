@@ -259,6 +259,7 @@ func testRestartWithoutContact(t *testing.T) {
 	long(t)
 	c, ctx := start(t, cluster.Settings{Peers: 3, Dir: t.TempDir()})
 	put(t, ctx, c.Live(), "c/", 20)
+	settled(t, ctx, c, "c/", 20, 3)
 	contact := c.Nodes()[0].Addrs()
 	for _, i := range []int{0, 1} {
 		if i == 1 {

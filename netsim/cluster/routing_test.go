@@ -18,6 +18,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 )
@@ -260,6 +261,7 @@ func TestRoutingSurvivesKill(t *testing.T) { bubble.Parallel(t, testRoutingSurvi
 
 func testRoutingSurvivesKill(t *testing.T) {
 	c, ctx := start(t, cluster.Settings{Peers: 4})
+	wait.NoError(t, c.Settle(ctx)) // a shard that has two voters yet cannot lose one
 	nodes := c.Nodes()
 	for i := range 8 {
 		if err := nodes[3].Routing().PutValue(ctx, fmt.Sprintf("/v/%d", i), []byte("kept")); err != nil {

@@ -124,12 +124,15 @@ type patient struct {
 	slowest atomic.Int64
 }
 
+// patientPause lies between two calls, since load is not what is tried.
+var patientPause = tier.Size(50*time.Millisecond, 5*time.Millisecond)
+
 func (x *patient) stopped() bool {
 	select {
 	case <-x.stop:
 		return true
 	default:
-		time.Sleep(tier.Size(50*time.Millisecond, 5*time.Millisecond)) // load is not what is tried
+		time.Sleep(patientPause)
 		return false
 	}
 }

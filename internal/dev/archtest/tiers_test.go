@@ -13,6 +13,7 @@ import (
 var (
 	startsProcess = regexp.MustCompile(`^(exec\.Command|os\.StartProcess|proctest\.(Start|Run)$|programs\.(Peer|Build|Wasm|SQL|Release)$)`)
 	goBuild       = regexp.MustCompile(`exec\.Command\w*\(.*"go", .*"build"`)
+	tierInMethod  = regexp.MustCompile(`(?m)^func \(.*\{\n(\t.*\n|\n)*\t.*\btier\.(Size|Long|Real)\(`)
 )
 
 // No test of the first tier starts a process, such as a peer, a compiler or a browser. And no test falls between the tiers.
@@ -28,6 +29,9 @@ func TestTiers(t *testing.T) {
 		}
 		if dirs[path.Dir(name)] = true; goBuild.Match(content) {
 			t.Errorf("%s runs go build: use internal/dev/programs", name)
+		}
+		if tierInMethod.Match(content) {
+			t.Errorf("%s chooses a tier in a method, where `make e2e` does not look: choose it in a function or a variable", name)
 		}
 	})
 	for dir := range dirs {

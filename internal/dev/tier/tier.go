@@ -29,7 +29,7 @@ func Long(t *testing.T) {
 }
 
 // Size returns few in the first tier, and full in the second. A test that uses it runs in both: directly, or through functions and
-// variables of its package's test files. With -short it is up to the test to do still less.
+// variables of its package's test files, but not through methods. With -short it is up to the test to do still less.
 func Size[T any](few, full T) T {
 	if selected() {
 		return full
