@@ -42,6 +42,8 @@ LONGEST   ?= ./overlay ./cmd/peer
 MODULES   ?= internal/dev/apicheck internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/dev/archtest sees to.
 RACEPKG   ?= ./overlay ./store/disk/... ./store/mvcc/mvcctest ./overlay/... ./compute/wasm/... ./compute/worker/... ./internal/... ./bootstrap/... ./netsim/ahead/... ./netsim/cluster/...
+# Of these it also runs the second tier, which has their real sockets and processes.
+RACEREAL  ?= ./internal/p2p ./internal/rpc ./internal/program/...
 
 GOLANGCI   = $(GO) tool -modfile=internal/dev/tools/go.mod golangci-lint
 # No build has flags for the compiler, so all share what plain `go build`, `go run` and `go test` have compiled. Builds for the
@@ -113,6 +115,7 @@ cover:
 RACE = -race -trimpath -gcflags=crypto/internal/...=-race=false
 race:
 	@$(TESTRUN) $(GOTEST) $(RACE) -short -timeout 30m -cpu 1 -parallel 1 $(RACEPKG) $(TESTFLAGS)
+	@$(if $(RACEREAL),$(TESTRUN) -e2e '$(RACEREAL)' $(GOTEST) $(RACE) -short -count=1 -timeout 10m $(TESTFLAGS))
 
 # Without optimisation, which finds no further errors and takes time.
 CROSS = -trimpath -gcflags='all=-N -l -dwarf=false'

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/rpc"
 )
@@ -218,6 +219,7 @@ func TestRecheckAfterTwoPasses(t *testing.T) {
 }
 
 func TestAskAdmission(t *testing.T) {
+	tier.Real(t)
 	eachTransport(t, func(t *testing.T, listen string) {
 		b := start(t, behind(newGate("member"), listen))
 		key := newKey(t)

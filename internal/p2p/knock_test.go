@@ -5,11 +5,13 @@ import (
 	"net"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/p2p"
 )
 
 // The system answers for a process that does not: it accepts connections for one that hangs, and refuses them for one that ended.
 func TestKnock(t *testing.T) {
+	tier.Real(t)
 	h := start(t, nil)
 	id, err := p2p.IDOf(newKey(t))
 	if err != nil {
@@ -38,6 +40,7 @@ func TestKnock(t *testing.T) {
 
 // A port that a dead peer shared with this one, or with another that runs, does not make the dead one seem halted.
 func TestKnockAtSharedPort(t *testing.T) {
+	tier.Real(t)
 	a, b := start(t, nil), start(t, nil)
 	connect(t, a, b)
 	dead := idOf(t, newKey(t))
@@ -53,6 +56,7 @@ func TestKnockAtSharedPort(t *testing.T) {
 
 // Two connected hosts know of each other's packets, and how far it is to the other.
 func TestLines(t *testing.T) {
+	tier.Real(t)
 	a, b := start(t, nil), start(t, nil)
 	a.AddPeer(b.ID(), b.Addrs())
 	if err := echo(t, a, b.ID()); err != nil {

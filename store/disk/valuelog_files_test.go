@@ -25,9 +25,6 @@ func (e *lateEngine) walk(prefix, from string, fn func([]byte, func() ([]byte, e
 
 // More segments are read than files are kept open, while others are begun.
 func TestValueLogManyFiles(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds under the race detector")
-	}
 	h := valueLogHome(t, Badger4)
 	h.o.Segment, h.o.NoSync = minLargeRecord, true // a segment for each
 	s := h.open()

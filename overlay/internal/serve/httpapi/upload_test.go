@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
@@ -18,6 +19,7 @@ import (
 // An upload that ends early changes nothing, and one whose length is not known beforehand is stored whole.
 // It runs on loopback, since a connection in memory cannot be closed in one direction.
 func TestUploads(t *testing.T) {
+	tier.Real(t)
 	t.Parallel()
 	n := overlaytest.Start(t, 1).Nodes()[0]
 	s := serve(t, n, overlay.HTTPConfig{Role: "member"})

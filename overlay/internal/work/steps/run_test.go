@@ -361,9 +361,6 @@ func testHeavyPart(t *testing.T) {
 
 // The owner of a durable plan dies after a checkpoint. Another peer ends the plan, and does not begin anew.
 func TestDurablePlan(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes for a second or more")
-	}
 	list := rounds(22)
 	for i := range list {
 		list[i].Keep = false
