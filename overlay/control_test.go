@@ -233,9 +233,6 @@ func testControlCloseEndsCalls(t *testing.T) {
 	if _, err := client.Dial(t.Context(), home); !errors.Is(err, client.ErrNoPeer) {
 		t.Errorf("Dial: %v, want ErrNoPeer", err)
 	}
-	if _, err := os.Lstat(filepath.Join(home, client.SocketName)); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the socket is still there: %v", err)
-	}
 }
 
 func TestControlReplacesStaleSocket(t *testing.T) {
@@ -260,12 +257,17 @@ func TestControlReplacesStaleSocket(t *testing.T) {
 	}
 }
 
+// Only the peer's user may open its socket, which goes when the peer stops.
 func TestControlSocketIsPrivate(t *testing.T) {
 	home := t.TempDir()
-	startAt(t, home)
+	n, _ := startAt(t, home)
 	info, err := os.Stat(filepath.Join(home, client.SocketName))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v, want 0600", info.Mode(), err)
+	}
+	wait.NoError(t, n.Close())
+	if _, err := os.Lstat(filepath.Join(home, client.SocketName)); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the socket is still there: %v", err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -67,15 +68,23 @@ func testDamageAndList(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.flip(filepath.Join(d.cfg.Home, bootstrap.DataDir), k)
-	first := slices.MinFunc(d.nodes[:2], func(a, b *Node) int {
-		return d.last().mesh.RankByRTT(a.mesh.Self) - d.last().mesh.RankByRTT(b.mesh.Self)
-	}) // to be asked
+	first := d.askedFirst(id)
 	if _, err := first.replica.Disk.Remove(t.Context(), id, ns, name, version); err != nil {
 		t.Fatal(err)
 	}
 	if keys, err := d.last().List(t.Context(), damageKey(k), "", 0); err != nil || len(keys) != 1 {
 		t.Errorf("listed %q, %v", keys, err)
 	}
+}
+
+// askedFirst returns the other peer that the last one asks first: the nearer one, or the earlier member of the shard.
+func (d *damageTest) askedFirst(id store.ShardID) *Node {
+	last := d.last()
+	members := last.replica.Shards.Config(id).Members()
+	return slices.MinFunc(d.nodes[:2], func(a, b *Node) int {
+		x, y := a.mesh.Self, b.mesh.Self
+		return cmp.Or(last.mesh.RankByRTT(x)-last.mesh.RankByRTT(y), slices.Index(members, x)-slices.Index(members, y))
+	})
 }
 
 // A replica whose record of a key is damaged does not say that its namespace has none: the
@@ -131,7 +140,7 @@ func testDamageHalfRestored(t *testing.T) {
 	d.alike("restarted")
 	d.rest(id, began)
 	last := d.last()
-	missed := slices.MinFunc(d.nodes[:2], func(a, b *Node) int { return last.mesh.RankByRTT(a.mesh.Self) - last.mesh.RankByRTT(b.mesh.Self) }) // to be asked first
+	missed := d.askedFirst(id)
 	if _, err := missed.replica.Disk.Remove(t.Context(), id, ns, name, acknowledged.Version); err != nil {
 		t.Fatal(err)
 	}

@@ -163,6 +163,7 @@ func TestDurableMapReduceOwnerDies(t *testing.T) {
 	pattern, want := books(t, 3, 30<<10)
 	for name, calls := range map[string]int{"at the beginning": 0, "at the end": len(want)} {
 		bubble.Sub(t, name, func(t *testing.T) {
+			withDelay(t, 2*time.Millisecond) // or the run would end before the test looks
 			var maps, reduces gate
 			maps.open.Store(true)
 			reduces.open.Store(true)

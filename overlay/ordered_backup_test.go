@@ -101,6 +101,7 @@ func move(t *testing.T, nodes []*Node) (stop func()) {
 func TestOrderedBackup(t *testing.T) { virtual(t, testOrderedBackup) }
 
 func testOrderedBackup(t *testing.T) {
+	withDelay(t, time.Millisecond) // or no compaction would become due
 	ctx := t.Context()
 	first := joinTest(t, nil, Config{Home: t.TempDir(), Open: true})
 	nodes := []*Node{first, joinTest(t, first, Config{Home: t.TempDir()}), joinTest(t, first, Config{Home: t.TempDir()})}

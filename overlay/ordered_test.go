@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/internal/memnet"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -287,6 +289,7 @@ func testOrderedForce(t *testing.T) {
 func TestOrderedNewcomersCopyFirst(t *testing.T) { virtual(t, testOrderedNewcomersCopyFirst) }
 
 func testOrderedNewcomersCopyFirst(t *testing.T) {
+	bubble.NetworkOf(t).Link(0, 0, memnet.Line{Delay: time.Millisecond, Rate: 50_000_000})
 	first := joinTest(t, nil, Config{Home: t.TempDir(), Shards: 4})
 	ctx := t.Context()
 	if _, err := first.ChangeNamespace(ctx, Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {

@@ -114,6 +114,7 @@ func TestTableThroughKill(t *testing.T) {
 }
 
 func tableThroughKill(t *testing.T, victim int) {
+	withDelay(t, 2*time.Millisecond) // so that the kill meets appends that are under way
 	cfg := func() Config { return Config{Home: t.TempDir()} }
 	first := joinTest(t, nil, cfg())
 	nodes := []*Node{first, joinTest(t, first, cfg()), joinTest(t, first, cfg())}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/watch"
@@ -374,9 +375,8 @@ func testWatchOfManyShards(t *testing.T) {
 }
 
 // A client that leaves before the answer comes misses nothing.
-func TestWatchInShortCalls(t *testing.T) { virtual(t, testWatchInShortCalls) }
-
-func testWatchInShortCalls(t *testing.T) {
+func TestWatchInShortCalls(t *testing.T) {
+	tier.Real(t) // a socket in memory answers before any deadline
 	const puts = 300
 	n, cl := startAt(t, t.TempDir())
 	w, err := cl.Watch(t.Context(), client.WatchSpec{Prefix: "a/"})

@@ -185,7 +185,7 @@ func testLockOutlivesRestart(t *testing.T) {
 	}
 }
 
-// A command under a lock does not outlive the loss of its peer: it is stopped before the lock can pass on.
+// A command under a lock outlives a restart of its peer, but not the loss of it: it is stopped before the lock can pass on.
 func TestLockAndPeer(t *testing.T) {
 	tier.Real(t)
 	t.Parallel()
@@ -193,7 +193,7 @@ func TestLockAndPeer(t *testing.T) {
 	p := peers[3]
 	p.ok("ns", "set", "bank", "--class", "ordered")
 	p.ok("put", "bank/a", "1")
-	holder := p.command("lock", "bank/door", "--ttl", "4s", "--", "sh", "-c", "echo $$; exec sleep 600")
+	holder := p.command("lock", "bank/door", "--ttl", "12s", "--", "sh", "-c", "echo $$; exec sleep 600")
 	var said bytes.Buffer
 	holder.Stderr = &said
 	out, err := holder.StdoutPipe()
@@ -207,6 +207,9 @@ func TestLockAndPeer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.signal(syscall.SIGKILL)
+	p = p.start()
+	time.Sleep(13 * time.Second) // longer than the time to live
 	peers[0].run("lock", "bank/door", "--try", "--", "true").fails(client.CodeConflict, "is held by")
 	p.signal(syscall.SIGKILL)
 	// Whoever comes next finds the command gone.

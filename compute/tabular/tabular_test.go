@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 
 // One table gives the same rows however it is written.
 func TestSpellings(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(4)) // there is a worker for each, and `make test` has one
 	for seed := range tier.Size[uint64](40, 150) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		table, s := orders(rng, 1+rng.IntN(60)), anySpelling(rng)

@@ -327,7 +327,11 @@ func testLostPeers(t *testing.T) {
 	kept := raise.Of(counting(60_000, 4).Parts(12)).Keep()
 	sums := fraction.Of(kept).ReduceByKey(addFloat)
 	want := collect(t, nodes[0], sums)
-	nodes[2].Kill()
+	victim := slices.MaxFunc(nodes[1:], func(a, b *overlay.Node) int { return peerOf(a).Stats().Parts - peerOf(b).Stats().Parts })
+	if peerOf(victim).Stats().Parts == 0 {
+		t.Fatal("no worker keeps a part")
+	}
+	victim.Kill()
 	if !slices.Equal(collect(t, nodes[0], sums), want) {
 		t.Error("the sums differ after a peer was lost")
 	}

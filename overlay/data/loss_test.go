@@ -17,7 +17,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
-var kills = flag.Int("kills", tier.Size(1, 5), "number of runs of PageRank in which one of five peers dies")
+var kills = flag.Int("kills", tier.Size(2, 5), "number of runs of PageRank in which one of five peers dies")
 
 // oneWorker gives each peer a family and one worker.
 func oneWorker(f *data.Family) func(int, *overlay.Config) {
@@ -140,7 +140,7 @@ func TestPeerDiesInARound(t *testing.T) {
 			})
 		})
 	}
-	if t.Logf("at most %.2f times the lost work was done again", worst); worst == 0 && *kills > 1 { // a single peer may die just after a checkpoint
+	if t.Logf("at most %.2f times the lost work was done again", worst); worst == 0 && *kills > 2 { // a peer may die just after a checkpoint
 		t.Error("no run has lost anything")
 	}
 }

@@ -73,8 +73,13 @@ func merged(p pair) []int {
 	return p.Left
 }
 
+// start starts a ring. Of several peers the first one runs no tasks. It would keep them all, since they take no virtual time.
 func start(t testing.TB, peers int, limits *dataset.Limits) *overlaytest.Ring {
-	ring := overlaytest.Start(t, peers, func(_ int, c *overlay.Config) { c.Funcs, c.Workers = []overlay.AnyFunc{family}, 2 })
+	ring := overlaytest.Start(t, peers, func(i int, c *overlay.Config) {
+		if c.Funcs, c.Workers = []overlay.AnyFunc{family}, 2; i == 0 && peers > 1 && bubble.NetworkOf(t) != nil {
+			c.Workers = -1
+		}
+	})
 	for _, n := range ring.Nodes() {
 		if limits != nil {
 			peerOf(n).SetLimits(*limits)
@@ -204,7 +209,15 @@ func TestPlansAgainstTwin(t *testing.T) { bubble.Parallel(t, testPlansAgainstTwi
 func testPlansAgainstTwin(t *testing.T) {
 	r := seeded.Rand(t)
 	one := start(t, 1, nil).Nodes()[0]
-	three := start(t, 3, &dataset.Limits{Kept: 1 << 20, Work: 600, CombineKeys: 7}).Nodes()[0]
+	others := start(t, 3, &dataset.Limits{Kept: 1 << 20, Work: 600, CombineKeys: 7}).Nodes()
+	three := others[0]
+	defer func() {
+		for _, n := range others[1:] {
+			if s, err := n.Status(t.Context()); err != nil || s.Tasks.StolenIn == 0 {
+				t.Errorf("%s has taken no task: %v", n.Name(), err)
+			}
+		}
+	}()
 	plans := 40
 	if testing.Short() {
 		plans = 8

@@ -87,7 +87,7 @@ func newRing(t *testing.T, d drill, random *rand.Rand) *ring {
 	r.start()
 	wait.Until(t, "the stream starts", func() error { return runStream(first, streamQuery) })
 	r.goesOn()
-	r.hasty = d.short // only now, so that the quick kinds have many items before the fault
+	r.hasty = *pattern == "" // only now, so that the quick kinds have many items before the fault
 	return r
 }
 
