@@ -107,7 +107,7 @@ COVERED = -cover -coverpkg=$(shell $(GO) list ./... | grep -v -e /internal/dev/ 
 cover:
 	rm -rf bin/cover && mkdir -p bin/cover
 	@CHORUS_COVER="$(CURDIR)/bin/cover" $(MAKE) -s -k -j1 test e2e E2EMORE= BUILDFLAGS='$(COVERED)' \
-		TESTFLAGS='-count=1 $(COVERED) -args -test.gocoverdir="$(CURDIR)/bin/cover"'; \
+		TESTFLAGS='-count=1 $(TESTFLAGS) $(COVERED) -args -test.gocoverdir="$(CURDIR)/bin/cover"'; \
 	status=$$?; $(GO) tool covdata percent -i bin/cover; exit $$status
 
 # One thread for each package: internal/dev/bubble says why. The arithmetic of the standard ciphers is not instrumented, since

@@ -152,7 +152,7 @@ func (r *pageReader) begin() {
 		"PATH=" + bin, "HOME=" + r.dir, "TMPDIR=" + t.TempDir(), "PEER_RUN_LISTEN=/ip4/127.0.0.1/tcp/0",
 		"GOCACHE=" + cache, "GOMODCACHE=" + modules, "GOPROXY=off", "GOFLAGS=-buildvcs=false",
 	}
-	r.env = append(r.env, r.page.env...)
+	r.env = slices.Concat(programs.Env(), r.env, r.page.env) // of two with one name, the later counts
 	if !r.page.ownRing {
 		ring := proctest.Start(t, 3, proctest.Config{
 			Binary: filepath.Join(bin, "peer"), Dir: filepath.Join(r.dir, "chorus"), Names: []string{"ada", "bob", "cyd"},

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
@@ -53,6 +54,12 @@ func start(t testing.TB, name string, cmd *exec.Cmd) (*Process, error) {
 		close(p.ended)
 	}()
 	t.Cleanup(func() {
+		if programs.Covered() && p.Signal(os.Interrupt) == nil { // a killed process writes no coverage
+			select {
+			case <-p.ended:
+			case <-time.After(3 * time.Second):
+			}
+		}
 		p.Kill()
 		if t.Failed() {
 			t.Logf("%s wrote:\n%s", name, p.Log())

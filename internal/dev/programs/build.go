@@ -63,8 +63,11 @@ func build(t testing.TB, name string, env []string, args ...string) string {
 // write its coverage.
 func Env() []string {
 	env := []string{"TMPDIR=" + os.TempDir(), "PATH=" + os.Getenv("PATH")}
-	if dir := os.Getenv("CHORUS_COVER"); dir != "" {
-		env = append(env, "GOCOVERDIR="+dir)
+	if Covered() {
+		env = append(env, "GOCOVERDIR="+os.Getenv("CHORUS_COVER"))
 	}
 	return env
 }
+
+// Covered reports whether `make cover` runs the test.
+func Covered() bool { return os.Getenv("CHORUS_COVER") != "" }
