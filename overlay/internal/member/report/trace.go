@@ -35,7 +35,15 @@ func (rp *Reporter) Trace(ctx context.Context, key string) (client.Trace, error)
 		return client.Trace{}, err
 	}
 	position := chord.HashID(route)
+	// Only members are told when a shard moves. Others learn of it by a read or a write, and a trace makes neither.
 	c := p.Config
+	for !c.IsMember(rp.mesh.Self) {
+		newer, found := rp.kv.NewerConfig(bounded, id, c)
+		if !found {
+			break
+		}
+		c = newer
+	}
 	view := rp.mesh.View()
 	t := client.Trace{
 		Key: key, Position: position.String(), Shard: int(p.Shard.Index(rp.mesh.Ring.Shards)), Shards: rp.mesh.Ring.Shards, Replicas: rp.kv.Replicas(p.Shard),
