@@ -64,8 +64,8 @@ func wantValues(t *testing.T, n *Node, want map[string]string) {
 func TestExportAndGather(t *testing.T) { virtual(t, testExportAndGather) }
 
 func testExportAndGather(t *testing.T) {
-	first := joinTest(t, nil, Config{Shards: 4})
-	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
+	nodes := ringOf(t, 3, Config{Shards: 4})
+	first := nodes[0]
 	wait.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	for i := range 50 {
 		mustPut(t, first, fmt.Sprintf("key/%02d", i), "value")
@@ -186,8 +186,8 @@ func testRestoreMerge(t *testing.T) {
 func TestRestoreHalfWritten(t *testing.T) { virtual(t, testRestoreHalfWritten) }
 
 func testRestoreHalfWritten(t *testing.T) {
-	first := joinTest(t, nil, Config{Shards: 4})
-	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
+	nodes := ringOf(t, 3, Config{Shards: 4})
+	first := nodes[0]
 	wait.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	rec := store.Record{Key: "k", Position: store.Route("", "k"), Version: store.Version{Clock: store.ClockAt(time.Now()), Writer: 1}}
 	shard := store.Shard(rec.Position, 4)

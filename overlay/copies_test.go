@@ -22,11 +22,8 @@ import (
 // that some shard has it for its first voter.
 func five(t *testing.T, cfg Config) (nodes []*Node, again func() *Node) {
 	t.Helper()
-	first := joinTest(t, nil, cfg)
-	nodes = []*Node{first}
-	for range 3 {
-		nodes = append(nodes, joinTest(t, first, cfg))
-	}
+	nodes = ringOf(t, 4, cfg)
+	first := nodes[0]
 	cfg.Memory, cfg.Weight = NewMemory(), 4*chord.DefaultWeight
 	again = func() *Node { return joinTest(t, first, cfg) }
 	nodes = append(nodes, again())

@@ -90,11 +90,7 @@ func testDoctor(t *testing.T) {
 func TestDoctorOfOthers(t *testing.T) { virtual(t, testDoctorOfOthers) }
 
 func testDoctorOfOthers(t *testing.T) {
-	nodes := []*Node{joinTest(t, nil, Config{Name: "ada"})}
-	for _, name := range []string{"bert", "cora"} {
-		nodes = append(nodes, joinTest(t, nodes[0], Config{Name: name}))
-	}
-	wait.Until(t, "three peers", func() error { return sees(3, nodes...) })
+	nodes := ringWith(t, 3, func(i int) Config { return Config{Name: []string{"ada", "bert", "cora"}[i]} })
 	now := time.Now()
 	for _, n := range nodes {
 		took := time.Millisecond

@@ -27,12 +27,10 @@ const (
 // ringWithQuotas returns peers in memory, one for each quota, that all vote on the ordered namespace "app".
 func ringWithQuotas(t *testing.T, quotas ...int64) (nodes []*Node) {
 	t.Helper()
-	var first *Node
-	for i, quota := range quotas {
-		nodes = append(nodes, joinTest(t, first, Config{Name: fmt.Sprint("peer", i), Memory: NewMemory(), Shards: 4, Quota: quota}))
-		first = nodes[0]
-	}
-	makeOrdered(t, first, "app")
+	nodes = ringWith(t, len(quotas), func(i int) Config {
+		return Config{Name: fmt.Sprint("peer", i), Memory: NewMemory(), Shards: 4, Quota: quotas[i]}
+	})
+	makeOrdered(t, nodes[0], "app")
 	wait.Until(t, "all peers vote", func() error { return onlyVoters(nodes...) })
 	return nodes
 }

@@ -294,12 +294,8 @@ func testEachKeyAtItsReplicas(t *testing.T) {
 		return append([]byte("got "), in...), nil
 	})
 	cfg := Config{Workers: 1, Funcs: []AnyFunc{say}}
-	a := joinTest(t, nil, cfg)
-	nodes := []*Node{a}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, a, cfg))
-	}
-	wait.Until(t, "five peers", func() error { return alike(nodes, 3) }) // where keys are is to be the same before and after
+	nodes := settledRing(t, 5, cfg) // where keys are is to be the same before and after
+	a := nodes[0]
 	const keys = 60
 	for i := range keys {
 		// A peer sends tasks where it last heard that a key is. After a put it knows the present replicas.

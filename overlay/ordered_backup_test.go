@@ -103,8 +103,8 @@ func TestOrderedBackup(t *testing.T) { virtual(t, testOrderedBackup) }
 func testOrderedBackup(t *testing.T) {
 	withDelay(t, time.Millisecond) // or no compaction would become due
 	ctx := t.Context()
-	first := joinTest(t, nil, Config{Home: t.TempDir(), Open: true})
-	nodes := []*Node{first, joinTest(t, first, Config{Home: t.TempDir()}), joinTest(t, first, Config{Home: t.TempDir()})}
+	nodes := ringWith(t, 3, func(int) Config { return Config{Home: t.TempDir()} })
+	first := nodes[0]
 	for _, n := range nodes { // compaction is always at the heels of the writers
 		n.ordered.Keep.Revisions, n.ordered.Keep.Every = 10, time.Millisecond
 	}
@@ -248,8 +248,8 @@ func testOrderedBackupOfLargeValues(t *testing.T) {
 		t.Skip("takes ten seconds or more under the race detector")
 	}
 	ctx := t.Context()
-	first := joinTest(t, nil, Config{})
-	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
+	nodes := ringOf(t, 3, Config{})
+	first := nodes[0]
 	if _, err := first.ChangeNamespace(ctx, Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 // BenchmarkOrdered puts and gets keys of 100 bytes in a ring of three peers, by one caller and by 64, in an ordered
 // namespace and in one of class eventual beside it.
 func BenchmarkOrdered(b *testing.B) {
-	first := joinTest(b, nil, Config{Home: b.TempDir()})
-	nodes := []*Node{first, joinTest(b, first, Config{Home: b.TempDir()}), joinTest(b, first, Config{Home: b.TempDir()})}
+	nodes := ringWith(b, 3, func(int) Config { return Config{Home: b.TempDir()} })
+	first := nodes[0]
 	ctx := b.Context()
 	if _, err := first.ChangeNamespace(ctx, Namespace{Name: client.ClassOrdered, Class: client.ClassOrdered}, "class"); err != nil {
 		b.Fatal(err)

@@ -9,10 +9,7 @@ import (
 
 // BenchmarkLock takes a lock and gives it back, in a ring of three peers: alone, and with 16 who always want it.
 func BenchmarkLock(b *testing.B) {
-	nodes := []*Node{joinTest(b, nil, Config{Home: b.TempDir()})}
-	for range 2 {
-		nodes = append(nodes, joinTest(b, nodes[0], Config{Home: b.TempDir()}))
-	}
+	nodes := ringWith(b, 3, func(int) Config { return Config{Home: b.TempDir()} })
 	if _, err := nodes[0].WaitWell(b.Context(), nil); err != nil {
 		b.Fatal(err)
 	}

@@ -17,8 +17,8 @@ func TestOrderedReports(t *testing.T) { virtual(t, testOrderedReports) }
 func testOrderedReports(t *testing.T) {
 	ctx := t.Context()
 	cfg := Config{ReplaceAfter: time.Minute, RepairEvery: time.Second}
-	first := joinTest(t, nil, cfg)
-	nodes := []*Node{first, joinTest(t, first, cfg), joinTest(t, first, cfg)}
+	nodes := ringOf(t, 3, cfg)
+	first := nodes[0]
 	before, err := first.Status(ctx)
 	if err != nil {
 		t.Fatal(err)

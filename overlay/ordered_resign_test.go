@@ -37,10 +37,7 @@ func TestOrderedLeaderResigns(t *testing.T) {
 		bubble.Sub(t, name, func(t *testing.T) {
 			ctx := t.Context()
 			logs := make([]handOvers, 4)
-			nodes := []*Node{joinTest(t, nil, Config{Logger: slog.New(&logs[0])})}
-			for i := range logs[1:] {
-				nodes = append(nodes, joinTest(t, nodes[0], Config{Logger: slog.New(&logs[i+1])}))
-			}
+			nodes := ringWith(t, len(logs), func(i int) Config { return Config{Logger: slog.New(&logs[i])} })
 			if _, err := nodes[0].ChangeNamespace(ctx, Namespace{Name: "bank", Class: client.ClassOrdered}, "class"); err != nil {
 				t.Fatal(err)
 			}

@@ -56,8 +56,7 @@ func TestRepairCost(t *testing.T) { virtual(t, testRepairCost) }
 func testRepairCost(t *testing.T) {
 	const differ, budget = 100, 256 << 10
 	cfg := Config{RepairEvery: time.Hour}
-	first := joinTest(t, nil, cfg)
-	nodes := []*Node{first, joinTest(t, first, cfg), joinTest(t, first, cfg)}
+	nodes := ringOf(t, 3, cfg)
 	wait.Until(t, "three voters", func() error { return alike(nodes, 3) })
 
 	release := holdPulls(nodes[2])

@@ -16,11 +16,7 @@ import (
 func TestKadTableFills(t *testing.T) { virtual(t, testKadTableFills) }
 
 func testKadTableFills(t *testing.T) {
-	first := joinTest(t, nil, Config{})
-	nodes := []*Node{first}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, first, Config{}))
-	}
+	nodes := ringOf(t, 5, Config{})
 	full := func(want int) func() error {
 		return func() error {
 			for _, n := range nodes {

@@ -405,10 +405,7 @@ func BenchmarkStream(b *testing.B) {
 		b.Skip("needs peer-sql on the path: make peer-sql")
 	}
 	ctx := b.Context()
-	nodes := []*Node{joinTest(b, nil, Config{Home: b.TempDir()})}
-	for range 2 {
-		nodes = append(nodes, joinTest(b, nodes[0], Config{Home: b.TempDir()}))
-	}
+	nodes := ringWith(b, 3, func(int) Config { return Config{Home: b.TempDir()} })
 	click := func() {
 		event := fmt.Appendf(nil, `{"page":"/","at":%q}`, time.Now().UTC().Format(time.RFC3339Nano))
 		if _, err := nodes[0].Append(ctx, AppendSpec{Table: "clicks", Events: [][]byte{event}}); err != nil && ctx.Err() == nil {

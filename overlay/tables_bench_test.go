@@ -13,8 +13,8 @@ import (
 // BenchmarkAppend appends events of 100 bytes to one table through all of three peers with disks: by callers that have
 // one event at a time, and by one at each peer that has many.
 func BenchmarkAppend(b *testing.B) {
-	first := joinTest(b, nil, Config{Home: b.TempDir()})
-	nodes := []*Node{first, joinTest(b, first, Config{Home: b.TempDir()}), joinTest(b, first, Config{Home: b.TempDir()})}
+	nodes := ringWith(b, 3, func(int) Config { return Config{Home: b.TempDir()} })
+	first := nodes[0]
 	ctx := b.Context()
 	if _, err := first.MakeTable(ctx, "clicks"); err != nil {
 		b.Fatal(err)

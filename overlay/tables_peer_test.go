@@ -24,8 +24,8 @@ func overwrite(t *testing.T, n *Node, key, value string) {
 func TestTableIdle(t *testing.T) { virtual(t, testTableIdle) }
 
 func testTableIdle(t *testing.T) {
-	first := joinTest(t, nil, Config{})
-	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
+	nodes := ringOf(t, 3, Config{})
+	first := nodes[0]
 	ctx := t.Context()
 	_, err := first.Append(ctx, AppendSpec{Table: "clicks", Events: events("a", 0, 3)})
 	wait.NoError(t, err)
@@ -54,8 +54,8 @@ func testTableIdle(t *testing.T) {
 func TestTableForwards(t *testing.T) { virtual(t, testTableForwards) }
 
 func testTableForwards(t *testing.T) {
-	first := joinTest(t, nil, Config{})
-	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
+	nodes := ringOf(t, 3, Config{})
+	first := nodes[0]
 	_, err := first.MakeTable(t.Context(), "clicks")
 	wait.NoError(t, err)
 	const callers, each = 24, 40

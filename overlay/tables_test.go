@@ -48,8 +48,8 @@ func readAll(t *testing.T, n *Node, table string, from int64) []string {
 func TestTable(t *testing.T) { virtual(t, testTable) }
 
 func testTable(t *testing.T) {
-	first := joinTest(t, nil, Config{})
-	nodes := []*Node{first, joinTest(t, first, Config{}), joinTest(t, first, Config{})}
+	nodes := ringOf(t, 3, Config{})
+	first := nodes[0]
 	ctx := t.Context()
 	next := int64(1)
 	for i, n := range nodes {
@@ -116,8 +116,8 @@ func TestTableThroughKill(t *testing.T) {
 func tableThroughKill(t *testing.T, victim int) {
 	withDelay(t, 2*time.Millisecond) // so that the kill meets appends that are under way
 	cfg := func() Config { return Config{Home: t.TempDir()} }
-	first := joinTest(t, nil, cfg())
-	nodes := []*Node{first, joinTest(t, first, cfg()), joinTest(t, first, cfg())}
+	nodes := ringWith(t, 3, func(int) Config { return cfg() })
+	first := nodes[0]
 	ctx, cancel := context.WithTimeout(t.Context(), 2*giveUp)
 	defer cancel()
 	if _, err := first.MakeTable(ctx, "clicks"); err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
@@ -16,11 +17,8 @@ func TestTrace(t *testing.T) { virtual(t, testTrace) }
 
 func testTrace(t *testing.T) {
 	withDelay(t, time.Millisecond)
-	first := joinTest(t, nil, Config{Shards: 16, PlainChord: true})
-	nodes := []*Node{first}
-	for range 4 {
-		nodes = append(nodes, joinTest(t, first, Config{PlainChord: true}))
-	}
+	nodes := ringOf(t, 5, Config{PlainChord: true})
+	first := nodes[0]
 	wait.Until(t, "five peers in the ring of each", func() error {
 		for _, n := range nodes {
 			ring, err := n.Ring(t.Context())
@@ -110,5 +108,22 @@ func testLookups(t *testing.T, n *Node) {
 	}
 	if _, err := n.Trace(t.Context(), ""); codeOf(err) != string(client.CodeBadKey) {
 		t.Errorf("trace of no key: %v", err)
+	}
+}
+
+// A peer shows where a key is now, also if it has no replica of it, and has not used it since it moved.
+func TestTraceAfterMoves(t *testing.T) { virtual(t, testTraceAfterMoves) }
+
+func testTraceAfterMoves(t *testing.T) {
+	nodes := settledRing(t, 4, Config{})
+	nodes = append(nodes, joinTest(t, nodes[0], Config{Weight: 4 * chord.DefaultWeight}))
+	wait.Until(t, "the fifth peer has its shards", func() error { return alike(nodes, 3) })
+	for _, n := range nodes {
+		for i := range 16 {
+			trace := valueOf(n.Trace(t.Context(), fmt.Sprint("key", i)))(t)
+			if now := newestConfig(nodes, store.ShardID(trace.Shard)); trace.Epoch != now.Epoch || trace.Moving {
+				t.Errorf("%s shows epoch %d of shard %d, which is at %d", n.Name(), trace.Epoch, trace.Shard, now.Epoch)
+			}
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"sync"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
-	"github.com/chorus-net/chorus/netsim/cluster"
-	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
@@ -23,31 +20,11 @@ func testHalfDown(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many peers")
 	}
+	nodes, cl := startRing(t, *many)
 	began := time.Now()
-	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: *many, Dir: t.TempDir(), Node: overlay.Config{Engine: "memory", Workers: -1}, Edit: inMemory(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ring.Close()
-	settled, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	defer cancel()
-	if err := ring.Agree(settled); err != nil {
-		t.Fatal(err)
-	}
-	t.Logf("%d peers agree after %v", *many, time.Since(began))
-	cl, err := client.Dial(t.Context(), ring.Home(0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	began = time.Now()
 	var wg sync.WaitGroup
 	for i := 1; i < *many; i += 2 {
-		wg.Go(func() {
-			if err := ring.Kill(i); err != nil {
-				t.Error(err)
-			}
-		})
+		wg.Go(nodes[i].Kill)
 	}
 	wg.Wait()
 	t.Logf("half of them are down after %v", time.Since(began))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,10 +14,11 @@ import (
 	"github.com/chorus-net/chorus/cmd/peer/internal/forecast"
 	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/memnet"
-	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 // measured is what a Load finds in a ring of three peers that are 10 ms apart, if keys get n replicas once there are enough.
@@ -175,14 +177,20 @@ func TestLeastTask(t *testing.T) {
 	}
 }
 
-// inMemory puts the peers of a cluster on the network of a bubble, a millisecond apart.
-func inMemory(t *testing.T) func(int, *overlay.Config) {
-	network := bubble.NetworkOf(t)
-	network.Link(0, 0, memnet.Line{Delay: time.Millisecond})
-	return func(_ int, c *overlay.Config) {
-		host := network.NewHost()
-		c.Network, c.Listen = host, []string{"/ip4/" + host.IP().String() + "/tcp/4747"}
-	}
+// startRing starts a healthy ring whose peers are a millisecond apart, and returns them with a client of the first.
+func startRing(t *testing.T, peers int) ([]*overlay.Node, *client.Client) {
+	bubble.NetworkOf(t).Link(0, 0, memnet.Line{Delay: time.Millisecond})
+	dir := t.TempDir()
+	nodes := overlaytest.Start(t, peers, func(_ int, c *overlay.Config) {
+		c.Home, c.Engine, c.Workers = filepath.Join(dir, c.Name), "memory", -1
+		c.Shards, c.ReplaceAfter = 0, 0 // as in production
+	}).Nodes()
+	_, err := nodes[0].WaitWell(t.Context(), nil)
+	wait.NoError(t, err)
+	cl, err := client.Dial(t.Context(), filepath.Join(dir, nodes[0].Name()))
+	wait.NoError(t, err)
+	t.Cleanup(func() { cl.Close() })
+	return nodes, cl
 }
 
 // A ring is measured. No key is left, also after an interruption.
@@ -192,21 +200,7 @@ func testChoose(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for a second or more")
 	}
-	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: 3, Dir: t.TempDir(), Node: overlay.Config{Engine: "memory", Workers: -1}, Edit: inMemory(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ring.Close()
-	settled, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := ring.Settle(settled); err != nil {
-		t.Fatal(err)
-	}
-	cl, err := client.Dial(t.Context(), ring.Home(0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
+	_, cl := startRing(t, 3)
 	empty := func(when string) {
 		t.Helper()
 		if list, err := cl.List(t.Context(), "bench/", "", 10); err != nil || len(list) > 0 {

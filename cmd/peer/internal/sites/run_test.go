@@ -16,8 +16,8 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/memnet"
-	"github.com/chorus-net/chorus/netsim/cluster"
 	"github.com/chorus-net/chorus/overlay"
+	"github.com/chorus-net/chorus/overlay/overlaytest"
 )
 
 const trip = 100 * time.Millisecond
@@ -114,12 +114,7 @@ func TestNotTried(t *testing.T) {
 func TestLossIsSeen(t *testing.T) { bubble.Parallel(t, testLossIsSeen) }
 
 func testLossIsSeen(t *testing.T) {
-	host := memnet.New().Host(0)
-	ring, err := cluster.Start(t.Context(), cluster.Settings{Peers: 1, Node: overlay.Config{Shards: 1}, Edit: func(_ int, c *overlay.Config) {
-		c.Network, c.Listen = host, []string{"/ip4/" + host.IP().String() + "/tcp/4747"}
-	}})
-	wait.NoError(t, err)
-	defer ring.Close()
+	ring := overlaytest.Start(t, 1, func(_ int, c *overlay.Config) { c.Shards = 1 })
 	r, at := &measurement{sites: 1}, ring.Nodes()[0]
 	for _, k := range newKinds("a") {
 		if len(k.operations) < 2 {
