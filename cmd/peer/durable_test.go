@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -33,7 +34,7 @@ func testDurableJobOutlivesProcess(t *testing.T) {
 	if out := peers[1].ok("job", "show", submitted.Job); !strings.Contains(out, "the 1st to have this durable job") {
 		t.Errorf("job show at another peer:\n%s", out)
 	}
-	peers[0].during(func(running) { peers[0].signal(syscall.SIGKILL) }, "job", "get", submitted.Job).
+	peers[0].during(func(*proctest.Process) { peers[0].signal(syscall.SIGKILL) }, "job", "get", submitted.Job).
 		fails(client.CodeClosed, submitted.Job, "unless it is durable", "fix: peer job get "+submitted.Job)
 	killed := time.Now()
 	var job client.Job

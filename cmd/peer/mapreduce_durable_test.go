@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -29,7 +30,7 @@ func TestDurableMapReduceOutlivesProcess(t *testing.T) {
 
 	var started struct{ Job string }
 	peers[0].doc(&started, append(functions, pattern, "--durable", "--wait=false")...)
-	peers[0].during(func(running) { peers[0].signal(syscall.SIGKILL) }, "mapreduce", "result", started.Job).
+	peers[0].during(func(*proctest.Process) { peers[0].signal(syscall.SIGKILL) }, "mapreduce", "result", started.Job).
 		fails(client.CodeClosed, "others go on", "fix: peer mapreduce result "+started.Job)
 	out := filepath.Join(t.TempDir(), "counts.csv")
 	peers[1].ok("mapreduce", "result", started.Job, "--out", out)

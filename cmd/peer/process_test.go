@@ -12,24 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/dev/bubble"
 	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
 
-// running is a command that has been started: a *proctest.Process, which documents the methods, or a *call.
-type running interface {
-	Log() string
-	Ready() (addr string)
-	Running() bool
-	Ended() <-chan struct{}
-	Signal(os.Signal) error
-	Kill()
-	Wait() int
-}
-
 // begin starts a command, which is killed when the test ends.
-func (s *shell) begin(args ...string) running {
+func (s *shell) begin(args ...string) *proctest.Process {
 	s.t.Helper()
 	if s.inProcess() {
 		return s.call(args...)
@@ -40,12 +30,12 @@ func (s *shell) begin(args ...string) running {
 // process is `peer run`.
 type process struct {
 	*shell
-	running
+	*proctest.Process
 	addr string // by which others join
 }
 
 // pid returns the ID of a peer that has a process of its own.
-func (p *process) pid() int { return p.running.(*proctest.Process).Cmd.Process.Pid }
+func (p *process) pid() int { return p.Cmd.Process.Pid }
 
 const readyWithin = time.Minute
 
@@ -58,7 +48,7 @@ func (s *shell) start(args ...string) *process {
 		run = run[:1] // the default, on a network of its own
 	}
 	p := s.begin(append(run, args...)...)
-	return &process{shell: s, running: p, addr: p.Ready()}
+	return &process{shell: s, Process: p, addr: p.Ready()}
 }
 
 // signal sends a signal and returns the exit status, -1 after a kill.
@@ -80,21 +70,35 @@ func startPeers(t *testing.T, names ...string) []*process {
 // startPeersWith is startPeers with further flags for each.
 func startPeersWith(t *testing.T, flags []string, names ...string) []*process {
 	t.Helper()
-	dir := t.TempDir()
-	var peers []*process
-	for _, name := range names {
-		s, args := &shell{t: t, home: filepath.Join(dir, name)}, append([]string{"--name", name}, flags...)
-		if len(peers) == 0 {
-			s.ok("init", "--open", "--ring", "choir")
-		} else {
-			args = append(args, "--join", peers[0].addr)
-		}
-		peers = append(peers, s.start(args...))
-	}
-	agreed(t, peers)
+	return startRing(t, proctest.Config{Names: names, Init: openRing, Flags: flags})
+}
+
+// openRing has the flags of `peer init` for a ring that needs no invitations.
+var openRing = []string{"--open", "--ring", "choir"}
+
+// startRing is formRing, and waits until a ring of three peers or more can lose one.
+func startRing(t *testing.T, c proctest.Config) []*process {
+	t.Helper()
+	peers := formRing(t, c)
 	if len(peers) > 2 {
 		peers[0].ok("wait", "--timeout", "5m")
 	}
+	return peers
+}
+
+// formRing starts a peer for each of c.Names, and waits until all see each other. In a bubble they run in the test's process.
+func formRing(t *testing.T, c proctest.Config) (peers []*process) {
+	t.Helper()
+	shellOf := func(p *proctest.Peer) *shell {
+		return &shell{t: t, home: p.Home, binary: p.Binary, env: p.Env, netns: p.Netns}
+	}
+	if bubble.NetworkOf(t) != nil {
+		c.Call = func(p *proctest.Peer, args ...string) *proctest.Process { return shellOf(p).call(args...) }
+	}
+	for _, p := range proctest.Start(t, len(c.Names), c).Peers {
+		peers = append(peers, &process{shell: shellOf(p), Process: p.Process, addr: p.Addr})
+	}
+	agreed(t, peers)
 	return peers
 }
 
@@ -130,24 +134,33 @@ func (p *process) ring() client.Ring {
 	return ring
 }
 
-// during runs a command, calls act a moment after it has reached its peer, and returns its status and all that it wrote.
-func (s *shell) during(act func(running), args ...string) result {
+// during runs a command, calls act a moment after it has reached its peer, and returns what the command left.
+func (s *shell) during(act func(*proctest.Process), args ...string) result {
 	s.t.Helper()
-	cmd := s.begin(args...)
-	if p, ok := cmd.(*proctest.Process); ok {
-		wait.For(s.t, "the command calls its peer", func() bool { return reached(p.Cmd.Process.Pid) })
-		// Nothing shows from outside when the command waits for its answer; whether it
-		// does, or is about to ask, it must end alike.
-		time.Sleep(300 * time.Millisecond)
-	} else {
+	r := result{t: s.t, line: "peer " + strings.Join(args, " ")}
+	if s.inProcess() {
+		p := s.call(args...)
 		time.Sleep(time.Millisecond) // a few round trips of virtual time
+		act(p)
+		r.code = p.Wait()
+		r.out, r.err = p.Streams()
+		return r
 	}
-	act(cmd)
-	code := cmd.Wait()
-	return result{t: s.t, line: "peer " + strings.Join(args, " "), err: cmd.Log(), code: code}
+	var out strings.Builder
+	cmd := s.command(args...)
+	cmd.Stdout = &out
+	p := proctest.Run(s.t, r.line, cmd)
+	wait.For(s.t, "the command calls its peer", func() bool { return reached(cmd.Process.Pid) })
+	// Nothing shows from outside when the command waits for its answer; whether it
+	// does, or is about to ask, it must end alike.
+	time.Sleep(300 * time.Millisecond)
+	act(p)
+	r.code = p.Wait()
+	r.out, r.err = out.String(), p.Log()
+	return r
 }
 
-func pressCtrlC(cmd running) { _ = cmd.Signal(syscall.SIGINT) }
+func pressCtrlC(cmd *proctest.Process) { _ = cmd.Signal(syscall.SIGINT) }
 
 // reached reports whether a command has a connection, or has ended; where the system does not tell, it is
 // taken for granted.

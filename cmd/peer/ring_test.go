@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
@@ -401,7 +402,7 @@ func testQuorumLost(t *testing.T, alone *process, others ...*process) {
 	wait.Holds(t, func() bool { return strings.Count(alone.ok("ring"), "  gone for ") == len(others) }, func() string { return alone.ok("ring") })
 	alone.run("ping", "bob").fails(client.CodeNoAnswer, "ping bob: ", "gone from the ring since ", "peer forget ")
 	// A call that waits when its peer stops is told so.
-	alone.during(func(running) { _ = alone.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)
+	alone.during(func(*proctest.Process) { _ = alone.Signal(syscall.SIGTERM) }, "job", "get", slow).fails(client.CodeClosed)
 	if code := alone.Wait(); code != 0 {
 		t.Errorf("SIGTERM: exit %d\n%s", code, alone.Log())
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/bootstrap"
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 )
@@ -40,7 +41,7 @@ func testRunFirst(t *testing.T) {
 	run := func(name string) []string {
 		return []string{"run", "--listen", "/ip4/127.0.0.1/tcp/0", "--first", "ada", "--join", "@" + token, "--name", name}
 	}
-	waiting := func(name string) (*shell, running) {
+	waiting := func(name string) (*shell, *proctest.Process) {
 		s := newShell(t)
 		p := s.begin(run(name)...)
 		wait.Holds(t, func() bool { return strings.Contains(p.Log(), "waiting for a token in "+token) }, p.Log)

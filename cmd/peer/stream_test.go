@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -61,20 +62,12 @@ func TestStreamOutlivesPeers(t *testing.T) {
 	path := "PATH=" + filepath.Dir(programs.SQL(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	t.Parallel()
 	dir := t.TempDir()
-	var peers []*process
-	for _, name := range []string{"ada", "bela", "ciro", "dora"} {
-		s := &shell{t: t, home: filepath.Join(dir, name), env: []string{path}}
-		if name == "ada" {
-			s.env = nil // she has no engine, and so runs no stream
-			s.ok("init", "--open", "--ring", "choir")
-			peers = append(peers, s.start("--name", name))
-			continue
+	peers := startRing(t, proctest.Config{Dir: dir, Names: []string{"ada", "bela", "ciro", "dora"}, Init: openRing, Setup: func(p *proctest.Peer) {
+		if p.Name != "ada" { // she has no engine, and so runs no stream
+			p.Env = []string{path}
 		}
-		peers = append(peers, s.start("--name", name, "--join", peers[0].addr))
-	}
-	agreed(t, peers)
+	}})
 	ada, bela := peers[0], peers[1]
-	ada.ok("wait", "--timeout", "5m")
 
 	write := func(name, text string) string {
 		file := filepath.Join(dir, name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -22,21 +23,18 @@ import (
 const stepsRelease = "a2b18ca"
 
 // startMixed starts a ring with a peer for each program, "" for that of this tree. flags has those of each peer.
-func startMixed(t *testing.T, env []string, binaries []string, flags ...[]string) (peers []*process) {
+func startMixed(t *testing.T, env []string, binaries []string, flags ...[]string) []*process {
 	t.Helper()
-	for i, program := range binaries {
-		s := newShell(t)
-		s.binary, s.env = program, env
-		args := append([]string{"--name", fmt.Sprint("p", i)}, flags[i]...)
-		if i == 0 {
-			s.ok("init")
-		} else {
-			args = append(args, "--join", strings.TrimSpace(peers[0].ok("invite", "-q")))
-		}
-		peers = append(peers, s.start(args...))
+	var names []string
+	for i := range binaries {
+		names = append(names, fmt.Sprint("p", i))
 	}
-	agreed(t, peers)
-	return peers
+	return formRing(t, proctest.Config{Names: names, Setup: func(p *proctest.Peer) {
+		i := slices.Index(names, p.Name)
+		if p.Env, p.Flags = env, flags[i]; binaries[i] != "" {
+			p.Binary = binaries[i]
+		}
+	}})
 }
 
 // wantRows checks the rows that a command writes to the file of --out.

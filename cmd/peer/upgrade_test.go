@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chorus-net/chorus/internal/dev/proctest"
 	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/internal/dev/wait"
@@ -33,21 +34,7 @@ func TestUpgradePeerByPeer(t *testing.T) {
 }
 
 func upgradePeerByPeer(t *testing.T, oldBinary string) {
-	dir := t.TempDir()
-	var peers []*process
-	var shells []*shell
-	for i, name := range []string{"ada", "bela", "ciro"} {
-		s := &shell{t: t, home: filepath.Join(dir, name), binary: oldBinary}
-		shells = append(shells, s)
-		if i == 0 {
-			s.ok("init", "--ring", "choir")
-			peers = append(peers, s.start("--name", name))
-			continue
-		}
-		peers = append(peers, s.start("--name", name, "--join", strings.TrimSpace(shells[0].ok("invite"))))
-	}
-	agreed(t, peers)
-
+	peers := formRing(t, proctest.Config{Binary: oldBinary, Names: []string{"ada", "bela", "ciro"}, Init: []string{"--ring", "choir"}})
 	written := map[string]string{}
 	version := 0
 	// exchange has each peer write, and each other one read.
@@ -81,8 +68,8 @@ func upgradePeerByPeer(t *testing.T, oldBinary string) {
 		if code := p.signal(syscall.SIGTERM); code != 0 {
 			t.Fatalf("the old %s ended with %d", filepath.Base(p.home), code)
 		}
-		shells[i].binary = ""
-		peers[i] = shells[i].start("--name", filepath.Base(p.home), "--join", peers[(i+1)%3].addr)
+		p.binary = ""
+		peers[i] = p.start("--name", filepath.Base(p.home), "--join", peers[(i+1)%3].addr)
 		agreed(t, peers)
 		exchange(fmt.Sprintf("with %d new", i+1))
 	}

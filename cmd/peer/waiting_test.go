@@ -49,7 +49,8 @@ func testCommandsSayWhatTheyWaitFor(t *testing.T) {
 		cmd := (&shell{t: t, home: home, in: "{}\n"}).begin(strings.Fields(line)...)
 		defer cmd.Kill()
 		wait.For(t, line, func() bool { return cmd.Log() != "" })
-		return cmd.Log()
+		_, stderr := cmd.Streams()
+		return stderr
 	}
 	for _, line := range lines {
 		if got := firstSaid(mute, line); !strings.HasPrefix(got, "waiting") {

@@ -19,7 +19,10 @@ func (s *shell) watchFor(act func(), want []string, args ...string) {
 	s.t.Helper()
 	cmd := s.begin(append([]string{"watch"}, args...)...)
 	for i, line := range want {
-		wait.For(s.t, "peer watch shows "+line, func() bool { return slices.Contains(strings.Split(cmd.Log(), "\n"), line) })
+		wait.For(s.t, "peer watch shows "+line, func() bool {
+			out, _ := cmd.Streams()
+			return slices.Contains(strings.Split(out, "\n"), line)
+		})
 		if i == 0 && act != nil {
 			act()
 		}

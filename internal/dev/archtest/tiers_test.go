@@ -1,6 +1,7 @@
 package archtest
 
 import (
+	"bytes"
 	"os"
 	"path"
 	"regexp"
@@ -11,13 +12,13 @@ import (
 )
 
 var (
-	startsProcess = regexp.MustCompile(`^(exec\.Command|os\.StartProcess|proctest\.(Start|Run)$|programs\.(Peer|Build|Wasm|SQL|Release)$)`)
+	startsProcess = regexp.MustCompile(`^(exec\.Command|os\.StartProcess|proctest\.Run$|programs\.(Peer|Build|Wasm|SQL|Release)$)`)
 	goBuild       = regexp.MustCompile(`exec\.Command\w*\(.*"go", .*"build"`)
 	tierInMethod  = regexp.MustCompile(`(?m)^func \(.*\{\n(\t.*\n|\n)*\t.*\btier\.(Size|Long|Real)\(`)
 )
 
 // No test of the first tier starts a process, such as a peer, a compiler or a browser. And no test falls between the tiers.
-// What a test does through methods is not seen here; tier.Require refuses that when it runs.
+// What a test does through methods or proctest.Start is not seen here; tier.Require refuses that when it runs.
 func TestTiers(t *testing.T) {
 	dirs := map[string]bool{}
 	eachFile(t, func(name string, content []byte) {
@@ -30,7 +31,7 @@ func TestTiers(t *testing.T) {
 		if dirs[path.Dir(name)] = true; goBuild.Match(content) {
 			t.Errorf("%s runs go build: use internal/dev/programs", name)
 		}
-		if tierInMethod.Match(content) {
+		if bytes.Contains(content, []byte("tier.")) && tierInMethod.Match(content) {
 			t.Errorf("%s chooses a tier in a method, where `make e2e` does not look: choose it in a function or a variable", name)
 		}
 	})

@@ -42,7 +42,7 @@ func eachFile(t *testing.T, do func(name string, content []byte)) {
 		if err != nil {
 			return err
 		}
-		if generated.Match(content) {
+		if bytes.Contains(content, []byte("DO NOT EDIT")) && generated.Match(content) {
 			return nil
 		}
 		seen++

@@ -6,6 +6,8 @@
 //	ring.Peers[0].Must("put", "key", "value")
 //	err := ring.Peers[1].Start()
 //
+// The tests of cmd/peer start the same rings in virtual time, where each command is a function: see Config.Call.
+//
 // Every process is killed when its test ends, and a failed test shows what its processes wrote.
 //
 // Methods that return an error may be called from any goroutine, but only one at a time may start or add peers. The other methods

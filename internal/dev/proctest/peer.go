@@ -25,14 +25,17 @@ type Peer struct {
 	Addr       string   // the multiaddr by which others join an open ring; Start sets it
 	ClientAddr string   // host:port for the clients of Config.Serve
 
-	t testing.TB
+	t    testing.TB
+	call func(*Peer, ...string) *Process // Config.Call
 }
 
 // Start runs `peer run` with the peer's flags and the given ones, and returns when the peer is ready.
-func (p *Peer) Start(flags ...string) error {
-	cmd := p.Command(slices.Concat([]string{"run", "--name", p.Name, "--listen", p.Listen}, p.Flags, flags)...)
-	process, err := start(p.t, p.Name, cmd)
-	if err != nil {
+func (p *Peer) Start(flags ...string) (err error) {
+	args := slices.Concat([]string{"run", "--name", p.Name, "--listen", p.Listen}, p.Flags, flags)
+	var process *Process
+	if p.call != nil {
+		process = p.call(p, args...)
+	} else if process, err = start(p.t, p.Name, p.Command(args...)); err != nil {
 		return err
 	}
 	p.Process = process
@@ -52,15 +55,26 @@ func (p *Peer) Command(args ...string) *exec.Cmd {
 }
 
 // Run runs a command to its end, and returns its standard output. If the command fails, the error is a *Failure.
-func (p *Peer) Run(args ...string) (string, error) {
-	var out, stderr bytes.Buffer
-	cmd := p.Command(args...)
-	cmd.Stdout, cmd.Stderr = &out, &stderr
-	err := cmd.Run()
-	if err != nil && cmd.ProcessState != nil {
-		err = &Failure{Line: fmt.Sprintf("peer %s at %s", strings.Join(args, " "), p.Name), Status: cmd.ProcessState.ExitCode(), Stderr: stderr.String()}
+func (p *Peer) Run(args ...string) (out string, err error) {
+	f := &Failure{Line: fmt.Sprintf("peer %s at %s", strings.Join(args, " "), p.Name)}
+	if p.call != nil {
+		called := p.call(p, args...)
+		<-called.ended
+		out, f.Stderr = called.Streams()
+		f.Status = called.status
+	} else {
+		var stdout, stderr bytes.Buffer
+		cmd := p.Command(args...)
+		cmd.Stdout, cmd.Stderr = &stdout, &stderr
+		if err = cmd.Run(); cmd.ProcessState == nil {
+			return "", err
+		}
+		out, f.Stderr, f.Status = stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()
 	}
-	return out.String(), err
+	if f.Status != 0 {
+		return out, f
+	}
+	return out, err
 }
 
 // Must is Run for a command that has to succeed.

@@ -2,13 +2,17 @@ package proctest
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,14 +21,16 @@ import (
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
-// Process is a program that a test has started.
+// Process is a program that a test has started, or a function that stands for one: see [Call].
 type Process struct {
-	Cmd *exec.Cmd
+	Cmd *exec.Cmd // nil for a function
 
-	t     testing.TB
-	name  string
-	ended chan struct{}
-	log   output
+	t                testing.TB
+	name             string
+	signal           func(os.Signal) error
+	ended            chan struct{}
+	status           int // is set before ended is closed
+	log, out, stderr output
 }
 
 // Run starts a command, and keeps what it writes to standard error. It keeps standard output too, unless cmd sends that elsewhere.
@@ -49,27 +55,71 @@ func start(t testing.TB, name string, cmd *exec.Cmd) (*Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
-	go func() {
+	p.signal = cmd.Process.Signal
+	p.watch(func() int {
 		_ = cmd.Wait() // the exit status is in ProcessState
-		close(p.ended)
+		return cmd.ProcessState.ExitCode()
+	})
+	return p, nil
+}
+
+// Call runs main in a goroutine, so that it can run in virtual time. SIGINT and SIGTERM end its context. SIGKILL calls crash before that.
+func Call(t testing.TB, name string, main func(ctx context.Context, out, stderr io.Writer) (status int), crash func()) *Process {
+	ctx, interrupt := context.WithCancel(context.Background())
+	var killed atomic.Bool
+	p := &Process{t: t, name: name, ended: make(chan struct{})}
+	p.signal = func(s os.Signal) error {
+		switch s {
+		case syscall.SIGINT, syscall.SIGTERM:
+		case syscall.SIGKILL:
+			killed.Store(true)
+			crash()
+		default:
+			return fmt.Errorf("the signal %q needs a process: begin the test with tier.Real", s)
+		}
+		interrupt()
+		return nil
+	}
+	p.watch(func() int {
+		if status := main(ctx, io.MultiWriter(&p.out, &p.log), io.MultiWriter(&p.stderr, &p.log)); !killed.Load() {
+			return status
+		}
+		return -1
+	})
+	return p
+}
+
+// watch calls run in a goroutine, which returns the exit status. It has the process ended with the test.
+func (p *Process) watch(run func() int) {
+	go func() {
+		defer close(p.ended)
+		p.status = run()
 	}()
-	t.Cleanup(func() {
-		if programs.Covered() && p.Signal(os.Interrupt) == nil { // a killed process writes no coverage
+	p.t.Cleanup(func() {
+		if p.Cmd != nil && programs.Covered() && p.Signal(os.Interrupt) == nil { // a killed process writes no coverage
 			select {
 			case <-p.ended:
 			case <-time.After(3 * time.Second):
 			}
 		}
 		p.Kill()
-		if t.Failed() {
-			t.Logf("%s wrote:\n%s", name, p.Log())
+		if p.t.Failed() {
+			p.t.Logf("%s wrote:\n%s", p.name, p.Log())
 		}
 	})
-	return p, nil
 }
 
 // Log returns what the process has written so far.
 func (p *Process) Log() string { return p.log.String() }
+
+// Streams returns the parts of Log that went to standard output and to standard error. It needs a Process of [Call]. A program
+// writes both into one pipe, which keeps their order.
+func (p *Process) Streams() (out, stderr string) {
+	if p.Cmd != nil {
+		p.t.Errorf("%s is a program: set Stdout of its command to get that apart", p.name)
+	}
+	return p.out.String(), p.stderr.String()
+}
 
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
@@ -85,11 +135,11 @@ func (p *Process) Running() bool {
 }
 
 // Signal sends a signal to the process.
-func (p *Process) Signal(s os.Signal) error { return p.Cmd.Process.Signal(s) }
+func (p *Process) Signal(s os.Signal) error { return p.signal(s) }
 
 // Kill ends the process at once, if it runs, and returns when it has ended. Any goroutine may call it.
 func (p *Process) Kill() {
-	_ = p.Cmd.Process.Kill() // it may have ended
+	_ = p.signal(os.Kill) // it may have ended
 	<-p.ended
 }
 
@@ -97,7 +147,7 @@ func (p *Process) Kill() {
 func (p *Process) Wait() int {
 	p.t.Helper()
 	wait.Receive(p.t, p.name+" ends", p.ended)
-	return p.Cmd.ProcessState.ExitCode()
+	return p.status
 }
 
 // Await returns the first line of the process that begins with prefix, when it has been written.

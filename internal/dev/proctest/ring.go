@@ -1,7 +1,9 @@
 package proctest
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,6 +26,8 @@ type Config struct {
 	Serve string
 	// Setup may change the fields of a peer before its first start.
 	Setup func(*Peer)
+	// Call, if set, starts each command of a peer by [Call], and no process runs. Peers then choose their ports themselves.
+	Call func(p *Peer, args ...string) *Process
 }
 
 // Namespace is the ordered namespace of Config.Serve.
@@ -40,12 +44,12 @@ type Ring struct {
 // Start starts a ring of n peers, and returns when all are members. See Settle for when one may stop.
 func Start(t testing.TB, n int, c Config) *Ring {
 	t.Helper()
-	tier.Require(t)
 	if c.Dir == "" {
 		c.Dir = t.TempDir()
 	}
-	if c.Binary == "" {
-		c.Binary = programs.Peer(t)
+	if c.Call == nil {
+		tier.Require(t)
+		c.Binary = cmp.Or(c.Binary, programs.Peer(t))
 	}
 	r := &Ring{t: t, config: c}
 	for range n {
@@ -67,12 +71,14 @@ func (r *Ring) Add() (*Peer, error) {
 // Prepare adds a peer to Peers without starting it, so that its addresses are known before it joins.
 func (r *Ring) Prepare() *Peer {
 	c := r.config
-	p := &Peer{Name: fmt.Sprint("peer", len(r.Peers)), Binary: c.Binary, Flags: slices.Clone(c.Flags), t: r.t}
+	p := &Peer{Name: fmt.Sprint("peer", len(r.Peers)), Binary: c.Binary, Flags: slices.Clone(c.Flags), t: r.t, call: c.Call}
 	if len(r.Peers) < len(c.Names) {
 		p.Name = c.Names[len(r.Peers)]
 	}
 	p.Home = filepath.Join(c.Dir, p.Name)
-	p.Listen = "/ip4/" + strings.Replace(FreeAddr(r.t), ":", "/tcp/", 1)
+	if p.Listen = "/ip4/127.0.0.1/tcp/0"; c.Call == nil {
+		p.Listen = "/ip4/" + strings.Replace(FreeAddr(r.t), ":", "/tcp/", 1)
+	}
 	if c.Serve != "" {
 		p.ClientAddr = FreeAddr(r.t)
 		p.Flags = append(p.Flags, "--"+c.Serve, Namespace+"="+p.ClientAddr)
@@ -131,7 +137,7 @@ func (r *Ring) ClientAddrs() (addrs []string) {
 func (r *Ring) Kill() {
 	running := r.Running()
 	for _, p := range running {
-		_ = p.Cmd.Process.Kill() // it may have ended
+		_ = p.Signal(os.Kill) // it may have ended
 	}
 	for _, p := range running {
 		<-p.Ended()
