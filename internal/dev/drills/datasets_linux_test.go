@@ -96,8 +96,8 @@ func loseDatasets(r *ring) {
 	restoreSlowBackup(r)
 }
 
-// upgradeWithDatasets has a program run datasets while two peers are of the last release, and while they are upgraded.
+// upgradeWithDatasets has a program run datasets while two peers are of the second release, and while they are upgraded.
 func upgradeWithDatasets(r *ring) {
 	r.addDatasets(r.members[0])
-	upgrade(r)
+	upgradeSecond(r)
 }

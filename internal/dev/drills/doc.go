@@ -6,7 +6,7 @@
 // Each kind of state is a series of items, numbered from 1. One writer for each kind writes its next item, at one peer after the other,
 // until a peer acknowledges it. So the account of what was acknowledged is one number for each kind, and the account at the time when a
 // backup began is a copy of these numbers. A new kind of state is one more entry in the list of kinds_linux_test.go.
-// Kinds that the last release lacks are written only while all peers are of today's.
+// Kinds that an earlier release lacks are written only while no peer is of that release.
 //
 // # What a drill has to show
 //
@@ -20,7 +20,6 @@
 //
 // # Running them
 //
-//	export CHORUS_E2E=1
 //	CHORUS_E2E=1 go test ./internal/dev/drills                       # the short form
 //	CHORUS_E2E=1 go test ./internal/dev/drills -drills . -rounds 10 -timeout 0
 //	CHORUS_E2E=1 go test ./internal/dev/drills -run Lines -lines -v  # measures large puts and gets over slow lines

@@ -30,8 +30,11 @@ var (
 	rounds  = flag.Int("rounds", 1, "how often each drill runs, each time in a new ring")
 )
 
-// lastRelease is the commit whose peers have to work beside today's.
-const lastRelease = "a2b18ca"
+// The commits whose peers have to work beside today's.
+const (
+	secondRelease = "a2b18ca"
+	lastRelease   = "64f910b6"
+)
 
 // drill is something that happens to a ring under the workload.
 type drill struct {
@@ -69,8 +72,9 @@ var drills = []drill{
 	{name: "guest", peers: 3, servers: true, zones: 3, run: readAtGuest},
 	{name: "stream-mended", peers: 3, servers: true, zones: 3, run: mendStream},
 	{name: "datasets", peers: 3, servers: true, run: loseDatasets},
-	{name: "last-release", peers: 3, setup: useLastRelease, run: upgrade},
-	{name: "datasets-upgraded", peers: 3, setup: useLastRelease, run: upgradeWithDatasets},
+	{name: "last-release", peers: 3, setup: useRelease(lastRelease), run: upgradeLast},
+	{name: "second-release", peers: 3, setup: useRelease(secondRelease), run: upgradeSecond},
+	{name: "datasets-upgraded", peers: 3, setup: useRelease(secondRelease), run: upgradeWithDatasets},
 }
 
 func TestDrills(t *testing.T) {
@@ -393,30 +397,47 @@ func thinLine(r *ring) {
 	r.callAt(r.members)
 }
 
-// useLastRelease gives all peers but the third the last release.
-func useLastRelease(t *testing.T, s *site) {
-	if s.Name != "peer2" {
-		s.Binary, s.Flags = programs.Release(t, lastRelease), s.flags(false)
+// useRelease gives all peers but the third the program of an earlier commit.
+func useRelease(commit string) func(*testing.T, *site) {
+	return func(t *testing.T, s *site) {
+		if s.Name != "peer2" {
+			s.Binary, s.early = programs.Release(t, commit), commit == secondRelease
+			s.Flags = s.flags()
+		}
 	}
 }
 
-// upgrade replaces the peers of the last release one by one. Until then a large value is refused with the name of a peer that is in the way.
-func upgrade(r *ring) {
+// upgrade restarts a peer with today's program, as the manual says.
+func (r *ring) upgrade(s *site) {
+	r.t.Helper()
+	s.Must("wait", "--timeout", wait.Patience.String())
+	r.shutDown(s)
+	s.Binary, s.early = programs.Peer(r.t), false
+	s.Flags = s.flags()
+	r.restart(s)
+	r.goesOn()
+}
+
+// upgradeLast replaces the peers of the last release one by one, while every kind of state is written.
+func upgradeLast(r *ring) {
+	for _, s := range r.members[:2] {
+		r.upgrade(s)
+	}
+}
+
+// upgradeSecond does so for the second release. Until then a large value is refused with the name of a peer that is in the way.
+func upgradeSecond(r *ring) {
 	for _, s := range r.members[:2] {
 		wait.Until(r.t, "the refusal names "+s.Name, func() error {
 			err := call(r.t.Context(), callTime, r.members[2], putLargeEtcd, 2)
 			if err == nil {
-				r.t.Fatalf("a large value was taken while %s is of the last release", s.Name)
+				r.t.Fatalf("a large value was taken while %s is of the second release", s.Name)
 			} else if strings.Contains(err.Error(), s.Name) {
 				return nil
 			}
 			return err
 		})
-		s.Must("wait", "--timeout", wait.Patience.String())
-		r.shutDown(s)
-		s.Binary, s.Flags = programs.Peer(r.t), s.flags(true)
-		r.restart(s)
-		r.goesOn()
+		r.upgrade(s)
 	}
 	r.stop()
 	r.addKinds(recentKinds)

@@ -71,7 +71,7 @@ func newKinds() []kind {
 	}
 }
 
-// recentKinds need all peers to be of today's release. A guest with the role read can check none of them.
+// recentKinds need all peers to be newer than secondRelease. A guest with the role read can check none of them.
 var recentKinds = []kind{
 	{"large values of etcd", slow, putLargeEtcd, checkLargeEtcd},
 	{"members of etcd", slow, listMembers, listMembers},

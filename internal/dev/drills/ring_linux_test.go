@@ -16,7 +16,6 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/netns"
 	"github.com/chorus-net/chorus/internal/dev/proctest"
-	"github.com/chorus-net/chorus/internal/dev/programs"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
@@ -81,7 +80,7 @@ func newRing(t *testing.T, d drill, random *rand.Rand) *ring {
 	if d.peers >= 3 {
 		r.peers.Settle()
 	}
-	if first.Binary == programs.Peer(t) {
+	if !first.early {
 		r.addKinds(recentKinds)
 	}
 	r.start()

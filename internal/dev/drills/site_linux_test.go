@@ -72,6 +72,7 @@ func newSecrets(t *testing.T) secrets {
 // site is a peer with the clients of all its listeners. They connect again after the peer was restarted.
 type site struct {
 	*proctest.Peer
+	early bool // its program is that of secondRelease
 	secrets
 	httpAddr, metricsAddr, etcdAddr, zkAddr string
 	zone                                    string // empty: none
@@ -92,7 +93,7 @@ func newSite(t *testing.T, p *proctest.Peer, files secrets) *site {
 	for _, addr := range []*string{&s.httpAddr, &s.metricsAddr, &s.etcdAddr, &s.zkAddr} {
 		*addr = proctest.FreeAddr(t)
 	}
-	p.Flags = s.flags(true)
+	p.Flags = s.flags()
 	s.web = &http.Client{Transport: &http.Transport{
 		TLSClientConfig:     files.tls.Clone(),
 		MaxIdleConnsPerHost: 16,
@@ -117,15 +118,15 @@ func newSite(t *testing.T, p *proctest.Peer, files secrets) *site {
 	return s
 }
 
-// flags returns the flags of `peer run`. The last release takes no client certificates, and with metrics it ends at the first ordered put.
-func (s *site) flags(today bool) []string {
+// flags returns the flags of `peer run`. The second release takes no client certificates, and with metrics it ends at the first ordered put.
+func (s *site) flags() []string {
 	flags := []string{
 		"--quota", "1GiB", "--memory", "512MiB", "--scratch", "1GiB", "--workers", "2",
 		"--http", "unix", "--http", s.httpAddr, "--http-token", "member=" + s.token, "--http-cert", s.cert, "--http-key", s.key,
 		"--etcd", "etcd=" + s.etcdAddr, "--etcd-cert", s.cert, "--etcd-key", s.key,
 		"--zookeeper", "zoo=" + s.zkAddr, "--zookeeper-cert", s.cert, "--zookeeper-key", s.key,
 	}
-	if today {
+	if !s.early {
 		flags = append(flags, "--metrics", s.metricsAddr, "--metrics-token", s.token, "--etcd-client-ca", s.cert, "--zookeeper-client-ca", s.cert, "--allow-from", "self")
 	}
 	return flags
