@@ -37,7 +37,10 @@ FAULTS    ?= .
 PEERSFLAGS ?=
 SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The packages that take longest begin first.
-LONGEST   ?= ./overlay ./cmd/peer
+LONGEST   ?= ./overlay ./cmd/peer ./store/disk ./netsim/cluster
+ORDERED    = $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG)
+# The test programs stay here, so that both tiers and later runs need not link them again. They take 2 GB; `make clean` removes them.
+KEEP      ?= bin/tests/plain
 # Modules of their own, so that the product does not carry what they need. cmd/peer-sql is one too, and has its own targets.
 MODULES   ?= internal/dev/apicheck internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/dev/archtest sees to.
@@ -88,7 +91,7 @@ peer-sql:
 
 # Each processor tests one package. A ring in virtual time is quickest on one thread.
 test:
-	@$(TESTRUN) $(GOTEST) -timeout 30m -cpu 1 -parallel 1 $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG) $(TESTFLAGS)
+	@$(TESTRUN) -keep $(KEEP) -packages '$(ORDERED)' $(GOTEST) -timeout 30m -cpu 1 -parallel 1 $(TESTFLAGS)
 
 # With these variables a test that misses its program fails, and is not skipped.
 E2EENV = CHORUS_PEER="$(CURDIR)/bin/tests/peer" $(if $(HAS_CXX),CHORUS_SQL="$(CURDIR)/bin/peer-sql") \
@@ -97,7 +100,7 @@ E2EENV = CHORUS_PEER="$(CURDIR)/bin/tests/peer" $(if $(HAS_CXX),CHORUS_SQL="$(CU
 E2EMORE = $(if $(filter ./...,$(PKG)),powerloss etcd $(if $(HAS_CXX),sql))
 e2e:
 	@$(MAKE) --no-print-directory build $(if $(HAS_CXX),peer-sql) $(if $(HAS_HISTORY),releases) DEPS=today STATIC= BUILDTO=bin/tests/peer
-	@$(E2EENV) $(TESTRUN) -e2e '$(PKG)' $(GOTEST) -count=1 -timeout 40m $(TESTFLAGS)
+	@$(E2EENV) $(TESTRUN) -keep $(KEEP) -packages '$(ORDERED)' -e2e $(GOTEST) -count=1 -timeout 40m $(TESTFLAGS)
 	@$(if $(E2EMORE),$(E2EENV) $(MAKE) --no-print-directory -j1 $(E2EMORE))
 	@$(if $(HAS_CXX),,echo 'LEFT OUT: peer-sql, and the tests that need it: there is no C++ compiler, or cgo is off')
 	@$(if $(HAS_HISTORY),,echo 'LEFT OUT: the tests with earlier releases: this checkout lacks their commits')
@@ -106,7 +109,7 @@ e2e:
 COVERED = -cover -coverpkg=$(shell $(GO) list ./... | grep -v -e /internal/dev/ -e /wire/pb -e /example | paste -sd, -)
 cover:
 	rm -rf bin/cover && mkdir -p bin/cover
-	@CHORUS_COVER="$(CURDIR)/bin/cover" $(MAKE) -s -k -j1 test e2e E2EMORE= BUILDFLAGS='$(COVERED)' \
+	@CHORUS_COVER="$(CURDIR)/bin/cover" $(MAKE) -s -k -j1 test e2e E2EMORE= KEEP=bin/tests/covered BUILDFLAGS='$(COVERED)' \
 		TESTFLAGS='-count=1 $(TESTFLAGS) $(COVERED) -args -test.gocoverdir="$(CURDIR)/bin/cover"'; \
 	status=$$?; $(GO) tool covdata percent -i bin/cover; exit $$status
 
@@ -114,8 +117,8 @@ cover:
 # each handshake of two peers runs it.
 RACE = -race -trimpath -gcflags=crypto/internal/...=-race=false
 race:
-	@$(TESTRUN) $(GOTEST) $(RACE) -short -timeout 30m -cpu 1 -parallel 1 $(RACEPKG) $(TESTFLAGS)
-	@$(if $(RACEREAL),$(TESTRUN) -e2e '$(RACEREAL)' $(GOTEST) $(RACE) -short -count=1 -timeout 10m $(TESTFLAGS))
+	@$(TESTRUN) -keep bin/tests/race -packages '$(RACEPKG)' $(GOTEST) $(RACE) -short -timeout 30m -cpu 1 -parallel 1 $(TESTFLAGS)
+	@$(if $(RACEREAL),$(TESTRUN) -keep bin/tests/race -packages '$(RACEREAL)' -e2e $(GOTEST) $(RACE) -short -count=1 -timeout 10m $(TESTFLAGS))
 
 # Without optimisation, which finds no further errors and takes time.
 CROSS = -trimpath -gcflags='all=-N -l -dwarf=false'

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chorus-net/chorus/internal/dev/tier"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 )
 
 // files are a module of packages whose tests end in each way that tests can. DIR stands for its folder, which makes
@@ -88,10 +89,33 @@ func TestSecondTier(t *testing.T) {
 		"b/b_test.go": "package b\nfunc TestSame() { tier.Real(t) }\nfunc TestStop() { tier.Real(t) }",
 		"c/c_test.go": "package c\nfunc TestQuick() {}",
 	})
-	stages, err := secondTier([]string{"go", "test", "-v"}, []string{"a", "b", "c"}, 2)
+	stages, err := secondTier([]string{"go", "test", "-v"}, groupsOf([]string{"a", "b", "c"}, "k"), 2)
 	const want = "[{2 [[go test a -cpu=1 -run=^(TestSame)$ -v]]} " +
 		"{1 [[go test a -parallel=1 -run=^(TestKill)$ -v] [go test b -parallel=1 -run=^(TestSame|TestStop)$ -v]]}]"
-	if got := fmt.Sprint(stages); err != nil || got != want {
+	if got := strings.ReplaceAll(fmt.Sprint(stages), " -o=k/0/ -ldflags=-s -w", ""); err != nil || got != want {
 		t.Errorf("got %s, %v\nwant %s", got, err, want)
+	}
+}
+
+// Packages with the same name both run. A kept program is linked again when its package has changed, and only then.
+func TestKeptPrograms(t *testing.T) {
+	tier.Real(t)
+	module(t, map[string]string{"go.mod": files["go.mod"], "a/good/a_test.go": files["good/a_test.go"], "b/good/a_test.go": files["good/a_test.go"]})
+	test := func(want string) os.FileInfo {
+		t.Helper()
+		stages, err := plan(strings.Fields("go test -json -count=1"), []string{"./..."}, "kept", false)
+		wait.NoError(t, err)
+		var out strings.Builder
+		if err := run(&out, stages); !strings.Contains(out.String(), want) {
+			t.Errorf("%v: %q is missing from\n%s", err, want, &out)
+		}
+		program, err := os.Stat("kept/0/good.test")
+		wait.NoError(t, err)
+		return program
+	}
+	before := test("2 passed, 0 failed")
+	wait.NoError(t, os.WriteFile("b/good/a_test.go", []byte(files["bad/a_test.go"]), 0o600))
+	if !os.SameFile(before, test("2 passed, 1 failed")) {
+		t.Error("the program of the package that has not changed was linked again")
 	}
 }
