@@ -45,8 +45,8 @@ KEEP      ?= bin/tests/plain
 MODULES   ?= internal/dev/apicheck internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
 # What `make race` runs: the packages that own goroutines, those that take longest first. The cores and the model have none, as internal/dev/archtest sees to.
 RACEPKG   ?= ./overlay ./store/disk/... ./store/mvcc/mvcctest ./overlay/... ./compute/wasm/... ./compute/worker/... ./internal/... ./bootstrap/... ./netsim/ahead/... ./netsim/cluster/...
-# Of these it also runs the second tier, which has their real sockets and processes.
-RACEREAL  ?= ./internal/p2p ./internal/rpc ./internal/program/...
+# Of these it also runs the short real tests, which have their sockets and processes.
+RACEREAL  ?= ./overlay/... ./store/disk ./compute/wasm ./internal/p2p/... ./internal/rpc ./internal/program/... ./bootstrap ./netsim/cluster
 
 GOLANGCI   = $(GO) tool -modfile=internal/dev/tools/go.mod golangci-lint
 # No build has flags for the compiler, so all share what plain `go build`, `go run` and `go test` have compiled. Builds for the

@@ -20,15 +20,16 @@ var metOtherwise = map[string]string{
 }
 
 // A documented code that no test expects is either dead or untested. This test reads the sources, so it holds for both tiers, and
-// whichever tests run beside it.
+// whichever tests run beside it. Comments do not count, and the linter refuses a function that no test calls.
 func TestEveryCodeIsMet(t *testing.T) {
+	comment := regexp.MustCompile(`[\t\n ]// .*`)
 	read := func(pattern string) (text []byte) {
 		files, err := filepath.Glob(pattern)
 		wait.NoError(t, err)
 		for _, file := range files {
 			b, err := os.ReadFile(file)
 			wait.NoError(t, err)
-			text = append(text, b...)
+			text = append(text, comment.ReplaceAll(b, nil)...)
 		}
 		return text
 	}

@@ -55,6 +55,9 @@ func ExamplePool() {
 // build builds a module for WASI. The pool keeps its compiled code between runs of the tests. Flags make it a reactor.
 func build(t testing.TB, source string, flags ...string) (pool *wasm.Pool, module []byte) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("compiling a module that Go built takes seconds")
+	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)

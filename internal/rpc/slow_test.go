@@ -84,9 +84,6 @@ func patiently(ctx context.Context, c *rpc.Conn, m rpc.Method, payload []byte) (
 
 // Large frames fill a line that several connections share, and small calls pass them.
 func TestSmallCallsPass(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds under the race detector")
-	}
 	for _, tt := range []struct {
 		name          string
 		rate          int64

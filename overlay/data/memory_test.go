@@ -41,6 +41,9 @@ var (
 // heap, for all of this and for the peer, stays within the limit. It runs in a process of its own, so that nothing else counts.
 func TestHeapStaysWithinTheBudget(t *testing.T) {
 	tier.Real(t)
+	if testing.Short() {
+		t.Skip("takes seconds, and the race detector adds to the heap")
+	}
 	const budget, parts = 64 << 20, 32
 	if os.Getenv("GOMEMLIMIT") != fmt.Sprint(budget) {
 		t.Parallel()

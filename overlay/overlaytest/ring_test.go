@@ -168,6 +168,9 @@ func TestCut(t *testing.T) {
 
 func TestTwenty(t *testing.T) {
 	tier.Real(t)
+	if testing.Short() {
+		t.Skip("starts many peers")
+	}
 	began := time.Now()
 	ring := overlaytest.Start(t, 20, withFuncs)
 	t.Logf("20 nodes in %v", time.Since(began))

@@ -94,9 +94,6 @@ func TestLoad(t *testing.T) {
 
 // TestLoadRuns has more records than wait in memory, so that shards are spread over several tables.
 func TestLoadRuns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds under the race detector")
-	}
 	t.Parallel()
 	h := &home{t: t, dir: t.TempDir(), o: Options{Shards: testShards, NoSync: true}}
 	var items []loadItem

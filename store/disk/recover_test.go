@@ -75,9 +75,6 @@ func unwritten(t *testing.T, path string, from, n int64) {
 // Whatever of a large value is on disk when the power goes, and its commit in the journal: the commit is there as a
 // whole, or nothing of it is.
 func TestLostAbreast(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds under the race detector")
-	}
 	t.Parallel()
 	h, before, _ := recoverHome(t)
 	for name, c := range map[string]struct {

@@ -114,9 +114,6 @@ func shardFor(full string) store.ShardID {
 // A disk that is full at any step: the write is refused and nothing is lost, and writes go on when
 // there is space.
 func TestValueLogFullDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds under the race detector")
-	}
 	t.Parallel()
 	for _, step := range []string{"begin", "append", "flush", "commit"} {
 		t.Run(step, func(t *testing.T) {

@@ -95,6 +95,10 @@ func TestSecondTier(t *testing.T) {
 	if got := strings.ReplaceAll(fmt.Sprint(stages), " -o=k/0/ -ldflags=-s -w", ""); err != nil || got != want {
 		t.Errorf("got %s, %v\nwant %s", got, err, want)
 	}
+	stages, err = secondTier([]string{"go", "test", "-short"}, groupsOf([]string{"a"}, "k"), 2)
+	if got := fmt.Sprint(stages); err != nil || strings.Contains(got, "TestSame") || !strings.Contains(got, "TestKill") {
+		t.Errorf("with -short: %s, %v", got, err)
+	}
 }
 
 // Packages with the same name both run. A kept program is linked again when its package has changed, and only then.

@@ -77,7 +77,7 @@ func firstTier(command []string, groups []group) []stage {
 }
 
 // secondTier returns a stage for the long tests, and one for the real tests. Each package gets a command of its own,
-// so the compiler never runs beside a real test.
+// so the compiler never runs beside a real test. With -short there are no long tests.
 func secondTier(command []string, groups []group, processors int) ([]stage, error) {
 	long, alone := stage{atOnce: processors}, stage{atOnce: 1}
 	for _, g := range groups {
@@ -97,7 +97,7 @@ func secondTier(command []string, groups []group, processors int) ([]stage, erro
 					to.commands = append(to.commands, g.command(command, dir, limit, "-run=^("+strings.Join(names, "|")+")$"))
 				}
 			}
-			add(&long, "-cpu=1", func(t scan.Test) bool { return t.Long })
+			add(&long, "-cpu=1", func(t scan.Test) bool { return t.Long && !slices.Contains(command, "-short") })
 			add(&alone, fmt.Sprint("-parallel=", max(1, processors/2)), func(t scan.Test) bool { return t.Real })
 		}
 	}

@@ -279,6 +279,9 @@ func TestUnreadList(t *testing.T) {
 // Watchers that do not read hold little, and one that reads gets all.
 func TestUnreadWatchersAreBounded(t *testing.T) {
 	tier.Real(t) // the server cuts the reader too if that pauses for 100 ms
+	if testing.Short() {
+		t.Skip("takes seconds, and the race detector adds to the heap")
+	}
 	const watchers, events = 40, 14
 	for name, ask := range unreading {
 		t.Run(name, func(t *testing.T) {

@@ -154,9 +154,6 @@ func testLogsAfterATakeover(t *testing.T) {
 func TestLongLogsOfAnotherPeer(t *testing.T) { bubble.Parallel(t, testLongLogsOfAnotherPeer) }
 
 func testLongLogsOfAnotherPeer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes for a second or more")
-	}
 	_, a, b := numbers(t)
 	const tasks = 40
 	line := strings.Repeat("0", 50<<10) + "\n"

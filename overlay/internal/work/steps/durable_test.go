@@ -32,9 +32,6 @@ func chain(n int, letter string) (list []steps.Step) {
 func TestDurableLimits(t *testing.T) { bubble.Parallel(t, testDurableLimits) }
 
 func testDurableLimits(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes for a second or more")
-	}
 	r := startRing(t, 1)
 	r.pause = 0
 	for want, list := range map[string][]steps.Step{

@@ -113,7 +113,6 @@ func inRounds(t *testing.T, r *ring, list []steps.Step, between func(round int))
 
 // One of five peers dies in a random round. The answer is the same, and little more than what that peer had done is done again.
 func TestLostWork(t *testing.T) {
-	tier.Long(t) // the bound holds for the sum of several runs
 	list := rounds(6)
 	want, needed := twin(list), 10*len(list)
 	random := rand.New(rand.NewPCG(1, 2))
@@ -135,6 +134,7 @@ func TestLostWork(t *testing.T) {
 			r.locked(func() { lost, again = lost+r.calls[r.nodes[4]], again+r.all-needed })
 		})
 	}
+	// The bound holds for the sum of several runs.
 	if t.Logf("%d tasks were lost, and %d ran again", lost, again); again == 0 || 4*again > 5*lost {
 		t.Fail()
 	}
@@ -142,9 +142,6 @@ func TestLostWork(t *testing.T) {
 
 // All other peers die in a late round. Only the rounds since the last checkpoint are done again, and only their blocks were kept.
 func TestCheckpoints(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes for a second or more")
-	}
 	const n, most = 40, 34 // rounds; steps since a checkpoint, with the one that all rounds read and the checkpoint itself
 	list := rounds(n)
 	bubble.Run(t, func(t *testing.T) {
