@@ -29,7 +29,9 @@ func serveEtcd(t *testing.T, n *Node, namespace string) string {
 func TestEtcdClients(t *testing.T) {
 	tier.Real(t) // a watch of etcd's client waits on a global channel, which stops a virtual clock
 	t.Parallel()
-	nodes := orderedRing(t, 4)
+	nodes := ringOf(t, 4, Config{}) // orderedRing would wait 30 s, until peers have dropped the shards that they gave away
+	makeOrdered(t, nodes[0], "bank")
+	wait.Until(t, "all shards have their replicas", func() error { return seated(nodes, 3) })
 	var endpoints []string
 	for _, n := range nodes[1:] {
 		endpoints = append(endpoints, serveEtcd(t, n, "bank"))
