@@ -107,6 +107,10 @@ func testLongMoveIsExplained(t *testing.T) {
 	wait.For(t, "the log tells of it", log.seen.Load)
 	wait.For(t, "the move begins again", func() bool { return newestConfig(nodes, id).Epoch >= begun+2 })
 	time.Sleep(5 * time.Second)
+	trace := valueOf(third.Trace(t.Context(), "app/key"))(t)
+	if !trace.Moving || !slices.ContainsFunc(trace.Voters, func(v client.Voter) bool { return v.Next && v.ID == third.ID() }) {
+		t.Errorf("the trace shows %+v", trace)
+	}
 	if why := valueOf(third.Health(t.Context()))(t).Why; !strings.Contains(strings.Join(why, "\n"), log.text) {
 		t.Errorf("the health says %q", why)
 	}

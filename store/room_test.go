@@ -66,6 +66,16 @@ func TestGiveAway(t *testing.T) {
 	if p := s.GiveAway(); p.Action != Rest {
 		t.Errorf("beside an older peer: %s", outcome(p))
 	}
+	for want, change := range map[string]func(*Situation){
+		"the ring has fewer voters than replicas": func(s *Situation) { s.N++ },
+		"another replica is away":                 func(s *Situation) { s.Gone = func(v Voter) bool { return v.Peer == "a" } },
+	} {
+		s := roomSituation("abcde", "", "", "", "")
+		change(s)
+		if got := outcome(s.GiveAway()); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
 }
 
 // A free seat goes to a peer with room. Zones count for more, and the shard takes a peer without room before it shrinks.

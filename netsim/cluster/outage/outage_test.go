@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -106,6 +107,11 @@ func testLongQueue(t *testing.T) {
 	puts.Wait()
 	if n, first, err := q.wrong(t.Context(), at); n != 0 || err != nil {
 		t.Errorf("%d items of %d: %s, %v", n, len(q.put), first, err)
+	}
+	// An item that is gone counts as lost, unless a call that may have taken it got no answer.
+	q.put["queue/lost"], q.put["queue/unsure"], q.maybe = 1, 1, map[string]bool{"queue/unsure": true}
+	if n, first, err := q.wrong(t.Context(), at); n != 1 || !strings.HasPrefix(first, "queue/lost") || err != nil {
+		t.Errorf("%d wrong items, want the lost one: %s, %v", n, first, err)
 	}
 }
 

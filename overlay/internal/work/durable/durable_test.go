@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/compute"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/rpc"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/store"
@@ -78,6 +79,24 @@ func TestOwnerTriesAgain(t *testing.T) {
 		r.setQuorum(true)
 		time.Sleep(2 * time.Second)
 		r.wantDone(t, id, "a", 1)
+	})
+}
+
+// The quorum is lost between a read of the register and the swap. The swap's outcome is unknown, so the peer reads until it knows.
+func TestSwapWithoutQuorum(t *testing.T) {
+	inRing(t, 4, func(t *testing.T, r *ring) {
+		id, core := r.submit(t, "a", 2), compute.NewDurable("d")
+		version, value, err := r.peers["d"].ReadRegister(t.Context(), id)
+		wait.NoError(t, err)
+		step, err := core.Cancel(version, value)
+		wait.NoError(t, err)
+		r.setQuorum(false)
+		time.AfterFunc(time.Second, func() { r.setQuorum(true) })
+		_, err = r.peers["d"].Settle(t.Context(), id, core, step)
+		wait.NoError(t, err)
+		if l := r.ledger(t, id); l.State != compute.LedgerCancelled {
+			t.Errorf("the ledger is %+v", l)
+		}
 	})
 }
 
