@@ -39,7 +39,7 @@ SYSTEMS   ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The packages that take longest begin first.
 LONGEST   ?= ./overlay ./cmd/peer ./store/disk ./netsim/cluster
 ORDERED    = $(if $(filter ./...,$(PKG)),$(LONGEST)) $(PKG)
-# The test programs stay here, so that both tiers and later runs need not link them again. They take 2 GB; `make clean` removes them.
+# The test programs stay here, so that both tiers and later runs need not link them again. They take 2.5 GB; `make clean` removes them.
 KEEP      ?= bin/tests/plain
 # Modules of their own, so that the product does not carry what they need. cmd/peer-sql is one too, and has its own targets.
 MODULES   ?= internal/dev/apicheck internal/dev/powerloss internal/dev/packages internal/dev/benchpeers internal/dev/benchdata overlay/internal/serve/etcd/compare overlay/internal/serve/etcd/robustness
