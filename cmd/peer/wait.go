@@ -57,6 +57,10 @@ the other peers are. That is the condition of the probe /readyz.`,
 	return cmd
 }
 
+// lastMoment is the end of a wait, in which the peer cuts its check short to answer in time. Such an answer
+// blames healthy peers for their silence, so the answer before it gives the reason.
+const lastMoment = 200 * time.Millisecond
+
 // waitWell waits until all is well in the ring and, if stop is set, until this peer may be stopped. It
 // prints what it waits for.
 func waitWell(ctx context.Context, c *cli.Console, stop bool) error {
@@ -65,23 +69,25 @@ func waitWell(ctx context.Context, c *cli.Console, stop bool) error {
 	}
 	var last client.Health
 	told, at := "", time.Time{}
-	look := func(h client.Health) {
-		last = h
-		if what := strings.Join(waitsFor(h, stop), "; "); what != told && what != "" && time.Since(at) > waitingNoteInterval {
-			told, at = what, time.Now()
-			c.Note("waiting: %s", cli.Visible(what))
-		}
-	}
 	err := c.WithPatientClient(ctx, func(ctx context.Context, cl *client.Client) error {
-		var err error
-		if stop {
-			last, err = cl.WaitWell(ctx, look)
-		} else {
-			last, err = client.WaitWell(ctx, func(ctx context.Context) (client.Health, error) {
-				h, err := cl.Health(ctx)
-				h.NeedsPeers = true // this field would end the wait, which here does not depend on stopping the peer
-				return h, err
-			}, look)
+		// look keeps the last answer, since WaitWell returns none if the time ends during a call.
+		look := func(h client.Health) {
+			if end, ok := ctx.Deadline(); ok && last.Peers > 0 && time.Until(end) < lastMoment {
+				return
+			}
+			last = h
+			if what := strings.Join(waitsFor(h, stop), "; "); what != told && what != "" && time.Since(at) > waitingNoteInterval {
+				told, at = what, time.Now()
+				c.Note("waiting: %s", cli.Visible(what))
+			}
+		}
+		h, err := client.WaitWell(ctx, func(ctx context.Context) (client.Health, error) {
+			h, err := cl.Health(ctx)
+			h.NeedsPeers = h.NeedsPeers || !stop // with this field the wait ends even if the peer may not be stopped
+			return h, err
+		}, look)
+		if err == nil {
+			last = h
 		}
 		return err
 	})
@@ -142,7 +148,14 @@ func notWell(c *cli.Console, h client.Health, stop bool, code client.ErrorCode, 
 			return err
 		}
 	}
-	e := &client.Error{Code: code, Message: when + ", but " + strings.Join(waitsFor(h, stop), "; "), Fix: "peer doctor (says what to do)"}
+	why := strings.Join(waitsFor(h, stop), "; ")
+	switch {
+	case h.Peers == 0:
+		why = "the peer has not finished its first check of the ring"
+	case why == "":
+		why = "the ring has only just been found healthy, and a second check must confirm that"
+	}
+	e := &client.Error{Code: code, Message: when + ", but " + why, Fix: "peer doctor (says what to do)"}
 	if code == client.CodeUnhealthy {
 		e.Fix = "add peers that stay (peer invite --server), promote those that are there (peer status says how), or stop this one all the same: its keys are back when it is. With peer wait --for well, that does not matter"
 	}
