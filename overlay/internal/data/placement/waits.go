@@ -113,8 +113,8 @@ func (pl *Placement) waitsFor(s *store.Situation, plan store.Plan, prepareErr er
 		return "the remaining peers to recover it without its majority"
 	case prepareErr != nil && len(fresh) > 0:
 		return names(fresh) + " to copy its snapshot (" + mesh.Reason(prepareErr) + ")"
-	default:
-		return "a vote of " + names(c.Voters) + " (" + plan.Why + ")"
+	default: // new members have no vote, but they must answer before it begins
+		return names(slices.Concat(c.Members(), fresh)) + " to answer and agree on its next replicas"
 	}
 }
 

@@ -19,7 +19,7 @@ func TestWaitsFor(t *testing.T) {
 	pl.mesh.Current.Store(chord.NewView(old.Peer, []chord.Peer{{ID: old.Peer, Name: "ada", Indexes: []uint32{0}}, {ID: fresh.Peer, Name: "bob", Indexes: []uint32{0}}}))
 	stable := store.Config{Epoch: 1, Voters: []store.Voter{old}}
 	joint := stable.Joint([]store.Voter{old, fresh})
-	propose, await := store.Plan{Action: store.Propose, Value: joint, Why: "grow"}, store.Plan{Action: store.Await, Await: []store.Voter{fresh}}
+	propose, await := store.Plan{Action: store.Propose, Value: joint}, store.Plan{Action: store.Await, Await: []store.Voter{fresh}}
 	for want, c := range map[string]struct {
 		config  store.Config
 		plan    store.Plan
@@ -27,7 +27,8 @@ func TestWaitsFor(t *testing.T) {
 		prepare error
 	}{
 		"bob to copy its snapshot (no room)": {config: stable, plan: propose, prepare: errors.New("no room")},
-		"a vote of ada (grow)":               {config: stable, plan: propose},
+		"ada, bob to answer and agree":       {config: stable, plan: propose},
+		"ada, bob to answer":                 {config: joint, plan: store.Plan{Action: store.Propose, Value: joint.Settle()}},
 		"bob to store the list":              {config: joint, plan: await},
 		"bob to copy it":                     {config: joint, plan: await, told: true},
 		"ada, bob to elect a leader":         {config: joint},
