@@ -62,8 +62,8 @@ func (rp *Reporter) votersRisk(ctx context.Context, leaving bool) []client.Check
 			c.Detail += ". That lasts for up to a day, since peers of an earlier release know no servers"
 			c.Fix = "upgrade " + rp.namesOf(r.Older) + "; peer doctor then says which peers to promote"
 		case len(r.Waiting) < enoughPeers-1:
-			c.Detail += ". Too few other peers can keep copies: they are full, or leave"
-			c.Fix = "make room at the other peers, or add peers that stay"
+			c.Detail += ". Too few other peers can keep copies: they are away, full, or leaving"
+			c.Fix = "bring the other peers back or make room at them, or add peers that stay"
 		case r.VotesIn <= 0:
 			c.Detail += fmt.Sprintf(". That ends as soon as %s have their copies", rp.namesOf(r.Waiting))
 			c.Fix = "peer wait --for well"
