@@ -84,7 +84,7 @@ func (c *Codec[T]) Append(b []byte, v T) ([]byte, error) {
 	var e encoder
 	var out []byte
 	if c.onStack {
-		out = e.append(b, c.root, hide(&v))
+		out = e.append(b, c.root, hide(unsafe.Pointer(&v)))
 	} else {
 		onHeap := v
 		out = e.append(b, c.root, unsafe.Pointer(&onHeap))
@@ -99,7 +99,7 @@ func (c *Codec[T]) Append(b []byte, v T) ([]byte, error) {
 func (c *Codec[T]) Read(b []byte) (v T, rest []byte, err error) {
 	d := decoder{b: b, unclaimed: len(b)}
 	if c.onStack {
-		d.read(c.root, hide(&v))
+		d.read(c.root, hide(unsafe.Pointer(&v)))
 	} else {
 		onHeap := new(T)
 		d.read(c.root, unsafe.Pointer(onHeap))
@@ -126,14 +126,20 @@ func (c *Codec[T]) Size(v T) int {
 	case !c.root.indirect:
 		return int(c.root.size)
 	case c.onStack:
-		return int(c.root.size) + c.root.held(hide(&v), new(int))
+		return int(c.root.size) + c.root.held(hide(unsafe.Pointer(&v)), new(int))
 	}
 	onHeap := v
 	return int(c.root.size) + c.root.held(unsafe.Pointer(&onHeap), new(int))
 }
 
 // hide returns p in a way that escape analysis does not follow, which saves an allocation for each value. Nothing may store the result.
-func hide[T any](p *T) unsafe.Pointer {
-	address := uintptr(unsafe.Pointer(p))
+//
+// A call can move the stack, and the runtime would not correct the address while it is a number. So the directives keep out the calls
+// that -race and -d=checkptr would add.
+//
+//go:nocheckptr
+//go:norace
+func hide(p unsafe.Pointer) unsafe.Pointer {
+	address := uintptr(p)
 	return *(*unsafe.Pointer)(unsafe.Pointer(&address))
 }
