@@ -113,12 +113,15 @@ func (s *Store) queueBatch(seq *Sequence, shard store.ShardID, writes []Write, m
 	return s.enqueue(r)
 }
 
-// Value returns a copy of a plain value of a shard, and whether there is one.
+// Value returns a copy of a plain value of a shard, and whether there is one. In the range of a Doubt it returns a CorruptError.
 func (s *Store) Value(shard store.ShardID, key []byte) (value []byte, found bool, err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.engine == nil {
 		return nil, false, s.engineErr
+	}
+	if s.doubts.count.Load() > 0 && s.InDoubt(shard, Values, string(key)) {
+		return nil, false, &CorruptError{Key: plainKey(shard, key), Err: ErrInDoubt}
 	}
 	value, found, err = getSealed(s.engine, plainKey(shard, key))
 	return value, found, s.classify(err)
@@ -126,31 +129,68 @@ func (s *Store) Value(shard store.ShardID, key []byte) (value []byte, found bool
 
 // WalkValues calls fn with the plain values of a shard whose keys begin with prefix, in order, until fn
 // returns false. It starts with the first key that is not below from. They are as they were when it began. The
-// arguments of fn are valid until it returns, and fn must not use the store.
+// arguments of fn are valid until it returns, and fn must not use the store. It ends with a CorruptError when it comes to a
+// damaged value, or to the range of a Doubt.
 func (s *Store) WalkValues(shard store.ShardID, prefix, from []byte, fn func(key, value []byte) bool) error {
+	return s.read(func(e engine) error {
+		var failed error
+		doubt, inDoubt := s.doubts.first(shard, Values, string(prefix), string(from))
+		err := walkValues(e, shard, prefix, from, func(key, value []byte, err error) bool {
+			if inDoubt && string(key) >= doubt {
+				return false
+			}
+			if failed = err; err != nil || !fn(key, value) {
+				inDoubt = false
+				return false
+			}
+			return true
+		})
+		if err == nil && inDoubt {
+			failed = &CorruptError{Key: plainKey(shard, []byte(doubt)), Err: ErrInDoubt}
+		}
+		return errors.Join(err, failed)
+	})
+}
+
+// WalkRemains is WalkValues for a repair. It takes no notice of doubts, and passes the keys of damaged values too.
+func (s *Store) WalkRemains(shard store.ShardID, prefix, from []byte, fn func(key, value []byte, damaged bool) bool) error {
+	return s.read(func(e engine) error {
+		var failed error
+		err := walkValues(e, shard, prefix, from, func(key, value []byte, err error) bool {
+			if errors.Is(err, errUnopened) {
+				failed = err
+				return false
+			}
+			return fn(key, value, err != nil)
+		})
+		return errors.Join(err, failed)
+	})
+}
+
+// walkValues calls fn with each plain value in a range, or with the CorruptError that reading it gives.
+func walkValues(e engine, shard store.ShardID, prefix, from []byte, fn func(key, value []byte, err error) bool) error {
 	start := ""
 	if len(from) > 0 {
 		start = plainKey(shard, from)
 	}
-	return s.read(func(e engine) error {
-		var failed error
-		var key []byte
-		err := e.walk(plainKey(shard, prefix), start, func(k []byte, value func() ([]byte, error)) bool {
-			b, err := value()
-			if err == nil {
-				b, err = unseal(b)
-			}
-			if err == nil {
-				key, err = hex.AppendDecode(key[:0], k[len(plainSpace)+5:])
-			}
-			if err != nil {
-				failed = &CorruptError{Key: string(k), Err: err}
-				return false
-			}
-			return fn(key, b)
-		})
-		return errors.Join(err, failed)
+	var failed error
+	var key []byte
+	err := e.walk(plainKey(shard, prefix), start, func(k []byte, value func() ([]byte, error)) bool {
+		var err error
+		if key, err = hex.AppendDecode(key[:0], k[len(plainSpace)+5:]); err != nil {
+			failed = &CorruptError{Key: string(k), Err: err}
+			return false
+		}
+		b, err := value()
+		if err == nil {
+			b, err = unseal(b)
+		}
+		if err != nil {
+			return fn(key, nil, &CorruptError{Key: string(k), Err: err})
+		}
+		return fn(key, b, nil)
 	})
+	return errors.Join(err, failed)
 }
 
 // WalkKeys is WalkValues for the keys alone. It passes those whose values are damaged, too.

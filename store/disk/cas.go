@@ -52,6 +52,9 @@ func (c *committer) step(r *request, room *allowance) error {
 	if err != nil {
 		return err
 	}
+	if q := r.cas; c.s.recordInDoubt(r.shard, Records, q.Namespace, q.Key) || c.s.recordInDoubt(r.shard, Promises, q.Namespace, q.Key) {
+		return &CorruptError{Key: store.JoinKey(q.Namespace, q.Key), Err: ErrInDoubt}
+	}
 	before := reg
 	reply, changed, err := reg.Step(r.cas)
 	if err != nil {

@@ -31,6 +31,8 @@ var (
 	ErrLocked = errors.New("folder is in use")
 	// ErrCorrupt means that stored bytes fail their checksum. It is store.ErrCorrupt.
 	ErrCorrupt = store.ErrCorrupt
+	// ErrInDoubt is the cause in a CorruptError whose key lies in the range of a Doubt.
+	ErrInDoubt = errors.New("the disk may have lost changes of this key")
 	// ErrNewerFormat means that a newer version of this program wrote the folder.
 	ErrNewerFormat = errors.New("folder was written by a newer version of this program")
 	// ErrEngine means that the folder was made with another engine than the one asked for, or that there is

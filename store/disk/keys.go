@@ -15,6 +15,7 @@ import (
 //	/g/<shard, 4 digits>              the state of a shard: its configuration, and what it accepted
 //	/p/<shard, 4 digits>/<full key>   what a register promised and did not accept
 //	/o/<shard, 4 digits>/<key>        a plain value of a shard that has a Raft log
+//	/d/<shard, 4 digits>/<range>      a doubt, see doubt.go
 //	/m/<name>                         named values, see PutMeta
 //	/s/<name>                         values of this package: incarnation, totals, commit
 //	/x/...                            in the journal only: what a commit appended to a segment, see extent.go
@@ -23,6 +24,7 @@ const (
 	stateSpace   = "/g/"
 	promiseSpace = "/p/"
 	plainSpace   = "/o/"
+	doubtSpace   = "/d/"
 	metaSpace    = "/m/"
 	systemSpace  = "/s/"
 	extentSpace  = "/x/"

@@ -57,6 +57,8 @@ type Options struct {
 	// Cache is how many bytes of memory Badger4 uses for small records that are read or replaced often. 0 means 16 MiB, and
 	// a negative number none.
 	Cache int64
+	// Salvage opens a folder even if it has lost states of shards or named values. It is for reading what is left, not for a peer.
+	Salvage bool
 
 	// counted has what the value logs counted when the engine was last closed, for when this Store opens it again.
 	counted *counts

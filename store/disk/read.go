@@ -11,7 +11,8 @@ import (
 
 // View calls fn with the record of a key, without copying it. The record is valid until fn returns, and fn
 // must not write to the store. View reports whether there is a record. That may be a tombstone, or have
-// expired. For a record that fails its checksum it returns a CorruptError.
+// expired. For a record that fails its checksum it returns a CorruptError. So it does for a key without a record in the
+// range of a Doubt. A record that it finds there is a true one, but may be old.
 func (s *Store) View(shard store.ShardID, ns, key string, fn func(store.View) error) (bool, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -58,6 +59,9 @@ func (s *Store) view(shard store.ShardID, ns, key string, fn func(store.View) er
 		s.damage.Add(1)
 		return false, s.corruptKey(name, err)
 	}
+	if !found && s.recordInDoubt(shard, Records, ns, key) {
+		return false, &CorruptError{Key: store.JoinKey(ns, key), Err: ErrInDoubt}
+	}
 	return found, refused
 }
 
@@ -88,6 +92,8 @@ type Page struct {
 	Entries []store.Entry // includes tombstones and expired records
 	// Corrupt has the full keys of records in the page's range that fail their checksum.
 	Corrupt []string
+	// InDoubt is set if a Doubt touches the page's range, so that entries may be missing or old.
+	InDoubt bool
 	// Last is the last key that the page covers. It is Query.After for the next page.
 	Last string
 	// More is set if the shard may have more records after this page.
@@ -125,6 +131,12 @@ func (s *Store) Scan(shard store.ShardID, q Query) (Page, error) {
 		})
 		return true
 	})
+	from := q.After
+	if from != "" {
+		from += "\x00"
+	}
+	first, found := s.doubts.first(shard, Records, q.Prefix, from)
+	p.InDoubt = found && (!p.More || first <= p.Last)
 	return p, err
 }
 

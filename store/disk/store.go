@@ -28,6 +28,7 @@ type Store struct {
 	totals      totals         // what each shard holds, kept current with each write
 	filter      *keyFilter     // tells for most keys without a record that there is none
 	cache       *recordCache   // has the small records that are in use
+	doubts      doubts         // the ranges of keys in which changes may be lost
 	needed      atomic.Int64   // how much room the engine needed when that was looked at last
 	crashed     atomic.Bool    // Crash was called
 	checking    atomic.Bool    // the engine is being opened again after a fault
@@ -145,6 +146,9 @@ func (s *Store) engineDir() string {
 // returns the number of the last commit.
 func (s *Store) load() (commit uint64, err error) {
 	if commit, err = s.loadCommit(); err != nil {
+		return 0, err
+	}
+	if err := s.loadDoubts(); err != nil {
 		return 0, err
 	}
 	b, found, err := getSealed(s.engine, incarnationKey)
