@@ -80,6 +80,7 @@ func newApplier(j *journal, missing []frame, last frame, to applied) (*applier, 
 		}
 		b.add(ops, f.number)
 	}
+	b.add(nil, last.number) // if frames were left out
 	if err := b.drain(); err != nil {
 		return nil, errors.Join(err, b.close())
 	}

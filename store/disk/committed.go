@@ -63,8 +63,8 @@ func openNumber(sealed []byte) uint64 {
 
 // loadCommit returns the number of the engine's last commit. It returns an ErrCorrupt if that is lower than
 // one that is known to have been synced.
-func (s *Store) loadCommit() (number uint64, err error) {
-	b, found, err := getSealed(s.engine, commitKey)
+func (s *Store) loadCommit(e engine) (number uint64, err error) {
+	b, found, err := getSealed(e, commitKey)
 	if err != nil {
 		return 0, err
 	}
@@ -83,7 +83,7 @@ func (s *Store) loadCommit() (number uint64, err error) {
 	}
 	if number < synced {
 		cause := errors.New(damagedAdvice)
-		return 0, fmt.Errorf("%w: the files end with commit %d, and commit %d was synced: %w", ErrCorrupt, number, synced, cause)
+		return number, fmt.Errorf("%w: the files end with commit %d, and commit %d was synced: %w", ErrCorrupt, number, synced, cause)
 	}
 	return number, nil
 }

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"time"
@@ -158,8 +159,13 @@ func (c *committer) noteSynced(number []byte) {
 
 // commit brings the group to disk. Its error is for every request that has none of its own.
 func (c *committer) commit() error {
-	if c.failed {
+	if c.failed = c.s.harmed.Swap(false) || c.failed; c.failed {
 		if err := c.reopen(true); err != nil {
+			return c.s.classify(err)
+		}
+	}
+	if c.s.checkSpare.Swap(false) {
+		if err := c.s.spare.renew(c.engine); err != nil {
 			return c.s.classify(err)
 		}
 	}
@@ -221,6 +227,9 @@ func (c *committer) write() error {
 		}
 	}
 	err := c.engine.commit(c.ops)
+	if err == nil {
+		err = c.s.spare.add(c.engine, c.ops)
+	}
 	for i := range c.changes {
 		switch ch := &c.changes[i]; {
 		case !ch.replaces():
@@ -301,6 +310,11 @@ func (c *committer) reopen(failed bool) error {
 		}
 	}
 	e, err := openEngine(s.engineDir(), s.opts, failed)
+	if err == nil && failed {
+		if err = c.settle(e); err != nil {
+			err = errors.Join(err, closeEngine(e))
+		}
+	}
 	if err != nil {
 		c.engine, s.engine, s.engineErr = nil, nil, s.classify(err)
 		return err
@@ -311,4 +325,26 @@ func (c *committer) reopen(failed bool) error {
 		s.startLearning() // what was under way ended when the engine was closed
 	}
 	return nil
+}
+
+// settle takes in what the engine has lost, after its files were checked.
+func (c *committer) settle(e engine) error {
+	c.s.harmed.Store(false)
+	found, number, err := c.s.settleEngine(e)
+	if err != nil {
+		return err
+	}
+	c.number = max(c.number, number)
+	for _, d := range found {
+		if d.Space == Records {
+			c.recount[d.Shard] = true
+		}
+	}
+	if l := c.s.opts.Listener; len(found) > 0 {
+		c.s.damage.Add(1)
+		if l != nil {
+			l.Doubt()
+		}
+	}
+	return c.s.spare.renew(e)
 }

@@ -134,11 +134,17 @@
 // applied, which may be older. Damage counts how often one was met, for those who rely on nothing
 // being lost. A record in the cache is served from there until a scan finds that it is damaged on disk.
 //
-// Tables and logs are verified before an engine opens them, since neither Badger can be trusted
-// with damaged files. If one is damaged other than by a torn tail, Open returns ErrCorrupt. Of
-// Badger 4 that concerns what it had synced: the rest is in the journal. Files of the value log are not
-// verified, but for what the last commit has there: damage costs single records. Open does notice pointers into
-// files that are gone or too short. It logs a warning, and Store.Missing names their shards.
+// Badger 4's tables are checked when they are opened, read and compacted, and mended while the engine is closed: see package
+// internal/sst. A read that meets damage there returns ErrChecking, and the committer opens the engine anew. What the mending may have lost
+// becomes a Doubt: a range of a shard's keys, which stays on disk until its owner resolves it (doubt.go, mend.go). Nothing in such a range
+// counts as absent. If the journal or a log has lost commits that nothing else has, all keys are in doubt.
+//
+// The incarnation, the states of shards, named values and doubts have a second copy (spare.go), so that the store stays the same voter.
+// Open returns ErrCorrupt only if both copies are damaged. With Badger 1.6 it does so for any damaged table or log, and reads are not
+// checked.
+//
+// Files of the value log are not verified at the opening, but for what the last commit has there: damage costs single records. Open does
+// notice pointers into files that are gone or too short. It logs a warning, and Store.Missing names their shards.
 //
 // Files whose end was cut off look like those of a process that died while it wrote. So the number
 // of the last commit that is known to be synced lies beside the engine's files (COMMITTED), and

@@ -258,23 +258,9 @@ func groups(ops []op) func(yield func([]op) bool) {
 func (s *Store) loadDoubts() error {
 	return s.eachSealed(doubtSpace, func(key string, value []byte) error {
 		d, err := parseDoubt(key, value)
-		if err == nil {
+		if _, known := s.doubts.find(d, false); err == nil && !known { // the mending has added its own
 			s.doubts.add(d)
 		}
 		return err
 	})
 }
-
-// Harm counts the places in a store's files that were damaged, in the life of its folder. Values of the value logs are not among
-// them.
-type Harm struct {
-	Corrected int64     // nothing was lost there
-	Lost      int64     // these became doubts
-	Last      time.Time // when the last was found
-}
-
-// Harm returns how much damage the store has mended.
-func (s *Store) Harm() Harm { return Harm{} }
-
-// CheckFiles checks what no walk of the keys reads.
-func (s *Store) CheckFiles() error { return nil }

@@ -12,11 +12,14 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 	ds "github.com/ipfs/go-datastore"
 	badgerds "github.com/ipfs/go-ds-badger4"
+
+	"github.com/chorus-net/chorus/store/disk/internal/sst"
 )
 
 // badger4Engine is the engine on Badger 4, over go-ds-badger4.
 type badger4Engine struct {
 	*badgerds.Datastore
+	guard *sst.Guard // checks what Badger reads
 	// applier brings commits from the journal to Badger. It is nil where there is no journal, and Badger
 	// syncs by itself.
 	applier *applier
@@ -70,12 +73,13 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 			return nil, err
 		}
 	}
+	folder := tablesIn(dir, o)
 	if verify {
-		learned, err := verifyBadger4(dir, last, o.filter)
+		learned, err := verifyBadger4(folder, last, o.filter)
 		if err != nil {
 			return nil, err
 		}
-		if err := removeEmptyLogs(dir); err != nil {
+		if err := removeUnusable(dir); err != nil {
 			return nil, err
 		}
 		if learned && log != nil && len(missing) == 0 { // without a journal, tables may still have been made of logs
@@ -94,11 +98,12 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 	} else {
 		opts.NumLevelZeroTablesStall = math.MaxInt32 // nobody would end a stall
 	}
-	if e.Datastore, err = badgerds.NewDatastore(dir, &opts); err != nil {
+	e.Datastore = new(badgerds.Datastore) // NewDatastore would replace the guard by a log of its own
+	if e.DB, e.guard, err = folder.Open(opts.Options, o.Logger, o.damaged); err != nil {
 		return nil, err
 	}
 	if err := e.log.open(dir, o); err != nil {
-		return nil, errors.Join(err, e.Datastore.Close())
+		return nil, errors.Join(err, e.DB.Close())
 	}
 	e.snaps.begin = func() *badger.Txn { return e.DB.NewTransaction(false) }
 	version := e.publish()
@@ -108,12 +113,21 @@ func openBadger4(dir string, o Options, verify bool) (_ engine, err error) {
 		}
 		return e, nil
 	}
-	if last.number == 0 {
-		last.version = version // an engine without a journal had synced everything
+	if last.number == 0 || last.version > version {
+		last.version = version // an engine without a journal had synced everything, and a mended one may have lost its end
 	}
-	if e.applier, err = newApplier(log, missing, last, e); err != nil {
+	var has uint64
+	_, err = e.view(commitKey, func(b []byte) error { has = openNumber(b); return nil })
+	missing, lost := framesToApply(missing, last, has)
+	if err == nil && lost {
+		err = folder.Note(lostAll(journalDir))
+	}
+	if err == nil {
+		e.applier, err = newApplier(log, missing, last, e)
+	}
+	if err != nil {
 		e.snaps.clear()
-		return nil, errors.Join(err, e.Datastore.Close())
+		return nil, errors.Join(err, e.DB.Close())
 	}
 	return e, nil
 }
@@ -144,7 +158,7 @@ func badger4Options() badgerds.Options {
 		WithValueLogFileSize(4 << 20).
 		WithBlockCacheSize(0).                               // and the tables are mapped and not
 		WithCompression(options.None).                       // compressed: the system caches them
-		WithChecksumVerificationMode(options.NoVerification) // see verify.go
+		WithChecksumVerificationMode(options.NoVerification) // see package sst
 	return opts
 }
 
@@ -245,14 +259,18 @@ func (e *badger4Engine) view(key string, fn func([]byte) error) (bool, error) {
 	}
 	sn := e.snaps.acquire()
 	defer e.snaps.release(sn)
-	item, err := sn.txn.Get([]byte(key))
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	return true, item.Value(fn)
+	name, found := []byte(key), false
+	err := e.guard.Get(name, sn.txn.ReadTs(), func() error {
+		item, err := sn.txn.Get(name)
+		if errors.Is(err, badger.ErrKeyNotFound) {
+			return nil
+		}
+		if found = err == nil; !found {
+			return err
+		}
+		return item.Value(fn)
+	})
+	return found, err
 }
 
 // look returns a snapshot of Badger, and the changes that it may not have yet of keys that begin with
@@ -269,23 +287,26 @@ func (e *badger4Engine) look(prefix, from string) (sn snapshot[*badger.Txn], ahe
 }
 
 // walkTables calls fn for the keys that Badger has, like engine.walk.
-func walkTables(txn *badger.Txn, prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
+func (e *badger4Engine) walkTables(txn *badger.Txn, prefix, from string, fn func([]byte, func() ([]byte, error)) bool) error {
 	opts := badger.DefaultIteratorOptions
 	opts.PrefetchValues = false // they lie beside the keys
 	opts.Prefix = []byte(prefix)
-	it := txn.NewIterator(opts)
-	defer it.Close()
-	for it.Seek([]byte(max(prefix, from))); it.Valid(); it.Next() {
-		item := it.Item()
-		value := func() (b []byte, err error) {
-			err = item.Value(func(v []byte) error { b = v; return nil })
-			return b, err
+	start := []byte(max(prefix, from))
+	return e.guard.Walk(opts.Prefix, start, txn.ReadTs(), func(check func(key []byte) error) error {
+		it := txn.NewIterator(opts)
+		defer it.Close()
+		for it.Seek(start); it.Valid(); it.Next() {
+			item := it.Item()
+			value := func() (b []byte, err error) {
+				err = item.Value(func(v []byte) error { b = v; return nil })
+				return b, err
+			}
+			if err := check(item.Key()); err != nil || !fn(item.Key(), value) {
+				return err
+			}
 		}
-		if !fn(item.Key(), value) {
-			return nil
-		}
-	}
-	return nil
+		return check(nil)
+	})
 }
 
 // walk implements engine.walk. It merges the keys of Badger with the changes that Badger does not have yet.
@@ -305,7 +326,7 @@ func (e *badger4Engine) walk(prefix, from string, fn func([]byte, func() ([]byte
 		return same, true
 	}
 	ended := false
-	err := walkTables(sn.txn, prefix, from, func(key []byte, value func() ([]byte, error)) bool {
+	err := e.walkTables(sn.txn, prefix, from, func(key []byte, value func() ([]byte, error)) bool {
 		same, more := pass(key)
 		ended = !more || !same && !fn(key, value)
 		return !ended
@@ -362,13 +383,14 @@ func (e *badger4Engine) Sync(ctx context.Context, prefix ds.Key) error {
 // Close applies what is in the journal, closes Badger, and notes in the journal that Badger has everything.
 // The next opening then has nothing to apply.
 func (e *badger4Engine) Close() error {
+	err := e.guard.Preserve()
 	if e.applier == nil {
 		e.snaps.clear()
-		return e.Datastore.Close()
+		return errors.Join(err, e.DB.Close())
 	}
-	err := errors.Join(e.applier.close(), e.copied.sync())
+	err = errors.Join(err, e.applier.close(), e.copied.sync())
 	e.snaps.clear()
-	if err = errors.Join(err, e.Datastore.Close()); err == nil {
+	if err = errors.Join(err, e.DB.Close()); err == nil {
 		err = e.applier.markClosed()
 	}
 	return errors.Join(err, e.applier.journal.close())

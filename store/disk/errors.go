@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk/internal/sst"
 )
 
 // These are the errors of this package. An error that it returns wraps one of them where the cause has a
@@ -44,7 +45,7 @@ var (
 	ErrTooLarge = errors.New("value is too large")
 	// ErrReopening means that reads have to wait for a moment, until the engine was opened again.
 	ErrReopening = errors.New("storage engine is being opened again")
-	// ErrChecking is the same after a fault of the disk. All files are read first, which can take minutes.
+	// ErrChecking is the same after a fault of the disk, or when a read has met a damaged table. All files are read first, which can take minutes.
 	ErrChecking = errors.New("storage engine is being checked after a fault")
 	// ErrTimeout means that the engine did not close in time.
 	ErrTimeout = errors.New("timed out")
@@ -74,6 +75,7 @@ func classify(err error, dir string) error {
 		is   bool
 		name error
 	}{
+		{errors.Is(err, sst.ErrDamaged), ErrChecking},
 		{errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT), ErrFull},
 		{errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission), ErrReadOnly},
 		{looksCorrupt(err, dir), ErrCorrupt},
@@ -89,7 +91,7 @@ func classify(err error, dir string) error {
 func named(err error) bool {
 	for _, e := range []error{
 		ErrClosed, ErrFull, ErrQuota, ErrReadOnly, ErrLocked, ErrCorrupt, ErrNewerFormat, ErrEngine,
-		ErrBusy, ErrTooLarge, ErrTimeout, context.Canceled, context.DeadlineExceeded,
+		ErrBusy, ErrTooLarge, ErrTimeout, ErrChecking, context.Canceled, context.DeadlineExceeded,
 	} {
 		if errors.Is(err, e) {
 			return true

@@ -46,6 +46,7 @@ func TestFormat(t *testing.T) {
 	t.Run("garbage", func(t *testing.T) {
 		h := newHome(t)
 		h.open().Close()
+		h.write(spareFile, "")
 		h.write(formatFile, "\x00\x01")
 		if _, err := Open(t.Context(), h.dir, h.o); !errors.Is(err, ErrCorrupt) {
 			t.Fatal(err)
@@ -106,6 +107,7 @@ func TestFormatHarmed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	h.write(spareFile, "") // or it would say what FORMAT has said
 	try := func(harmed []byte) {
 		h.write(formatFile, string(harmed))
 		if _, err := Open(t.Context(), h.dir, h.o); !errors.Is(err, ErrCorrupt) {
@@ -342,6 +344,7 @@ func TestFlippedFile(t *testing.T) {
 						t.Fatalf("%s: %q, %v; want %q or an error", full, r.Value, found, value)
 					}
 				}
+				noticed += int(s.Harm().Corrected)
 				s.Crash() // nothing is to be written over the flip
 				end(s)
 			}

@@ -13,12 +13,16 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/chorus-net/chorus/store/disk/internal/sst"
 )
 
 // A store's folder has these files:
 //
 //	FORMAT     what this is: lines of "name value", written once for each format
 //	COMMITTED  the number of a commit that was synced, see committed.go
+//	SPARE      a second copy of the states of shards and of named values, see spare.go
+//	MENDED     what was damaged, while that is being mended, see mend.go
 //	lock       locked with flock while the store is open; has the number of the process
 //	<engine>/  the engine's own files
 //	journal/   what Badger 4 may not have on disk yet, see journal.go
@@ -123,6 +127,16 @@ func (d *folder) close() error {
 // for others. It writes FORMAT if the folder is new, or has an older format.
 func (d *folder) loadFormat(o Options) (Options, error) {
 	b, err := os.ReadFile(filepath.Join(d.dir, formatFile))
+	text, check, checked := strings.Cut(string(b), checkWord)
+	if checked = checked && check == checkOf(text); !checked && (err == nil || errors.Is(err, fs.ErrNotExist)) {
+		if _, f, ok, _ := readFrameFile(filepath.Join(d.dir, spareFile)); ok && f.version == format { // it says the same
+			was := Options{Engine: Badger4, Shards: int(f.durable)}
+			if err := errors.Join(noteHarm(d.dir, o, sst.Harm{File: formatFile, Corrected: 1}), d.writeFormat(was)); err != nil {
+				return o, err
+			}
+			return d.loadFormat(o)
+		}
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		o.Engine, o.Shards = Engine(orDefault(string(o.Engine), string(Badger4))), orDefault(o.Shards, defaultShards)
 		return o, d.writeFormat(o)
@@ -130,8 +144,7 @@ func (d *folder) loadFormat(o Options) (Options, error) {
 	if err != nil {
 		return o, err
 	}
-	text, check, checked := strings.Cut(string(b), checkWord)
-	if !checked || check != checkOf(text) {
+	if !checked {
 		return o, &CorruptError{Key: formatFile, Err: fmt.Errorf("%q", b)}
 	}
 	var version, shards int
@@ -170,22 +183,28 @@ func checkOf(text string) string {
 }
 
 // writeFormat writes FORMAT. After a crash the file is whole or not there.
-func (d *folder) writeFormat(o Options) (err error) {
+func (d *folder) writeFormat(o Options) error {
 	text := fmt.Sprintf("format %d\nengine %s\nshards %d\n", format, o.Engine, o.Shards)
 	text += checkWord + checkOf(text)
-	path := filepath.Join(d.dir, formatFile)
+	return replaceFile(filepath.Join(d.dir, formatFile), []byte(text), true)
+}
+
+// replaceFile writes a file. With sync, it has its old content or the new one after a loss of power.
+func replaceFile(path string, content []byte, sync bool) error {
 	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if _, err = f.Write(content); err == nil && sync {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path+".new"))
+	}
+	if err := os.Rename(path+".new", path); err != nil || !sync {
 		return err
 	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	return syncFolder(d.dir)
+	return syncFolder(filepath.Dir(path))
 }
 
 // makeFolder is os.MkdirAll, and returns when the names of the new folders are on disk. A file that is

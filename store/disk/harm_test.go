@@ -28,7 +28,7 @@ func TestHarmed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("opens dozens of harmed folders")
 	}
-	for _, engine := range []Engine{Badger4, Badger} {
+	for _, engine := range []Engine{Badger} /* TestMend has Badger4 */ {
 		t.Run(string(engine), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seeded.First(1), 0))
 			// A folder as a killed process leaves it, with tables and a log.

@@ -83,7 +83,8 @@ type frame struct {
 }
 
 // openJournal opens the journal in dir, or makes one with files of size bytes. It returns the frames that
-// the engine may not have on disk, in order, and the last frame, which is zero if there is none.
+// the engine may not have on disk, in order, and the last frame, which is zero if there is none. Frames that are
+// damaged are left out, see framesToApply.
 func openJournal(dir string, size int64) (j *journal, missing []frame, last frame, err error) {
 	j = &journal{size: size}
 	if err := j.open(dir); err != nil {
@@ -110,9 +111,7 @@ func openJournal(dir string, size int64) (j *journal, missing []frame, last fram
 		return nil, nil, last, errors.Join(err, j.close())
 	}
 	slices.SortFunc(missing, func(a, b frame) int { return cmp.Compare(a.number, b.number) })
-	if want := last.number - last.durable; uint64(len(missing)) != want {
-		err = fmt.Errorf("%w: the journal has %d frames of %d: %s", ErrCorrupt, len(missing), want, damagedAdvice)
-	} else if last.number > 0 {
+	if last.number > 0 {
 		err = j.rewriteLast(last)
 	}
 	if err != nil {
@@ -130,12 +129,15 @@ func (j *journal) open(dir string) error {
 		return err
 	}
 	names, err := filesIn(dir, "-0")
+	if len(names) == 0 && err == nil {
+		names, err = filesIn(dir, "-1")
+	}
 	if err != nil {
 		return err
 	}
 	if len(names) == 0 {
 		j.salt = rand.Uint64()
-	} else if _, err := fmt.Sscanf(filepath.Base(names[0]), "%x-0", &j.salt); err != nil {
+	} else if _, err := fmt.Sscanf(filepath.Base(names[0]), "%x-", &j.salt); err != nil {
 		return fmt.Errorf("%w: %s is no journal", ErrCorrupt, names[0])
 	}
 	for i := range j.files {

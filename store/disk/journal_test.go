@@ -16,6 +16,7 @@ import (
 
 	"github.com/chorus-net/chorus/internal/dev/tier"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk/internal/sst"
 )
 
 // What older versions wrote is read.
@@ -190,8 +191,15 @@ func TestHoleInLogs(t *testing.T) {
 	}
 	write("00001.mem", 1, 2, 3, 4, 5) // 6 to 8 are lost
 	write("00002.mem", 9, 10)
-	if _, err := verifyBadger4(dir, frame{number: 3, version: 4}, newKeyFilter(Badger4)); err != nil {
-		t.Fatal(err)
+	loses := func(last frame) (lost bool) {
+		tables := &sst.Folder{Dir: dir, Note: func(h sst.Harm) error { lost = len(h.Lost) > 0; return nil }}
+		if _, err := verifyBadger4(tables, last, newKeyFilter(Badger4)); err != nil {
+			t.Fatal(err)
+		}
+		return lost
+	}
+	if loses(frame{number: 3, version: 4}) {
+		t.Fatal("the journal has what is lost")
 	}
 	logs, err := filepath.Glob(filepath.Join(dir, "*.mem"))
 	if err != nil {
@@ -206,11 +214,11 @@ func TestHoleInLogs(t *testing.T) {
 		next = max(next, last+1)
 	}
 	write("00003.mem", next, next+1)
-	if _, err := verifyBadger4(dir, frame{number: 9, version: next + 1}, newKeyFilter(Badger4)); err != nil {
-		t.Error(err)
+	if loses(frame{number: 9, version: next + 1}) {
+		t.Error("the logs have all transactions")
 	}
-	if _, err := verifyBadger4(dir, frame{number: 9, version: next + 2}, newKeyFilter(Badger4)); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("the last transaction is not there: %v", err)
+	if !loses(frame{number: 9, version: next + 2}) {
+		t.Error("the last transaction is not there")
 	}
 }
 

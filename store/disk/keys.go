@@ -17,7 +17,7 @@ import (
 //	/o/<shard, 4 digits>/<key>        a plain value of a shard that has a Raft log
 //	/d/<shard, 4 digits>/<range>      a doubt, see doubt.go
 //	/m/<name>                         named values, see PutMeta
-//	/s/<name>                         values of this package: incarnation, totals, commit
+//	/s/<name>                         values of this package: incarnation, totals, commit, harm
 //	/x/...                            in the journal only: what a commit appended to a segment, see extent.go
 const (
 	recordSpace  = "/r/"
@@ -31,6 +31,7 @@ const (
 
 	incarnationKey = systemSpace + "incarnation"
 	totalsKey      = systemSpace + "totals"
+	harmKey        = systemSpace + "harm"
 	commitKey      = systemSpace + "commit"
 )
 

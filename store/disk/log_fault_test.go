@@ -52,17 +52,25 @@ func TestDamagedLog(t *testing.T) {
 				t.Fatal("no log")
 				return nil
 			}
-			end := func(log []byte) int { return len(bytes.TrimRight(log, "\x00")) }
 
 			s = copyTo(func(log []byte) []byte { return log }).open()
 			if n := s.Totals().Live; n != records {
 				t.Fatalf("undamaged: %d records, want %d", n, records)
 			}
-			for _, cut := range []int{1, 30, 100, 200} {
-				h := copyTo(func(log []byte) []byte { return log[:end(log)-cut] })
-				if _, err := Open(t.Context(), h.dir, h.o); !errors.Is(err, ErrCorrupt) {
-					t.Fatalf("cut by %d, of what is known to have been synced: %v", cut, err)
+			// Badger 1.6 does not open. Badger 4 has the records from its own log, or doubts about all.
+			noticed := func(h *home, what string) {
+				s, err := Open(t.Context(), h.dir, h.o)
+				if err == nil {
+					defer end(s)
 				}
+				if engine == Badger && !errors.Is(err, ErrCorrupt) || engine == Badger4 && (err != nil || s.Totals().Live != records && len(s.Doubts()) != 3*testShards) {
+					t.Fatalf("%s: %v", what, err)
+				}
+			}
+			for _, cut := range []int{1, 30, 100, 200} {
+				short := func(log []byte) []byte { return log[:len(bytes.TrimRight(log, "\x00"))-cut] }
+				noticed(copyTo(short), fmt.Sprintf("cut by %d, of what is known to have been synced", cut))
+				h := copyTo(short)
 				if err := os.Remove(filepath.Join(h.dir, committedFile)); err != nil { // as if it had not been
 					t.Fatal(err)
 				}
@@ -72,15 +80,7 @@ func TestDamagedLog(t *testing.T) {
 				}
 			}
 			for _, at := range []int{30, 300, 2000} {
-				h := copyTo(func(log []byte) []byte { log[at] ^= 0x10; return log })
-				if s, err := Open(t.Context(), h.dir, h.o); !errors.Is(err, ErrCorrupt) {
-					if err == nil {
-						t.Errorf("byte %d flipped: opens with %d of %d records", at, s.Totals().Live, records)
-						s.Close()
-						continue
-					}
-					t.Errorf("byte %d flipped: %v", at, err)
-				}
+				noticed(copyTo(func(log []byte) []byte { log[at] ^= 0x10; return log }), fmt.Sprintf("byte %d flipped", at))
 			}
 		})
 	}

@@ -31,7 +31,7 @@ func TestRefusedOpenLeaks(t *testing.T) {
 	s := h.open()
 	end(s)
 	stray := filepath.Join(h.dir, string(Badger4), "stray.mem") // which Badger takes for a log without a number
-	if err := os.WriteFile(stray, []byte("x"), 0o600); err != nil {
+	if err := os.WriteFile(stray, make([]byte, badger4LogHead), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if s, err := Open(t.Context(), h.dir, h.o); err == nil {

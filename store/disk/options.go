@@ -64,6 +64,8 @@ type Options struct {
 	counted *counts
 	// filter is the key filter of this Store, to which opening the engine adds the keys that it finds.
 	filter *keyFilter
+	// damaged is called when a read has met a damaged table.
+	damaged func()
 	// step is for tests. It is called before each step of the value log, which fails if step returns an error.
 	step func(what string) error
 	// noJournal is for tests. It has Badger 4 run without a journal, as on systems other than Linux.
@@ -109,6 +111,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.filter == nil {
 		o.filter = newKeyFilter("")
+	}
+	if o.damaged == nil {
+		o.damaged = func() {}
 	}
 	if o.step == nil {
 		o.step = func(string) error { return nil }

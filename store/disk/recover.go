@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -83,13 +84,8 @@ func recoverValues(dir string, f frame) (whole bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	for _, o := range ops {
-		if o.key != commitKey {
-			continue
-		}
-		if number := openNumber(o.value); number != 0 && number <= committed {
-			return true, nil
-		}
+	if number := commitOf(f); number != 0 && number <= committed {
+		return true, nil
 	}
 	for _, x := range extents {
 		if whole, err = x.recover(dir); err != nil || !whole {
@@ -126,4 +122,41 @@ func recoverValue(path, key string, p pointer) (whole bool, err error) {
 		return false, err
 	}
 	return true, datasync(f)
+}
+
+// commitOf returns the number of the commit in a frame, or 0 if it has none.
+func commitOf(f frame) uint64 {
+	ops, _ := f.ops() // applying it gives the error
+	for _, o := range ops {
+		if o.key == commitKey {
+			return openNumber(o.value)
+		}
+	}
+	return 0
+}
+
+// framesToApply returns those of the missing frames that an engine is to get, which has all commits up to the number has. lost is set if
+// the journal is damaged, and the engine lacks what was there.
+func framesToApply(missing []frame, last frame, has uint64) (_ []frame, lost bool) {
+	from := len(missing) // those from here on have no gap, up to the last frame
+	for from > 0 && missing[from-1].number == last.number-uint64(len(missing)-from) {
+		from--
+	}
+	var first, newest uint64 // commits of these
+	for i := from; i < len(missing) && first == 0; i++ {
+		first = commitOf(missing[i])
+	}
+	for i := len(missing) - 1; i >= from && newest == 0; i-- {
+		newest = commitOf(missing[i])
+	}
+	switch {
+	case newest != 0 && newest < has: // the journal has lost its end, and would bring old values back
+		return nil, false
+	case uint64(len(missing)-from) == last.number-last.durable:
+		return missing, false
+	case first != 0 && first <= has+1:
+		return missing[from:], false
+	default:
+		return slices.DeleteFunc(missing, func(f frame) bool { return commitOf(f) != 0 && commitOf(f) <= has }), true
+	}
 }

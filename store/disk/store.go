@@ -34,6 +34,10 @@ type Store struct {
 	checking    atomic.Bool    // the engine is being opened again after a fault
 	refused     atomic.Value   // a fault: why the last commit failed
 	damage      atomic.Uint64  // how often damaged bytes were met, see Damage
+	harmed      atomic.Bool    // a read has met a damaged table, see metDamage
+	harm        atomic.Value   // see Harm
+	spare       spare          // belongs to the committer
+	checkSpare  atomic.Bool    // the committer is to compare the second copy with the engine
 	stopped     chan struct{}  // closed when the committer has ended
 	learning    sync.WaitGroup // of the goroutines that run learn
 
@@ -84,7 +88,10 @@ func open(ctx context.Context, dir string, o Options) (_ *Store, err error) {
 		return nil, err
 	}
 	s.filter, s.cache = newKeyFilter(s.opts.Engine), newRecordCache(s.opts)
-	s.opts.filter = s.filter
+	s.opts.filter, s.opts.damaged = s.filter, s.metDamage
+	if s.opts.Engine == Badger4 {
+		s.spare = spare{path: filepath.Join(s.folder.dir, spareFile), o: &s.opts}
+	}
 	if s.engine, err = openEngine(s.engineDir(), s.opts, true); err != nil {
 		return nil, err
 	}
@@ -145,7 +152,7 @@ func (s *Store) engineDir() string {
 // draws its incarnation here. Totals that are missing, as after a crash, are counted from the records. It
 // returns the number of the last commit.
 func (s *Store) load() (commit uint64, err error) {
-	if commit, err = s.loadCommit(); err != nil {
+	if _, commit, err = s.settleEngine(s.engine); err != nil {
 		return 0, err
 	}
 	if err := s.loadDoubts(); err != nil {
@@ -179,8 +186,11 @@ func (s *Store) load() (commit uint64, err error) {
 	} else {
 		shards, err = countAll(s.engine)
 	}
+	if err != nil {
+		return 0, err
+	}
 	s.totals.fill(shards)
-	return commit, err
+	return commit, s.spare.renew(s.engine)
 }
 
 // Incarnation returns a random number that is drawn when the store is made, and is never 0. A peer whose

@@ -14,12 +14,11 @@ import (
 
 // Files are verified here before an engine opens them, because neither Badger handles damaged files well.
 // Badger 1.6 stops the process if a block of a table fails its checksum during opening, and later reports
-// the keys of such a block as missing. Badger 4 leaves out a damaged table and continues. Both take a
-// damaged place in their log for its end. The engines' own checks are off. Damage that happens while a
-// store is open shows in the checksums of the records.
+// the keys of such a block as missing. Both take a damaged place in their log for its end. The engines' own
+// checks are off. Package sst checks the tables of Badger 4.
 
 // damagedAdvice is what the user can do about damaged files. It ends the text of the errors.
-const damagedAdvice = "put the folder aside: an empty store is filled from the other replicas"
+const damagedAdvice = "keep the folder, which may have the last copy of some keys, and start with an empty one"
 
 // verifyTables calls check with the content of each table in dir, by its number. It returns an ErrCorrupt
 // if a table is missing, cannot be read, or does not pass.

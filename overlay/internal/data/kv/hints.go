@@ -17,6 +17,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
 )
 
 // Bounds of what a peer keeps for others.
@@ -31,7 +32,7 @@ const (
 	drainRetry   = 500 * time.Millisecond
 	drainTimeout = 10 * time.Second
 	// HintPrefix begins the names of hints on disk.
-	HintPrefix = "hint/"
+	HintPrefix = disk.Hints
 )
 
 // hints keeps writes for voters that were out of reach (hinted handoff), for up to Config.ReclaimAfter.
