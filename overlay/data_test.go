@@ -44,7 +44,13 @@ func newDamageTest(t *testing.T, engine string) *damageTest {
 
 func damageKey(i int) string { return fmt.Sprintf("k/%d", i) }
 
-func damageValue(i int) []byte { return fmt.Appendf(nil, "the value of key number %d.", i) }
+// damageValue returns the value of a key. That of key 7 lies in the value log, and the others in tables.
+func damageValue(i int) []byte {
+	if i == 7 {
+		return append([]byte("the value of key number 7."), make([]byte, 32<<10)...)
+	}
+	return fmt.Appendf(nil, "the value of key number %d.", i)
+}
 
 func (d *damageTest) last() *Node { return d.nodes[2] }
 
@@ -64,8 +70,7 @@ func (d *damageTest) restart(what func(dir string)) {
 	d.nodes[2] = joinTest(d.t, d.nodes[0], d.cfg)
 }
 
-// flip changes a bit in the middle of the value of a key, in all files that hold
-// it.
+// flip changes a bit in each of two bytes of the value of a key, in all files that hold it. One wrong byte of a table is corrected.
 func (d *damageTest) flip(dir string, key int) {
 	d.t.Helper()
 	flipped := 0
@@ -86,7 +91,7 @@ func (d *damageTest) flip(dir string, key int) {
 		if err != nil {
 			return err
 		}
-		_, err = f.WriteAt([]byte{b[at+5] ^ 1}, int64(at+5))
+		_, err = f.WriteAt([]byte{b[at+5] ^ 1, b[at+6] ^ 1}, int64(at+5))
 		return errors.Join(err, f.Close())
 	})
 	if err != nil || flipped == 0 {
@@ -106,24 +111,25 @@ func (d *damageTest) held() error {
 	return nil
 }
 
-// A bit that flips while a peer is down is found when it starts: its data is set
-// aside, and it gets everything from the others.
+// A bit that flips while a peer is down is found when it starts. With Badger 4 it stays the voter that it was, and gets the record
+// from the others. With Badger 1.6 its data is set aside, and it gets everything.
 func TestFlippedWhileDown(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"badger4", "badger"} {
 		bubble.Sub(t, engine, func(t *testing.T) {
 			d := newDamageTest(t, engine)
 			was := d.last().mesh.Self.Incarnation
-			d.restart(func(dir string) { d.flip(dir, 7) })
-			if d.last().mesh.Self.Incarnation == was {
-				t.Error("the peer starts as the voter that it was, without its data")
+			d.restart(func(dir string) { d.flip(dir, 8) })
+			keeps := engine == "badger4"
+			if same := d.last().mesh.Self.Incarnation == was; same != keeps {
+				t.Errorf("the peer starts as the voter that it was: %t", same)
 			}
 			d.alike("refilled")
 			if err := d.held(); err != nil {
 				t.Error(err)
 			}
-			if _, err := os.Stat(filepath.Join(d.cfg.Home, bootstrap.DataDir+replica.DamagedSuffix)); err != nil {
-				t.Error(err)
+			if _, err := os.Stat(filepath.Join(d.cfg.Home, bootstrap.DataDir+replica.DamagedSuffix)); (err != nil) != keeps {
+				t.Errorf("the folder that is set aside: %v", err)
 			}
 		})
 	}
@@ -226,6 +232,7 @@ func TestDamageNotHealed(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "FORMAT"), []byte("rubbish"), 0o600); err != nil {
 			t.Fatal(err)
 		}
+		wait.NoError(t, os.Remove(filepath.Join(dir, "SPARE"))) // which has a second copy
 		_, err := Join(t.Context(), listening(t, cfg))
 		if codeOf(err) != string(client.CodeBadHome) {
 			t.Errorf("join: %v", err)
