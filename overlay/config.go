@@ -20,6 +20,7 @@ import (
 	"github.com/chorus-net/chorus/internal/p2p"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/blob"
+	"github.com/chorus-net/chorus/overlay/internal/member/scrub"
 	"github.com/chorus-net/chorus/overlay/internal/work/blocks"
 	"github.com/chorus-net/chorus/overlay/internal/work/stream"
 	"github.com/chorus-net/chorus/store"
@@ -124,6 +125,11 @@ type Config struct {
 	SeatAfter time.Duration
 	// RepairEvery is the pause between two comparisons of a shard's replicas; default 30 s.
 	RepairEvery time.Duration
+	// ScrubEvery is how often the peer reads and checks all its data in the background; default a week, and at least a second.
+	// Negative means never, unless Node.Verify asks for it.
+	ScrubEvery time.Duration
+	// ScrubRate bounds how fast it does so, in bytes a second; default 4 MiB, and at least 1 KiB. Each key counts 256 bytes more.
+	ScrubRate int64
 	// PlainChord makes the peer take part in a second ring as well, of textbook Chord over the same host, so that
 	// Lookups can compare the two. All peers need it. Default: no.
 	PlainChord bool
@@ -219,6 +225,7 @@ func (c Config) withDefaults() Config {
 	if c.RepairEvery == 0 {
 		c.RepairEvery = 30 * time.Second
 	}
+	c.ScrubEvery, c.ScrubRate = cmp.Or(c.ScrubEvery, scrub.DefaultEvery), cmp.Or(c.ScrubRate, scrub.DefaultRate)
 	if c.ReclaimAfter == 0 {
 		c.ReclaimAfter = 10 * time.Minute
 	}
@@ -279,6 +286,10 @@ func (c Config) validate() error {
 		return fmt.Errorf("config SeatAfter: %v is not within 0 and %v", c.SeatAfter, maxSeatAfter)
 	case c.RepairEvery < 0:
 		return fmt.Errorf("config RepairEvery: %v is negative", c.RepairEvery)
+	case c.ScrubEvery > 0 && c.ScrubEvery < time.Second:
+		return fmt.Errorf("config ScrubEvery (--scrub-every): %v is less than a second", c.ScrubEvery)
+	case c.ScrubRate < 1<<10:
+		return fmt.Errorf("config ScrubRate (--scrub-rate): %d bytes a second are too few, the least is 1KiB", c.ScrubRate)
 	case c.ReclaimAfter < 0:
 		return fmt.Errorf("config ReclaimAfter: %v is negative", c.ReclaimAfter)
 	}

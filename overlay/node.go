@@ -29,6 +29,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/member/rollback"
+	"github.com/chorus-net/chorus/overlay/internal/member/scrub"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/calls"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
@@ -68,6 +69,7 @@ type Node struct {
 	access    *access.Access
 	clone     *clone.Guard
 	rollback  *rollback.Guard
+	scrub     *scrub.Scrubber
 	report    *report.Reporter
 	guest     *guest.Guest
 	backup    *backup.Backups
@@ -172,7 +174,7 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	n.mesh.Loop(n.followView)
-	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.clone, n.rollback, n.report, n.tables, n.stream} {
+	for _, part := range []interface{ Start() }{n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.blob, n.job, n.blocks, n.access, n.clone, n.rollback, n.scrub, n.report, n.tables, n.stream} {
 		part.Start()
 	}
 	if err := n.cfg.Serve(n); err != nil {
@@ -262,6 +264,7 @@ func (n *Node) openParts(ctx context.Context, contacts []bootstrap.Contact) (fir
 		return false, err
 	}
 	n.repair.Open()
+	n.scrub.Open()
 	if err := n.placement.Open(); err != nil {
 		return false, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
 	"github.com/chorus-net/chorus/overlay/internal/member/rollback"
+	"github.com/chorus-net/chorus/overlay/internal/member/scrub"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/calls"
 	"github.com/chorus-net/chorus/overlay/internal/serve/control"
@@ -65,12 +66,14 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.clone = clone.New(n.mesh, n.replica, n.ring, n.kv)
 	n.rollback = rollback.New(n.mesh, n.replica, n.kv, cmp.Or(cfg.markEvery, time.Minute))
 	n.report = report.New(n.mesh, n.replica, n.ring, n.repair, n.kv, n.ordered, n.tables, n.placement, n.job, n.access, n.clone, meter)
+	n.scrub = scrub.New(n.mesh, n.replica, n.repair, n.ordered, scrub.Policy{Every: cfg.ScrubEvery, Rate: cfg.ScrubRate})
 	n.guest = guest.New(n.mesh, n.access, n.report)
 	n.leave = leave.New(n.mesh, n.replica, n.ring, n.kv, n.placement, n.job, n.guest, n.repair, n.report)
 	n.backup = backup.New(n.mesh, n.replica, n.repair, n.kv, n.ordered, n.blob, n.report.CountBackup)
 	n.control = control.New(n.calls, n.mesh, n.replica, n.kv, n.ordered, n.blob, n.tables, n.streams, n.job, n.ring, n.access, n.report, n.guest, n.backup, n.leaveAndClose)
 	n.lists = list.New(n.mesh, n.job, n.steps)
 	n.control.Lists, n.report.ProgramTasks = n.lists, n.lists.Stats
+	n.control.Scrubber, n.report.Scrub = n.scrub, n.scrub.Report
 	n.directory = directory.New(n.mesh, n.replica, n.ring, n.kv, n.ordered)
 	n.ipfs = ipfs.New(n.calls, n.mesh)
 	n.stream = stream.New(n.mesh, n.replica, keys, n.tables, n.streamEngine(keys))

@@ -20,7 +20,7 @@ func (n *Node) registry() *rpc.Registry {
 		r.Handle(m, s, n.whenUp(s.Name, h))
 	}
 	for _, part := range []interface{ Register(rpc.Add) }{
-		n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.watch, n.tables, n.job, n.blocks, n.access, n.rollback, n.report, n.backup, n.control,
+		n.replica, n.ring, n.repair, n.kv, n.ordered, n.placement, n.watch, n.tables, n.job, n.blocks, n.access, n.rollback, n.scrub, n.report, n.backup, n.control,
 	} {
 		part.Register(add)
 	}

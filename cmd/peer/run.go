@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,6 +79,8 @@ both up. A second signal ends it at once, which loses no acknowledged write.`,
 	flags.IntVar(&f.config.Weight, "weight", 0, "this peer's share of the keys, in `percent` of an ordinary peer's, up to 800. It overrides peer weight if it differs from the last start; 0 is 100, or the earlier weight")
 	flags.Var((*cli.Size)(&f.config.Quota), "quota", "limit for keys and values in `bytes`, such as 10GiB; 0 is none")
 	flags.Var((*cli.Size)(&f.config.Scratch), "scratch", "limit for intermediate data of MapReduce and SQL in `bytes`, such as 10GiB; 0 is 64GiB")
+	flags.DurationVar(&f.config.ScrubEvery, "scrub-every", 7*24*time.Hour, "how often the peer reads and checks all its data in the background, such as 30d; 0 is never")
+	flags.Var((*cli.Size)(&f.config.ScrubRate), "scrub-rate", "limit for that in `bytes` a second, such as 20MiB; 0 is 4MiB")
 	flags.Var((*cli.Size)(&f.memory), "memory", "memory in `bytes` that the process tries to stay within, such as 256MiB; 0 is no target")
 	flags.Var((*cli.Size)(&f.config.MaxMemory), "max-memory", "limit for the memory of connections in `bytes`, 16MiB or more; 0 is an eighth of the machine's or container's memory")
 	flags.IntVar(&f.config.MaxFiles, "max-files", 0, "limit for the file descriptors of connections, 48 or more; 0 is half of the process's limit")
@@ -102,6 +105,7 @@ func (f *runFlags) complete(c *cli.Console) error {
 	}
 	f.config.Programs = programs
 	f.config.Home = c.Home
+	f.config.ScrubEvery = cmp.Or(f.config.ScrubEvery, -1)
 	f.config.Has, f.config.Labels = strings.Join(f.has, ","), strings.Join(f.labels, ",")
 	f.config.Engine = f.engine.Value
 	f.config.Profile = f.profile.Value

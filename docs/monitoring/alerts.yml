@@ -126,6 +126,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps deleted keys for {{ $value }} peers that are away"
           fix: "peer status names them: start them, or peer forget"
+      - alert: ChorusDiskDamaged
+        expr: sum without (kind) (increase(chorus_disk_damage_total[1d])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damage on its disk within the last day"
+          fix: "peer verify, to find more; check the disk (smartctl -a, dmesg) and the memory"
+      - alert: ChorusDamageNotRepaired
+        expr: chorus_scrub_unrepaired_values > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} damaged values of {{ $labels.instance }} have not been replaced by good copies"
+          fix: "start the peers that are down; peer verify names the values. Remove no data folder"
+      - alert: ChorusScrubOverdue
+        expr: chorus_scrub_age_seconds > 2 * chorus_scrub_period_seconds and chorus_scrub_period_seconds > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not read all its data for {{ $value | humanizeDuration }}"
+          fix: "peer verify; a higher peer run --scrub-rate"
       - alert: ChorusDiskSlow
         expr: histogram_quantile(0.99, rate(chorus_stage_seconds_bucket{stage="disk.sync"}[10m])) > 0.25
         for: 15m

@@ -124,6 +124,9 @@ var (
 	MethodCtlWeight    = row(210, "weight", rpc.RoleControl, small, plainLimit, repeatable, GuestRefuses)
 	MethodCtlSetWeight = row(211, "setweight", rpc.RoleControl, small, plainLimit, once, GuestRefuses)
 
+	// Damage on disks.
+	MethodCtlVerify = row(235, "verify", rpc.RoleControl, large, plainLimit, once, GuestRefuses) // have peers read all their data, and tell how far they are
+
 	// Backups.
 	MethodCtlBackup         = row(160, "backup", rpc.RoleControl, small, plainLimit, once, GuestRefuses)            // begin a backup
 	MethodCtlBackupPage     = row(161, "backuppage", rpc.RoleControl, small, plainLimit, once, GuestRefuses)        // records of a shard

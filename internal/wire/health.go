@@ -33,6 +33,7 @@ type PeerReport struct {
 	Shards  []ShardReport     // shards with a problem, at most MaxShardReports of them
 	Unwell  int               // the number of all shards with a problem
 	Has     compute.Resources // for tasks; empty from a release that knows no resources
+	Scrub   *ScrubReport      // nil from a release that does not scrub
 
 	// Examined says that the peer has filled in the fields below. Earlier releases do not.
 	Examined bool
@@ -102,7 +103,7 @@ func AppendPeerReport(b []byte, r *PeerReport) []byte {
 	m := &pb.PeerReport{
 		Version: r.Version, Uptime: uint64(r.Uptime.Milliseconds()), Keys: uint64(r.Keys), Lacking: uint64(r.Lacking),
 		Bytes: uint64(r.Bytes), Quota: uint64(r.Quota), Free: uint64(max(r.Free, 0)), FreeKnown: r.Free >= 0,
-		Has: string(r.Has), Unwell: uint32(r.Unwell), Examined: r.Examined, Full: r.Full, Problems: encodeFindings(r.Problems),
+		Scrub: encodeScrub(r.Scrub), Has: string(r.Has), Unwell: uint32(r.Unwell), Examined: r.Examined, Full: r.Full, Problems: encodeFindings(r.Problems),
 	}
 	for _, l := range r.Logs {
 		m.Logs = append(m.Logs, &pb.LogReport{Shard: uint32(l.Shard), State: uint32(l.State), Index: l.Index, Namespaces: l.Namespaces})
@@ -130,7 +131,7 @@ func ParsePeerReport(b []byte) (PeerReport, error) {
 		return PeerReport{}, malformed("peer report", fmt.Errorf("version of %d bytes, %d banks, %d shards, count of %d", len(m.Version), len(m.Seats), len(m.Shards), most))
 	}
 	r := PeerReport{
-		Has:     compute.Resources(strings.Clone(m.Has)),
+		Has: compute.Resources(strings.Clone(m.Has)), Scrub: decodeScrub(m.Scrub),
 		Version: string([]byte(m.Version)), Uptime: time.Duration(m.Uptime) * time.Millisecond, Keys: int(m.Keys), Lacking: int(m.Lacking),
 		Bytes: int64(m.Bytes), Quota: int64(m.Quota), Free: int64(m.Free), Unwell: int(m.Unwell), Examined: m.Examined, Full: m.Full,
 	}

@@ -49,6 +49,8 @@ const (
 	MethodFindings rpc.Method = 39 // what a peer finds wrong with itself, for the doctor of another
 	MethodRunLog   rpc.Method = 51 // which tasks a peer ran lately, for people
 
+	MethodVerify rpc.Method = 98 // read all data now, and tell how far that is
+
 	MethodSample rpc.Method = 48 // how long the voters of some keys take to answer a peer
 
 	MethodBlocks     rpc.Method = 35 // ranges of blocks that tasks hand on

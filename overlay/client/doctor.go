@@ -18,7 +18,7 @@ const (
 
 // Check is one thing that the doctor looked at.
 type Check struct {
-	// Name is peers, reach, clock, disk, ring, keys, ordered, tables, streams, ports, history, zones, hosts, shards, pass, voters, inviter, names, panics
+	// Name is peers, reach, clock, disk, scrub, ring, keys, ordered, tables, streams, ports, history, zones, hosts, shards, pass, voters, inviter, names, panics
 	// or limits, and of a guest role, too. Checks of speed are sync, link, answers, relay, hotkey, memory, load, tasks and release;
 	// speed stands for them if the peers are alike.
 	Name   string     `json:"name"`

@@ -38,6 +38,8 @@ type PeerReport struct {
 	Bytes   int64   `json:"bytes"`           // of keys and values, as the quota counts them
 	Quota   int64   `json:"quota,omitempty"` // 0: none
 	Free    int64   `json:"free"`            // bytes left on its disk; -1: keys are in memory, or the system does not tell
+
+	Scrub *Scrub `json:"scrub,omitempty"` // nil from a release that does not scrub
 }
 
 // Zone is a group of peers that may fail together: a host, a rack or a site. Each peer names its own (peer run --zone). An open

@@ -136,6 +136,7 @@ func (c *committer) current(r *request) (change, error) {
 	}
 	if ch = c.reader.change; ch.lost {
 		c.s.damage.Add(1)
+		c.s.replaced.Add(1)
 	}
 	ch.now = ch.old
 	return ch, nil

@@ -38,6 +38,7 @@ type Store struct {
 	harm        atomic.Value   // see Harm
 	spare       spare          // belongs to the committer
 	checkSpare  atomic.Bool    // the committer is to compare the second copy with the engine
+	replaced    atomic.Int64   // see Replaced
 	stopped     chan struct{}  // closed when the committer has ended
 	learning    sync.WaitGroup // of the goroutines that run learn
 

@@ -40,9 +40,10 @@ type PeerReport struct {
 	Examined bool         `protobuf:"varint,12,opt,name=examined,proto3" json:"examined,omitempty"`
 	Logs     []*LogReport `protobuf:"bytes,13,rep,name=logs,proto3" json:"logs,omitempty"`
 	// What keeps calls from working at the peer, such as a full disk or a damaged table.
-	Problems      []*Finding `protobuf:"bytes,14,rep,name=problems,proto3" json:"problems,omitempty"`
-	Full          bool       `protobuf:"varint,15,opt,name=full,proto3" json:"full,omitempty"` // it refuses new keys
-	Has           string     `protobuf:"bytes,20,opt,name=has,proto3" json:"has,omitempty"`    // for tasks, as compute.Resources
+	Problems      []*Finding   `protobuf:"bytes,14,rep,name=problems,proto3" json:"problems,omitempty"`
+	Full          bool         `protobuf:"varint,15,opt,name=full,proto3" json:"full,omitempty"`  // it refuses new keys
+	Has           string       `protobuf:"bytes,20,opt,name=has,proto3" json:"has,omitempty"`     // for tasks, as compute.Resources
+	Scrub         *ScrubReport `protobuf:"bytes,30,opt,name=scrub,proto3" json:"scrub,omitempty"` // earlier releases have none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -189,6 +190,131 @@ func (x *PeerReport) GetHas() string {
 	return ""
 }
 
+func (x *PeerReport) GetScrub() *ScrubReport {
+	if x != nil {
+		return x.Scrub
+	}
+	return nil
+}
+
+// ScrubReport says when a peer last read all its data, and how much damage its disk has had. Times are in milliseconds since
+// 1970, and 0 means never.
+type ScrubReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Every         int64                  `protobuf:"varint,1,opt,name=every,proto3" json:"every,omitempty"` // milliseconds; 0: only when it is asked to
+	Began         int64                  `protobuf:"varint,2,opt,name=began,proto3" json:"began,omitempty"`
+	Ended         int64                  `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	Reading       bool                   `protobuf:"varint,4,opt,name=reading,proto3" json:"reading,omitempty"`
+	Bytes         int64                  `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`           // that the scrub under way has read
+	Unrepaired    int64                  `protobuf:"varint,6,opt,name=unrepaired,proto3" json:"unrepaired,omitempty"` // values
+	Damaged       int64                  `protobuf:"varint,7,opt,name=damaged,proto3" json:"damaged,omitempty"`       // values, in the life of the disk
+	Corrected     int64                  `protobuf:"varint,8,opt,name=corrected,proto3" json:"corrected,omitempty"`   // places in files
+	Lost          int64                  `protobuf:"varint,9,opt,name=lost,proto3" json:"lost,omitempty"`             // places in files
+	LastDamage    int64                  `protobuf:"varint,10,opt,name=last_damage,json=lastDamage,proto3" json:"last_damage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubReport) Reset() {
+	*x = ScrubReport{}
+	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubReport) ProtoMessage() {}
+
+func (x *ScrubReport) ProtoReflect() protoreflect.Message {
+	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubReport.ProtoReflect.Descriptor instead.
+func (*ScrubReport) Descriptor() ([]byte, []int) {
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ScrubReport) GetEvery() int64 {
+	if x != nil {
+		return x.Every
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetBegan() int64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetEnded() int64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetReading() bool {
+	if x != nil {
+		return x.Reading
+	}
+	return false
+}
+
+func (x *ScrubReport) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetUnrepaired() int64 {
+	if x != nil {
+		return x.Unrepaired
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetDamaged() int64 {
+	if x != nil {
+		return x.Damaged
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetCorrected() int64 {
+	if x != nil {
+		return x.Corrected
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetLost() int64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+func (x *ScrubReport) GetLastDamage() int64 {
+	if x != nil {
+		return x.LastDamage
+	}
+	return 0
+}
+
 // LogReport is how the log of an ordered shard is at one of its members.
 type LogReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -202,7 +328,7 @@ type LogReport struct {
 
 func (x *LogReport) Reset() {
 	*x = LogReport{}
-	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	mi := &file_chorus_v1_health_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -214,7 +340,7 @@ func (x *LogReport) String() string {
 func (*LogReport) ProtoMessage() {}
 
 func (x *LogReport) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[1]
+	mi := &file_chorus_v1_health_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -227,7 +353,7 @@ func (x *LogReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogReport.ProtoReflect.Descriptor instead.
 func (*LogReport) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{1}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *LogReport) GetShard() uint32 {
@@ -269,7 +395,7 @@ type Seats struct {
 
 func (x *Seats) Reset() {
 	*x = Seats{}
-	mi := &file_chorus_v1_health_proto_msgTypes[2]
+	mi := &file_chorus_v1_health_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -281,7 +407,7 @@ func (x *Seats) String() string {
 func (*Seats) ProtoMessage() {}
 
 func (x *Seats) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[2]
+	mi := &file_chorus_v1_health_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -294,7 +420,7 @@ func (x *Seats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Seats.ProtoReflect.Descriptor instead.
 func (*Seats) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{2}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Seats) GetBank() uint32 {
@@ -327,7 +453,7 @@ type ShardReport struct {
 
 func (x *ShardReport) Reset() {
 	*x = ShardReport{}
-	mi := &file_chorus_v1_health_proto_msgTypes[3]
+	mi := &file_chorus_v1_health_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -339,7 +465,7 @@ func (x *ShardReport) String() string {
 func (*ShardReport) ProtoMessage() {}
 
 func (x *ShardReport) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[3]
+	mi := &file_chorus_v1_health_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -352,7 +478,7 @@ func (x *ShardReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardReport.ProtoReflect.Descriptor instead.
 func (*ShardReport) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{3}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ShardReport) GetShard() uint32 {
@@ -415,7 +541,7 @@ type TimesRequest struct {
 
 func (x *TimesRequest) Reset() {
 	*x = TimesRequest{}
-	mi := &file_chorus_v1_health_proto_msgTypes[4]
+	mi := &file_chorus_v1_health_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +553,7 @@ func (x *TimesRequest) String() string {
 func (*TimesRequest) ProtoMessage() {}
 
 func (x *TimesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[4]
+	mi := &file_chorus_v1_health_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +566,7 @@ func (x *TimesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimesRequest.ProtoReflect.Descriptor instead.
 func (*TimesRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{4}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TimesRequest) GetSamples() uint64 {
@@ -460,7 +586,7 @@ type PeerTimes struct {
 
 func (x *PeerTimes) Reset() {
 	*x = PeerTimes{}
-	mi := &file_chorus_v1_health_proto_msgTypes[5]
+	mi := &file_chorus_v1_health_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +598,7 @@ func (x *PeerTimes) String() string {
 func (*PeerTimes) ProtoMessage() {}
 
 func (x *PeerTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[5]
+	mi := &file_chorus_v1_health_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +611,7 @@ func (x *PeerTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerTimes.ProtoReflect.Descriptor instead.
 func (*PeerTimes) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{5}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PeerTimes) GetStages() []*StageTimes {
@@ -513,7 +639,7 @@ type StageTimes struct {
 
 func (x *StageTimes) Reset() {
 	*x = StageTimes{}
-	mi := &file_chorus_v1_health_proto_msgTypes[6]
+	mi := &file_chorus_v1_health_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -525,7 +651,7 @@ func (x *StageTimes) String() string {
 func (*StageTimes) ProtoMessage() {}
 
 func (x *StageTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[6]
+	mi := &file_chorus_v1_health_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -538,7 +664,7 @@ func (x *StageTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageTimes.ProtoReflect.Descriptor instead.
 func (*StageTimes) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{6}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StageTimes) GetStage() string {
@@ -616,7 +742,7 @@ type Findings struct {
 
 func (x *Findings) Reset() {
 	*x = Findings{}
-	mi := &file_chorus_v1_health_proto_msgTypes[7]
+	mi := &file_chorus_v1_health_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +754,7 @@ func (x *Findings) String() string {
 func (*Findings) ProtoMessage() {}
 
 func (x *Findings) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[7]
+	mi := &file_chorus_v1_health_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +767,7 @@ func (x *Findings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Findings.ProtoReflect.Descriptor instead.
 func (*Findings) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{7}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Findings) GetFindings() []*Finding {
@@ -677,7 +803,7 @@ type Layout struct {
 
 func (x *Layout) Reset() {
 	*x = Layout{}
-	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	mi := &file_chorus_v1_health_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +815,7 @@ func (x *Layout) String() string {
 func (*Layout) ProtoMessage() {}
 
 func (x *Layout) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[8]
+	mi := &file_chorus_v1_health_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +828,7 @@ func (x *Layout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Layout.ProtoReflect.Descriptor instead.
 func (*Layout) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{8}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Layout) GetRuns() []*ShardRun {
@@ -740,7 +866,7 @@ type ShardRun struct {
 
 func (x *ShardRun) Reset() {
 	*x = ShardRun{}
-	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	mi := &file_chorus_v1_health_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +878,7 @@ func (x *ShardRun) String() string {
 func (*ShardRun) ProtoMessage() {}
 
 func (x *ShardRun) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[9]
+	mi := &file_chorus_v1_health_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +891,7 @@ func (x *ShardRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardRun.ProtoReflect.Descriptor instead.
 func (*ShardRun) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{9}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ShardRun) GetFirst() uint32 {
@@ -819,7 +945,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_chorus_v1_health_proto_msgTypes[10]
+	mi := &file_chorus_v1_health_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +957,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[10]
+	mi := &file_chorus_v1_health_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +970,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{10}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Link) GetPeer() []byte {
@@ -914,7 +1040,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_chorus_v1_health_proto_msgTypes[11]
+	mi := &file_chorus_v1_health_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1052,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[11]
+	mi := &file_chorus_v1_health_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1065,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{11}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Finding) GetCheck() string {
@@ -1016,7 +1142,7 @@ type SampleRequest struct {
 
 func (x *SampleRequest) Reset() {
 	*x = SampleRequest{}
-	mi := &file_chorus_v1_health_proto_msgTypes[12]
+	mi := &file_chorus_v1_health_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1154,7 @@ func (x *SampleRequest) String() string {
 func (*SampleRequest) ProtoMessage() {}
 
 func (x *SampleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[12]
+	mi := &file_chorus_v1_health_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1167,7 @@ func (x *SampleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleRequest.ProtoReflect.Descriptor instead.
 func (*SampleRequest) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{12}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SampleRequest) GetKeys() uint32 {
@@ -1068,7 +1194,7 @@ type Samples struct {
 
 func (x *Samples) Reset() {
 	*x = Samples{}
-	mi := &file_chorus_v1_health_proto_msgTypes[13]
+	mi := &file_chorus_v1_health_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1206,7 @@ func (x *Samples) String() string {
 func (*Samples) ProtoMessage() {}
 
 func (x *Samples) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[13]
+	mi := &file_chorus_v1_health_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1219,7 @@ func (x *Samples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Samples.ProtoReflect.Descriptor instead.
 func (*Samples) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{13}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Samples) GetSamples() []*Sample {
@@ -1112,7 +1238,7 @@ type Sample struct {
 
 func (x *Sample) Reset() {
 	*x = Sample{}
-	mi := &file_chorus_v1_health_proto_msgTypes[14]
+	mi := &file_chorus_v1_health_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1250,7 @@ func (x *Sample) String() string {
 func (*Sample) ProtoMessage() {}
 
 func (x *Sample) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[14]
+	mi := &file_chorus_v1_health_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1263,7 @@ func (x *Sample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sample.ProtoReflect.Descriptor instead.
 func (*Sample) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{14}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Sample) GetAnswers() []*SampleAnswer {
@@ -1160,7 +1286,7 @@ type SampleAnswer struct {
 
 func (x *SampleAnswer) Reset() {
 	*x = SampleAnswer{}
-	mi := &file_chorus_v1_health_proto_msgTypes[15]
+	mi := &file_chorus_v1_health_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1298,7 @@ func (x *SampleAnswer) String() string {
 func (*SampleAnswer) ProtoMessage() {}
 
 func (x *SampleAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chorus_v1_health_proto_msgTypes[15]
+	mi := &file_chorus_v1_health_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1311,7 @@ func (x *SampleAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SampleAnswer.ProtoReflect.Descriptor instead.
 func (*SampleAnswer) Descriptor() ([]byte, []int) {
-	return file_chorus_v1_health_proto_rawDescGZIP(), []int{15}
+	return file_chorus_v1_health_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SampleAnswer) GetPeer() []byte {
@@ -1220,7 +1346,7 @@ var File_chorus_v1_health_proto protoreflect.FileDescriptor
 
 const file_chorus_v1_health_proto_rawDesc = "" +
 	"\n" +
-	"\x16chorus/v1/health.proto\x12\tchorus.v1\"\xd7\x03\n" +
+	"\x16chorus/v1/health.proto\x12\tchorus.v1\"\x85\x04\n" +
 	"\n" +
 	"PeerReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
@@ -1240,7 +1366,23 @@ const file_chorus_v1_health_proto_rawDesc = "" +
 	"\x04logs\x18\r \x03(\v2\x14.chorus.v1.LogReportR\x04logs\x12.\n" +
 	"\bproblems\x18\x0e \x03(\v2\x12.chorus.v1.FindingR\bproblems\x12\x12\n" +
 	"\x04full\x18\x0f \x01(\bR\x04full\x12\x10\n" +
-	"\x03has\x18\x14 \x01(\tR\x03has\"m\n" +
+	"\x03has\x18\x14 \x01(\tR\x03has\x12,\n" +
+	"\x05scrub\x18\x1e \x01(\v2\x16.chorus.v1.ScrubReportR\x05scrub\"\x8c\x02\n" +
+	"\vScrubReport\x12\x14\n" +
+	"\x05every\x18\x01 \x01(\x03R\x05every\x12\x14\n" +
+	"\x05began\x18\x02 \x01(\x03R\x05began\x12\x14\n" +
+	"\x05ended\x18\x03 \x01(\x03R\x05ended\x12\x18\n" +
+	"\areading\x18\x04 \x01(\bR\areading\x12\x14\n" +
+	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x1e\n" +
+	"\n" +
+	"unrepaired\x18\x06 \x01(\x03R\n" +
+	"unrepaired\x12\x18\n" +
+	"\adamaged\x18\a \x01(\x03R\adamaged\x12\x1c\n" +
+	"\tcorrected\x18\b \x01(\x03R\tcorrected\x12\x12\n" +
+	"\x04lost\x18\t \x01(\x03R\x04lost\x12\x1f\n" +
+	"\vlast_damage\x18\n" +
+	" \x01(\x03R\n" +
+	"lastDamage\"m\n" +
 	"\tLogReport\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\rR\x05state\x12\x14\n" +
@@ -1334,42 +1476,44 @@ func file_chorus_v1_health_proto_rawDescGZIP() []byte {
 	return file_chorus_v1_health_proto_rawDescData
 }
 
-var file_chorus_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_chorus_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_chorus_v1_health_proto_goTypes = []any{
 	(*PeerReport)(nil),    // 0: chorus.v1.PeerReport
-	(*LogReport)(nil),     // 1: chorus.v1.LogReport
-	(*Seats)(nil),         // 2: chorus.v1.Seats
-	(*ShardReport)(nil),   // 3: chorus.v1.ShardReport
-	(*TimesRequest)(nil),  // 4: chorus.v1.TimesRequest
-	(*PeerTimes)(nil),     // 5: chorus.v1.PeerTimes
-	(*StageTimes)(nil),    // 6: chorus.v1.StageTimes
-	(*Findings)(nil),      // 7: chorus.v1.Findings
-	(*Layout)(nil),        // 8: chorus.v1.Layout
-	(*ShardRun)(nil),      // 9: chorus.v1.ShardRun
-	(*Link)(nil),          // 10: chorus.v1.Link
-	(*Finding)(nil),       // 11: chorus.v1.Finding
-	(*SampleRequest)(nil), // 12: chorus.v1.SampleRequest
-	(*Samples)(nil),       // 13: chorus.v1.Samples
-	(*Sample)(nil),        // 14: chorus.v1.Sample
-	(*SampleAnswer)(nil),  // 15: chorus.v1.SampleAnswer
+	(*ScrubReport)(nil),   // 1: chorus.v1.ScrubReport
+	(*LogReport)(nil),     // 2: chorus.v1.LogReport
+	(*Seats)(nil),         // 3: chorus.v1.Seats
+	(*ShardReport)(nil),   // 4: chorus.v1.ShardReport
+	(*TimesRequest)(nil),  // 5: chorus.v1.TimesRequest
+	(*PeerTimes)(nil),     // 6: chorus.v1.PeerTimes
+	(*StageTimes)(nil),    // 7: chorus.v1.StageTimes
+	(*Findings)(nil),      // 8: chorus.v1.Findings
+	(*Layout)(nil),        // 9: chorus.v1.Layout
+	(*ShardRun)(nil),      // 10: chorus.v1.ShardRun
+	(*Link)(nil),          // 11: chorus.v1.Link
+	(*Finding)(nil),       // 12: chorus.v1.Finding
+	(*SampleRequest)(nil), // 13: chorus.v1.SampleRequest
+	(*Samples)(nil),       // 14: chorus.v1.Samples
+	(*Sample)(nil),        // 15: chorus.v1.Sample
+	(*SampleAnswer)(nil),  // 16: chorus.v1.SampleAnswer
 }
 var file_chorus_v1_health_proto_depIdxs = []int32{
-	2,  // 0: chorus.v1.PeerReport.seats:type_name -> chorus.v1.Seats
-	3,  // 1: chorus.v1.PeerReport.shards:type_name -> chorus.v1.ShardReport
-	1,  // 2: chorus.v1.PeerReport.logs:type_name -> chorus.v1.LogReport
-	11, // 3: chorus.v1.PeerReport.problems:type_name -> chorus.v1.Finding
-	6,  // 4: chorus.v1.PeerTimes.stages:type_name -> chorus.v1.StageTimes
-	11, // 5: chorus.v1.Findings.findings:type_name -> chorus.v1.Finding
-	10, // 6: chorus.v1.Findings.links:type_name -> chorus.v1.Link
-	8,  // 7: chorus.v1.Findings.layout:type_name -> chorus.v1.Layout
-	9,  // 8: chorus.v1.Layout.runs:type_name -> chorus.v1.ShardRun
-	14, // 9: chorus.v1.Samples.samples:type_name -> chorus.v1.Sample
-	15, // 10: chorus.v1.Sample.answers:type_name -> chorus.v1.SampleAnswer
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	3,  // 0: chorus.v1.PeerReport.seats:type_name -> chorus.v1.Seats
+	4,  // 1: chorus.v1.PeerReport.shards:type_name -> chorus.v1.ShardReport
+	2,  // 2: chorus.v1.PeerReport.logs:type_name -> chorus.v1.LogReport
+	12, // 3: chorus.v1.PeerReport.problems:type_name -> chorus.v1.Finding
+	1,  // 4: chorus.v1.PeerReport.scrub:type_name -> chorus.v1.ScrubReport
+	7,  // 5: chorus.v1.PeerTimes.stages:type_name -> chorus.v1.StageTimes
+	12, // 6: chorus.v1.Findings.findings:type_name -> chorus.v1.Finding
+	11, // 7: chorus.v1.Findings.links:type_name -> chorus.v1.Link
+	9,  // 8: chorus.v1.Findings.layout:type_name -> chorus.v1.Layout
+	10, // 9: chorus.v1.Layout.runs:type_name -> chorus.v1.ShardRun
+	15, // 10: chorus.v1.Samples.samples:type_name -> chorus.v1.Sample
+	16, // 11: chorus.v1.Sample.answers:type_name -> chorus.v1.SampleAnswer
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_chorus_v1_health_proto_init() }
@@ -1383,7 +1527,7 @@ func file_chorus_v1_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chorus_v1_health_proto_rawDesc), len(file_chorus_v1_health_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

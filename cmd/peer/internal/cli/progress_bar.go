@@ -31,12 +31,17 @@ func (c *Console) NewBar(what string, of int64) *ProgressBar {
 
 // Write implements io.Writer. It only counts p.
 func (b *ProgressBar) Write(p []byte) (int, error) {
-	b.done += int64(len(p))
+	b.Set(b.done+int64(len(p)), b.of)
+	return len(p), nil
+}
+
+// Set says how many bytes are done, and of how many.
+func (b *ProgressBar) Set(done, of int64) {
+	b.done, b.of = done, of
 	if now := time.Now(); now.Sub(b.shown) >= barInterval {
 		b.shown = now
 		b.c.Progress("%s", b.line(now))
 	}
-	return len(p), nil
 }
 
 // line returns the text of the bar: the part that is done, the rate and, if the size is known, the time

@@ -85,6 +85,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	places.inBank = rp.namespacesOfBanks(ctx, places.runs)
 	checks = append(checks, rp.adviseZones(ctx, places, places.checks(health.Moving > 0))...)
 	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
+	checks = append(checks, checkScrubs(survey.peers, rp.mesh.DisplayName, time.Now())...)
 	speed := rp.compareSpeed(lines, visits)
 	if len(speed) == 0 {
 		told := 1
@@ -106,7 +107,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", "programs", "datasets",
 	KindKeys, KindOrdered, KindTables, KindStreams, movesCheck,
-	"ports", "history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
+	scrubCheck, "ports", "history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 
 // sortChecks puts failures first, then warnings, and then what is well. Among these the causes come first.

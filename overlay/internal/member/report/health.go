@@ -29,6 +29,7 @@ const (
 func (rp *Reporter) report(ctx context.Context) wire.PeerReport {
 	r := wire.PeerReport{
 		Version: Version(), Uptime: time.Since(rp.mesh.Started), Bytes: rp.replica.Disk.Totals().Bytes, Quota: rp.replica.Policy.Quota, Free: -1,
+		Scrub: rp.ownScrub(),
 	}
 	if rp.job != nil {
 		r.Has = rp.job.Has()
@@ -206,7 +207,7 @@ func (rp *Reporter) healthOf(s Survey) []client.PeerHealth {
 		if r := p.report; r != nil {
 			has := resourcesOf(r.Has, "")
 			row.PeerReport = &client.PeerReport{
-				Has: has.Has, Labels: has.Labels,
+				Has: has.Has, Labels: has.Labels, Scrub: scrubOf(r.Scrub),
 				Version: r.Version, UptimeS: r.Uptime.Seconds(), Keys: r.Keys, Lacking: r.Lacking, Bytes: r.Bytes, Quota: r.Quota, Free: r.Free,
 			}
 		}

@@ -27,7 +27,7 @@ import (
 // Metrics implements Node.Metrics.
 func (rp *Reporter) Metrics() http.Handler {
 	own := prometheus.NewRegistry()
-	own.MustRegister(figureCollector{rp}, timeCollector{rp}, stateCollector{rp}, datasetCollector{rp}, zoneCollector{rp}, resourceCollector{rp})
+	own.MustRegister(figureCollector{rp}, timeCollector{rp}, stateCollector{rp}, datasetCollector{rp}, zoneCollector{rp}, resourceCollector{rp}, scrubCollector{rp})
 	own.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	sources := prometheus.Gatherers{own}
 	if rp.Meter != nil {

@@ -35,6 +35,7 @@ func describedMetrics(t *testing.T) map[string][]string {
 		zoneCollector{}.Describe(described)
 		datasetCollector{}.Describe(described)
 		resourceCollector{}.Describe(described)
+		scrubCollector{}.Describe(described)
 		meter.registry.Describe(described)
 	}()
 	parts := regexp.MustCompile(`fqName: "(\w+)".* constLabels: {(.*)}, variableLabels: {(.*)}}`)

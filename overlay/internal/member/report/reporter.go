@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/chorus-net/chorus/internal/program"
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/kv"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 	"github.com/chorus-net/chorus/overlay/internal/data/placement"
@@ -44,6 +45,8 @@ type Reporter struct {
 	Datasets func() Datasets
 	// Programs returns why programs that this peer allows cannot run. It may be nil.
 	Programs func() []program.Problem
+	// Scrub returns when this peer last read its data, and how much damage its disk has had. It may be nil.
+	Scrub func() *wire.ScrubReport
 	// ProgramTasks counts the tasks of programs. It may be nil.
 	ProgramTasks func() list.Stats
 

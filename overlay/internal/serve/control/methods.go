@@ -63,6 +63,9 @@ func (d *Handlers) methods() []method {
 			why := s.Waiting(ctx)
 			return client.Readiness{Ready: why == "", Why: why}, nil
 		}))),
+		answers(d, wire.MethodCtlVerify, forward(func(ctx context.Context, in wire.ControlVerify) (any, error) {
+			return s.Scrubber.Verify(ctx, in, s.report.Away)
+		})),
 		answers(d, wire.MethodCtlWeight, forward(noInput(s.ring.ReportWeight))),
 		answers(d, wire.MethodCtlSetWeight, forward(s.ring.SetWeight)),
 

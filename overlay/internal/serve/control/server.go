@@ -14,6 +14,7 @@ import (
 	"github.com/chorus-net/chorus/overlay/internal/member/backup"
 	"github.com/chorus-net/chorus/overlay/internal/member/report"
 	"github.com/chorus-net/chorus/overlay/internal/member/ring"
+	"github.com/chorus-net/chorus/overlay/internal/member/scrub"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/overlay/internal/serve/guest"
 	"github.com/chorus-net/chorus/overlay/internal/work/job"
@@ -42,7 +43,8 @@ type Server struct {
 	localOnce sync.Once
 	local     *localConn
 
-	Lists *list.Lists // runs lists; it must be set before the first call
+	Lists    *list.Lists     // runs lists; it must be set before the first call
+	Scrubber *scrub.Scrubber // likewise
 	// Waiting returns what the peer waits for before it is ready, or "".
 	Waiting func(context.Context) string
 

@@ -41,6 +41,16 @@ function stateOf(p) {
   return [make('span', { class: 'state ' + (good ? 'good' : p.state === 'leaving' || p.state === 'suspect' ? 'warn' : 'bad') }, p.state), more && make('small', {}, more)];
 }
 
+// scrubOf says when a peer last read all its data, and how much damage its disk has had.
+function scrubOf(p) {
+  const s = p.scrub;
+  if (!s) return '';
+  const harm = s.damaged + s.corrected + s.lost, more = [s.reading && `reading, ${Math.min(99, Math.floor(100 * (s.bytes || 0) / (p.bytes || 1)))}%`, !s.every_s && 'off'].filter(Boolean).join(', ');
+  const title = `${count(s.damaged)} damaged values; places in files: ${count(s.corrected)} corrected, ${count(s.lost)} lost`;
+  return [s.ended ? when(s.ended) : faint('none yet'), more && [' ', faint(`(${more})`)],
+    harm > 0 && [' ', make('span', { title }, badge(s.unrepaired ? `${count(s.unrepaired)} of ${count(harm)} faults not repaired` : `${count(harm)} ${harm === 1 ? 'fault' : 'faults'}`, s.unrepaired ? 'bad' : 'warn'))]];
+}
+
 // showPeers shows the peers by zone. busy has those that are being killed or started.
 function showPeers(data, checkup, busy) {
   const isUp = p => !['stopped', 'gone', 'silent'].includes(p.state);
@@ -49,11 +59,11 @@ function showPeers(data, checkup, busy) {
     return [[make('span', { title: p.id }, nameOf(p)), p.server && [' ', badge('server', 'info')], p.newcomer && [' ', badge('newcomer', 'warn')]], stateOf(p),
       [make('span', { class: 'share', style: `width: ${Math.round(48 * Math.min(1, p.owns * data.peers.length / 2))}px` }), (100 * p.owns).toFixed(1) + '%'],
       told && count(p.keys), told && make('span', { class: p.lacking ? 'warn' : undefined }, count(p.lacking)),
-      told && (p.quota ? `${bytes(p.bytes)} of ${bytes(p.quota)}` : bytes(p.bytes)) + (p.free >= 0 ? `, ${bytes(p.free)} free` : ''),
+      told && (p.quota ? `${bytes(p.bytes)} of ${bytes(p.quota)}` : bytes(p.bytes)) + (p.free >= 0 ? `, ${bytes(p.free)} free` : ''), told && scrubOf(p),
       (way === 'self' ? 'this peer' : way) + (way && p.rtt_us ? ', ' + millis(p.rtt_us / 1000) : ''), isUp(p) && slowest(p, checkup), tasksOf(p, Date.parse(data.at)),
       make('button', { type: 'button', 'aria-disabled': busy.has(p.id) && 'true', 'data-focus': p.id, 'data-do': verb.toLowerCase(), 'aria-label': `${verb} ${nameOf(p)}` }, verb)];
   };
-  const columns = ['Peer', 'State', '#Share of ring', '#Keys', '#Lack copies', 'Space', 'Connection', 'Slowest stage', 'Tasks', ...data.switch ? ['Try'] : []];
+  const columns = ['Peer', 'State', '#Share of ring', '#Keys', '#Lack copies', 'Space', 'Last scrub', 'Connection', 'Slowest stage', 'Tasks', ...data.switch ? ['Try'] : []];
   const zones = [...new Set(data.peers.map(p => p.zone || ''))].sort(), all = table(columns, []);
   all.lastChild.replaceWith(...zones.map(zone => {
     const own = data.peers.filter(p => (p.zone || '') === zone), body = table(columns, own.map(cells)).lastChild;

@@ -1,0 +1,118 @@
+package overlay
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chorus-net/chorus/bootstrap"
+	"github.com/chorus-net/chorus/internal/dev/wait"
+	"github.com/chorus-net/chorus/overlay/client"
+)
+
+// markedValue returns a value that lies in a value log, where flipMarked finds it.
+func markedValue(key string) []byte { return append([]byte("<"+key+">"), make([]byte, 40<<10)...) }
+
+// flipMarked flips a bit of each copy of a markedValue in the value logs of a data folder.
+func flipMarked(t *testing.T, data, key string) {
+	t.Helper()
+	flipped := 0
+	for _, name := range valueOf(filepath.Glob(filepath.Join(data, "*", "*.seg")))(t) {
+		b := valueOf(os.ReadFile(name))(t)
+		f := valueOf(os.OpenFile(name, os.O_WRONLY, 0))(t)
+		for at := bytes.Index(b, []byte("<"+key+">")); at >= 0; at = bytes.Index(b, []byte("<"+key+">")) {
+			b[at] ^= 1
+			valueOf(f.WriteAt(b[at:at+1], int64(at)))(t)
+			flipped++
+		}
+		f.Close()
+	}
+	if flipped == 0 {
+		t.Fatalf("%s has no value of %s", data, key)
+	}
+}
+
+// The background scrub keeps to its rate and its period, goes on after a restart, and has damage repaired that nobody reads.
+func TestScrubInBackground(t *testing.T) { virtual(t, testScrubInBackground) }
+
+func testScrubInBackground(t *testing.T) {
+	const keys, rate, every = 50, 100 << 10, 2 * time.Minute
+	cfg := Config{Home: t.TempDir(), Shards: 4, ScrubEvery: every, ScrubRate: rate}
+	other := joinTest(t, nil, Config{Shards: 4})
+	n := joinTest(t, other, cfg)
+	wait.Until(t, "both keep all shards", func() error { return alike([]*Node{n, other}, 2) })
+	for i := range keys {
+		key := fmt.Sprint("k/", i)
+		valueOf(n.Put(t.Context(), key, markedValue(key)))(t)
+	}
+	flipMarked(t, filepath.Join(cfg.Home, bootstrap.DataDir), "k/7")
+	size := n.replica.Disk.Totals().Bytes
+	wait.Within(every).For(t, "half is read", func() bool { return n.scrub.Report().Bytes > size/2 })
+	before := n.scrub.Report()
+	if took, least := time.Since(before.Began), time.Duration(size/2-300<<10)*time.Second/rate; took < least {
+		t.Errorf("half of %d bytes took %v, want at least %v", size, took, least)
+	}
+
+	wait.NoError(t, n.Close())
+	n = joinTest(t, other, cfg)
+	if now := n.scrub.Report(); !now.Began.Equal(before.Began) && before.Unrepaired == 0 || !now.Reading {
+		t.Errorf("before the restart %+v, after it %+v", before, now)
+	}
+	wait.Within(every).For(t, "all is read and repaired", func() bool {
+		r := n.scrub.Report()
+		return !r.Ended.IsZero() && r.Unrepaired == 0
+	})
+	first := n.scrub.Report()
+	wait.Within(2*every).For(t, "the next scrub ends", func() bool { return n.scrub.Report().Ended.After(first.Ended) })
+	if r := n.scrub.Report(); r.Began.Sub(first.Began) != every || r.Damaged != 1 || r.Unrepaired != 0 {
+		t.Errorf("the first scrub %+v, the second %+v", first, r)
+	}
+}
+
+// Verify finds damage of records and of ordered namespaces, and waits for its repair. Callers may share a pass, or give up.
+func TestVerify(t *testing.T) { virtual(t, testVerify) }
+
+func testVerify(t *testing.T) {
+	homes := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	nodes := ringWith(t, 3, func(i int) Config { return Config{Home: homes[i], Name: fmt.Sprint("p", i), Shards: 4, ScrubEvery: -1} })
+	unusedLog(t, nodes)
+	for _, key := range []string{"k/a", "k/b", "app/c"} {
+		valueOf(nodes[0].Put(t.Context(), key, markedValue(key)))(t)
+	}
+	wait.Until(t, "all have the keys", func() error { return alike(nodes, 3) })
+	if v := valueOf(nodes[0].Verify(t.Context(), client.VerifyOptions{}))(t); len(v.Peers) != 1 || !v.Intact() || v.Peers[0].Bytes < 120<<10 {
+		t.Fatalf("an intact peer: %+v", v)
+	}
+
+	flipMarked(t, filepath.Join(homes[1], bootstrap.DataDir), "k/a")
+	second := make(chan error, 1)
+	go func() {
+		v, err := nodes[2].Verify(t.Context(), client.VerifyOptions{Peers: []string{"p1"}})
+		if err == nil && !v.Intact() {
+			err = fmt.Errorf("%+v", v)
+		}
+		second <- err
+	}()
+	v := valueOf(nodes[0].Verify(t.Context(), client.VerifyOptions{All: true}))(t)
+	wait.NoError(t, <-second)
+	if r := nodes[1].scrub.Report(); len(v.Peers) != 3 || !v.Intact() || v.Peers[0].Damaged+v.Peers[2].Damaged > 0 || r.Damaged != 1 {
+		t.Fatalf("a damaged record: %+v, and %+v", v, r)
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	if _, err := nodes[0].Verify(ctx, client.VerifyOptions{Progress: func(client.Verification) { cancel() }}); !errors.Is(err, context.Canceled) {
+		t.Errorf("a caller that gives up: %v", err)
+	}
+
+	wait.NoError(t, nodes[2].Close())
+	v = valueOf(nodes[0].Verify(t.Context(), client.VerifyOptions{Peers: []string{"p1", nodes[2].ID()}}))(t)
+	if len(v.Peers) != 2 || v.Intact() || !v.Peers[0].Intact() || v.Peers[0].Damaged != 0 || !strings.Contains(v.Peers[1].Error, "does not answer") {
+		t.Errorf("with a peer that is down: %+v", v)
+	}
+}
