@@ -1,93 +1,53 @@
 package main
 
 import (
-	"bytes"
-	"os"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
-	"github.com/chorus-net/chorus/internal/dev/bubble"
-	"github.com/chorus-net/chorus/internal/dev/wait"
-	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/compute/wasm/wasmtest"
+	"github.com/chorus-net/chorus/internal/dev/tier"
 )
 
-// putMarked stores a value that lies in a value log, where flipMarked finds it.
-func (s *shell) putMarked(key string) { s.ok("put", key, "<"+key+">"+strings.Repeat("x", 40<<10)) }
-
-// flipMarked flips a bit of a value of putMarked in a data folder, as soon as that has the value.
-func flipMarked(t *testing.T, data, key string) {
-	t.Helper()
-	wait.For(t, "the folder has "+key, func() bool {
-		names, _ := filepath.Glob(filepath.Join(data, "*", "*.seg"))
-		for _, name := range names {
-			b, _ := os.ReadFile(name)
-			if at := bytes.Index(b, []byte("<"+key+">")); at >= 0 {
-				f, err := os.OpenFile(name, os.O_WRONLY, 0)
-				wait.NoError(t, err)
-				defer f.Close()
-				_, err = f.WriteAt([]byte{b[at] ^ 1}, int64(at))
-				wait.NoError(t, err)
-				return true
+// Modules that several peers run answer alike, each in a process of its own: random numbers
+// follow from the task, and nothing is left of the runs before. What divides itself is refused.
+func TestVerifiedModules(t *testing.T) {
+	tier.Real(t)
+	t.Parallel()
+	peer := startPeers(t, "anna", "bert", "carl")[0]
+	for _, test := range []struct {
+		name   string
+		module []byte
+		tasks  string
+		flags  []string
+		output string // if not empty
+		fails  string // what the error of each task says, if it fails
+	}{
+		{name: "echo", module: wasmtest.EchoReactor, tasks: "5", output: "say so"},
+		{name: "echo-durable", module: wasmtest.EchoReactor, tasks: "3", flags: []string{"--durable"}, output: "say so"},
+		{name: "random", module: wasmtest.Random, tasks: "5"},
+		{name: "counter", module: wasmtest.Counter, tasks: "8"},
+		{name: "ready", module: wasmtest.Ready, tasks: "2", output: "\x07\x00\x00\x00"},
+		{name: "refuse", module: wasmtest.Refuse, tasks: "2", fails: "5"},
+		{name: "divided", module: wasmtest.Halves, tasks: "2", fails: "may not be divided"},
+	} {
+		s := peer.submitModule(test.name, test.module, append([]string{"--input", "say so", "--n", test.tasks, "--verify", "3"}, test.flags...)...)
+		if want := map[bool]string{false: "done", true: "failed"}[test.fails != ""]; s.State != want || len(s.Results) == 0 {
+			t.Errorf("%s is %s, want %s: %+v", test.name, s.State, want, s.Results)
+			continue
+		}
+		for _, r := range s.Results {
+			if test.output != "" && string(r.Output) != test.output || test.fails == "" && len(r.Output) == 0 || !strings.Contains(r.Error, test.fails) {
+				t.Errorf("%s: task %d put out %q, %q", test.name, r.Index, r.Output, r.Error)
+			}
+			peers := make(map[string]bool)
+			for _, v := range r.Votes {
+				if peers[v.Peer] = true; !v.Agrees {
+					t.Errorf("%s: task %d: votes %+v", test.name, r.Index, r.Votes)
+				}
+			}
+			if len(peers) != 3 {
+				t.Errorf("%s: task %d was run by %d peers: %+v", test.name, r.Index, len(peers), r)
 			}
 		}
-		return false
-	})
-}
-
-// wantText fails unless a text has all parts.
-func wantText(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			t.Errorf("%q is missing from\n%s", part, text)
-		}
 	}
-}
-
-// TestVerify damages a running peer and a stopped one, and then the last copy of a key.
-func TestVerify(t *testing.T) { bubble.Parallel(t, testVerify) }
-
-func testVerify(t *testing.T) {
-	peers := startPeers(t, "ada", "ben")
-	ada, ben := peers[0], peers[1]
-	ada.ok("wait", "--for", "well")
-	for _, key := range []string{"k/1", "k/2", "k/3"} {
-		ada.putMarked(key)
-	}
-	wantText(t, ada.run("doctor").out, "no peer has read all its data yet")
-	wantText(t, ada.ok("verify"), "ada: read ", "no damage")
-	ada.run("verify", "--all", "ben").fails(client.CodeUsage, "--all")
-	ada.run("verify", "nobody").fails(client.CodeNotFound, "nobody")
-
-	flipMarked(t, filepath.Join(ben.home, "data"), "k/1")
-	wantText(t, ada.ok("verify", "--all"), "no damage\nben: read ", "1 damaged value, 1 repaired", `repaired  key "k/1"`)
-	wantText(t, ada.run("doctor").out, "warn  scrub   ben: the disk has had damage", "damaged values: 1", "2 of 2 peers have read all their data")
-
-	ben.signal(syscall.SIGTERM)
-	ada.run("verify", "--all").fails(client.CodeUnhealthy, "not verified: ben")
-	ben.run("verify", "--all").fails(client.CodeNoPeer)
-	wantText(t, ben.ok("verify"), "no damage")
-	flipMarked(t, filepath.Join(ben.home, "data"), "k/2")
-	r := ben.run("verify")
-	r.fails(client.CodeUnhealthy, "peer run")
-	wantText(t, r.out, "1 damaged value, 0 repaired", `damaged   key "k/2"`)
-	ben = ben.start("--name", "ben")
-	var v client.Verification
-	if ben.doc(&v, "verify"); !v.Intact() || v.Stopped {
-		t.Errorf("after the start: %+v", v)
-	}
-
-	flipMarked(t, filepath.Join(ada.home, "data"), "k/3")
-	flipMarked(t, filepath.Join(ben.home, "data"), "k/3")
-	for range 2 {
-		r = ada.run("verify", "--all", "--wait", "2s")
-		r.fails(client.CodeUnhealthy, "not repaired yet at ada, ben")
-		wantText(t, r.out, `damaged   key "k/3"`)
-	}
-	wantText(t, ada.run("doctor").out, "(damaged values: 1); not repaired yet: 1", "(damaged values: 3); not repaired yet: 1")
-
-	empty := &shell{t: t, home: filepath.Join(t.TempDir(), "none")}
-	empty.run("verify").fails(client.CodeNoPeer, "no data")
 }
