@@ -46,3 +46,26 @@ type RestoreSpec struct {
 func RestoreHome(ctx context.Context, r io.ReadSeeker, spec RestoreSpec) (client.BackupSummary, client.Restored, error) {
 	return backup.RestoreHome(ctx, r, backup.HomeSpec(spec))
 }
+
+// Salvage gives a ring what is intact in one of its data folders, such as the data.damaged of a home: see [client.Client.Salvage].
+// cl is a client of any member. The folder is only read. A copy of it is made in the system's temporary folder, and removed again.
+func Salvage(ctx context.Context, cl *client.Client, folder string, o client.SalvageOptions) (client.Salvaged, error) {
+	f, err := backup.OpenFolder(ctx, folder)
+	if err != nil {
+		return client.Salvaged{}, err
+	}
+	defer f.Close()
+	return f.Give(ctx, cl, o)
+}
+
+// SalvageBackup writes what is intact in such a folder as a backup, ordered namespaces included, and names what it could not read. It
+// needs no running peer. The file has no identity and no key of the ring. Errors are as those of [client.Client.Backup].
+func SalvageBackup(ctx context.Context, w io.Writer, folder string, o client.BackupOptions) (sum client.BackupSummary, unreadable client.NameList, err error) {
+	f, err := backup.OpenFolder(ctx, folder)
+	if err != nil {
+		return sum, unreadable, err
+	}
+	defer f.Close()
+	sum, err = f.Backup(ctx, w, o)
+	return sum, f.Unreadable, err
+}

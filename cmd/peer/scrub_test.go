@@ -91,3 +91,33 @@ func testVerify(t *testing.T) {
 	empty := &shell{t: t, home: filepath.Join(t.TempDir(), "none")}
 	empty.run("verify").fails(client.CodeNoPeer, "no data")
 }
+
+// TestSalvage writes the folder of a stopped peer to a file, and offers it to the ring, intact and damaged.
+func TestSalvage(t *testing.T) { bubble.Parallel(t, testSalvage) }
+
+func testSalvage(t *testing.T) {
+	peers := startPeers(t, "ada", "ben")
+	ada, ben := peers[0], peers[1]
+	ada.ok("wait", "--for", "well")
+	ada.run("salvage").fails(client.CodeNoFile, "data.damaged is no data folder")
+	ada.putMarked("k/1")
+	ada.putMarked("k/2")
+	ben.signal(syscall.SIGTERM)
+	aside := filepath.Join(ben.home, "data.damaged")
+	wait.NoError(t, os.Rename(filepath.Join(ben.home, "data"), aside))
+	ben.run("salvage").fails(client.CodeNoPeer)
+	file := filepath.Join(t.TempDir(), "salvaged")
+	ben.run("salvage", "--out", file, "--undelete").fails(client.CodeUsage, "--out")
+	wantText(t, ben.ok("salvage", "--out", file), "2 keys in 1 namespace")
+	ben.run("salvage", "--out", file).fails(client.CodeNoFile, "exists")
+	ben.ok("backup", "--check", file)
+
+	wait.NoError(t, os.CopyFS(filepath.Join(ben.home, "data"), os.DirFS(aside)))
+	ben = ben.start("--name", "ben")
+	ada.ok("wait", "--for", "well")
+	wantText(t, ben.ok("salvage"), "gave the ring 0 keys", "it had 2 as new or newer")
+	flipMarked(t, aside, "k/2")
+	r := ada.run("salvage", aside)
+	r.fails(client.CodeUnhealthy, "keep the folder")
+	wantText(t, r.out, "could not be read (1):\n  key \"k/2\"")
+}

@@ -125,7 +125,8 @@ var (
 	MethodCtlSetWeight = row(211, "setweight", rpc.RoleControl, small, plainLimit, once, GuestRefuses)
 
 	// Damage on disks.
-	MethodCtlVerify = row(235, "verify", rpc.RoleControl, large, plainLimit, once, GuestRefuses) // have peers read all their data, and tell how far they are
+	MethodCtlVerify  = row(235, "verify", rpc.RoleControl, large, plainLimit, once, GuestRefuses)     // have peers read all their data, and tell how far they are
+	MethodCtlSalvage = row(236, "salvage", rpc.RoleControl, oneBlock, plainLimit, once, GuestRefuses) // offer records of a data folder that was set aside
 
 	// Backups.
 	MethodCtlBackup         = row(160, "backup", rpc.RoleControl, small, plainLimit, once, GuestRefuses)            // begin a backup

@@ -137,7 +137,7 @@ func (d *folder) loadFormat(o Options) (Options, error) {
 			return d.loadFormat(o)
 		}
 	}
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || !checked && o.Salvage && o.Shards != 0 {
 		o.Engine, o.Shards = Engine(orDefault(string(o.Engine), string(Badger4))), orDefault(o.Shards, defaultShards)
 		return o, d.writeFormat(o)
 	}

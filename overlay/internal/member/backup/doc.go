@@ -49,6 +49,13 @@
 // log makes them visible, after all plain keys are stored. Tables and trees come back only that way. So does an
 // import (import.go), whose keys come from another store and keep their revisions.
 //
+// # Salvage
+//
+// A data folder that was set aside is opened as a copy (folder.go). Its records go to the ring one by one (salvage.go), as in a
+// restore, but a newer delete stays. Where the shard is settled beyond a record and has nothing of its key, nobody can tell a loss
+// from a delete, so the key is only named. A manifest is written only when the ring has all its chunks. A folder can also answer the calls of a backup
+// (folder_backup.go), which is how its ordered namespaces come back.
+//
 // # Making a new home
 //
 // A restored home starts the first peer of the ring anew, and no peer of that ring may be running.

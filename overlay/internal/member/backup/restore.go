@@ -72,6 +72,10 @@ type Restoring struct {
 	N       *Backups
 	Records []store.View
 
+	// keepDeletes is for a salvage of one record. Write then brings back no deleted key. Unless undelete is set, it also leaves a key
+	// out whose delete the ring may have forgotten, and sets unsure.
+	keepDeletes, undelete, unsure bool
+
 	mu   sync.Mutex
 	Done client.Restored
 }
@@ -154,15 +158,21 @@ func (r *Restoring) Register(ctx context.Context, v store.View) error {
 func (bk *Backups) RestoreChunk(ctx context.Context, c backupfmt.Chunk, first bool) error {
 	key := string(c.Key)
 	if first {
-		ns, _ := store.SplitKey(key)
-		note := store.Record{Namespace: replica.LargeNamespace, Key: key, Position: store.Route(replica.LargeNamespace, key)}
-		if err := note.Check(); err != nil {
-			return fmt.Errorf("restore: %w", err)
-		}
-		if _, err := bk.kv.Write(ctx, ns, note, store.LevelQuorum); err != nil {
+		if err := bk.noteLarge(ctx, key); err != nil {
 			return err
 		}
 	}
 	_, err := bk.blob.PutChunk(ctx, blob.Chunk{Key: key, Hash: sha256.Sum256(c.Data), Data: c.Data}, client.LevelQuorum)
+	return err
+}
+
+// noteLarge stores the note that there may be chunks of a key.
+func (bk *Backups) noteLarge(ctx context.Context, key string) error {
+	ns, _ := store.SplitKey(key)
+	note := store.Record{Namespace: replica.LargeNamespace, Key: key, Position: store.Route(replica.LargeNamespace, key)}
+	if err := note.Check(); err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	_, err := bk.kv.Write(ctx, ns, note, store.LevelQuorum)
 	return err
 }

@@ -133,8 +133,11 @@ func (r *Restoring) Write(ctx context.Context, rec store.Record) error {
 		case there && !settled.IsZero(): // the second write has made sure that a quorum has it
 			r.count(client.Restored{Keys: 1})
 			return nil
-		case alive(held) && was.Less(held.Version) || tries == GatherTries:
+		case (alive(held) || r.keepDeletes) && was.Less(held.Version) || tries == GatherTries:
 			r.count(client.Restored{Kept: 1})
+			return nil
+		case r.keepDeletes && !r.undelete && held.Version.IsZero() && !settled.IsZero():
+			r.unsure = true
 			return nil
 		}
 		before := held.Version

@@ -42,22 +42,31 @@ func VerifyHome(ctx context.Context, dir string, progress func(client.Verificati
 	}
 	defer func() { err = errors.Join(err, mesh.DiskError(d.Close())) }()
 
-	result := func(p client.PeerVerification) client.Verification {
+	r := &reader{disk: d, report: func(disk.Doubt) {}} // the first pass of the peer finds the records again
+	result := func() client.Verification {
+		p := r.result()
 		p.Name = filepath.Base(home.Dir())
 		return client.Verification{Peers: []client.PeerVerification{p}, Stopped: true}
 	}
-	found, err := ReadAll(ctx, d, func(p client.PeerVerification) {
+	err = r.readAll(ctx, func() {
 		if progress != nil {
-			progress(result(p))
+			progress(result())
 		}
 	})
-	return result(found), mesh.DiskError(err)
+	if err == nil {
+		err = r.save(ctx)
+	}
+	return result(), mesh.DiskError(err)
 }
 
-// ReadAll makes a pass without pauses over a disk that no peer uses. Afterwards the disk has mended its files.
-func ReadAll(ctx context.Context, d *disk.Store, progress func(client.PeerVerification)) (client.PeerVerification, error) {
-	r := &reader{disk: d, report: func(disk.Doubt) {}} // the first pass of the peer finds the records again
-	_ = r.load()                                       // the pass finds a damaged state, and replaces it
+// ReadAll makes a pass over a disk that no peer uses, and calls found with each damaged value. Afterwards the disk has mended its files.
+func ReadAll(ctx context.Context, d *disk.Store, found func(disk.Doubt)) error {
+	return (&reader{disk: d, report: found}).readAll(ctx, func() {})
+}
+
+// readAll makes a pass without pauses, and calls progress now and then.
+func (r *reader) readAll(ctx context.Context, progress func()) error {
+	_ = r.load() // the pass finds a damaged state, and replaces it
 	r.begin()
 	for failures, shown := 0, time.Now(); r.state().Reading; {
 		_, err := r.step(ctx, func(_ context.Context, do func() error) error { return do() })
@@ -66,13 +75,13 @@ func ReadAll(ctx context.Context, d *disk.Store, progress func(client.PeerVerifi
 		}
 		switch {
 		case ctx.Err() != nil, failures == maxFailures:
-			return r.result(), cmp.Or(ctx.Err(), err)
+			return cmp.Or(ctx.Err(), err)
 		case err != nil:
 			mesh.Sleep(ctx, firstPause)
 		case time.Since(shown) >= firstPause:
 			shown = time.Now()
-			progress(r.result())
+			progress()
 		}
 	}
-	return r.result(), r.save(ctx)
+	return nil
 }

@@ -35,7 +35,7 @@ type state struct {
 	Began time.Time `json:"began"`
 	Ended time.Time `json:"ended"`
 
-	// These describe the last pass, which is under way if Reading is set.
+	// These Describe the last pass, which is under way if Reading is set.
 	Reading bool   `json:"reading"`
 	Cursor  string `json:"cursor"`
 	Values  int64  `json:"values"`
@@ -61,7 +61,7 @@ type state struct {
 // reader makes passes over a disk. One goroutine calls begin, step, recheck and save.
 type reader struct {
 	disk *disk.Store
-	// report hands a damaged record to whoever repairs it, and pending tells whether it still works on one.
+	// report is told of each damaged value, and pending tells whether the repair of one is still under way.
 	report  func(disk.Doubt)
 	pending func(disk.Doubt) bool
 
@@ -145,9 +145,7 @@ func (r *reader) step(ctx context.Context, gate func(context.Context, func() err
 	}
 	r.count(read)
 	for _, d := range read.Damaged {
-		if d.Space == disk.Records {
-			r.report(d)
-		}
+		r.report(d)
 	}
 	_ = r.disk.Suspect(ctx, r.doubtsOf(read.Damaged)...) // doubts count even if they cannot be saved
 	return read.Cost, nil
@@ -240,14 +238,14 @@ func (r *reader) result() client.PeerVerification {
 	repaired := slices.DeleteFunc(slices.Clone(r.named), func(d disk.Doubt) bool { return open[d] })
 	for _, d := range slices.Concat(r.flaws[:min(len(r.flaws), maxNamed)], repaired) {
 		if len(v.Named) < maxNamed {
-			v.Named = append(v.Named, client.DamagedValue{What: describe(d), Shard: int(d.Shard), Repaired: !open[d]})
+			v.Named = append(v.Named, client.DamagedValue{What: Describe(d), Shard: int(d.Shard), Repaired: !open[d]})
 		}
 	}
 	return v
 }
 
-// describe names a damaged value for people.
-func describe(d disk.Doubt) string {
+// Describe names a damaged value for people.
+func Describe(d disk.Doubt) string {
 	ns, key := store.SplitKey(d.From)
 	switch {
 	case d.Space == disk.Values:

@@ -63,7 +63,11 @@ func New(mesh *mesh.Peer, replica *replica.Local, repair *repair.Repairer, logs 
 // Open reads what the disk remembers of its scrubs.
 func (s *Scrubber) Open() {
 	s.disk = s.replica.Disk
-	s.report = func(d disk.Doubt) { s.repair.Damage(d.Shard, d.From) }
+	s.report = func(d disk.Doubt) {
+		if d.Space == disk.Records {
+			s.repair.Damage(d.Shard, d.From)
+		}
+	}
 	s.pending = func(d disk.Doubt) bool {
 		ns, key := store.SplitKey(d.From)
 		return d.Space == disk.Records && s.repair.IsRestoring(d.Shard, ns, key)

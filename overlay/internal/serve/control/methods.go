@@ -109,6 +109,10 @@ func (d *Handlers) backupMethods() []method {
 		answers(d, wire.MethodCtlRestoreBegin, forward(backups.BeginNamespace)),
 		answers(d, wire.MethodCtlRestoreKeys, d.restoreKeys),
 		answers(d, wire.MethodCtlRestorePublish, forward(backups.PublishNamespace)),
+		answers(d, wire.MethodCtlSalvage, func(ctx context.Context, in wire.ControlSalvage, body []byte) (any, []byte, error) {
+			out, err := backups.Salvage(ctx, in, body)
+			return out, nil, err
+		}),
 		answers(d, wire.MethodCtlImport, d.importStep),
 	}
 }
