@@ -146,6 +146,9 @@ func testKill(t *testing.T, rounds int) {
 				cmd.Wait()
 
 				s := h.open()
+				if harm := s.Harm(); !harm.Last.IsZero() {
+					t.Fatalf("round %d: a kill is taken for damage: %+v", round, harm)
+				}
 				for full := range acknowledged {
 					ns, key := store.SplitKey(full)
 					r, found, err := s.Get(store.Shard(store.Route(ns, key), testShards), ns, key)

@@ -304,6 +304,9 @@ func (r *rig) lost() (missing []string) {
 		return []string{"everything: " + err.Error()}
 	}
 	defer s.Close()
+	if harm := s.Harm(); !harm.Last.IsZero() { // a loss of power damages nothing that the store needs
+		return []string{fmt.Sprintf("files had to be mended: %+v", harm)}
+	}
 	for key := range r.records {
 		want, shard := place(key)
 		got, found, err := s.Get(shard, want.Namespace, want.Key)
