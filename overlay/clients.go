@@ -69,7 +69,7 @@ func (n *Node) ServeEtcd(l net.Listener, c ClientsConfig) (io.Closer, error) {
 		TLS: c.TLS, ClientCAs: c.ClientCAs, Token: c.Token, Log: n.mesh.Log, Panics: n.mesh.Panics,
 		TrustedNetworks: c.TrustedNetworks, Budget: n.clientMemory,
 
-		Exporter: n.ordered, Notices: c.ProgressInterval,
+		Exporter: n.ordered, Hasher: n.ordered, Notices: c.ProgressInterval,
 		Began: func(ctx context.Context) error { return n.kv.KeepHistory(ctx, c.Namespace) },
 	})
 	if err != nil {

@@ -155,6 +155,7 @@ type Config struct {
 	gossipEvery time.Duration    // between comparisons of revocations; zero: 10 s
 	compareWith chord.PeerID     // whose revocations are compared with this peer's; zero: of a random one
 	chunkTimes  blob.ChunkTimes  // of large values; zero: as they are for everybody
+	hashEvery   time.Duration    // between comparisons of the replicas of a busy log; zero: an hour
 	watchStall  time.Duration    // zero: a minute
 	engine      stream.Engine    // answers the queries of streams; nil: peer-sql
 	noSocket    bool             // the home gets no control socket, on which virtual time would wait for ever

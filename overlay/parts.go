@@ -51,6 +51,7 @@ func newParts(cfg Config, meter *report.Meter) *Node {
 	n.repair = repair.New(n.mesh, n.replica)
 	n.kv = kv.New(n.mesh, n.replica, n.repair)
 	n.ordered = ordered.New(n.mesh, n.replica, n.repair, n.kv)
+	n.ordered.CompareEvery = cmp.Or(n.cfg.hashEvery, n.ordered.CompareEvery)
 	n.placement = placement.New(n.mesh, n.replica, n.repair, n.kv, n.ordered)
 	n.blob = blob.New(n.mesh, n.replica, n.kv, cfg.chunkTimes)
 	n.watch = watch.New(n.mesh, n.replica, n.repair, n.kv, cfg.watchStall)

@@ -37,6 +37,12 @@ groups:
         annotations:
           summary: "{{ $value }} replicas of ordered namespaces at {{ $labels.instance }} are not up to date"
           fix: "peer doctor says why; stop no other peer meanwhile"
+      - alert: ChorusReplicasDiffer
+        expr: sum without (state) (chorus_ordered_replicas{state=~"differs|disputed"}) > 0 or increase(chorus_ordered_differences_total[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a replica of ordered namespaces at {{ $labels.instance }} has differed from the others"
+          fix: "peer doctor says whether it was replaced; check the memory and the disk of that machine"
       - alert: ChorusLeadersChangeOften
         expr: increase(chorus_ordered_leader_changes_total[15m]) > 20 * sum without (state) (chorus_ordered_replicas)
         for: 15m

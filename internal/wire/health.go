@@ -54,6 +54,8 @@ const (
 	ReplicaPaused     ReplicaState = 4 // its disk has failed, and it takes no part
 	ReplicaLeaderless ReplicaState = 5 // no leader has served its read in time
 	ReplicaDamaged    ReplicaState = 6 // damaged data has stopped it, or it has found no intact state to copy
+	ReplicaDiffers    ReplicaState = 7 // its state differs from that of the majority, and it has yet to copy that
+	ReplicaDisputed   ReplicaState = 8 // the states of the replicas differ, and none has a majority
 )
 
 // Well reports whether the state needs nobody's attention.
@@ -175,7 +177,7 @@ func decodeLogReports(list []*pb.LogReport) (logs []LogReport, err error) {
 			return nil, malformed("peer report", fmt.Errorf("log %d with %d namespaces", l.Shard, len(l.Namespaces)))
 		}
 		report := LogReport{Shard: store.ShardID(l.Shard), State: ReplicaState(l.State), Index: l.Index, Namespaces: cloneNames(l.Namespaces)}
-		if report.State > ReplicaDamaged {
+		if report.State > ReplicaDisputed {
 			report.State = ReplicaBehind
 		}
 		logs = append(logs, report)

@@ -77,6 +77,7 @@ const (
 	MethodMember  rpc.Method = 55 // whether a peer is a member of the ring yet
 	MethodAppend  rpc.Method = 58 // append events to a table, at the leader of its log
 	MethodLogRoom rpc.Method = 64 // how much room a member of logs has on its disk and in its quota
+	MethodHash    rpc.Method = 97 // the hash of a log's state at a member, and what follows from comparing it
 
 	MethodPositions rpc.Method = 68 // the positions that a new peer with a zone should take
 	MethodFit       rpc.Method = 75 // whether a peer has room for some shards, and how much of them it holds

@@ -39,6 +39,8 @@
 // boundaries of counts) and the layout of the history may differ between replicas, and must not affect any result. For
 // the same reason the limits of a command are part of its format.
 //
+// A [Hasher] computes a hash of what must be equal, so that replicas can check that. A change to what it covers needs a new HashVersion.
+//
 // # History in blocks
 //
 // After [Machine.UseBlocks] the events of a batch share stored values of about 8 KiB (blocks.go). Each event there carries the version

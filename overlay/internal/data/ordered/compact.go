@@ -222,6 +222,9 @@ func (g *group) compactRevisions(names []string, settings map[string]namespace.H
 
 // collect frees some of the space of compacted revisions. It works in small steps, because it blocks callers.
 func (g *group) collect() error {
+	if g.hashes.running > 0 {
+		g.garbage = false // until the hash ends
+	}
 	if !g.garbage || time.Now().Before(g.collected.Add(collectPause)) {
 		return nil
 	}

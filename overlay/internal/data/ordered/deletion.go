@@ -53,6 +53,9 @@ func (g *group) resume() {
 // renews the patience of ctx.
 func (g *group) lockIdle(ctx context.Context, ns string) error {
 	for {
+		if g.differs() {
+			return errMoved
+		}
 		g.state.RLock()
 		if g.machine != nil && !g.machine.Busy(ns) {
 			return nil

@@ -30,6 +30,8 @@
 //	gather.go, deferred.go     commands that wait to share a round or a write
 //	copy.go, backlog.go        snapshots for a lagging replica; the entries that it misses meanwhile
 //	prepare.go, refill.go      snapshots for a future member, and for a damaged replica
+//	compare.go, verdict.go     comparing the states of the replicas; what a replica does with the outcome
+//	hash.go, hash_keys.go      hashing the state at an entry; hashing a namespace for a client
 //	health.go, glance.go       health probes; local status
 //	progress.go                whether a log has a leader, and how far it has come, for the servers of clients
 //	full.go, growth.go         refusing writes for lack of space; rooms.go caches the voters' free space

@@ -278,6 +278,9 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 func (g *group) changes(ns string, from, skip int64, size int) (events []mvcc.Event, next int64, news <-chan struct{}, err error) {
 	g.state.RLock()
 	defer g.state.RUnlock()
+	if g.differs() {
+		return nil, from, nil, errMoved
+	}
 	if g.machine == nil || g.machine.Busy(ns) {
 		return nil, from, g.news, nil
 	}

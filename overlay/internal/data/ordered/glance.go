@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/internal/wire"
@@ -21,6 +22,10 @@ type Glance struct {
 	Damaged bool         // this replica has damaged data that it could not replace yet
 	// Copies and LeaderChanges count since the peer started.
 	Copies, LeaderChanges uint64
+	// Comparisons counts the comparisons of this replica with the others since then, and Differences those in which it differed from the
+	// majority.
+	Comparisons, Differences uint64
+	Replaced                 time.Time // when it last differed, if it has another state now; otherwise zero
 }
 
 // Glance describes the logs that run at this peer, sorted by shard. It starts none, and does not block.
@@ -30,8 +35,12 @@ func (lg *Logs) Glance() []Glance {
 	for i, g := range groups {
 		state := wire.ReplicaState(g.health.state.Load())
 		all[i] = Glance{
-			Shard: g.id, Copying: state == wire.ReplicaCopying, Paused: state == wire.ReplicaPaused, Damaged: state == wire.ReplicaDamaged,
+			Shard: g.id, Copying: state == wire.ReplicaCopying, Paused: state == wire.ReplicaPaused, Damaged: state == wire.ReplicaDamaged || g.differs(),
 			Used: g.health.used.Load(), Copies: g.health.copies.Load(), LeaderChanges: g.health.leaderChanges.Load(),
+		}
+		all[i].Comparisons, all[i].Differences = g.health.comparisons.Load(), g.health.differences.Load()
+		if at := g.health.differed.Load(); at != nil && !g.differs() {
+			all[i].Replaced = *at
 		}
 		if l := g.leader.Load(); l != nil {
 			all[i].Leader = l.Peer
@@ -61,7 +70,7 @@ type Local struct {
 func (lg *Logs) Locals() (all []Local) {
 	for _, g := range lg.running() {
 		g.state.RLock()
-		if g.machine != nil {
+		if g.machine != nil && !g.differs() {
 			for _, name := range g.machine.Namespaces() {
 				s, _ := g.machine.Status(name)
 				all = append(all, Local{name, g.id, s, g})

@@ -113,6 +113,7 @@ type group struct {
 	resuming  resuming
 	reads     reads
 	ages      ages // at every member
+	hashes    hashes
 
 	// Writing to disk.
 	head    *raftlog.Head // an unsaved head with a newer term or commit index; nil: none
@@ -230,6 +231,7 @@ func (g *group) open(ctx context.Context) error {
 		}
 	}
 	g.abandon()
+	g.heedVerdict()
 	c := g.config()
 	if copies, err := g.refill(ctx, c); err != nil || copies {
 		return err
@@ -281,6 +283,9 @@ func (g *group) open(ctx context.Context) error {
 	log.SetArchive(&g.backlog)
 	for _, e := range saved.Entries {
 		g.note(e)
+	}
+	if err := g.noteReplaced(); err != nil {
+		return err
 	}
 	return g.storage.dropOthers(ctx) // only now, since callers could still read the previous state machine
 }

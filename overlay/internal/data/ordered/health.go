@@ -30,6 +30,10 @@ type health struct {
 	leaderChanges atomic.Uint64
 	lastLeader    store.Voter // belongs to the loop
 
+	verdict                  atomic.Pointer[verdict]   // of the last comparison; nil until the disk was read
+	differed                 atomic.Pointer[time.Time] // when this replica was last found to differ; nil: not since the start
+	comparisons, differences atomic.Uint64
+
 	mu      sync.Mutex
 	running *probe // nil: none is under way
 	last    *probe // the newest one that has ended
@@ -49,6 +53,8 @@ type probe struct {
 func (g *group) publishHealth() {
 	h, state := &g.health, wire.ReplicaWhole
 	switch {
+	case g.differs():
+		state = wire.ReplicaDiffers
 	case g.unrepaired:
 		state = wire.ReplicaDamaged
 	case g.fetching != nil || g.copied != nil:
@@ -57,6 +63,8 @@ func (g *group) publishHealth() {
 		state = wire.ReplicaDamaged
 	case g.log == nil && !g.aside:
 		state = wire.ReplicaPaused
+	case g.lastOutcome() == disputed:
+		state = wire.ReplicaDisputed
 	}
 	if h.state.Load() != uint32(state) {
 		if state == wire.ReplicaCopying {

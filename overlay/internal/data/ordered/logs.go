@@ -32,6 +32,8 @@ type Logs struct {
 	Synced atomic.Pointer[func()]
 
 	Keep Keep // of past revisions, for client.HistoryAuto; it does not change once the peer runs
+	// CompareEvery is how often the replicas of a busy log are compared. It does not change once the peer runs.
+	CompareEvery time.Duration
 	// settings returns the settings of a namespace. Tests without a ring answer in its place.
 	settings func(context.Context, string) (client.Namespace, error)
 
@@ -45,6 +47,7 @@ type Logs struct {
 	refused atomic.Pointer[refusal] // the last one; nil: none
 
 	spooling chan struct{} // a semaphore that bounds spools
+	hashing  chan struct{} // a semaphore for HashKeys, of which one runs at a time
 
 	mu     sync.Mutex // guards all that follows
 	groups map[store.ShardID]*group
@@ -67,6 +70,7 @@ type Logs struct {
 func New(mesh *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.Store) *Logs {
 	lg := &Logs{
 		mesh: mesh, replica: local, repair: repair, kv: kv, Marked: func(store.ShardID) {}, Keep: defaultKeep, budget: newBudget(),
+		CompareEvery: time.Hour, hashing: make(chan struct{}, 1),
 		groups: make(map[store.ShardID]*group), sessions: make(map[store.ShardID][]*session),
 		leaders: make(map[store.ShardID]store.Voter), silent: make(map[store.ShardID]store.Voter), latencies: make(map[latencyKey]time.Duration), refreshes: make(map[store.ShardID]bool), learning: make(map[store.ShardID]bool), spools: make(map[uint64]*spool), spooling: make(chan struct{}, maxSpools), waits: make(map[store.ShardID]waiting), prepared: make(map[store.ShardID]*prepared),
 	}
@@ -123,8 +127,9 @@ func (lg *Logs) IsMarked(id store.ShardID, c store.Config) bool {
 }
 
 // Start reopens the logs that have leases, unapplied entries or damage. Leases expire only under a leader, and no caller may
-// ever ask for one. Other logs start on demand. Start also drops the data of shards that have moved away.
-func (lg *Logs) Start() { lg.mesh.Loop(lg.resume) }
+// ever ask for one. Other logs start on demand. Start also drops the data of shards that have moved away, and
+// begins to compare replicas regularly.
+func (lg *Logs) Start() { lg.mesh.Loop(lg.resume, lg.compareRegularly) }
 
 func (lg *Logs) resume(ctx context.Context) {
 	var unused []store.ShardID

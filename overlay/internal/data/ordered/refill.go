@@ -137,7 +137,7 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 		list[0], list[i] = list[i], list[0]
 	}
 	for _, v := range list {
-		if v == g.logs.mesh.Self {
+		if v == g.logs.mesh.Self || !g.mayCopyFrom(v) {
 			continue
 		}
 		index, term, why := g.copyFrom(ctx, v.Peer, gen, least)

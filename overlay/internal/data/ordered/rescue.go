@@ -32,7 +32,7 @@ func (lg *Logs) ReadReplica(ctx context.Context, ns string, read func(*mvcc.Mach
 func (g *group) readReplica(ns string, read func(*mvcc.Machine) error) (found bool, err error) {
 	g.state.RLock()
 	defer g.state.RUnlock()
-	if g.machine == nil || g.machine.Busy(ns) {
+	if g.machine == nil || g.machine.Busy(ns) || g.differs() {
 		return false, nil
 	}
 	if _, found = g.machine.Status(ns); found {

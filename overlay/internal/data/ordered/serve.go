@@ -229,6 +229,7 @@ func (lg *Logs) Register(add rpc.Add) {
 	add(wire.MethodForward, rpc.Spec{Name: "log.forward", MaxBytes: MaxCall + 1<<10}, lg.ServeForward)
 	add(wire.MethodLogRoom, rpc.Spec{Name: "log.room"}, lg.ServeRoom)
 	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, lg.ServeCopy)
+	add(wire.MethodHash, rpc.Spec{Name: "log.hash"}, lg.ServeHash)
 }
 
 // ServeRaft receives a Raft message from another member.

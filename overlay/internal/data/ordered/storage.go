@@ -25,6 +25,7 @@ import (
 //	r<number, 4 bytes>      parts of the redo log of a write that exceeds one batch
 //	R                       the commit mark of that redo log
 //	d                       the damage mark: the log must restart from a snapshot, see refill.go
+//	c                       the outcome of the last comparison with other replicas, see verdict.go
 const (
 	headKey   = "h"
 	entryKey  = string(disk.Brief)

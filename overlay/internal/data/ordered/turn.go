@@ -180,6 +180,9 @@ func (g *group) serveTurn(ctx context.Context, body []byte) wire.LogReply {
 func (g *group) before(ns string, key []byte, create int64) (before []byte, gone chan struct{}, err error) {
 	g.state.RLock()
 	defer g.state.RUnlock()
+	if g.differs() {
+		return nil, nil, errMoved
+	}
 	if g.machine == nil || g.machine.Busy(ns) {
 		return key, g.news, nil
 	}

@@ -42,7 +42,7 @@ func (g *group) work(ctx context.Context) error {
 	if w.Save != nil && len(w.Save.Entries) > 0 {
 		g.ticks = calmTicks
 	}
-	if err := g.applyAll(ctx, w.Committed); err != nil {
+	if err := g.applyAndHash(ctx, w.Committed); err != nil {
 		return err
 	}
 	g.reads.confirm(w.Reads)

@@ -150,6 +150,15 @@ var (
 		"start the peers that are down: a damaged replica copies an intact one within about a minute. If all replicas are damaged, put the keys " +
 			"whose reads fail again, and compact the history: see Damage in docs/ordered.md. Remove no data folder, and check the disks", false,
 	}
+	differingLog = logTrouble{
+		client.CheckFail, "the replica of %s at %s differs from the majority, and answers nothing until it has copied their state",
+		"start the peers that are down, and wait with peer wait: the replica is replaced by itself. Then check the memory and the disk of that machine", false,
+	}
+	disputedLog = logTrouble{
+		client.CheckFail, "the replicas of %s differ at %s, and no state has a majority, so none is replaced",
+		"start or upgrade the peers of the other replicas, and run peer verify. If all replicas differ, see Replicas that differ in docs/ordered.md. " +
+			"Remove no data folder", false,
+	}
 	copyingLog = logTrouble{
 		client.CheckWarn, "a copy of %s is still being made at %s",
 		"stop no other peer until peer wait returns. If the copy does not end, write less for a while, or give the peer a faster connection", false,
@@ -173,6 +182,10 @@ func troubleOf(state wire.ReplicaState) logTrouble {
 		return pausedLog
 	case wire.ReplicaDamaged:
 		return damagedLog
+	case wire.ReplicaDiffers:
+		return differingLog
+	case wire.ReplicaDisputed:
+		return disputedLog
 	case wire.ReplicaCopying:
 		return copyingLog
 	default:
@@ -183,24 +196,22 @@ func troubleOf(state wire.ReplicaState) logTrouble {
 // logProblems returns one check for each trouble that logs have, however many logs and peers have it.
 func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 	namespaces, peers := make(map[logTrouble][]string), make(map[logTrouble][]string)
-	var damaged []string // shards, since a replica that cannot open its state knows no namespaces
+	shards := make(map[logTrouble][]string) // since a replica that cannot open its state knows no namespaces
 	for id, l := range s.logs {
 		c := s.Shards[id].Config // it has no voters if no member has a problem
 		if missing, _ := placement.MissingVoters(c, rp.mesh.Present); len(missing) > 0 {
 			continue // Health.Unavailable tells of it
 		}
 		lacking, _ := placement.MissingVoters(c, func(v store.Voter) bool {
-			return rp.mesh.Present(v) && (l.isWhole(v.Peer) || l.members[v.Peer] == wire.ReplicaLeaderless)
+			return rp.mesh.Present(v) && (l.isWhole(v.Peer) || l.members[v.Peer] == wire.ReplicaLeaderless || l.members[v.Peer] == wire.ReplicaDisputed)
 		})
 		for member, state := range l.members {
 			if state.Well() {
 				continue
 			}
-			if state == wire.ReplicaDamaged {
-				damaged = append(damaged, fmt.Sprint(int(id)))
-			}
 			add := func(t logTrouble) {
 				namespaces[t], peers[t] = append(namespaces[t], l.namespaces...), append(peers[t], rp.mesh.DisplayName(member))
+				shards[t] = append(shards[t], fmt.Sprint(int(id)))
 			}
 			p, present := rp.mesh.View().Peer(member)
 			t, older := troubleOf(state), present && p.Level < wire.LevelClients && state == wire.ReplicaBehind
@@ -214,12 +225,12 @@ func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 			}
 		}
 	}
-	for _, t := range []logTrouble{damagedLog, pausedLog, noWholeMajority, noLeader, copyingLog, olderLog, laggingLog} {
+	for _, t := range []logTrouble{disputedLog, differingLog, damagedLog, pausedLog, noWholeMajority, noLeader, copyingLog, olderLog, laggingLog} {
 		if names := distinct(peers[t]); len(names) > 0 {
 			c := client.Check{Name: KindOrdered, State: t.state, Fix: t.fix, Peers: names}
 			c.Detail = fmt.Sprintf(t.detail, namespacesText(distinct(namespaces[t])), someOf(names))
-			if t == damagedLog {
-				c.Detail += " (shard " + someOf(distinct(damaged)) + ")"
+			if t == damagedLog || t == differingLog {
+				c.Detail += " (shard " + someOf(distinct(shards[t])) + ")"
 			}
 			if t.atPeers {
 				c = atPeers(c, "")
@@ -228,6 +239,26 @@ func (rp *Reporter) logProblems(s Survey) (all []client.Check) {
 		}
 	}
 	return all
+}
+
+// replacedWarns is how long the doctor warns of a replica that has differed from the majority.
+const replacedWarns = 7 * 24 * time.Hour
+
+// checkReplaced warns of this peer's replicas that were replaced since they differed. The ring is well, but the cause may remain.
+func (rp *Reporter) checkReplaced() []client.Check {
+	var names, shards []string
+	for _, g := range rp.logs.Glance() {
+		if time.Since(g.Replaced) < replacedWarns {
+			_, some := rp.logs.Held(g.Shard, maxNamed)
+			names, shards = append(names, some...), append(shards, fmt.Sprint(int(g.Shard)))
+		}
+	}
+	if len(shards) == 0 {
+		return nil
+	}
+	const fix = "check the memory and the disk of this machine. If they are sound, report a bug, with the logs of all replicas"
+	return []client.Check{here(Odd(KindOrdered, fix, "the replica of %s differed from the majority, and was replaced with their state (shard %s)",
+		namespacesText(distinct(names)), someOf(shards)), "")}
 }
 
 // distinct returns the different names of a list, in order.

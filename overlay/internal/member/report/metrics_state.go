@@ -27,6 +27,8 @@ var (
 	leadsDesc    = prometheus.NewDesc("chorus_ordered_leads", "Logs with ordered namespaces that this peer leads.", nil, nil)
 	changesDesc  = prometheus.NewDesc("chorus_ordered_leader_changes_total", "Times that a log of this peer got another leader.", nil, nil)
 	copiesDesc   = prometheus.NewDesc("chorus_ordered_copies_total", "Times that this peer began to copy the state of a log from another replica.", nil, nil)
+	comparedDesc = prometheus.NewDesc("chorus_ordered_comparisons_total", "Times that a replica of this peer has compared its state with the other replicas.", nil, nil)
+	differedDesc = prometheus.NewDesc("chorus_ordered_differences_total", "Times that the state of a replica of this peer differed from that of the majority.", nil, nil)
 	entriesDesc  = prometheus.NewDesc("chorus_ordered_entries", "Entries that the logs of this peer have applied since they were made.", nil, nil)
 )
 
@@ -34,13 +36,14 @@ var (
 var replicaStates = map[wire.ReplicaState]string{
 	wire.ReplicaWhole: "whole", wire.ReplicaUnused: "unused", wire.ReplicaBehind: "behind", wire.ReplicaCopying: "copying",
 	wire.ReplicaPaused: "paused", wire.ReplicaLeaderless: "leaderless", wire.ReplicaDamaged: "damaged",
+	wire.ReplicaDiffers: "differs", wire.ReplicaDisputed: "disputed",
 }
 
 // Describe implements prometheus.Collector.
 func (stateCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		itemsDesc, bytesDesc, eventsDesc, failingDesc, blockedDesc, lostDesc, refusesDesc, replicasDesc, leadsDesc, changesDesc, copiesDesc, entriesDesc,
-		lateDesc, asideDesc,
+		lateDesc, asideDesc, comparedDesc, differedDesc,
 	} {
 		ch <- d
 	}
@@ -84,7 +87,7 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 
 func (c stateCollector) collectLogs(ch chan<- prometheus.Metric) {
 	rp := c.reporter
-	var entries, leads, changes, copies uint64
+	var entries, leads, changes, copies, compared, differed uint64
 	states := make(map[wire.ReplicaState]int)
 	for _, r := range rp.examineLogs(rp.mesh.Ctx) {
 		states[r.State]++
@@ -95,6 +98,7 @@ func (c stateCollector) collectLogs(ch chan<- prometheus.Metric) {
 	}
 	for _, g := range rp.logs.Glance() {
 		changes, copies = changes+g.LeaderChanges, copies+g.Copies
+		compared, differed = compared+g.Comparisons, differed+g.Differences
 		if g.Used && g.Leader == rp.mesh.Self.Peer {
 			leads++
 		}
@@ -103,6 +107,8 @@ func (c stateCollector) collectLogs(ch chan<- prometheus.Metric) {
 	ch <- gaugeOf(leadsDesc, leads)
 	ch <- prometheus.MustNewConstMetric(changesDesc, prometheus.CounterValue, float64(changes))
 	ch <- prometheus.MustNewConstMetric(copiesDesc, prometheus.CounterValue, float64(copies))
+	ch <- prometheus.MustNewConstMetric(comparedDesc, prometheus.CounterValue, float64(compared))
+	ch <- prometheus.MustNewConstMetric(differedDesc, prometheus.CounterValue, float64(differed))
 }
 
 func gaugeOf[V int | int64 | uint64](d *prometheus.Desc, value V, labels ...string) prometheus.Metric {

@@ -18,6 +18,7 @@
 //	call.go, call_http.go    the memory of a call: reading its request, and sending its answer
 //	leader.go                calls and streams that require a leader
 //	cluster.go               the member list and the status
+//	hash.go                  the hash of the keys
 //	probes.go, metrics.go    the HTTP paths for probes and Prometheus
 //	kv.go, range.go          writes; reads, which may take many pages of the namespace
 //	request.go, response.go  translation to mvcc commands, and back

@@ -48,6 +48,7 @@ type Config struct {
 	Panics          *panics.Reporter // nil: they are not caught
 
 	Exporter Exporter      // nil: snapshots are refused
+	Hasher   Hasher        // nil: hashes are refused
 	Notices  time.Duration // the interval of progress notifications; 0: noticeEvery
 	// Began, if set, is called once if a client of this server makes the first change of the namespace, before it is answered.
 	Began func(context.Context) error
