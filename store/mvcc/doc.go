@@ -49,6 +49,11 @@
 //
 // A state with blocks has a newer format. An [Expander] translates it into one with single events, for a copy that any release reads.
 //
+// # Damage
+//
+// An error of the storage ends a read or a command, and is never taken for a missing key. [Mend] fills the holes that a disk has left
+// in a stored state, with what other replicas [Lend] it.
+//
 // # The cache
 //
 // A machine caches nothing until [Machine.SetCacheLimit] allows it (cache.go). It then keeps

@@ -38,6 +38,7 @@ const (
 	atDropped  = 'd'
 	atClient   = 'r'
 	atAnswer   = 'a'
+	atDriver   = 't'
 )
 
 // spaceKey is the number of bytes in front of KEY, REVISION, LEASE and PREFIX.
