@@ -72,6 +72,7 @@ const (
 	MethodLog    rpc.Method = 43 // ask a member of the group
 	MethodFollow rpc.Method = 44 // changes of an ordered namespace from a revision on
 	MethodCopy   rpc.Method = 46 // a part of a copy of all ordered namespaces of a shard
+	MethodMend   rpc.Method = 95 // what a damaged replica of a log needs from another one
 
 	MethodForward rpc.Method = 54 // pass MethodLog, MethodFollow or MethodPing on to a peer that the caller cannot reach
 	MethodMember  rpc.Method = 55 // whether a peer is a member of the ring yet

@@ -38,6 +38,9 @@ var (
 	// ErrBusy refuses a command while its namespace is busy, see Machine.Busy. The refusal is not remembered, so the command may
 	// be sent again with the same RequestID.
 	ErrBusy = errors.New("namespace is busy with a long deletion")
+	// ErrLost refuses a read or a command that needs data of which no replica has given an intact copy. The machine itself never
+	// returns it.
+	ErrLost = errors.New("data is damaged on disk, and no replica has given an intact copy")
 )
 
 // ErrNewer is returned by Apply and by decoders for data of a newer release. A replica that cannot read an entry must stop
@@ -52,7 +55,7 @@ var codes = [...]error{
 	nil, ErrBadCommand, ErrTooLarge, ErrTooManyOps, ErrDuplicateKey, ErrEmptyKey, ErrKeyNotFound, ErrValueProvided,
 	ErrLeaseProvided, ErrCompacted, ErrFutureRevision, ErrLeaseNotFound, ErrLeaseExists, ErrTooManyLeases, ErrLeaseFull,
 	ErrBadTTL, ErrStaleExpiry, ErrTokenLost, ErrGuarded, ErrTooManyGuards, ErrAnswered, ErrAnswerLost,
-	ErrClientForgotten, ErrNoSpace, ErrBusy,
+	ErrClientForgotten, ErrNoSpace, ErrBusy, ErrLost,
 }
 
 // IsRefusal reports whether err refuses a command or a read, as every replica would. Other errors come from this replica's

@@ -46,13 +46,13 @@ func (h Holes) Add(more ...Hole) (sum Holes) {
 	return sum
 }
 
-// without returns the set less a range.
-func (h Holes) without(r Hole) Holes {
-	return slices.Concat(h.in(Hole{"", r.From}), h.in(Hole{r.To, EndOfKeys}))
+// Without returns the set less a range.
+func (h Holes) Without(r Hole) Holes {
+	return slices.Concat(h.In(Hole{"", r.From}), h.In(Hole{r.To, EndOfKeys}))
 }
 
-// in returns the part of the set that lies in a range.
-func (h Holes) in(r Hole) (part Holes) {
+// In returns the part of the set that lies in a range.
+func (h Holes) In(r Hole) (part Holes) {
 	for _, o := range h[h.search(r.From):] {
 		if o = (Hole{max(o.From, r.From), min(o.To, r.To)}); o.From >= o.To {
 			break
@@ -67,14 +67,15 @@ func (h Holes) search(key string) int {
 	return sort.Search(len(h), func(i int) bool { return h[i].To > key })
 }
 
-func (h Holes) has(key []byte) bool {
+// Has reports whether a key is in the set.
+func (h Holes) Has(key []byte) bool {
 	i := h.search(string(key))
 	return i < len(h) && h[i].From <= string(key)
 }
 
 // ofKind reports whether the set has keys of one of some kinds.
 func (h Holes) ofKind(kinds ...byte) bool {
-	return slices.ContainsFunc(kinds, func(kind byte) bool { return len(h.in(under([]byte{kind}))) > 0 })
+	return slices.ContainsFunc(kinds, func(kind byte) bool { return len(h.In(under([]byte{kind}))) > 0 })
 }
 
 // Mendable reports whether Mend can fill such holes. It cannot if they touch the few small records that say where the machine

@@ -41,6 +41,9 @@ const (
 	atDriver   = 't'
 )
 
+// HeaderKey is the storage key without which a state counts as empty.
+const HeaderKey = string(atHeader)
+
 // spaceKey is the number of bytes in front of KEY, REVISION, LEASE and PREFIX.
 const spaceKey = 1 + 4
 

@@ -121,6 +121,16 @@ func Peek(s Storage) (applied uint64, leases bool, err error) {
 	return m.header.applied, leases, err
 }
 
+// PeekApplied is Peek for the applied index alone, which lies under HeaderKey.
+func PeekApplied(s Storage) (applied uint64, err error) {
+	var h header
+	b, err := bareMachine(s).get([]byte(HeaderKey))
+	if b != nil {
+		err = h.load(b)
+	}
+	return h.applied, err
+}
+
 // Lean saves Apply two costs. Apply leaves Event.Prev out, and so does not read the value that it replaces. History and Put.Prev
 // still return it. And Apply does not copy long values: Change.Value and the results of reads may alias the entry, so the caller
 // must never change an entry afterwards.

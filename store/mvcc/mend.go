@@ -54,7 +54,7 @@ var errHole = fmt.Errorf("hole: %w", ErrCorrupt)
 
 // Get implements Storage.
 func (x *mender) Get(key []byte) (value []byte, found bool, err error) {
-	if x.holes.has(key) {
+	if x.holes.Has(key) {
 		return nil, false, errHole
 	}
 	err = x.each(only(string(key)), func(_, v []byte, damaged bool) error {
@@ -68,7 +68,7 @@ func (x *mender) Get(key []byte) (value []byte, found bool, err error) {
 
 // Walk implements Storage. It fails if the rest of the prefix has a hole anywhere.
 func (x *mender) Walk(prefix, from []byte, fn func(key, value []byte) bool) error {
-	if len(x.holes.in(Hole{max(string(prefix), string(from)), under(prefix).To})) > 0 {
+	if len(x.holes.In(Hole{max(string(prefix), string(from)), under(prefix).To})) > 0 {
 		return errHole
 	}
 	var fault error
@@ -105,7 +105,7 @@ func (x *mender) intact(r Hole, fn func(key, value []byte) error) error {
 		if damaged {
 			more = append(more, only(string(key)))
 		}
-		if damaged || x.holes.has(key) {
+		if damaged || x.holes.Has(key) {
 			return nil
 		}
 		return fn(key, value)
@@ -131,7 +131,7 @@ func (x *mender) replace(r Hole, changes []Change) error {
 		err = x.remains.Write(changes)
 	}
 	if err == nil {
-		x.holes = x.holes.without(r)
+		x.holes = x.holes.Without(r)
 	}
 	return err
 }
@@ -170,11 +170,11 @@ func (s *space) of(kind byte) Hole { return under(appendSpace(nil, kind, s.id)) 
 
 // mendUnused clears the holes in which no namespace and no client has anything.
 func (x *mender) mendUnused(spaces []*space) error {
-	unused, live := x.holes.without(under([]byte{atAnswer})), map[uint32]bool{}
+	unused, live := x.holes.Without(under([]byte{atAnswer})), map[uint32]bool{}
 	for _, sp := range spaces {
 		live[sp.id] = true
 		for _, kind := range []byte{atCount, atCurrent, atEvent, atLeased, atValue} {
-			unused = unused.without(sp.of(kind))
+			unused = unused.Without(sp.of(kind))
 		}
 	}
 	if unused.ofKind(atDriver) {
@@ -183,7 +183,7 @@ func (x *mender) mendUnused(spaces []*space) error {
 	for _, r := range unused {
 		var marks []Change
 		for id := uint32(1); id <= x.own.header.spaces; id++ {
-			if key := appendSpace(nil, atDropped, id); !live[id] && (Holes{r}).has(key) {
+			if key := appendSpace(nil, atDropped, id); !live[id] && (Holes{r}).Has(key) {
 				marks = append(marks, Change{key, []byte{1}}) // to sweep it again does no harm
 			}
 		}
@@ -195,18 +195,18 @@ func (x *mender) mendUnused(spaces []*space) error {
 }
 
 func (x *mender) mendSpace(sp *space) error {
-	if len(x.holes.in(sp.of(atCurrent)))+len(x.holes.in(sp.of(atEvent))) > 0 {
+	if len(x.holes.In(sp.of(atCurrent)))+len(x.holes.In(sp.of(atEvent))) > 0 {
 		if err := x.mendVersions(sp); err != nil {
 			return err
 		}
 	}
-	if len(x.holes.in(sp.of(atCount))) > 0 { // Collect splits this count again
+	if len(x.holes.In(sp.of(atCount))) > 0 { // Collect splits this count again
 		key, value := sp.counts[0].save()
 		if err := x.replace(sp.of(atCount), []Change{{key, value}}); err != nil {
 			return err
 		}
 	}
-	if len(x.holes.in(sp.of(atLeased))) > 0 {
+	if len(x.holes.In(sp.of(atLeased))) > 0 {
 		var leased []Change
 		err := x.own.versions(false, sp, nil, []byte{0}, func(v *version) bool {
 			if v.live() && v.Lease != 0 {
@@ -232,7 +232,7 @@ type wanted struct {
 
 // mendValues fetches the long values in holes that a read can still ask for.
 func (x *mender) mendValues(sp *space) error {
-	holes := x.holes.in(sp.of(atValue))
+	holes := x.holes.In(sp.of(atValue))
 	if len(holes) == 0 {
 		return nil
 	}
@@ -243,7 +243,7 @@ func (x *mender) mendValues(sp *space) error {
 			keys = append(keys, restKey(sp.id, p))
 		}
 		for _, k := range keys {
-			if far && holes.has(k) {
+			if far && holes.Has(k) {
 				list = append(list, wanted{string(k), Loss{Namespace: sp.name, Key: bytes.Clone(key), First: p.revision, Last: p.revision}})
 			}
 		}
@@ -274,12 +274,12 @@ func (x *mender) mendValues(sp *space) error {
 	if err != nil {
 		return err
 	}
-	return x.fill(holes, list, len(x.holes.in(sp.of(atCurrent)))+len(x.holes.in(sp.of(atEvent))) == 0)
+	return x.fill(holes, list, len(x.holes.In(sp.of(atCurrent)))+len(x.holes.In(sp.of(atEvent))) == 0)
 }
 
 // mendAnswers fetches the long answers in holes.
 func (x *mender) mendAnswers() error {
-	holes := x.holes.in(under([]byte{atAnswer}))
+	holes := x.holes.In(under([]byte{atAnswer}))
 	if len(holes) == 0 {
 		return nil
 	}
@@ -290,7 +290,7 @@ func (x *mender) mendAnswers() error {
 	var list []wanted
 	for _, c := range x.own.clients {
 		for _, a := range c.answers {
-			if key := answerKey(c.id, a.seq); a.size > 0 && holes.has(key) {
+			if key := answerKey(c.id, a.seq); a.size > 0 && holes.Has(key) {
 				list = append(list, wanted{key: string(key)})
 			}
 		}
@@ -342,7 +342,7 @@ func (x *mender) fill(holes Holes, list []wanted, all bool) error {
 	if !all {
 		left = append(left, slices.DeleteFunc(slices.Clone(holes), func(r Hole) bool { return r == only(r.From) && have[r.From] })...)
 	}
-	x.holes = x.holes.without(Hole{holes[0].From, holes[len(holes)-1].To}).Add(left...)
+	x.holes = x.holes.Without(Hole{holes[0].From, holes[len(holes)-1].To}).Add(left...)
 	return x.remains.Write(garbage)
 }
 

@@ -19,14 +19,14 @@ type holed struct {
 }
 
 func (h holed) Get(key []byte) ([]byte, bool, error) {
-	if h.holes.has(key) {
+	if h.holes.Has(key) {
 		return nil, false, errHole
 	}
 	return h.disk.Get(key)
 }
 
 func (h holed) Walk(prefix, from []byte, fn func(key, value []byte) bool) error {
-	ahead := h.holes.in(Hole{max(string(prefix), string(from)), under(prefix).To})
+	ahead := h.holes.In(Hole{max(string(prefix), string(from)), under(prefix).To})
 	err := h.disk.Walk(prefix, from, func(key, value []byte) bool {
 		if len(ahead) > 0 && string(key) >= ahead[0].From {
 			return false
@@ -68,13 +68,15 @@ func (d *disk) keys(kinds string) (keys []string) {
 // punch removes the keys of holes.
 func (d *disk) punch(holes Holes) {
 	for _, key := range d.keys("abcdekv") {
-		if holes.has([]byte(key)) {
+		if holes.Has([]byte(key)) {
 			d.table.put([]byte(key), nil)
 		}
 	}
 }
 
-func lenderOf(s Storage) Lender { return func(request []byte) ([]byte, error) { return Lend(s, request) } }
+func lenderOf(s Storage) Lender {
+	return func(request []byte) ([]byte, error) { return Lend(s, request) }
+}
 
 // hole returns a hole around some stored keys.
 func (g commands) hole(d *disk) Hole {

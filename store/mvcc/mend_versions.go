@@ -37,7 +37,7 @@ func (x *mender) mendVersions(sp *space) error {
 			return err
 		}
 	}
-	for _, r := range x.holes.in(sp.of(atCurrent)) {
+	for _, r := range x.holes.In(sp.of(atCurrent)) {
 		if err := x.mendKeys(sp, r, s.blocks); err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func (x *mender) survey(sp *space) (s shape, err error) {
 	}
 	open := gap{keys: sp.of(atEvent)}
 	end := func(hi place, key string) {
-		if open.hi, open.keys.To = hi, key; len(x.holes.in(open.keys)) > 0 {
+		if open.hi, open.keys.To = hi, key; len(x.holes.In(open.keys)) > 0 {
 			s.gaps = append(s.gaps, open)
 		}
 	}

@@ -64,6 +64,10 @@
 // survivor whose log counts inserts an entry of the caller's after its commit index (Force), because the lost members may have
 // committed other entries there.
 //
+// # Damage
+//
+// A group needs its head and all its entries. [Mend] plans how a replica whose disk has lost some gets them from the others.
+//
 // # Bad messages
 //
 // The library panics at some messages that no honest member sends. Step refuses those that are known. After any other panic the

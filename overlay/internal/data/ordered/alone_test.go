@@ -52,6 +52,9 @@ func (g *group) until(t *testing.T, what string, holds func() bool) {
 		for _, fn := range list {
 			fn()
 		}
+		if g.log == nil {
+			return false
+		}
 		if err := g.step(t.Context()); err != nil {
 			t.Fatal(err)
 		}

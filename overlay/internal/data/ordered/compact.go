@@ -235,5 +235,8 @@ func (g *group) collect() error {
 	if g.unsaved.IsZero() {
 		g.unsaved = g.collected
 	}
+	if g.noteDamage(err); isDamage(err) { // no result depends on it
+		return nil
+	}
 	return err
 }

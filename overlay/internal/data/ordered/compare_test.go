@@ -80,10 +80,14 @@ func TestDifferingReplicaStaysStopped(t *testing.T) {
 	g.abandon()
 	for _, g := range []*group{g, newGroup(g.logs, g.id)} {
 		for range 2 { // the first copy fails
-			if err := g.open(t.Context()); err != nil || g.log != nil || g.leads.Load() || g.fetching == nil {
-				t.Fatalf("it runs, or copies nothing: %v", err)
+			err := g.open(t.Context())
+			if !isDamage(err) || g.log != nil || g.leads.Load() {
+				t.Fatalf("it runs: %v", err)
 			}
-			g.refilled(g.fetching, g.config(), 1, 0, 0, true, errors.New("nobody answers"))
+			g.fail(err)
+			g.unrepaired = false
+			g.beginRepair()
+			g.until(t, "it has tried to copy", func() bool { return g.unrepaired })
 		}
 		if g.publishHealth(); wire.ReplicaState(g.health.state.Load()) != wire.ReplicaDiffers {
 			t.Errorf("it reports the state %d", g.health.state.Load())

@@ -70,6 +70,10 @@ func (g *group) spoolState(ctx context.Context, peer chord.PeerID) (uint64, *spo
 			begun <- err
 			return
 		}
+		if len(stateHoles(holesOf(g.storage.doubts()), g.storage.gen)) > 0 {
+			begun <- errors.New("its state is damaged")
+			return
+		}
 		// These writes must not end with the caller's context.
 		if err := errors.Join(g.save(lg.mesh.Ctx, nil), g.settle(lg.mesh.Ctx, true)); err != nil {
 			begun <- err
@@ -241,12 +245,14 @@ type fetching struct {
 	from   store.Voter
 	cancel context.CancelFunc
 	done   chan struct{} // closed when its writes have ended
+
+	repairs bool // it is a step of a repair, see inBackground
 }
 
 // fetch starts to copy a snapshot in the background. The loop calls fetched when that has ended.
 func (g *group) fetch(f *raftlog.Fetch) {
 	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
-	w := &fetching{f.From, cancel, make(chan struct{})}
+	w := &fetching{from: f.From, cancel: cancel, done: make(chan struct{})}
 	gen := g.storage.gen + 1
 	g.fetching = w
 	started := g.logs.mesh.Group.Start(func() {
@@ -284,7 +290,7 @@ func (g *group) fetched(w *fetching, f *raftlog.Fetch, gen byte, index, term uin
 // returns, none of its writes is in flight.
 func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least uint64) (index, term uint64, err error) {
 	life := g.logs.mesh.Ctx // not ctx: a cancelled write may still happen
-	if err := g.storage.drop(life, []byte{stateKey[0], gen}); err != nil {
+	if err := g.storage.dropState(life, gen); err != nil {
 		return 0, 0, err
 	}
 	call := func(number, offset int64) ([]byte, error) {
@@ -316,6 +322,7 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		return 0, 0, err
 	}
 	var rest []byte
+	var header []disk.Write
 	for offset := int64(0); offset < size; {
 		part, err := call(number, offset)
 		if err == nil && len(part) == 0 {
@@ -331,7 +338,10 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		if writes, rest, err = cutChanges(gen, rest); err != nil {
 			return 0, 0, err
 		}
-		if err := inBatches(writes, func(w []disk.Write) error { return g.storage.put(life, w) }); err != nil {
+		g.health.borrowed.Add(uint64(len(part)))
+		writes, found := cutHeader(gen, writes)
+		header = append(header, found...)
+		if err := g.storage.putState(life, gen, writes); err != nil {
 			return 0, 0, err
 		}
 	}
@@ -339,7 +349,7 @@ func (g *group) copyFrom(ctx context.Context, from chord.PeerID, gen byte, least
 		return 0, 0, errors.New("the copy ends in the middle of a value")
 	}
 	_, _ = call(number, size) // releases the snapshot; if the call is lost, it expires after copyKept
-	return uint64(i), uint64(t), nil
+	return uint64(i), uint64(t), g.storage.putState(life, gen, header)
 }
 
 // cutChanges parses a part of a snapshot. If the last item continues in the next part, its beginning is returned as rest.
@@ -409,11 +419,12 @@ func (g *group) install(ctx context.Context, s *raftlog.Save) error {
 	g.state.Unlock()
 	g.epoch.Store(m.Epoch())
 	g.storage.disk.Charge(g.id, m.Size())
-	g.head, g.unsaved, g.bytes, g.saved, g.unrepaired = nil, time.Time{}, 0, m.Applied(), false
+	g.head, g.unsaved, g.bytes, g.saved, g.repair.malformed = nil, time.Time{}, 0, m.Applied(), false
 	for _, e := range s.Entries {
 		g.note(e)
 	}
 	list, err := g.log.Saved(s)
 	g.send(list)
+	defer g.noteDoubts()
 	return errors.Join(err, g.storage.dropOthers(ctx))
 }

@@ -30,6 +30,9 @@
 //	gather.go, deferred.go     commands that wait to share a round or a write
 //	copy.go, backlog.go        snapshots for a lagging replica; the entries that it misses meanwhile
 //	prepare.go, refill.go      snapshots for a future member, and for a damaged replica
+//	repair.go, mend.go         the repair of a damaged replica, with its invariants; what it asks of the others
+//	doubt.go, remains.go       the disk's doubts; reading what is left of a damaged log
+//	loss.go                    what has no good copy
 //	compare.go, verdict.go     comparing the states of the replicas; what a replica does with the outcome
 //	hash.go, hash_keys.go      hashing the state at an entry; hashing a namespace for a client
 //	health.go, glance.go       health probes; local status

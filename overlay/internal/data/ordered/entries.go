@@ -194,48 +194,68 @@ type readRun struct {
 // lacksPiece reports whether the last piece that was read is a full one.
 func (r *readRun) lacksPiece() bool { return len(r.entries[0].Data) == int(r.pieces)*pieceBytes }
 
-// readEntries returns the entries that a head names, in order, without those that lack a piece, and sets s.runs. It deletes
-// long values that are no part of the log, since no later run need overwrite them.
-func (s *storage) readEntries(ctx context.Context, h *raftlog.Head) (entries []raftlog.Entry, err error) {
-	var runs []readRun
-	var stale []disk.Write
-	err = s.disk.WalkValues(s.shard, []byte(entryKey), nil, func(key, value []byte) bool {
-		list, first := decodeRun(slices.Clone(value)), len(key) == len(entryKey)+2
-		var open *readRun // the run that may get further pieces
-		if n := len(runs); n > 0 && runs[n-1].lacksPiece() {
-			open = &runs[n-1]
-		}
-		switch {
-		case len(list) == 0:
-		case first && list[len(list)-1].Index > h.StartIndex:
-			slot := binary.BigEndian.Uint16(key[len(entryKey):])
-			r := run{first: list[0].Index, last: list[len(list)-1].Index, slot: slot, pieces: 1, deletes: len(value) >= longValue-4}
-			runs = append(runs, readRun{r, list})
-		case open != nil && slices.Equal(key, pieceKey(open.slot, int(open.pieces))) &&
-			list[0].Index == open.first && list[0].Term == open.entries[0].Term:
-			open.entries[0].Data = append(open.entries[0].Data, list[0].Data...)
-			open.pieces++
-		case !first || len(value) >= longValue:
-			stale = append(stale, disk.Write{Key: slices.Clone(key)})
-		}
-		return true
-	})
-	slices.SortFunc(runs, func(a, b readRun) int { return cmp.Compare(a.first, b.first) })
-	for i, r := range runs {
-		if i+1 < len(runs) {
-			r.endBefore(runs[i+1].first)
-		}
-		s.runs = append(s.runs, r.run) // also those beyond h.Last, which the next entries delete
+// runReader collects the runs that reach beyond the start of a log.
+type runReader struct {
+	start uint64
+	runs  []readRun
+	stale []disk.Write // deletes of long values that are no part of the log, since no later run need overwrite them
+}
+
+// add takes the next value of a walk.
+func (rr *runReader) add(key, value []byte) {
+	list, first := decodeRun(slices.Clone(value)), len(key) == len(entryKey)+2
+	var open *readRun // the run that may get further pieces
+	if n := len(rr.runs); n > 0 && rr.runs[n-1].lacksPiece() {
+		open = &rr.runs[n-1]
+	}
+	switch {
+	case len(list) == 0:
+	case first && list[len(list)-1].Index > rr.start:
+		slot := binary.BigEndian.Uint16(key[len(entryKey):])
+		r := run{first: list[0].Index, last: list[len(list)-1].Index, slot: slot, pieces: 1, deletes: len(value) >= longValue-4}
+		rr.runs = append(rr.runs, readRun{r, list})
+	case open != nil && slices.Equal(key, pieceKey(open.slot, int(open.pieces))) &&
+		list[0].Index == open.first && list[0].Term == open.entries[0].Term:
+		open.entries[0].Data = append(open.entries[0].Data, list[0].Data...)
+		open.pieces++
+	case !first || len(value) >= longValue:
+		rr.stale = append(rr.stale, disk.Write{Key: slices.Clone(key)})
+	}
+}
+
+// sorted returns the runs in order. Each ends where the next one begins.
+func (rr *runReader) sorted() []readRun {
+	slices.SortFunc(rr.runs, func(a, b readRun) int { return cmp.Compare(a.first, b.first) })
+	for i := 1; i < len(rr.runs); i++ {
+		rr.runs[i-1].endBefore(rr.runs[i].first)
+	}
+	return rr.runs
+}
+
+// entriesOf returns the entries that a head names, without those that lack a piece.
+func entriesOf(runs []readRun, h *raftlog.Head) (entries []raftlog.Entry) {
+	for _, r := range runs {
 		for _, e := range r.entries {
 			if e.Index > h.StartIndex && e.Index <= min(r.last, h.Last) && !r.lacksPiece() {
 				entries = append(entries, e)
 			}
 		}
 	}
-	if err == nil && len(stale) > 0 && s.disk.TakesBatches() {
-		err = inBatches(stale, func(w []disk.Write) error { return s.put(ctx, w) })
+	return entries
+}
+
+// readEntries returns the entries that a head names, in order, and sets s.runs. It deletes stale long values.
+func (s *storage) readEntries(ctx context.Context, h *raftlog.Head) (entries []raftlog.Entry, err error) {
+	reader := runReader{start: h.StartIndex}
+	err = s.disk.WalkValues(s.shard, []byte(entryKey), nil, func(key, value []byte) bool { reader.add(key, value); return true })
+	runs := reader.sorted()
+	for _, r := range runs {
+		s.runs = append(s.runs, r.run) // also those beyond h.Last, which the next entries delete
 	}
-	return entries, err
+	if err == nil && len(reader.stale) > 0 && s.disk.TakesBatches() {
+		err = inBatches(reader.stale, func(w []disk.Write) error { return s.put(ctx, w) })
+	}
+	return entriesOf(runs, h), err
 }
 
 // SavedLog reads a shard's log from the disk of a stopped peer. The last entries may be uncommitted. Tests outside this package

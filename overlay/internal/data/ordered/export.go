@@ -39,8 +39,7 @@ func (g *group) export(ns string, body []byte) wire.LogReply {
 	}
 	page, err := g.machine.Export(ns, from, revision, exportBytes)
 	if err != nil {
-		g.found(err)
-		return refused(err)
+		return g.failed(err)
 	}
 	g.copies.note(ns, page.Revision, time.Now())
 	return wire.LogReply{Body: page.AppendTo(nil)}

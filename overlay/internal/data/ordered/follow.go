@@ -89,7 +89,7 @@ func (f *follower) Next(ctx context.Context) ([]mvcc.Event, int64, error) {
 		}
 		events, next, err := f.ask(ctx, c)
 		switch {
-		case errors.Is(err, mvcc.ErrCompacted), ctx.Err() != nil:
+		case errors.Is(err, mvcc.ErrCompacted), errors.Is(err, mvcc.ErrLost), ctx.Err() != nil:
 			return nil, 0, f.ended(ctx, err)
 		case err != nil:
 			tried[f.at] = true
@@ -260,8 +260,7 @@ func (lg *Logs) follow(ctx context.Context, id store.ShardID, epoch uint64, req 
 		events, next, news, err := g.changes(ns, from, skip, size)
 		switch {
 		case err != nil:
-			g.found(err)
-			return refused(err)
+			return g.failed(err)
 		case len(events) > 0 || next > from || !waits:
 			body := mvcc.AppendEvents(appendNumbers(nil, next), events)
 			if req.Op != wire.LogChanges && (next < 0 || len(body) > maxReply) {

@@ -22,6 +22,7 @@ type Glance struct {
 	Damaged bool         // this replica has damaged data that it could not replace yet
 	// Copies and LeaderChanges count since the peer started.
 	Copies, LeaderChanges uint64
+	Fetched               uint64 // bytes of snapshots and repairs since then
 	// Comparisons counts the comparisons of this replica with the others since then, and Differences those in which it differed from the
 	// majority.
 	Comparisons, Differences uint64
@@ -37,6 +38,7 @@ func (lg *Logs) Glance() []Glance {
 		all[i] = Glance{
 			Shard: g.id, Copying: state == wire.ReplicaCopying, Paused: state == wire.ReplicaPaused, Damaged: state == wire.ReplicaDamaged || g.differs(),
 			Used: g.health.used.Load(), Copies: g.health.copies.Load(), LeaderChanges: g.health.leaderChanges.Load(),
+			Fetched: g.health.borrowed.Load(),
 		}
 		all[i].Comparisons, all[i].Differences = g.health.comparisons.Load(), g.health.differences.Load()
 		if at := g.health.differed.Load(); at != nil && !g.differs() {

@@ -93,12 +93,13 @@ type group struct {
 	log     *raftlog.Group // nil after a failure, and while aside is set
 	reopen  time.Time      // when to read the disk again after a failure
 	failing time.Duration  // the current backoff before reopen
-	damaged bool           // the disk has damaged data, which refill must replace
-	renewed time.Time      // when copyOther last began or failed
+	damaged bool           // the state is wrong, so the log stays closed until another member's has replaced it
+	renewed time.Time      // when an attempt at a repair last began or ended
 	told    store.Config   // the newest configuration that learn was given
 
-	corrupt    bool // the last failure was damage
-	unrepaired bool // copyOther has failed, and the damaged state is still in use
+	repair     repairing
+	corrupt    bool // the log was last closed for damage
+	unrepaired bool // the repair has failed so far
 
 	// While aside is set, this peer is not a member, and copying writes a snapshot to the disk. See prepare.go.
 	aside   bool
@@ -196,7 +197,7 @@ func (g *group) run(ctx context.Context) {
 			runtime.Gosched() // so that callers who are about to come share this round
 		}
 		g.beginRound()
-		if g.log == nil && !g.aside && !time.Now().Before(g.reopen) {
+		if g.isClosed() && !time.Now().Before(g.reopen) {
 			if err := g.open(ctx); err != nil {
 				g.fail(err)
 			}
@@ -214,10 +215,18 @@ func (g *group) run(ctx context.Context) {
 				g.fail(err)
 			}
 		}
+		if g.log == nil && g.renewDue() <= 0 {
+			g.beginRepair()
+		}
 		g.publishHealth()
 		g.endRound()
 		timer.Reset(min(g.pause(), g.memory.due()))
 	}
+}
+
+// isClosed reports whether the log is closed, and neither a snapshot nor a repair keeps it so.
+func (g *group) isClosed() bool {
+	return g.log == nil && !g.aside && (g.fetching == nil || !g.fetching.repairs)
 }
 
 // open loads the log and the state machine from disk: at the start, after a failure, and after a forced recovery.
@@ -233,8 +242,9 @@ func (g *group) open(ctx context.Context) error {
 	g.abandon()
 	g.heedVerdict()
 	c := g.config()
-	if copies, err := g.refill(ctx, c); err != nil || copies {
-		return err
+	g.repair.left, g.copied = nil, nil
+	if g.damaged {
+		return fmt.Errorf("its state is to be replaced: %w", mvcc.ErrCorrupt)
 	}
 	saved, err := g.storage.load(ctx)
 	if err != nil {
@@ -246,15 +256,18 @@ func (g *group) open(ctx context.Context) error {
 	// State without a head can only be an interrupted snapshot, whose keys an empty state machine must not see. MustForget
 	// means that a forced recovery has discarded this replica's entries. And the shard may have moved away while the disk failed.
 	if saved.Head == (raftlog.Head{}) || raftlog.MustForget(g.logs.mesh.Self, c, saved.Head) || c.Stable() && !c.IsMember(g.logs.mesh.Self) {
-		saved, g.unrepaired = raftlog.Saved{}, false
+		saved, g.repair.malformed = raftlog.Saved{}, false
 		if err := g.storage.drop(ctx, nil); err != nil {
 			return err
 		}
 	}
-	g.checkFiles(saved.Head)
+	g.checkFiles()
 	m, err := g.openMachine()
 	if err != nil {
 		return err
+	}
+	if m.Applied() < saved.Head.StartIndex || m.Applied() > max(saved.Head.Last, saved.Head.StartIndex) {
+		return fmt.Errorf("the log does not go on from entry %d: %w", m.Applied(), disk.ErrCorrupt)
 	}
 	if raftlog.GoesOnAlone(g.logs.mesh.Self, c, saved.Head) {
 		if saved, err = g.force(ctx, c, saved, m.Applied()); err != nil {
@@ -287,6 +300,7 @@ func (g *group) open(ctx context.Context) error {
 	if err := g.noteReplaced(); err != nil {
 		return err
 	}
+	defer g.noteDoubts()
 	return g.storage.dropOthers(ctx) // only now, since callers could still read the previous state machine
 }
 
@@ -302,14 +316,17 @@ func (g *group) config() store.Config {
 // fail stops the group after an error of its disk or log. The loop reopens it after a backoff. Until then callers are sent to
 // other members.
 func (g *group) fail(err error) {
-	g.logs.mesh.Log.Warn("pausing the log of a shard", "shard", g.id, "err", err)
+	if !errors.Is(err, disk.ErrInDoubt) || g.log != nil { // the disk has told of the doubt, which may be about every shard
+		g.logs.mesh.Log.Warn("pausing the log of a shard", "shard", g.id, "err", err)
+	}
 	if time.Since(g.reopen) > maxReopenAfter {
 		g.failing = reopenAfter
 	} else {
 		g.failing = min(max(2*g.failing, reopenAfter), maxReopenAfter)
-		g.damaged = g.damaged || isDamage(err) // it failed again, so the fault is not transient
 	}
 	g.log, g.reopen, g.corrupt = nil, time.Now().Add(g.failing), isDamage(err)
+	g.repair.left = nil
+	g.noteDamage(err)
 	g.noteLeader()
 	g.failAll(errMoved)
 }
@@ -336,8 +353,9 @@ func (g *group) learn(c store.Config) {
 		if c.IsMember(g.logs.mesh.Self) {
 			g.aside = false
 		}
-		g.reopen = time.Now() // refill may be waiting for former members
-		return                // open reads the configuration
+		g.abandon() // a repair may be waiting for former members
+		g.reopen = time.Now()
+		return // open reads the configuration
 	}
 	if c.Epoch < g.log.Config().Epoch {
 		return // open has read a newer one, under which this member may have acknowledged entries
@@ -382,7 +400,7 @@ func (g *group) forget() error {
 	ctx := g.logs.mesh.Ctx
 	g.abandon()
 	g.logs.dropPrepared(g.id)
-	g.storage.gen = 0
+	g.storage.gen, g.damaged = 0, false
 	if err := g.storage.drop(ctx, nil); err != nil {
 		return err
 	}
@@ -395,6 +413,11 @@ func (g *group) forget() error {
 func (g *group) step(ctx context.Context) error {
 	if err := g.settle(ctx, false); err != nil {
 		return err
+	}
+	if g.renewDue() <= 0 {
+		if g.beginRepair(); g.log == nil {
+			return nil
+		}
 	}
 	if err := g.due(); err != nil {
 		return err
@@ -423,9 +446,6 @@ func (g *group) step(ctx context.Context) error {
 	if g.backlog.due() <= 0 {
 		g.watchCopiers()
 	}
-	if g.renewDue() <= 0 {
-		g.copyOther(g.log.Head(), true)
-	}
 	if g.ages.due() <= 0 {
 		g.saveClock()
 	}
@@ -444,11 +464,11 @@ func (g *group) step(ctx context.Context) error {
 // pause returns the time until step's next timer.
 func (g *group) pause() time.Duration {
 	next := time.Hour
-	if g.aside {
-		return next
+	if g.isClosed() {
+		return max(min(time.Until(g.reopen), g.renewDue()), time.Millisecond)
 	}
 	if g.log == nil {
-		return max(time.Until(g.reopen), time.Millisecond)
+		return next
 	}
 	if !g.unsaved.IsZero() {
 		next = saveAfter - time.Since(g.unsaved)

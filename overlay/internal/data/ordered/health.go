@@ -28,7 +28,9 @@ type health struct {
 	used          atomic.Bool   // the state machine has had a namespace
 	copies        atomic.Uint64 // snapshot copies begun
 	leaderChanges atomic.Uint64
-	lastLeader    store.Voter // belongs to the loop
+	lost          atomic.Pointer[Loss] // nil: none is known
+	borrowed      atomic.Uint64        // bytes that repairs and snapshots have fetched; other goroutines add them
+	lastLeader    store.Voter          // belongs to the loop
 
 	verdict                  atomic.Pointer[verdict]   // of the last comparison; nil until the disk was read
 	differed                 atomic.Pointer[time.Time] // when this replica was last found to differ; nil: not since the start
@@ -63,6 +65,8 @@ func (g *group) publishHealth() {
 		state = wire.ReplicaDamaged
 	case g.log == nil && !g.aside:
 		state = wire.ReplicaPaused
+	case g.repair.wanted:
+		state = wire.ReplicaCopying
 	case g.lastOutcome() == disputed:
 		state = wire.ReplicaDisputed
 	}
@@ -74,6 +78,7 @@ func (g *group) publishHealth() {
 	}
 	if !h.used.Load() && g.machine != nil && len(g.machine.Namespaces()) > 0 { // only the loop changes the machine
 		h.used.Store(true)
+		g.noteUsed(g.machine.Namespaces())
 	}
 	if l := g.leader.Load(); l != nil && *l != h.lastLeader {
 		h.lastLeader = *l
@@ -132,6 +137,8 @@ func (g *group) describe(ctx context.Context) wire.LogReport {
 	if g.machine != nil {
 		names := g.machine.Namespaces()
 		r.Index, r.Namespaces = g.machine.Applied(), names[:min(len(names), wire.MaxReportedNames)]
+	} else {
+		r.Namespaces = g.logs.usedNames(g.id)
 	}
 	switch {
 	case r.State != wire.ReplicaWhole:

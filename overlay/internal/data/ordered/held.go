@@ -44,7 +44,7 @@ func (lg *Logs) usedGroup(id store.ShardID) *group {
 	if g != nil {
 		return g
 	}
-	if _, used, err := lg.replica.Disk.Value(id, []byte(headKey)); err != nil || !used {
+	if _, used, err := lg.replica.Disk.Value(id, []byte(headKey)); !used && !isDamage(err) {
 		return nil
 	}
 	return lg.group(id)

@@ -248,6 +248,7 @@ func clientError(verb, key string, err error) error {
 		{mvcc.ErrClientForgotten, client.CodeUnknownOutcome, "read the keys to see whether it was done"},
 		{mvcc.ErrAnswered, client.CodeUnknownOutcome, "read the keys to see whether it was done"},
 		{mvcc.ErrAnswerLost, client.CodeUnknownOutcome, "read the keys: it was done, but its answer is lost"},
+		{mvcc.ErrLost, client.CodeValueDamaged, "start the peers that are down; peer doctor says what is lost"},
 		{mvcc.ErrBadTTL, client.CodeUsage, ""},
 	} {
 		if errors.Is(err, c.is) {

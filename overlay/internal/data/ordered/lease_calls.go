@@ -182,7 +182,7 @@ func (g *group) leaseKeys(ns string, body []byte) wire.LogReply {
 func (g *group) appendLeaseKeys(body []byte, key leaseKey, from []byte) wire.LogReply {
 	keys, err := g.machine.LeaseKeysFrom(key.namespace, key.id, from, leaseKeyBytes)
 	if err != nil {
-		return refused(err)
+		return g.failed(err)
 	}
 	for _, k := range keys {
 		body = appendItem(body, k)

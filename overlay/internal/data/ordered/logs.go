@@ -3,6 +3,7 @@ package ordered
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -129,10 +130,11 @@ func (lg *Logs) IsMarked(id store.ShardID, c store.Config) bool {
 // Start reopens the logs that have leases, unapplied entries or damage. Leases expire only under a leader, and no caller may
 // ever ask for one. Other logs start on demand. Start also drops the data of shards that have moved away, and
 // begins to compare replicas regularly.
-func (lg *Logs) Start() { lg.mesh.Loop(lg.resume, lg.compareRegularly) }
+func (lg *Logs) Start() { lg.mesh.Loop(lg.resume, lg.watchDoubts, lg.compareRegularly) }
 
 func (lg *Logs) resume(ctx context.Context) {
 	var unused []store.ShardID
+	_, missing := lg.replica.Disk.Missing()
 	for id := range lg.replica.Shards.All() {
 		if ctx.Err() != nil {
 			return
@@ -152,10 +154,10 @@ func (lg *Logs) resume(ctx context.Context) {
 		if err == nil {
 			err = lg.chargeIdle(&s)
 		}
-		if err != nil {
+		if err != nil && !isDamage(err) {
 			lg.mesh.Log.Warn("look for leases", "shard", id, "err", err)
 		}
-		if work || isDamage(err) {
+		if work || isDamage(err) || slices.Contains(missing, id) {
 			lg.group(id)
 		}
 	}

@@ -69,8 +69,7 @@ func (g *group) ranges(ns string, body []byte) wire.LogReply {
 		g.memory.noteRead(ns, r.Key)
 		page, err := g.machine.Range(ns, r)
 		if err != nil {
-			g.found(err)
-			return refused(err)
+			return g.failed(err)
 		}
 		if one = page.AppendTo(one[:0]); n > 0 && len(out)+len(one) > mvcc.MaxPageBytes {
 			break

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -13,134 +12,86 @@ import (
 	"github.com/chorus-net/chorus/store/raftlog"
 )
 
-// A replica with damaged data copies a snapshot from another member, beside its own state, and continues from that.
+// A replica whose state cannot be mended makes a new one beside it, and continues from that. If its log still begins with the first
+// entry, it applies the entries again. Otherwise it copies a snapshot from a member whose state has no holes. That needs no majority.
 //
-// If the log is intact, the replica has every entry that it acknowledged. So it keeps voting and acknowledging while it copies.
-// It waits for the snapshot only if the damage keeps it from applying entries.
+// If the log runs, the replica has every entry that it acknowledged. So it keeps voting and acknowledging while it copies.
 //
-// If the log is damaged, the replica has lost entries that it acknowledged, and its vote could lose committed ones. So it takes
-// no part until it has a snapshot that reaches the last index of its old log. A snapshot holds only committed entries, so it
-// covers each acknowledged entry that still matters.
-//
-// Neither case needs a majority: several damaged replicas can copy from one that is intact. A snapshot is a whole state, so
-// if each member has some damage, none can give one. The replica then reports that it is damaged, and keeps trying.
+// If the log is damaged, a snapshot that reaches its last index replaces it. A snapshot holds only committed entries, so it covers
+// each acknowledged entry that still matters. After an earlier snapshot the next attempt gets the entries behind it.
 
-// renewEvery is the least time between two such repairs while the log keeps running.
-const renewEvery = time.Minute
+var errNoCopy = errors.New("no other replica has given an intact copy")
 
-// isDamage reports whether an error means corrupt data on disk.
-func isDamage(err error) bool {
-	return errors.Is(err, disk.ErrCorrupt) || errors.Is(err, mvcc.ErrCorrupt)
-}
-
-// found handles an error from reading the state machine. If it is damage, the group copies a snapshot.
-func (g *group) found(err error) {
-	if isDamage(err) {
-		g.do(func() {
-			if g.log != nil && g.fetching == nil && g.copied == nil && time.Since(g.renewed) > renewEvery {
-				g.copyOther(g.log.Head(), true)
-			}
-		})
+// copyOther starts to replace the state. left is the log. If that is damaged, floor is the head that raftlog.Mend has planned.
+func (g *group) copyOther(left *salvaged, floor *raftlog.Head) {
+	if !g.unrepaired && g.isUsed() {
+		g.logs.mesh.Log.Warn("copying the state of a log from another replica, since this one's is damaged", "shard", g.id)
 	}
-}
-
-// renewDue returns the time until a replica whose log runs repeats a repair that has failed.
-func (g *group) renewDue() time.Duration {
-	if !g.unrepaired || g.fetching != nil || g.copied != nil {
-		return time.Hour
-	}
-	return renewEvery - time.Since(g.renewed)
-}
-
-// checkFiles has a snapshot copied if the disk missed values of the shard when it opened, unless that was tried before. h is
-// the head of the log that is being opened.
-func (g *group) checkFiles(h raftlog.Head) {
-	if _, shards := g.storage.disk.Missing(); slices.Contains(shards, g.id) && g.renewed.IsZero() && h != (raftlog.Head{}) {
-		g.found(disk.ErrCorrupt)
-	}
-}
-
-// refill starts to copy a snapshot if the disk is damaged, and reports whether it did. The loop then leaves the log closed
-// until the copy has ended.
-func (g *group) refill(ctx context.Context, c store.Config) (bool, error) {
-	var h raftlog.Head
-	noted, err := g.storage.readHead(lostKey, &h)
-	if err != nil || !noted && !g.damaged {
-		return false, err
-	}
-	g.damaged = false
-	// The value at lostKey is a head too. The one at headKey is as new, or newer if an earlier release has run since.
-	if there, err := g.storage.readHead(headKey, &h); err != nil || !there {
-		return false, err
-	}
-	if !c.IsMember(g.logs.mesh.Self) || raftlog.MustForget(g.logs.mesh.Self, c, h) {
-		return false, g.storage.drop(ctx, nil) // the data is obsolete
-	}
-	whole := false
-	if !noted {
-		saved, err := g.storage.load(ctx)
-		if err != nil && !isDamage(err) {
-			return false, err
+	c, gen := g.config(), left.gen+1
+	replays := floor == nil && left.Head.StartIndex == 0 && !g.damaged && !g.repair.malformed
+	var index, term uint64
+	g.inBackground(func(ctx context.Context) (err error) {
+		switch {
+		case replays:
+			index, term, err = g.replay(ctx, left, gen)
+		case floor == nil:
+			index, term, err = g.copyAny(ctx, c, left.Head.StartIndex, gen)
+		default:
+			g.pad(ctx, c, floor.Last)
+			index, term, err = g.copyAny(ctx, c, 0, gen)
 		}
-		if whole = err == nil && isWhole(saved); whole {
-			h = saved.Head
-		}
+		return err
+	}, func(err error) { g.refilled(c, gen, index, term, floor, err) })
+}
+
+// replay applies the committed entries of a log that was never cut, and stores the state as generation gen. It returns the index and
+// term of the last one.
+func (g *group) replay(ctx context.Context, log *salvaged, gen byte) (index, term uint64, err error) {
+	s, life := storage{disk: g.storage.disk, shard: g.id, gen: gen}, g.logs.mesh.Ctx // not ctx: a cancelled write may still happen
+	if err := s.dropState(life, gen); err != nil {
+		return 0, 0, err
 	}
-	g.reopen = time.Now().AddDate(1, 0, 0) // refilled sets it
-	g.copyOther(h, whole)
-	return true, nil
+	m, err := mvcc.Open(machineStorage{s.disk, g.id, gen})
+	if err != nil {
+		return 0, 0, err
+	}
+	m.Lean()
+	m.UseBlocks()
+	for _, e := range log.Entries[:min(max(log.Head.Commit, log.applied), uint64(len(log.Entries)))] {
+		_, command := cutTag(e.Data)
+		if _, err := m.Apply(e.Index, e.Term, command); err != nil || ctx.Err() != nil {
+			return 0, 0, errors.Join(err, ctx.Err())
+		}
+		index, term = e.Index, e.Term
+	}
+	return index, term, s.putState(life, gen, s.appendState(nil, m.Unsaved().Changes))
 }
 
-// isWhole reports whether a log has all entries that its head names.
-func isWhole(s raftlog.Saved) bool {
-	return s.Head.StartIndex+uint64(len(s.Entries)) == max(s.Head.Last, s.Head.StartIndex)
-}
-
-// copyOther starts to copy a snapshot from another member. h is the head of this replica's log, and whole says whether the log
-// is intact.
-func (g *group) copyOther(h raftlog.Head, whole bool) {
-	g.logs.mesh.Log.Warn("copying the state of a log from another replica, since this one's is damaged", "shard", g.id)
-	g.renewed = time.Now()
-	c, gen := g.config(), g.storage.gen+1
-	ctx, cancel := context.WithCancel(g.logs.mesh.Ctx)
-	w := &fetching{cancel: cancel, done: make(chan struct{})}
-	begun := g.logs.mesh.Group.Start(func() {
-		defer cancel()
-		index, term, err := g.copyAny(ctx, c, h, whole, gen)
-		close(w.done)
-		g.do(func() { g.refilled(w, c, gen, index, term, whole, err) })
-	})
-	if !begun {
-		cancel() // the peer stops
+// pad lengthens the others' log with no-ops up to an index, if one of them gives no entries. A snapshot then covers that index.
+func (g *group) pad(ctx context.Context, c store.Config, upTo uint64) {
+	all, _ := g.askAll(ctx, c, &raftlog.Remains{})
+	if !slices.ContainsFunc(c.Members(), func(v store.Voter) bool { return all[v] != nil && all[v].Mute }) {
 		return
 	}
-	g.fetching = w
+	for last := uint64(0); last < upTo; {
+		r, err := g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // a no-op: no shard has a lower epoch
+		if last = r.Index; err != nil || r.Err != nil {
+			return // a member may have enough entries anyway
+		}
+	}
 }
 
 // copyAny stores some member's snapshot as generation gen, and returns its last index and term. It tries the leader first.
-func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, whole bool, gen byte) (index, term uint64, err error) {
-	least := h.StartIndex
-	if !whole {
-		least = h.Last
-		// The others' log may be shorter, so pad it with no-ops. If there is no majority for that, a member may have enough
-		// entries anyway.
-		for last := uint64(0); last < least && err == nil; {
-			r, why := g.logs.doAt(ctx, g.id, "", mvcc.Command{Marker: 1}) // a no-op: no shard has a lower epoch
-			last, err = r.Index, errors.Join(why, r.Err)
-		}
-	}
+func (g *group) copyAny(ctx context.Context, c store.Config, least uint64, gen byte) (index, term uint64, err error) {
 	g.logs.mu.Lock()
 	leader := g.logs.leaders[g.id]
 	g.logs.mu.Unlock()
-	list := g.logs.nearest(c)
+	list := slices.DeleteFunc(g.others(c), func(v store.Voter) bool { return !g.mayCopyFrom(v) })
 	if i := slices.Index(list, leader); i > 0 {
 		list[0], list[i] = list[i], list[0]
 	}
 	for _, v := range list {
-		if v == g.logs.mesh.Self || !g.mayCopyFrom(v) {
-			continue
-		}
-		index, term, why := g.copyFrom(ctx, v.Peer, gen, least)
+		index, term, why := g.copyFrom(ctx, v.Peer, gen, max(least, 1))
 		if why == nil && term>>32 < uint64(c.Forces()) { // see Elections in package raftlog
 			why = errors.New("it has yet to learn that the shard has gone on by force")
 		}
@@ -155,15 +106,11 @@ func (g *group) copyAny(ctx context.Context, c store.Config, h raftlog.Head, who
 		}
 		err = errors.Join(err, fmt.Errorf("copy from %s: %w", g.logs.mesh.FormatID(v.Peer), why))
 	}
-	return 0, 0, errors.Join(errors.New("no other replica has given an intact copy"), err)
+	return 0, 0, errors.Join(errNoCopy, err)
 }
 
-// refilled finishes copyOther. If there is a snapshot, the group reopens with it.
-func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint64, whole bool, err error) {
-	if g.fetching != w {
-		return
-	}
-	g.fetching = nil
+// refilled finishes copyOther. If there is a new state, the group reopens with it.
+func (g *group) refilled(c store.Config, gen byte, index, term uint64, floor *raftlog.Head, err error) {
 	if err == nil && g.log != nil {
 		if start, _ := g.log.Span(); index < start {
 			err = fmt.Errorf("the copy ends with entry %d, and the log begins behind %d", index, start)
@@ -171,56 +118,40 @@ func (g *group) refilled(w *fetching, c store.Config, gen byte, index, term uint
 	}
 	if err == nil {
 		g.abandon()
-		err = g.takeOver(g.logs.mesh.Ctx, c, gen, index, term, whole)
-		g.log, g.reopen = nil, time.Now()
+		err = g.takeOver(g.logs.mesh.Ctx, c, gen, index, term, floor)
+		g.log, g.corrupt, g.repair.left = nil, true, nil
 		g.noteLeader()
 		g.failAll(errMoved)
-	} else if g.log == nil {
-		g.reopen = time.Now().Add(maxReopenAfter)
 	}
-	if g.unrepaired = err != nil; g.unrepaired {
-		g.renewed = time.Now() // a slow attempt must not follow the last one at once
-		g.logs.mesh.Log.Warn("copy the state of a damaged log", "shard", g.id, "err", err)
+	if err == nil {
+		g.damaged, g.unrepaired, g.repair.malformed = false, false, false
 	}
+	g.endAttempt(err)
 }
 
-// takeOver replaces the state on disk with a snapshot. No write of the log may be in flight.
-func (g *group) takeOver(ctx context.Context, c store.Config, gen byte, index, term uint64, whole bool) error {
-	var saved raftlog.Saved
-	var err error
-	h := &saved.Head
-	if whole {
-		if saved, err = g.storage.load(ctx); err == nil && !isWhole(saved) {
-			err = errors.New("entries of the log are missing")
-		}
-	} else {
-		_, err = g.storage.readHead(headKey, h)
-	}
+// takeOver replaces the state on disk with generation gen. No write of the log may be in flight.
+func (g *group) takeOver(ctx context.Context, c store.Config, gen byte, index, term uint64, floor *raftlog.Head) error {
+	left, err := g.storage.salvage(ctx, g.logs.mesh.Self, c)
 	if err != nil {
 		return err
 	}
+	h, remains := left.Head, raftlog.RemainsOf(left.Saved, left.sure, 0)
+	if left.sure {
+		floor = &h
+	}
 	g.storage.gen = gen
-	if whole && index >= h.StartIndex && index <= h.Last {
-		at := h.StartTerm
-		if index > h.StartIndex {
-			at = saved.Entries[index-h.StartIndex-1].Term
+	own := remains.Term(index)
+	goesOn, diverges := left.sure && own == term && isWhole(left.Saved), left.sure && own != 0 && own != term
+	if floor != nil && !goesOn && (index >= floor.Last || diverges) {
+		if h = *floor; term > h.Term { // no entry of the log is of use, so an empty one begins after the snapshot
+			h.Term, h.Vote = term, 0
 		}
-		if at == term { // the log continues from the snapshot, so keep it
-			return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(h)})
-		}
+		h.Commit, h.StartIndex, h.StartTerm, h.Last, h.Forces = index, index, term, index, uint64(c.Forces())
+		return g.storage.rewrite(ctx, raftlog.Saved{Head: h})
 	}
-	// Start an empty log after the snapshot. A crash in between leaves lostKey, and then the repair starts over.
-	if err := g.storage.put(ctx, []disk.Write{{Key: []byte(lostKey), Value: g.storage.encodeHead(h).Value}}); err != nil {
-		return err
+	if left.gen != gen { // see salvageHead
+		h.Commit = max(h.Commit, min(left.applied, h.Last))
+		return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(&h), stateWrite(left.gen, mvcc.Change{Key: []byte(mvcc.HeaderKey)})})
 	}
-	for _, prefix := range []string{entryKey, partKey, intentKey} {
-		if err := g.storage.drop(ctx, []byte(prefix)); err != nil {
-			return err
-		}
-	}
-	if term > h.Term {
-		h.Term, h.Vote = term, 0
-	}
-	h.Commit, h.StartIndex, h.StartTerm, h.Last, h.Forces = index, index, term, index, uint64(c.Forces())
-	return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(h), {Key: []byte(lostKey)}})
+	return g.storage.put(ctx, []disk.Write{g.storage.encodeHead(&h)})
 }

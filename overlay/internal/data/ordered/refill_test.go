@@ -96,9 +96,8 @@ func TestCopyInPlaceOfDamage(t *testing.T) {
 		if err := g.storage.put(t.Context(), writes); err != nil {
 			t.Fatal(err)
 		}
-		w := &fetching{}
-		g.fetching, g.unrepaired = w, true
-		g.refilled(w, g.config(), 1, index, term, whole, nil)
+		g.unrepaired = true
+		g.refilled(g.config(), 1, index, term, nil, nil)
 		if g.unrepaired {
 			t.Errorf("whole %v: it still counts as damaged", whole)
 		}

@@ -202,6 +202,11 @@ func (g *group) abandon() {
 		<-g.fetching.done
 		g.fetching = nil
 	}
+	g.awaitWrites()
+}
+
+// awaitWrites waits for all writes in flight, and ignores their results.
+func (g *group) awaitWrites() {
 	for _, p := range g.pending {
 		<-p.done
 	}

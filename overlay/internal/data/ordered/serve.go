@@ -62,6 +62,9 @@ func (lg *Logs) serve(ctx context.Context, from chord.PeerID, id store.ShardID, 
 	if g == nil {
 		return wire.LogReply{Status: wire.LogElsewhere}
 	}
+	if l := g.health.lost.Load(); l != nil && len(l.Parts) == 0 && req.Op != wire.LogAlive && req.Op != wire.LogEnd {
+		return refused(mvcc.ErrLost) // no leader will come
+	}
 	switch req.Op {
 	case wire.LogLocal:
 		return g.answer(ctx, req)
@@ -137,13 +140,16 @@ func (g *group) change(ctx context.Context, command []byte) (wire.LogReply, erro
 		command, err = g.admitLarge(ctx, &c, command)
 	}
 	if err == nil {
+		err = g.checkLost(&c)
+	}
+	if err == nil {
 		err = g.admit(ctx, &c)
 	}
 	if errors.Is(err, raftlog.ErrBusy) {
 		return wire.LogReply{}, err
 	}
 	if err != nil {
-		return refused(err), nil
+		return g.failed(err), nil
 	}
 	to := make(chan answer, 1)
 	if g.joinsQueue(&c) {
@@ -197,8 +203,7 @@ func (g *group) answer(ctx context.Context, req *wire.LogRequest) wire.LogReply 
 		}
 		page, err := g.machine.Range(ns, r)
 		if err != nil {
-			g.found(err)
-			return refused(err)
+			return g.failed(err)
 		}
 		return wire.LogReply{Body: page.AppendTo(nil)}
 	case wire.LogStatus:
@@ -230,6 +235,7 @@ func (lg *Logs) Register(add rpc.Add) {
 	add(wire.MethodLogRoom, rpc.Spec{Name: "log.room"}, lg.ServeRoom)
 	add(wire.MethodCopy, rpc.Spec{Name: "log.copy"}, lg.ServeCopy)
 	add(wire.MethodHash, rpc.Spec{Name: "log.hash"}, lg.ServeHash)
+	add(wire.MethodMend, rpc.Spec{Name: "log.mend", MaxBytes: 256 << 10}, lg.ServeMend)
 }
 
 // ServeRaft receives a Raft message from another member.

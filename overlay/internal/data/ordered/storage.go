@@ -1,6 +1,7 @@
 package ordered
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -24,7 +25,7 @@ import (
 //	                        from another replica is written as the next generation, beside this one
 //	r<number, 4 bytes>      parts of the redo log of a write that exceeds one batch
 //	R                       the commit mark of that redo log
-//	d                       the damage mark: the log must restart from a snapshot, see refill.go
+//	d                       the damage mark of earlier releases: the entries are of no use
 //	c                       the outcome of the last comparison with other replicas, see verdict.go
 const (
 	headKey   = "h"
@@ -69,6 +70,9 @@ func (s *storage) load(ctx context.Context) (saved raftlog.Saved, err error) {
 		return saved, err
 	}
 	h := &saved.Head
+	if marked, err := s.readHead(lostKey, h); err != nil || marked {
+		return saved, cmp.Or(err, fmt.Errorf("the log is marked: %w", disk.ErrCorrupt))
+	}
 	if found, err := s.readHead(headKey, h); err != nil || !found {
 		return saved, err
 	}
@@ -83,14 +87,24 @@ func (s *storage) readHead(key string, h *raftlog.Head) (found bool, err error) 
 	if err != nil || !found {
 		return false, err
 	}
+	err = s.decodeHead(b, h)
+	return err == nil, err
+}
+
+func (s *storage) decodeHead(b []byte, h *raftlog.Head) error {
 	if len(b) != 2+7*8 || b[0] < 1 || b[0] > headFormat {
-		return false, fmt.Errorf("log of shard %d begins with %x, which this release cannot read: run the one that wrote it", s.shard, b)
+		return fmt.Errorf("log of shard %d begins with %x, which this release cannot read: run the one that wrote it", s.shard, b)
 	}
 	s.gen = b[1]
-	for i, to := range [7]*uint64{&h.Term, &h.Vote, &h.Commit, &h.StartIndex, &h.StartTerm, &h.Last, &h.Forces} {
+	for i, to := range headFields(h) {
 		*to = binary.BigEndian.Uint64(b[2+8*i:])
 	}
-	return true, nil
+	return nil
+}
+
+// headFields returns the numbers of a head in the order in which they are stored.
+func headFields(h *raftlog.Head) [7]*uint64 {
+	return [7]*uint64{&h.Term, &h.Vote, &h.Commit, &h.StartIndex, &h.StartTerm, &h.Last, &h.Forces}
 }
 
 // hasWork reports whether the disk has leases, unapplied entries, or a damage mark. It loads neither log nor state.
@@ -109,8 +123,8 @@ func (s *storage) hasWork() (bool, error) {
 
 func (s *storage) encodeHead(h *raftlog.Head) disk.Write {
 	b := []byte{headFormat, s.gen}
-	for _, n := range [7]uint64{h.Term, h.Vote, h.Commit, h.StartIndex, h.StartTerm, h.Last, h.Forces} {
-		b = binary.BigEndian.AppendUint64(b, n)
+	for _, n := range headFields(h) {
+		b = binary.BigEndian.AppendUint64(b, *n)
 	}
 	return disk.Write{Key: []byte(headKey), Value: b}
 }
@@ -253,11 +267,12 @@ func (s *storage) queue(ctx context.Context, seq *disk.Sequence, writes []disk.W
 	}
 }
 
-// drop deletes all values whose keys begin with a prefix, damaged ones too.
+// drop deletes all values whose keys begin with a prefix, damaged ones too, and ends the doubts about them.
 func (s *storage) drop(ctx context.Context, prefix []byte) error {
 	if len(prefix) == 0 {
 		s.runs = nil
 	}
+	doubts := s.doubts()
 	for {
 		var writes []disk.Write
 		size := 0
@@ -267,8 +282,11 @@ func (s *storage) drop(ctx context.Context, prefix []byte) error {
 			size += sizeOf(w)
 			return len(writes) < 2000 && size < maxBatch/2
 		})
-		if err != nil || len(writes) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(writes) == 0 {
+			return s.trust(ctx, doubts, keysWith(string(prefix)))
 		}
 		if err := s.put(ctx, writes); err != nil {
 			return err
@@ -276,8 +294,47 @@ func (s *storage) drop(ctx context.Context, prefix []byte) error {
 	}
 }
 
-// dropOthers deletes the generations of the state that are not in use.
+// dropState deletes a generation of the state, its header first. So a generation with a header is complete, see salvageHead.
+func (s *storage) dropState(ctx context.Context, gen byte) error {
+	if err := s.drop(ctx, []byte(statePrefix(gen)+mvcc.HeaderKey)); err != nil {
+		return err
+	}
+	return s.drop(ctx, []byte(statePrefix(gen)))
+}
+
+// putState stores a whole generation of the state, its header last.
+func (s *storage) putState(ctx context.Context, gen byte, writes []disk.Write) error {
+	writes, header := cutHeader(gen, writes)
+	return inBatches(append(writes, header...), func(w []disk.Write) error { return s.put(ctx, w) })
+}
+
+// cutHeader takes the write of a generation's header out of a list, if it is there.
+func cutHeader(gen byte, writes []disk.Write) (others, header []disk.Write) {
+	key := statePrefix(gen) + mvcc.HeaderKey
+	if i := slices.IndexFunc(writes, func(w disk.Write) bool { return string(w.Key) == key }); i >= 0 {
+		header = []disk.Write{writes[i]}
+		writes = slices.Delete(writes, i, i+1)
+	}
+	return writes, header
+}
+
+// dropOthers deletes the generations of the state that are not in use, and ends the doubts about them.
 func (s *storage) dropOthers(ctx context.Context) error {
+	doubts := s.doubts()
+	err := s.eachGeneration(func(gen byte) error {
+		if gen == s.gen {
+			return nil
+		}
+		return s.dropState(ctx, gen)
+	})
+	if err != nil {
+		return err
+	}
+	return s.trust(ctx, doubts, mvcc.Holes{keysWith(stateKey)}.Without(keysWith(statePrefix(s.gen)))...)
+}
+
+// eachGeneration calls fn for the generations of the state that have keys.
+func (s *storage) eachGeneration(fn func(gen byte) error) error {
 	for from := []byte(stateKey); ; {
 		var gen []byte
 		err := s.disk.WalkKeys(s.shard, []byte(stateKey), from, func(key []byte) bool {
@@ -287,13 +344,8 @@ func (s *storage) dropOthers(ctx context.Context) error {
 		if err != nil || gen == nil {
 			return err
 		}
-		if gen[1] != s.gen {
-			if err := s.drop(ctx, gen); err != nil {
-				return err
-			}
-		}
-		if gen[1] == 255 {
-			return nil
+		if err := fn(gen[1]); err != nil || gen[1] == 255 {
+			return err
 		}
 		from = []byte{gen[0], gen[1] + 1}
 	}

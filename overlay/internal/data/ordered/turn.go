@@ -159,7 +159,7 @@ func (g *group) serveTurn(ctx context.Context, body []byte) wire.LogReply {
 	for {
 		before, gone, err := g.before(ns, key, create)
 		if err != nil {
-			return refused(err)
+			return g.failed(err)
 		}
 		if before == nil {
 			return wire.LogReply{Body: []byte{1}}

@@ -107,10 +107,7 @@ func (g *group) apply(entries []raftlog.Entry) (rest []raftlog.Entry, err error)
 			break
 		}
 		// Entries of other leaders have tags too, but match no caller here.
-		tag, command := uint64(0), e.Data
-		if len(e.Data) >= 8 {
-			tag, command = binary.BigEndian.Uint64(e.Data), e.Data[8:]
-		}
+		tag, command := cutTag(e.Data)
 		g.written += uint64(len(command))
 		r, err := g.machine.Apply(e.Index, e.Term, command)
 		if err != nil {
@@ -134,6 +131,14 @@ func (g *group) apply(entries []raftlog.Entry) (rest []raftlog.Entry, err error)
 		g.logs.Marked(g.id)
 	}
 	return rest, nil
+}
+
+// cutTag returns the parts of an entry.
+func cutTag(entry []byte) (tag uint64, command []byte) {
+	if len(entry) < 8 {
+		return 0, entry
+	}
+	return binary.BigEndian.Uint64(entry), entry[8:]
 }
 
 // propose queues a command for proposeAll, if this member leads. The channel must have room for the answer.
@@ -185,7 +190,7 @@ func (g *group) proposeAll() error {
 
 // proposeOwn appends a command of the leader itself. Nobody waits for it, so its tag is 0.
 func (g *group) proposeOwn(c mvcc.Command) error {
-	if g.isFull() || !g.logs.ownRoom().writes { // a failed write would stop reads and renewals too
+	if g.isFull() || g.checkLost(&c) != nil || !g.logs.ownRoom().writes { // a failed write would stop reads and renewals too
 		return raftlog.ErrBusy
 	}
 	return g.log.Propose(c.AppendTo(make([]byte, 8)))

@@ -151,7 +151,7 @@ func (rp *Reporter) checkOthers(own []client.Check, visits []Visit) (all []clien
 		addPlace(c, name)
 		all = append(all, c)
 	}
-	for _, c := range slices.Concat(rp.checkMisfit(), rp.checkPrograms(), rp.examineDatasets(), rp.checkReplaced(), rp.examineSpeed()) {
+	for _, c := range slices.Concat(rp.checkMisfit(), rp.checkPrograms(), rp.examineDatasets(), rp.checkReplaced(), rp.checkLostEnds(), rp.examineSpeed()) {
 		add(rp.mesh.DisplayName(rp.mesh.Self.Peer), c)
 	}
 	for _, v := range visits {

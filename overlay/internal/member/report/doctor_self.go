@@ -62,7 +62,7 @@ func (rp *Reporter) ServeFindings(ctx context.Context, req *rpc.Request) ([]byte
 		rp.examineReach(), rp.withRoom(rp.checkDisk()), rp.CheckPass(nil), rp.checkIdentity(),
 		CheckLimits(rp.mesh.Host.Libp2p().Network().Conns()),
 	}
-	checks = slices.Concat(checks, rp.checkMisfit(), rp.checkPrograms(), rp.examineDatasets(), rp.checkReplaced(), rp.examineSpeed())
+	checks = slices.Concat(checks, rp.checkMisfit(), rp.checkPrograms(), rp.examineDatasets(), rp.checkReplaced(), rp.checkLostEnds(), rp.examineSpeed())
 	var told wire.PeerFindings
 	var wg sync.WaitGroup
 	wg.Go(func() { checks = append(checks, rp.examinePorts(ctx)...) })

@@ -147,8 +147,8 @@ var (
 	}
 	damagedLog = logTrouble{
 		client.CheckFail, "the data of %s is damaged on disk at %s, and no intact copy has replaced it yet",
-		"start the peers that are down: a damaged replica copies an intact one within about a minute. If all replicas are damaged, put the keys " +
-			"whose reads fail again, and compact the history: see Damage in docs/ordered.md. Remove no data folder, and check the disks", false,
+		"start the peers that are down: a damaged replica gets what it lacks from the others within about a minute. If that lasts, " +
+			"see Damage in docs/ordered.md. Remove no data folder, and check the disks", false,
 	}
 	differingLog = logTrouble{
 		client.CheckFail, "the replica of %s at %s differs from the majority, and answers nothing until it has copied their state",

@@ -30,6 +30,7 @@ var known = []struct{ ours, etcds error }{
 	{mvcc.ErrLeaseExists, rpctypes.ErrGRPCLeaseExist},
 	{mvcc.ErrBadTTL, rpctypes.ErrGRPCLeaseTTLTooLarge},
 	{mvcc.ErrCorrupt, rpctypes.ErrGRPCCorrupt},
+	{mvcc.ErrLost, rpctypes.ErrGRPCCorrupt},
 	{client.ErrClosed, rpctypes.ErrGRPCStopped},
 	{members.ErrNoLeader, rpctypes.ErrGRPCNoLeader},
 	// Not ErrGRPCNoLeader, which would end all of the client's watches.

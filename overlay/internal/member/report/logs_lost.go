@@ -1,0 +1,60 @@
+package report
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
+)
+
+// riskWarns is how long the doctor warns of a log that may have lost its last changes.
+const riskWarns = 7 * 24 * time.Hour
+
+// orderedLosses names what this peer's replicas of ordered namespaces have lost.
+func (rp *Reporter) orderedLosses() (all []client.Check) {
+	const see = "See Damage in docs/ordered.md, and remove no data folder"
+	for _, l := range rp.logs.Losses() {
+		c := client.Check{Name: KindOrdered, State: client.CheckFail, About: fmt.Sprint("shard ", int(l.Shard))}
+		switch {
+		case len(l.Parts) == 0:
+			c.Detail, c.Fix = "no replica has a usable copy of "+namespacesText(l.Namespaces), "restore a backup. "+see
+		case l.Everywhere:
+			c.Detail = "no replica has an intact copy of " + partsText(l)
+			c.Fix = "put a lost value again and compact the history, or restore a backup. " + see
+		default:
+			c.Detail, c.Fix = "no replica that answers has an intact copy of "+partsText(l), "start the peers that are down. "+see
+		}
+		all = append(all, c)
+	}
+	for _, end := range rp.logs.LostEnds() {
+		if end.Certain {
+			all = append(all, client.Check{
+				Name: KindOrdered, State: client.CheckFail, About: fmt.Sprint("log of shard ", int(end.Shard)),
+				Detail: fmt.Sprintf("the last changes of %s before %s have no intact copy", namespacesText(end.Namespaces), end.At.UTC().Format(time.RFC3339)),
+				Fix:    "write them again, and run peer lost --accept. " + see,
+			})
+		}
+	}
+	return all
+}
+
+func partsText(l ordered.Loss) string {
+	names := make([]string, len(l.Parts))
+	for i, p := range l.Parts[:min(len(names), maxNamed)] {
+		names[i] = p.String()
+	}
+	return someOf(names)
+}
+
+// checkLostEnds warns of logs that a minority has rebuilt. They have all changes unless that minority was behind, which nobody knows.
+func (rp *Reporter) checkLostEnds() (all []client.Check) {
+	for _, end := range rp.logs.LostEnds() {
+		if !end.Certain && time.Since(end.At) < riskWarns {
+			all = append(all, Odd(KindOrdered, "check the last writes before that time; peer lost --accept ends this warning",
+				"%s may lack its last changes before %s: most replicas had lost their logs, and have taken that of another",
+				namespacesText(end.Namespaces), end.At.UTC().Format(time.RFC3339)))
+		}
+	}
+	return all
+}
