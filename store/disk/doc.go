@@ -137,7 +137,8 @@
 // Badger 4's tables are checked when they are opened, read and compacted, and mended while the engine is closed: see package
 // internal/sst. A read that meets damage there returns ErrChecking, and the committer opens the engine anew. What the mending may have lost
 // becomes a Doubt: a range of a shard's keys, which stays on disk until its owner resolves it (doubt.go, mend.go). Nothing in such a range
-// counts as absent. If the journal or a log has lost commits that nothing else has, all keys are in doubt.
+// counts as absent. Records whose pointers were lost are found again in the value log (valuelog_relink.go).
+// If the journal or a log has lost commits that nothing else has, all keys are in doubt.
 //
 // The incarnation, the states of shards, named values and doubts have a second copy (spare.go), so that the store stays the same voter.
 // Open returns ErrCorrupt only if both copies are damaged. With Badger 1.6 it does so for any damaged table or log, and reads are not

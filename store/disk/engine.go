@@ -2,6 +2,7 @@ package disk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -59,7 +60,12 @@ func openEngine(dir string, o Options, verify bool) (engine, error) {
 	}
 	switch o.Engine {
 	case Badger4:
-		if e, err = openBadger4(dir, o, verify); err == nil {
+		if e, err = openBadger4(dir, o, verify); err == nil && verify {
+			if err = relink(e, filepath.Dir(dir), o); err != nil {
+				err = errors.Join(err, e.Close())
+			}
+		}
+		if err == nil {
 			e, err = openPlain(e, filepath.Join(filepath.Dir(dir), plainDir), o)
 		}
 	case Badger:

@@ -320,6 +320,27 @@ func TestOneRecordOfBlock(t *testing.T) {
 	}
 }
 
+// Records in the value log outlive the table that pointed to them.
+func TestLostPointers(t *testing.T) {
+	t.Parallel()
+	h := &home{t: t, dir: t.TempDir(), o: Options{Shards: testShards, Logger: slog.New(slog.DiscardHandler)}}
+	s := h.open()
+	value := func(clock int) string { return strings.Repeat(fmt.Sprint(clock), minLargeRecord) }
+	for clock := 1; clock <= 6; clock++ {
+		shard, b := record(fmt.Sprint("k/", clock%3), clock, value(clock))
+		h.apply(s, shard, b)
+	}
+	end(s)
+	wait.NoError(t, os.Remove(table.NewFilename(1, s.engineDir())))
+	for range 2 {
+		s = h.open()
+		for clock := 4; clock <= 6; clock++ {
+			h.want(s, fmt.Sprint("k/", clock%3), value(clock))
+		}
+		end(s)
+	}
+}
+
 // A compaction that reads a damaged table is taken back. It would give the damage a new checksum.
 func TestDamageUnderCompaction(t *testing.T) {
 	t.Parallel()

@@ -28,7 +28,7 @@ const scrubKeyCost = 256
 // Scrub reads and checks the values of all spaces from a cursor on, until the step's Cost has reached limit. The first cursor
 // is "". It reads the files and not the cache of records, from which it drops what is damaged. It changes nothing else.
 //
-// After an error the step can be repeated. ErrCorrupt means that the walk met damage for which no key is to blame. The store
+// After an error the step can be repeated. ErrChecking means that the walk met a damaged table. The store
 // mends that, see Doubts. CheckFiles covers what no walk reads.
 func (s *Store) Scrub(cursor string, limit int64) (step Scrubbed, err error) {
 	err = s.read(func(e engine) error {
