@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -203,6 +206,73 @@ func testOrderedRepairAtAll(t *testing.T) {
 	}
 }
 
+// Each replica has lost other records of those that it reads at its start, so none can give a whole state.
+func TestOrderedRepairOfSmallRecords(t *testing.T) { virtual(t, testOrderedRepairOfSmallRecords) }
+
+func testOrderedRepairOfSmallRecords(t *testing.T) {
+	r := newRepairTest(t)
+	for _, n := range r.nodes { // while they run, they have these in memory
+		r.hurt(n.replica.Disk, keysBetween("s\x00f", "s\x00v"))
+	}
+	r.healed()
+	time.Sleep(time.Second)
+	r.stopAndHurt([]harm{stateKeys('h', 0, 1)}, []harm{stateKeys('n', 0, 1)}, []harm{stateKeys('r', 0, 1)})
+	r.start(0, 1, 2)
+	r.healed()
+}
+
+// Bits turn in other long values at each replica, and so in its log too. Reads get the values, and the damage leaves the disks.
+func TestOrderedRepairOfFiles(t *testing.T) { virtual(t, testOrderedRepairOfFiles) }
+
+func testOrderedRepairOfFiles(t *testing.T) {
+	r := newRepairTest(t)
+	for i := range 3 {
+		r.put(r.nodes[0], fmt.Sprint("last", i), bytes.Repeat(fmt.Append(nil, "last", i), 1000))
+	}
+	r.healed()
+	for _, n := range r.nodes {
+		wait.NoError(t, n.Close())
+	}
+	for i, n := range r.nodes {
+		flipped := 0
+		wait.NoError(t, filepath.WalkDir(n.mesh.Home.Path(bootstrap.DataDir), func(path string, e fs.DirEntry, err error) error {
+			if err != nil || e.IsDir() {
+				return err
+			}
+			b, err := os.ReadFile(path)
+			before := flipped
+			for _, key := range []string{fmt.Sprint("last", i), fmt.Sprintf("k%03d", 10+i)} {
+				if at := bytes.Index(b, r.want[key][:900]); at >= 0 {
+					b[at+100] ^= 4
+					flipped++
+				}
+			}
+			if flipped > before {
+				err = os.WriteFile(path, b, 0o600)
+			}
+			return err
+		}))
+		if flipped < 2 {
+			t.Fatalf("%d values are in the files", flipped)
+		}
+	}
+	r.start(0, 1, 2)
+	for key, want := range r.want {
+		if got, err := r.nodes[0].Get(t.Context(), "bank/"+key); err != nil || !bytes.Equal(got.Value, want) {
+			t.Fatalf("%s: %v", key, err)
+		}
+	}
+	for _, n := range r.nodes {
+		wait.Until(t, "no value is damaged", func() error {
+			return n.replica.Disk.WalkValues(r.id, nil, nil, func(_, _ []byte) bool { return true })
+		})
+		if got := r.fetched(n); got > 2*48<<10 {
+			t.Errorf("%s has fetched %d bytes", n.Name(), got)
+		}
+	}
+	r.healed()
+}
+
 // Two replicas that have lost everything take what the third has. Until it answers they elect nobody.
 func TestOrderedRepairFromOne(t *testing.T) { virtual(t, testOrderedRepairFromOne) }
 
@@ -312,7 +382,10 @@ func testOrderedRepairUnderLoad(t *testing.T) {
 		i := rng.IntN(len(keys))
 		return keys[i], keys[min(i+rng.IntN(1+rng.IntN(40)), len(keys)-1)] + "\x00"
 	}
-	for round := range 8 {
+	someState := func(keys []string) (string, string) { // if two lose their logs, the third may lack a write
+		return some(slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return key[0] != 's' }))
+	}
+	for round := range 6 {
 		n, keys, stopped := r.nodes[rng.IntN(3)], rng.Perm(hurtKeys)[:30], rng.IntN(2) == 0
 		var wg sync.WaitGroup
 		wg.Go(func() {
@@ -325,10 +398,10 @@ func testOrderedRepairUnderLoad(t *testing.T) {
 				}
 			}
 		})
-		time.Sleep(time.Duration(rng.IntN(100)) * time.Millisecond)
+		time.Sleep(time.Duration(rng.IntN(1e8))) // to an instant at which no peer does anything
 		harms := make([][]harm, 3)
-		for _, i := range rng.Perm(3)[:1+rng.IntN(2)] {
-			if harms[i] = []harm{some, some}; !stopped {
+		for k, i := range rng.Perm(3)[:1+rng.IntN(2)] {
+			if harms[i] = [][]harm{{some, some}, {someState, someState}}[k]; !stopped {
 				r.hurt(r.nodes[i].replica.Disk, harms[i]...)
 			}
 		}

@@ -78,11 +78,9 @@ func (h Holes) ofKind(kinds ...byte) bool {
 	return slices.ContainsFunc(kinds, func(kind byte) bool { return len(h.In(under([]byte{kind}))) > 0 })
 }
 
-// Mendable reports whether Mend can fill such holes. It cannot if they touch the few small records that say where the machine
-// stands: the header, namespaces, leases, guards, clients and long deletions. Another replica has those only of its own index.
-func (h Holes) Mendable() bool {
-	return !h.ofKind(atHeader, atSpace, atLease, atGuard, atClient, atDeletion)
-}
+// Mendable reports whether Mend can fill such holes from replicas at any index. It cannot if they touch the header, or the records of
+// namespaces, leases, guards, clients or long deletions.
+func (h Holes) Mendable() bool { return !h.ofKind(standing...) }
 
 // Loss says what a hole that is left has cost a namespace: some keys, one value, or some of its history.
 type Loss struct {

@@ -16,10 +16,13 @@ import (
 //	its reply            the place at which to go on, then for each event its place, itself, and the version that it replaces
 //	request for values   loanValues, storage keys of long values or answers
 //	its reply            the values of the first keys, where an empty one is not there
+//	request for records  loanRecords, the applied index, a range of storage keys
+//	its reply            each key and its value
 const (
 	loanKeys = 1 + iota
 	loanEvents
 	loanValues
+	loanRecords
 )
 
 // loanBytes is the size at which a reply is full.
@@ -86,8 +89,11 @@ func (m *Machine) bareSpace(name string) (*space, error) {
 func (m *Machine) lend(request []byte, spaceOf func(name string) (*space, error)) ([]byte, error) {
 	r := reader{b: request}
 	l := loan{kind: r.byte()}
-	if l.kind == loanValues {
+	switch l.kind {
+	case loanValues:
 		return m.lendValues(&r)
+	case loanRecords:
+		return m.lendRecords(&r)
 	}
 	l.name, l.id, l.revision, l.compacted = string(r.bytes()), uint32(r.uint()), r.int(), r.int()
 	l.from, l.end, l.lo, l.hi = r.bytes(), r.bytes(), r.place(), r.place()

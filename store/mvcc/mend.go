@@ -27,15 +27,16 @@ type Lender func(request []byte) ([]byte, error)
 //   - A replica that is ahead gives the keys as they were at this state's revision. One that is behind gives them as it has them,
 //     and this state's own events bring them up to date.
 //   - The keys of leases, the counts and the marks of dropped namespaces follow from the rest. The ages of leases begin anew.
+//   - The other records need a replica at the same index, see Holes.Mendable. Without them nothing is mended.
 //
-// The holes must be Mendable. Keys and events stay as they are during a long deletion or a restore.
-func Mend(r Remains, holes Holes, lenders []Lender) (left Holes, lost []Loss, err error) {
-	if !holes.Mendable() {
-		return holes, nil, nil
-	}
+// applied is the index of the state. Keys and events stay as they are during a long deletion or a restore.
+func Mend(r Remains, applied uint64, holes Holes, lenders []Lender) (left Holes, lost []Loss, err error) {
 	x := &mender{remains: r, holes: holes, lenders: lenders}
 	x.own = bareMachine(x)
-	if err := x.mend(); err != nil {
+	if err = x.mendRecords(applied); err == nil && x.holes.Mendable() {
+		err = x.mend()
+	}
+	if err != nil {
 		return holes, nil, fmt.Errorf("mend ordered namespaces: %w", err)
 	}
 	return x.holes, x.lost, nil

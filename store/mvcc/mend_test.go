@@ -67,7 +67,7 @@ func (d *disk) keys(kinds string) (keys []string) {
 
 // punch removes the keys of holes.
 func (d *disk) punch(holes Holes) {
-	for _, key := range d.keys("abcdekv") {
+	for _, key := range d.keys("abcdeghklnruv") {
 		if holes.Has([]byte(key)) {
 			d.table.put([]byte(key), nil)
 		}
@@ -80,7 +80,7 @@ func lenderOf(s Storage) Lender {
 
 // hole returns a hole around some stored keys.
 func (g commands) hole(d *disk) Hole {
-	kinds := g.pick("kinds", "c", "e", "v", "abcde", "k", "ce")
+	kinds := g.pick("kinds", "c", "e", "v", "abcde", "k", "ce", "ghklnru")
 	keys := append(d.keys(kinds), kinds[:1], under([]byte(kinds[len(kinds)-1:])).To)
 	a, b := g.pick("from", keys...), g.pick("to", keys...)
 	if a, b = min(a, b), max(a, b); g.chance("one key", 30) && len(a) > 1 {
@@ -142,12 +142,12 @@ func TestMend(t *testing.T) {
 			holes := Holes{}.Add(g.hole(b.disk), g.hole(b.disk))
 			same := lenderOf(b.disk.clone())
 			b.disk.punch(holes)
-			left, _, err := Mend(remains{b.disk}, holes, []Lender{other.m.Lend})
+			left, _, err := Mend(remains{b.disk}, b.m.Applied(), holes, []Lender{other.m.Lend})
 			if met[fmt.Sprint(min(max(skew, -1), 1), len(left) == 0)]++; err == nil && len(left) > 0 {
 				if len(other.log) == len(b.log) {
-					rt.Fatalf("%q is left of %q", left, holes)
+					rt.Fatalf("%q is left of %q at the same index", left, holes)
 				}
-				left, _, err = Mend(remains{b.disk}, left, []Lender{same})
+				left, _, err = Mend(remains{b.disk}, b.m.Applied(), left, []Lender{same})
 			}
 			if err != nil || len(left) > 0 {
 				rt.Fatalf("%q is left of %q: %v", left, holes, err)
@@ -194,7 +194,7 @@ func TestMendFromDamagedReplicas(t *testing.T) {
 	}
 	own := hurt(Hole{keys[5], keys[25]}, Hole{values[0], values[20]})
 	one, two := hurt(Hole{keys[2], keys[9]}, only(values[7])), hurt(Hole{keys[20], keys[28]}, Hole{values[6], values[9]})
-	left, lost, err := Mend(remains{own.disk}, own.holes, []Lender{lenderOf(one), lenderOf(two)})
+	left, lost, err := Mend(remains{own.disk}, b.m.Applied(), own.holes, []Lender{lenderOf(one), lenderOf(two)})
 	if err != nil || !slices.Equal(left, Holes{only(values[7])}) || fmt.Sprint(lost) != `["ns/k07" of revision 9]` {
 		t.Fatalf("%q is left, which is %v: %v", left, lost, err)
 	}
@@ -208,7 +208,7 @@ func TestMendFromDamagedReplicas(t *testing.T) {
 	b.txn(put("k07", "new"))
 	b.do(Command{Compact: 32})
 	b.save()
-	if left, lost, err = Mend(remains{b.disk}, left, nil); err != nil || len(left)+len(lost) > 0 {
+	if left, lost, err = Mend(remains{b.disk}, b.m.Applied(), left, nil); err != nil || len(left)+len(lost) > 0 {
 		t.Errorf("%q is left, which is %v: %v", left, lost, err)
 	}
 }
@@ -230,6 +230,6 @@ func FuzzLend(f *testing.F) {
 	}
 	f.Fuzz(func(_ *testing.T, data []byte) {
 		_, _ = b.m.Lend(data)
-		_, _, _ = Mend(remains{b.disk.clone()}, Holes{{"a", "f"}, {"v", "w"}}, []Lender{func([]byte) ([]byte, error) { return data, nil }})
+		_, _, _ = Mend(remains{b.disk.clone()}, 2, Holes{{"a", "f"}, {"u", "w"}}, []Lender{func([]byte) ([]byte, error) { return data, nil }})
 	})
 }

@@ -93,9 +93,9 @@ func (x *mender) survey(sp *space) (s shape, err error) {
 }
 
 // borrow asks one replica after the other, until take accepts a reply. It reports whether it has.
-func (x *mender) borrow(l *loan, take func(r *reader) bool) bool {
+func (x *mender) borrow(request []byte, take func(r *reader) bool) bool {
 	for _, lend := range x.lenders {
-		if reply, err := lend(l.encode()); err == nil && take(&reader{b: reply}) {
+		if reply, err := lend(request); err == nil && take(&reader{b: reply}) {
 			return true
 		}
 	}
@@ -114,7 +114,7 @@ func (x *mender) mendEvents(sp *space, g gap, blocks place) error {
 	for g.lo.less(g.hi) {
 		var changes []Change
 		l := loan{kind: loanEvents, name: sp.name, id: sp.id, revision: sp.revision, compacted: sp.compacted, lo: g.lo, hi: g.hi}
-		if !x.borrow(&l, func(r *reader) (ok bool) { changes, ok = l.takeEvents(r, blocks); return ok }) {
+		if !x.borrow(l.encode(), func(r *reader) (ok bool) { changes, ok = l.takeEvents(r, blocks); return ok }) {
 			last := g.hi.revision
 			if g.hi.sub == 0 {
 				last--
@@ -154,7 +154,7 @@ func (x *mender) mendCompacted(sp *space, g *gap, blocks place) (done bool, err 
 	var changes []Change
 	for more := l.lo.less(l.hi); more; {
 		var page keyPage
-		if !x.borrow(&l, func(r *reader) bool { return page.decode(r, &l) && page.revision == l.revision }) {
+		if !x.borrow(l.encode(), func(r *reader) bool { return page.decode(r, &l) && page.revision == l.revision }) {
 			return false, nil
 		}
 		for _, v := range page.versions {
@@ -247,7 +247,7 @@ func (x *mender) mendKeys(sp *space, r Hole, blocks place) error {
 	}
 	for r.From < r.To {
 		var page keyPage
-		if !x.borrow(&l, func(r *reader) bool { return page.decode(r, &l) && x.replay(sp, &l, &page) }) {
+		if !x.borrow(l.encode(), func(r *reader) bool { return page.decode(r, &l) && x.replay(sp, &l, &page) }) {
 			if page = (keyPage{versions: map[string]version{}}); !x.replay(sp, &l, &page) {
 				loss := Loss{Namespace: sp.name, Key: l.from, End: l.end}
 				if r == only(r.From) {

@@ -245,6 +245,16 @@ func (g *group) borrowEntries(ctx context.Context, c store.Config, own *salvaged
 	return saved, nil
 }
 
+// lendOwn is the mvcc.Lender of the machine that ran last. It has the small records of the state in memory.
+func (g *group) lendOwn(request []byte) ([]byte, error) {
+	g.state.RLock()
+	defer g.state.RUnlock()
+	if g.machine == nil {
+		return nil, errors.New("no machine has run")
+	}
+	return g.machine.Lend(request)
+}
+
 // lenders returns the members that mvcc.Mend may ask. One that has not answered is not asked again, and silent then reports true.
 func (g *group) lenders(ctx context.Context, c store.Config) (list []mvcc.Lender, silent *bool) {
 	members := g.others(c)

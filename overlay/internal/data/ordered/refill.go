@@ -119,7 +119,7 @@ func (g *group) refilled(c store.Config, gen byte, index, term uint64, floor *ra
 	if err == nil {
 		g.abandon()
 		err = g.takeOver(g.logs.mesh.Ctx, c, gen, index, term, floor)
-		g.log, g.corrupt, g.repair.left = nil, true, nil
+		g.log, g.corrupt, g.repair.left, g.saved = nil, true, nil, 0
 		g.noteLeader()
 		g.failAll(errMoved)
 	}

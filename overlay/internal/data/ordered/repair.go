@@ -157,16 +157,16 @@ func (g *group) inBackground(work func(context.Context) error, done func(error))
 func (g *group) beginRepair() {
 	r, c := &g.repair, g.config()
 	g.renewed = time.Now()
-	search, trial, gen := r.search, g.log != nil && r.tries > 0, g.storage.gen
+	search, trial, state := r.search, g.log != nil && r.tries > 0, &salvaged{gen: g.storage.gen}
 	var found mvcc.Holes
 	lost, worthwhile := r.lost, true
 	g.inBackground(func(ctx context.Context) (err error) {
 		if search {
 			found, err = g.storage.search(ctx)
 		}
-		if holes := stateHoles(holesOf(g.storage.doubts()), gen); trial && len(found) == 0 && len(holes) > 0 {
+		if holes := stateHoles(holesOf(g.storage.doubts()), state.gen); trial && len(found) == 0 && len(holes) > 0 && holes.Mendable() {
 			wrote := false
-			left, now, why := g.mendState(ctx, c, gen, holes, func([]disk.Write) error { wrote = true; return nil })
+			left, now, why := g.mendState(ctx, c, state, holes, func([]disk.Write) error { wrote = true; return nil })
 			if worthwhile = why != nil || wrote || !slices.Equal(left, holes); !worthwhile {
 				lost = now
 			}
@@ -223,9 +223,13 @@ func (g *group) searched(found mvcc.Holes, worthwhile bool) error {
 		}
 	}
 	switch {
-	case r.malformed || !holes.Mendable() || len(holes) > 0 && !worthwhile && r.tries >= mendTries-1:
+	case r.malformed || len(holes) > 0 && !worthwhile && r.tries >= mendTries-1:
 		g.copyOther(left, nil)
 	case len(holes) > 0 && worthwhile:
+		if err := errors.Join(g.save(ctx, nil), g.settle(ctx, true)); err != nil { // so that the machine can lend what it has in memory
+			g.fail(err)
+			return err
+		}
 		g.log, g.corrupt, r.left = nil, true, nil
 		g.noteLeader()
 		g.failAll(errMoved)
@@ -247,8 +251,12 @@ func (g *group) forgetDamaged() error {
 
 // mend repairs a replica whose log is closed. holes are those of its state, and logHurt says that there are others.
 func (g *group) mend(c store.Config, left *salvaged, holes mvcc.Holes, logHurt bool) {
-	r, own, doubts := &g.repair, g.remainsOf(left), g.storage.doubts()
-	usable := left.located && holes.Mendable() && !g.damaged && !r.malformed
+	r, doubts := &g.repair, g.storage.doubts()
+	if left.applied == 0 && holes.Has([]byte(mvcc.HeaderKey)) && g.machine != nil && g.applied() == g.saved {
+		left = &salvaged{left.Saved, left.sure, left.gen, left.located, g.saved}
+	}
+	own := g.remainsOf(left)
+	usable := left.located && (left.applied > 0 || holes.Mendable()) && !g.damaged && !r.malformed
 	var plan raftlog.Plan
 	var lost Loss
 	saved, used := left.Saved, g.isUsed()
@@ -258,7 +266,7 @@ func (g *group) mend(c store.Config, left *salvaged, holes mvcc.Holes, logHurt b
 	g.inBackground(func(ctx context.Context) (err error) {
 		if usable && len(holes) > 0 {
 			life := g.logs.mesh.Ctx // not ctx: a cancelled write may still happen
-			holes, lost, err = g.mendState(ctx, c, left.gen, holes, func(w []disk.Write) error {
+			holes, lost, err = g.mendState(ctx, c, left, holes, func(w []disk.Write) error {
 				return errors.Join(g.storage.put(life, w), ctx.Err())
 			})
 			if err == nil {
@@ -267,6 +275,9 @@ func (g *group) mend(c store.Config, left *salvaged, holes mvcc.Holes, logHurt b
 			if err == nil {
 				err = g.storage.trust(life, doubts, keysWith(statePrefix(left.gen)))
 			}
+		}
+		if own.Applied, usable = 0, usable && holes.Mendable(); usable {
+			own.Applied = left.applied
 		}
 		h := left.Head
 		if err != nil || left.sure && isWhole(left.Saved) && (!usable || h.StartIndex <= left.applied && left.applied <= h.Last) {
@@ -313,10 +324,13 @@ func (g *group) mend(c store.Config, left *salvaged, holes mvcc.Holes, logHurt b
 	})
 }
 
-// mendState fills holes of a generation from the other members. It returns the holes that are left, and what they mean.
-func (g *group) mendState(ctx context.Context, c store.Config, gen byte, holes mvcc.Holes, write func([]disk.Write) error) (mvcc.Holes, Loss, error) {
+// mendState fills holes of a state from the other members. It returns the holes that are left, and what they mean.
+func (g *group) mendState(ctx context.Context, c store.Config, of *salvaged, holes mvcc.Holes, write func([]disk.Write) error) (mvcc.Holes, Loss, error) {
 	lenders, silent := g.lenders(ctx, c)
-	left, lost, err := mvcc.Mend(stateRemains{&g.storage, gen, write}, holes, lenders)
+	if !holes.Mendable() {
+		lenders = slices.Insert(lenders, 0, g.lendOwn)
+	}
+	left, lost, err := mvcc.Mend(stateRemains{&g.storage, of.gen, write}, of.applied, holes, lenders)
 	return left, Loss{Parts: lost, Everywhere: len(lost) > 0 && !*silent}, errors.Join(err, ctx.Err())
 }
 
