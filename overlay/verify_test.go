@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,9 +111,28 @@ func testVerify(t *testing.T) {
 		t.Errorf("a caller that gives up: %v", err)
 	}
 
+	flipMarked(t, filepath.Join(homes[2], bootstrap.DataDir), "app/c")
+	v = valueOf(nodes[0].Verify(t.Context(), client.VerifyOptions{Peers: []string{"p2"}}))(t)
+	if p := v.Peers[0]; !v.Intact() || p.Damaged == 0 || !p.Named[0].Repaired || len(v.Logs) != 1 || len(v.Logs[0].Equal) != 3 {
+		t.Fatalf("a damaged value of an ordered namespace: %+v", v)
+	}
+
 	wait.NoError(t, nodes[2].Close())
 	v = valueOf(nodes[0].Verify(t.Context(), client.VerifyOptions{Peers: []string{"p1", nodes[2].ID()}}))(t)
 	if len(v.Peers) != 2 || v.Intact() || !v.Peers[0].Intact() || v.Peers[0].Damaged != 0 || !strings.Contains(v.Peers[1].Error, "does not answer") {
 		t.Errorf("with a peer that is down: %+v", v)
+	}
+}
+
+// Verify names a replica of an ordered namespace that differs, and waits until it is replaced.
+func TestVerifyCompares(t *testing.T) { virtual(t, testVerifyCompares) }
+
+func testVerifyCompares(t *testing.T) {
+	nodes, _ := comparedRing(t, 3, 0)
+	falsify(t, nodes[1], "fake")
+	v := valueOf(nodes[2].Verify(t.Context(), client.VerifyOptions{All: true}))(t)
+	name := nodes[2].mesh.DisplayName(nodes[1].mesh.Self.Peer)
+	if len(v.Logs) != 1 || !slices.Equal(v.Logs[0].Differ, []string{name}) || !v.Logs[0].Replaced || !v.Intact() || ownAda(t, nodes[1]) != "true" {
+		t.Errorf("%+v", v)
 	}
 }

@@ -57,7 +57,10 @@ func testVerify(t *testing.T) {
 		ada.putMarked(key)
 	}
 	wantText(t, ada.run("doctor").out, "no peer has read all its data yet")
-	wantText(t, ada.ok("verify"), "ada: read ", "no damage")
+	ada.ok("ns", "set", "app", "--class", "ordered")
+	ada.ok("put", "app/a", "1")
+	ada.ok("wait", "--for", "well")
+	wantText(t, ada.ok("verify"), "ada: read ", "no damage", "all replicas agree in 1 shard")
 	ada.run("verify", "--all", "ben").fails(client.CodeUsage, "--all")
 	ada.run("verify", "nobody").fails(client.CodeNotFound, "nobody")
 
@@ -66,7 +69,7 @@ func testVerify(t *testing.T) {
 	wantText(t, ada.run("doctor").out, "warn  scrub   ben: the disk has had damage", "damaged values: 1", "2 of 2 peers have read all their data")
 
 	ben.signal(syscall.SIGTERM)
-	ada.run("verify", "--all").fails(client.CodeUnhealthy, "not verified: ben")
+	ada.run("verify", "--all", "--wait", "0").fails(client.CodeUnhealthy, "not verified: ben")
 	ben.run("verify", "--all").fails(client.CodeNoPeer)
 	wantText(t, ben.ok("verify"), "no damage")
 	flipMarked(t, filepath.Join(ben.home, "data"), "k/2")

@@ -24,7 +24,9 @@ func verifyCommand(c *cli.Console) *cobra.Command {
 		Long: `Read all data of this peer from its disk, and check each checksum. With names
 or --all, other peers do the same. Each peer fetches what is damaged from other
 replicas. The command waits for that, and says what was found and whether it
-has been repaired. The peers go on serving, and give way to requests.
+has been repaired. The peers go on serving, and give way to requests. Last they
+compare the replicas of their ordered namespaces, and replace one that differs
+from the majority.
 
 Each peer does this by itself once a week: see --scrub-every of peer run. If
 the command is interrupted, the peers finish in that way, at a lower rate. A
@@ -33,8 +35,8 @@ second peer verify joins one that is under way.
 If no peer runs in the home, the command reads the home itself. The peer then
 repairs what was found when it starts.
 
-The exit status is 5 if something is still damaged, or if a peer could not be
-verified. Damage that has been repaired does not count.`,
+The exit status is 5 if something is still damaged or differs, or if a peer could
+not be verified. Damage that has been repaired does not count.`,
 		Example: "  peer verify\n  peer verify --all\n  peer verify anna ben -o json",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.Peers = args; o.All && len(args) > 0 {
@@ -61,14 +63,19 @@ verified. Damage that has been repaired does not count.`,
 // verify has running peers check their data, or checks the home if its peer is stopped.
 func verify(ctx context.Context, c *cli.Console, o client.VerifyOptions) (v client.Verification, err error) {
 	bar := c.NewBar("verify", 0)
-	defer bar.End()
+	defer c.Progress("")
 	o.Progress = func(v client.Verification) {
 		var done, of int64
 		reading := false
 		for _, p := range v.Peers {
 			done, of, reading = done+p.Bytes, of+p.Of, reading || !p.Done && p.Error == ""
 		}
-		if bar.Set(done, of); !reading && !v.Intact() {
+		switch {
+		case reading:
+			bar.Set(done, of)
+		case len(v.Logs) > 0 || v.Intact():
+			c.Progress("verify: comparing the replicas of ordered namespaces, %s done", cli.Count(len(v.Logs), "shard"))
+		default:
 			c.Progress("verify: waiting for repairs, or for a peer that has stopped answering")
 		}
 	}
@@ -105,6 +112,36 @@ func printVerification(c *cli.Console, out io.Writer, v client.Verification) {
 			fmt.Fprintf(out, "  and %d more\n", more)
 		}
 	}
+	agree := 0
+	for _, l := range v.Logs {
+		if text := differenceOf(l); text == "" {
+			agree++
+		} else if !c.Quiet || !l.Intact() {
+			fmt.Fprintf(out, "ordered %s (shard %d): %s\n", cli.Visible(strings.Join(l.Namespaces, ", ")), l.Shard, cli.Visible(text))
+		}
+	}
+	if agree > 0 && !c.Quiet {
+		fmt.Fprintf(out, "ordered: all replicas agree in %s\n", cli.Count(agree, "shard"))
+	}
+}
+
+// differenceOf says how the replicas of an ordered shard differ, or which were not compared. It is "" if all agree.
+func differenceOf(l client.LogComparison) string {
+	var parts []string
+	switch {
+	case l.Error != "":
+		parts = append(parts, "not compared: "+l.Error)
+	case len(l.Disputed) > 0:
+		parts = append(parts, "the replicas at "+somePeers(l.Disputed)+" differ, and none has a majority")
+	case len(l.Differ) > 0:
+		parts = append(parts, somePeers(l.Differ)+" differed from the majority, and "+map[bool]string{true: "was replaced", false: "is not replaced yet"}[l.Replaced])
+	case len(l.LeftOut) > 0 && len(l.Equal) > 1:
+		parts = append(parts, somePeers(l.Equal)+" agree")
+	}
+	for _, out := range l.LeftOut {
+		parts = append(parts, "left out "+out)
+	}
+	return strings.Join(parts, "; ")
 }
 
 // foundAt says which damage a peer has found.
@@ -149,6 +186,8 @@ func verdictOf(v client.Verification) error {
 		e.Fix = "start the peers that are down, then the same command; peer doctor names what has no good copy. Remove no data folder"
 	case len(unread) > 0:
 		e.Message, e.Fix = "not verified: "+somePeers(unread), "start or upgrade these peers, then the same command; peer forget gives up one that is gone for good"
+	case !v.Intact():
+		e.Message, e.Fix = "replicas of ordered namespaces differ, or could not be compared", "peer doctor"
 	default:
 		return nil
 	}

@@ -6,12 +6,15 @@ import (
 	"github.com/chorus-net/chorus/internal/wire/pb"
 )
 
-// ControlVerify asks peers to read all their data, or how far they are. It is the request of MethodCtlVerify, and with Begin alone
-// that of MethodVerify. Both are encoded by AppendControl, and so are their answers.
+// ControlVerify asks peers to read all their data, or how far they are. It is the request of MethodCtlVerify, and without Peers and
+// All that of MethodVerify. Both are encoded by AppendControl, and so are their answers.
 type ControlVerify struct {
 	Peers []string `json:"peers,omitempty"` // names or IDs; none means the peer that is asked
 	All   bool     `json:"all,omitempty"`
 	Begin bool     `json:"begin,omitempty"`
+	// Compare asks one peer instead to compare the replicas of its first ordered shard that is not among Compared.
+	Compare  bool  `json:"compare,omitempty"`
+	Compared []int `json:"compared,omitempty"`
 }
 
 // ScrubReport says when a peer last read all its data, and how much damage its disk has had. client.Scrub describes the fields.

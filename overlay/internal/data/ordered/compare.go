@@ -66,6 +66,16 @@ func (lg *Logs) Compare(ctx context.Context) (all []Comparison) {
 	return all
 }
 
+// CompareNext is Compare for the first such shard that is not among done. ok is false if there is none.
+func (lg *Logs) CompareNext(ctx context.Context, done []int) (r Comparison, ok bool) {
+	for id := range lg.replica.Shards.All() {
+		if !ok && ctx.Err() == nil && !slices.Contains(done, int(id)) {
+			r, ok = lg.compareShard(ctx, id)
+		}
+	}
+	return r, ok
+}
+
 // compareRegularly compares the logs that are due, until ctx ends.
 func (lg *Logs) compareRegularly(ctx context.Context) {
 	started, next := time.Now(), make(map[store.ShardID]time.Time)

@@ -18,7 +18,8 @@
 //
 // A verification begins a pass from the first key, without the pauses. It joins a pass that another verification has begun.
 // The client asks for the progress several times a second. If nobody has asked for five seconds, the pass goes on at the usual rate.
-// So the peer keeps nothing for a client, and a client may stop at any time.
+// So the peer keeps nothing for a client, and a client may stop at any time. After the repairs the client has each peer compare the
+// replicas of its ordered shards, one shard in a call, but for those that another peer has compared.
 //
 // The methods of a Scrubber may be called from any goroutine.
 package scrub

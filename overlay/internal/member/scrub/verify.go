@@ -17,16 +17,23 @@ import (
 // askTime bounds a question to another peer. It is shorter than hurryFor, so that one silent peer does not slow the others down.
 const askTime = 2 * time.Second
 
+// compareTime bounds the comparison of one ordered shard by another peer, which may hash its state twice.
+const compareTime = time.Hour
+
 // Register adds the call of other peers that this part serves.
 func (s *Scrubber) Register(add rpc.Add) {
 	add(wire.MethodVerify, rpc.Spec{Name: "ring.verify"}, s.serveVerify)
 }
 
 // serveVerify answers the Verify of another peer.
-func (s *Scrubber) serveVerify(_ context.Context, req *rpc.Request) ([]byte, error) {
+func (s *Scrubber) serveVerify(ctx context.Context, req *rpc.Request) ([]byte, error) {
 	var in wire.ControlVerify
 	if _, err := wire.ParseControl(req.Payload, &in); err != nil {
 		return nil, err
+	}
+	if in.Compare {
+		req.Park()
+		return wire.AppendControl(nil, client.Verification{Logs: s.compare(ctx, in.Compared)}, nil)
 	}
 	return wire.AppendControl(nil, s.hurry(in.Begin), nil)
 }
@@ -52,8 +59,8 @@ func (s *Scrubber) hurry(begin bool) client.PeerVerification {
 	return v
 }
 
-// Verify answers one call of client.Client.Verify: it asks some peers to begin, or how far they are. away returns the peers that
-// have dropped out of the ring lately.
+// Verify answers one call of client.Client.Verify: it asks some peers to begin, how far they are, or to compare replicas. away returns
+// the peers that have dropped out of the ring lately.
 func (s *Scrubber) Verify(ctx context.Context, in wire.ControlVerify, away func() []mesh.SeenPeer) (out client.Verification, err error) {
 	var peers []chord.PeerID
 	for _, name := range in.Peers {
@@ -71,6 +78,9 @@ func (s *Scrubber) Verify(ctx context.Context, in wire.ControlVerify, away func(
 		}
 	case len(peers) == 0:
 		peers = append(peers, s.mesh.Self.Peer)
+	}
+	if in.Compare {
+		return s.askCompare(ctx, peers[0], in.Compared), s.mesh.OrClosed(ctx.Err())
 	}
 	slices.Sort(peers)
 	peers = slices.Compact(peers)
@@ -108,4 +118,47 @@ func (s *Scrubber) ask(ctx context.Context, peer chord.PeerID, begin bool) clien
 		return client.PeerVerification{Error: "it does not answer: " + mesh.Reason(err)}
 	}
 	return v
+}
+
+// askCompare is compare at any peer. If that does not answer, the result has it with an Error.
+func (s *Scrubber) askCompare(ctx context.Context, peer chord.PeerID, done []int) client.Verification {
+	if peer == s.mesh.Self.Peer {
+		return client.Verification{Logs: s.compare(ctx, done)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, compareTime)
+	defer cancel()
+	payload, _ := wire.AppendControl(nil, wire.ControlVerify{Compare: true, Compared: done}, nil) // as in ask
+	v, err := mesh.Call(ctx, s.mesh, peer, rpc.Header{Method: wire.MethodVerify}, payload, func(b []byte) (v client.Verification, err error) {
+		_, err = wire.ParseControl(b, &v)
+		return client.Verification{Logs: v.Logs[:min(len(v.Logs), 1)]}, err
+	})
+	if err != nil {
+		v.Peers = []client.PeerVerification{{ID: s.mesh.FormatID(peer), Error: "it has not compared its ordered namespaces: " + mesh.Reason(err)}}
+	}
+	return v
+}
+
+// compare compares the replicas of this peer's first ordered shard that is not among done. The result is empty if there is none.
+func (s *Scrubber) compare(ctx context.Context, done []int) []client.LogComparison {
+	r, ok := s.logs.CompareNext(ctx, done)
+	if !ok {
+		return nil
+	}
+	names := func(peers []chord.PeerID) (list []string) {
+		for _, id := range peers {
+			list = append(list, s.mesh.DisplayName(id))
+		}
+		slices.Sort(list)
+		return list
+	}
+	c := client.LogComparison{
+		Shard: int(r.Shard), Namespaces: r.Namespaces, Index: r.Index, Equal: names(r.Equal), Differ: names(r.Differ), Disputed: names(r.Disputed),
+	}
+	for _, out := range r.LeftOut {
+		c.LeftOut = append(c.LeftOut, s.mesh.DisplayName(out.Peer)+": "+out.Why)
+	}
+	if r.Err != nil {
+		c.Error = r.Err.Error()
+	}
+	return []client.LogComparison{c}
 }
