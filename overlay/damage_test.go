@@ -148,9 +148,13 @@ func testDamageHalfRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.flip(filepath.Join(d.cfg.Home, bootstrap.DataDir), k)
-	if _, err := last.repair.Pull(t.Context(), repair.NewSource(id, last.replica.Shards.Config(id), missed.mesh.Self), "", true); err != nil {
-		t.Fatal(err)
+	if _, _, err := last.replica.Disk.Get(id, ns, name); err == nil {
+		t.Fatal("the record is not damaged")
 	}
+	wait.Until(t, "an older copy has arrived", func() error {
+		_, err := last.replica.Disk.Apply(t.Context(), id, old.AppendTo(nil))
+		return err
+	})
 	if r, err := last.Get(t.Context(), damageKey(k)); err != nil || string(r.Value) != string(damageValue(k)) {
 		t.Errorf("read %q, %v", r.Value, err)
 	}

@@ -18,7 +18,7 @@ var (
 	ErrUnknownOutcome = client.ErrUnknownOutcome
 	// ErrTooLarge: a value beyond the bound of 512 KiB, or of 4 GiB less 256 KiB for streams.
 	ErrTooLarge = client.ErrTooLarge
-	// ErrDamaged: a large value whose chunks are not all there.
+	// ErrDamaged: a key of which no replica has a good copy (Node.Lost), or a large value whose chunks are not all there.
 	ErrDamaged = client.ErrDamaged
 	// ErrLagging: a watch that was not read.
 	ErrLagging = client.ErrLagging

@@ -145,7 +145,7 @@ func (r *repairTest) healed() {
 	for _, n := range r.nodes {
 		wait.Until(r, "the replica is whole", func() error {
 			if doubts := n.replica.Disk.Doubts(); len(doubts) > 0 {
-				return fmt.Errorf("%s doubts %q", n.Name(), doubts)
+				return fmt.Errorf("%s doubts %v", n.Name(), doubts)
 			}
 			found, err := n.ordered.ReadReplica(r.Context(), "bank", func(m *mvcc.Machine) error {
 				for key, value := range r.want {

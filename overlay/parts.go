@@ -96,7 +96,7 @@ func (n *Node) connectUpward(meter *report.Meter) {
 	// A shard moves only when its log has, and repair carries placement's gossip.
 	n.repair.HasLog, n.ordered.Marked = n.ordered.IsMarked, n.placement.Touch
 	n.access.Servers.Changed = n.placement.Kick
-	n.repair.BeforeRound = n.placement.GossipForgotten
+	n.repair.BeforeRound, n.repair.UsesOf = n.placement.GossipForgotten, n.blob.UsesOf
 
 	n.placement.AnnounceShort = n.ring.AnnounceShort // the peer's record says whether it takes further shards
 

@@ -14,7 +14,7 @@ const (
 	StatusSkewed     Status = 5 // the version, or horizon, is too far ahead of the replica's clock
 	StatusOutbid     Status = 6 // vote: a higher ballot was promised
 	StatusStale      Status = 7 // write: the shard is settled beyond the version, up to Version
-	StatusDamaged    Status = 8 // scan: records in the page's range cannot be read, and are left out
+	StatusDamaged    Status = 8 // scan, sync, nodes: records may be missing from the answer, or outdated
 	statusEnd        Status = 9
 )
 

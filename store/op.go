@@ -67,8 +67,8 @@ type Quorum struct {
 	failed Set // those that did not answer, or refused
 	pushed Set // those whose request carried the configuration
 	skewed Set // members of failed whose clock differs too much from this peer's
-	// doubted are members of failed whose answers count after all if nothing better
-	// comes: Read.doubt and Scan.conclude say when.
+	// doubted are members of failed whose answers may count after all if nothing better
+	// comes (Read.doubt), or who may answer well later (Scan.Damaged).
 	doubted Set
 }
 

@@ -24,7 +24,10 @@ func (s *Scan) Reply(round uint32, i int, r ScanReply) Step {
 	switch {
 	case s.late(round, i):
 		return s.idle()
-	case r.Status != StatusOK && r.Status != StatusDamaged:
+	case r.Status == StatusDamaged:
+		s.doubted |= bit(i)
+		return s.replace(i, r.Status, Config{})
+	case r.Status != StatusOK:
 		return s.replace(i, r.Status, r.Config)
 	case !s.valid(r):
 		return s.Fail(round, i)
@@ -34,12 +37,8 @@ func (s *Scan) Reply(round uint32, i int, r ScanReply) Step {
 	if r.More {
 		s.more |= bit(i)
 	}
-	if r.Status == StatusDamaged {
-		s.doubted |= bit(i)
-		return s.replace(i, r.Status, Config{})
-	}
 	s.acks |= bit(i)
-	return s.conclude(Step{})
+	return s.settle(Step{})
 }
 
 // valid reports whether a page is one of those that were asked for.
@@ -79,16 +78,6 @@ func (s *Scan) replace(i int, status Status, newer Config) Step {
 	st, adopted := s.dismiss(i, status, newer)
 	if adopted {
 		st = s.restart(s.config)
-	}
-	return s.conclude(st)
-}
-
-// conclude completes a step. Pages with gaps count if nobody is left to ask and nobody
-// failed: what they lack, and no other page has, cannot be read anywhere.
-func (s *Scan) conclude(st Step) Step {
-	if s.waiting() == 0 && s.failed == s.doubted {
-		s.acks |= s.doubted
-		s.failed, s.doubted = 0, 0
 	}
 	return s.settle(st)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,11 +100,14 @@ func forget(ctx context.Context, c *cli.Console, cl *client.Client, spec client.
 
 // refusedPlan returns the error for peers that cannot be retired without the risk of losing writes.
 func refusedPlan(plan client.ForgetPlan, named []string) error {
-	who := cli.ShellLine(named...)
+	who, start := cli.ShellLine(named...), "start the peers that are down"
+	if slices.ContainsFunc(plan.Peers, func(p client.MissingPeer) bool { return p.Emptied }) {
+		start += ", and keep each folder data.damaged for peer salvage"
+	}
 	return &client.Error{
 		Code:    client.CodeQuorumLost,
 		Message: fmt.Sprintf("forget %s: %s would go on without a majority of their replicas, and writes may be lost there", who, cli.Count(len(plan.AtRisk), "shard")),
-		Fix:     "start the peers that are down; if they will not come back: peer forget --force " + who,
+		Fix:     start + "; if they will not come back: peer forget --force " + who,
 	}
 }
 
@@ -123,7 +127,7 @@ func printForgetPlan(out io.Writer, plan client.ForgetPlan) {
 			away = fmt.Sprintf("away since %s, for %s", p.Since.Local().Format(time.DateTime), shortTime(time.Since(p.Since)))
 		}
 		if p.Emptied {
-			away = "back in the ring without its keys"
+			away = "back in the ring without its keys (if it has a folder data.damaged, keep that for peer salvage)"
 		}
 		fmt.Fprintf(out, "%s %s: %s; %s count on it\n", cli.Visible(forgetName(p)), p.ID, away, cli.Count(p.Shards, "shard"))
 	}

@@ -45,7 +45,7 @@ func newRoot(c *cli.Console) *cobra.Command {
 	add("start", cli.Homeless(lab.DemoCommand(c)), initCommand(c), runCommand(c), inviteCommand(c), promoteCommand(c), demoteCommand(c), revokeCommand(c), rotateCommand(c), grantCommand(c), weightCommand(c), leaveCommand(c), forgetCommand(c), backupCommand(c), restoreCommand(c), salvageCommand(c))
 	add("keys", putCommand(c), getCommand(c), delCommand(c), lsCommand(c), watchCommand(c), countCommand(c), txnCommand(c), lockCommand(c), electCommand(c), nsCommand(c))
 	add("work", submitCommand(c), programsCommand(c), mapReduceCommand(c), jobCommand(c), sqlCommand(c), streamCommand(c), appendCommand(c), tableCommand(c))
-	add("look", statusCommand(c), idCommand(c), doctorCommand(c), verifyCommand(c), peersCommand(c), waitCommand(c), topCommand(c), timesCommand(c), pageCommand(c), ringCommand(c), pingCommand(c), traceCommand(c), cli.Homeless(lab.BenchCommand(c)), cli.Homeless(lab.NetsimCommand(c)), configCommand(c))
+	add("look", statusCommand(c), idCommand(c), doctorCommand(c), verifyCommand(c), lostCommand(c), peersCommand(c), waitCommand(c), topCommand(c), timesCommand(c), pageCommand(c), ringCommand(c), pingCommand(c), traceCommand(c), cli.Homeless(lab.BenchCommand(c)), cli.Homeless(lab.NetsimCommand(c)), configCommand(c))
 	for _, cmd := range []*cobra.Command{versionCommand(c), completionCommand(c), manualCommand(c)} {
 		root.AddCommand(cli.Homeless(ignoreConfigFile(c, cmd)))
 	}

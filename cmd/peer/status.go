@@ -27,10 +27,10 @@ func statusCommand(c *cli.Console) *cobra.Command {
 		Short: "Show the state of the running peer",
 		Long: `Show the state of the running peer, and whether the ring is healthy. The exit
 status is 5 if calls fail: the majority of some keys' replicas is away or has no
-room, an ordered namespace has no leader that serves, a table is damaged, or a
-stream is stuck. The error says what to do. A peer that was started less than
-15 s ago prints the same and ends with status 0: if a whole ring is starting,
-the others are about to join.
+room, an ordered namespace has no leader that serves, keys are lost, a table is
+damaged, or a stream is stuck. The error says what to do. A peer that was
+started less than 15 s ago prints the same and ends with status 0: if a whole
+ring is starting, the others are about to join.
 
 While a ring of three or more depends on one peer, for its keys or to invite,
 the line "risk" says so, with the command that ends it.`,

@@ -30,9 +30,10 @@ func waitCommand(c *cli.Console) *cobra.Command {
 		Long: `Wait until the ring is healthy and this peer may be stopped. A ring is healthy
 when all peers answer and agree on the ring, and every key has all its copies,
 up to date and in their place. Each ordered namespace must have a leader that
-serves, each peer room for new keys, and no table or stream may be damaged or
-stuck. The peer may be stopped when every key keeps a majority of up-to-date
-replicas without it. To restart hosts one by one, run this on each in turn:
+serves, each peer room for new keys, no key may be lost (peer lost), and no
+table or stream may be damaged or stuck. The peer may be stopped when every key
+keeps a majority of up-to-date replicas without it. To restart hosts one by one,
+run this on each in turn:
 
   peer wait && systemctl restart chorus
 

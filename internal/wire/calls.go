@@ -128,6 +128,10 @@ var (
 	MethodCtlVerify  = row(235, "verify", rpc.RoleControl, large, plainLimit, once, GuestRefuses)     // have peers read all their data, and tell how far they are
 	MethodCtlSalvage = row(236, "salvage", rpc.RoleControl, oneBlock, plainLimit, once, GuestRefuses) // offer records of a data folder that was set aside
 
+	// What damaged disks have lost.
+	MethodCtlLost       = row(270, "lost", rpc.RoleControl, small, plainLimit, repeatable, GuestRefuses)
+	MethodCtlAcceptLoss = row(271, "acceptloss", rpc.RoleControl, small, slowLimit, once, GuestRefuses)
+
 	// Backups.
 	MethodCtlBackup         = row(160, "backup", rpc.RoleControl, small, plainLimit, once, GuestRefuses)            // begin a backup
 	MethodCtlBackupPage     = row(161, "backuppage", rpc.RoleControl, small, plainLimit, once, GuestRefuses)        // records of a shard

@@ -65,6 +65,9 @@ const (
 
 	MethodScanShards rpc.Method = 77 // the first keys of many shards, merged, for a list
 
+	MethodDoubts rpc.Method = 88 // for which keys of a shard a voter's disk may have lost changes
+	MethodLosses rpc.Method = 89 // what has no good copy in a peer's shards
+
 	MethodExport  rpc.Method = 49 // a page of a shard's live records, for a backup
 	MethodExports rpc.Method = 78 // like MethodExport, for the first pages of several shards
 

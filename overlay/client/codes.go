@@ -147,7 +147,7 @@ var codes = map[ErrorCode]struct {
 	CodeUnknownFunction: {exitNotFound, 404, "no peer of the ring has the function"},
 	CodeUnknownOutcome:  {exitTimeout, 504, "too few replicas answered, so a change may or may not have been made; read the present state to find out"},
 	CodeUsage:           {exitUsage, 400, "a command, flag or argument is invalid"},
-	CodeValueDamaged:    {exitFailed, 500, "a part of a large value, a table or a stream is damaged, or none of its replicas has it"},
+	CodeValueDamaged:    {exitFailed, 500, "no replica has a good copy of a key (see `peer lost`) or of a part of a large value, or a table or a stream is damaged"},
 	CodeValueTooLarge:   {exitUsage, 413, "a value is too large: the limit is 4,294,705,152 bytes (4 GiB less 256 KiB), or less for the kind of key that the message names"},
 	CodeWrongClass:      {exitUsage, 400, "namespaces of this class, eventual or ordered, do not support the request"},
 	CodeWrongRing:       {exitConflict, 409, "the ring has another name than the expected one"},

@@ -78,7 +78,7 @@ type Health struct {
 	Lacking     int          `json:"lacking"`  // keys that lack a copy, or have one that is behind
 	Moving      int          `json:"moving"`   // shards that are on their way to other peers
 	Checking    int          `json:"checking"` // shards in which a peer that has just started compares itself with others
-	// Problems are what else is not well: ordered namespaces without a leader or with a replica that is behind, peers
+	// Problems are what else is not well: damaged or lost keys, ordered namespaces without a leader or with a replica that is behind, peers
 	// without room, silent peers that a majority needs, damaged tables, streams that are stuck, and moves that take long.
 	// The state CheckFail says that calls fail because of it.
 	Problems []Check `json:"problems,omitempty"`

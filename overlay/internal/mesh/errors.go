@@ -138,7 +138,7 @@ func DiskError(err error) error {
 		{disk.ErrReadOnly, client.CodeDiskReadOnly, "let this user read and write the home and all files in it, or use another home with --home"},
 		{disk.ErrLocked, client.CodeHomeLocked, "stop the other process, or use another home with --home"},
 		{disk.ErrNewerFormat, client.CodeBadHome, "run the version of peer that wrote this home, or a newer one"},
-		{disk.ErrCorrupt, client.CodeBadHome, "move the folder data out of the home and start again: the other peers have copies"},
+		{disk.ErrCorrupt, client.CodeBadHome, "keep the folder data: it may have the last copy of some keys, and peer salvage reads what is left of it"},
 		{disk.ErrEngine, client.CodeBadConfig, "choose the engine that the home was made with: badger4 or badger"},
 	} {
 		if errors.Is(err, c.is) {

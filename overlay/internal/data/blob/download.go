@@ -108,7 +108,7 @@ func (bl *Blobs) GetChunk(ctx context.Context, key string, h chunk.Hash, size in
 			continue
 		}
 		silent = silent || s.timedOut || t.stalled(bl.mesh, c)
-		if s.missing || !silent || !t.again(ctx, bl.mesh, c) {
+		if s.missing || s.lost != nil || !silent || !t.again(ctx, bl.mesh, c) {
 			return nil, s.failed(key)
 		}
 	}
@@ -123,6 +123,7 @@ type chunkSearch struct {
 	size     int
 	reasons  []string // for each replica without the chunk, what was wrong
 	missing  bool     // all replicas answered, and none has the chunk
+	lost     error    // the refusal of a replica that knows that none has a good copy
 	timedOut bool     // some replicas did not answer in time
 
 	progress rpc.Progress // of the search's context
@@ -143,6 +144,9 @@ func (s *chunkSearch) coming(asked time.Time) bool {
 
 // failed returns the error of a search that ended without the chunk.
 func (s *chunkSearch) failed(key string) error {
+	if s.lost != nil {
+		return kv.LostError("get", key, s.lost)
+	}
 	why := strings.Join(s.reasons, "; ")
 	if s.missing {
 		return damaged(key, fmt.Errorf("no replica has chunk %x of it: %s", s.hash[:4], why))
@@ -194,6 +198,9 @@ func (s *chunkSearch) run(ctx context.Context, c store.Config) (data []byte, new
 				return a.data, newer
 			case a.newer.Epoch > newer.Epoch:
 				newer = a.newer
+			}
+			if errors.Is(a.err, replica.ErrLost) {
+				s.lost = a.err
 			}
 			s.missing = s.missing && a.missing
 			s.timedOut = s.timedOut || mesh.TimedOut(a.err)

@@ -92,7 +92,7 @@ func (kv *Store) runCAS(ctx context.Context, verb, key string, change store.Chan
 			p.Config = op.Config()
 		default:
 			if err := kv.retry(ctx, p, &op.Quorum, why); err != nil {
-				if !insist || !op.Tried() || errors.Is(err, client.ErrClosed) || !mesh.Sleep(ctx, lost) {
+				if !insist || !op.Tried() || errors.Is(err, client.ErrClosed) || errors.Is(err, client.ErrDamaged) || !mesh.Sleep(ctx, lost) {
 					return fail(err)
 				}
 				lost = min(2*lost, outbidPauseMax)

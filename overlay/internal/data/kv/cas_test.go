@@ -22,12 +22,12 @@ type countingSyncer struct {
 	refused    func() // called at each refusal
 }
 
-func (s *countingSyncer) IsRestoring(store.ShardID, string, string) bool {
+func (s *countingSyncer) CheckKey(store.ShardID, string, string) error {
 	if s.requests.Add(1) < s.refuseFrom {
-		return false
+		return nil
 	}
 	s.refused()
-	return true
+	return errors.New("refused")
 }
 
 // A change of which nobody knows whether it was made is repeated with pauses, while its replicas refuse.

@@ -42,6 +42,9 @@
 // A read asks the nearest voters, as many as the level needs, and another one when an answer is
 // late. The newest version wins. Voters that returned an older one are repaired in the background.
 //
+// Replicas refuse the keys that a damaged disk has put in doubt. If too few others are left, the operation
+// waits for their repair. It fails at once if they say that no replica has a good copy (package repair).
+//
 // # Sloppy quorum and hinted handoff
 //
 // At level sloppy, peers that are no voters keep a record for voters that are out of reach (a

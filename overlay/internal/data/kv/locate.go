@@ -9,6 +9,7 @@ import (
 
 	"github.com/chorus-net/chorus/chord"
 	"github.com/chorus-net/chorus/overlay/client"
+	"github.com/chorus-net/chorus/overlay/internal/data/repair"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
@@ -91,21 +92,22 @@ func (kv *Store) LocateIn(ctx context.Context, verb, key string, id store.ShardI
 // final error. why is the failure of a replica.
 //
 // The next attempt goes by a newer configuration, if any peer knows one. Under the same configuration,
-// replicas that were silent are asked again for as long as the caller waits. Those that refused or are
+// replicas that were silent or are being restored are asked again for as long as the caller waits. Those that refused or are
 // out of reach are not. A Location with Once gets no second attempt, and its error is replica.ErrFenced
 // where a fence is the reason.
 func (kv *Store) retry(ctx context.Context, p *Location, q *store.Quorum, why error) error {
 	switch fenced := errors.Is(why, replica.ErrFenced); {
 	case p.Once && fenced:
 		return p.wrap(why)
-	case p.Once:
+	case p.Once, errors.Is(why, replica.ErrLost):
 		return kv.quorumError(ctx, p.verb, p.key, q, why)
 	case fenced:
 		return kv.reroute(ctx, p)
 	}
 	newer, found := kv.NewerConfig(ctx, p.Shard, q.Config())
+	restoring := !found && errors.Is(why, replica.ErrDamaged) && mesh.Sleep(ctx, repair.SettleFor)
 	switch {
-	case ctx.Err() != nil, !found && !mesh.TimedOut(why) && !(onlyNewcomersFailed(q) && mesh.Sleep(ctx, givenUpPoll)):
+	case ctx.Err() != nil, !found && !restoring && !mesh.TimedOut(why) && !(onlyNewcomersFailed(q) && mesh.Sleep(ctx, givenUpPoll)):
 		return kv.quorumError(ctx, p.verb, p.key, q, why)
 	case found:
 		p.Config = newer

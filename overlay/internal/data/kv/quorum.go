@@ -134,13 +134,16 @@ func (r *execution[R]) failed(s replySlot[R], err error) store.Step {
 	if code != "" {
 		r.full = append(r.full, s.from.Peer)
 	}
-	refusal := code != "" || errors.Is(err, replica.ErrFenced) || errors.Is(err, replica.ErrHasKeys)
-	if r.why == nil || refusal || mesh.TimedOut(err) && !mesh.TimedOut(r.why) && !r.refusal {
+	refusal := code != "" || errors.Is(err, replica.ErrFenced) || errors.Is(err, replica.ErrHasKeys) || errors.Is(err, replica.ErrLost)
+	if r.why == nil || refusal || mayPass(err) && !mayPass(r.why) && !r.refusal {
 		r.refusal = refusal
 		r.why = &failure{s.from.Peer, err, r.full}
 	}
 	return r.op.Fail(s.round, s.i)
 }
+
+// mayPass reports whether a replica that has failed with err may answer if it is asked again.
+func mayPass(err error) bool { return mesh.TimedOut(err) || errors.Is(err, replica.ErrDamaged) }
 
 // missingPatience is how long an operation waits for a replica that is missing from the ring. The peer
 // may be on its way back, but usually it is silent: otherwise the connection would have been refused at

@@ -79,6 +79,8 @@ func (kv *Store) quorumError(ctx context.Context, verb, key string, q *store.Quo
 		return fmt.Errorf("%s %q: %w", verb, key, client.ErrClosed)
 	case errors.Is(ctx.Err(), context.Canceled):
 		return fmt.Errorf("%s %q: %w", verb, key, ctx.Err())
+	case errors.Is(why, replica.ErrLost):
+		return LostError(verb, key, why)
 	}
 	how := kv.shortfall(q, why)
 	if code, fix := mesh.LacksRoom(why); code != "" {
@@ -95,6 +97,16 @@ func (kv *Store) quorumError(ctx context.Context, verb, key string, q *store.Quo
 		return &client.Error{Code: code, Message: fmt.Sprintf("%s %q: %s", verb, key, how), Fix: fix}
 	}
 	return mesh.QuorumTimeout(ctx, verb, key, how)
+}
+
+// LostError returns the error of an operation that needs what no replica has a good copy of. why matches replica.ErrLost.
+func LostError(verb, key string, why error) error {
+	refusal := replica.ErrLost
+	errors.As(why, &refusal)
+	return &client.Error{
+		Code: client.CodeValueDamaged, Message: fmt.Sprintf("%s %q: disks were damaged, and %s", verb, key, refusal.Message),
+		Fix: "peer lost (lists what is lost, and says how to go on)",
+	}
 }
 
 // maxBlamed bounds the namespaces that an error names.

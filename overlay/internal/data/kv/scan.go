@@ -3,6 +3,7 @@ package kv
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -109,7 +110,10 @@ func (kv *Store) ScanShard(ctx context.Context, id store.ShardID, level store.Le
 			return page, more, nil
 		}
 		newer, found := kv.NewerConfig(ctx, id, s.Config())
-		restoring := s.Damaged() != 0 && mesh.Sleep(ctx, repair.SettleFor)
+		restoring := s.Damaged() != 0 && !errors.Is(why, replica.ErrLost) && mesh.Sleep(ctx, repair.SettleFor)
+		if why == nil && s.Damaged() != 0 {
+			why = replica.ErrDamaged
+		}
 		switch {
 		case ctx.Err() != nil || !found && !mesh.TimedOut(why) && !restoring:
 			return nil, false, kv.quorumError(ctx, "list", strings.TrimPrefix(req.Prefix, replica.FenceNamespace+"/"), &s.Quorum, why) // users do not know of fences

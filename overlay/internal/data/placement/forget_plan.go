@@ -183,10 +183,14 @@ func (pl *Placement) refuseForget(ctx context.Context, named []deadPeer, short [
 	for _, p := range plan.Peers {
 		names = append(names, p.ID)
 	}
+	start := "start the peers that are down (peer peers shows who is there)"
+	if slices.ContainsFunc(plan.Peers, func(p client.MissingPeer) bool { return p.Emptied }) {
+		start += ", and " + salvageFirst
+	}
 	return &client.Error{
 		Code: client.CodeQuorumLost,
 		Message: fmt.Sprintf("forget %s: %d shards would be left without a majority of their voters, and what was acknowledged there may be lost as far as the replicas that are left do not hold it (they hold %d keys)",
 			strings.Join(names, " "), len(short), plan.Keys),
-		Fix: "start the peers that are down (peer peers shows who is there); if none will come back: peer forget --force " + strings.Join(names, " "),
+		Fix: start + "; if none will come back: peer forget --force " + strings.Join(names, " "),
 	}
 }

@@ -125,7 +125,7 @@ type remaining struct {
 	more       bool          // there are more than maxCandidates, and candidates has some of them only
 	expired    int           // how many of them are expired keys, not tombstones
 	target     uint64        // the horizon that would settle them: the clock of the newest; 0 if there are none
-	whole      bool          // all records of the shard could be read
+	whole      bool          // all records of the shard could be read, and none is in doubt
 }
 
 // dropSettled drops a shard's dead records up to its horizon. It returns the configuration that has
@@ -179,7 +179,7 @@ func (pl *Placement) dropCandidates(ctx context.Context, id store.ShardID, left 
 func (pl *Placement) dropUntil(ctx context.Context, id store.ShardID, horizon uint64) (remaining, error) {
 	now := time.Now()
 	oldEnough := store.ClockAt(now.Add(-pl.replica.Policy.ReclaimAfter))
-	left := remaining{whole: true}
+	left := remaining{whole: !pl.repair.IsDamaged(id)}
 	for page, err := range pl.replica.Disk.Pages(id, disk.Query{}) {
 		if err != nil {
 			return remaining{}, err

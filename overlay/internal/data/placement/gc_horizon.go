@@ -95,7 +95,7 @@ func (pl *Placement) RaiseHorizon(ctx context.Context, id store.ShardID, raise *
 			raise.Done(v)
 		}
 	}
-	if pl.replica.Disk.Damage() != damage {
+	if pl.replica.Disk.Damage() != damage || pl.repair.IsDamaged(id) {
 		return refusals{{pl.mesh.Self.Peer, replica.ErrDamaged}}
 	}
 	if !pl.decide(ctx, id, c, raise.Value()) {

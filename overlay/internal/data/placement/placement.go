@@ -89,6 +89,8 @@ func New(peer *mesh.Peer, local *replica.Local, repair *repair.Repairer, kv *kv.
 		peer.Log.Info("a new peer has no room for copies: sending it none for a while", "peer", peer.FormatID(v.Peer), "for", replica.FullFor)
 		pl.Kick()
 	}
+	repair.NewEpoch = pl.newEpoch
+	repair.IsGivenUp = func(v store.Voter) bool { return pl.Forgotten.has(v) || pl.emptied(v) }
 	return pl
 }
 

@@ -31,6 +31,7 @@ func (pl *Placement) recoverQuorum(ctx context.Context, id store.ShardID, c stor
 		}
 	}
 	value := plan.Value
+	pl.repair.Restore(ctx, id) // while the other survivors are voters
 	if id.HasLog(pl.mesh.Ring.Shards) {
 		survivors := append([]store.Voter{pl.mesh.Self}, plan.Await...)
 		best, err := pl.logs.Longest(ctx, id, c, survivors)

@@ -164,6 +164,9 @@ func fewestPeers(all []blockedShard, can func(store.Voter) bool) (start []chord.
 	}
 }
 
+// salvageFirst is the advice for peers that are back without their keys. They may have set their data aside.
+const salvageFirst = "keep each folder data.damaged at the peers that are back without their keys, and save what is intact in it: peer salvage --out FILE"
+
 // fixUnavailable tells the operator what to do: start peers, wait, or go on without them.
 func fixUnavailable(u *client.Unavailable) string {
 	var start, ends []string
@@ -179,9 +182,12 @@ func fixUnavailable(u *client.Unavailable) string {
 		ends = append(ends, mesh.ShortID(p.ID))
 	}
 	forget, who := "peer forget --force "+strings.Join(ends, " "), strings.Join(start, link)
+	emptied := slices.ContainsFunc(u.Missing, func(p client.MissingPeer) bool { return p.Emptied })
 	switch {
 	case len(start) == 0:
-		return forget + " (their disks are gone: keys that no other peer holds are lost)"
+		return fmt.Sprintf("%s. Then go on without their disks: %s (keys that no other peer holds are lost, until peer salvage brings them back)", salvageFirst, forget)
+	case emptied:
+		return fmt.Sprintf("start %s. If they will not come back, %s. Only then: %s", who, salvageFirst, forget)
 	case u.Waiting:
 		return fmt.Sprintf("wait half a minute, as for peers that restart; else start %s. If they will not come back: %s", who, forget)
 	default:

@@ -47,6 +47,20 @@ func (pl *Placement) decide(ctx context.Context, id store.ShardID, base, want st
 	return false
 }
 
+// newEpoch gives a shard a later configuration than c, with the same voters. It gives up a move, or begins one that changes nothing
+// and gives that up. So peers of all releases take part.
+func (pl *Placement) newEpoch(ctx context.Context, id store.ShardID, c store.Config) {
+	defer pl.tellMembers(id)
+	if c.Stable() {
+		want := c.Joint(c.Voters)
+		if !pl.decide(ctx, id, c, want) || !pl.replica.Shards.Config(id).Equal(want) {
+			return
+		}
+		c = want
+	}
+	pl.decide(ctx, id, c, c.Abort())
+}
+
 // vote is an acceptor's answer on its way to the proposer.
 type vote struct {
 	round uint32

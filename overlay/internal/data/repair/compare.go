@@ -188,6 +188,7 @@ func (p *Repairer) differing(ctx context.Context, peer chord.PeerID, ids []store
 			p.SafeTimes.Note(id, c, peer, began)
 			if i := slices.IndexFunc(c.Voters, isPeer); i >= 0 {
 				p.Lags.Note(id, c.Voters[i], Lag{})
+				p.noteMissed(id, c.Voters[i], false)
 			}
 		}
 		if ids = differ; len(ids) == 0 {

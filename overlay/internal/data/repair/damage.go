@@ -3,43 +3,42 @@ package repair
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/wire"
+	"github.com/chorus-net/chorus/overlay/internal/data/replica"
+	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
 )
 
-// maxDamagedKeys is how many keys are remembered for a damaged shard.
-const maxDamagedKeys = 4096
-
-// restoreMin is how long a shard waits after it was restored, before it is restored again. The time doubles
-// with each attempt, up to restoreMax.
+// restoreMin is how long a shard waits after an attempt that has left doubts. The time doubles with each attempt, up to
+// restoreMax.
 const (
 	restoreMin = time.Second
 	restoreMax = time.Minute
 )
 
-// damage has the records of one shard that could not be read. Each report of damage gets a number. So those that
-// arrive while the shard is being restored can be told from those before.
+// damage is what this peer knows of a damaged shard beside the doubts on its disk. A restart finds all of it out again.
 type damage struct {
-	found uint64            // the number of the last report
-	keys  map[string]uint64 // full keys, with the number of the last report that named them
-	more  uint64            // the last report with a key that did not fit into keys; 0: there was none
-	pass  *pass             // over the shard, to restore it; nil: none has begun. Only RestoreDamaged uses it
+	// Repairer.mu guards these.
+	unread  bool // further records may be unreadable, and nobody has looked yet
+	backoff restoreBackoff
+	tried   []disk.Doubt  // the doubts with which the last attempt began; others do not wait for the backoff
+	lost    []wire.Loss   // by the last attempt, in order
+	waits   []store.Voter // that did not answer in it
+	unlike  bool          // see wire.DoubtsReply
+
+	// Whoever holds Repairer.restoring uses these.
+	outdated map[disk.Doubt]bool // the shard has had a new epoch since these were found
+	lacks    lackingRecord
+	pass     *pass // an attempt that was cut off; nil: none
 }
 
-// pass is one walk over all keys of a damaged shard at the other voters. In a large shard it takes several
-// attempts, each of which goes on where the one before was cut off.
-type pass struct {
-	found uint64                 // the number of the last report when the pass began: it restores what was known then
-	asked map[store.Voter]bool   // voters of which everything is here
-	upTo  map[store.Voter]string // of other voters: the full key up to which everything is here
-}
-
-// restoreBackoff says when a shard may be restored next. A record that no voter can read stays damaged, and is
-// reported anew with each list of keys. Without a pause this peer would pull the whole shard over and over.
+// restoreBackoff says when a shard may be restored next. Without a pause a peer whose doubts remain would ask the others over
+// and over.
 type restoreBackoff struct {
 	next  time.Time
 	pause time.Duration // the last one
@@ -51,16 +50,7 @@ func (r restoreBackoff) afterAttempt(now time.Time) restoreBackoff {
 	return restoreBackoff{next: now.Add(pause), pause: pause}
 }
 
-// restored forgets the keys whose last report is not newer than the number found. All other voters
-// have been asked for them since.
-func (d *damage) restored(found uint64) {
-	maps.DeleteFunc(d.keys, func(_ string, at uint64) bool { return at <= found })
-	if d.more <= found {
-		d.more = 0
-	}
-}
-
-// Open takes in which shards the disk has found to lack records. Their keys are reported when they are read or compared.
+// Open takes in which shards the disk has found to lack records.
 func (p *Repairer) Open() {
 	shards, _ := p.replica.Disk.Missing()
 	for _, id := range shards {
@@ -68,110 +58,230 @@ func (p *Repairer) Open() {
 	}
 }
 
-// Damage takes in that records of a shard cannot be read. They are fetched from other voters: at
-// once, or after a pause if that was tried a short time ago.
+// Damage takes in that records of a shard cannot be read. Their keys are in doubt from now on, and the shard is searched for
+// more of them. It does not wait.
 func (p *Repairer) Damage(id store.ShardID, keys ...string) {
+	if !p.suspect(id, keys) && len(keys) > 0 {
+		return
+	}
 	p.mu.Lock()
-	pause := time.Until(p.restoreAfter[id].next)
-	d := p.damaged[id]
-	if d == nil {
-		d = &damage{keys: make(map[string]uint64)}
-		p.damaged[id] = d
-		p.damagedCount.Add(1)
-		if pause < -restoreMax { // nothing was damaged for a while: the pauses begin anew
-			delete(p.restoreAfter, id)
-		}
-	}
-	d.found++
-	for _, key := range keys {
-		if _, known := d.keys[key]; known || len(d.keys) < maxDamagedKeys {
-			d.keys[key] = d.found
-		} else {
-			d.more = d.found
-		}
-	}
+	p.damageOf(id).unread = true
 	p.mu.Unlock()
-	if pause <= 0 {
-		p.Kick()
-	}
+	mesh.Signal(p.restoreWanted)
 }
 
-// IsDamaged reports whether a shard has records that could not be read, and that were not fetched
-// since.
+// suspect puts keys in doubt, and reports whether one was not yet. It does not wait for the disk, which saves the doubts ahead of
+// all later writes.
+func (p *Repairer) suspect(id store.ShardID, keys []string) (added bool) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	for _, key := range keys {
+		if !p.replica.Disk.InDoubt(id, disk.Records, key) {
+			_ = p.replica.Disk.Suspect(ended, disk.DoubtOf(id, disk.Records, key)) // it counts even if it is not saved
+			added = true
+		}
+	}
+	return added
+}
+
+// damageOf returns what is known of a shard, which counts as damaged from now on. The caller holds the lock.
+func (p *Repairer) damageOf(id store.ShardID) *damage {
+	if p.damaged[id] == nil {
+		p.damaged[id] = new(damage)
+	}
+	return p.damaged[id]
+}
+
+// doubts returns the doubts of a shard that are this package's. Those about the values of a log are package ordered's.
+func (p *Repairer) doubts(id store.ShardID) []disk.Doubt {
+	return slices.DeleteFunc(p.replica.Disk.DoubtsOf(id), func(d disk.Doubt) bool {
+		return d.Space == disk.Values && id.HasLog(p.mesh.Ring.Shards)
+	})
+}
+
+// IsDamaged reports whether records or promises of a shard are in doubt, or may be.
 func (p *Repairer) IsDamaged(id store.ShardID) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.damaged[id] != nil
-}
-
-// IsRestoring reports whether this replica must not answer for a key: its record was damaged, and
-// too few other voters have been asked for theirs yet, see restore. The first copy that
-// arrives may be older than the record that was lost.
-func (p *Repairer) IsRestoring(id store.ShardID, ns, name string) bool {
-	if p.damagedCount.Load() == 0 {
-		return false
+	if len(p.doubts(id)) > 0 {
+		return true
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	d := p.damaged[id]
-	return d != nil && (d.more > 0 || d.keys[store.JoinKey(ns, name)] > 0)
+	return p.damaged[id] != nil && p.damaged[id].unread
 }
 
-// dueToRestore returns the damaged shards whose pause is over, with the number of the last report
-// of each.
-func (p *Repairer) dueToRestore() map[store.ShardID]uint64 {
+// IsRestoring reports whether this replica does not answer for a key, because it is in doubt or lost.
+func (p *Repairer) IsRestoring(id store.ShardID, ns, name string) bool { return p.CheckKey(id, ns, name) != nil }
+
+// CheckKey implements replica.Syncer.
+func (p *Repairer) CheckKey(id store.ShardID, ns, name string) error {
+	doubts := p.replica.Disk.DoubtsOf(id)
+	if len(doubts) == 0 {
+		return nil
+	}
+	key := store.JoinKey(ns, name)
+	err := p.check(id, doubts, wire.SpanOf(key))
+	if err == nil && ns == store.RegisterNamespace && p.replica.Disk.InDoubt(id, disk.Promises, key) {
+		return replica.ErrDamaged
+	}
+	return err
+}
+
+// CheckRange implements replica.Syncer.
+func (p *Repairer) CheckRange(id store.ShardID, keys wire.Span) error {
+	return p.check(id, p.replica.Disk.DoubtsOf(id), keys)
+}
+
+// check is CheckRange with the shard's doubts.
+func (p *Repairer) check(id store.ShardID, doubts []disk.Doubt, keys wire.Span) error {
+	if !slices.ContainsFunc(doubts, func(d disk.Doubt) bool { return d.Space == disk.Records && keys.Overlaps(spanOf(d)) }) {
+		return nil
+	}
+	for _, l := range p.lostOf(id) {
+		switch {
+		case !l.Overlaps(keys):
+		case keys.IsKey() && p.isRewritten(id, doubts, keys.From):
+			return nil
+		case l.IsKey() && p.isRewritten(id, doubts, l.From):
+			p.hurry(id, 0)
+		default:
+			return replica.Lost(l)
+		}
+	}
+	return replica.ErrDamaged
+}
+
+// isRewritten reports whether this replica has a record of a key that was written after the damage was found. If no replica has
+// what was there before, nothing can be newer. The version of a register tells no time.
+func (p *Repairer) isRewritten(id store.ShardID, doubts []disk.Doubt, key string) (rewritten bool) {
+	ns, name := store.SplitKey(key)
+	_, err := p.replica.Disk.TryView(id, ns, name, func(v store.View) error {
+		rewritten = ns != store.RegisterNamespace && v.Version().Clock > store.ClockAt(lastFound(doubts, key))
+		return nil
+	})
+	return rewritten && err == nil
+}
+
+// lastFound returns when the record of a key last came into doubt.
+func lastFound(doubts []disk.Doubt, key string) (last time.Time) {
+	for _, d := range doubts {
+		if d.Space == disk.Records && d.Has(key) && d.Found.After(last) {
+			last = d.Found
+		}
+	}
+	return last
+}
+
+// hurry has a damaged shard restored as soon as a pause has passed since its last attempt.
+func (p *Repairer) hurry(id store.ShardID, pause time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now, due := time.Now(), make(map[store.ShardID]uint64)
+	if d := p.damaged[id]; d != nil && d.backoff.pause > pause {
+		d.backoff = restoreBackoff{d.backoff.next.Add(pause - d.backoff.pause), pause}
+		mesh.Signal(p.restoreWanted)
+	}
+}
+
+// keepRestoring restores damaged shards until the context ends. It does not wait for rounds, which may take minutes.
+func (p *Repairer) keepRestoring(ctx context.Context) {
+	for {
+		changed := p.replica.Disk.DoubtsChanged()
+		p.RestoreDamaged(ctx)
+		var again <-chan time.Time
+		if _, damaged := p.dueToRestore(); damaged > 0 {
+			again = time.After(restoreMin - SettleFor)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-p.restoreWanted:
+		case <-again:
+		}
+		if !mesh.Sleep(ctx, SettleFor) { // damage seldom comes alone
+			return
+		}
+	}
+}
+
+// dueToRestore returns the damaged shards that need not wait, and how many are damaged.
+func (p *Repairer) dueToRestore() (due []store.ShardID, damaged int) {
+	doubts := make(map[store.ShardID][]disk.Doubt)
+	for id := range p.replica.Shards.All() {
+		if list := p.doubts(id); len(list) > 0 {
+			doubts[id] = list
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id := range doubts {
+		p.damageOf(id)
+	}
+	maps.DeleteFunc(p.damaged, func(id store.ShardID, d *damage) bool { return !d.unread && doubts[id] == nil })
 	for id, d := range p.damaged {
-		if !p.restoreAfter[id].next.After(now) {
-			due[id] = d.found
+		if !d.backoff.next.After(time.Now()) || !slices.Equal(d.tried, doubts[id]) {
+			due = append(due, id)
 		}
 	}
-	return due
+	slices.Sort(due)
+	return due, len(p.damaged)
 }
 
-// RestoreDamaged fetches the records that cannot be read, for all shards that are due.
-//
-// It compares every key with every other voter, even if the fingerprints agree: a fingerprint is
-// kept in memory, and still counts the damaged records. A shard is whole again when all other
-// voters have been asked for all keys, which may take several calls.
+// RestoreDamaged makes an attempt to end the doubts of each shard that is due.
 func (p *Repairer) RestoreDamaged(ctx context.Context) {
-	damaged := p.dueToRestore()
-	p.logDamage()
-	defer p.logDamage()
-	for _, id := range slices.Sorted(maps.Keys(damaged)) {
-		p.mu.Lock()
-		d := p.damaged[id]
-		p.mu.Unlock()
-		if d.pass == nil {
-			d.pass = &pass{found: damaged[id], asked: make(map[store.Voter]bool), upTo: make(map[store.Voter]string)}
+	p.alone(ctx, func() {
+		due, _ := p.dueToRestore()
+		p.logDamage()
+		defer p.logDamage()
+		_ = p.mesh.EachAbreast(ctx, len(due), repairing, func(ctx context.Context, i int) error {
+			p.attempt(ctx, due[i])
+			return nil
+		})
+	})
+}
+
+// Restore makes an attempt to end the doubts of one shard now, if it has any.
+func (p *Repairer) Restore(ctx context.Context, id store.ShardID) {
+	if p.IsDamaged(id) {
+		p.alone(ctx, func() { p.attempt(ctx, id) })
+	}
+}
+
+// alone calls fn when nobody else restores shards, unless the context ends first.
+func (p *Repairer) alone(ctx context.Context, fn func()) {
+	select {
+	case p.restoring <- struct{}{}:
+		defer func() { <-p.restoring }()
+		fn()
+	case <-ctx.Done():
+	}
+}
+
+// attempt restores a shard for compareTimeout at the most, and sets the pause before the next attempt.
+func (p *Repairer) attempt(ctx context.Context, id store.ShardID) {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	p.mu.Lock()
+	d := p.damageOf(id)
+	p.mu.Unlock()
+	err := p.restore(ctx, id, d)
+	for range 3 { // other damaged voters begin new epochs too
+		if errors.Is(err, errNewEpoch) {
+			err = p.restore(ctx, id, d)
 		}
-		now := d.pass
-		asked, err := p.restore(ctx, id, now)
-		if err != nil {
-			p.mesh.Log.Warn("restore damaged shard", "shard", id, "err", err)
-		}
-		if asked {
-			d.pass = nil // the next one asks all voters again, with those that are away now
-		}
-		p.mu.Lock()
-		p.restoreAfter[id] = p.restoreAfter[id].afterAttempt(time.Now())
-		if asked {
-			d.restored(now.found)
-		}
-		if err == nil && d.found == now.found { // no damage was reported since the pass began
-			delete(p.damaged, id)
-			p.damagedCount.Add(-1)
-		}
-		p.mu.Unlock()
+	}
+	if err != nil {
+		p.mesh.Log.Debug("restore damaged shard", "shard", id, "err", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if d.backoff = d.backoff.afterAttempt(time.Now()); d.pass != nil {
+		d.backoff = restoreBackoff{} // it was cut off, and goes on at once
 	}
 }
 
 // logDamage logs that shards are damaged, at most once in restoreMax, and then that none is any more.
 func (p *Repairer) logDamage() {
+	_, shards := p.dueToRestore()
 	p.mu.Lock()
-	shards := len(p.damaged)
 	begins, ends := shards > 0 && !p.warned && time.Since(p.warnedAt) > restoreMax, shards == 0 && p.warned
 	if begins {
 		p.warned, p.warnedAt = true, time.Now()
@@ -184,38 +294,4 @@ func (p *Repairer) logDamage() {
 	} else if ends {
 		p.mesh.Log.Info("damaged shards have all that their other replicas hold")
 	}
-}
-
-// restore goes on with a pass: it pulls what the other voters hold of a shard, for compareTimeout at the
-// most. asked reports whether all that can be reached have answered for all keys, and are so many that one of
-// them has each write that a majority acknowledged. The error is about any voter, so that the shard stays damaged
-// as long as one is away.
-func (p *Repairer) restore(ctx context.Context, id store.ShardID, now *pass) (asked bool, err error) {
-	c := p.replica.Shards.Config(id)
-	if !c.IsMember(p.mesh.Self) {
-		return true, nil // this peer keeps the shard no longer: its records will be dropped
-	}
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
-	defer cancel()
-	asked = true
-	for _, v := range c.Voters {
-		if v == p.mesh.Self || now.asked[v] {
-			continue
-		}
-		upTo, bad := p.Pull(ctx, NewSource(id, c, v), now.upTo[v], true)
-		if now.upTo[v], now.asked[v] = upTo, bad == nil; bad != nil {
-			err = errors.Join(err, fmt.Errorf("pull from %s: %w", p.mesh.FormatID(v.Peer), bad))
-			// A voter that is out of the ring, or suspected to be down, cannot be asked. The key may be
-			// served without it, if enough others answer.
-			asked = asked && (!p.mesh.Present(v) || p.mesh.View().Suspect(v.Peer))
-		}
-	}
-	// A lost record may have been here and at only len(c.Voters)/2 others. Fewer than that may be left out.
-	unasked := 0
-	for _, v := range c.Voters {
-		if v != p.mesh.Self && !now.asked[v] {
-			unasked++
-		}
-	}
-	return asked && (unasked == 0 || unasked < len(c.Voters)/2), err
 }

@@ -46,13 +46,30 @@
 //
 // # Damaged records
 //
-// A record that fails its checksum is reported by whoever reads it (Repairer.Damage). The shard is then compared
-// key by key with all its other voters, since more of its records may be damaged. Until all that can be reached
-// have answered, this peer refuses reads of the keys in question (package replica, Damage). They must also be so
-// many that one of them has each write that a majority acknowledged: both others of three voters, or three of five.
-// Shards whose files the disk misses when it opens count as damaged from the start. In a large shard the comparison
-// takes several attempts, each of which goes on where the one before was cut off. If a record stays damaged, the
-// pause between two attempts grows to a minute.
+// The disk keeps the ranges of keys in which it may have lost changes (disk.Doubt). Whoever reads a record that fails its
+// checksum reports it (Repairer.Damage), and its key becomes a doubt too. This replica answers for no key in doubt
+// (package replica, Damage). It gives other replicas what it has left, with store.StatusDamaged, so that damaged replicas
+// repair each other.
+//
+// A goroutine of its own restores such shards. It pulls the keys in doubt from each other voter, and asks the voter for its
+// own doubts. For each key it then counts the voters that have no doubt there:
+//
+//   - So many that one of them is in each majority: the doubt ends.
+//   - Fewer, and a voter has not answered: the doubt stays. The pause between two attempts grows to a minute. A voter that
+//     was forgotten, or is back with another disk, is not waited for.
+//   - Fewer, and all have answered: a write may have been acknowledged without them, and nothing can prove the opposite.
+//     The doubt ends with a warning, unless they turn out to have been behind. They were if they lacked records that the
+//     damaged voters still have, or if their copy is not the version that this replica's fingerprint counts. Then they
+//     are told to doubt the keys too. So are all voters that lack a record which is unreadable here.
+//   - None: the key is lost. The doubt stays until the key is written anew, or the operator accepts the loss.
+//
+// So a loss is stored nowhere: it is a doubt that all voters have, and a restart finds it again.
+//
+// A record in a doubted range may be back after its removal. All voters have what counts at or below the horizon. So
+// ordinary pulls take no such record from a damaged voter, and a replica removes one that the voters without doubts lack.
+//
+// A replica whose registers are in doubt may have forgotten a promise, or a ballot that it has accepted and that is about
+// to be chosen. It first has the shard begin a new epoch, which outranks all of those ballots (package store, Registers).
 //
 // # Handing back
 //
@@ -74,7 +91,7 @@
 // What a voter seemed to lack is checked once more before it is reported, since writes may have
 // been under way. A voter that was away counts as lacking everything until it has been compared.
 //
-// One goroutine runs the rounds. At most 16 pulls are under way at a time, 8 of them for rounds, so
-// that new voters always find room. Steps that use the disk give way to requests (package replica,
-// Load).
+// One goroutine runs the rounds, and one restores.
+// At most 16 pulls are under way at a time, 8 of them for rounds, so that new voters find room.
+// Steps that use the disk give way to requests (package replica, Load).
 package repair

@@ -136,7 +136,7 @@ func (p *Repairer) versionsAt(ctx context.Context, at Source, after string, entr
 	}
 	for i := 0; i < len(entries); {
 		r, err := p.replica.AskSync(ctx, at.from, at.id, at.by, store.SyncRequest{After: after, Paths: paths, Limit: store.MaxPageBytes})
-		if err = p.answered(ctx, at, r.Status, r.Config, err); err != nil {
+		if err = p.answered(ctx, at, at.note(r.Status), r.Config, err); err != nil {
 			return nil, err
 		}
 		// Both lists are in the order of their keys, so one pass over both finds the pairs.

@@ -88,9 +88,7 @@ func (p *Repairer) Returned(peers []chord.PeerID) {
 				continue
 			}
 			compare = true
-			p.mu.Lock()
-			delete(p.restoreAfter, id) // a damaged shard may have waited for this voter
-			p.mu.Unlock()
+			p.hurry(id, 0) // a damaged shard may have waited for this voter
 			if c.IsVoter(p.mesh.Self) {
 				p.Lags.Note(id, v, Lag{Any: true})
 			}

@@ -17,11 +17,23 @@ type Source struct {
 	id   store.ShardID
 	by   replica.CallOptions
 	from store.Voter
+
+	damaged  bool // it has answered that it has doubts
+	restores bool // the pull is one of keys that are in doubt here
 }
 
 // NewSource returns a voter of c as a source of a shard.
 func NewSource(id store.ShardID, c store.Config, from store.Voter) Source {
 	return Source{id: id, by: replica.CallOptions{Config: c, Push: true}, from: from}
+}
+
+// note takes in the status of an answer, and returns StatusOK if its content can be used.
+func (s *Source) note(status store.Status) store.Status {
+	if status != store.StatusDamaged {
+		return status
+	}
+	s.damaged = true
+	return store.StatusOK
 }
 
 // Pull goes through the keys of a shard that a voter holds, and makes this peer hold all of them.
@@ -30,6 +42,7 @@ func NewSource(id store.ShardID, c store.Config, from store.Voter) Source {
 //
 // It returns the key up to which everything is here, so that a pull that was cut off can go on from
 // there. Records whose versions are ahead of this peer's clock are left out, which is an error.
+// So is a voter with doubts, from which it takes what is left.
 func (p *Repairer) Pull(ctx context.Context, src Source, after string, all bool) (reached string, err error) {
 	if err := p.checkServing(ctx, src); err != nil {
 		return after, err
@@ -40,7 +53,10 @@ func (p *Repairer) Pull(ctx context.Context, src Source, after string, all bool)
 		local = store.Fingerprint{}
 	}
 	pull := store.NewPull(src.id, p.mesh.Ring.Shards, local, after).By(p.rules(src))
-	err = p.runPull(ctx, src, pull)
+	err = p.runPull(ctx, &src, pull)
+	if src.damaged {
+		return after, errors.Join(err, replica.ErrDamaged)
+	}
 	if pull.Passed() > 0 {
 		why := fmt.Errorf("%d records of %s are ahead of this peer's clock: %w", pull.Passed(), p.mesh.FormatID(src.from.Peer), store.ErrSkew)
 		return after, errors.Join(err, why)
@@ -55,10 +71,10 @@ func (p *Repairer) PullFrom(ctx context.Context, id store.ShardID, c store.Confi
 	return err
 }
 
-// Reconcile is PullFrom, and reports whether no record was left out.
+// Reconcile is PullFrom, and reports whether no record was left out, and the voter has no doubts.
 func (p *Repairer) Reconcile(ctx context.Context, id store.ShardID, c store.Config, from store.Voter) (whole bool, err error) {
-	whole, _, err = p.reconcile(ctx, NewSource(id, c, from))
-	return whole, err
+	whole, lag, err := p.reconcile(ctx, NewSource(id, c, from))
+	return whole && !lag.src.damaged, err
 }
 
 // reconcile compares the hash trees of this replica and a voter's, and pulls what is newer there. It reports
@@ -74,11 +90,14 @@ func (p *Repairer) reconcile(ctx context.Context, src Source) (whole bool, lag s
 		if err != nil {
 			return false, lag, err
 		}
-		whole, resumed, err := p.pullDiff(ctx, src, d)
+		whole, resumed, err := p.pullDiff(ctx, &src, d)
 		if err == nil && resumed {
 			continue // the voter may have got more since the pull began
 		}
 		if err == nil {
+			if !src.damaged {
+				p.noteMissed(src.id, src.from, false)
+			}
 			lag, err = p.findLag(ctx, src, d)
 		}
 		return whole, lag, err
@@ -107,7 +126,7 @@ func (p *Repairer) compareTrees(ctx context.Context, src *Source) (*store.Diff, 
 	for len(d.Next()) > 0 {
 		r, err := p.replica.AskNodes(ctx, src.from, src.id, src.by, store.NodesRequest{Nodes: d.Next()})
 		src.by.Push = false // the first call told the voter of the configuration
-		if err = p.answered(ctx, *src, r.Status, r.Config, err); err != nil {
+		if err = p.answered(ctx, *src, src.note(r.Status), r.Config, err); err != nil {
 			return nil, err
 		}
 		err = p.replica.Server.Throttle.Step(ctx, func() (bad error) {
@@ -123,19 +142,19 @@ func (p *Repairer) compareTrees(ctx context.Context, src *Source) (*store.Diff, 
 
 // pullDiff pulls the records that a comparison found to be newer at the voter. It reports whether
 // none was left out, and whether it went on with an earlier pull that was cut off.
-func (p *Repairer) pullDiff(ctx context.Context, src Source, d *store.Diff) (whole, resumed bool, err error) {
+func (p *Repairer) pullDiff(ctx context.Context, src *Source, d *store.Diff) (whole, resumed bool, err error) {
 	if !d.Many() {
 		if len(d.Paths()) == 0 {
 			return true, false, nil
 		}
-		pull := store.NewRepair(src.id, p.mesh.Ring.Shards, d.Paths()).By(p.rules(src))
+		pull := store.NewRepair(src.id, p.mesh.Ring.Shards, d.Paths()).By(p.rules(*src))
 		err = p.runPull(ctx, src, pull)
 		return pull.Passed() == 0, false, err
 	}
-	after := p.cutOff(src, false)
-	pull := store.NewPull(src.id, p.mesh.Ring.Shards, p.replica.Disk.Fingerprint(src.id), after).By(p.rules(src))
+	after := p.cutOff(*src, false)
+	pull := store.NewPull(src.id, p.mesh.Ring.Shards, p.replica.Disk.Fingerprint(src.id), after).By(p.rules(*src))
 	err = p.runPull(ctx, src, pull)
-	p.noteCutOff(src, false, pull, err)
+	p.noteCutOff(*src, false, pull, err)
 	return pull.Passed() == 0, after != "", err
 }
 
@@ -168,7 +187,7 @@ func (p *Repairer) noteCutOff(src Source, push bool, pull *store.Pull, err error
 
 // runPull takes the steps of a pull until it is done. It waits for one of the slots first. What to
 // do next is decided by store.Pull, which does no I/O.
-func (p *Repairer) runPull(ctx context.Context, src Source, pull *store.Pull) error {
+func (p *Repairer) runPull(ctx context.Context, src *Source, pull *store.Pull) error {
 	ctx, cancel := context.WithTimeout(ctx, PullTimeout)
 	defer cancel()
 	select {
@@ -190,11 +209,11 @@ func (p *Repairer) runPull(ctx context.Context, src Source, pull *store.Pull) er
 
 // step does what a pull wants next: ask for a page of versions, compare them with those here, fetch
 // records, or store them.
-func (p *Repairer) step(ctx context.Context, src Source, pull *store.Pull, st store.PullStep) error {
+func (p *Repairer) step(ctx context.Context, src *Source, pull *store.Pull, st store.PullStep) error {
 	switch st.Kind {
 	case store.PullPage:
 		r, err := p.replica.AskSync(ctx, src.from, src.id, src.by, st.Page)
-		if err = p.answered(ctx, src, r.Status, r.Config, err); err != nil {
+		if err = p.answered(ctx, *src, src.note(r.Status), r.Config, err); err != nil {
 			return err
 		}
 		return pull.Paged(r)
@@ -204,11 +223,12 @@ func (p *Repairer) step(ctx context.Context, src Source, pull *store.Pull, st st
 			if err != nil {
 				return err
 			}
+			p.sift(src, st.Entries, held)
 			return pull.Compared(held)
 		})
 	case store.PullFetch:
 		r, err := p.replica.AskFetch(ctx, src.from, src.id, src.by, st.Fetch)
-		if err = p.answered(ctx, src, r.Status, r.Config, err); err != nil {
+		if err = p.answered(ctx, *src, r.Status, r.Config, err); err != nil {
 			return err
 		}
 		return pull.Fetched(r)
@@ -223,7 +243,7 @@ func (p *Repairer) step(ctx context.Context, src Source, pull *store.Pull, st st
 			}
 		}
 		for some := range slices.Chunk(records, replica.StepRecords) {
-			if err := p.replica.Server.Throttle.Step(ctx, func() error { return p.store(ctx, src, some) }); err != nil {
+			if err := p.replica.Server.Throttle.Step(ctx, func() error { return p.store(ctx, *src, some) }); err != nil {
 				return err
 			}
 			p.replica.Repairs.Records.Add(uint64(len(some)))

@@ -3,7 +3,6 @@ package repair
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/chorus-net/chorus/chord"
@@ -52,6 +51,13 @@ type Repairer struct {
 	// decided. Only then it has caught up.
 	HasLog func(store.ShardID, store.Config) bool
 
+	// NewEpoch has the voters of a shard decide on a configuration after c, if they can.
+	NewEpoch func(ctx context.Context, id store.ShardID, c store.Config)
+	// IsGivenUp reports whether a voter will not come back with its records.
+	IsGivenUp func(store.Voter) bool
+	// UsesOf returns the large values to which chunks of a bank belong, by the chunks' full keys. It leaves out those that it cannot find.
+	UsesOf func(ctx context.Context, bank int, chunks []string) map[string]ChunkUse
+
 	SafeTimes SafeTimes // up to when this peer holds all that others held
 	Lags      *Lags     // what other voters lack
 
@@ -61,15 +67,16 @@ type Repairer struct {
 	replica *replica.Local
 	wake    chan struct{} // holds a token while a round is wanted at once
 
-	damagedCount atomic.Int64 // the length of damaged: most peers have no damage, and need no lock to see it
+	restoreWanted chan struct{} // holds a token while a damaged shard is due
+	restoring     chan struct{} // holds a token while somebody restores shards
 
-	mu           sync.Mutex
-	progress     map[store.ShardID]*Progress      // of catching up as a new voter
-	cut          map[transfer]string              // of transfers that were cut off: the last full key that they covered
-	damaged      map[store.ShardID]*damage        // shards with records that cannot be read
-	restoreAfter map[store.ShardID]restoreBackoff // when a damaged shard is restored next
-	warned       bool                             // the log tells of damage, and not yet of its end
-	warnedAt     time.Time                        // when it last told of damage
+	mu       sync.Mutex
+	progress map[store.ShardID]*Progress // of catching up as a new voter
+	cut      map[transfer]string         // of transfers that were cut off: the last full key that they covered
+	damaged  map[store.ShardID]*damage   // shards with doubts
+	missed   map[transfer]bool           // this replica lacked writes that the other voter had when it was damaged
+	warned   bool                        // the log tells of damage, and not yet of its end
+	warnedAt time.Time                   // when it last told of damage
 }
 
 var _ replica.Syncer = (*Repairer)(nil)
@@ -79,21 +86,29 @@ func New(mesh *mesh.Peer, replica *replica.Local) *Repairer {
 	return &Repairer{
 		mesh: mesh, replica: replica, HasLog: func(store.ShardID, store.Config) bool { return true },
 		Slots: make(chan struct{}, Pulling), wake: make(chan struct{}, 1),
-		Lags:         newLags(),
-		progress:     make(map[store.ShardID]*Progress),
-		cut:          make(map[transfer]string),
-		damaged:      make(map[store.ShardID]*damage),
-		restoreAfter: make(map[store.ShardID]restoreBackoff),
+		restoreWanted: make(chan struct{}, 1), restoring: make(chan struct{}, 1),
+		NewEpoch:  func(context.Context, store.ShardID, store.Config) {},
+		IsGivenUp: func(store.Voter) bool { return false },
+		UsesOf:    func(context.Context, int, []string) map[string]ChunkUse { return nil },
+		Lags:      newLags(),
+		progress:  make(map[store.ShardID]*Progress),
+		cut:       make(map[transfer]string),
+		damaged:   make(map[store.ShardID]*damage),
+		missed:    make(map[transfer]bool),
 	}
 }
 
 // Register adds the calls of other peers that this part serves.
 func (p *Repairer) Register(add rpc.Add) {
 	add(wire.MethodLearn, rpc.Spec{Name: "store.learn", MaxBytes: 1 << 20}, replica.Parked(replica.OnShards(p.replica, p.Learn)))
+	doubts := func(_ *replica.Server, ctx context.Context, id store.ShardID, _ uint64, req wire.DoubtsRequest) (wire.DoubtsReply, error) {
+		return p.serveDoubts(ctx, id, req)
+	}
+	add(wire.MethodDoubts, rpc.Spec{Name: "store.doubts", MaxBytes: 1 << 20}, replica.OnDisk(p.replica, wire.ParseDoubtsRequest, doubts, wire.AppendDoubtsReply))
 }
 
-// Start begins to compare this peer's replicas with others in the background.
-func (p *Repairer) Start() { p.mesh.Loop(p.run) }
+// Start begins to compare this peer's replicas with others, and to restore damaged ones, in the background.
+func (p *Repairer) Start() { p.mesh.Loop(p.run, p.keepRestoring) }
 
 // Kick asks for a round of comparisons now, and not only after Config.RepairEvery.
 func (p *Repairer) Kick() { mesh.Signal(p.wake) }
@@ -106,7 +121,6 @@ func (p *Repairer) Kick() { mesh.Signal(p.wake) }
 func (p *Repairer) run(ctx context.Context) {
 	for again := false; ; {
 		pulled := p.replica.Repairs.Records.Load()
-		p.RestoreDamaged(ctx)
 		p.compareAll(ctx)
 		pause := p.replica.Policy.RepairEvery
 		if again = !again && p.replica.Repairs.Records.Load() > pulled; again {
@@ -132,9 +146,6 @@ func (p *Repairer) rest(ctx context.Context, pause time.Duration) bool {
 		case <-over:
 			return true
 		case <-time.After(soon):
-			if len(p.dueToRestore()) > 0 {
-				return true
-			}
 			p.recheck(ctx)
 		}
 	}

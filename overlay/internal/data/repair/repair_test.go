@@ -87,12 +87,15 @@ func newTestPeer(t *testing.T, shards int) *testPeer {
 		wire.MethodWrite:       replica.OnDisk(local, wire.ParseWriteRequest, (*replica.Server).Write, wire.AppendWriteReply),
 		wire.MethodFetch:       replica.OnDisk(local, wire.ParseFetchRequest, (*replica.Server).Fetch, wire.AppendFetchReply),
 		wire.MethodNodes:       replica.OnDisk(local, wire.ParseNodesRequest, (*replica.Server).Nodes, wire.AppendNodesReply),
-		wire.MethodLearn:       replica.Parked(replica.OnShards(local, p.Learn)),
 		wire.MethodFingerprint: replica.OnShards(local, local.Fingerprint),
 		wire.MethodConfig:      replica.OnShards(local, local.Config),
 	} {
 		calls.Handle(method, rpc.Spec{Name: fmt.Sprint("test.", method), Role: rpc.RoleMember, MaxBytes: 1 << 20}, handler)
 	}
+	p.Register(func(method rpc.Method, spec rpc.Spec, handler rpc.Handler) {
+		spec.Role = rpc.RoleMember
+		calls.Handle(method, spec, handler)
+	})
 	at := bubble.NetworkOf(t).NewHost()
 	listen := []string{"/ip4/" + at.IP().String() + "/tcp/4747"}
 	m.Host, err = p2p.New(t.Context(), p2p.Config{Key: m.Key, Network: at, Listen: listen, Registry: calls, DisableKad: true})
@@ -236,21 +239,23 @@ func testRestoreLargeShard(t *testing.T) {
 	if err := a.PullFrom(t.Context(), 0, a.replica.Shards.Config(0), b.mesh.Self); err != nil {
 		t.Fatal(err)
 	}
-	a.Damage(0, "k/1")
-	for attempts := 0; a.IsRestoring(0, "k", "1"); attempts++ {
+	a.lose(t, "k", "")
+	for attempts := 0; a.IsDamaged(0); attempts++ {
 		if attempts > pages {
-			t.Fatalf("not restored by %d attempts, each of which has time for a page", attempts)
+			t.Fatalf("not restored by %d attempts, each of which has time for a full page", attempts)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		asked := 0
 		b.pageAsked.Store(new(func() {
-			if asked++; asked == 2 {
+			if asked++; asked == 7 {
 				cancel()
 			}
 		}))
 		a.RestoreDamaged(ctx)
 		cancel()
-		clear(a.restoreAfter)
+	}
+	if n := a.replica.Disk.Counts(0).Live; n != pages*store.MaxPage {
+		t.Errorf("%d keys are back", n)
 	}
 }
 
@@ -367,7 +372,7 @@ func testRestoreNeedsEnoughVoters(t *testing.T) {
 	for _, tt := range []struct {
 		here, away int
 		answers    bool
-	}{{1, 0, true}, {2, 1, false}, {3, 0, true}, {4, 1, true}, {3, 2, false}} {
+	}{{2, 0, true}, {2, 1, false}, {3, 0, true}, {4, 1, true}, {3, 2, false}} {
 		peers := newTestPeers(t, tt.here)
 		c := store.Config{Epoch: 1}
 		for _, p := range peers {
@@ -380,11 +385,11 @@ func testRestoreNeedsEnoughVoters(t *testing.T) {
 		a := peers[0]
 		a.Damage(0, "k/1")
 		a.RestoreDamaged(t.Context())
-		if answers := !a.IsRestoring(0, "k", "1"); answers != tt.answers {
+		if answers := a.CheckKey(0, "k", "1") == nil; answers != tt.answers {
 			t.Errorf("%d voters here and %d away: it answers: %t", tt.here, tt.away, answers)
 		}
 		learn(t, store.Config{Epoch: 3, Voters: c.Voters[:tt.here]}, peers...)
-		clear(a.restoreAfter)
+		a.hurry(0, 0)
 		if a.RestoreDamaged(t.Context()); a.IsDamaged(0) {
 			t.Errorf("%d voters: the shard is still damaged after %d others have lost their seats", tt.here, tt.away)
 		}

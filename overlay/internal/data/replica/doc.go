@@ -77,9 +77,13 @@
 //
 // # Damage
 //
-// A record that cannot be read is fetched from the other replicas. Until all of them have been
-// asked, this replica does not answer for that key: an older copy could arrive first. If the files
-// of the engine are damaged, the peer sets the whole folder aside and starts with an empty disk,
+// This replica does not answer for a key that is in doubt (disk.Doubt), since what it has may be older
+// than what it had. Reads, scans and requests about registers are refused with ErrDamaged while package
+// repair fetches the key, and with ErrLost if no replica has a good copy. Writes are taken. A chunk is
+// served if it is there, because its reader checks it. A shard with doubts takes no part in raising
+// the horizon, and its fingerprint agrees with no other.
+//
+// If the folder cannot be opened at all, the peer sets it aside and starts with an empty disk,
 // provided that others are there. That disk has a new incarnation, so the shards take the peer in
 // as a new voter, and fill it.
 //

@@ -34,6 +34,7 @@ var ErrHasKeys = &rpc.Error{Code: string(client.CodeReplicasFixed), Message: "th
 // namespace takes one entry and a bit for each shard here.
 type Fences struct {
 	count atomic.Int64 // the lengths of list and pending: most rings have no fences, and need no lock to see it
+	disk  *disk.Store  // tells which fences are in doubt; nil: none is
 
 	mu      sync.RWMutex
 	list    map[string]*fences // by namespace; each has a fence in force
@@ -101,6 +102,7 @@ func newFences() *Fences {
 // loadFences reads the fences of all shards from the disk.
 func loadFences(d *disk.Store, shards *Shards) (*Fences, error) {
 	f := newFences()
+	f.disk = d
 	for id := range shards.All() {
 		if err := f.load(d, id); err != nil {
 			return nil, err
@@ -213,11 +215,16 @@ func (f *Fences) IsFenced(shard store.ShardID, ns, name string) bool {
 	defer f.mu.RUnlock()
 	ns = PlacementNamespace(ns, name)
 	if has := f.list[ns]; has != nil {
-		if _, found := has.in(shard); found {
+		if _, found := has.in(shard); found || f.mayLack(shard, ns) {
 			return true
 		}
 	}
 	return f.pending[fenceID{shard, ns}] > 0
+}
+
+// mayLack reports whether a shard may have lost the fence that others have of a namespace.
+func (f *Fences) mayLack(shard store.ShardID, ns string) bool {
+	return f.disk != nil && shard.Bank(f.disk.Shards()) == 0 && f.disk.InDoubt(shard, disk.Records, FenceNamespace+"/"+ns)
 }
 
 // Has reports whether a fence of a namespace is in force in some shard of this peer. If so, the namespace was set to have shards of
@@ -307,7 +314,7 @@ func (r *Server) readyFence(ctx context.Context, w wire.Write, ns string, draine
 		}
 		drained[w.Shard] = true
 	}
-	if !r.residents.may(r.disk, ns) {
+	if !r.residents.may(r.disk, ns) && !r.Syncer.IsDamaged(w.Shard) {
 		return true, wire.WriteResult{}
 	}
 	for _, space := range []string{"", store.RegisterNamespace + "/", LargeNamespace + "/"} {

@@ -190,6 +190,9 @@ func (l *Local) Config(_ context.Context, info store.ShardInfo) (store.ShardInfo
 func (l *Local) Fingerprint(_ context.Context, info store.ShardInfo) (store.ShardInfo, error) {
 	c := l.Shards.Config(info.Shard)
 	mine, voter := l.Disk.Fingerprint(info.Shard), c.IsVoter(l.mesh.Self)
+	if l.Server.Syncer.IsDamaged(info.Shard) {
+		mine.Lo++ // a caller that lacks the same records must not take that for a confirmation
+	}
 	agrees := info.Epoch == 0 || info.Epoch == c.Epoch && voter
 	if agrees && (mine == info.Fingerprint || !voter) {
 		return info, ErrNothing

@@ -32,6 +32,9 @@ func (r *Server) Horizon(ctx context.Context, shard store.ShardID, epoch uint64,
 			return store.HorizonReply{}, ErrDamaged
 		}
 	}
+	if r.Syncer.IsDamaged(shard) {
+		return store.HorizonReply{}, ErrDamaged
+	}
 	state, err := r.shards.Update(ctx, shard, func(st *store.State) (changed bool, err error) {
 		if req.Confirm {
 			reply.Status, changed = st.Confirm(r.shards.self, epoch, req.Horizon)

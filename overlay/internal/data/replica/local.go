@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
 	"github.com/chorus-net/chorus/store/disk"
@@ -58,10 +59,13 @@ type Syncer interface {
 	// Damage reports records that could not be read, by their full keys. They are fetched from
 	// other voters in the background.
 	Damage(id store.ShardID, keys ...string)
-	// IsRestoring reports whether the record of a key was damaged, and not all other voters have
-	// been asked for theirs yet. What this peer holds of the key may then be older than what was
-	// lost.
-	IsRestoring(id store.ShardID, ns, name string) bool
+	// IsDamaged reports whether anything of a shard's records is in doubt.
+	IsDamaged(id store.ShardID) bool
+	// CheckKey returns nil if this replica may answer for a key. Otherwise what it holds of the key may be
+	// older than what it had, and the error is ErrDamaged or matches ErrLost.
+	CheckKey(id store.ShardID, ns, name string) error
+	// CheckRange is CheckKey for the records in a range.
+	CheckRange(id store.ShardID, keys wire.Span) error
 	// PullFrom returns when this peer holds everything that another voter holds of a shard. It
 	// fails if the shard's configuration is not c any more.
 	PullFrom(ctx context.Context, id store.ShardID, c store.Config, from store.Voter) error

@@ -122,7 +122,7 @@ func (l *Local) SetAside(suffix string) error {
 		return &client.Error{
 			Code:    client.CodeBadHome,
 			Message: fmt.Sprintf("%s is %s, and so was %s before it", dir, suffix[1:], aside),
-			Fix:     "check the disk, move the folder " + filepath.Base(aside) + " out of the home, and start again",
+			Fix:     "check the disk, move the folder " + filepath.Base(aside) + " out of the home, and start again; keep that folder until peer wait says that all is well",
 		}
 	}
 	if err := os.Rename(dir, aside); err != nil {

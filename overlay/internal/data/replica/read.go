@@ -73,11 +73,15 @@ func (r *Server) read(shard store.ShardID, req store.ReadRequest, status store.S
 	if r.fences.IsFenced(shard, req.Namespace, req.Key) {
 		return store.ReadReply{}, ErrFenced
 	}
-	if r.Syncer.IsRestoring(shard, req.Namespace, req.Key) {
-		return store.ReadReply{}, ErrDamaged
+	doubt, isChunk := r.Syncer.CheckKey(shard, req.Namespace, req.Key), req.Namespace == ChunkNamespace
+	if doubt != nil && !isChunk {
+		return store.ReadReply{}, doubt
 	}
 	var reply store.ReadReply
 	_, err := view(shard, req.Namespace, req.Key, func(v store.View) error {
+		if isChunk && !v.Tombstone() {
+			doubt = nil // its reader checks it by its hash
+		}
 		reply.Version = v.Version()
 		if req.Head {
 			reply.Record = headOf(v)
@@ -92,8 +96,12 @@ func (r *Server) read(shard store.ShardID, req store.ReadRequest, status store.S
 	case errors.Is(err, disk.ErrReopening):
 		return store.ReadReply{}, rpc.ErrWouldBlock
 	case err != nil:
-		r.reportDamage(shard, store.JoinKey(req.Namespace, req.Key), err)
-		return store.ReadReply{}, err
+		return store.ReadReply{}, r.refusal(shard, req.Namespace, req.Key, err)
+	case !isChunk: // the disk may have mended a file meanwhile
+		doubt = r.Syncer.CheckKey(shard, req.Namespace, req.Key)
+	}
+	if doubt != nil {
+		return store.ReadReply{}, doubt
 	}
 	return reply, nil
 }
@@ -113,33 +121,47 @@ func headOf(v store.View) []byte {
 }
 
 // Scan returns a page of the keys that begin with a prefix, in order, with their versions. Its
-// status is StatusDamaged if some records cannot be read, so that the caller asks another replica
-// too.
+// status is StatusDamaged if some of the keys are in doubt, so that the caller asks another replica.
+// If no replica has a good copy of them, the error matches ErrLost.
 func (r *Server) Scan(ctx context.Context, shard store.ShardID, epoch uint64, req store.ScanRequest) (store.ScanReply, error) {
 	status, c, err := r.admit(ctx, shard, epoch, req.Target)
 	if err != nil || status != store.StatusOK {
 		return store.ScanReply{Status: status, Config: Referral(status, c)}, err
 	}
 	entries, more, whole, err := r.Page(shard, disk.Query{Prefix: req.Prefix, After: req.After, Limit: req.Limit})
-	if !whole {
-		status = store.StatusDamaged
+	if errors.Is(err, disk.ErrCorrupt) {
+		return store.ScanReply{Status: store.StatusDamaged}, nil
 	}
-	return store.ScanReply{Status: status, Entries: entries, More: more}, err
+	if err != nil || whole {
+		return store.ScanReply{Entries: entries, More: more}, err
+	}
+	last := ""
+	if more {
+		last = entries[len(entries)-1].Key
+	}
+	if err := r.Syncer.CheckRange(shard, scanned(req.Prefix, req.After, last)); errors.Is(err, ErrLost) {
+		return store.ScanReply{}, err
+	}
+	return store.ScanReply{Status: store.StatusDamaged}, nil
 }
 
 // Page returns a page of a shard's keys, and reports damaged records to the Syncer. whole is false
-// if the page leaves some of them out. A page that is empty is the last one.
+// if the page leaves some of them out, or covers keys in doubt. A page that is empty is the last one.
 func (r *Server) Page(shard store.ShardID, q disk.Query) (entries []store.Entry, more, whole bool, err error) {
 	if r.disk.IsChecking() {
 		return nil, false, false, errChecking
 	}
 	whole = true
 	for {
+		doubts := r.disk.DoubtsOf(shard) // they may end during the scan
 		p, err := r.disk.Scan(shard, q)
 		if err != nil {
 			return nil, false, false, err
 		}
-		if len(p.Corrupt) > 0 {
+		if !p.More {
+			p.Last = ""
+		}
+		if whole = whole && !p.InDoubt && !touches(doubts, scanned(q.Prefix, q.After, p.Last)); len(p.Corrupt) > 0 {
 			whole = false
 			r.Syncer.Damage(shard, p.Corrupt...)
 		}

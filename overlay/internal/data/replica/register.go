@@ -36,12 +36,12 @@ func (r *Server) CAS(ctx context.Context, shard store.ShardID, epoch uint64, req
 	if r.fences.IsFenced(shard, req.Namespace, req.Key) {
 		return store.CASReply{}, ErrFenced
 	}
-	if r.Syncer.IsRestoring(shard, req.Namespace, req.Key) {
-		return store.CASReply{}, ErrDamaged
+	if err := r.Syncer.CheckKey(shard, req.Namespace, req.Key); err != nil {
+		return store.CASReply{}, err
 	}
 	ticket, err := r.disk.QueueCAS(shard, &req)
 	if err != nil {
-		return store.CASReply{}, err
+		return store.CASReply{}, r.refusal(shard, req.Namespace, req.Key, err)
 	}
 	// The change is through, so the next proposer need not wait any more.
 	if req.Accept {
@@ -49,9 +49,8 @@ func (r *Server) CAS(ctx context.Context, shard store.ShardID, epoch uint64, req
 	}
 	reply, err = ticket.Wait(ctx)
 	if err != nil {
-		r.reportDamage(shard, store.JoinKey(req.Namespace, req.Key), err)
 		r.noteFailure(err)
-		return store.CASReply{}, mesh.NoRoom(err)
+		return store.CASReply{}, mesh.NoRoom(r.refusal(shard, req.Namespace, req.Key, err))
 	}
 	reply.Now = time.Now().UnixMilli()
 	return reply, nil

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/chorus-net/chorus/store"
@@ -35,10 +34,6 @@ type Server struct {
 	noteFailure    func(error)            // called with the error of a record that was not stored
 	checkSignature func(store.View) error // refuses a record of an owned namespace without a good signature
 }
-
-// ErrDamaged refuses to answer for records that cannot be read. Other replicas have them, and this one
-// is getting them back.
-var ErrDamaged = errors.New("records of the shard are damaged here and being restored")
 
 // Learn takes in a decided configuration that came with a request or an answer, and returns when it
 // is on disk. The zero Config stands for none.
@@ -98,11 +93,4 @@ func Referral(s store.Status, c store.Config) store.Config {
 		return c
 	}
 	return store.Config{}
-}
-
-// reportDamage has a record restored if err says that it is damaged.
-func (r *Server) reportDamage(shard store.ShardID, key string, err error) {
-	if errors.Is(err, disk.ErrCorrupt) {
-		r.Syncer.Damage(shard, key)
-	}
 }

@@ -22,8 +22,17 @@ type damageNoted struct{ keys []string }
 
 func (d *damageNoted) Damage(_ store.ShardID, keys ...string) { d.keys = append(d.keys, keys...) }
 
-func (d *damageNoted) IsRestoring(_ store.ShardID, ns, name string) bool {
-	return slices.Contains(d.keys, store.JoinKey(ns, name))
+func (d *damageNoted) IsDamaged(store.ShardID) bool { return len(d.keys) > 0 }
+
+func (d *damageNoted) CheckKey(id store.ShardID, ns, name string) error {
+	return d.CheckRange(id, wire.SpanOf(store.JoinKey(ns, name)))
+}
+
+func (d *damageNoted) CheckRange(_ store.ShardID, keys wire.Span) error {
+	if slices.ContainsFunc(d.keys, keys.Has) {
+		return ErrDamaged
+	}
+	return nil
 }
 
 func (*damageNoted) PullFrom(context.Context, store.ShardID, store.Config, store.Voter) error {

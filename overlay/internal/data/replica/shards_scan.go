@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/mesh"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
 )
 
 const (
@@ -96,9 +98,10 @@ func (r *Server) shareOf(req *wire.ShardsScan) (int, error) {
 }
 
 // keysUpto returns a page of a shard's keys in a range, up to the key upto unless that is "". more reports that the page is
-// full and further keys follow. whole is false if it has met a damaged record, which it reports to the Syncer.
+// full and further keys follow. whole is false if it covers keys in doubt. It reports damaged records to the Syncer.
 func (r *Server) keysUpto(id store.ShardID, in *wire.KeyRange, upto string) (keys []wire.Change, more, whole bool, err error) {
 	var damaged []string
+	doubts := r.disk.DoubtsOf(id) // they may end during the walk
 	for after, again := in.After, true; again && err == nil; {
 		again = false
 		err = r.disk.Walk(id, in.Prefix, after, func(full string, v store.View, bad error) bool {
@@ -121,7 +124,17 @@ func (r *Server) keysUpto(id store.ShardID, in *wire.KeyRange, upto string) (key
 	if len(damaged) > 0 {
 		r.Syncer.Damage(id, damaged...)
 	}
-	return keys, more, len(damaged) == 0, err
+	if errors.Is(err, disk.ErrCorrupt) {
+		return nil, false, false, nil
+	}
+	if more {
+		upto = keys[len(keys)-1].Entry.Key
+	}
+	doubts = slices.DeleteFunc(append(doubts, r.disk.DoubtsOf(id)...), func(d disk.Doubt) bool {
+		ns, hidden := in.Hidden(d.From)
+		return hidden && strings.HasPrefix(d.To, ns+"/")
+	})
+	return keys, more, len(damaged) == 0 && !touches(doubts, scanned(in.Prefix, in.After, upto)), err
 }
 
 // firstKeys collects the first keys of several shards. It has all keys of these up to upto, and that one too.

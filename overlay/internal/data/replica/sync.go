@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/chorus-net/chorus/store"
@@ -18,19 +17,17 @@ func (r *Server) Sync(ctx context.Context, shard store.ShardID, epoch uint64, re
 	if err != nil || status != store.StatusOK {
 		return store.SyncReply{Status: status, Config: Referral(status, c)}, err
 	}
-	fp, whole := r.disk.Fingerprint(shard), true
+	fp, whole, status := r.disk.Fingerprint(shard), true, r.syncStatus(shard)
 	var entries []store.Entry
 	var more bool
 	err = r.Throttle.Step(ctx, func() (err error) {
 		entries, more, whole, err = r.Page(shard, disk.Query{After: req.After, Paths: paths(req.Paths), Bytes: req.Limit})
 		return err
 	})
-	if !whole && len(c.Voters) > 1 {
-		// The caller would believe that this voter never had the missing records. It can get
-		// them from the other voters.
-		return store.SyncReply{}, ErrDamaged
+	if !whole {
+		status = store.StatusDamaged
 	}
-	return store.SyncReply{Fingerprint: fp, Entries: entries, More: more}, err
+	return store.SyncReply{Status: status, Fingerprint: fp, Entries: entries, More: more}, err
 }
 
 // paths returns the paths of a query in order. nil means that all keys are wanted.
@@ -48,7 +45,7 @@ func (r *Server) Nodes(ctx context.Context, shard store.ShardID, epoch uint64, r
 	if err != nil || status != store.StatusOK {
 		return store.NodesReply{Status: status, Config: Referral(status, c)}, err
 	}
-	reply := store.NodesReply{Nodes: make([]store.Node, len(req.Nodes))}
+	reply := store.NodesReply{Status: r.syncStatus(shard), Nodes: make([]store.Node, len(req.Nodes))}
 	err = r.Throttle.Step(ctx, func() error {
 		return r.disk.Tree(ctx, shard, func(t *store.Tree) {
 			for i, p := range req.Nodes {
@@ -89,8 +86,7 @@ func (r *Server) Records(shard store.ShardID, keys []string) (store.FetchReply, 
 			return nil
 		})
 		switch {
-		case errors.Is(err, disk.ErrCorrupt):
-			r.Syncer.Damage(shard, key) // the caller finds it at another voter
+		case r.reportDamage(shard, key, err): // the caller finds it at another voter
 		case err != nil:
 			return store.FetchReply{}, err
 		case !fits:
@@ -111,10 +107,7 @@ func (r *Server) Versions(shard store.ShardID, entries []store.Entry) ([]store.V
 			held[i] = v.Version()
 			return nil
 		})
-		switch {
-		case errors.Is(err, disk.ErrCorrupt):
-			r.Syncer.Damage(shard, e.Key) // the copy that is pulled now may be older than the record that is lost
-		case err != nil:
+		if err != nil && !r.reportDamage(shard, e.Key, err) {
 			return nil, err
 		}
 	}

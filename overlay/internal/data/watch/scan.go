@@ -78,8 +78,7 @@ func (f *follower) nextPage(id store.ShardID, after string) (entries []store.Ent
 	if r.Status == store.StatusReferral {
 		ws.kv.LearnConfig(id, ws.replica.Shards.Config(id), r.Config)
 	}
-	// Records that are damaged there show in the log once repair has restored them.
-	if r.Status != store.StatusOK && r.Status != store.StatusDamaged || r.More && len(r.Entries) == 0 {
+	if r.Status != store.StatusOK || r.More && len(r.Entries) == 0 {
 		return nil, false, errors.New("voter answered " + r.Status.String())
 	}
 	return r.Entries, r.More, checkPage(prefix, after, r.Entries)

@@ -93,6 +93,9 @@ func (room *exportRoom) full() bool { return room.bytes <= 0 || room.reads <= 0 
 func (bk *Backups) readPage(r *wire.ExportReply, id store.ShardID, prefix string, room *exportRoom) (err error) {
 	const chunks = replica.ChunkNamespace + "/"
 	now, damaged := time.Now(), ""
+	if bk.repair.IsDamaged(id) {
+		return errPartial
+	}
 	for again := true; again && err == nil; {
 		again = false
 		err = bk.replica.Disk.Walk(id, prefix, r.After, func(full string, v store.View, err error) bool {
@@ -118,6 +121,8 @@ func (bk *Backups) readPage(r *wire.ExportReply, id store.ShardID, prefix string
 	}
 	if damaged != "" {
 		bk.repair.Damage(id, damaged)
+	}
+	if damaged != "" || bk.repair.IsDamaged(id) {
 		return errPartial
 	}
 	return err

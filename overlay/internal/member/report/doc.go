@@ -1,7 +1,7 @@
 // Package report tells how the peer and its ring are, for people and for monitoring.
 //
 // It owns the status, the table of peers, the health of the ring, the doctor, metrics, and the
-// measuring of lookups. It changes no data: it asks the other parts of this peer, and other peers,
+// measuring of lookups. It changes no data itself: it asks the other parts of this peer, and other peers,
 // and puts the answers into words.
 //
 //	status        this peer at a glance; asks its neighbours alone
@@ -9,6 +9,7 @@
 //	health        whether all keys have their copies, and whether this peer may be stopped now
 //	overview      peers, health and top at once, for the page that shows them every second
 //	doctor        what is wrong here, and the command that helps
+//	lost          what damaged disks have lost for good; the operator accepts that here
 //	risks         whether the ring depends on one peer, for its keys or to invite; two seconds at most
 //	top           what the peers have to do
 //	runs          which tasks the peers ran lately, and from whom they stole them

@@ -81,7 +81,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 	)
 	checks = append(checks, ports...)
 	checks = append(checks, rp.checkOthers(checks, visits)...)
-	checks = slices.Concat(checks, checkKinds(health, survey), checkMoves(health))
+	checks = slices.Concat(checks, checkDamage(health), checkKinds(health, survey), checkMoves(health))
 	places.inBank = rp.namespacesOfBanks(ctx, places.runs)
 	checks = append(checks, rp.adviseZones(ctx, places, places.checks(health.Moving > 0))...)
 	checks = append(checks, checkReleases(survey.peers, rp.mesh.DisplayName)...)
@@ -106,7 +106,7 @@ func (rp *Reporter) Doctor(ctx context.Context) (client.Diagnosis, error) {
 // order lists the names of the checks, causes before effects. Those that the operator may have chosen come last.
 var order = []string{
 	"names", "peers", "clock", "disk", "panics", "limits", "memory", "sync", "link", "load", "relay", "answers", "release", "hotkey", "tasks", "programs", "datasets",
-	KindKeys, KindOrdered, KindTables, KindStreams, movesCheck,
+	lostCheck, damageCheck, KindKeys, KindOrdered, KindTables, KindStreams, movesCheck,
 	scrubCheck, "ports", "history", "ring", "zones", "hosts", "shards", "reach", "pass", "voters", "inviter",
 }
 
@@ -205,6 +205,7 @@ func (rp *Reporter) Register(add rpc.Add) {
 	add(wire.MethodRunLog, rpc.Spec{Name: "task.runs"}, rp.ServeRuns)
 	add(wire.MethodFindings, rpc.Spec{Name: "ring.findings"}, rp.ServeFindings)
 	add(wire.MethodReliance, rpc.Spec{Name: "ring.reliance"}, rp.ServeReliance)
+	add(wire.MethodLosses, rpc.Spec{Name: "ring.losses"}, rp.serveLosses)
 	add(wire.MethodReport, rpc.Spec{Name: "ring.report"}, rp.ServeReport)
 }
 
@@ -234,8 +235,8 @@ func (rp *Reporter) checkDisk() client.Check {
 	case short:
 		return quota
 	case rp.damagedSince() != "":
-		return here(Odd("disk", "check the disk (smartctl -a), and then remove that folder from the home",
-			"files on the disk were damaged: on %s the peer moved them to the folder %s, and copied its keys from other peers", rp.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
+		return here(Odd("disk", "check the disk (smartctl -a). That folder may have the last copy of some keys: peer salvage reads it. Keep it until then",
+			"files on the disk were damaged: on %s the peer moved them to the folder %s, and started with an empty disk", rp.damagedSince(), bootstrap.DataDir+replica.DamagedSuffix), "")
 	default:
 		return space
 	}

@@ -39,7 +39,7 @@ func (rp *Reporter) report(ctx context.Context) wire.PeerReport {
 	}
 	logs := rp.examineLogs(ctx)
 	r.Examined, r.Full, r.Logs = true, rp.refusal() != "", logs[:min(len(logs), wire.MaxShardReports)]
-	for _, c := range slices.Concat(rp.orderedLosses(), rp.problemsHere(), rp.moveProblems()) {
+	for _, c := range slices.Concat(rp.damageProblems(), rp.orderedLosses(), rp.problemsHere(), rp.moveProblems()) {
 		r.Problems = append(r.Problems, findingOf(c))
 	}
 	unwell := make(map[store.ShardID]bool)

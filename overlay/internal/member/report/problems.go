@@ -17,7 +17,7 @@ const olderReserve = 128 << 20
 
 // problems returns the Problems of the ring's health, those first that make calls fail.
 func (rp *Reporter) problems(s Survey) []client.Check {
-	all := slices.Concat(rp.silenceProblems(s), rp.roomProblems(s), rp.logProblems(s))
+	all := slices.Concat(emptyProblems(s), rp.silenceProblems(s), rp.roomProblems(s), rp.logProblems(s))
 	for _, p := range s.peers {
 		if p.report == nil {
 			continue

@@ -41,7 +41,7 @@ func (rp *Reporter) lacking(id store.ShardID, c store.Config, held int) int {
 	keys, all := rp.repair.Lacking(id, c)
 	// The other voters cannot tell which keys are missing, or there are too few of them. Then all keys
 	// count.
-	if !all || rp.repair.IsDamaged(id) || live < max(min(copies, rp.mesh.View().Len()), min(len(c.Voters), copies)) {
+	if restoring, _ := rp.repair.Restoring(id); !all || restoring || live < max(min(copies, rp.mesh.View().Len()), min(len(c.Voters), copies)) {
 		return held
 	}
 	return min(keys, held)

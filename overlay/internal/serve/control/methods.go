@@ -81,6 +81,8 @@ func (d *Handlers) methods() []method {
 		answers(d, wire.MethodCtlDemote, forward(func(ctx context.Context, in client.PromoteSpec) (any, error) {
 			return s.access.Demote(ctx, in.Peers)
 		})),
+		answers(d, wire.MethodCtlLost, forward(noInput(s.report.Lost))),
+		answers(d, wire.MethodCtlAcceptLoss, forward(noInput(s.report.AcceptLoss))),
 		answers(d, wire.MethodCtlRisks, forward(s.report.Risks)),
 		answers(d, wire.MethodCtlForget, forward(c.Forget)),
 		answers(d, wire.MethodCtlForgetPlan, forward(func(ctx context.Context, in client.ForgetAllSpec) (any, error) {

@@ -18,6 +18,8 @@ func healthRoutes() map[string]route {
 		"GET /v1/health":   {roleRead, nil, getHealth},
 		"GET /v1/peers":    {roleRead, nil, getPeers},
 		"GET /v1/findings": {roleMember, nil, getFindings}, // they name homes and ports of other machines
+		"GET /v1/lost":     {roleMember, nil, getLost},
+		"DELETE /v1/lost":  {roleMember, nil, acceptLoss},
 	}
 }
 
@@ -67,4 +69,14 @@ func getPeers(w http.ResponseWriter, r request) error {
 func getFindings(w http.ResponseWriter, r request) error {
 	d, err := r.api.health.findings.get(r.Context(), r.api.calls.Doctor)
 	return respond(w, d, err)
+}
+
+func getLost(w http.ResponseWriter, r request) error {
+	l, err := r.api.peer.Lost(r.Context())
+	return respond(w, l, err)
+}
+
+func acceptLoss(w http.ResponseWriter, r request) error {
+	l, err := r.api.peer.AcceptLoss(r.Context())
+	return respond(w, l, err)
 }

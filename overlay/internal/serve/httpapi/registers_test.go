@@ -108,6 +108,18 @@ func testHealth(t *testing.T) {
 	}
 }
 
+func TestLost(t *testing.T) { bubble.Parallel(t, testLost) }
+
+func testLost(t *testing.T) {
+	s := serve(t, overlaytest.Start(t, 1).Nodes()[0], overlay.HTTPConfig{Role: "member"})
+	for _, method := range []string{"GET", "DELETE"} {
+		var l client.Losses
+		if got := s.call(method, "/v1/lost", ""); json.Unmarshal(got.body, &l) != nil || l.Losses == nil || len(l.Losses) > 0 {
+			t.Errorf("%s: %d %s", method, got.StatusCode, got.body)
+		}
+	}
+}
+
 func TestWeight(t *testing.T) { bubble.Parallel(t, testWeight) }
 
 func testWeight(t *testing.T) {
