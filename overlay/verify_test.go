@@ -43,18 +43,19 @@ func flipMarked(t *testing.T, data, key string) {
 func TestScrubInBackground(t *testing.T) { virtual(t, testScrubInBackground) }
 
 func testScrubInBackground(t *testing.T) {
-	const keys, rate, every = 50, 100 << 10, 2 * time.Minute
-	cfg := Config{Home: t.TempDir(), Shards: 4, ScrubEvery: every, ScrubRate: rate}
-	other := joinTest(t, nil, Config{Shards: 4})
+	const keys, rate, every = 50, 40 << 10, 2 * time.Minute
+	cfg := Config{Home: t.TempDir(), Shards: 1, ScrubEvery: every, ScrubRate: rate}
+	other := joinTest(t, nil, Config{Shards: 1})
 	n := joinTest(t, other, cfg)
 	wait.Until(t, "both keep all shards", func() error { return alike([]*Node{n, other}, 2) })
 	for i := range keys {
 		key := fmt.Sprint("k/", i)
 		valueOf(n.Put(t.Context(), key, markedValue(key)))(t)
 	}
-	flipMarked(t, filepath.Join(cfg.Home, bootstrap.DataDir), "k/7")
+	flipMarked(t, filepath.Join(cfg.Home, bootstrap.DataDir), "k/1")
 	size := n.replica.Disk.Totals().Bytes
-	wait.Within(every).For(t, "half is read", func() bool { return n.scrub.Report().Bytes > size/2 })
+	wait.Within(2*every).For(t, "half is read", func() bool { return n.scrub.Report().Bytes > size/2 })
+	wait.For(t, "what is found so far is repaired", func() bool { return n.scrub.Report().Unrepaired == 0 })
 	before := n.scrub.Report()
 	if took, least := time.Since(before.Began), time.Duration(size/2-300<<10)*time.Second/rate; took < least {
 		t.Errorf("half of %d bytes took %v, want at least %v", size, took, least)
@@ -62,7 +63,7 @@ func testScrubInBackground(t *testing.T) {
 
 	wait.NoError(t, n.Close())
 	n = joinTest(t, other, cfg)
-	if now := n.scrub.Report(); !now.Began.Equal(before.Began) && before.Unrepaired == 0 || !now.Reading {
+	if now := n.scrub.Report(); !now.Began.Equal(before.Began) || now.Bytes < before.Bytes || !now.Reading {
 		t.Errorf("before the restart %+v, after it %+v", before, now)
 	}
 	wait.Within(every).For(t, "all is read and repaired", func() bool {

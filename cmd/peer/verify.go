@@ -71,6 +71,7 @@ func verify(ctx context.Context, c *cli.Console, o client.VerifyOptions) (v clie
 			done, of, reading = done+p.Bytes, of+p.Of, reading || !p.Done && p.Error == ""
 		}
 		switch {
+		case reading && done == 0: // there is no rate yet
 		case reading:
 			bar.Set(done, of)
 		case len(v.Logs) > 0 || v.Intact():

@@ -191,8 +191,8 @@ func (r *reader) doubtsOf(damaged []disk.Doubt) (list []disk.Doubt) {
 	return list
 }
 
-// recheck forgets the damaged values that have been repaired, and returns how many are left. It reads within gate.
-func (r *reader) recheck(ctx context.Context, gate func(context.Context, func() error) error) int {
+// recheck forgets the damaged values that have been repaired. It reads within gate.
+func (r *reader) recheck(ctx context.Context, gate func(context.Context, func() error) error) {
 	var left []disk.Doubt
 	for some := range slices.Chunk(r.flaws, replica.StepRecords) {
 		if gate(ctx, func() error {
@@ -203,14 +203,13 @@ func (r *reader) recheck(ctx context.Context, gate func(context.Context, func() 
 			}
 			return ctx.Err()
 		}) != nil {
-			return len(r.flaws)
+			return
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.now.Unrepaired -= int64(len(r.flaws) - len(left))
 	r.flaws = left
-	return len(left)
 }
 
 // result returns how far the last pass is, and what it has found.

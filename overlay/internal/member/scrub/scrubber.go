@@ -28,6 +28,8 @@ const (
 	hurryFor = 5 * time.Second
 	// firstPause is the first pause before a failed step is repeated, or before damaged values are read again. It doubles each time.
 	firstPause = 200 * time.Millisecond
+	// recheckMost bounds the pause before damaged values are read again.
+	recheckMost = 10 * time.Minute
 	// maxFailures is how many steps may fail in a row before the error is reported. The engine is mended between them.
 	maxFailures = 8
 )
@@ -88,7 +90,7 @@ func (s *Scrubber) run(ctx context.Context) {
 		defer cancel()
 		s.keep(last)
 	}()
-	var savedAt time.Time
+	var savedAt, recheckAt time.Time
 	for pause, failures := firstPause, 0; ctx.Err() == nil; {
 		if s.isDue() {
 			s.begin()
@@ -96,12 +98,18 @@ func (s *Scrubber) run(ctx context.Context) {
 			s.again = false
 			s.mu.Unlock()
 		}
-		var wait time.Duration
-		if s.isReading() {
+		reading := s.isReading()
+		if len(s.flaws) == 0 {
+			pause, recheckAt = firstPause, time.Now()
+		} else if !time.Now().Before(recheckAt) || !reading && s.isHurried() {
+			s.recheck(ctx, s.replica.Server.Throttle.Step)
+			recheckAt, pause = time.Now().Add(pause), min(2*pause, recheckMost)
+		}
+		wait := s.untilDue()
+		if reading {
 			wait, failures = s.advance(ctx, failures)
-			pause = firstPause
-		} else if wait = s.untilDue(); s.recheck(ctx, s.replica.Server.Throttle.Step) > 0 {
-			wait, pause = min(wait, pause), min(2*pause, lookEvery)
+		} else if len(s.flaws) > 0 {
+			wait = min(wait, time.Until(recheckAt))
 		}
 		if !s.isReading() || time.Since(savedAt) >= saveEvery {
 			savedAt = time.Now()
