@@ -85,6 +85,8 @@ type Query struct {
 	Paths []uint64
 	Limit int // how many entries a page has at most; 0 means store.MaxPage, which is the maximum
 	Bytes int // how many bytes the entries of a page have, about; 0 means store.MaxPageBytes
+	// Heads leaves the values in the value log unread, and so unchecked. See WalkHeads.
+	Heads bool
 }
 
 // Page is a part of the answer to a Query.
@@ -110,7 +112,7 @@ func (s *Store) Scan(shard store.ShardID, q Query) (Page, error) {
 		limit = store.MaxPage
 	}
 	p := Page{Last: q.After}
-	err := s.walk(shard, q.Prefix, q.After, func(full string, v store.View, err error) bool {
+	err := s.walk(shard, q.Prefix, q.After, q.Heads, func(full string, v store.View, err error) bool {
 		if q.Paths != nil {
 			if _, wanted := slices.BinarySearch(q.Paths, store.PathOf(full)); !wanted {
 				return true
@@ -155,9 +157,12 @@ func (s *Store) Pages(shard store.ShardID, q Query) iter.Seq2[Page, error] {
 }
 
 // walk calls fn for each record of a shard whose full key begins with prefix and sorts after the key after,
-// until fn returns false. For a damaged record fn gets an error instead.
-func (s *Store) walk(shard store.ShardID, prefix, after string, fn func(string, store.View, error) bool) error {
+// until fn returns false. For a damaged record fn gets an error instead. With heads it is WalkHeads.
+func (s *Store) walk(shard store.ShardID, prefix, after string, heads bool, fn func(string, store.View, error) bool) error {
 	return s.read(func(e engine) error {
+		if split, ok := e.(*splitEngine); ok && heads {
+			e = headEngine{split}
+		}
 		from := ""
 		if after != "" {
 			from = recordPrefix(shard, after) + "\x00" // the first key that sorts after it

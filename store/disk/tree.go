@@ -48,7 +48,7 @@ func (s *Store) Tree(ctx context.Context, shard store.ShardID, fn func(*store.Tr
 // buildTree builds the tree of a shard from its records.
 func (s *Store) buildTree(shard store.ShardID, st *shardTree) {
 	var items []store.Item
-	err := s.walk(shard, "", "", func(_ string, v store.View, err error) bool {
+	err := s.walk(shard, "", "", false, func(_ string, v store.View, err error) bool {
 		if err == nil {
 			items = append(items, store.ItemOf(v.Namespace(), v.Key(), v.Version()))
 		}

@@ -45,6 +45,9 @@
 // replaces each chunk that the manifest does not name, and that is more than 24 hours old, by a
 // tombstone. The note stays until all voters, not only a quorum, list no such chunk any more.
 //
+// A replica reads no chunk for such a list, only the head of its record (disk.Store.WalkHeads). If a head is damaged, or keys are in doubt,
+// that replica's list does not count.
+//
 // # Why no chunk goes that a manifest names
 //
 // The collector deletes one version of a chunk, not the chunk: its tombstone has the version right

@@ -17,8 +17,8 @@ import (
 	"github.com/chorus-net/chorus/store/disk"
 )
 
-// chunkPage is how many chunks a shard lists at a time. It is small because a replica reads the chunks
-// that it lists.
+// chunkPage is how many chunks a shard lists at a time. It is small because a replica of an earlier release
+// reads the chunks that it lists.
 const chunkPage = 16
 
 // collect goes through the shards until the context ends, about once in ChunkTimes.Sweep.

@@ -27,7 +27,7 @@ func (r *Server) ScanBank(ctx context.Context, from store.ShardID, _ uint64, req
 		if epoch == 0 {
 			continue
 		}
-		keys, err := r.Scan(ctx, id, epoch, req)
+		keys, err := r.scan(ctx, id, epoch, req, false) // an upload relies on the chunks that are listed
 		if err != nil {
 			return wire.BankPage{}, err
 		}

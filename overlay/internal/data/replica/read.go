@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
@@ -124,11 +125,22 @@ func headOf(v store.View) []byte {
 // status is StatusDamaged if some of the keys are in doubt, so that the caller asks another replica.
 // If no replica has a good copy of them, the error matches ErrLost.
 func (r *Server) Scan(ctx context.Context, shard store.ShardID, epoch uint64, req store.ScanRequest) (store.ScanReply, error) {
+	return r.scan(ctx, shard, epoch, req, listsChunks(req.Prefix))
+}
+
+// listsChunks reports whether a prefix is that of all chunks of a value. The collector lists these again and again, and needs only
+// their versions.
+func listsChunks(prefix string) bool {
+	return strings.HasPrefix(prefix, ChunkNamespace+"/") && strings.HasSuffix(prefix, "/")
+}
+
+// scan is Scan. With heads it does not read values to check them.
+func (r *Server) scan(ctx context.Context, shard store.ShardID, epoch uint64, req store.ScanRequest, heads bool) (store.ScanReply, error) {
 	status, c, err := r.admit(ctx, shard, epoch, req.Target)
 	if err != nil || status != store.StatusOK {
 		return store.ScanReply{Status: status, Config: Referral(status, c)}, err
 	}
-	entries, more, whole, err := r.Page(shard, disk.Query{Prefix: req.Prefix, After: req.After, Limit: req.Limit})
+	entries, more, whole, err := r.Page(shard, disk.Query{Prefix: req.Prefix, After: req.After, Limit: req.Limit, Heads: heads})
 	if errors.Is(err, disk.ErrCorrupt) {
 		return store.ScanReply{Status: store.StatusDamaged}, nil
 	}

@@ -100,11 +100,15 @@ func (r *Server) shareOf(req *wire.ShardsScan) (int, error) {
 // keysUpto returns a page of a shard's keys in a range, up to the key upto unless that is "". more reports that the page is
 // full and further keys follow. whole is false if it covers keys in doubt. It reports damaged records to the Syncer.
 func (r *Server) keysUpto(id store.ShardID, in *wire.KeyRange, upto string) (keys []wire.Change, more, whole bool, err error) {
+	walk := r.disk.Walk
+	if listsChunks(in.Prefix) {
+		walk = r.disk.WalkHeads
+	}
 	var damaged []string
 	doubts := r.disk.DoubtsOf(id) // they may end during the walk
 	for after, again := in.After, true; again && err == nil; {
 		again = false
-		err = r.disk.Walk(id, in.Prefix, after, func(full string, v store.View, bad error) bool {
+		err = walk(id, in.Prefix, after, func(full string, v store.View, bad error) bool {
 			ns, hidden := in.Hidden(full)
 			switch {
 			case upto != "" && full > upto:
