@@ -140,7 +140,7 @@ func TestMend(t *testing.T) {
 			}
 			b.save()
 			holes := Holes{}.Add(g.hole(b.disk), g.hole(b.disk))
-			same := lenderOf(b.disk.clone())
+			same, hash := lenderOf(b.disk.clone()), b.hash("", 0)
 			b.disk.punch(holes)
 			left, _, err := Mend(remains{b.disk}, b.m.Applied(), holes, []Lender{other.m.Lend})
 			if met[fmt.Sprint(min(max(skew, -1), 1), len(left) == 0)]++; err == nil && len(left) > 0 {
@@ -152,7 +152,9 @@ func TestMend(t *testing.T) {
 			if err != nil || len(left) > 0 {
 				rt.Fatalf("%q is left of %q: %v", left, holes, err)
 			}
-			b.open()
+			if b.open(); b.hash("", 0) != hash {
+				rt.Fatalf("the state has another hash after %q was mended", holes)
+			}
 			b.m.survey(1 << 20)
 			g.compare(b)
 			run(later)
