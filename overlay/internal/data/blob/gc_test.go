@@ -2,15 +2,18 @@ package blob
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/chorus-net/chorus/internal/chunk"
+	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
 	"github.com/chorus-net/chorus/store"
+	"github.com/chorus-net/chorus/store/disk"
 )
 
 // What the collector decided before a chunk was stored anew does not touch it,
@@ -103,4 +106,26 @@ func TestChunksOfADeletedValueStay(t *testing.T) {
 	if note, _, err = bl.replica.Disk.Get(shard, replica.LargeNamespace, large); err != nil || !note.Tombstone {
 		t.Errorf("the note is still there: %+v, %v", note, err)
 	}
+}
+
+// While chunks are in doubt, the collector drops none, and does not take the list for complete.
+func TestCollectorWaitsForChunksInDoubt(t *testing.T) {
+	bl, ctx := openBlobs(t, ChunkTimes{Reuse: time.Hour, Commit: time.Hour, Keep: time.Nanosecond, Sweep: time.Nanosecond}), t.Context()
+	for seed := range byte(2) {
+		if _, err := bl.PutStream(ctx, "k", bytes.NewReader(noise(seed, 3*chunk.Size))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d, id := bl.replica.Disk, store.Shard(store.Route(replica.LargeNamespace, "k"), bl.mesh.Ring.Shards)
+	note, _, err := d.Get(id, replica.LargeNamespace, "k")
+	wait.NoError(t, err)
+	wait.NoError(t, d.Suspect(ctx, disk.Doubt{Shard: id, Space: disk.Records, From: replica.ChunkNamespace + "/", To: replica.ChunkNamespace + "0"}))
+	short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	err = bl.collectValue(short, id, store.Entry{Key: replica.LargeNamespace + "/k", Version: note.Version})
+	if now, _, _ := d.Get(id, replica.LargeNamespace, "k"); err == nil || now.Version != note.Version || chunks(t, bl) != 6 {
+		t.Errorf("in doubt: %d chunks of 6, the note %q, %v", chunks(t, bl), now.Value, err)
+	}
+	wait.NoError(t, d.Resolve(ctx, d.Doubts()...))
+	wait.For(t, "the old chunks go", func() bool { return bl.CollectShard(ctx, id) == nil && chunks(t, bl) == 3 })
 }
