@@ -131,10 +131,11 @@ func Mend(self store.Voter, c store.Config, all map[store.Voter]*Remains) (Plan,
 		}
 		head.Term, commit, applied, mute = max(head.Term, r.end().Term), max(commit, r.committed()), max(applied, r.Applied), mute || r.Mute
 	}
-	if !own.Sure {
-		if head.Forces = uint64(c.Forces()); head.Term > 0 {
-			head.Vote = self.Incarnation
-		}
+	if !own.Sure && head.Term > 0 {
+		head.Vote = self.Incarnation
+	}
+	if !own.Sure && !GoesOnAlone(self, c, head) {
+		head.Forces = uint64(c.Forces())
 	}
 	last = max(all[best].end().Last, commit)
 	upTo := m.committed(last)

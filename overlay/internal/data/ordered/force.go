@@ -76,10 +76,15 @@ func (g *group) reopenForced() error {
 	return g.open(ctx)
 }
 
-// end answers LogEnd with the term and index of this member's last entry.
+// end answers LogEnd with the term and index of this member's last entry. Both are 0 while damage keeps its log closed, so that a
+// forced recovery prefers any other survivor, and need not wait for this one.
 func (g *group) end(ctx context.Context) wire.LogReply {
 	to := make(chan wire.LogReply, 1)
 	g.do(func() {
+		if g.log == nil && g.corrupt {
+			to <- wire.LogReply{Body: appendNumbers(nil, 0, 0)}
+			return
+		}
 		if g.log == nil {
 			to <- wire.LogReply{Status: wire.LogElsewhere}
 			return

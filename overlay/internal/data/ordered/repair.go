@@ -94,7 +94,9 @@ func (g *group) noteDoubts() {
 	case len(doubts) > 0:
 		r.wanted = true
 	case r.wanted && g.log != nil && !r.search && !r.malformed:
-		g.logs.mesh.Log.Debug("repaired the log of a shard", "shard", g.id)
+		if g.isUsed() {
+			g.logs.mesh.Log.Info("the log of a shard is whole again", "shard", g.id)
+		}
 		g.repair, g.unrepaired = repairing{}, false
 		g.health.lost.Store(nil)
 	}
@@ -260,7 +262,7 @@ func (g *group) mend(c store.Config, left *salvaged, holes mvcc.Holes, logHurt b
 	var plan raftlog.Plan
 	var lost Loss
 	saved, used := left.Saved, g.isUsed()
-	if used {
+	if used && r.tries == 0 {
 		g.logs.mesh.Log.Warn("repairing the log of a shard, since its data is damaged", "shard", g.id)
 	}
 	g.inBackground(func(ctx context.Context) (err error) {

@@ -40,10 +40,7 @@ func Salvage(ctx context.Context, d *disk.Store, id store.ShardID) (*mvcc.Machin
 		if e.Index != m.Applied()+1 {
 			continue
 		}
-		command := e.Data
-		if len(command) >= 8 {
-			command = command[8:] // after the tag, see group.apply
-		}
+		_, command := cutTag(e.Data)
 		if _, err := m.Apply(e.Index, e.Term, command); err != nil { // the machine is of no use now, so take the saved state
 			m, bad := mvcc.Open(machineStorage{disk: d, shard: id, gen: s.gen})
 			return m, errors.Join(harm, err, bad)

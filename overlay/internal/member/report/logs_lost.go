@@ -51,7 +51,7 @@ func partsText(l ordered.Loss) string {
 func (rp *Reporter) checkLostEnds() (all []client.Check) {
 	for _, end := range rp.logs.LostEnds() {
 		if !end.Certain && time.Since(end.At) < riskWarns {
-			all = append(all, Odd(KindOrdered, "check the last writes before that time; peer lost --accept ends this warning",
+			all = append(all, Odd(KindOrdered, "check the last writes before that time; this warning ends after a week",
 				"%s may lack its last changes before %s: most replicas had lost their logs, and have taken that of another",
 				namespacesText(end.Namespaces), end.At.UTC().Format(time.RFC3339)))
 		}
