@@ -331,6 +331,11 @@ func testOrderedLossIsNamed(t *testing.T) {
 		t.Errorf("the read has taken %v", time.Since(began))
 	}
 	healthOf(t, n, "the key is named", func(h client.Health) bool { return !h.Well && strings.Contains(fmt.Sprint(h.Why), `"bank/k007"`) })
+	if l, err := n.Lost(ctx); err != nil || len(l.Losses) != 1 || l.Losses[0].Key != "bank/k007" {
+		t.Errorf("lost: %+v, %v", l, err)
+	}
+	_, err = n.AcceptLoss(ctx)
+	wantCode(t, err, client.CodeValueDamaged)
 	stops := mvcc.Txn{Then: []mvcc.Op{{Put: &mvcc.Put{Key: []byte("k007"), Prev: true}}}}
 	if res, err := n.ordered.Do(ctx, mvcc.Command{Namespace: "bank", Txn: &stops}); err != nil || res.Err != mvcc.ErrLost { //nolint:errorlint // it is decoded
 		t.Errorf("a command that needs the value: %v, %v", res.Err, err)
@@ -344,6 +349,42 @@ func testOrderedLossIsNamed(t *testing.T) {
 	_, err = n.ordered.Do(ctx, mvcc.Command{Namespace: "bank", Compact: s.Revision})
 	wait.NoError(t, err)
 	r.healed()
+}
+
+// All replicas have lost their logs, but not their states. They go on, and say that until the operator accepts it.
+func TestOrderedLossOfLogs(t *testing.T) { virtual(t, testOrderedLossOfLogs) }
+
+func testOrderedLossOfLogs(t *testing.T) {
+	r, log := newRepairTest(t), []harm{keysBetween("h", "m")}
+	r.stopAndHurt(log, log, log)
+	r.start(0, 1, 2)
+	healthOf(t, r.nodes[0], "the loss is named", func(h client.Health) bool {
+		return len(h.Why) == 1 && strings.Contains(h.Why[0], `the last changes of ordered namespace "bank"`)
+	})
+	r.put(r.nodes[1], "k000", nil)
+	if l, err := r.nodes[2].AcceptLoss(t.Context()); err != nil || len(l.Losses) != 1 || l.Losses[0].Namespace != "bank" {
+		t.Errorf("accepted: %+v, %v", l, err)
+	}
+	r.healed()
+}
+
+// A replica without its log waits for one that is down, but not for one that is forgotten.
+func TestOrderedRepairAfterForget(t *testing.T) { virtual(t, testOrderedRepairAfterForget) }
+
+func testOrderedRepairAfterForget(t *testing.T) {
+	r := newRepairTest(t)
+	r.stopAndHurt([]harm{everything})
+	r.start(0, 1)
+	wait.Until(t, "the third peer is forgotten", func() error {
+		_, err := r.nodes[1].Forget(t.Context(), client.ForgetSpec{Peer: r.nodes[2].ID()})
+		return err
+	})
+	r.nodes = r.nodes[:2]
+	wait.For(t, "the doubts end", func() bool { return len(r.nodes[0].replica.Disk.Doubts()) == 0 })
+	wait.Until(t, "a key is read", func() error {
+		_, err := r.nodes[0].Get(t.Context(), "bank/k199")
+		return err
+	})
 }
 
 // A namespace that all replicas have lost does not come back empty. Shards that never had one heal.

@@ -31,6 +31,7 @@ type Loss struct {
 	Namespaces []string    // some of those in the shard
 	Parts      []mvcc.Loss // none: the replica as a whole is unusable
 	Everywhere bool        // all members have answered
+	Found      time.Time
 }
 
 // LostEnd says that a log has gone on after most of its replicas had lost their last entries.
@@ -45,10 +46,23 @@ type LostEnd struct {
 func (lg *Logs) Losses() (all []Loss) {
 	for _, g := range lg.running() {
 		if l := g.health.lost.Load(); l != nil {
-			all = append(all, Loss{g.id, lg.usedNames(g.id), l.Parts, l.Everywhere})
+			all = append(all, Loss{g.id, lg.usedNames(g.id), l.Parts, l.Everywhere, l.Found})
 		}
 	}
 	return all
+}
+
+// publishLoss has Losses return what the last attempt at a repair has found, if that is a loss.
+func (g *group) publishLoss(l Loss) {
+	if !l.Everywhere && len(l.Parts) == 0 {
+		g.health.lost.Store(nil)
+		return
+	}
+	l.Found = time.Now()
+	if before := g.health.lost.Load(); before != nil {
+		l.Found = before.Found
+	}
+	g.health.lost.Store(&l)
 }
 
 // LostEnds returns the logs that may have lost their last changes, until AcceptLostEnds is called.

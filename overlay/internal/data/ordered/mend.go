@@ -194,9 +194,19 @@ func (g *group) others(c store.Config) []store.Voter {
 	return slices.DeleteFunc(g.logs.nearest(c), func(v store.Voter) bool { return v == g.logs.mesh.Self || !g.logs.mesh.Present(v) })
 }
 
+// givenUp returns the members that will not come back with their data. They count as having answered that they have lost all.
+func (g *group) givenUp(c store.Config) []store.Voter {
+	return slices.DeleteFunc(slices.Clone(c.Members()), func(v store.Voter) bool {
+		return v == g.logs.mesh.Self || g.logs.mesh.Present(v) || !g.logs.repair.IsGivenUp(v)
+	})
+}
+
 // askAll returns the remains of the members that answer, and whether one of them knows that the shard has had a namespace.
 func (g *group) askAll(ctx context.Context, c store.Config, own *raftlog.Remains) (all map[store.Voter]*raftlog.Remains, used bool) {
 	all, members := map[store.Voter]*raftlog.Remains{g.logs.mesh.Self: own}, g.others(c)
+	for _, v := range g.givenUp(c) {
+		all[v] = &raftlog.Remains{}
+	}
 	var mu sync.Mutex
 	_ = g.logs.mesh.Each(ctx, len(members), func(ctx context.Context, i int) error {
 		var r *raftlog.Remains
@@ -258,7 +268,7 @@ func (g *group) lendOwn(request []byte) ([]byte, error) {
 // lenders returns the members that mvcc.Mend may ask. One that has not answered is not asked again, and silent then reports true.
 func (g *group) lenders(ctx context.Context, c store.Config) (list []mvcc.Lender, silent *bool) {
 	members := g.others(c)
-	silent = new(len(members) < len(c.Members())-1)
+	silent = new(len(members)+len(g.givenUp(c)) < len(c.Members())-1)
 	for _, v := range members {
 		var gone error
 		list = append(list, func(request []byte) ([]byte, error) {

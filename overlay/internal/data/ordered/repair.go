@@ -349,9 +349,7 @@ func (g *group) endAttempt(err error) {
 			g.logs.mesh.Log.Warn("repair the damaged log of a shard", "shard", g.id, "err", err)
 		}
 		g.unrepaired = true
-		if g.health.lost.Store(nil); r.lost.Everywhere || len(r.lost.Parts) > 0 {
-			g.health.lost.Store(new(r.lost))
-		}
+		g.publishLoss(r.lost)
 	} else if err == nil {
 		g.noteDoubts()
 	}

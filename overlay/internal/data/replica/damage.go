@@ -27,6 +27,10 @@ func Lost(l wire.Loss) error {
 // LossText names what is lost, for people.
 func LossText(l wire.Loss) string {
 	switch {
+	case l.Ordered != "" && l.IsKey():
+		return fmt.Sprintf("a version of ordered key %q", l.Ordered+"/"+l.From)
+	case l.Ordered != "" && l.Value != "":
+		return fmt.Sprintf("%s of ordered namespace %q", l.Value, l.Ordered)
 	case l.Ordered != "":
 		return fmt.Sprintf("keys of ordered namespace %q", l.Ordered)
 	case l.Value != "":

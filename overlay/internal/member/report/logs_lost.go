@@ -1,9 +1,11 @@
 package report
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/client"
 	"github.com/chorus-net/chorus/overlay/internal/data/ordered"
 )
@@ -31,12 +33,50 @@ func (rp *Reporter) orderedLosses() (all []client.Check) {
 		if end.Certain {
 			all = append(all, client.Check{
 				Name: KindOrdered, State: client.CheckFail, About: fmt.Sprint("log of shard ", int(end.Shard)),
-				Detail: fmt.Sprintf("the last changes of %s before %s have no intact copy", namespacesText(end.Namespaces), end.At.UTC().Format(time.RFC3339)),
+				Detail: fmt.Sprintf("the last changes of %s before %s have no copy that is known to be good", namespacesText(end.Namespaces), end.At.UTC().Format(time.RFC3339)),
 				Fix:    "write them again, and run peer lost --accept. " + see,
 			})
 		}
 	}
 	return all
+}
+
+// listOrderedLosses returns the same for peer lost. If accept is set, it accepts and returns the lost ends of logs. The other losses
+// cannot be accepted, since all replicas would have to make up the same state.
+func (rp *Reporter) listOrderedLosses(ctx context.Context, accept bool) (all []wire.Loss, err error) {
+	ends, losses := rp.logs.LostEnds(), rp.logs.Losses()
+	if accept {
+		ends, err = rp.logs.AcceptLostEnds(ctx)
+		losses = nil
+	}
+	for _, end := range ends {
+		for _, ns := range end.Namespaces {
+			if end.Certain {
+				all = append(all, wire.Loss{Shard: end.Shard, Ordered: ns, Value: "the last changes", Found: end.At})
+			}
+		}
+	}
+	for _, l := range losses {
+		if !l.Everywhere {
+			continue
+		}
+		if len(l.Parts) == 0 {
+			for _, ns := range l.Namespaces {
+				all = append(all, wire.Loss{Shard: l.Shard, Ordered: ns, Value: "all keys", Found: l.Found})
+			}
+		}
+		for _, p := range l.Parts {
+			one := wire.Loss{Shard: l.Shard, Ordered: p.Namespace, Found: l.Found}
+			switch {
+			case p.Key == nil:
+				one.Value = "history"
+			case p.End == nil:
+				one.Span = wire.Span{From: string(p.Key), To: string(p.Key) + "\x00"}
+			}
+			all = append(all, one)
+		}
+	}
+	return all, err
 }
 
 func partsText(l ordered.Loss) string {

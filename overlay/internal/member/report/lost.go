@@ -38,7 +38,16 @@ func (rp *Reporter) AcceptLoss(ctx context.Context) (client.Losses, error) {
 	if err != nil || len(found.Losses) == 0 {
 		return found, err
 	}
-	return rp.askLosses(ctx, wire.LossAccept, acceptTime)
+	accepted, err := rp.askLosses(ctx, wire.LossAccept, acceptTime)
+	for _, l := range found.Losses {
+		if err == nil && l.Kind == client.LostOrdered && !slices.ContainsFunc(accepted.Losses, func(a client.Loss) bool { return a.What == l.What }) {
+			err = &client.Error{
+				Code: client.CodeValueDamaged, Message: "the loss of " + l.What + " cannot be accepted; any loss of another kind is accepted now",
+				Fix: "peer doctor says how to go on",
+			}
+		}
+	}
+	return accepted, err
 }
 
 // askLosses has all peers take a step at the same time, and merges their answers.
@@ -85,7 +94,9 @@ func (rp *Reporter) lossesAt(ctx context.Context, peer chord.PeerID, step wire.L
 	default:
 		r.List = rp.repair.Losses()
 	}
-	return r, err
+	ordered, why := rp.listOrderedLosses(ctx, step == wire.LossAccept)
+	r.List = append(r.List, ordered...)
+	return r, errors.Join(err, why)
 }
 
 // serveLosses answers lossesAt of another peer.
@@ -104,7 +115,9 @@ func lossOf(l wire.Loss) client.Loss {
 	c := client.Loss{Shard: int(l.Shard), What: replica.LossText(l), Found: l.Found}
 	switch key, register := strings.CutPrefix(l.From, replica.RegisterPrefix); {
 	case l.Ordered != "":
-		c.Kind, c.Namespace = client.LostOrdered, l.Ordered
+		if c.Kind, c.Namespace = client.LostOrdered, l.Ordered; l.IsKey() {
+			c.Key = l.Ordered + "/" + l.From
+		}
 	case l.Value != "":
 		c.Kind, c.Key = client.LostValue, l.Value
 	case !l.IsKey():
