@@ -110,7 +110,9 @@ func (p *Repairer) IsDamaged(id store.ShardID) bool {
 }
 
 // IsRestoring reports whether this replica does not answer for a key, because it is in doubt or lost.
-func (p *Repairer) IsRestoring(id store.ShardID, ns, name string) bool { return p.CheckKey(id, ns, name) != nil }
+func (p *Repairer) IsRestoring(id store.ShardID, ns, name string) bool {
+	return p.CheckKey(id, ns, name) != nil
+}
 
 // CheckKey implements replica.Syncer.
 func (p *Repairer) CheckKey(id store.ShardID, ns, name string) error {

@@ -213,10 +213,10 @@ func testRestorationPauses(t *testing.T) {
 	p.Damage(0, "k/1")
 	for _, want := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60} {
 		p.RestoreDamaged(t.Context())
-		if time.Sleep(want*time.Second - 1); isDue() {
+		if time.Sleep(want*time.Second - time.Nanosecond); isDue() {
 			t.Fatalf("no pause of %d s", want)
 		}
-		if time.Sleep(1); !isDue() {
+		if time.Sleep(time.Nanosecond); !isDue() {
 			t.Fatalf("a pause of more than %d s", want)
 		}
 	}
