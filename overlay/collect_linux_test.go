@@ -20,7 +20,9 @@ func TestCollectorReadsNoChunk(t *testing.T) { bubble.Run(t, testCollectorReadsN
 
 func testCollectorReadsNoChunk(t *testing.T) {
 	times := blob.ChunkTimes{Reuse: time.Hour, Commit: time.Hour, Keep: 2 * time.Hour, Sweep: time.Second}
-	nodes := ringWith(t, 3, func(int) Config { return Config{Home: t.TempDir(), Shards: 4, chunkTimes: times, ReplaceAfter: time.Hour} })
+	nodes := ringWith(t, 3, func(int) Config {
+		return Config{Home: t.TempDir(), Shards: 4, chunkTimes: times, ReplaceAfter: time.Hour}
+	})
 	wait.Until(t, "three replicas", func() error { return alike(nodes, 3) })
 	const chunks = 16
 	upload(t, nodes[0], "large", noise(7, chunks*chunk.Size))

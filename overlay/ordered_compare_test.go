@@ -173,6 +173,9 @@ func testReplicasCompareByThemselves(t *testing.T) {
 func TestComparisonsUnderLoad(t *testing.T) { virtual(t, testComparisonsUnderLoad) }
 
 func testComparisonsUnderLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes ten seconds or more under the race detector")
+	}
 	withDelay(t, 2*time.Millisecond)
 	nodes, log := comparedRing(t, 3, 0)
 	ctx, stop := t.Context(), make(chan struct{})
