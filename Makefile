@@ -173,7 +173,7 @@ soak-mutants:
 
 soak-disk:
 	CHORUS_SOAK=1 $(SOAK) ./store/disk -run TestSoak -v
-	$(SOAK) ./store/disk -run TestHarmed -harms $(call scaled,1000)
+	$(SOAK) ./store/disk -run 'TestHarmed|TestMend|TestEachByteOfTable' -harms $(call scaled,1000)
 
 soak-cluster:
 	$(SOAK) ./netsim/cluster -run TestSoak -soak $(call scaled,1500)s
@@ -211,6 +211,7 @@ soak-spellings: peer-sql
 
 soak-damages:
 	$(SOAK) ./cmd/peer -run TestDamages -v -damages $(call scaled,200)
+	$(SOAK) ./overlay -run 'TestDamageTrials$$' -v -damage.trials $(call scaled,1000)
 
 soak-kills:
 	CHORUS_SEED=$(SEED) $(MAKE) kills KILLS=$(call scaled,500) JOBKILLS=$(call scaled,1000)
