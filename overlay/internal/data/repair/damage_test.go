@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chorus-net/chorus/internal/dev/bubble"
+	"github.com/chorus-net/chorus/internal/dev/seeded"
 	"github.com/chorus-net/chorus/internal/dev/wait"
 	"github.com/chorus-net/chorus/internal/wire"
 	"github.com/chorus-net/chorus/overlay/internal/data/replica"
@@ -235,7 +236,7 @@ func TestSpans(t *testing.T) {
 	span := rapid.Custom(func(t *rapid.T) wire.Span {
 		return wire.Span{From: key.Draw(t, "from"), To: key.Draw(t, "to")}
 	}).Filter(func(s wire.Span) bool { return s.Has(s.From) })
-	rapid.Check(t, func(t *rapid.T) {
+	rapid.Check(seeded.Rapid(t), func(t *rapid.T) {
 		list, of, k := rapid.SliceOfN(span, 0, 5).Draw(t, "list"), span.Draw(t, "of"), key.Draw(t, "key")
 		set, in := unite(list...), slices.ContainsFunc(list, func(s wire.Span) bool { return s.Has(k) })
 		if set.has(k) != in || set.cut([]wire.Span{of}).has(k) != in || set.without(of).has(k) != (of.Has(k) && !in) {
