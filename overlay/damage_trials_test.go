@@ -361,10 +361,10 @@ func stored(key string) (shard store.ShardID, ns, name string) {
 // names reports whether a loss covers a key.
 func (x *trial) names(l client.Loss, key string) bool {
 	shard, ns, name := stored(key)
-	switch {
-	case l.Kind == client.LostOrdered:
+	switch l.Kind {
+	case client.LostOrdered:
 		return ns == "app"
-	case l.Kind == client.LostRange:
+	case client.LostRange:
 		return key == "k/large" || l.Shard == int(shard) && disk.Doubt{From: l.From, To: l.To}.Has(store.JoinKey(ns, name))
 	default:
 		return l.Key == key

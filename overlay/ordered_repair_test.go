@@ -337,7 +337,7 @@ func testOrderedLossIsNamed(t *testing.T) {
 	_, err = n.AcceptLoss(ctx)
 	wantCode(t, err, client.CodeValueDamaged)
 	stops := mvcc.Txn{Then: []mvcc.Op{{Put: &mvcc.Put{Key: []byte("k007"), Prev: true}}}}
-	if res, err := n.ordered.Do(ctx, mvcc.Command{Namespace: "bank", Txn: &stops}); err != nil || res.Err != mvcc.ErrLost { //nolint:errorlint // it is decoded
+	if res, err := n.ordered.Do(ctx, mvcc.Command{Namespace: "bank", Txn: &stops}); err != nil || res.Err != mvcc.ErrLost {
 		t.Errorf("a command that needs the value: %v, %v", res.Err, err)
 	}
 	if got, err := n.Get(ctx, "bank/k008"); err != nil || !bytes.Equal(got.Value, r.want["k008"]) {
