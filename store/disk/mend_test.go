@@ -234,18 +234,23 @@ func TestMend(t *testing.T) {
 	}
 }
 
-// Each byte of a table in turn is changed under the open store, at a stride. Reads stay right, and the damage is counted.
+// Single bytes all over a table are changed under the open store. Reads stay right, and the damage is counted.
 func TestEachByteOfTable(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("mends a table dozens of times")
 	}
 	rng := rand.New(rand.NewPCG(seeded.First(1), 0))
-	h, s := newHistory(t, rng, 1)
-	end(s)
-	s = h.open()
-	path := table.NewFilename(1, s.engineDir())
+	first, s := newHistory(t, rng, 1)
+	const changes = compactFrom - 2 // each mending adds a table, and a compaction would replace the first one
+	var h *history
 	for i := range 4 * *harms {
+		if i%changes == 0 {
+			end(s)
+			h = first.copy(t)
+			s = h.open()
+		}
+		path := table.NewFilename(1, s.engineDir())
 		b, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -257,8 +262,8 @@ func TestEachByteOfTable(t *testing.T) {
 		if err = errors.Join(err, settled(t, s, func() error { return s.read(walkAll) })); err != nil {
 			t.Fatal(err)
 		}
-		if harm := s.Harm(); unsure > 0 || harm.Lost > 0 || harm.Corrected != int64(i+1) {
-			t.Fatalf("byte %d of %d: %d answers lost, %+v after %d changes", at, len(b), unsure, harm, i+1)
+		if harm := s.Harm(); unsure > 0 || harm.Lost > 0 || harm.Corrected != int64(i%changes+1) {
+			t.Fatalf("byte %d of %d: %d answers lost, %+v after %d changes", at, len(b), unsure, harm, i%changes+1)
 		}
 	}
 }

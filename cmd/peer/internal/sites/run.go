@@ -34,8 +34,9 @@ const (
 	patience = 5 * time.Minute
 	// seatAfter is Config.SeatAfter. A ring evens out its shards only after a tenth of that, which is a minute by default.
 	seatAfter = 30 * time.Second
-	// largeItems is about how many large values a site writes in a run.
-	largeItems = 12
+	// largeItems is about how many large values a site writes in a run. The first one at each peer is slow, and with
+	// fewer these would decide the median.
+	largeItems = 24
 )
 
 // run is a ring on sites with its callers.
