@@ -143,6 +143,8 @@ var examplePages = map[string]examplePage{
 		"error identity-in-use": notCommands,
 		"peer peers":            {prints: `PEER +ID +STATE +VERSION(?s:.*)cyd +\w+ +alive`},
 		"peer forget":           {leftOut: "it needs two peers that have been gone for long; TestForgetByForce in overlay has such a ring"},
+		"peer verify":           {prints: `ada: read .*; no damage\nbob: read .*; no damage\ncyd: read .*; no damage`},
+		"peer salvage":          {leftOut: "it needs a folder that was set aside; TestSalvage has one"},
 		"peer times":            {before: "peer put greeting hello", prints: `PEER +STAGE +COUNT +P50 +P99 +MOST +SUM(?s:.*)disk.sync`},
 	}},
 	"ordered.md": {notes: map[string]exampleNote{
@@ -167,7 +169,7 @@ var examplePages = map[string]examplePage{
 		"STEP ":                            notCommands,
 		"type total struct":                notCommands,
 	}},
-	"storage.md": {notes: map[string]exampleNote{"fail  disk": notCommands}},
+	"storage.md": {notes: map[string]exampleNote{"fail  disk": notCommands, "peer lost": {prints: `^nothing is lost`}}},
 	"streams.md": {notes: map[string]exampleNote{
 		"peer stream run":            {before: clickNow},
 		"peer table read views --fo": {runsOn: true, prints: `\{"window_start":"\S+","window_end":"\S+","page":"/","views":1\}`},
