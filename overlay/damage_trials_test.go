@@ -365,6 +365,9 @@ func (x *trial) names(l client.Loss, key string) bool {
 	case client.LostOrdered:
 		return ns == "app"
 	case client.LostRange:
+		if ns != "" && ns[0] != '_' && x.names(l, "_ns/"+ns) { // no key is read without the settings of its namespace
+			return true
+		}
 		return key == "k/large" || l.Shard == int(shard) && disk.Doubt{From: l.From, To: l.To}.Has(store.JoinKey(ns, name))
 	default:
 		return l.Key == key

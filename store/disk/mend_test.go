@@ -377,6 +377,19 @@ func TestDamageUnderCompaction(t *testing.T) {
 	}
 }
 
+// Badger goes on behind a hole in a manifest that was cut. The tables that the hole has named still count.
+func TestHoleInManifest(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(1, 0))
+	h, s := newHistory(t, rng, 3)
+	wait.NoError(t, os.Truncate(filepath.Join(s.engineDir(), "MANIFEST"), 16)) // its head and its first set
+	end(s)
+	s = h.open()
+	if unsure := h.check(t, rng, s); unsure > 0 || s.Harm().Corrected != 1 {
+		t.Errorf("it has cost %d answers: %+v", unsure, s.Harm())
+	}
+}
+
 // With both copies of the states gone, the store is not the voter that it was.
 func TestBothCopiesGone(t *testing.T) {
 	t.Parallel()

@@ -39,6 +39,9 @@ func readManifest(file []byte, undo int) (levels map[uint64]uint32, torn, ok boo
 		if n > len(b)-8 {
 			return levels, true, n <= len(file)
 		}
+		if n == 0 && len(file)-len(b) > len(manifestHead) { // zeros pass for a set without changes, which only the first may be
+			return levels, true, len(bytes.Trim(b, "\x00")) == 0
+		}
 		var set pb.ManifestChangeSet
 		if crc32.Checksum(b[8:8+n], castagnoli) != binary.BigEndian.Uint32(b[4:]) || proto.Unmarshal(b[8:8+n], &set) != nil {
 			return nil, false, false
